@@ -195,6 +195,7 @@ void connections_limit_memory(struct connections *c, uint64_t max_bytes, uint64_
   const uint64_t spare_bytes = left_bytes > end_bytes ? (left_bytes - end_bytes) / 2 : 0;
   const uint64_t least = api_clients_bytes_min(c->document_bytes_max);
   uint64_t bound = c->ceiling_bytes = c->numbers.bytes + spare_bytes;
+  c->available_bytes = c->ceiling_bytes + smaller_of(left_bytes, max_bytes / 16);
   if (bound > max_bytes / API_CLIENTS_MEMORY_PART) bound = max_bytes / API_CLIENTS_MEMORY_PART;
   c->numbers.bytes_max = bound > least ? bound : least;
   c->may_resume = c->waiting_n + c->numbers.queued > 0;

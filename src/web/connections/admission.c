@@ -10,6 +10,9 @@
  * Large writes also wait for a snapshot when the node's memory is nearly short. They would lengthen the log
  * faster than the snapshot is written. A snapshot never waits for a job.
  *
+ * The memory for clients has a minimum, which a small and full node does not have. So a large read gets 503
+ * before a step for which the node's free memory may not suffice.
+ *
  * No wait can deadlock. A job waits only for memory of jobs that do not wait here. One that has asked for a
  * latch was admitted before, and waits only for the large job, which loses that role when it stops running.
  *
@@ -29,6 +32,9 @@ enum {
 static const char overloaded[] =
     "This node is overloaded: too many long requests are waiting. This one had no effect; try "
     "again. `coracle top` shows what keeps the node busy.";
+
+static const char too_full[] = "This node has too little free memory for this read at the moment. Try again, "
+                               "ask for fewer documents, or give the node more memory.";
 
 /* ---- Job slots ---- */
 
@@ -123,6 +129,12 @@ static bool take_memory(struct connections *c, struct call *call) {
   if (is_short && !call->api.blocks_others && others_will_free_memory(c, call)) return false;
   if (is_large(c, call)) c->large_job = call;
   return true;
+}
+
+static bool may_exhaust_memory(const struct connections *c, const struct call *call) {
+  const size_t growth_bytes = api_call_growth_bytes(&call->api);
+  return !call->is_write && !call->api.is_watching && call->bytes + growth_bytes > SMALL_JOB_BYTES &&
+         c->numbers.bytes + growth_bytes > c->available_bytes;
 }
 
 size_t admission_largest_job_bytes(const struct connections *c) {
@@ -227,6 +239,10 @@ bool admission_begin_step(struct connections *c, struct call *call) {
   }
   if (!take_memory(c, call)) {
     wait_for_memory(c, call);
+    return false;
+  }
+  if (may_exhaust_memory(c, call) && can_be_shed(call)) {
+    shed(c, call, too_full);
     return false;
   }
   end_wait(c, call);

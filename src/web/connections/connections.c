@@ -31,6 +31,7 @@ struct connections *connections_new(const struct connections_options *options) {
   c->api = options->api;
   c->slice_units = options->slice_units;
   c->job_slots_max = options->job_slots_max > 0 ? options->job_slots_max : SIZE_MAX;
+  c->available_bytes = SIZE_MAX;
   c->reservation_bytes_max = options->reservation_bytes_max > 0 ? options->reservation_bytes_max : SIZE_MAX;
   c->numbers.slots_max = c->connections_max = options->connections_max;
   c->numbers.bytes_max = CLIENTS_BYTES_DEFAULT;

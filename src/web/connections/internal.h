@@ -297,6 +297,7 @@ struct connections {
   struct call *large_job; /* the only large one that runs while memory is tight; may be NULL */
   size_t reserved_bytes;  /* of all jobs; not a part of numbers.bytes */
   size_t ceiling_bytes;   /* the most that numbers.bytes may be, with the largest job */
+  size_t available_bytes; /* what numbers.bytes could be if clients took all memory that is surely there */
   bool checks_views;      /* memory was measured since the views last fitted */
   bool awaits_snapshot;   /* see connections_await_snapshot() */
 

@@ -4,6 +4,7 @@ import collections
 import http.client
 import json
 import socket
+from concurrent.futures import ThreadPoolExecutor
 
 from client import NETWORK_ERRORS, request_bytes
 from fill_client import PATIENCE_S, is_for_memory, is_refusal, problem_of
@@ -15,6 +16,7 @@ REQUEST_BYTES_MAX = MIB
 PATCHED_BYTES_MAX = 4 * MIB
 EXAMINED_MAX = 100_000
 PAGE_BYTES_MAX = 2 * MIB
+PAGES_AT_ONCE = 8
 OPERATION_BYTES = 80  # around a document in a transaction, at most
 
 
@@ -238,7 +240,41 @@ def many_reads(client, collection, node=None):
         check_equal("a long page", page["documents"], [{"id": id_of(number)} for number in last])
 
 
-READS = [lists, groups, many_reads]
+def explain(client, collection, node=None):
+    """The advice tries an index that repeats the text for each element of the array."""
+    rank = any_document(client, collection).rank
+    if answer := read(client, f"{collection.path}?tags:contains={rank}&sort=text&explain=true", node=node):
+        assert "advice" in answer.json(), answer
+
+
+def long_pages(client, collection, node=None):
+    """One node gets several at once, and may refuse all of them."""
+    node = node or client.draw.choice(client.up_to_date())
+    one = {"path": collection.name, "limit": 50_000, "fields": "id", "sort": "-rank"}
+    expected = sorted(collection.documents, key=lambda number: (-collection.documents[number].rank, number))
+    if collection.search:
+        markers = sorted({marker_of(document) for document in collection.documents.values()})[:16]
+        one = {"path": collection.name, "limit": 50_000, "fields": "id", "match": " ".join(markers), "words": "any"}
+        expected = [number for number, document in collection.documents.items() if marker_of(document) in markers]
+    body = compact({"reads": [one]})
+    with ThreadPoolExecutor(PAGES_AT_ONCE) as pool:
+        answers = list(pool.map(lambda _: client.send("POST", "/v1/reads?consistency=linearizable", body, node=node),
+                                range(PAGES_AT_ONCE)))
+    for answer in answers:
+        if answer.status != 200:
+            problem = problem_of(answer)
+            assert is_refusal(problem) or answer.status == 504 or is_for_memory(problem), answer.body
+            continue
+        page = answer.json()["results"][0]
+        found = [document["id"] for document in page["documents"]]
+        assert found and page["count"] == len(expected), (page["count"], len(expected))
+        if collection.search:
+            assert len(set(found) & set(map(id_of, expected))) == len(found)
+        else:
+            check_equal("a long sorted page", found, [id_of(number) for number in expected[:len(found)]])
+
+
+READS = [lists, groups, many_reads, explain, long_pages]
 WRITES = [put_new, put_existing, patch_unindexed, patch_indexed, delete_many, check_and_patch, break_rules,
           patch_by_filter, delete_by_filter, import_existing, declare_index]
 

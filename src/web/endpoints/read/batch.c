@@ -211,6 +211,8 @@ static enum api_action batch_step(struct exchange *x, struct job *job, size_t *b
   job->bytes = sizeof *b + b->reads_max * sizeof *b->reads + b->reads_bytes + r->text.capacity;
   for (size_t i = b->done_n; i < b->reads_n; i++)
     if (b->results[i] != NULL) job->bytes += read_result_memory_bytes(b->results[i]);
+  job->growth_bytes = reading_growth_bytes(r);
+  if (b->done_n < b->reads_n) job->growth_bytes += read_result_growth_bytes(b->results[b->done_n]);
   if (b->awaits_search) return search_pause(x, job);
   if (b->stage != BATCH_SENDS) return API_WORKING;
   reading_free_view(r, x->replica);

@@ -172,6 +172,7 @@ static enum api_action page_job_step(struct exchange *x, struct job *job, size_t
   shape_count_scan(x, &page->scan);
   if (r->has_failed) return respond_error(&x->response, &r->error);
   job->bytes = sizeof *p + page_memory_bytes(page) + r->text.capacity;
+  job->growth_bytes = page_growth_bytes(page) + reading_growth_bytes(r);
   if (!is_done) return API_WORKING;
   bytes_append_slice(out, slice_of_bytes(&p->head));
   if (!listing->selection.is_uncounted) http_response_header_u64(out, "X-Total-Count", page->scan.total);

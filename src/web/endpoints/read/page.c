@@ -19,14 +19,39 @@ static void close_scan(struct scan *scan) {
 enum { ROWS_AT_ONCE = 1024 };
 
 /* The rows are allocated in steps, since a read may have a high limit and few matches. */
-static size_t rows_bytes(const struct selection *s, size_t rows_n) {
-  return (size_t)smaller_of(s->limit, (rows_n / ROWS_AT_ONCE + 1) * ROWS_AT_ONCE) * sizeof(struct ranked);
+static size_t rows_capacity(const struct selection *s, size_t rows_n) {
+  return (size_t)smaller_of(s->limit, (rows_n / ROWS_AT_ONCE + 1) * ROWS_AT_ONCE);
+}
+
+static size_t row_bytes(const struct selection *s) {
+  return sizeof(struct page_row) + s->query.keys_n * sizeof(struct slice);
+}
+
+static void allocate_rows(struct page *p) {
+  const struct selection *s = &p->listing->selection;
+  const size_t n = rows_capacity(s, p->rows_n);
+  p->rows = memory_realloc(p->rows, n * sizeof *p->rows);
+  if (s->query.keys_n > 0) p->values = memory_realloc(p->values, n * s->query.keys_n * sizeof *p->values);
+}
+
+static void add_row(struct page *p) {
+  const size_t keys_n = p->scan.selection->query.keys_n;
+  for (size_t i = 0; i < keys_n; i++) p->values[p->rows_n * keys_n + i] = p->scan.place.values[i];
+  p->rows[p->rows_n++] = (struct page_row){p->scan.record, p->scan.place.score};
+  if (p->rows_n % ROWS_AT_ONCE == 0) allocate_rows(p);
+}
+
+static struct place place_of_row(const struct page *p, size_t row) {
+  const size_t keys_n = p->scan.selection->query.keys_n;
+  struct place place = {.id = store_record_id(p->rows[row].document), .score = p->rows[row].score};
+  for (size_t i = 0; i < keys_n; i++) place.values[i] = p->values[row * keys_n + i];
+  return place;
 }
 
 static void open_scan(struct page *p, struct reading *r, const struct exchange *x, struct slice collection,
                       const struct list_parameters *listing, struct scan_goal goal) {
   p->listing = listing;
-  p->rows = memory_alloc(rows_bytes(&listing->selection, 0));
+  allocate_rows(p);
   goal.is_plain = r->has_plain_plans;
   scan_open_view(&p->scan, r->view, replica_store(x->replica), collection, &listing->selection, &goal);
   if (query_is_ranked(&listing->selection.query) && !ranked_cursor_fits(p, &r->error)) r->has_failed = true;
@@ -72,9 +97,9 @@ bool page_find(struct page *p, struct reading *r, size_t *budget) {
     if (matching == SCAN_MORE) return false;
     p->has_rows = matching == SCAN_END;
     if (matching != SCAN_MATCH || p->scan.given <= s->offset || p->rows_n == s->limit) continue;
-    p->rows[p->rows_n++] = (struct ranked){.place = p->scan.place, .document = p->scan.record};
-    if (p->rows_n % ROWS_AT_ONCE == 0) p->rows = memory_realloc(p->rows, rows_bytes(s, p->rows_n));
+    add_row(p);
   }
+  best_close(&p->scan.best); /* this makes room for the text */
   return p->scan.error == NULL || reading_fail(r, "%s", p->scan.error);
 }
 
@@ -111,17 +136,18 @@ bool page_write(struct page *p, struct reading *r, const struct exchange *x, siz
     if (*budget == 0 || !reading_require_space(r)) return false;
     if (!has_begun_row) bytes_append_string(&r->text, p->written_n == 0 ? "[" : ",");
     if (p->written_n + ROWS_AHEAD < p->rows_n) reader_prefetch(p->rows[p->written_n + ROWS_AHEAD].document);
-    p->row.score = p->rows[p->written_n].place.score;
+    p->row.score = p->rows[p->written_n].score;
     if (!write_row(p, p->rows[p->written_n].document, r, x, budget)) return false;
     x->call->usage.returned++;
   }
+  if (p->written_n > 0) p->last = place_of_row(p, p->written_n - 1);
   bytes_append_string(&r->text, p->written_n == 0 ? "[]" : "]");
   return true;
 }
 
 const struct place *page_next_after(const struct page *p) {
   const bool has_more = p->written_n > 0 && p->scan.given > p->scan.selection->offset + p->written_n;
-  return has_more ? &p->rows[p->written_n - 1].place : NULL;
+  return has_more ? &p->last : NULL;
 }
 
 void page_write_cursor(const struct exchange *x, const struct page *p, struct bytes *out) {
@@ -136,13 +162,25 @@ void page_write_cursor(const struct exchange *x, const struct page *p, struct by
 }
 
 size_t page_memory_bytes(const struct page *p) {
-  return scan_memory_bytes(&p->scan) + rows_bytes(p->scan.selection, p->rows_n);
+  const struct selection *s = p->scan.selection;
+  return scan_memory_bytes(&p->scan) + rows_capacity(s, p->rows_n) * row_bytes(s);
+}
+
+/* The kept matches grow by half. Once they are sorted, one step can turn all of them into rows. */
+size_t page_growth_bytes(const struct page *p) {
+  const struct scan *scan = &p->scan;
+  const size_t kept_bytes =
+      scan->best.capacity < scan->best.max ? scan->best.capacity / 2 * sizeof(struct ranked) : 0;
+  const size_t rows_n = (size_t)smaller_of(scan->best.capacity, scan->selection->limit);
+  const size_t rows_bytes = (rows_n - smaller_of(rows_n, p->rows_n)) * row_bytes(scan->selection);
+  return kept_bytes > rows_bytes ? kept_bytes : rows_bytes;
 }
 
 void page_close(struct page *p) {
   if (p->listing != NULL) close_scan(&p->scan);
   expander_close(&p->expander);
   free(p->rows);
+  free(p->values);
 }
 
 /* ---- Groups ---- */

@@ -20,11 +20,18 @@ enum {
 
 /* ---- Documents ---- */
 
+struct page_row {
+  const struct store_record *document;
+  float score;
+};
+
 struct page {
   const struct list_parameters *listing; /* not owned; NULL if the page was refused */
   struct scan scan;
-  bool has_rows;       /* the scan has ended */
-  struct ranked *rows; /* the documents of the page, up to `limit`; owned */
+  bool has_rows;         /* the scan has ended */
+  struct page_row *rows; /* up to `limit`; owned */
+  struct slice *values;  /* the sort values of all rows, one row after the other; owned */
+  struct place last;     /* of the last row that was written */
   size_t rows_n, written_n;
   size_t text_from; /* the offset in the reading's text at which the page begins */
   struct selected_row row;
@@ -46,6 +53,8 @@ const struct place *page_next_after(const struct page *);
 /* Appends that position as a value of ?after=. A page must follow. */
 void page_write_cursor(const struct exchange *, const struct page *, struct bytes *out);
 size_t page_memory_bytes(const struct page *);
+/* Returns what the next step may allocate in large pieces, beside the reading's text. */
+size_t page_growth_bytes(const struct page *);
 void page_close(struct page *);
 
 /* ---- Groups ---- */

@@ -40,6 +40,11 @@ bool reading_require_space(struct reading *r) {
              READING_BYTES_MAX / 1024 / 1024);
 }
 
+size_t reading_growth_bytes(const struct reading *r) {
+  const bool may_double = r->text.capacity - r->text.n < r->text.capacity / 4;
+  return may_double ? r->text.capacity : r->text.n;
+}
+
 enum api_action reading_send(struct reading *r, struct exchange *x, size_t *budget) {
   /* One turn can copy this much. It is more than any page without expansions, so those have a Content-Length.
    */

@@ -35,6 +35,8 @@ void reading_close(struct reading *, struct replica *);
 __attribute__((format(printf, 2, 3))) bool reading_fail(struct reading *, const char *detail, ...);
 /* Returns true if the text is within its limit, and otherwise ends the reading. */
 bool reading_require_space(struct reading *);
+/* Returns what the text may need next: it doubles when it is full, and is copied into the response. */
+size_t reading_growth_bytes(const struct reading *);
 
 /* Ends a response whose headers are written, with the text as its body. A long text is sent in chunks: this
  * sets x->call->streams, and must be called again while it returns API_WORKING. */

@@ -282,6 +282,10 @@ size_t read_result_memory_bytes(const struct read_result *result) {
                                                            : 0);
 }
 
+size_t read_result_growth_bytes(const struct read_result *result) {
+  return result != NULL && result->kind == RESULT_PAGE ? page_growth_bytes(&result->page) : 0;
+}
+
 void read_result_free(struct read_result *result) {
   if (result == NULL) return;
   if (result->kind == RESULT_DOCUMENT) expander_close(&result->document.expander);

@@ -26,6 +26,7 @@ struct scan *read_result_scan(struct read_result *);
 /* Returns true if the reading has failed because the read's guard has refused a document. */
 bool read_result_failed_guard(const struct read_result *);
 size_t read_result_memory_bytes(const struct read_result *);
-void read_result_free(struct read_result *); /* accepts NULL */
+size_t read_result_growth_bytes(const struct read_result *); /* see page_growth_bytes(); accepts NULL */
+void read_result_free(struct read_result *);                 /* accepts NULL */
 
 #endif
