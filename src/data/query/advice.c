@@ -205,17 +205,14 @@ static void shrink_sample(struct advisor *a, size_t *budget) {
 
 static void work(struct advisor *a, size_t *budget) {
   struct proposals *p = &a->proposals;
+  if (a->units > UNITS_MAX + LAST_TRIAL_UNITS) end_trials(a);
   if (a->stage != ADVISOR_FREES) {
-    if (a->units > UNITS_MAX + LAST_TRIAL_UNITS) {
-      end_trials(a);
-    } else if (sample_is_too_large(&a->sample)) {
+    if (sample_is_too_large(&a->sample)) {
       shrink_sample(a, budget);
       return;
-    } else if (!sample_prepare(&a->sample, budget)) {
-      return;
-    } else if (a->sample.n == 0) { /* no document fits */
-      end_trials(a);
     }
+    if (!sample_prepare(&a->sample, budget)) return;
+    if (a->sample.n == 0) end_trials(a); /* no document fits */
   }
   switch (a->stage) {
   case ADVISOR_COUNTS_ENTRIES:
