@@ -89,9 +89,13 @@ uint64_t replica_next_chunk_bytes(const struct replica *r) {
 
 /* ---- Incoming entries ---- */
 
+static uint64_t left_for_copies(const struct replica *r) {
+  return beyond(replica_memory_left(r, MEMORY_FOR_ENTRIES), r->memory.copied_bytes);
+}
+
 bool replica_announce_frame(struct replica *r, uint64_t frame_bytes, uint64_t buffer_bytes) {
   const uint64_t bytes = beyond(replica_copies_bytes(frame_bytes), smaller_of(buffer_bytes, frame_bytes));
-  const bool fits = bytes == 0 || bytes <= replica_memory_left(r, MEMORY_FOR_ENTRIES);
+  const bool fits = bytes == 0 || bytes <= left_for_copies(r);
   if (!fits && r->memory.frame_bytes == 0) r->memory.yields_n = 1;
   r->memory.frame_bytes = fits ? 0 : bytes;
   return fits;
@@ -103,7 +107,7 @@ uint64_t replica_next_frame_bytes(const struct replica *r) {
 
 /* This function and the next leave out the store's copy, which counts when the entry is applied. */
 void replica_charge_frame(struct replica *r, uint64_t frame_bytes) {
-  account_charge(&r->account, beyond(replica_copies_bytes(frame_bytes), frame_bytes));
+  r->memory.copied_bytes += beyond(replica_copies_bytes(frame_bytes), frame_bytes);
 }
 
 /* Beside the log's copy, a leader first has one for the disk and one for each follower. Later it has one in
@@ -112,9 +116,14 @@ bool replica_draw_copies(struct replica *r, uint64_t entry_bytes) {
   enum { LATER_COPIES = 3 };
   const uint64_t first_copies = coracle_raft_latest_configuration(r->raft)->members_n;
   const uint64_t bytes = entry_bytes * (first_copies > LATER_COPIES ? first_copies : LATER_COPIES);
-  if (entry_bytes + bytes > replica_memory_left(r, MEMORY_FOR_ENTRIES)) return false;
-  account_charge(&r->account, bytes);
+  if (replica_last_proposal(r) == r->applied) r->memory.copied_bytes = 0;
+  if (entry_bytes + bytes > left_for_copies(r)) return false;
+  r->memory.copied_bytes += bytes;
   return true;
+}
+
+bool replica_wants_measurement(const struct replica *r) {
+  return r->memory.copied_bytes > 0 || (replica_lacks_memory(r) && r->memory.shortage != SHORTAGE_WAITING);
 }
 
 /* ---- Committed entries ---- */
@@ -228,6 +237,7 @@ void replica_set_account(struct replica *r, struct memory_account account) {
   const uint64_t left_bytes = account.left[MEMORY_FOR_ENTRIES];
   r->account = account;
   r->memory.measured_bytes = replica_essential_bytes(r);
+  r->memory.copied_bytes = 0;
   if (left_bytes >= OVERDRAFT_BYTES) r->memory.overdrawn_bytes = 0;
   r->snapshots.unique_bytes_max = left_bytes == UINT64_MAX ? UINT64_MAX : unique_bytes(r) + left_bytes;
   /* The account is what is left after the chunk that waits. */

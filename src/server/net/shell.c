@@ -233,7 +233,7 @@ static void on_again(uv_idle_t *idle) {
 static void turn(struct shell *shell) {
   const struct memory_watch *memory = &shell->memory;
   size_t units = 0;
-  if (!shell->exiting && node_awaits_memory(shell->node)) shell->memory.looked_ms = 0;
+  if (!shell->exiting && node_wants_measurement(shell->node)) shell->memory.looked_ms = 0;
   if (!shell->exiting && memory_watch_look(&shell->memory, shell_now_ms())) {
     shell->measures.memory_max_bytes = memory->max_bytes;
     shell->measures.memory_left_bytes = memory->left_bytes;

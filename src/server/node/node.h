@@ -183,7 +183,7 @@ uint64_t node_fresh_ms(const struct node *, uint64_t now_ms);
 
 /* The work of this turn, or of the last one when it is over: see NODE_TURN_UNITS. */
 size_t node_turn_units(const struct node *);
-/* Returns true if replication has stopped until a new measurement of the memory, which should come soon. */
-bool node_awaits_memory(const struct node *);
+/* Returns true if the next NODE_MEMORY should come soon, even if the size of the process stays the same. */
+bool node_wants_measurement(const struct node *);
 
 #endif

@@ -200,8 +200,8 @@ bool resources_update_memory(struct node *node, uint64_t max_bytes, uint64_t lef
   return true;
 }
 
-bool node_awaits_memory(const struct node *node) {
-  return replica_lacks_memory(node->replica) && replica_missing_bytes(node->replica) == 0;
+bool node_wants_measurement(const struct node *node) {
+  return replica_wants_measurement(node->replica);
 }
 
 /* Deletions do not help a follower that has run out of memory: the log leads to them through states that are

@@ -494,7 +494,7 @@ void node_summary(struct node *node, struct bytes *out) {
   bytes_append_string(out, "a fake");
 }
 
-bool node_awaits_memory(const struct node *node) {
+bool node_wants_measurement(const struct node *node) {
   (void)node;
   return false;
 }

@@ -335,14 +335,18 @@ TEST(a_committed_write_comes_before_the_next_frame) {
   world_free(w);
 }
 
-TEST(a_leader_counts_its_copies_until_the_next_measurement) {
+TEST(a_leader_counts_the_copies_of_pending_writes) {
   struct world *w = with_large_documents();
   const int leader = world_leader(w);
+  struct replica *replica = replica_of(w, leader);
   measure(w, leader, 2 * LIMIT, 26 * MIB);
-  assert_large_write(w, 80, "HTTP/1.1 200");
-  assert_large_write(w, 79, "has too little memory for its copies");
-  measure(w, leader, 2 * LIMIT, 26 * MIB);
-  assert_large_write(w, 79, "HTTP/1.1 200");
+  for (int i = 0; i < 3; i++) assert_large_write(w, 80 - 10 * i, "HTTP/1.1 200");
+  for (int i = 1; i < 3; i++) world_block(w, leader, (leader + i) % 3, false, true);
+  send_large_write(w, 80);
+  WORLD_UNTIL(w, replica_last_proposal(replica) > replica_applied(replica), LONG_MS);
+  assert_true(node_wants_measurement(world_node(w, leader)));
+  assert_false(replica_draw_copies(replica, 4 * MIB));
+  assert_true(replica_draw_copies(replica, MIB));
   world_free(w);
 }
 
