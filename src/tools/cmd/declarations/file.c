@@ -80,7 +80,7 @@ bool declarations_complain(const struct declarations *file, const char *at, cons
   for (const char *c = (const char *)file->text.data; c < at; c++)
     line += *c == '\n' || (*c == '\r' && c[1] != '\n');
   struct bytes text = {0};
-  options_show(strcmp(file->path, "-") == 0 ? "standard input" : file->path, &text);
+  terminal_show(slice_of(strcmp(file->path, "-") == 0 ? "standard input" : file->path), SIZE_MAX, &text);
   bytes_printf(&text, ", line %zu: ", line);
   terminal_show(slice_of(message), SIZE_MAX, &text);
   fprintf(stderr, "coracle declarations: %s\n", bytes_text(&text));
