@@ -1,6 +1,7 @@
 """Goal: `coracle setup` never makes two nodes of one id, or two clusters, on hosts that have a past.
 Method: hosts with their own /etc and network. Each refusal is followed by the step that it names."""
 
+import re
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
@@ -41,10 +42,12 @@ def test_a_host_that_waits_for_the_first_acknowledges_no_write(machines):
 
 
 def test_copies_of_a_host(machines):
-    """db2 is a copy of the leader, and db3 of a follower. Then db3's disk moves to db4."""
+    """db2 is a copy of the leader, and db3 of a follower. Then db3's disk moves to db4. At last, db3 boots from an
+    early image of db1."""
     db1 = machines["db1"]
     db1.type("apt install; coracle setup db1; coracle put items oar {}")
     db2 = machines.clone("db1", "db2")
+    db1.type("cp $MACHINES/image.tar $MACHINES/early.tar")
     db1.type("coracle setup db1 db2 db3")
     file = db1.type("coracle setup --invite")
     for command in (JOIN, f"{JOIN} --host db2", f"{JOIN} --set-aside", "coracle setup db1 db2 db3 --host db2"):
@@ -65,9 +68,19 @@ def test_copies_of_a_host(machines):
     db4 = machines.clone("db3", "db4")
     db3.type("systemctl stop coracle")
     before = db4.type("ls /var/lib/coracle")
-    db4.type(f"{JOIN} --host db4 --set-aside; coracle get items oar", file)
+    refuses(db4, f"{JOIN} --host db4 --set-aside", "To rename the member, leave out --set-aside", file)
+    db4.type(f"{JOIN} --host db4; coracle get items oar", file)
     assert db4.type("ls /var/lib/coracle") == before
     wait_until("three voters work", lambda: "3 voters; 1 may fail" in db1.type("coracle members"))
+
+    db3.type("cd /; rm -r etc/coracle var/lib/coracle; tar -xf $MACHINES/early.tar; cp etc/hosts ~")
+    db3.type("sed -i 's/.* db1$/127.0.1.1 db1/' /etc/hosts")  # The copy cannot reach its original.
+    refuses(db3, f"{JOIN} --host db3 --timeout 1s", "the cluster hears from a node with its id", file)
+    db3.type("cp ~/hosts /etc")
+    db1.type("systemctl stop coracle")
+    wait_until("db1 is silent", lambda: re.search(r"^db1 .* silent", db2.run("coracle members").stdout, re.M))
+    refuses(db3, f"{JOIN} --host db3", "would lead a second cluster", file)
+    assert "as learner" in db3.type(f"{JOIN} --host db3 --set-aside 2>&1", file)
 
 
 def test_the_first_host_becomes_a_standby(machines):

@@ -21,8 +21,13 @@
 #include <unistd.h>
 
 #define OPEN_PORTS "UDP 8000 and TCP 8001 must be open between all hosts, in both directions"
+#define NEW_MEMBER "'coracle setup --join FILE --set-aside --host NAME', with the copy's own name"
 
-enum { FD_PATH_MAX = 32, ID_TEXT_BYTES = 17 };
+enum {
+  FD_PATH_MAX = 32,
+  ID_TEXT_BYTES = 17,
+  NOTICE_MS = 5000, /* for a cluster to notice that a node has stopped, or that another one leads */
+};
 
 static const struct client_options own_node = {.node = "127.0.0.1" HTTP_PORT, .secret_file = SETUP_SECRET};
 
@@ -53,19 +58,23 @@ static bool ask_node(const struct client_options *options, struct cluster_view *
   return is_answered;
 }
 
+/* Fetches the view of the node at that host, with the keys that this host has now. The caller closes it. */
+static bool ask_node_at(const char *host, struct cluster_view *view) {
+  char node[HTTP_NODE_MAX];
+  snprintf(node, sizeof node, "https://%s" HTTP_PORT, host);
+  return ask_node(&(struct client_options){.node = node, .secret_file = SETUP_SECRET}, view);
+}
+
 /* Fetches the view of the node at that host, unless that is this host's node. The caller closes the view.
  *
  * Behind NAT, a foreign address may lead back to this host, and a copy has the ids of its original. So the
  * uptime tells the two processes apart. */
 static bool ask_other_node(const struct setup *setup, const char *host, struct cluster_view *view) {
-  char node[HTTP_NODE_MAX];
   struct cluster_view before = {0}, after = {0};
-  snprintf(node, sizeof node, "https://%s" HTTP_PORT, host);
   /* A copy has the keys of its original, so the files of this host will do. */
-  const struct client_options other = {.node = node, .secret_file = SETUP_SECRET};
-  if (host_is_local(host) || !ask_node(&other, view)) return false;
+  if (host_is_local(host) || !ask_node_at(host, view)) return false;
   if (!setup->is_running) return true;
-  const bool has_before = ask_node(&own_node, &before), is_answered = ask_node(&other, view);
+  const bool has_before = ask_node(&own_node, &before), is_answered = ask_node_at(host, view);
   const bool is_own = has_before && ask_node(&own_node, &after) && strcmp(before.self, view->self) == 0 &&
                       before.uptime_ms.n <= view->uptime_ms.n && view->uptime_ms.n <= after.uptime_ms.n;
   cluster_view_close(&before);
@@ -92,18 +101,15 @@ static const char *find_twin(struct setup *setup, const char *id, char previous[
 }
 
 /* Fetches the leader's view through one host. Otherwise it appends a line to `problems`. */
-static bool ask_host(const char *host, struct client_options options, struct cluster_view *view,
+static bool ask_host(const char *host, const struct client_options *options, struct cluster_view *view,
                      struct bytes *problems) {
-  char node[HTTP_NODE_MAX];
   struct client client;
-  snprintf(node, sizeof node, "https://%s" HTTP_PORT, host);
-  options.node = node;
-  client_open(&client, "setup", &options);
+  client_open(&client, "setup", options);
   cluster_view_close(view);
   const bool is_answered = client_find_leader(&client, view);
   if (is_answered)
     bytes_printf(problems, "\n  %s knows no leader: see 'sudo coracle status' there", host);
-  else if (strstr(client.error, options.ca) != NULL)
+  else if (strstr(client.error, options->ca) != NULL)
     bytes_printf(
         problems,
         "\n  %s has another certificate authority: the join file is from another cluster, or out of date",
@@ -151,25 +157,40 @@ bool nodes_check_name(struct setup *setup) {
                     setup->host, setup->host);
 }
 
-bool nodes_find_cluster(struct setup *setup) {
-  char ca[FD_PATH_MAX], secret[FD_PATH_MAX];
+/* Fetches the leader's view through a host, and that host's own view, with the keys of the join file. The
+ * two differ on a running copy of the leader, where the leader's name may lead to the copy. */
+static bool ask_cluster(struct setup *setup, const char *host, struct bytes *problems) {
+  char node[HTTP_NODE_MAX], ca[FD_PATH_MAX], secret[FD_PATH_MAX];
+  snprintf(node, sizeof node, "https://%s" HTTP_PORT, host);
+  const struct client_options options = {.node = node, .ca = ca, .secret_file = secret};
   const int ca_fd = open_planned(&setup->files[FILE_CA], ca);
   if (ca_fd < 0) return false;
   const int secret_fd = open_planned(&setup->files[FILE_SECRET], secret);
+  const bool is_found = secret_fd >= 0 && ask_host(host, &options, &setup->cluster, problems) &&
+                        ask_node(&options, &setup->contact_view);
+  close(ca_fd);
+  if (secret_fd >= 0) close(secret_fd);
+  return is_found;
+}
+
+bool nodes_find_cluster(struct setup *setup) {
   struct bytes problems = {0};
-  bool is_found = false;
-  for (size_t i = 0; i < setup->hosts_n && secret_fd >= 0 && !is_found; i++)
-    if (setup->is_repeated || strcmp(setup->hosts[i], setup->host) != 0)
-      is_found = ask_host(setup->hosts[i], (struct client_options){.ca = ca, .secret_file = secret},
-                          &setup->cluster, &problems);
-  if (!is_found && secret_fd >= 0)
+  /* Names that may lead to this host come last, since a copy's node would answer for the cluster. */
+  for (int round = 0; round < 2; round++)
+    for (size_t i = 0; i < setup->hosts_n && setup->contact == NULL; i++) {
+      const char *host = setup->hosts[i];
+      const bool is_own = strcmp(host, setup->host) == 0;
+      if (is_own && !setup->is_repeated) continue;
+      const bool is_late =
+          setup->is_repeated && (is_own || host_is_local(host) || host_is_only_loopback(host));
+      if (is_late == (round == 1) && ask_cluster(setup, host, &problems)) setup->contact = host;
+    }
+  if (setup->contact == NULL)
     setup_fail("found no cluster that fits the join file:%s\nThe cluster must be running on another host, "
                "and " OPEN_PORTS ".",
                bytes_text(&problems));
   bytes_close(&problems);
-  close(ca_fd);
-  if (secret_fd >= 0) close(secret_fd);
-  return is_found;
+  return setup->contact != NULL;
 }
 
 /* ---- This host's data ---- */
@@ -197,24 +218,72 @@ static bool sets_aside(struct setup *setup) {
   return setup->has_unfit_data;
 }
 
-/* Checks a data directory of the cluster that this host joins. */
-static bool check_membership(struct setup *setup, uint64_t id, const char *id_text) {
-  const struct cluster_member *member = cluster_view_member(&setup->cluster, id_text);
-  struct recovery data = {0};
-  if (member != NULL) return check_role(setup, member);
-  if (!cluster_view_is_leaders(&setup->cluster)) return true; /* a follower's list may be out of date */
-  if (!summarize_data(setup, &data)) return false;
-  /* A node that its own log does not name yet is still joining. */
-  return coracle_raft_configuration_find(&data.configuration, id) == NULL || sets_aside(setup) ||
-         setup_fail("%s belongs to a member that the cluster has removed. Pass --set-aside, which moves that "
-                    "directory away and joins as a new member",
-                    setup->data_dir);
-}
-
 static bool keeps_member_name(struct setup *setup, const char *id) {
   const struct cluster_member *member = cluster_view_member(&setup->cluster, id);
   return member != NULL &&
          strcmp(member->name, SETTING(&setup->files[FILE_SETTINGS].planned, "CORACLE_NAME")) == 0;
+}
+
+/* Tells whether the node would elect itself, although the cluster has other voters. A sole voter logs each
+ * promotion itself, so only an earlier copy of its directory can lack one. */
+static bool would_lead_alone(const struct setup *setup, const struct recovery *data, const char *id) {
+  const struct coracle_raft_member *own = coracle_raft_configuration_find(&data->configuration, data->id);
+  const struct cluster_member *member = cluster_view_member(&setup->contact_view, id);
+  size_t voters_n = 0;
+  for (size_t i = 0; i < data->configuration.members_n; i++) voters_n += data->configuration.members[i].voter;
+  return own != NULL && own->voter && voters_n == 1 &&
+         setup->contact_view.voters_n > (member != NULL && member->votes ? 1 : 0);
+}
+
+static bool is_in_contact(const struct cluster_view *view, const char *id) {
+  const struct cluster_member *member = cluster_view_member(view, id);
+  return strcmp(view->leader, id) == 0 || (member != NULL && member->contact == CLUSTER_CONTACT_UP);
+}
+
+/* Tells whether the cluster keeps hearing from that id. This host's node may have stopped a moment ago. */
+static bool stays_in_contact(struct setup *setup, const char *id) {
+  const uint64_t deadline_ms =
+      clock_now_ms() + smaller_of(setup->options.timeout_ms, (uint64_t)clock_stretch_ms(NOTICE_MS));
+  struct bytes problems = {0};
+  while (is_in_contact(&setup->cluster, id) && clock_now_ms() < deadline_ms) {
+    clock_pause_ms(SETUP_POLL_MS);
+    ask_cluster(setup, setup->contact, &problems);
+  }
+  bytes_close(&problems);
+  return is_in_contact(&setup->cluster, id);
+}
+
+/* Checks a data directory of the cluster that this host joins, if no other host has answered with its id. */
+static bool check_membership(struct setup *setup, const char *id) {
+  const bool is_member = cluster_view_member(&setup->cluster, id) != NULL;
+  const bool wants_new_member = is_member && setup->options.set_aside && !keeps_member_name(setup, id);
+  struct recovery data = {0};
+  if (!setup->is_running && wants_new_member) return sets_aside(setup);
+  if (!setup->is_running && stays_in_contact(setup, id))
+    return setup_fail("this host's node is stopped, but the cluster hears from a node with its id, so this "
+                      "host is a copy. Correct its /etc/hosts, and make it a new member: " NEW_MEMBER);
+  if (setup->cluster.leader == NULL)
+    return setup_fail("%s no longer answers: repeat this command", setup->contact);
+  if (!summarize_data(setup, &data)) return false;
+  if (would_lead_alone(setup, &data, id))
+    return sets_aside(setup) ||
+           setup_fail("%s is a copy from the time when the cluster had one voter, and its node would lead a "
+                      "second cluster. Stop the node now. Then make it a new member: " NEW_MEMBER,
+                      setup->data_dir);
+
+  const struct cluster_member *member = cluster_view_member(&setup->cluster, id);
+  if (member != NULL)
+    return check_role(setup, member) &&
+           (!wants_new_member || /* the cluster may need the running node for its majority */
+            setup_fail("this host runs the member %s. To make it a new member, stop the node first. To "
+                       "rename the member, leave out --set-aside",
+                       member->name));
+  if (!cluster_view_is_leaders(&setup->cluster)) return true; /* a follower's list may be out of date */
+  /* A node that its own log does not name yet is still joining. */
+  return coracle_raft_configuration_find(&data.configuration, data.id) == NULL || sets_aside(setup) ||
+         setup_fail("%s belongs to a member that the cluster has removed. Pass --set-aside, which moves that "
+                    "directory away and joins as a new member",
+                    setup->data_dir);
 }
 
 bool nodes_check_data(struct setup *setup) {
@@ -236,10 +305,9 @@ bool nodes_check_data(struct setup *setup) {
   if (twin != NULL)
     return (!keeps_member_name(setup, id) && sets_aside(setup)) ||
            setup_fail("%s answers with the id of this host's node, so one of the two hosts is a copy of the "
-                      "other. On the copy, stop the node now. Then make it a new member: 'coracle setup "
-                      "--join FILE --set-aside --host NAME', with the copy's own name",
+                      "other. On the copy, stop the node now. Then make it a new member: " NEW_MEMBER,
                       twin);
-  if (is_of_cluster) return check_membership(setup, owner.id, id);
+  if (is_of_cluster) return check_membership(setup, id);
 
   if (!joins && setup->is_repeated) {
     if (cluster_id_is_none(owner.cluster))
@@ -387,7 +455,10 @@ static bool is_settled(const struct setup *setup, struct client *client) {
       (setup->options.join != NULL && strcmp(view.cluster_id, setup->cluster.cluster_id) != 0))
     is_ready = client_fail(client, "It has not met the cluster's leader.");
   else if (has_vacancy && !self->votes && !self->standby)
-    is_ready = client_fail(client, "It has no vote yet; 'sudo coracle members' says why.");
+    is_ready = cluster_view_is_leaders(&view)
+                   ? client_fail(client, "It has no vote yet; 'sudo coracle members' says why.")
+                   : client_fail(client, "This host cannot reach the leader at %s; check /etc/hosts.",
+                                 view.leader_url);
   else
     fprintf(stderr, "The node runs at https://%s" HTTP_PORT ", as %s. The cluster has %zu of %d voters.\n",
             setup->host, cluster_text_role(self), view.voters_n, (int)view.size.n);
@@ -411,4 +482,29 @@ bool nodes_await_own(const struct setup *setup) {
         client.error, host_is_only_loopback(setup->host) ? "\n" NAT_REMEDY : "");
   client_close(&client);
   return is_ready;
+}
+
+static bool has_other_leader(const struct setup *setup) {
+  struct cluster_view own = {0}, other = {0};
+  bool differs = ask_node(&own_node, &own) && own.leader[0] != '\0' && ask_node_at(setup->contact, &other);
+  if (differs && other.leader[0] == '\0') /* a copy that leads alone can shut the real leader out */
+    differs = own.voters_n == 1 && other.voters_n > 1;
+  else if (differs) /* a copy of the leader has its id, so the term counts too */
+    differs = strcmp(own.leader, other.leader) != 0 || own.term.n != other.term.n;
+  cluster_view_close(&own);
+  cluster_view_close(&other);
+  return differs;
+}
+
+bool nodes_check_leader(const struct setup *setup) {
+  const uint64_t deadline_ms = clock_now_ms() + (uint64_t)clock_stretch_ms(NOTICE_MS);
+  while (has_other_leader(setup)) {
+    if (clock_now_ms() >= deadline_ms)
+      return systemd_run(setup, "disable --now coracle") &&
+             setup_fail("this host's node had another leader than %s, so it was stopped. If this host is a "
+                        "copy, make it a new member: " NEW_MEMBER,
+                        setup->contact);
+    clock_pause_ms(SETUP_POLL_MS);
+  }
+  return true;
 }

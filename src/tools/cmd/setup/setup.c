@@ -77,7 +77,8 @@ static const struct option OPTIONS[] = {
         .has_no_variable = true,
         .help = "With --join, rename the data directory if the node cannot join with it, and join as a new "
                 "member. That is the case if the directory belongs to another cluster or to a removed "
-                "member, or is a copy of a running node's. Nothing is deleted.",
+                "member, or is a copy of a member's. A stopped member's directory counts as a copy if --host "
+                "gives another name. Nothing is deleted.",
     },
     {
         FLAG_OPTION("dry-run", FIELD(dry_run)),
@@ -367,7 +368,10 @@ static bool run(struct setup *setup) {
   if (!apply(setup)) return false;
   claim_end(setup);
   if (!systemd_run(setup, "enable --now coracle")) return false;
-  if (setup->has_systemd && !nodes_await_own(setup)) return false;
+  if (setup->has_systemd) {
+    const bool is_ready = nodes_await_own(setup);
+    if ((setup->options.join != NULL && !nodes_check_leader(setup)) || !is_ready) return false;
+  }
   print_next_steps(setup);
   return true;
 }
@@ -387,6 +391,7 @@ int setup_command(int argc, char **argv) {
   claim_end(setup);
   setup_files_close(setup);
   cluster_view_close(&setup->cluster);
+  cluster_view_close(&setup->contact_view);
   free(setup);
   return is_done ? 0 : 1;
 }
