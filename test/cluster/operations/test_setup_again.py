@@ -104,3 +104,10 @@ def test_the_first_host_becomes_a_standby(machines):
     db1.type("cp /etc/coracle/authority.key /etc/coracle/authority.key.tmp-Ab12Cd")
     assert "as standby" in db1.type(f"{JOIN} --standby --set-aside 2>&1", file)
     assert "tmp" not in db1.type("ls /etc/coracle")
+
+    db3 = machines["db3"]  # It has a cluster of its own, whose keys stay with its data.
+    db3.type("apt install; coracle setup db3")
+    keys = "sha256sum secret authority.*; stat -c '%a %U %G' secret authority.*"
+    before = db3.type(f"cd /etc/coracle; {keys}")
+    db3.type(f"{JOIN} --set-aside", file)
+    assert db3.type(f"cd /var/lib/coracle/main.old-*; {keys}; coracle recover . --into ~/new --yes >&2") == before

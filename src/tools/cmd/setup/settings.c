@@ -138,6 +138,38 @@ void setup_files_remove_unfinished(const struct setup *setup) {
   }
 }
 
+/* The service's user may have put a link at that path, so the file is always a new one. Returns 0 or an errno
+ * value. */
+static int write_copy(const struct setup_file *file, const char *path) {
+  struct stat old;
+  if (stat(file->path, &old) != 0 || (unlink(path) != 0 && errno != ENOENT)) return errno;
+  const int fd = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
+  if (fd < 0) return errno;
+  int error = files_write_all(fd, file->found.data, file->found.n);
+  if (error == 0 &&
+      (fchown(fd, old.st_uid, old.st_gid) != 0 || fchmod(fd, old.st_mode & 0777) != 0 || fsync(fd) != 0))
+    error = errno;
+  close(fd);
+  return error;
+}
+
+bool setup_files_keep_keys(const struct setup *setup) {
+  bool is_kept = true;
+  for (int kind = FILE_SECRET; kind <= FILE_CA && is_kept; kind++) {
+    const struct setup_file *file = &setup->files[kind];
+    if (file->found.n == 0 || !differs(file)) continue;
+    struct bytes path = {0};
+    bytes_printf(&path, "%s%s", setup->data_dir, strrchr(file->path, '/'));
+    const int error = write_copy(file, bytes_text(&path));
+    if (error == 0)
+      fprintf(stderr, "Kept a copy of the old %s with the old data.\n", file->path);
+    else
+      is_kept = setup_fail("cannot copy %s to %s: %s", file->path, bytes_text(&path), strerror(error));
+    bytes_close(&path);
+  }
+  return is_kept;
+}
+
 bool setup_files_write(struct setup *setup, enum setup_file_kind first, enum setup_file_kind last) {
   struct client errors = {0};
   if (mkdir(SETUP_FOLDER, 0755) != 0 && errno != EEXIST)

@@ -303,7 +303,7 @@ static bool prepare_data_directory(const struct setup *setup) {
   char path[SETUP_VALUE_MAX];
   if (setup->options.join != NULL && setup->has_unused_cluster && !set_unused_cluster_aside(setup))
     return false;
-  if (setup->has_unfit_data && !set_unfit_data_aside(setup)) return false;
+  if (setup->has_unfit_data && !(setup_files_keep_keys(setup) && set_unfit_data_aside(setup))) return false;
   memcpy(path, setup->data_dir, sizeof path);
   return make_service_directory(setup, dirname(path)) && make_service_directory(setup, setup->data_dir);
 }

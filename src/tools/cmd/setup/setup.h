@@ -79,6 +79,8 @@ bool setup_files_differ(const struct setup *);
 void setup_files_show(struct setup *);
 /* Deletes the temporary files of a run that was killed. They may hold keys. */
 void setup_files_remove_unfinished(const struct setup *);
+/* Copies the keys that the plan replaces into the data directory, which is about to be set aside. */
+bool setup_files_keep_keys(const struct setup *);
 bool setup_files_write(struct setup *, enum setup_file_kind first, enum setup_file_kind last);
 void setup_files_close(struct setup *);
 
