@@ -193,6 +193,26 @@ static bool may_have_nightly_backups(const struct cluster_view *view) {
   return view->backup_time[0] != '\0' || strncmp(view->leader_url, "https:", strlen("https:")) == 0;
 }
 
+/* Tells whether the members that stay can have a majority, if each learner that runs gets a vote. */
+static bool leaves_majority(struct client *client, const struct option_arguments *names,
+                            const struct cluster_view *view) {
+  /* In a cluster of size 1, no learner gets a vote to which the leader could hand over. */
+  const bool promotes = view->size.n != 1;
+  size_t working = 0, silent = 0;
+  for (size_t i = 0; i < view->members_n; i++) {
+    const struct cluster_member *member = &view->members[i];
+    bool stays = true;
+    for (size_t k = 0; k < names->n; k++)
+      stays = stays && client_find_member(client, view, names->at[k]) != member;
+    if (!stays) continue;
+    if (member->contact == CLUSTER_CONTACT_SILENT)
+      silent += member->votes;
+    else
+      working += member->votes || (promotes && !member->standby);
+  }
+  return working > silent;
+}
+
 /* Lists the names in the order of their removal. The leader comes last, so that it hands over to a voter that
  * stays. */
 static bool order_removals(struct client *client, const struct option_arguments *names,
@@ -210,6 +230,9 @@ static bool order_removals(struct client *client, const struct option_arguments 
       order->at[order->n++] = names->at[i];
   }
   if (names->n == view->members_n) return client_fail(client, "a cluster needs a member: leave one out");
+  if (!leaves_majority(client, names, view))
+    return client_fail(client, "the remaining members would have no majority of running voters, so none was "
+                               "removed. See 'coracle members', and first start or add a voter that stays");
   if (leader != NULL) order->at[order->n++] = leader;
   return true;
 }

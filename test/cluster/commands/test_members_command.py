@@ -235,6 +235,23 @@ def test_several_members_are_checked_before_any_is_removed(a, tmp_path):
         check(run(tmp_path, "remove", *names.split(), "--node", a.address), 1, "", f"coracle remove: {why}\n")
 
 
+@pytest.mark.parametrize(
+    "names, last, size",
+    [
+        ("a b c", member("d", "learner", standby=True), 3),
+        ("a b c", member("d", "learner", up=False), 3),
+        ("a b c", member("d", "learner"), 1),
+        ("b c", member("d", up=False), 4),
+    ],
+)
+def test_several_members_are_removed_only_if_a_majority_stays(names, last, size, a, tmp_path):
+    role = "learner" if size == 1 else "voter"
+    a.replies["GET", VIEW] = ok(a.view([a.member(), member("b", role), member("c", role), last], size=size))
+    done = run(tmp_path, "remove", *names.split(), "--node", a.address)
+    assert done.returncode == 1 and "no majority of running voters, so none was removed" in done.stderr
+    assert a.asked == [f"GET {VIEW}"]
+
+
 def test_the_next_removal_waits_for_a_promotion(a, tmp_path):
     after = [a.member(), member("c"), member("d", "learner")]
     a.replies["GET", VIEW] = ok(a.view([*after, member("b")], size=3))
