@@ -220,7 +220,12 @@ static bool order_removals(struct client *client, const struct option_arguments 
   const char *leader = NULL;
   for (size_t i = 0; i < names->n; i++) {
     const struct cluster_member *member = client_find_member(client, view, names->at[i]);
-    if (member == NULL) return false;
+    if (member == NULL) {
+      char error[sizeof client->error];
+      memcpy(error, client->error, sizeof error);
+      return client_fail(client, "%s. None was removed now: leave out the names that are already gone",
+                         error);
+    }
     for (size_t k = 0; k < i; k++)
       if (client_find_member(client, view, names->at[k]) == member)
         return client_fail(client, "%s is named twice", member->name);
@@ -290,7 +295,8 @@ int remove_command(int argc, char **argv) {
       .summary = "Removes a member, given by name or id, from the cluster, so that it no longer counts "
                  "towards the majority. A waiting learner is then promoted to voter. Asks for confirmation "
                  "if the member is running. Fails if the cluster would lose its majority. Several members "
-                 "are removed one at a time. If the leader is among them, it hands over and is removed last.",
+                 "are removed one at a time. A leader that is named with others hands over and is removed "
+                 "last. To remove only the leader, first use 'coracle lead'.",
       OPTION_TABLE(CHANGE_OPTIONS),
       .argument = "NAME_OR_ID...",
       .argument_offset = offsetof(struct membership_options, names),

@@ -228,7 +228,8 @@ def test_a_leader_is_not_removed(a, tmp_path):
 def test_several_members_are_checked_before_any_is_removed(a, tmp_path):
     a.replies["GET", VIEW] = ok(a.view([a.member(), member("b"), member("c")], size=3))
     for names, why in (
-        ("b x", "the cluster has no member x; its members are a, b, c"),
+        ("b x", "the cluster has no member x; its members are a, b, c. "
+                "None was removed now: leave out the names that are already gone"),
         ("b b", "b is named twice"),
         ("a b c", "a cluster needs a member: leave one out"),
     ):
@@ -258,6 +259,7 @@ def test_the_next_removal_waits_for_a_promotion(a, tmp_path):
     a.replies["DELETE", "/v1/cluster/members/b"] = ok(a.view(after, size=3))
     done = run(tmp_path, "remove", "a", "b", "c", "--node", a.address, "--wait-ms=0")
     assert done.returncode == 1 and "c was not removed, because a learner has yet to get its vote" in done.stderr
+    assert done.stdout.startswith("b (bbbbbbbbbbbbbbbb) was removed from the cluster\n")
     assert [asked for asked in a.asked if not asked.startswith("GET")] == ["DELETE /v1/cluster/members/b"]
 
 
