@@ -438,7 +438,7 @@ bool nodes_create_cluster(const struct setup *setup) {
 
 /* Tells whether this host's node is ready, and has the vote that it can get. Otherwise client->error says
  * why. */
-static bool is_settled(const struct setup *setup, struct client *client) {
+static bool is_settled(struct setup *setup, struct client *client) {
   struct cluster_view own = {0}, view = {0};
   client_next_node(client);             /* back from the leader */
   client->credentials.is_needed = true; /* without credentials, /readyz gives no reason */
@@ -462,20 +462,32 @@ static bool is_settled(const struct setup *setup, struct client *client) {
   else
     fprintf(stderr, "The node runs at https://%s" HTTP_PORT ", as %s. The cluster has %zu of %d voters.\n",
             setup->host, cluster_text_role(self), view.voters_n, (int)view.size.n);
+  if (is_ready && setup->options.join == NULL) {
+    setup->cluster = view;
+    view = (struct cluster_view){0};
+  }
 done:
   cluster_view_close(&own);
   cluster_view_close(&view);
   return is_ready;
 }
 
-bool nodes_await_own(const struct setup *setup) {
+/* /readyz has no code for this reason. */
+static bool is_removed(const struct client *client) {
+  return strstr(client->error, "this node was removed") != NULL;
+}
+
+bool nodes_await_own(struct setup *setup) {
   const uint64_t deadline_ms = clock_now_ms() + setup->options.timeout_ms;
   struct client client;
   bool is_ready;
   client_open(&client, "setup", &own_node);
-  while (!(is_ready = is_settled(setup, &client)) && clock_now_ms() < deadline_ms)
+  while (!(is_ready = is_settled(setup, &client)) && !is_removed(&client) && clock_now_ms() < deadline_ms)
     clock_pause_ms(SETUP_POLL_MS);
-  if (!is_ready)
+  if (!is_ready && is_removed(&client))
+    setup_fail("the cluster has removed this host's node. To join as a new member, use 'coracle setup --join "
+               "FILE --set-aside'");
+  else if (!is_ready)
     setup_fail(
         "the node is not ready yet: %s\n" OPEN_PORTS
         ". The node keeps trying: see 'journalctl -u coracle', or repeat this command to wait again.%s",

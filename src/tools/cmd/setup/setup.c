@@ -327,6 +327,16 @@ static bool apply(struct setup *setup) {
   return setup_files_write(setup, FILE_SETTINGS, FILE_SETTINGS);
 }
 
+static bool is_member(const struct setup *setup, const char *host) {
+  struct bytes name = {0};
+  bool is_found = false;
+  host_node_name(host, &name);
+  for (size_t i = 0; i < setup->cluster.members_n; i++)
+    is_found = is_found || strcmp(setup->cluster.members[i].name, bytes_text(&name)) == 0;
+  bytes_close(&name);
+  return is_found;
+}
+
 static void print_next_steps(const struct setup *setup) {
   if (!setup->has_systemd && !setup->is_running) {
     fprintf(stderr,
@@ -342,12 +352,13 @@ static void print_next_steps(const struct setup *setup) {
           stderr);
   if (setup->options.join != NULL) return;
   fputs("\nClients need a token, and a copy of " TRANSPORT_CA ".\n", stderr);
-  if (setup->hosts_n > 1) fputs("Add each host that has not joined yet:\n", stderr);
+  const char *heading = "Add each host that has not joined yet:\n";
   for (size_t i = 0; i < setup->hosts_n; i++) {
     const char *host = setup->hosts[i] + strspn(setup->hosts[i], "[");
-    if (strcmp(setup->hosts[i], setup->host) != 0)
-      fprintf(stderr, "  sudo coracle setup --invite | ssh root@%.*s coracle setup --join -\n",
-              (int)strcspn(host, "]"), host);
+    if (strcmp(setup->hosts[i], setup->host) == 0 || is_member(setup, setup->hosts[i])) continue;
+    fprintf(stderr, "%s  sudo coracle setup --invite | ssh root@%.*s coracle setup --join -\n", heading,
+            (int)strcspn(host, "]"), host);
+    heading = "";
   }
 }
 

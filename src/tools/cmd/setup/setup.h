@@ -57,12 +57,12 @@ struct setup {
   uid_t user; /* of the service */
   gid_t group;
   bool has_systemd;
-  bool is_repeated;                 /* this command has configured the host before */
-  bool is_running;                  /* a node uses the data directory */
-  bool has_unused_cluster;          /* the directory has a cluster of one node, which never got a write */
-  bool has_unfit_data;              /* the node cannot join with the directory, and --set-aside moves it */
-  struct cluster_view cluster;      /* of the cluster to join; empty without --join */
-  const char *contact;              /* the one of `hosts` through which that cluster was found */
+  bool is_repeated;            /* this command has configured the host before */
+  bool is_running;             /* a node uses the data directory */
+  bool has_unused_cluster;     /* the directory has a cluster of one node, which never got a write */
+  bool has_unfit_data;         /* the node cannot join with the directory, and --set-aside moves it */
+  struct cluster_view cluster; /* of the cluster to join; without --join, empty until the node is ready */
+  const char *contact;         /* the one of `hosts` through which that cluster was found */
   struct cluster_view contact_view; /* that host's own */
   struct claim *claim;              /* owned; NULL unless this host is creating a cluster */
 };
@@ -130,8 +130,9 @@ bool nodes_check_data(struct setup *);
 bool nodes_check_instances(const struct setup *);
 /* Creates the cluster on loopback, closes it, and prints its first token. */
 bool nodes_create_cluster(const struct setup *);
-/* Waits until this host's node answers reads, and has its vote if one is vacant. */
-bool nodes_await_own(const struct setup *);
+/* Waits until this host's node answers reads, and has its vote if one is vacant. Without --join, it
+ * sets setup->cluster. */
+bool nodes_await_own(struct setup *);
 /* Checks that this host's node has the leader of the cluster that it joins. Otherwise it stops the node. */
 bool nodes_check_leader(const struct setup *);
 
