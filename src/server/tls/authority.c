@@ -207,9 +207,6 @@ static struct tls_identity *issue_for(const struct issuer *issuer, const char *n
 
   if (verify(openssl->SSL_CTX_get0_certificate(identity->context), issuer->text->text) != X509_V_OK)
     identity->issuer_flaw = &unverified;
-  /* Each certificate has a new key. It differs from the last one only if its authority or its names do. */
-  memcpy(identity->texts_hash[0], issuer->authority->texts_hash[0], sizeof identity->texts_hash[0]);
-  openssl->SHA256((const uint8_t *)names, strlen(names), identity->texts_hash[1]);
   return identity;
 }
 
@@ -275,6 +272,13 @@ struct tls_identity *tls_identity_issue(const struct tls_text *text, const char 
     identity = issue_for(&issuer, bytes_text(&permitted), why);
     if (identity != NULL && host != NULL && !tls_identity_is_for(identity, host))
       identity->issuer_flaw = &excludes_host;
+  }
+  /* Each certificate has a new key. It differs from the last one only if its authority or its host does.
+   * The addresses do not count, since those of containers come and go. */
+  if (identity != NULL) {
+    const char *name = host != NULL ? host : "";
+    memcpy(identity->texts_hash[0], authority->texts_hash[0], sizeof identity->texts_hash[0]);
+    openssl->SHA256((const uint8_t *)name, strlen(name), identity->texts_hash[1]);
   }
   bytes_close(&permitted);
   bytes_close(&names);
