@@ -6,6 +6,7 @@ import resource
 
 import pytest
 from client import wait_until
+from cluster import STEADY
 from full_nodes import MIB, cap, check_indexes, count, declare, fill
 from lines import check_created, import_lines, make_lines, wait_settled
 from process import is_sanitized, run
@@ -125,7 +126,7 @@ def test_a_follower_says_how_much_memory_a_snapshot_needs(make_cluster):
 
 def test_a_smaller_follower_survives_large_transactions(make_cluster):
     """Method: each transaction of 1 KB makes an entry of 4 MB, and the follower has less free than its copies need."""
-    cluster = make_cluster(3, ["--compact-bytes", str(4 * MIB)])
+    cluster = make_cluster(3, ["--compact-bytes", str(4 * MIB), *STEADY])
     leader, larger, smaller = cluster.nodes
     for node, mebibytes in zip(cluster.nodes, (256, 256, 40)):
         cap(node, mebibytes)
