@@ -273,7 +273,7 @@ enum shortage {
 
 /* The memory for the next committed entry, and for the next chunk of an image. */
 struct entry_memory {
-  uint64_t measured_bytes;      /* replica_essential_bytes() when the account was set */
+  uint64_t measured_bytes;      /* of the store and an incoming image, when the account was set */
   uint64_t copied_bytes;        /* the copies of large entries may have taken so much since then */
   uint64_t overdrawn_bytes;     /* entries have taken so much beyond the account */
   uint64_t index;               /* of the entry that the next five fields describe */

@@ -37,12 +37,22 @@ uint64_t replica_essential_bytes(const struct replica *r) {
          KEY_BYTES * store_idempotency_key_count(r->store) + store_unique_memory_bytes(r->store);
 }
 
+static uint64_t incoming_unique_bytes(const struct replica *r) {
+  const struct image_decoder *incoming = r->snapshots.incoming;
+  return incoming != NULL ? store_unique_memory_bytes(image_decoder_store(incoming)) : 0;
+}
+
+/* A restarted node may still apply its log while an image comes in, so both draw on the account. */
+static uint64_t drawing_bytes(const struct replica *r) {
+  return replica_essential_bytes(r) + incoming_unique_bytes(r);
+}
+
 uint64_t replica_memory_left(const struct replica *r, enum memory_use use) {
-  return beyond(r->account.left[use], beyond(replica_essential_bytes(r), r->memory.measured_bytes));
+  return beyond(r->account.left[use], beyond(drawing_bytes(r), r->memory.measured_bytes));
 }
 
 void entry_memory_reset(struct replica *r) {
-  r->memory = (struct entry_memory){.measured_bytes = replica_essential_bytes(r)};
+  r->memory = (struct entry_memory){.measured_bytes = drawing_bytes(r)};
 }
 
 void replica_save_memory(struct replica *r, bool is_short, uint64_t max_bytes) {
@@ -54,9 +64,7 @@ void replica_save_memory(struct replica *r, bool is_short, uint64_t max_bytes) {
 /* ---- Incoming images ---- */
 
 static uint64_t unique_bytes(const struct replica *r) {
-  const struct image_decoder *incoming = r->snapshots.incoming;
-  return store_unique_memory_bytes(r->store) +
-         (incoming != NULL ? store_unique_memory_bytes(image_decoder_store(incoming)) : 0);
+  return store_unique_memory_bytes(r->store) + incoming_unique_bytes(r);
 }
 
 static uint64_t left_for_chunks(const struct replica *r) {
@@ -80,6 +88,8 @@ void replica_announce_chunk(struct replica *r, const struct coracle_raft_message
 
 bool replica_lacks_memory(const struct replica *r) {
   if (r->memory.shortage != SHORTAGE_NONE && !r->is_emptied) return true;
+  /* The store cannot make room for an image until its own log is applied, which needs memory too. */
+  if (replica_is_behind(r) && replica_incoming_rest_bytes(r) > r->snapshots.left_bytes) return true;
   return r->memory.frame_bytes > 0 || r->memory.chunk_bytes > left_for_chunks(r);
 }
 
@@ -236,7 +246,7 @@ static void relieve_frame(struct replica *r) {
 void replica_set_account(struct replica *r, struct memory_account account) {
   const uint64_t left_bytes = account.left[MEMORY_FOR_ENTRIES];
   r->account = account;
-  r->memory.measured_bytes = replica_essential_bytes(r);
+  r->memory.measured_bytes = drawing_bytes(r);
   r->memory.copied_bytes = 0;
   if (left_bytes >= OVERDRAFT_BYTES) r->memory.overdrawn_bytes = 0;
   r->snapshots.unique_bytes_max = left_bytes == UINT64_MAX ? UINT64_MAX : unique_bytes(r) + left_bytes;

@@ -385,8 +385,8 @@ enum storage_condition shortage_of_storage(const struct node *);
 void index_shortages_log(struct node *);
 
 /* resources.c */
-/* Handles NODE_MEMORY. Returns true if the memory condition changed, so that paused streams may continue. */
-MUST_CHECK bool resources_update_memory(struct node *, uint64_t max_bytes, uint64_t left_bytes);
+/* Handles NODE_MEMORY. Paused streams may continue afterwards. */
+void resources_update_memory(struct node *, uint64_t max_bytes, uint64_t left_bytes);
 /* Logs a change of the disk's condition, and reports disk and memory to the leader. False: nothing is new. */
 bool resources_report_to_leader(struct node *);
 /* Logs a line if the process did not run for an election timeout or longer. */

@@ -446,7 +446,8 @@ void node_step(struct node *node, const struct node_event *event) {
   case NODE_MEMORY:
     if (event->data_bytes_max != 0) api_limit_data(node->api, event->data_bytes_max);
     connections_limit_memory(node->connections, event->max_bytes, event->left_bytes);
-    if (resources_update_memory(node, event->max_bytes, event->left_bytes)) consensus_heed_paused(node);
+    resources_update_memory(node, event->max_bytes, event->left_bytes);
+    consensus_heed_paused(node);
     capacity_update(node, event->max_bytes, event->left_bytes);
     index_shortages_log(node);
     handover_consider(node);

@@ -145,7 +145,7 @@ static void log_stopped_snapshot(struct node *node, uint64_t max_bytes, uint64_t
              received, bytes, (needed_bytes - smaller_of(needed_bytes, max_bytes)) / MIB + 1);
 }
 
-bool resources_update_memory(struct node *node, uint64_t max_bytes, uint64_t left_bytes) {
+void resources_update_memory(struct node *node, uint64_t max_bytes, uint64_t left_bytes) {
   static const char *const texts[] = {
       [STORAGE_FINE] = "is no longer low",
       [STORAGE_MEMORY_SHORT] = "is low: writes that add data are rejected",
@@ -182,10 +182,9 @@ bool resources_update_memory(struct node *node, uint64_t max_bytes, uint64_t lef
   replica_limit_memory(node->replica, budget_bytes, memory == STORAGE_MEMORY_OUT ? 0 : left_bytes);
   replica_save_memory(node->replica, memory != STORAGE_FINE || node->drops_log, max_bytes);
   consensus_limit_windows(node, free_bytes);
-  const bool was_stopped = replica_lacks_memory(node->replica);
   set_account(node, memory, max_bytes, unpromised_bytes);
   log_stopped_snapshot(node, max_bytes, free_bytes);
-  if (memory == before && waits_for_log_drop(node) == was_waiting) return was_stopped;
+  if (memory == before && waits_for_log_drop(node) == was_waiting) return;
   /* Near the memory limit the state changes with every snapshot, so the warning is rate-limited. */
   if (node->storage.memory_short && node->outbox.now_ms >= node->next_memory_warning_ms) {
     node->next_memory_warning_ms = node->outbox.now_ms + MEMORY_WARNING_INTERVAL_MS;
@@ -197,7 +196,6 @@ bool resources_update_memory(struct node *node, uint64_t max_bytes, uint64_t lef
   } else {
     outbox_log(&node->outbox, NODE_LOG_DEBUG, "memory %s", texts[memory]);
   }
-  return true;
 }
 
 bool node_wants_measurement(const struct node *node) {
