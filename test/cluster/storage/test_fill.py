@@ -165,7 +165,13 @@ def send_snapshot(client, plan):
     follower.kill()
     collection = client.draw.choice(filled(plan))
     rank = min(document.rank for document in collection.documents.values())
-    fill_requests.delete_ranks(client, collection, rank, rank + len(RANKS) // 30)  # at least one document
+    before = len(collection.documents)
+
+    def has_deleted():  # a former leader redirects the request
+        fill_requests.delete_ranks(client, collection, rank, rank + len(RANKS) // 30)
+        return len(collection.documents) < before
+
+    client.wait("a document is deleted", has_deleted)
     answer = client.insist("POST", "/v1/cluster/forget")
     assert answer.status == 202, answer
     client.wait("the others have dropped their logs", lambda: all(
