@@ -247,7 +247,8 @@ static void begin_attempt(struct checks *k, const struct exchange *x, size_t *bu
 }
 
 static bool is_too_costly(const struct checks *k, const struct scan *scan) {
-  return scan != NULL && k->examined + scan_work_in_documents(scan) + scan->counted_runs > CHECKS_EXAMINED_MAX;
+  return scan != NULL &&
+         k->examined + scan_work_in_documents(scan) + scan->counted_runs > CHECKS_EXAMINED_MAX;
 }
 
 static enum checks_verdict reject_as_too_costly(const struct exchange *x, struct scan *scan, size_t *budget,
