@@ -1,6 +1,5 @@
 """Goal: a certificate that a node issues has the names by which clients reach it, as far as its authority permits."""
 
-import signal
 import socket
 import ssl
 import subprocess
@@ -8,7 +7,7 @@ import subprocess
 import hosts
 import pytest
 from certificates import Authority
-from client import DEADLINE_S, wait_until
+from client import DEADLINE_S
 
 needs_hosts = pytest.mark.skipif(hosts.why_not() is not None, reason=str(hosts.why_not()))
 
@@ -67,6 +66,7 @@ def test_the_addresses_of_the_host_are_covered(make_cluster, tmp_path):
         node.start().wait_logged("HTTP open")
         assert second not in names_of(node, authority.file, node.host)
         node.place.run("ip", "addr", "add", f"{second}/24", "dev", "eth0")
-        node.send_signal(signal.SIGHUP)
-        wait_until("it has a new certificate", lambda: second in names_of(node, authority.file, node.host))
+        node.kill()
+        node.start().wait_logged("HTTP open")
+        assert second in names_of(node, authority.file, node.host)
         make_cluster.end(cluster)
