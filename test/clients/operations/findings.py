@@ -145,6 +145,7 @@ def test_an_index_that_does_not_fit(make_cluster):
         return "index_unavailable" in full_nodes.findings(node)
 
     wait_until("the index gives way", add_arrays)
+    wait_until("its memory is free", lambda: status(node).returncode == 0, every_s=0.2)
     assert_named([node], "lacks memory for the index slots.* Add memory", "CoracleNeedsAttention", "index_unavailable")
     set_memory(node, 2048 * MIB)
     assert_ended([node], "CoracleNeedsAttention", "index_unavailable")

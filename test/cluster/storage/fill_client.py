@@ -70,7 +70,7 @@ class Client:
 
     def find_leader(self):
         def look():
-            leaders = [node for node in self.cluster.running if node.about()["role"] == "leader"]
+            leaders = [node for node in self.cluster.running if node.about().get("role") == "leader"]
             return len(leaders) == 1 and leaders[0].get("/readyz").status == 200 and leaders[0]
 
         self.leader = self.wait("a node leads", look)
