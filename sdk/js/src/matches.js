@@ -20,6 +20,7 @@ import { parse, stringify } from './json.js';
 
 export const PAGE_MAX = 1000; // of a GET, and of any read before version 0.4.0
 export const LONG_PAGE_MAX = 50_000;
+const ONLY_COUNT = { Prefer: 'documents=none' };
 const URL_BYTES_MAX = 8192;
 const SHORT_URL_BYTES_MAX = 7000; // leaves room for the cursor in Link
 const WHERE_BYTES_MAX = 4096; // a read has 8 KiB for all but its `filter`
@@ -122,14 +123,15 @@ export async function fetchReads(db, reads, options) {
 /** The node is too old or lacks the memory, or a proxy passes only GET. @param {any} error */
 const isRefusedRead = (error) => hasCode(error, 'cluster_too_old') || (error?.status >= 400 && error.status < 500);
 
-/** Only a read of /v1/reads can count without finding a document, or return a long page. If it is refused, a GET with
- *  the nearest limit takes its place.
+/** Only a read of /v1/reads can return a long page. If it is refused, a GET with the highest limit takes its place.
+ *  A GET has a limit of at least 1, so a header tells the node that a count needs no document.
  *  @param {Coracle} db @param {Matches & {isGrouped?: boolean}} matches @returns {Promise<Page>} */
 export async function fetchPage(db, matches) {
   const { name, parameters, isGrouped, signal, attemptSeconds, retrySeconds } = matches;
   const options = { signal, attemptSeconds, retrySeconds };
+  const isCount = !isGrouped && parameters.limit === 0;
   const get = async (/** @type {string} */ url) => {
-    const { body, headers } = await db.request('GET', url, options);
+    const { body, headers } = await db.request('GET', url, isCount ? { ...options, headers: ONLY_COUNT } : options);
     const link = /(\?[^>]*)>; rel="next"/.exec(headers.get('Link') ?? '')?.[1];
     const next = new URLSearchParams(link).get('after');
     const examined = Number(/examined;desc=(\d+)/.exec(headers.get('Server-Timing') ?? '')?.[1] ?? 0);
@@ -137,7 +139,7 @@ export async function fetchPage(db, matches) {
   };
   const post = async (/** @type {Matches} */ page) => (await sendReads(db, [readOf(page)], options))[0];
   const isLong = !isGrouped && parameters.limit > PAGE_MAX;
-  if (isLong || (parameters.limit === 0 && parameters.count !== false)) {
+  if (isLong) {
     try {
       return await post(matches);
     } catch (error) {

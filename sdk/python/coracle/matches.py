@@ -103,10 +103,13 @@ async def _fetch_reads(db: _Cluster, reads: Sequence[Document]) -> Any:
 async def _fetch_page(db: _Cluster, query: _Query) -> Document:
     """Returns a page in the form of a read's result. That of a GET also tells how many documents were `examined`.
 
-    Only a read of /v1/reads can count without finding a document, or return a long page. If it is refused, a GET with
-    the nearest limit takes its place."""
+    Only a read of /v1/reads can return a long page. If it is refused, a GET with the highest limit takes its place.
+    A GET has a limit of at least 1, so a header tells the node that a count needs no document."""
+    limit = query.parameters["limit"]
+    options: Document = {"headers": {"Prefer": "documents=none"}} if limit == 0 and not query.is_grouped else {}
+
     async def get(url: str) -> Document:
-        _, headers, documents = await db._request("GET", url)
+        _, headers, documents = await db._request("GET", url, **options)
         cursor = _find_cursor(headers.get("Link", ""))
         examined = _find_examined(headers.get("Server-Timing", ""))
         return {
@@ -117,9 +120,8 @@ async def _fetch_page(db: _Cluster, query: _Query) -> Document:
     async def post() -> Document:
         return (await _send_reads(db, [query.as_read()]))[0]
 
-    limit = query.parameters["limit"]
     is_long = not query.is_grouped and limit > _PAGE_MAX
-    if is_long or (limit == 0 and query.parameters.get("count") is not False):
+    if is_long:
         try:
             return await post()
         except CoracleError as error:

@@ -39,9 +39,8 @@ async function scriptedServer(t, sign = SIGN, port = 0, host = '127.0.0.1') {
       for (let head; (head = /^(\w+) (\S+)[^]*?\r\n\r\n/.exec(input)); ) {
         const end = head[0].length + Number(/content-length: (\d+)/i.exec(head[0])?.[1] ?? 0);
         if (input.length < end) return;
-        const sent = input.slice(head[0].length, end);
         input = input.slice(end);
-        const request = { method: head[1], path: head[2], head: head[0], sent, socket, ahead: unanswered.length };
+        const request = { method: head[1], path: head[2], head: head[0], socket, ahead: unanswered.length };
         request.answer = (status = 200, body = { path: request.path }, more = '') => {
           const text = JSON.stringify(body);
           request.response ??= `HTTP/1.1 ${status} X\r\n${sign}${more}Content-Length: ${text.length}\r\n\r\n${text}`;
@@ -396,18 +395,14 @@ test('a process that was frozen takes a new connection', async (t) => {
 test('a lookup does not wait for reports', async (t) => {
   const server = await scriptedServer(t);
   const items = new Coracle(server.url, PATIENT).collection('c');
-  server.holds = ({ path, sent, answer }) =>
-    (path + sent).includes('year') || answer(200, sent ? { results: [{ documents: [], count: 0, next: null }] } : []);
-  // A page has its filter in the URL, and a count in the body.
-  for (const call of ['page', 'count']) {
-    const [controller, before] = [new AbortController(), server.requests.length];
-    const reports = times(100, (year) => items[call]({ year }, { signal: controller.signal }).catch(String));
-    await until(() => server.requests.length === before + 16);
-    await items[call]({ slug: 'a' });
-    assert.equal(server.requests.length, before + 17);
-    controller.abort('aborted');
-    assert.deepEqual(await Promise.all(reports), times(100, () => 'aborted'));
-  }
+  server.holds = ({ path, answer }) => path.includes('year') || answer(200, []);
+  const controller = new AbortController();
+  const reports = times(100, (year) => items.count({ year }, { signal: controller.signal }).catch(String));
+  await until(() => server.requests.length === 16);
+  await items.count({ slug: 'a' });
+  assert.equal(server.requests.length, 17);
+  controller.abort('aborted');
+  assert.deepEqual(await Promise.all(reports), times(100, () => 'aborted'));
 });
 
 // ---- Programs

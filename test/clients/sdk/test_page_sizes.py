@@ -31,10 +31,11 @@ def test_a_count_asks_for_no_document(connect, cluster, proxy, name):
     client.begin("transact").event()
     assert client.tx("count", name, high) == 4
     client.end()
-    assert limits_of(proxy) == [0] * 4
+    assert limits_of(proxy) == [1, 1, 0, 0]  # a GET takes no lower limit, so it has a header
 
-    proxy.once("POST", 403)
-    assert (call("count", high), limits_of(proxy)) == (4, [0, 1])
+    path = f"/v1/collections/{name}?rank:gt=40&limit=1"
+    answer = cluster.leader.request("GET", path, None, {"Prefer": "documents=none"})
+    assert (answer.json(), answer.headers["x-total-count"]) == ([], "4") and "link" not in answer.headers
 
 
 def test_pages_grow_only_without_an_index(connect, cluster, proxy, name):

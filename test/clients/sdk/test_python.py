@@ -162,7 +162,7 @@ def test_a_subclass_sees_every_request(cluster, name):
 
     with Traced(cluster.leader.url) as db, db.lock(name), db.transaction() as tx:
         tx.put(name, "a", {"n": db[name].count()})
-    assert methods == ["PUT", "POST", "POST", "DELETE"]
+    assert methods == ["PUT", "GET", "POST", "DELETE"]
 
 
 def test_a_blocking_call_behaves_like_plain_code(db, name):
@@ -455,7 +455,7 @@ def test_a_proxy_gets_one_request_at_a_time(cluster, proxy, name):
 
 def test_calls_that_hang_hold_back_no_other_lane(cluster, name):
     async def main():
-        async with Relay(cluster.leader, rb"hanging") as relay, AsyncCoracle(relay.url, attempt_seconds=600) as db:
+        async with Relay(cluster.leader, rb"/hanging") as relay, AsyncCoracle(relay.url, attempt_seconds=600) as db:
             async with db.lock(name, seconds=4) as lock:
                 calls = [call for n in range(1100) for call in (db["hanging"].put(n, {}), db["hanging"].count())]
                 hanging = asyncio.gather(*calls)
@@ -464,7 +464,7 @@ def test_calls_that_hang_hold_back_no_other_lane(cluster, name):
             assert await db[name].count() == 0, "a list of another shape does not wait"
             hanging.cancel()
             await asyncio.gather(hanging, return_exceptions=True)
-            assert sum(b"hanging" in b"".join(pieces) for pieces in relay.sent) == 16 + 4
+            assert sum(b"/hanging" in b"".join(pieces) for pieces in relay.sent) == 16 + 4
             assert await db[name].count() == 0, "cancelled calls give their places back"
 
     run(main())

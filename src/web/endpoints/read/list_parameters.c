@@ -545,6 +545,7 @@ bool list_parse_parameters(struct exchange *x) {
   /* A strict parser of the header takes none of these characters in a URL, but only > would end it. A long
    * URL keeps the others, since their escapes could make it too long to follow. */
   const bool has_url = x->request->target.n > 0; /* a read of POST /v1/reads has none */
+  listing->prefers_count = has_url && slice_is_caseless(preference_value(x->request, "documents"), "none");
   if (has_url) save_query_for_link(x->request, "<>\"", &listing->link);
   if (listing->link.n > LINK_BYTES_MAX - CURSOR_BYTES_USUAL)
     save_query_for_link(x->request, ">", &listing->link);

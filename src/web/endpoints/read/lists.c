@@ -199,7 +199,10 @@ static enum api_action begin_selection_page(struct exchange *x, const struct lis
   struct page_job *p = memory_zalloc(sizeof *p);
   reading_open(&p->reading, x);
   bytes_reserve(&p->reading.text, SHORT_PAGE_BYTES);
-  page_open(&p->page, &p->reading, x, x->collection, listing);
+  if (listing->prefers_count && !listing->selection.is_uncounted)
+    page_open_count(&p->page, &p->reading, x, x->collection, listing);
+  else
+    page_open(&p->page, &p->reading, x, x->collection, listing);
   if (!p->reading.has_failed) p->job.bytes = sizeof *p + page_memory_bytes(&p->page) + SHORT_PAGE_BYTES;
   struct response head = x->response;
   head.out = &p->head;
