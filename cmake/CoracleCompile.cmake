@@ -23,7 +23,8 @@ function(coracle_coverage target)
 endfunction()
 
 # coracle_align(TARGET): for modules whose short loops run for each document of a scan. Otherwise their speed
-# varies by a fifth with the address that the linker happens to give them.
+# varies by a fifth with the address that the linker happens to give them. For the same reason the functions
+# of that loop have the attribute `hot`, which puts them side by side.
 function(coracle_align target)
   target_compile_options(${target} PRIVATE -falign-functions=64 -falign-loops=32)
 endfunction()

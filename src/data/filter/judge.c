@@ -384,7 +384,7 @@ static bool can_sift(struct slice document, struct slice wanted) {
 }
 
 /* Escapes and other scripts can spell a folded text in many ways, but plain ASCII only in two cases. */
-static bool lacks_text(struct slice document, struct slice folded, size_t *budget) {
+__attribute__((hot)) static bool lacks_text(struct slice document, struct slice folded, size_t *budget) {
   size_t tries = SIFTED_TRIES_MAX;
   if (!can_sift(document, folded)) return false;
   budget_spend(budget, document.n / SIFTED_BYTES_PER_UNIT);
@@ -753,7 +753,7 @@ static enum judgement judge_word(struct judge *j, size_t *budget) {
   }
 }
 
-void judge_begin(struct judge *j, struct slice document) {
+__attribute__((hot)) void judge_begin(struct judge *j, struct slice document) {
   j->document = document;
   j->word = 0;
   j->is_within = false;
@@ -785,7 +785,7 @@ static enum judgement look_for_doubt(struct judge *j, size_t *budget) {
   return JUDGEMENT_HOLDS;
 }
 
-enum judgement judge_step(struct judge *j, size_t *budget) {
+__attribute__((hot)) enum judgement judge_step(struct judge *j, size_t *budget) {
   const struct query *q = j->query;
   if (j->strict != NULL) return look_for_doubt(j, budget);
   if (!j->is_sifted) {

@@ -12,7 +12,7 @@ static byte_vector load_vector(const char *at) {
   return bytes;
 }
 
-bool sieve_needs_no_decoding(struct slice text, bool is_ascii) {
+__attribute__((hot)) bool sieve_needs_no_decoding(struct slice text, bool is_ascii) {
   byte_vector all = {0}, escapes = {0};
   /* Reading from both ends halves the steps. The two may overlap in the middle. */
   for (size_t i = 0; 2 * i < text.n; i += sizeof all) {
@@ -50,7 +50,8 @@ static inline bool has_hits(byte_vector hits, uint64_t halves[2]) {
   return (halves[0] | halves[1]) != 0;
 }
 
-const char *sieve_find_candidate(struct slice text, const char *from, struct slice wanted, size_t *tries) {
+__attribute__((hot)) const char *sieve_find_candidate(struct slice text, const char *from,
+                                                      struct slice wanted, size_t *tries) {
   enum { LEAP_BYTES = 4 * sizeof(byte_vector) }; /* testing for hits costs as much as comparing */
   const byte_vector case_bits = (byte_vector){0} | CASE_BIT;
   const struct first_and_last_bytes ends = {case_bits | (uint8_t)wanted.at[0],

@@ -388,7 +388,7 @@ static void fill_batch(struct range_reader *r) {
   if (r->depth > 0 && !passes_failures(r)) prefetch_next_groups(r);
 }
 
-const struct store_record *reader_next(struct range_reader *r) {
+__attribute__((hot)) const struct store_record *reader_next(struct range_reader *r) {
   if (r->batch_at == r->batch_n) {
     while (r->at == r->end) {
       if (r->depth == 0 || (passes_failures(r) && !drop_next_failures(r))) return NULL;

@@ -367,7 +367,7 @@ static enum scan_result examine_next_candidate(struct scan *scan, size_t *budget
   return handle_match(scan, budget);
 }
 
-enum scan_result scan_next(struct scan *scan, size_t *budget) {
+__attribute__((hot)) enum scan_result scan_next(struct scan *scan, size_t *budget) {
   struct best *best = &scan->best;
   budget_spend(budget, scan->units);
   scan->units = 0;
