@@ -4,7 +4,10 @@
  * counts it before it proposes it, and every node before it applies it. Both try a cheap upper bound first.
  *
  * An entry that does not fit is never skipped or rejected, since all nodes must reach the same state. The
- * node gives up its indexes and searches, and then waits for memory. */
+ * node gives up its indexes and searches, and then waits for memory.
+ *
+ * A large entry also needs memory for its copies, for a moment. The leader counts its own before it proposes
+ * the entry, and a follower before it reads the frame. */
 #include "replica/internal.h"
 
 #include "store/field_index.h"

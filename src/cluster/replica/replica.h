@@ -134,8 +134,7 @@ void replica_charge_frame(struct replica *, uint64_t frame_bytes);
 /* Returns true if the next committed entry does not fit, or that frame, or the unique values of that chunk.
  * The replica must then not be given entries or chunks. A new account may end that. */
 bool replica_lacks_memory(const struct replica *);
-/* Returns true if the account should be set again soon: large copies come and go, or replication has paused.
- */
+/* Returns true if the account should be set again soon: large copies exist, or replication has paused. */
 bool replica_wants_measurement(const struct replica *);
 /* Returns the memory that the next entry still lacks after all indexes have given way, or 0. The requests
  * that waited for this entry or a later one have then ended with REPLICA_UNKNOWN. */

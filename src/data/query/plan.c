@@ -466,7 +466,7 @@ static void add_skipping_tasks(struct plan *plan, double cost, size_t *budget) {
 
 /* ---- Intersecting sources ---- */
 
-/* What an intersection of some sources is expected to be. */
+/* The expected size and cost of an intersection of some sources. */
 struct forecast {
   const struct source *parts[INTERSECTION_PARTS_MAX];
   size_t parts_n;
@@ -476,7 +476,7 @@ struct forecast {
   double cost; /* of the whole list, with the building */
 };
 
-/* What all forecasts for a list assume. */
+/* The estimates that all forecasts for a list share. */
 struct assumptions {
   double documents, matches;
   double walk_cost; /* of passing all candidates of the best source in the list's order */

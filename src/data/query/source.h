@@ -70,7 +70,7 @@ struct source {
   uint64_t sure_repeatable; /* number of these that are known to match */
   uint64_t ordered;         /* number of candidates in ranges that can be read in the query's sort order */
 
-  /* What is known without reading documents. All zero: nothing. */
+  /* These fields hold the facts that need no document. They are all zero if there are none. */
   uint64_t met;          /* the conditions that all its exact ranges meet */
   uint64_t decided;      /* the conditions that each of those ranges meets, or decides by its keys */
   uint64_t undecided;    /* number of candidates in the other ranges */
