@@ -263,7 +263,7 @@ struct log *log_new(const struct files *, const struct log_options *);
 struct log *log_begin(struct log *, const struct stamp *);
 void log_free(struct log *); /* NULL is fine; closes its files */
 
-/* Makes the records durable: one frame, one write, one sync; with a new segment first, if it does not fit. At
+/* Makes the records durable: one frame and one sync; with a new segment first, if it does not fit. At
  * most FRAME_RECORDS_BYTES_MAX of them. CORACLE_EFULL: nothing has changed, and it may be called again.
  * CORACLE_EIO: the log must not be used any more. */
 MUST_CHECK int log_append(struct log *, const void *records, size_t n, struct disk_fault *);
