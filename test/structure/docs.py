@@ -4,7 +4,7 @@
 
 SOURCE is the project's folder. openapi.json has every route of src/web/endpoints/routes.c, with its methods and query
 parameters, and no other. It says of each that needs a right that the answer can be 401. Every code of a problem, with its
-status, is in openapi.json and in the table of docs/api.md, and no other. The table of docs/options.md has
+status, is in openapi.json and in the table of docs/errors.md, and no other. The table of docs/options.md has
 the options of "coracle serve --help", with their values and defaults, and no others; that is looked at when the binary is
 named as a second argument.
 Exit status: 0 all is well, 1 something is missing.
@@ -111,12 +111,12 @@ def check_problems(source, document):
     listed = set(document["components"]["schemas"]["ProblemCode"]["enum"])
     for code in sorted(codes ^ listed):
         yield f"openapi.json: ProblemCode {'has' if code in listed else 'lacks'} {code}"
-    page = (source / "docs/api.md").read_text()
+    page = (source / "docs/errors.md").read_text()
     told = set()
     for statuses, names in ROW.findall(page):
         told |= {(int(s), name) for s in statuses.split(",") for name in re.findall(r"\w+", names)}
     for status, code in sorted(problems ^ told):
-        yield f"docs/api.md: the table of problems {'has' if (status, code) in told else 'lacks'} {status} {code}"
+        yield f"docs/errors.md: the table of problems {'has' if (status, code) in told else 'lacks'} {status} {code}"
     text = json.dumps(document)
     for code in sorted(codes):
         if f"`{code}`" not in text and f'"code": "{code}"' not in text:

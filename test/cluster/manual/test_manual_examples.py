@@ -27,7 +27,10 @@ def leads(terminal):
 @pytest.mark.parametrize(
     ("page", "least"),
     [
-        ("api.md", 23),
+        ("api.md", 21),
+        ("transactions.md", 7),
+        ("changes-by-filter.md", 5),
+        ("errors.md", 1),
         ("lists.md", 8),
         ("groups.md", 7),
         ("reads.md", 11),
