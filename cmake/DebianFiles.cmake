@@ -13,7 +13,11 @@ file(WRITE ${docs}/changelog "coracle (${CPACK_PACKAGE_VERSION}) unstable; urgen
 ")
 execute_process(COMMAND gzip -9nf ${pages} ${docs}/changelog COMMAND_ERROR_IS_FATAL ANY)
 
+# The licence is in the file `copyright`, so the README links to that.
 file(REMOVE ${docs}/LICENSE)
+file(READ ${docs}/README.md readme)
+string(REPLACE "](LICENSE)" "](copyright)" readme "${readme}")
+file(WRITE ${docs}/README.md "${readme}")
 set(copyright "")
 foreach(license ${CPACK_CORACLE_LICENSES})
   file(READ ${license} text)

@@ -1,14 +1,19 @@
 # Run by `cmake --install`, after the manual is copied. Links to packaging/ and to openapi.json are changed to point
-# into docs/, where these files are installed.
+# into docs/, where these files are installed. A link to a file that only the source tree has becomes text that names it.
 
 if(NOT IS_ABSOLUTE "${DOCDIR}")
   set(DOCDIR "${CMAKE_INSTALL_PREFIX}/${DOCDIR}")
 endif()
-file(GLOB pages "$ENV{DESTDIR}${DOCDIR}/README.md" "$ENV{DESTDIR}${DOCDIR}/docs/*.md")
-foreach(page IN LISTS pages)
+set(moved "(packaging|src/web/endpoints)/")
+set(source_only "\\((\\.\\./)*((include|sdk|test)/[^)#]*|CONTRIBUTING\\.md)[^)]*\\)")
+file(GLOB_RECURSE pages "$ENV{DESTDIR}${DOCDIR}/docs/*.md")
+foreach(page IN LISTS pages ITEMS "$ENV{DESTDIR}${DOCDIR}/README.md" "$ENV{DESTDIR}${DOCDIR}/CHANGELOG.md")
   file(READ "${page}" text)
-  string(REGEX REPLACE "\\]\\(\\.\\./(packaging|src/web/endpoints)/" "](" linked "${text}")
-  string(REGEX REPLACE "\\]\\((packaging|src/web/endpoints)/" "](docs/" linked "${linked}")
+  string(REGEX REPLACE "(\\]\\((\\.\\./)*)\\.\\./${moved}" "\\1" linked "${text}")
+  string(REGEX REPLACE "\\]\\(${moved}" "](docs/" linked "${linked}")
+  # If the link's text is the name of the file, the name is not repeated.
+  string(REGEX REPLACE "\\[`?[A-Za-z/.]+\\.[a-z]+`?\\]${source_only}" "`\\2` in the source tree" linked "${linked}")
+  string(REGEX REPLACE "\\[([^][]+)\\]${source_only}" "\\1 (`\\3` in the source tree)" linked "${linked}")
   if(NOT linked STREQUAL text)
     file(WRITE "${page}" "${linked}")
   endif()

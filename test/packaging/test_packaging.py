@@ -6,6 +6,7 @@ import re
 import shlex
 import shutil
 import subprocess
+import sys
 from pathlib import Path
 
 import pytest
@@ -61,6 +62,19 @@ def test_every_command_has_a_page_that_renders(stage):
         name = page.stem.partition("-")[2]
         wanted = [word for word in words_of(*filter(None, [name])) if word not in ("-", "--help")]
         assert [word for word in wanted if word not in text] == []
+
+
+def test_no_link_of_the_installed_manual_is_dead(tmp_path):
+    """Goal: the manual passes the check of links as it is installed, and after the changes for the Debian package."""
+    cmake, stage = os.environ["CMAKE"], tmp_path / "program"
+    run(cmake, "--install", os.environ["BUILD"], "--component", "program", "--prefix", "/usr", DESTDIR=str(stage))
+    manual = stage / "usr/share/doc/coracle"
+    check = [sys.executable, "-B", SOURCE / "test/structure/links.py", manual]
+    run(*check)
+    assert "`test/README.md` in the source tree" in (manual / "docs/testing.md").read_text()
+    run(cmake, f"-DCPACK_TEMPORARY_INSTALL_DIRECTORY={tmp_path}", "-P", SOURCE / "cmake/DebianFiles.cmake")
+    assert not (manual / "LICENSE").exists()
+    run(*check)
 
 
 # ---- Completion

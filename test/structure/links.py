@@ -2,8 +2,9 @@
 
     links.py SOURCE
 
-SOURCE is the project's folder. Every link leads to a file or folder of the project, and its anchor to a heading there.
-README.md links to every page outside test/ itself, and leads to those in test/ through other pages.
+SOURCE is the project's folder, or that of the installed manual. Every link leads to a file or folder in it, and its anchor
+to a heading there. README.md links to the index, docs/README.md. The index links to every other page outside test/, and
+every page of docs/ links back to the index. The pages in test/ may be reached through other pages.
 Exit status: 0 all is well, 1 faults.
 """
 
@@ -68,7 +69,9 @@ def check(source: pathlib.Path) -> Iterator[str]:
             if there in anchors:
                 leads_to[page].add(there)
 
-    readme = source / "README.md"
+    readme, index = source / "README.md", source / "docs/README.md"
+    if index not in leads_to[readme]:
+        yield "README.md:1: no link to the index, docs/README.md"
     reached = {readme}
     while more := set().union(*(leads_to[page] for page in reached)) - reached:
         reached |= more
@@ -76,8 +79,10 @@ def check(source: pathlib.Path) -> Iterator[str]:
         name = page.relative_to(source)
         if page not in reached:
             yield f"{name}:1: no links lead here from README.md"
-        elif name.parts[0] != "test" and page not in {readme, *leads_to[readme]}:
-            yield f"{name}:1: README.md does not link to this page"
+        elif name.parts[0] != "test" and page not in {readme, index, *leads_to.get(index, ())}:
+            yield f"{name}:1: the index, docs/README.md, does not link to this page"
+        if name.parts[0] == "docs" and index not in {page, *leads_to[page]}:
+            yield f"{name}:1: no link back to the index, docs/README.md"
 
 
 def main(arguments: list[str]) -> None:
@@ -88,7 +93,7 @@ def main(arguments: list[str]) -> None:
         print(fault)
     if faults:
         sys.exit(f"{len(faults)} faults in links")
-    print("every link resolves, and README.md leads to every page")
+    print("every link resolves, and the index leads to every page")
 
 
 if __name__ == "__main__":

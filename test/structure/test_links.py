@@ -7,10 +7,10 @@ import unittest
 import links
 
 
-def faults(readme, others=None):
+def faults(readme, others=None, to_index="\n[index](docs/README.md)"):
     with tempfile.TemporaryDirectory() as folder:
         source = pathlib.Path(folder).resolve()
-        for name, text in {"README.md": readme, **(others or {})}.items():
+        for name, text in {"README.md": readme + to_index, "docs/README.md": "", **(others or {})}.items():
             (source / name).parent.mkdir(parents=True, exist_ok=True)
             (source / name).write_text(text)
         return list(links.check(source))
@@ -20,7 +20,8 @@ class Links(unittest.TestCase):
     def test_good_links(self):
         readme = "# Top\n[a](docs/a.md#the-etag-at-last) [again](docs/a.md#x-1) [b](docs/) [c](https://a.example/#b)"
         page = "## The `ETag`, at [last](../README.md#top)\n## X\n## X\n[here](#x) ![a picture](a%20b.svg)"
-        self.assertEqual(faults(readme, {"docs/a.md": page, "docs/a b.svg": ""}), [])
+        others = {"docs/README.md": "[a](a.md)", "docs/a.md": f"[index](README.md)\n{page}", "docs/a b.svg": ""}
+        self.assertEqual(faults(readme, others), [])
 
     def test_missing_files(self):
         for link in ("[a](x)", "![a](x)", '[a](x "title")', "[a]: x", '<img src="x">', "[`a`](x)"):
@@ -40,9 +41,21 @@ class Links(unittest.TestCase):
         found = faults("", {"test/a.md": "[b](b.md)", "test/b.md": "[a](a.md)"})
         self.assertEqual(found, [f"test/{name}.md:1: no links lead here from README.md" for name in "ab"])
 
-    def test_only_pages_of_tests_may_take_two_clicks(self):
-        found = faults("[a](a.md)", {"a.md": "[b](b.md) [c](test/c.md)", "b.md": "", "test/c.md": ""})
-        self.assertEqual(found, ["b.md:1: README.md does not link to this page"])
+    def test_only_pages_of_tests_may_be_missing_from_the_index(self):
+        others = {"docs/README.md": "[a](../a.md)", "a.md": "[b](b.md) [c](test/c.md)", "b.md": "", "test/c.md": ""}
+        self.assertEqual(faults("[b](b.md)", others), ["b.md:1: the index, docs/README.md, does not link to this page"])
+
+    def test_the_readme_links_to_the_index(self):
+        found = faults("[a](a.md)", {"a.md": "[index](docs/README.md)", "docs/README.md": "[a](../a.md)"}, to_index="")
+        self.assertEqual(found, ["README.md:1: no link to the index, docs/README.md"])
+
+    def test_pages_of_the_manual_link_back(self):
+        others = {
+            "docs/README.md": "[a](more/a.md) [b](more/b.md)",
+            "docs/more/a.md": "[index](../README.md)",
+            "docs/more/b.md": "[not the index](../../README.md)",
+        }
+        self.assertEqual(faults("", others), ["docs/more/b.md:1: no link back to the index, docs/README.md"])
 
 
 if __name__ == "__main__":
