@@ -28,7 +28,7 @@ def leads(terminal):
     ("page", "least"),
     [
         ("api.md", 21),
-        ("transactions.md", 7),
+        ("transactions.md", 8),
         ("changes-by-filter.md", 5),
         ("errors.md", 1),
         ("lists.md", 8),
