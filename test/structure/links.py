@@ -2,9 +2,9 @@
 
     links.py SOURCE
 
-SOURCE is the project's folder, or that of the installed manual. Every link leads to a file or folder in it, and its anchor
-to a heading there. README.md links to the index, docs/README.md. The index links to every other page outside test/, and
-every page of docs/ links back to the index. The pages in test/ may be reached through other pages.
+SOURCE is the project's folder, or that of the installed manual. Every link leads to a file or folder in it, and its
+anchor to a heading there. README.md links to the index, docs/README.md. The index links to every other page outside
+test/, and every page of docs/ links back to the index. The pages in test/ may be reached through other pages.
 Exit status: 0 all is well, 1 faults.
 """
 
