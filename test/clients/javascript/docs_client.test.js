@@ -1,5 +1,6 @@
 // The manual's examples in JavaScript and Python. The blocks of one language on a page are one program. It runs on an
 // empty cluster, and prints what its comments say.
+// A block marked `javascript` or `py` is a file with a test of its own.
 
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
@@ -19,11 +20,24 @@ function blocksOf(page, language) {
   return blocks;
 }
 
+/** Indexes and searches go too, so that a page's Python cannot rely on those that its JavaScript has declared. */
+async function emptyCluster() {
+  const list = async (path) => (await ask(cluster.leader, 'GET', path)).json();
+  const remove = (path) => ask(cluster.leader, 'DELETE', `/v1/collections/${path}`);
+  for (const { name } of await list('/v1/collections')) {
+    await remove(`${name}/search/current`);
+    await remove(name);
+  }
+  for (const { collection, member } of await list('/v1/indexes')) await remove(`${collection}/indexes/${member}`);
+  assert.deepEqual(await list('/v1/indexes'), []);
+}
+
 for (const [page, language, run, skip] of [
   ['README.md', 'js', runNode],
   ['docs/clients.md', 'js', runNode],
   ['docs/clients.md', 'python', runPython],
   ['docs/client-lists.md', 'js', runNode],
+  ['docs/client-lists.md', 'python', runPython],
   ['docs/client-transactions.md', 'js', runNode],
   ['docs/client-transactions.md', 'python', runPython],
   ['docs/client-queues.md', 'js', runNode],
@@ -31,6 +45,7 @@ for (const [page, language, run, skip] of [
   ['docs/client-failures.md', 'js', runNode],
   ['docs/python.md', 'python', runPython],
   ['docs/recipes.md', 'js', runNode],
+  ['docs/recipes.md', 'python', runPython],
   ['docs/adapters.md', 'js', runNode, NO_ADAPTERS],
 ]) {
   test(`${language} in ${page}`, { timeout: 120000, skip }, async (t) => {
@@ -39,8 +54,7 @@ for (const [page, language, run, skip] of [
       .replace(/127\.0\.0\.1:800([123])/g, (_, number) => cluster.nodes[number - 1].url);
     const expected = [...source.matchAll(PRINTS)].map(([, line]) => `${line}\n`).join('');
     assert.notEqual(expected, '');
-    for (const { name } of (await ask(cluster.leader, 'GET', '/v1/collections')).json())
-      await ask(cluster.leader, 'DELETE', `/v1/collections/${name}`);
+    await emptyCluster();
     assert.equal(await run(t, newProject(t), source), expected);
   });
 }

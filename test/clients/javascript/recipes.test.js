@@ -34,7 +34,8 @@ test('a renamed collection keeps its declarations and deadlines', { timeout: 600
   await jobs.put('a', { title: 'Row', collection: 'jobs' }, { expiresIn: 3600 });
   await other.put('b', {});
 
-  const commands = /^## Renaming a collection\n[^]*?^```\n([^]*?)^```$/m.exec(page)[1].replace(/^(\$ |…$)/gm, '');
+  const block = /^## Migration: rename a collection\n[^]*?^```\n([^]*?)^```$/m.exec(page)[1];
+  const commands = block.replace(/^(\$ |…$)/gm, '');
   const options = { cwd: newProject(t), env: { ...env, CORACLE_NODE: cluster.leader.url }, signal: t.signal };
   await promisify(execFile)('sh', ['-ec', commands], options);
 
@@ -87,7 +88,7 @@ test('a field is renamed while old and new programs write', { timeout: 60000 }, 
     running = [version];
     await rounds(2);
   }
-  const recipe = /^## Renaming a field without downtime\n[^]*?^```js\n([^]*?)^```$/m.exec(page)[1];
+  const recipe = /^## Migration: rename a field without downtime\n[^]*?^```js\n([^]*?)^```$/m.exec(page)[1];
   const steps = recipe.replace(/^\/\/ Deploy version (\d).*/gm, 'await deploy($1);');
   const migrate = new (async () => {}).constructor('db', 'deploy', steps);
   await Promise.all([runPrograms(), migrate(db, deploy).finally(() => (hasEnded = true))]);
