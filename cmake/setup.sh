@@ -66,6 +66,7 @@ spin
 systemd
 wrk
 slowhttptest
+sqlite3
 '
 package='
 file
