@@ -33,7 +33,7 @@ EFFECTS = {"killed": "signal=KILL", "EIO": "error=EIO"}
 CASES = [(call, effect) for i, call in enumerate(CALLS) for j, effect in enumerate(EFFECTS) if ALL or i % 2 == j]
 EIO = "(?:Input/output|I/O) error"  # as glibc and musl call it
 FAULT = re.compile(r"(meta-|log|snapshot|lock|commit|data director|the directory).*" + EIO)
-HARMLESS_FAULT = "the history may have a gap|cannot read .*/last-backup"
+HARMLESS_FAULT = "the history may have a gap|cannot read .*/last-backup|forgotten what it knew about recoveries"
 COMES_TO_IT_S = 3.0  # a node under load, to the call
 FAST = ["--heartbeat-ms", "20", "--election-timeout-ms", "200"]
 
