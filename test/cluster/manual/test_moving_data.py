@@ -116,7 +116,10 @@ def test_statements(user):
         assert user.send("PATCH", "orders/7", json.loads(shown(patch))).status == 200
     assert user.get("orders?id:eq=7&fields=paid,note,n,tags") == [{"paid": True, "n": 2, "tags": ["new", "new"]}]
     assert user.send("DELETE", "orders?" + shown("paid:eq=true&limit=all")).json() == {"changed": 1}
-    assert user.send("PATCH", "orders/7?create=true", {}).status == 201
+    assert user.send("PATCH", "orders/7?create=true", {}).json() == {"id": "7"}
+    assert user.send("PUT", "orders/9", {"id": 9}).json() == {"id": 9}
+    assert user.send("PATCH", "orders/9", [{"op": "increment", "path": "/n", "value": 1, "from": 0}]).json()["n"] == 1
+    assert user.get("orders?id:eq=9&sum=total")[0]["sum"] == {"total": 0}
 
 
 def test_differences(user):
@@ -138,6 +141,9 @@ def test_differences(user):
         "name:eqCaseless=bea": [2], "name:startsWith=b": [2], "sort=name&collation=caseless": [1, 2, 10],
     }
     assert {query: user.ids(query) for query in expected} == expected
+    user.store("orders", {"id": 3, "name": "Öl"})
+    queries = ("name:contains=ol", "name:eqCaseless=öl", "name:startsWith=ö", "tags:contains=NEW")
+    assert [user.ids(query) for query in queries] == [[3], [], [], []]
     assert user.get("misspelt") == []
     assert user.get("orders?sum=total")[0]["sum"] == {"total": LARGE + Decimal("0.3")}
     assert user.send("PATCH", "orders/10", [{"op": "add", "path": "/note", "value": None}]).json()["note"] is None
@@ -212,6 +218,14 @@ def test_postgresql(user, psql):
     user.send("PATCH", "orders/1", {"note": None, "no_column": 1})
     user.follow("Export to PostgreSQL")
     assert psql("SELECT t::text FROM orders t ORDER BY id") == psql("SELECT t::text FROM expected t ORDER BY id")
+
+    # The export's temporary table must not hide the user's, and a time without a zone must not move.
+    psql("CREATE TABLE lines (id int, created timestamp); INSERT INTO lines VALUES (1, '2026-03-01 23:30:00.123')")
+    user.follow("Import from PostgreSQL", "orders", "lines")
+    assert user.get("lines") == [{"id": 1, "created": TIME}]
+    psql("TRUNCATE lines")
+    user.follow("Export to PostgreSQL", "orders", "lines")
+    assert psql("TABLE lines") == "1|2026-03-01 23:30:00.123\n"
 
     user.store("orders", {"id": 3, "note": "\0"})
     assert "\\u0000" in user.follow("Export to PostgreSQL", succeeds=False)
