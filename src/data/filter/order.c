@@ -243,7 +243,12 @@ void best_add(struct best *b, const struct ranked *ranked, size_t *budget) {
     heap_replace(heap_of(b, budget), b->n, 0, &kept);
     return;
   }
-  ARRAY_GROW(b->ranked, b->capacity, b->n > 0 ? b->n + 1 : CAPACITY_MIN);
+  if (b->n == b->capacity) {
+    /* Unused capacity would count towards the memory limit of the request. */
+    const size_t grown = array_next_capacity(b->capacity, CAPACITY_MIN, sizeof *b->ranked);
+    b->capacity = (size_t)smaller_of(grown, b->max);
+    b->ranked = memory_realloc(b->ranked, b->capacity * sizeof *b->ranked);
+  }
   if (!b->is_heap && b->n > 0 && (b->n == SORTED_MAX || is_behind(b->query, best_last(b), ranked, budget)))
     turn_into_heap(b, budget);
   if (!b->is_heap) {

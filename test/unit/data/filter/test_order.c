@@ -122,6 +122,7 @@ TEST(the_first_ones_are_those_of_all) {
           sizeof *all, compare_ranked);
     for (size_t i = 0; i < n; i++) best_add(&best, &all[i], &budget);
     assert_int_equal(best.n, n < max ? n : max);
+    assert_true(best.capacity <= max);
     qsort(all, n, sizeof *all, compare_ranked);
     for (size_t i = best.n; i-- > 0;)
       assert_ptr_equal(best_take_last(&best, &budget).document, all[i].document);
