@@ -44,6 +44,16 @@ def test_mistakes_are_undone_with_the_newest_first(node):
         assert undo(node, "--change", revision).keys() == {"unchanged"}
 
 
+def test_a_repeated_undo_takes_nothing_from_a_recreated_document(node):
+    """Method: a field of the recreated document gets its old value again, so the undo changes only another one."""
+    before = ok(node.put("a", '{"kept":"old","undone":"old"}')).revision
+    drop(node)
+    ok(node.put("a", '{"kept":"new","undone":"new"}'))
+    last = ok(node.put("a", '{"kept":"old","undone":"new"}')).revision
+    assert undo(node, "items", "--to", before, "--until", last)["written"] == 1
+    assert undo(node, "items", "--to", before, "--until", last) == {"unchanged": 1}
+
+
 def test_an_undo_is_undone(node):
     fill(node, dict.fromkeys("ab", 1))
     original, dropped = export_lines(node, "items"), drop(node)

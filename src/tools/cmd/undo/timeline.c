@@ -86,7 +86,12 @@ static void cancel(struct undo_timeline *timeline, const struct undo_rules *rule
   for (size_t i = undo; i-- > oldest && !undo_is_same_version(rules, steps[i].version, rewritten);) {
     const struct undo_version after = steps[i].version;
     steps[i].version = rewritten;
-    if (i > 0) rewritten = rewrite_before(timeline, rules, steps[i - 1].version, after, rewritten);
+    if (i == 0) break;
+    /* A deletion and a later creation count as one replacement. Otherwise the new document's fields would
+     * pass for those of the deleted one. */
+    size_t before = i - 1;
+    while (after.body.at != NULL && before > 0 && steps[before].version.body.at == NULL) before--;
+    rewritten = rewrite_before(timeline, rules, steps[before].version, after, rewritten);
   }
 }
 
