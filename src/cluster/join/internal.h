@@ -111,7 +111,8 @@ struct join {
   char name[NODE_NAME_BYTES_MAX + 1];
   struct random random;
   uint64_t now_ms;
-  uint64_t ticked_ms; /* of the last join_tick() */
+  uint64_t ticked_ms; /* of the last join_tick() or datagram */
+  uint64_t due_ms;    /* of the next join_tick() */
   uint64_t started_ms;
   uint64_t awake_ms; /* when the process last woke up: the silence of others counts from then on */
   uint8_t cluster[CLUSTER_ID_BYTES]; /* zero: fresh */

@@ -54,7 +54,7 @@ void join_free(struct join *j) {
 
 static void size_tick(struct join *, const struct join_situation *);
 
-void join_tick(struct join *j, const struct join_situation *s, uint64_t now_ms) {
+static void tick(struct join *j, const struct join_situation *s, uint64_t now_ms) {
   j->now_ms = now_ms;
   /* After a sleep, messages of others still lie in this process's sockets. It has to read them before it may
    * take anyone for gone. */
@@ -89,10 +89,14 @@ void join_tick(struct join *j, const struct join_situation *s, uint64_t now_ms) 
   members_tick(j, s);
 }
 
+void join_tick(struct join *j, const struct join_situation *s, uint64_t now_ms) {
+  j->due_ms = now_ms + j->options.heartbeat_ms;
+  tick(j, s, now_ms);
+}
+
 uint64_t join_wakeup_ms(const struct join *j) {
-  const uint64_t at_ms = j->ticked_ms + j->options.heartbeat_ms;
   if (j->ticked_ms < j->bind_eager_until_ms && !j->holding) return j->ticked_ms + BIND_EAGER_MS;
-  return j->campaign_at_ms > j->ticked_ms && j->campaign_at_ms < at_ms ? j->campaign_at_ms : at_ms;
+  return j->campaign_at_ms > j->ticked_ms && j->campaign_at_ms < j->due_ms ? j->campaign_at_ms : j->due_ms;
 }
 
 void join_stream_ended(struct join *j, const struct join_situation *s, uint64_t now_ms) {
@@ -111,7 +115,7 @@ void join_receive(struct join *j, const struct join_situation *s, const struct j
                   uint64_t now_ms) {
   j->now_ms = now_ms;
   handshake_receive(j, s, datagram);
-  join_tick(j, s, now_ms);
+  tick(j, s, now_ms);
 }
 
 /* ---- Actions ---- */

@@ -131,8 +131,8 @@ MUST_CHECK int join_message_decode(uint8_t type, const void *body, size_t n, str
 struct join_member {
   bool memory_storage;
   bool is_standby; /* it stays a learner for as long as it is a member */
-  bool waiting; /* the cluster has never had as many voters as it expects; set on all members or on none */
-  uint8_t size; /* how many members vote, if a person has set it, else 0; the same on all members */
+  bool waiting;    /* the cluster has never had as many voters as it expects; set on all members or on none */
+  uint8_t size;    /* how many members vote, if a person has set it, else 0; the same on all members */
   char name[NODE_NAME_BYTES_MAX + 1];
   struct address http;
   struct address udp; /* of its own socket */
@@ -278,7 +278,8 @@ void join_heard(struct join *, uint64_t id, const struct address *source, uint64
 bool join_find_address(const struct join *, const struct join_situation *, uint64_t id, struct address *);
 
 bool join_next_action(struct join *, struct join_action *);
-/* Returns when join_tick() is due if nothing happens before. */
+/* Returns when join_tick() is due. Datagrams do not postpone that: the node does its own periodic work with
+ * each tick, and a node that waits to join sends one with every heartbeat. */
 uint64_t join_wakeup_ms(const struct join *);
 
 /* ---- Questions ---- */

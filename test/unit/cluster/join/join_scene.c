@@ -429,4 +429,5 @@ void scene_hear(struct scene *s, enum join_message_type type, struct voice voice
   join_heard(s->join, datagram.from, &datagram.source, 1, ++s->counter, false, s->now_ms);
   join_receive(s->join, &s->situation, &datagram, s->now_ms);
   carry_out_all(s);
+  if (s->now_ms >= join_wakeup_ms(s->join)) scene_tick(s); /* as a node does after each event */
 }

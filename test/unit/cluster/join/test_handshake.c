@@ -368,11 +368,11 @@ TEST(who_asked_before_there_was_a_leader_is_answered_now) {
   scene_hear(&s, JOIN_ACCEPT, /* another cluster's */
              (struct voice){.node = 'd', .cluster = 'x', .memory_storage = true});
   scene_mark(&s);
-  scene_run(&s, 50);
+  scene_run(&s, 5);
   assert_logged(&s, "step 4: received ACCEPT from follower b");
-  assert_script(&s, "50 found\n"
-                    "50 open http\n"
-                    "50 CREDENTIALS to b\n");
+  assert_script(&s, "5 found\n"
+                    "5 open http\n"
+                    "5 CREDENTIALS to b\n");
   /* The same for one that had to win votes first. */
   scene_configure(&s, "abc", "");
   scene_ask(&s, 1);
@@ -423,5 +423,17 @@ TEST(a_flood_of_strangers_costs_no_member_its_token) {
   scene_tick(&s);
   assert_script(&s, "0 link b at 8002\n"
                     "0 link c at 8003\n");
+  scene_close(&s);
+}
+
+/* A standby that waits for a raise of the protocol version asks with every heartbeat. The node proposes that
+ * raise at a tick, and in an idle cluster nothing else causes one. */
+TEST(datagrams_do_not_postpone_the_tick) {
+  struct scene s;
+  open_leader(&s);
+  const uint64_t due_ms = join_wakeup_ms(s.join);
+  scene_run(&s, HEARTBEAT_MS - 1);
+  scene_hear(&s, JOIN_ACCEPT, newcomer);
+  assert_int_equal(join_wakeup_ms(s.join), due_ms);
   scene_close(&s);
 }
