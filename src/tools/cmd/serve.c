@@ -378,7 +378,8 @@ static bool check_option_combinations(const void *values, struct bytes *why) {
   else if (settings->is_standby && options->storage == SERVE_MEMORY)
     fault = "--standby keeps a copy on disk for 'coracle recover', so it cannot have --storage=memory";
   else if (peers.n > 0 && !address_list_has(&peers, &settings->election))
-    fault = "--peers must include this node's own --election address";
+    fault = "--peers must include this node's own --election address. If this node is a standby, pass "
+            "--standby instead";
   else if (validate_peer_addresses(&peers) != NULL)
     fault = "--election cannot reach the addresses of --peers: give an address of the same kind";
   else if (http->family != ADDRESS_NONE && address_is_wildcard(http) && advertised->family == ADDRESS_NONE &&

@@ -103,3 +103,9 @@ def test_recover_makes_it_the_cluster(make_cluster, tmp_path):
 )
 def test_options_that_contradict_it(tmp_path, options, fault):
     assert fault in run(tmp_path, "serve", "--standby", *options, status=2).stderr
+
+
+def test_a_forgotten_option_is_named(tmp_path):
+    """The voters' --peers must not list a standby, so the remedy cannot only be to add it there."""
+    options = ["--election", "127.0.0.1:7004", "--peers", "127.0.0.1:7001,127.0.0.1:7002,127.0.0.1:7003"]
+    assert "pass --standby" in run(tmp_path, "serve", *options, status=2).stderr
