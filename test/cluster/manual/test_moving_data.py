@@ -313,3 +313,9 @@ def test_mongodb(user, mongodb):
     expected = stored("shop")
     expected[2] |= {"_id": key, "photo": "AP8=", "ratio": {"$numberDecimal": "0.30000000000000004"}}
     assert stored("copy") == expected
+
+    user.environment["MONGODB_URI"] = f"{mongodb}/edges"
+    user.node.request("PUT", "/v1/collections/orders/1", json.dumps({"created": 0, "total": -2**63}))
+    user.follow("Export to MongoDB")
+    assert stored("edges")[0] == {"_id": {"$numberInt": "1"}, "created": {"$date": {"$numberLong": "0"}},
+                                  "total": {"$numberLong": str(-2**63)}}
