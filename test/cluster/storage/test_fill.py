@@ -16,7 +16,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 import fill_requests
 import pytest
-from client import NETWORK_ERRORS
+from client import NETWORK_ERRORS, wait_until
 from cluster import STEADY
 from fill_client import PATIENCE_S, Client
 from fill_plan import MIB, RANKS, SCHEMA, Plan, compact
@@ -58,8 +58,17 @@ def imports(client, plan):
 
 def used_share(client):
     """Returns the share of its memory that the second fullest node uses, since a majority decides on writes."""
-    views = [client.insist("GET", "/v1/cluster", node=node).json() for node in client.cluster.nodes]
-    return sorted(view["memory_bytes"] / view["memory_bytes_max"] for view in views)[1]
+    def share(node):
+        answer = client.send("GET", "/v1/cluster", node=node)
+        # A follower discards the tokens with its documents, and admits nobody until a snapshot fits (docs/memory.md).
+        if b"has not received the cluster's tokens" in answer.body and node.logged("snapshot does not fit into memory"):
+            return [1.0]
+        assert answer.status in (200, 503, 504), answer
+        return answer.status == 200 and [answer.json()["memory_bytes"] / answer.json()["memory_bytes_max"]]
+
+    shares = [wait_until(f"{node} reports its memory", lambda: share(node), PATIENCE_S, 0.2)[0]
+              for node in client.cluster.nodes]
+    return sorted(shares)[1]
 
 
 def fill(client, source, level):
