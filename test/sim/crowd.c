@@ -197,11 +197,14 @@ static void dismiss_clients(struct crowd *crowd) {
   }
 }
 
-/* Returns when TCP will have delivered all that was sent so far. After a partition, that may take seconds. */
+/* Returns when TCP will have delivered all that was sent so far, and repeated each attempt to connect. After
+ * a partition, that may take seconds. */
 static uint64_t streams_delivered_ms(struct world *w) {
   uint64_t last_us = w->now_us;
   for (struct list_link *at = list_first(&w->connections); at != NULL; at = list_next(&w->connections, at)) {
-    const struct pipe *pipes = CONTAINER_OF(at, struct world_connection, link)->to;
+    const struct world_connection *connection = CONTAINER_OF(at, struct world_connection, link);
+    const struct pipe *pipes = connection->to;
+    if (connection->attempt_us > last_us) last_us = connection->attempt_us;
     for (int side = 0; side < 2; side++)
       if (pipes[side].last_arrival_us > last_us) last_us = pipes[side].last_arrival_us;
   }

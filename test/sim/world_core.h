@@ -118,6 +118,7 @@ struct world_connection {
   uint64_t stalled_us;   /* since when */
   struct address address;
   uint64_t incarnation; /* of the process that it is for; 0: whoever is there */
+  uint64_t attempt_us;  /* when the latest attempt to connect arrives */
 };
 
 struct listener {

@@ -130,7 +130,8 @@ void stream_write(struct world *w, struct end *writer, const void *data, size_t 
 /* ---- Who can be connected to ---- */
 
 static void try_to_connect(struct world *w, struct world_connection *connection, uint64_t late_us) {
-  struct world_event *event = world_schedule(w, EVENT_CONNECT, net_latency_us(w) + late_us);
+  connection->attempt_us = w->now_us + net_latency_us(w) + late_us;
+  struct world_event *event = world_schedule(w, EVENT_CONNECT, connection->attempt_us - w->now_us);
   event->connection = connection;
   event->side = 1;
 }
