@@ -93,10 +93,11 @@ class Client:
         self.outcomes[answer.status] += 1
         return answer
 
-    def insist(self, method, path, body=None, node=None):
-        """Repeats a request that is safe to repeat, until it is neither refused for the moment nor lost."""
+    def insist(self, method, path, body=None, node=None, is_final=lambda _: False):
+        """Repeats a request that is safe to repeat, until it is neither refused for the moment nor lost.
+        is_final() tells a refusal that will last."""
         end = time.monotonic() + PATIENCE_S
-        while (answer := self.send(method, path, body, node=node)).status in (307, 503, 504):
+        while (answer := self.send(method, path, body, node=node)).status in (307, 503, 504) and not is_final(answer):
             assert time.monotonic() < end, f"{method} {path} is still refused after {PATIENCE_S} s: {answer.body}"
             time.sleep(0.2)
             self.find_leader()

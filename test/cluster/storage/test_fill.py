@@ -16,7 +16,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 import fill_requests
 import pytest
-from client import NETWORK_ERRORS, wait_until
+from client import NETWORK_ERRORS
 from cluster import STEADY
 from fill_client import PATIENCE_S, Client
 from fill_plan import MIB, RANKS, SCHEMA, Plan, compact
@@ -59,16 +59,14 @@ def imports(client, plan):
 def used_share(client):
     """Returns the share of its memory that the second fullest node uses, since a majority decides on writes."""
     def share(node):
-        answer = client.send("GET", "/v1/cluster", node=node)
-        # A follower discards the tokens with its documents, and admits nobody until a snapshot fits (docs/memory.md).
-        if b"has not received the cluster's tokens" in answer.body and node.logged("snapshot does not fit into memory"):
-            return [1.0]
-        assert answer.status in (200, 503, 504), answer
-        return answer.status == 200 and [answer.json()["memory_bytes"] / answer.json()["memory_bytes_max"]]
+        def awaits_snapshot(answer):
+            """A follower discards the tokens with its documents, and admits nobody until a snapshot fits."""
+            return b"not received the cluster's tokens" in answer.body and node.logged("snapshot does not fit")
 
-    shares = [wait_until(f"{node} reports its memory", lambda: share(node), PATIENCE_S, 0.2)[0]
-              for node in client.cluster.nodes]
-    return sorted(shares)[1]
+        answer = client.insist("GET", "/v1/cluster", node=node, is_final=awaits_snapshot)
+        return 1.0 if answer.status == 503 else answer.json()["memory_bytes"] / answer.json()["memory_bytes_max"]
+
+    return sorted(map(share, client.cluster.nodes))[1]
 
 
 def fill(client, source, level):
