@@ -59,6 +59,8 @@ static unsigned add_mark(struct footprint *f, uint64_t hash, unsigned flags) {
 
 struct footprint_list {
   const struct named_read *read; /* not owned */
+  bool needs_any_match;
+  bool has_rewritten_match; /* with needs_any_match: a shown document may no longer be the view's version */
   bool has_last;
   struct place last;   /* later matches are only counted */
   struct judge *judge; /* owned; it is large, and NULL until a write needs it */
@@ -121,6 +123,10 @@ size_t footprint_add_read(struct footprint *f, const struct named_read *read) {
     add_mark(f, hash_of_collection(f, read->collection), MARK_USED | MARK_LISTED);
   *ARRAY_APPEND(f->lists, f->lists_n, f->lists_max) = (struct footprint_list){.read = read};
   return f->lists_n - 1;
+}
+
+void footprint_need_any_match(struct footprint *f, size_t list) {
+  f->lists[list].needs_any_match = true;
 }
 
 void footprint_end_list_at(struct footprint *f, size_t list, const struct place *last) {
@@ -276,11 +282,19 @@ static bool compare_with_list(struct footprint *f, size_t *budget) {
         (read->id.at != NULL && !slice_equal(read->id, f->write.id)))
       return end_list(f, false, budget);
     if (!find_bearing(f, list, old, &f->old_bearing, &f->old_place, budget)) return false;
+    if (list->needs_any_match) { /* it holds as long as the view's first matches stay matches */
+      if (f->old_bearing == BEARING_SHOWN && (list->has_rewritten_match || may_replace_old(f))) break;
+      return end_list(f, false, budget);
+    }
     if (f->old_bearing == BEARING_SHOWN && !read->has_content_etag)
       return end_list(f, may_replace_old(f), budget);
     break;
   case COMPARES_NEW:
     if (!find_bearing(f, list, f->write.body, &new_bearing, &new_place, budget)) return false;
+    if (list->needs_any_match) {
+      list->has_rewritten_match = true;
+      return end_list(f, new_bearing == BEARING_NONE, budget);
+    }
     if (f->old_bearing == BEARING_SHOWN) {
       if (new_bearing != BEARING_SHOWN || !stays_in_place(f, list, &new_place, budget)) return true;
       break;

@@ -11,8 +11,9 @@
  * Each write is compared with the view: all writes before it were harmless, so the view still has the
  * results.
  *
- * A read with a content etag tolerates writes to the documents that it shows, so a later write may meet
- * another version than the view's. Its condition then says nothing, and it counts as one that may succeed. */
+ * A read with a content etag tolerates writes to the documents that it shows, and so does a list that only
+ * needs a match. A later write may then meet another version than the view's. Its condition says nothing, and
+ * it counts as one that may succeed. */
 #ifndef CORACLE_ENDPOINTS_WRITE_FOOTPRINT_H
 #define CORACLE_ENDPOINTS_WRITE_FOOTPRINT_H
 
@@ -76,6 +77,8 @@ void footprint_expect_documents(struct footprint *, struct slice collection);
 /* Adds a list, or a document with a content etag, which counts as a list of one. The documents that it
  * expands must be added separately. Returns the list's number. */
 size_t footprint_add_read(struct footprint *, const struct named_read *);
+/* Says that a list only has to keep a match, whichever that is. */
+void footprint_need_any_match(struct footprint *, size_t list);
 /* Says that a list shows nothing of the matches after `last`, whose slices must point into the view. */
 void footprint_end_list_at(struct footprint *, size_t list, const struct place *last);
 

@@ -11,6 +11,7 @@
 #define KEY "Idempotency-Key: \"k\"\r\n"
 #define CHECK(fields) "{'method':'check'," fields "}"
 #define NONE "'if_none_match':'*'"
+#define ANY "'if_match':'*'"
 #define ROOM_7 "'path':'stays','filter':{'room':7}"
 #define ROOM_9_IS_FREE CHECK("'path':'stays','filter':{'room':9}," NONE)
 #define WRITE "{'method':'put','path':'done/it','body':{}}"
@@ -341,7 +342,8 @@ TEST(a_new_proposal_checks_again) {
 #define EXPANDED ROOM_7 ",'expand':'guest:guests'"
 #define ONLY(fields) ",'etag':'content','fields':'" fields "'"
 #define ROOM_OF_A "'path':'stays/a'" ONLY("room")
-#define EARLY "'path':'stays','filter':{'day':{'lt':3}},'guard':'delete'" ONLY("id")
+#define ROOM_8 "'path':'stays','filter':{'room':8}"
+#define EARLY "'path':'stays','where':'day:lt=3','guard':'delete'" ONLY("id")
 
 static const struct race {
   const char *read, *condition; /* without a condition, the check has the read's etag */
@@ -361,6 +363,15 @@ static const struct race {
     {"'path':'stays','filter':{'room':9}", NONE, {"stays", "z", "'room':9", 0, 0}, FAILS},
     {"'path':'stays','filter':{'room':9}", NONE, {"stays", "z", "'room':8", 0, 0}, PASSES},
     {"'path':'stays','filter':{'room':9}", NONE, {"stays", "a", "'room':9", COMMAND_IF_ABSENT, 0}, WAITS},
+    {ROOM_8, ANY, {"stays", "e", "'room':8,'day':2", 0, 0}, PASSES},
+    {ROOM_8, ANY, {"stays", "a", "'room':8", 0, COMMAND_TRANSACTION}, PASSES},
+    {ROOM_8, ANY, {"stays", "e", "'room':9", COMMAND_IF_ABSENT, 0}, PASSES},
+    {ROOM_8, ANY, {"stays", "e", "'room':9", 0, COMMAND_BATCH}, FAILS},
+    {ROOM_8, ANY, {"stays", "e", NULL, 0, 0}, FAILS},
+    {ROOM_8, ANY, {"stays", NULL, NULL, 0, 0}, FAILS},
+    {ROOM_7, ANY, {"stays", "a", NULL, 0, 0}, WAITS},
+    {ROOM_7, ANY, {"stays", "d", NULL, 0, 0}, PASSES},
+    {ROOM_7 ",'sort':'day'", ANY, {"stays", "a", "'room':7,'day':9", 0, 0}, PASSES},
     {"'path':'nothing'", NULL, {"nothing", "z", "'room':9", 0, COMMAND_BATCH}, FAILS},
     {ROOM_7, NULL, {"stays", "a", "'room':8", 0, 0}, FAILS},
     {ROOM_7, NULL, {"stays", "e", "'room':7", 0, COMMAND_TRANSACTION}, FAILS},
@@ -417,6 +428,7 @@ static const struct race {
     {EXPANDED ONLY("id"), NULL, {"guests", "ada", "'age':37", 0, 0}, FAILS},
     {EARLY, NULL, {"stays", "a", "'day':2", 0, 0}, PASSES},
     {EARLY, NULL, {"stays", "a", "'day':'19.90'", 0, 0}, FAILS}, /* matches only as text */
+    {EARLY, ANY, {"stays", "a", "'day':'19.90'", 0, 0}, FAILS},
 };
 
 TEST(a_check_holds_for_pending_writes) {
@@ -465,6 +477,20 @@ TEST(a_content_check_sees_a_patch_behind_a_harmless_one) {
     propose(&c, (struct write){"stays", "a", "'room':7,'day':2", COMMAND_IF_BASE, 0});
     propose(&c, (struct write){"stays", "a", is_harmful ? "'room':8" : "'room':7", COMMAND_IF_BASE, 0});
     begin(&c, reads[i / 2], condition);
+    assert_int_equal(proposes(&c), !is_harmful);
+    finish(&c);
+    assert_int_equal(c.status, is_harmful ? 409 : 200);
+    client_close(&c);
+  }
+}
+
+TEST(a_check_for_any_match_sees_a_patch_behind_a_harmless_one) {
+  for (int is_harmful = 0; is_harmful < 2; is_harmful++) {
+    struct client c;
+    open_hotel(&c);
+    propose(&c, (struct write){"stays", "e", "'room':8,'day':2", COMMAND_IF_BASE, 0});
+    propose(&c, (struct write){"stays", "e", is_harmful ? "'room':9" : "'room':8", COMMAND_IF_BASE, 0});
+    begin(&c, ROOM_8, ANY);
     assert_int_equal(proposes(&c), !is_harmful);
     finish(&c);
     assert_int_equal(c.status, is_harmful ? 409 : 200);
@@ -546,6 +572,19 @@ TEST(a_counter_on_a_match_lets_a_content_check_through) {
   client_close(&c);
 }
 
+TEST(a_counter_on_the_first_match_lets_a_check_for_any_match_through) {
+  struct client c;
+  open_hotel(&c);
+  c.budget = 600;
+  c.between = count_days;
+  begin(&c, ROOM_7, ANY);
+  assert_true(proposes(&c));
+  assert_true(c.slices > 2);
+  finish(&c);
+  assert_int_equal(c.status, 200);
+  client_close(&c);
+}
+
 TEST(endless_writes_that_do_not_match_let_a_check_through) {
   struct client c;
   char id[16], condition[TEXT_BYTES];
@@ -618,6 +657,18 @@ static void propose_random(struct client *c, unsigned *seed) {
   propose(c, write);
 }
 
+/* Runs a transaction among random writes, which all get a place ahead of it. Returns true if it commits. */
+static bool commits_in_random_race(struct client *c, const char *read, const char *condition, unsigned seed) {
+  c->budget = 1 + draw(&seed, 2000);
+  begin(c, read, condition);
+  for (unsigned left = 1 + draw(&seed, 4); c->next == API_WORKING; ask_on(c)) {
+    for (; left > 0 && draw(&seed, 3) > 0; left--) propose_random(c, &seed);
+    if (fake_replica_waiting(c->replica) > 0 && draw(&seed, 3) == 0) finish_other(c, REPLICA_APPLIED);
+  }
+  finish(c);
+  return c->status == 200;
+}
+
 TEST(a_committed_check_was_true_at_its_place) {
   static const char *const reads[] = {
       "'path':'stays/a'",
@@ -648,18 +699,32 @@ TEST(a_committed_check_was_true_at_its_place) {
     open_hotel(&c);
     if (draw(&seed, 2) == 0) ask(&c, "PUT", "/v1/collections/stays/indexes/day", NULL, NULL);
     read_condition(&c, read, before);
-    c.budget = 1 + draw(&seed, 2000);
-    begin(&c, read, before);
-    for (unsigned left = 1 + draw(&seed, 4); c.next == API_WORKING; ask_on(&c)) {
-      for (; left > 0 && draw(&seed, 3) > 0; left--) propose_random(&c, &seed);
-      if (fake_replica_waiting(c.replica) > 0 && draw(&seed, 3) == 0) finish_other(&c, REPLICA_APPLIED);
-    }
-    finish(&c);
-    const int status = c.status;
+    const bool commits = commits_in_random_race(&c, read, before, seed);
     read_condition(&c, read, after);
-    if (status == 200 && strcmp(before, after) != 0) fail_msg("round %u has committed", round);
-    passed_n += status == 200;
+    if (commits && strcmp(before, after) != 0) fail_msg("round %u has committed", round);
+    passed_n += commits;
     client_close(&c);
   }
   assert_in_range(passed_n, 1500, 3750);
+}
+
+TEST(a_committed_check_for_any_match_had_one_at_its_place) {
+  static const char *const reads[] = {ROOM_8, "'path':'stays','filter':{'day':1},'sort':'-room'",
+                                      "'path':'stays','filter':{'day':{'gt':1}},'sort':'day'",
+                                      "'path':'guests','filter':{'age':{'gt':0}}" ONLY("id")};
+  size_t passed_n = 0;
+  for (unsigned round = 0; round < 2000; round++) {
+    struct client c;
+    unsigned seed = round;
+    const char *read = reads[round % (sizeof reads / sizeof *reads)];
+    open_hotel(&c);
+    if (draw(&seed, 2) == 0) ask(&c, "PUT", "/v1/collections/stays/indexes/day", NULL, NULL);
+    if (commits_in_random_race(&c, read, ANY, seed)) {
+      passed_n++;
+      ask(&c, "POST", "/v1/reads", JSON, quoted("{'reads':[{%s}]}", read));
+      if (strstr(c.body, "\"id\":") == NULL) fail_msg("round %u has committed: %s", round, c.body);
+    }
+    client_close(&c);
+  }
+  assert_in_range(passed_n, 1500, 1990);
 }
