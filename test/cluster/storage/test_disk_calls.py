@@ -94,6 +94,13 @@ def write_until_injected(node):
     wait_until(f"{node} comes to the call", look, every_s=0.005)
 
 
+def has_removed_unopened_file(node):
+    """A node opens a needless file only to free its space in steps. If that fails, it removes the file at once."""
+    trace = strace.trace_file(node).read_text(errors="replace")
+    failed = re.search(r'openat\(\d+, "([^"]+)", O_RDWR\|(?!O_CREAT).*INJECTED', trace)
+    return failed is not None and not (node.data_dir / failed[1]).exists()
+
+
 def check_ended(node, effect):
     """As the fault has it: killed, or with a message that names the file. False when it runs, since it has not
     come to that call. A call for a file that the node does not depend on may fail, with a warning."""
@@ -104,7 +111,10 @@ def check_ended(node, effect):
     if effect == "killed":
         assert node.exit_status() == -9, node.log()
         return True
-    wait_until(f"{node} ends or warns", lambda: not node.is_running or node.logged(HARMLESS_FAULT))
+    wait_until(
+        f"{node} ends or warns",
+        lambda: not node.is_running or node.logged(HARMLESS_FAULT) or has_removed_unopened_file(node),
+    )
     if node.is_running:
         node.kill()
     status = node.exit_status()
