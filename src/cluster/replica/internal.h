@@ -111,7 +111,8 @@ struct snapshots {
   uint64_t emptied_commit;   /* the commit index when the store was dropped for an image */
   uint64_t discard_index;    /* the log is to be dropped up to this index; 0: it never was */
   uint64_t trailing_bytes;   /* of the log that stay in it at a snapshot */
-  bool wanted; /* a peer has asked for an image that is gone, or storage has one without members */
+  bool wanted;  /* a peer has asked for an image that is gone, or storage has one without members */
+  bool is_owed; /* an image was taken because it was wanted, and none has reached the core since */
   uint64_t in_demand_until_ms;    /* a peer has asked for a chunk lately, and may ask again until then */
   struct queue requests;          /* of struct coracle_raft_chunk_request: not answered yet */
   struct bytes chunk;             /* the last answer, lent to the core until its next step */

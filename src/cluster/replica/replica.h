@@ -89,7 +89,8 @@ void replica_tend(struct replica *, uint64_t now_ms, const struct coracle_raft_e
  * is durable. *persist is valid until the next call. */
 bool replica_store_image(struct replica *, struct coracle_raft_persist *);
 /* Storage had no room for that image, and has nothing of it. Another is taken when the log has grown once
- * more by as much as it has to at least, or when storage has room. False: the image was given up already. */
+ * more by as much as it has to at least, or when storage has room. A forget or a waiting follower causes a
+ * retry every few seconds. Returns false for such a retry, and if the image was given up already. */
 bool replica_image_refused(struct replica *);
 void replica_storage_has_room(struct replica *);
 /* A forget makes the replica take a snapshot, which keeps no entry from before the forget. This returns true

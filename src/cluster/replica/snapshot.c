@@ -229,6 +229,18 @@ uint64_t replica_grown_bytes(const struct replica *r) {
   return now - smaller_of(now, coracle_raft_snapshot(r->raft)->bytes);
 }
 
+/* A follower asks only once for an image that is gone, and then waits for the next snapshot. */
+static bool follower_awaits_image(const struct replica *r) {
+  struct coracle_raft_status status;
+  if (!r->snapshots.is_owed) return false;
+  coracle_raft_status(r->raft, 0, &status);
+  for (size_t i = 0; status.role == CORACLE_RAFT_LEADER && i < status.peers_n; i++) {
+    const struct coracle_raft_peer_status *peer = &status.peers[i];
+    if (peer->id != r->id && peer->link && peer->match + 1 < status.first_index) return true;
+  }
+  return false;
+}
+
 /* An image is due when the log has grown beyond compact_bytes, and beyond the image that would take its
  * place. Taking one costs almost nothing, so what counts is how much has to be sent to a follower that comes
  * later. The log counts more where memory is short, also if it is evicted: a start reads all of it. Where a
@@ -245,7 +257,7 @@ bool snapshots_are_due(const struct replica *r) {
                            !replica_snapshot_covers_forget(r) ||
                            replica_discarded_index(r) != s->discard_index;
   const bool may_have_space = s->refused_log_bytes == 0 || r->now_ms >= s->refused_ms + REFUSED_AGAIN_MS;
-  if (!s->wanted && !(log_must_go && may_have_space)) {
+  if (!s->wanted && !(may_have_space && (log_must_go || follower_awaits_image(r)))) {
     coracle_raft_status(r->raft, 0, &status);
     if (s->refused_log_bytes > 0 && status.log_bytes <= s->refused_log_bytes + s->compact_bytes) return false;
     const bool is_short =
@@ -277,6 +289,7 @@ void snapshots_take(struct replica *r) {
   s->own_snapshot.index = 0;
   s->own_written = 0;
   s->own_shortens_log = s->short_log_bytes != UINT64_MAX;
+  s->is_owed = s->is_owed || s->wanted;
   s->wanted = false;
 }
 
@@ -320,11 +333,12 @@ bool replica_image_refused(struct replica *r) {
   struct coracle_raft_status status;
   /* If storage got nothing of the newest image yet, it has refused another one. */
   if (s->own != OWN_TO_STORE || s->own_written == 0) return false;
+  const bool is_retry = replica_forget_lacks_space(r) || (s->refused_log_bytes > 0 && s->is_owed);
   coracle_raft_status(r->raft, 0, &status);
   s->refused_log_bytes = status.log_bytes;
   s->refused_ms = r->now_ms;
   drop_newest(r);
-  return true;
+  return !is_retry;
 }
 
 void replica_storage_has_room(struct replica *r) {
@@ -405,6 +419,7 @@ void replica_tend(struct replica *r, uint64_t now_ms, const struct coracle_raft_
       drop_newest(r);
       return;
     }
+    s->is_owed = false;
   } else {
     return;
   }

@@ -355,14 +355,6 @@ static void tick(struct node *node) {
   check_deadlines(node);
 }
 
-static void handle_refused_image(struct node *node) {
-  const bool is_repeat = replica_forget_lacks_space(node->replica); /* a forget tries every few seconds */
-  /* A refused image may have been given up for one of the leader's in the meantime. */
-  if (replica_image_refused(node->replica) && !is_repeat)
-    outbox_log(&node->outbox, NODE_LOG_WARN,
-               "not enough disk space for a snapshot; log compaction is postponed");
-}
-
 void node_step(struct node *node, const struct node_event *event) {
   struct node_stream *stream = event->stream;
   struct join_situation situation;
@@ -427,7 +419,9 @@ void node_step(struct node *node, const struct node_event *event) {
     release(node, stream);
     break;
   case NODE_PERSISTED:
-    if (event->image_refused && node->member) handle_refused_image(node);
+    if (event->image_refused && node->member && replica_image_refused(node->replica))
+      outbox_log(&node->outbox, NODE_LOG_WARN,
+                 "not enough disk space for a snapshot; log compaction is postponed");
     if (event->forget_remainder != FORGET_REMAINDER_NONE) forget_on_remainder(node, event->forget_remainder);
     consensus_persisted(node, event->sequence);
     break;

@@ -134,6 +134,37 @@ TEST(no_room_for_a_snapshot) {
   world_free(w);
 }
 
+static void write_documents(struct world *w, int leader, int status) {
+  for (int i = 0; i < 40; i++) {
+    char target[40];
+    snprintf(target, sizeof target, "/v1/collections/c/d%d", i);
+    assert_answer(w, leader, "PUT", target, "{\"text\":\"about fifty bytes, with its name\"}", status, NULL);
+  }
+}
+
+/* Changed documents make the leader drop its last image, so a follower that comes back needs a new one. No
+ * write follows, so the log's growth cannot cause another attempt. */
+TEST(a_follower_gets_its_snapshot_once_the_leader_has_room) {
+  struct world *w = world_new_formed(&(struct world_options){.seed = 6,
+                                                             .nodes = 3,
+                                                             .durable = true,
+                                                             .one_cluster = true,
+                                                             .compact_bytes = 1000,
+                                                             .segment_bytes = 64 * 1024});
+  const int leader = world_leader(w), away = (leader + 1) % 3;
+  world_kill(w, away);
+  for (int i = 0; i < 3; i++) write_documents(w, leader, i == 0 ? 201 : 200);
+  world_limit_disk(w, leader, 0);
+  write_documents(w, leader, 200);
+  world_start(w, away);
+  world_run(w, LONG_MS);
+  assert_false(world_has_logged(w, away, "installed the leader's snapshot"));
+  world_limit_disk(w, leader, UINT64_MAX);
+  WORLD_UNTIL(w, world_has_logged(w, away, "installed the leader's snapshot"), LONG_MS);
+  assert_answer(w, away, "GET", "/v1/collections/c/d39", NULL, 200, "fifty");
+  world_free(w);
+}
+
 /* A majority has room. */
 TEST(one_full_follower_is_no_matter) {
   struct world *w = formed(2);
