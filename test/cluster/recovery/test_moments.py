@@ -22,7 +22,6 @@ import hosts
 import pytest
 from background import Background
 from client import NETWORK_ERRORS, request_following
-from documents import documents
 from process import run
 
 MOMENTS = int(os.environ.get("CORACLE_MOMENTS", "0"))
@@ -180,8 +179,10 @@ def disturb(cluster, clocks, network, faults, calm_s):
     time.sleep(calm_s)
 
 
-def numbers(found):
-    return {key: json.loads(body)["n"] for key, (body, _) in found.items()}
+def numbers(node):
+    """Reads each collection with one request, since a session may expire between two."""
+    names = [collection["name"] for collection in node.get(C).json()]
+    return {(name, d["id"]): d["n"] for name in names for d in node.get(f"{C}/{name}?limit=1000").json()}
 
 
 def ask(node, *arguments):
@@ -196,7 +197,7 @@ def by_recover(make_cluster, node, when, _):
         return None
     alone = make_cluster(1)
     (node.folder / "then").rename(alone.nodes[0].data_dir)
-    found = numbers(documents(alone.start().wait_leader()))
+    found = numbers(alone.start().wait_leader())
     make_cluster.end(alone)
     # The new node continues to delete sessions that are due, so they are left to `coracle history`.
     return found, lambda key: key[0] != "sessions"
