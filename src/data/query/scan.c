@@ -2,6 +2,8 @@
 
 #include "query/advice.h"
 
+#include <assert.h>
+
 /* Fetching a candidate costs this many units of the work budget. Evaluating its filters costs extra. */
 enum {
   WALK_UNITS = 24,  /* for a step to the next document of the collection */
@@ -20,6 +22,9 @@ static void begin_pass(struct scan *scan, enum scan_stage stage, const struct so
   scan->stage = stage;
   scan->source = source;
   scan->is_counting = counts;
+  /* One pass makes the whole count. A pass that only counts does not read the sure ranges. */
+  assert(!counts || !scan->has_total);
+  if (counts) scan->total = stage == SCAN_COUNTS ? source->sure : 0;
   scan->streams = scan->is_unordered || source_needs_no_sorting(source, query);
   scan->next = scan->ahead_taken = scan->ahead_added = 0;
   scan->is_reading = false;
@@ -87,12 +92,10 @@ static void begin_page(struct scan *scan) {
 static void follow_plan(struct scan *scan) {
   const struct plan *plan = &scan->plan;
   scan->patience = plan->fallback != NULL ? plan->patience * DOCUMENT_PATIENCE : UINT64_MAX;
-  if (plan->count != NULL && !plan->counts_with_page && !scan->has_total) {
-    scan->total = plan->count->sure;
+  if (plan->count != NULL && !plan->counts_with_page && !scan->has_total)
     begin_pass(scan, SCAN_COUNTS, plan->count, true);
-  } else {
+  else
     begin_page(scan);
-  }
 }
 
 bool scan_plan(struct scan *scan, size_t *budget) {

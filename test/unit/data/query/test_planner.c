@@ -201,6 +201,38 @@ TEST(indexes_are_intersected_without_reading_documents) {
   close_orders(p);
 }
 
+/* An intersection replaces the first plan, which may have begun to count. */
+TEST(a_second_plan_counts_from_the_start) {
+  static const char *const fields[] = {"buyer", "recipient", "email", "mixed"};
+  static const char *const filters[] = {"buyer:eq:or=7&recipient:eq:or=7&email:eqCaseless:or=c7@example.org",
+                                        "buyer:eq:or=7&recipient:lt:or=9",
+                                        "buyer:lt=9&recipient:gt=5",
+                                        "mixed:lt=5",
+                                        "mixed:gte=15",
+                                        "mixed:ne=3",
+                                        "mixed:contains=3"};
+  static const char *const orders[] = {"", "&sort=-buyer", "&sort=email,-mixed", "&sort=none,buyer"};
+  static const char *const types[][2] = {{"", ""}, {"\"", "\""}, {"[", "]"}};
+  struct pair *p = open_orders(1);
+  struct bytes lines = {0};
+  char query[256];
+  for (int i = 0; i < 3000; i++)
+    bytes_printf(
+        &lines,
+        "{\"id\":\"o%05d\",\"buyer\":%d,\"recipient\":%d,\"email\":\"C%d@example.org\",\"mixed\":%s%d%s}\n",
+        i, i % 20, i % 20, i % 20, types[i % 3][0], i % 20, types[i % 3][1]);
+  import(p, &lines);
+  for (size_t i = 0; i < sizeof fields / sizeof *fields; i++) declare(p, fields[i]);
+  for (size_t i = 0; i < sizeof filters / sizeof *filters; i++) {
+    for (size_t k = 0; k < sizeof orders / sizeof *orders; k++) {
+      snprintf(query, sizeof query, ORDERS "?limit=20&%s%s", filters[i], orders[k]);
+      ask_both(p, query, NULL);
+      if (i == 0) assert_header(&p->indexed, "X-Total-Count", "150");
+    }
+  }
+  close_orders(p);
+}
+
 TEST(a_count_seeks_no_first_document) {
   struct pair *p = open_orders(ORDERS_N);
   declare(p, "created");
