@@ -9,7 +9,10 @@
  * A claim skips documents that have a pending write, so concurrent workers get different documents. If only
  * such documents match, it waits a few times, and then competes for them as a larger change does. A claim
  * that succeeds needs no read, because its condition is checked in the log. Any other response, and any
- * larger change, comes after a linearizable read. */
+ * larger change, comes after a linearizable read.
+ *
+ * A claim also skips documents that match only by accident, so that one odd job does not block a queue. If
+ * nothing else matches, it starts again, and stops at the first of them as a larger change does. */
 #include <assert.h>
 #include <inttypes.h>
 #include <stdlib.h>
@@ -117,6 +120,8 @@ struct change {
   struct claim_permit permit;
   unsigned attempts, waits;   /* races that the claim has lost, and its waits for pending writes */
   bool has_skipped;           /* this attempt has skipped a match that has a pending write */
+  bool has_skipped_doubt;     /* this attempt has skipped a document that matches by accident */
+  bool stops_at_doubt;        /* such a document ends the change with an error */
   struct store_result replay; /* the outcome of the original request with this idempotency key */
 
   struct scan scan;
@@ -298,7 +303,7 @@ static bool was_lost_race(const struct store_result *first, const void *context)
 /* Starts a claim from the first match, or replays it if its idempotency key is in the store. */
 static enum api_action begin_claim_attempt(struct exchange *x, struct change *c) {
   discard_candidates(x->replica, c);
-  c->is_exhausted = c->has_skipped = false;
+  c->is_exhausted = c->has_skipped = c->has_skipped_doubt = false;
   c->after.n = 0;
   idempotency_rekey_after_conflict(x, was_lost_race, NULL);
   if (!idempotency_find_outcome(x, &c->replay)) return API_WORKING;
@@ -460,6 +465,11 @@ static enum api_action match_candidate(struct exchange *x, struct change *c, siz
   const enum judgement judgement = judge_step(&c->judge, budget);
   if (judgement == JUDGEMENT_FAILS) writer_drop_next(w);
   if (judgement != JUDGEMENT_HOLDS) return API_WORKING;
+  if (c->judge.doubt != NULL && !c->stops_at_doubt) {
+    c->has_skipped_doubt = true;
+    writer_drop_next(w);
+    return API_WORKING;
+  }
   if (!change_check_match(&c->judge, &error))
     return w->ready_n > 0 ? propose(x, c) : refuse_candidate(x, c, &error);
   w->stage = STAGE_HAS_BASE;
@@ -574,6 +584,10 @@ static enum api_action change_documents(struct exchange *x, struct change *c, si
       c->waits++;
       return await(x, c, AWAITED_ENTRY);
     }
+    if (c->has_skipped_doubt) {
+      c->stops_at_doubt = true;
+      return begin_claim_attempt(x, c);
+    }
   }
   return begin_response(x, c);
 }
@@ -648,6 +662,7 @@ enum api_action filtered_write(struct exchange *x) {
   c->writer.is_plain = is_plain;
   if (!is_delete(c)) c->lasts_ms = parameter_ttl_ms(x);
   c->limit = limit;
+  c->stops_at_doubt = !is_claim(c);
   if (limit == 1 || (limit <= CHANGE_LISTED_MAX && !x->call->minimal))
     c->documents = memory_alloc((size_t)limit * sizeof(struct store_record *));
   job_begin(x, &c->job, &type);

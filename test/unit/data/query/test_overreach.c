@@ -160,3 +160,32 @@ TEST(an_array_or_object_in_place_of_an_id_is_refused) {
   }
   client_close(&c);
 }
+
+TEST(a_claim_skips_accidental_matches_until_no_other_is_left) {
+  static const char *const filters[] = {"body.type:ne=ping", "price:lt=5", "tags:contains=%22%22"};
+  static const char *const orders[] = {"", "&sort=due"};
+  static const char *const methods[] = {"DELETE", "PATCH"};
+  EACH(filter, filters) EACH(order, orders) EACH(method, methods) {
+    const char *patch = strcmp(*method, "PATCH") == 0 ? "{\"done\":true}" : NULL;
+    struct bytes lines = {0}, target = {0};
+    struct client c;
+    client_open(&c, LEADER, API_REDIRECT);
+    for (int i = 10; i < 50; i++)
+      bytes_printf(&lines, "{\"id\":\"j%d\",\"due\":%d,%s}\n", i, i,
+                   i % 20 == 0 ? "\"body\":{\"type\":\"paid\"},\"price\":3,\"tags\":[\"\"]"
+                               : "\"body\":[{\"type\":\"ping\"}],\"price\":\"19.90\",\"tags\":\"t\"");
+    ask(&c, "POST", ITEMS, "Content-Type: application/x-ndjson\r\n", bytes_text(&lines));
+    bytes_printf(&target, ITEMS "?limit=1&done:exists=false&%s%s", *filter, *order);
+    static const char *const ids[] = {"\"id\":\"j20\"", "\"id\":\"j40\"", "\"id\":\"j10\""};
+    EACH(id, ids) {
+      ask(&c, *method, bytes_text(&target), patch != NULL ? JSON : NULL, patch);
+      if (c.status != (id < ids + 2 ? 200 : 400) || strstr(c.body, *id) == NULL)
+        fail_msg("%s %s: %s", *method, bytes_text(&target), c.body);
+    }
+    send_filters(&c, "GET", "done:exists=false");
+    assert_header(&c, "X-Total-Count", "38");
+    bytes_close(&lines);
+    bytes_close(&target);
+    client_close(&c);
+  }
+}
