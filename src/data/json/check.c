@@ -103,7 +103,7 @@ static struct cause cause_of_no_value(const char *at, const char *end, char cont
   const char *stray = stray_detail(at, end);
   if (stray == NULL) stray = word_detail(at, end);
   if (stray != NULL) return syntax(stray);
-  if (*at == '\'' || is_letter(*at))
+  if (*at == '\'' || *at == '\\' || is_letter(*at))
     return (struct cause){JSON_UNQUOTED, "a string has to be in double quotes"};
   if (*at == ']' && container == '[') return syntax("a trailing comma before ] is not allowed");
   if (*at == ',' || (container != '\0' && (*at == ']' || *at == '}'))) return syntax("a value is missing");
@@ -121,7 +121,7 @@ static struct cause cause_of_no_digit(const char *at, const char *end) {
 static struct cause cause_of_no_name(const char *at, const char *end, bool is_first) {
   const char *stray = stray_detail(at, end);
   if (stray != NULL) return syntax(stray);
-  if (at < end && (*at == '\'' || is_letter(*at) || is_digit(*at)))
+  if (at < end && (*at == '\'' || *at == '\\' || is_letter(*at) || is_digit(*at)))
     return (struct cause){JSON_UNQUOTED, "a field name has to be in double quotes"};
   if (at < end && *at == '}' && !is_first) return syntax("a trailing comma before } is not allowed");
   return syntax("expected a field name in double quotes");

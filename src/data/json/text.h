@@ -26,7 +26,7 @@ enum json_fault {
   JSON_EMPTY,            /* nothing, or white space only */
   JSON_MARK,             /* a byte order mark in front */
   JSON_UTF16,            /* the text is UTF-16, with or without a mark */
-  JSON_UNQUOTED,         /* a name or string in single quotes, or without quotes */
+  JSON_UNQUOTED,         /* a name or string in single or escaped quotes, or without quotes */
   JSON_SEVERAL,          /* several values, one after the other */
   JSON_SYNTAX,           /* anything else that the grammar forbids, also NUL bytes and bytes after the end */
   JSON_UTF8,             /* no UTF-8 (RFC 3629) */

@@ -146,6 +146,7 @@ TEST(each_fault_is_found_where_it_is) {
       {"{\"a\" 1}", JSON_SYNTAX, 5},
       {"{\"a\",1}", JSON_SYNTAX, 4},
       {"{a:1}", JSON_UNQUOTED, 1},
+      {"{\\", JSON_UNQUOTED, 1}, /* as PowerShell passes on the quoting for cmd.exe */
       {"{1:1}", JSON_UNQUOTED, 1},
       {"{\"a\":}", JSON_SYNTAX, 5},
       {"{\"a\":1 \"b\":2}", JSON_SYNTAX, 7},
