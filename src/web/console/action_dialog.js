@@ -4,7 +4,7 @@ import { CurlLine } from './curl_line.js';
 import { Dialog } from './dialog.js';
 import { fill, make, set } from './dom.js';
 import { tell } from './notices.js';
-import { messageOf } from './request.js';
+import { leaderLink, messageOf } from './request.js';
 
 export class ActionDialog extends Dialog {
   /** `line` is called again after each input. `act` closes the dialog when it has succeeded; what it throws is shown.
@@ -52,7 +52,7 @@ export class ActionDialog extends Dialog {
     } catch (error) {
       const isClosed = this.closing.signal.aborted;
       if (isClosed && error !== this.closing.signal.reason) tell(messageOf(error));
-      this.say(messageOf(error));
+      this.say(messageOf(error), leaderLink(error));
       this.state.classList.add('wrong');
     }
     this.isBusy = false;

@@ -9,7 +9,7 @@ import { Dialog } from './dialog.js';
 import { button, fill, make, say, set } from './dom.js';
 import { count } from './list.js';
 import { PatchForm } from './patch_form.js';
-import { mayHaveHappened, messageOf, newKey, Problem } from './request.js';
+import { leaderLink, mayHaveHappened, messageOf, newKey, Problem } from './request.js';
 import { hasMatch } from './search.js';
 import { lastRevision, revisionBefore, tellUndo } from './undo_line.js';
 import { written } from './written.js';
@@ -137,7 +137,7 @@ export class ChangeDialog {
     if (this.isBusy) return;
     this.isBusy = true;
     this.show();
-    await work().catch((error) => say(this.state, messageOf(error)));
+    await work().catch((error) => fill(this.state, messageOf(error), leaderLink(error)));
     if (this.form) this.form.element.inert = false;
     this.isBusy = false;
     if (this.window.closing.signal.aborted) this.end();
@@ -190,7 +190,7 @@ export class ChangeDialog {
       const { changed = 0, id, problem: cause } = problem.body;
       const isUnknown = mayHaveHappened(problem);
       const reason = (id === undefined ? '' : `The document ${id}: `) + (cause?.detail ?? messageOf(problem));
-      if (!isUnknown && changed === 0) throw new Error(id === undefined ? reason : `Nothing was changed. ${reason}`);
+      if (!isUnknown && changed === 0) throw id === undefined ? problem : new Error(`Nothing was changed. ${reason}`);
       this.noteFirstWrite(revisionBefore(problem.headers));
       this.before ??= revision;
       this.changed += changed;
@@ -238,7 +238,8 @@ export class ChangeDialog {
     this.outcome = sentences.filter(Boolean).join(' ');
     if (job.isDone && !error) return this.window.close();
     const hint = 'Only this dialog can continue without changing a document twice.';
-    return say(this.state, `${error ? messageOf(error) : 'Stopped.'} ${this.outcome} ${this.target.rows ? '' : hint}`);
+    const news = `${error ? messageOf(error) : 'Stopped.'} ${this.outcome} ${this.target.rows ? '' : hint}`;
+    return fill(this.state, news, leaderLink(error));
   }
 
   end() {

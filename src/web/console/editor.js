@@ -12,7 +12,7 @@ import { JsonField } from './json_field.js';
 import { count } from './list.js';
 import { here } from './nodes.js';
 import { tell } from './notices.js';
-import { hasCode, messageOf, pathOf, Problem } from './request.js';
+import { hasCode, leaderLink, messageOf, pathOf, Problem } from './request.js';
 import { may, onRights } from './rights.js';
 import { Saver } from './saving.js';
 import { remove, restore, revision, stored } from './stored.js';
@@ -107,7 +107,7 @@ export class Editor {
     try {
       await work();
     } catch (error) {
-      this.say(messageOf(error));
+      this.say(messageOf(error), leaderLink(error));
     } finally {
       clearTimeout(waiting);
       this.isBusy = false;

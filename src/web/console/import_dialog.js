@@ -9,7 +9,7 @@ import { Reading } from './import_reading.js';
 import { Importer } from './importer.js';
 import { here } from './nodes.js';
 import { tell } from './notices.js';
-import { pathOf } from './request.js';
+import { leaderLink, messageOf, pathOf } from './request.js';
 import { queryText, withValue } from './route.js';
 import { TableFile } from './table_file.js';
 import { save } from './transfer.js';
@@ -134,14 +134,13 @@ export class ImportDialog {
     this.importer = importer;
     this.setRunning(true);
     const { signal: closing } = this.window.closing;
-    const why = await importer.take(source, running.signal, closing).then(
-      () => '',
-      (error) => (error instanceof Error ? error.message : String(error)),
-    );
+    const error = await importer.take(source, running.signal, closing).catch((thrown) => thrown);
+    const why = error ? messageOf(error) : '';
     const { created, replaced, failed } = importer.progress;
     const wasStopped = running.signal.aborted;
     if (closing.aborted) tell(`The import was stopped after storing ${documents(created + replaced)}.`);
     else this.report(importer.progress, `${wasStopped ? 'Stopped.' : why || 'Done.'} `);
+    this.state.append(leaderLink(error) ?? '');
     this.start.disabled = !wasStopped && !why && failed === 0; // twice would be one time too many
     this.running = undefined;
     this.setRunning(false);

@@ -1,6 +1,7 @@
 // Requests to the cluster. One that finds its node gone is sent to the next one; writes carry a key by
 // which the cluster knows them again, so they take effect once.
 
+import { make } from './dom.js';
 import { departure, here, leave } from './nodes.js';
 import { reason, signIn } from './sign_in.js';
 import { onToken, signed, token } from './token.js';
@@ -70,6 +71,13 @@ export function messageOf(error) {
   return `This node runs Coracle 0.1, which may lack that feature. Upgrade it, or use another node. ${error.message}`;
 }
 
+/** A link to this view in the leader's console, if a follower has rejected a write. @param {unknown} error */
+export function leaderLink(error) {
+  const url = error instanceof Problem && error.status === 403 && error.body.leader?.http;
+  if (!/^https?:/.test(url)) return undefined;
+  return make('span', {}, ' ', make('a', { href: `${url}/${location.hash}`, target: '_blank' }, "Open the leader's console"));
+}
+
 /** Whether a node would not do it for this token, or without one. @param {unknown} error */
 export const isRefusal = (error) => error instanceof Problem && [401, 403].includes(error.status);
 
@@ -92,7 +100,15 @@ export function rest(ms) {
 }
 
 /** @param {Asking} request @param {Problem} problem of its last try @param {number} until */
-const givesUp = (request, problem, until) => performance.now() > until || (request.isOnce && mayHaveHappened(problem));
+const givesUp = (request, problem, until) =>
+  isRefusal(problem) || performance.now() > until || (request.isOnce && mayHaveHappened(problem));
+
+/** A follower's refusal says nothing about an earlier try at a leader that was lost. @param {Problem} problem */
+function withDoubt(problem) {
+  if (!isRefusal(problem)) return problem;
+  const message = `A node was lost, and the write may have taken effect. ${problem.message}`;
+  return new Problem(problem.status, message, { ...problem.body, code: 'outcome_unknown' });
+}
 
 /**
  * The answer of the first node that gives one. Its body is still to be read. Where a node wants a token, the user is
@@ -104,6 +120,7 @@ const givesUp = (request, problem, until) => performance.now() > until || (reque
  */
 export async function ask(path, request = {}) {
   let until = performance.now() + PATIENCE_MS;
+  let isInDoubt = false;
   for (;;) {
     const node = here();
     const signal = request.signal ? AbortSignal.any([request.signal, departure()]) : departure();
@@ -128,7 +145,8 @@ export async function ask(path, request = {}) {
       problem = new Problem(0, 'No node of the cluster answers. The console keeps trying to reconnect.');
       leave(node);
     }
-    if (givesUp(request, problem, until)) throw problem;
+    if (givesUp(request, problem, until)) throw isInDoubt ? withDoubt(problem) : problem;
+    isInDoubt ||= mayHaveHappened(problem);
     if (here() === node) await pause(PAUSE_MS);
   }
 }
