@@ -34,10 +34,14 @@ const CELL_WIDTH = 8;
 const chosenSets = Object.entries(DATA_SETS).filter(([name, set]) => rowsOf(name, set, []).length > 0);
 exitIfNone(chosenSets);
 
-// One process does all of PostgreSQL's work, so its time is the server's.
-const session = { max_parallel_workers_per_gather: 0, max_parallel_maintenance_workers: 0, TimeZone: 'UTC' };
+// One process does all of PostgreSQL's work, so its time is the server's. The driver drops the number 0.
+const session = { max_parallel_workers_per_gather: '0', max_parallel_maintenance_workers: '0', TimeZone: 'UTC' };
 const sql = connectToPostgres({ max: 1, max_lifetime: null, connection: session });
 const [{ backend }] = await sql`SELECT pg_backend_pid() AS backend`;
+for (const [name, value] of Object.entries(session)) {
+  const [{ actual }] = await sql`SELECT current_setting(${name}) AS actual`;
+  if (actual !== value) throw new Error(`PostgreSQL has ${name} = ${actual} instead of ${value}.`);
+}
 let differences = 0;
 
 /** @param {string} setName @param {DataSet} set @param {object[]} documents @returns {Row[]} */
