@@ -28,6 +28,8 @@
   X(BODY_TOO_LARGE, 413, "document_too_large", "The body is over this server's limit.")                      \
   X(TARGET, 400, "malformed_request", "The request URL must be /PATH or http://HOST/PATH.")                  \
   X(TARGET_BYTE, 400, "malformed_request", "The URL contains a byte that must be percent-encoded.")          \
+  X(TARGET_ENCODING, 400, "malformed_request", \
+    "The URL is not in UTF-8. Percent-encode the UTF-8 bytes of each letter, as in caf%C3%A9.") \
   X(TARGET_ESCAPE, 400, "malformed_request",                                                                 \
     "A '%' in the URL must be followed by two hexadecimal digits other than 00.")                            \
   X(TARGET_SEGMENT, 400, "malformed_request", "The path contains an empty segment, \".\" or \"..\".")        \

@@ -2,7 +2,9 @@
 
 #include "base/array.h"
 #include "base/memory.h"
+#include "base/utf8.h"
 #include "http/internal.h"
+#include "http/response.h"
 
 #include <assert.h>
 #include <stdio.h>
@@ -64,6 +66,29 @@ void http_parser_free(struct http_parser *p) {
 }
 
 /* ---- The request line (RFC 9112, 3) ---- */
+
+/* curl sends the letters of a query as they were typed. They are percent-encoded here (RFC 3987, 3.1), so
+ * llhttp, links, logs and an older leader get only ASCII. */
+static enum http_fault encode_non_ascii(struct http_parser *p) {
+  struct message *m = &p->message;
+  const struct slice line = slice_of_bytes(&m->head);
+  uint8_t bits = 0;
+  for (size_t i = 0; i < p->sent_target.n; i++) bits |= m->head.data[p->sent_target.at + i];
+  if (bits < 0x80) return HTTP_FAULT_NONE;
+
+  struct bytes encoded = {0};
+  bool is_valid = true;
+  for (size_t i = 0, n; i < line.n && is_valid; i += n) {
+    n = utf8_take(line.at + i, line.n - i, &is_valid);
+    (n > 1 ? percent_encode : bytes_append_slice)(&encoded, (struct slice){line.at + i, n});
+  }
+  bytes_close(&m->head);
+  m->head = encoded;
+  if (!is_valid) return HTTP_FAULT_TARGET_ENCODING;
+  p->sent_target.n += (uint32_t)(encoded.n - line.n);
+  m->start_line.n += (uint32_t)(encoded.n - line.n);
+  return m->start_line.n > HTTP_REQUEST_LINE_BYTES_MAX ? HTTP_FAULT_URI_TOO_LONG : HTTP_FAULT_NONE;
+}
 
 /* Reads exactly "METHOD SP TARGET SP VERSION": a request without version, which is HTTP/0.9, and a space too
  * many are malformed, though llhttp takes them. */
@@ -361,6 +386,7 @@ enum http_progress http_parser_execute(struct http_parser *p, const void *data, 
     switch (progress) {
     case MESSAGE_START_LINE:
       fault = read_request_line(p);
+      if (fault == HTTP_FAULT_NONE) fault = encode_non_ascii(p);
       break;
     case MESSAGE_HEAD:
       fault = read_head(p);

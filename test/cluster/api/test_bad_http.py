@@ -84,3 +84,19 @@ def test_frames_after_a_rejected_upgrade_are_not_read_as_frames(shared_trio):
             assert connection.answer().status in (401, 403)
             while not connection.is_closed(within_s=0.05):
                 assert connection.answer().status == 400
+
+
+def test_letters_in_a_query_need_no_encoding(shared_trio):
+    """Goal: UTF-8 is taken as curl sends it, and repeated only in ASCII. Another encoding gets a remedy."""
+    leader, followers = shared_trio.wait_formed()
+
+    def send(node, method, query, encoding="utf-8"):
+        with node.connect() as connection:
+            head = f"{method} /v1/collections/items?{query} HTTP/1.1\r\nHost: localhost\r\n\r\n"
+            connection.send(head.encode(encoding))
+            return connection.answer()
+
+    assert send(leader, "GET", "id:in=Köln,kept").json() == [{"id": "kept"}]
+    assert send(followers[0], "DELETE", "limit=1&town:eq=Köln").header("Location").endswith("town:eq=K%C3%B6ln")
+    assert "not in UTF-8" in send(leader, "GET", "q=Köln", "latin-1").json()["detail"]
+    assert send(leader, "GET", "q=" + "ö" * 2000).status == 414

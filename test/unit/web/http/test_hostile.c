@@ -18,7 +18,7 @@ TEST(bad_targets_are_refused) {
       {GET("/%2E%2e/a"), BAD}, {GET("/.%2e/a"), BAD}, {GET("/%00"), BAD}, {GET("/a%00b"), BAD},
       {GET("/?a=%00"), BAD}, {GET("/%"), BAD}, {GET("/%4"), BAD}, {GET("/%4g"), BAD}, {GET("/%g4"), BAD},
       {GET("/%%41"), BAD}, {GET("/%4/1"), BAD}, {GET("/?%"), BAD}, {GET("/?a=%1"), BAD},
-      {GET("/?a%4=1"), BAD}, {GET("/a#b"), BAD}, {GET("/#"), BAD}, {GET("/?#"), BAD}, {GET("/\xc3\xa4"), BAD},
+      {GET("/?a%4=1"), BAD}, {GET("/a#b"), BAD}, {GET("/#"), BAD}, {GET("/?#"), BAD}, {GET("/\xc3"), BAD},
       {GET("/?\xff"), BAD}, {GET("/a\tb"), BAD},
       {GET("/a\x0c"
            "b"),

@@ -122,6 +122,7 @@ TEST(targets_are_taken_apart) {
       {GET("/v1/collections/items/a%20b"), "GET /v1/collections/items/a%20b [v1][collections][items][a b]\n"},
       {GET("/a/"), "GET /a/ [a]\n"}, {GET("/%2f%2F/x"), "GET /%2f%2F/x [//][x]\n"},
       {GET("/a.b/..c/..."), "GET /a.b/..c/... [a.b][..c][...]\n"},
+      {GET("/\xc3\xa4%20\xf0\x9f\x9a\xa3"), "GET /%C3%A4%20%F0%9F%9A%A3 [\\xc3\\xa4 \\xf0\\x9f\\x9a\\xa3]\n"},
       {GET("/%61%ff%01"), "GET /%61%ff%01 [a\\xff\\x01]\n"},
       {GET("/a+b:@!$&'()*,;=~"), "GET /a+b:@!$&'()*,;=~ [a+b:@!$&'()*,;=~]\n"},
       {GET("/1/2/3/4/5/6/7/8"), "GET /1/2/3/4/5/6/7/8 [1][2][3][4][5][6][7][8]\n"}, {GET("/?"), "GET /\n"},
