@@ -68,7 +68,10 @@ enum {
   PROTOCOL_LARGE_TRANSACTIONS = 12, /* a transaction can have more than 128 operations */
   PROTOCOL_NULLABLE = 12,           /* the declaration of a schema takes the parameter nullable */
 
-  PROTOCOL_VERSION = 12, /* the protocol version of this build */
+  PROTOCOL_LATE_GROWTH =
+      13, /* a cluster that was founded with it awaits two more voters at each lone start */
+
+  PROTOCOL_VERSION = 13, /* the protocol version of this build */
   /* A new cluster starts at PROTOCOL_VERSION, or at this version if one of its first voters is older. */
   PROTOCOL_OF_NEW_CLUSTERS = 10,
 };

@@ -181,7 +181,8 @@ struct join {
   uint64_t blocked_logged; /* the voter last named as blocking a promotion */
 
   /* How many members vote. */
-  bool is_told; /* the options give a new cluster's size */
+  bool has_expect; /* --expect was given */
+  bool is_told;    /* the options give a new cluster's size */
   uint64_t
       awaits_until_ms;   /* until then a sole voter that was told no size awaits two others; 0: it does not */
   uint64_t commit_index; /* the leader's, at the tick before */

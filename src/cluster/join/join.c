@@ -4,6 +4,7 @@
 
 #include "base/array.h"
 #include "base/memory.h"
+#include "base/protocol.h"
 
 #include <inttypes.h>
 #include <stdarg.h>
@@ -12,7 +13,7 @@
 
 enum {
   SLEPT_HEARTBEATS = 2, /* between two ticks: this process was stopped, or had no processor */
-  FOUNDING_MS = 600000, /* the age until which a sole founder waits for others */
+  FOUNDING_MS = 600000, /* how long a sole founder waits for others */
   GONE_MS = 60000,      /* a voter that is silent for longer may never come back */
   SIZE_INITIAL = 3,     /* the smallest that survives the loss of a node */
 };
@@ -35,7 +36,8 @@ struct join *join_new(const struct join_options *options, uint64_t now_ms) {
     j->host.port = options->advertised.port;
   }
   j->host.has_tls = options->has_tls;
-  j->is_told = options->expect != 0 || j->across_hosts || options->is_temporary;
+  j->has_expect = options->expect != 0;
+  j->is_told = j->has_expect || j->across_hosts || options->is_temporary;
   if (options->expect == 0) j->options.expect = j->across_hosts ? listed_voters(j) : 1;
   j->random.state = options->seed;
   j->now_ms = j->started_ms = j->leaderless_since_ms = j->answered_ms = now_ms;
@@ -389,7 +391,7 @@ const char *join_no_leader_reason(struct join *j, const struct join_situation *s
  * --peers, whichever is greater, but at least the number of voters that there have been. That number is not
  * in the log, so that nodes of the first release can read the log. A member that was removed leaves a vacancy
  * for as long as any node runs that saw it vote. A founder that was given neither option waits for two
- * others, until its cluster is ten minutes old. */
+ * others for ten minutes: after the founding, and after each start as the only member. */
 
 uint32_t size_logged(const struct join_situation *s) {
   for (uint32_t i = 0; i < s->configuration->members_n; i++) {
@@ -441,6 +443,18 @@ void size_begin(struct join *j) {
   j->awaits_until_ms = !j->is_told && age_ms < FOUNDING_MS ? j->now_ms + FOUNDING_MS - age_ms : 0;
 }
 
+void join_restored(struct join *j, const struct join_situation *s) {
+  /* Owners of older clusters may rely on a single node staying the only voter. */
+  if (!j->is_told && s->raft.voter && s->configuration->members_n == 1 &&
+      cluster_id_protocol_version(j->cluster) >= PROTOCOL_LATE_GROWTH)
+    j->awaits_until_ms = j->now_ms + FOUNDING_MS;
+}
+
+bool join_needs_resize(const struct join *j, const struct join_situation *s) {
+  return join_leads(s) && join_size(j, s) == 1 && !j->has_expect && size_logged(s) == 0 &&
+         size_present(s) >= SIZE_INITIAL;
+}
+
 /* Writes into `text` why some learners get no vote; false: there are none, or they get it in a moment. */
 static bool find_voteless_reason(const struct join *j, const struct join_situation *s, char *text, size_t n) {
   const struct coracle_raft_configuration *configuration = s->configuration;
@@ -468,10 +482,11 @@ static bool find_voteless_reason(const struct join *j, const struct join_situati
     return true;
   }
   if (voters == 1 && !j->is_told && size_logged(s) == 0) {
-    snprintf(
-        text, n,
-        "the cluster had fewer than three nodes in its first ten minutes, so it has 1 voter; run 'coracle "
-        "resize 3' to have 3 voters");
+    /* Only the leader knows when it was started. */
+    snprintf(text, n, "%s 'coracle resize 3' to have 3 voters",
+             join_leads(s) || size_present(s) >= SIZE_INITIAL
+                 ? "the cluster had fewer than three nodes for ten minutes, so it has 1 voter; run"
+                 : "the cluster has 1 voter; start a third node, and if that gets no vote either, run");
     return true;
   }
   /* An even number survives no more losses than the odd one below. */

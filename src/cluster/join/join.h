@@ -235,6 +235,8 @@ struct join;
 struct join *join_new(const struct join_options *, uint64_t now_ms);
 void join_free(struct join *); /* NULL is fine */
 
+/* The core has been restored from the disk. Call this before the first tick. */
+void join_restored(struct join *, const struct join_situation *);
 void join_tick(struct join *, const struct join_situation *, uint64_t now_ms);
 /* A host name of `options` now has this address. The name belongs to another node, or to this one. */
 void join_resolved(struct join *, const struct address *name, const struct address *address);
@@ -303,6 +305,8 @@ uint32_t join_size(const struct join *, const struct join_situation *);
 /* Tells whether the size is only the default for a young cluster: nobody has asked for more than its one
  * voter, and it has never had more. */
 bool join_is_forming(const struct join *, const struct join_situation *);
+/* Tells a leader whether three nodes or more have one vote, although nobody has chosen that size. */
+bool join_needs_resize(const struct join *, const struct join_situation *);
 /* Returns how many members are to be voters now, which may be fewer: see coracle_raft_want_voters(). */
 uint32_t join_voters_wanted(const struct join *, const struct join_situation *);
 /* Explains in one sentence why there are learners that get no vote, and how they would get one; NULL: there

@@ -279,6 +279,9 @@ void consensus_restore(struct node *node, const struct node_restored *restored) 
   node->member = true;
   tell_rooms(node);
   node->raft_wakeup_ms = effects->wakeup_ms;
+  struct join_situation situation;
+  peers_situation(node->peers, &situation);
+  join_restored(node->join, &situation);
   log_configuration(node);
   log_own_copy(node);
   forget_on_restore(node);

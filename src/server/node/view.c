@@ -225,6 +225,7 @@ const struct api_view *node_view(struct node *node) {
                         .members_n = raft->peers_n,
                         .report.size = join_size(node->join, &situation),
                         .report.is_forming = join_is_forming(node->join, &situation),
+                        .report.needs_resize = join_needs_resize(node->join, &situation),
                         .report.is_temporary = node->options.settings.is_temporary,
                         .report.no_vote_reason = join_voteless_reason(node->join),
                         .storage = node->options.durable ? shortage_of_storage(node) : STORAGE_IN_MEMORY,

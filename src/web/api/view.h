@@ -84,6 +84,7 @@ struct api_diagnostics {
   uint64_t uptime_ms;
   uint64_t founded_wall_ms;     /* Unix time at which the cluster was founded; 0 if unknown */
   uint32_t size;                /* the configured number of voters */
+  bool needs_resize;            /* three nodes or more have one vote, and nobody has chosen that */
   bool is_forming;              /* `size` is only the default of a young cluster with one voter */
   bool is_temporary;            /* no other node can join this one */
   bool may_fail_known;          /* true only on the leader, since no other node knows `may_fail` */

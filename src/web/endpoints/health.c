@@ -173,6 +173,11 @@ static void add_member_findings(struct finding_list *out, const struct api_view 
 }
 
 static void add_size_finding(struct finding_list *out, const struct api_view *view, uint32_t voters) {
+  if (view->report.needs_resize)
+    add_finding(out, "too_few_voters", WARNING, NULL,
+                "Only node %s votes, so the cluster stops when that node fails. Run 'coracle resize 3' for a "
+                "failover, or 'coracle resize 1' to keep one voter.",
+                view->name);
   if (!view->has_cluster || voters == view->report.size) return;
   char advice[80] = "A learner becomes a voter when it has caught up with the leader.";
   size_t nodes = 0; /* that vote, or could */

@@ -93,8 +93,32 @@ TEST(visitors_cost_three_voters_nothing) {
   }
 }
 
-/* It has been alone for so long, whether it was started again or not: it is not to wait for others any more.
- */
+TEST(one_node_yesterday_and_three_today_fail_over) {
+  struct world *w = new_world(1, 3);
+  world_start(w, 0);
+  WORLD_UNTIL(w, world_leader(w) == 0, FORM_MS);
+  put(w);
+  world_kill(w, 0);
+  world_run(w, LONG_ALONE_MS);
+  world_start(w, 0);
+  WORLD_UNTIL(w, world_leader(w) == 0, FORM_MS);
+  world_start_all(w);
+  WORLD_UNTIL(w, voters(w) == 3 && world_is_formed(w), FORM_MS);
+  world_kill(w, 0);
+  WORLD_UNTIL(w, world_leader(w) > 0, FORM_MS);
+  put(w);
+  world_free(w);
+}
+
+static bool warns_of_one_vote(struct world *w) {
+  struct answer_seen answer = world_ask(w, 0, "GET", "/v1/cluster", NULL, FORM_MS);
+  const bool warns =
+      strstr((const char *)answer.body.data, "too_few_voters\",\"severity\":\"warning") != NULL;
+  answer_close(&answer);
+  return warns;
+}
+
+/* The node has run alone for long. A restart among its visitors does not let it wait for voters again. */
 TEST(visitors_cost_a_single_node_nothing) {
   for (uint64_t seed = 1; seed <= SEEDS; seed++) {
     struct world *w = new_world(seed, 3);
@@ -102,14 +126,21 @@ TEST(visitors_cost_a_single_node_nothing) {
     WORLD_UNTIL(w, world_leader(w) == 0, FORM_MS);
     put(w);
     world_run(w, LONG_ALONE_MS);
-    if (seed % 2 == 0) restart_alone(w);
     world_start(w, 1);
+    world_run(w, 2000);
+    assert_false(warns_of_one_vote(w));
+    if (seed % 2 == 0) restart_alone(w);
     world_start(w, 2);
     world_run(w, 5000);
+    assert_true(warns_of_one_vote(w));
     assert_int_equal(voters(w), 1);
     assert_answer(w, 0, "GET", "/v1/cluster", NULL, 200, "coracle resize 3");
     for (int i = 0; i < 3; i++)
-      assert_true(world_has_logged(w, i, "first ten minutes, so it has 1 voter; run 'coracle resize 3'"));
+      assert_true(world_has_logged(w, i, "for ten minutes, so it has 1 voter; run 'coracle resize 3'"));
+    if (seed % 3 == 0) {
+      assert_answer(w, 0, "PUT", SIZE, "{\"size\":1}", 200, NULL);
+      assert_false(warns_of_one_vote(w));
+    }
     world_kill(w, 1);
     world_kill(w, 2);
     world_run(w, 2 * ELECTION_TIMEOUT_MS);
