@@ -64,11 +64,19 @@ groups:
           summary: "{{ $labels.instance }} cannot connect to {{ $labels.peer }}"
           description: "Writes may stop when the leader fails. Let the firewalls admit TCP and UDP between all nodes."
 
+      - alert: CoracleCopiedOrRestored
+        expr: coracle_findings{code=~"copied_node|two_histories"}
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.instance }} reports {{ $labels.code }}"
+          description: "A machine was cloned, or restored from an old image. coracle status says which, and what to do."
+
       # Every warning of coracle status that has no rule of its own.
       - alert: CoracleNeedsAttention
         expr: |
           coracle_findings{severity="warning",
-            code!~"out_of_contact|link_broken|stands_still|catching_up|standby_behind|secret_differs|backup_old|disk_(full|nearly_full|hangs)"}
+            code!~"copied_node|two_histories|out_of_contact|link_broken|stands_still|catching_up|standby_behind|secret_differs|backup_old|disk_(full|nearly_full|hangs)"}
         for: 15m
         labels:
           severity: warning

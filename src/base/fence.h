@@ -23,6 +23,15 @@ struct fence_record {
   uint8_t overruled[FENCE_OVERRULED_MAX][CLUSTER_ID_BYTES]; /* successors that cannot, the newest first */
 };
 
+/* A copy of a running node is fenced by its own cluster. So older releases refuse to start it too. */
+static inline void fence_mark_copy(struct fence_record *record) {
+  memcpy(record->fenced_by, record->cluster, CLUSTER_ID_BYTES);
+}
+
+static inline bool fence_is_copy(const struct fence_record *record) {
+  return !cluster_id_is_none(record->cluster) && cluster_id_equal(record->fenced_by, record->cluster);
+}
+
 static inline bool fence_is_overruled(const struct fence_record *record, const uint8_t *successor) {
   for (size_t i = 0; i < FENCE_OVERRULED_MAX; i++)
     if (cluster_id_equal(record->overruled[i], successor)) return true;

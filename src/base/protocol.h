@@ -68,6 +68,7 @@ enum {
   PROTOCOL_LARGE_TRANSACTIONS = 12, /* a transaction can have more than 128 operations */
   PROTOCOL_NULLABLE = 12,           /* the declaration of a schema takes the parameter nullable */
 
+  PROTOCOL_LOG_SAMPLES = 13, /* a stream begins with a sample of the leader's log */
   PROTOCOL_LATE_GROWTH =
       13, /* a cluster that was founded with it awaits two more voters at each lone start */
 

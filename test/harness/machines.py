@@ -220,7 +220,10 @@ class Machines(dict):
         self[original].type(f"systemctl stop coracle; tar -C / -cf $MACHINES/image.tar {files}")
         self[original].type("systemctl start coracle")
         self.replace(name).type("apt install ./coracle_*.deb; systemctl stop coracle")
-        self[name].type(f"cd /; rm -r {files}; tar -xf $MACHINES/image.tar; systemctl start coracle")
+        self[name].type(f"cd /; rm -r {files}; tar -xf $MACHINES/image.tar")
+        self[name].run("systemctl start coracle")
+        wait_until("the copy has stopped itself", lambda: name not in self.running())
+        assert "this node is a copy" in self[name].log()
         return self[name]
 
     def running(self):

@@ -124,6 +124,8 @@ configuration all   membership '-DVISITOR -DCRASHES=0 -DWIPES=1 -DTERMS=3'
 configuration all   membership '-DRESIZES=1 -DCRASHES=0 -DWIPES=1 -DTERMS=2'
 configuration quick membership '-DVISITOR -DNO_REMOVALS -DCRASHES=0 -DWIPES=1 -DTERMS=3'
 configuration all   membership '-DVISITOR -DNO_REMOVALS -DCRASHES=1 -DWIPES=0 -DTERMS=3'
+configuration quick copies '-DSTARTS=8'
+configuration quick copies '-DRESTORED -DSTARTS=8'
 
 #      when model    the rule that is taken out    bounds
 mutant all   founding FOUND_WITHOUT_LISTENING '-DCRASHES=0 -DWIPES=2 -DLOSSES=0'
@@ -146,5 +148,10 @@ mutant all   membership LEARNERS_GET_ALL '-DCRASHES=1 -DWIPES=1 -DTERMS=2'
 mutant all   membership WIPED_KEEPS_ITS_ID '-DCRASHES=1 -DWIPES=1 -DTERMS=2'
 mutant all   membership COMMIT_OLD_TERMS '-DCRASHES=1 -DWIPES=0 -DTERMS=3'
 mutant all   membership SOLE_BEFORE_DURABLE '-DCRASHES=1 -DWIPES=0 -DTERMS=3'
+mutant all   copies NOBODY_ASKS '-DSTARTS=8'
+mutant all   copies ANY_ANSWER_PROVES '-DSTARTS=8'
+mutant all   copies ASKING_NODES_ANSWER '-DSTARTS=8'
+mutant all   copies REMOVED_VOTERS_REST '-DRESTORED -DSTARTS=8'
+mutant all   copies SOLE_VOTER_IGNORES_RIVAL '-DRESTORED -DSTARTS=8'
 
 exit $failed

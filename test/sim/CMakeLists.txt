@@ -63,6 +63,7 @@ add_executable(coracle-sim
   late_copies.c
   lists.c
   locks.c
+  machines.c
   plan.c
   readers.c
   readers_answer.c
@@ -90,5 +91,7 @@ coracle_test(NAME sim_standby LABEL sim COMMAND coracle-sim --seeds 2000000..200
 coracle_test(NAME sim_standby_long LABEL sim LONG COMMAND coracle-sim --seeds 2000003..2000012)
 coracle_test(NAME sim_schemas LABEL sim COMMAND coracle-sim --workload schemas --first 3)
 coracle_test(NAME sim_reads LABEL sim COMMAND coracle-sim --workload reads --first 20)
+coracle_test(NAME sim_machines LABEL sim COMMAND coracle-sim --workload machines --first 20)
+coracle_test(NAME sim_machines_long LABEL sim LONG COMMAND coracle-sim --workload machines --seeds 21..200)
 coracle_test(NAME sim_same_seed_same_trace LABEL sim LONG
   COMMAND sh ${CMAKE_CURRENT_SOURCE_DIR}/same_seed.sh $<TARGET_FILE:coracle-sim>)

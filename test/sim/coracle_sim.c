@@ -78,7 +78,7 @@ __attribute__((noreturn)) static void usage(void) {
   fprintf(stderr,
           "usage: coracle-sim --seed N [--hash | --datagrams] | --seeds A..B | --first N | --minutes M\n"
           "                   [--jobs N] [--keep-going] [--workload "
-          "mixed|stock|jobs|signups|bookings|schemas|reads]\n");
+          "mixed|stock|jobs|signups|bookings|schemas|reads|machines]\n");
   exit(EXIT_USAGE);
 }
 
@@ -171,6 +171,8 @@ static void print_counts(const uint64_t counts[COUNTS_N]) {
   printf("checks: %" PRIu64 " transactions committed, %" PRIu64 " without writes confirmed, %" PRIu64
          " refused\n",
          counts[COUNT_CHECKED], counts[COUNT_CONFIRMED], counts[COUNT_CHECKS_REFUSED]);
+  printf("machines: %" PRIu64 " clones stopped, %" PRIu64 " second histories refused\n", counts[COUNT_CLONES],
+         counts[COUNT_FORKS]);
   printf("reads at an emptied store: %" PRIu64 " right, %" PRIu64 " refused\n", counts[COUNT_SLOW_RIGHT],
          counts[COUNT_SLOW_REFUSED]);
 }

@@ -237,13 +237,14 @@ static void draw_slow_reads(struct plan *plan, struct random *random) {
 }
 
 /* Tests and mutants name low seeds, so those keep the mixed workload. Of the others, half have a crowd of
- * the first three kinds, and every third of the rest has bookings or schemas. Slow reads take a few of the
- * seeds above all that tests name. */
+ * the first three kinds, and every third of the rest has bookings or schemas. Slow reads and machines take a few
+ * of the seeds above all that tests name. */
 enum workload workload_of_seed(uint64_t seed) {
   enum { CROWD_SEED_MIN = 1000000, READS_SEED_MIN = 3000000 };
   struct random random = {.state = seed * 0xff51afd7ed558ccdu + 1};
   if (seed < CROWD_SEED_MIN) return WORKLOAD_MIXED;
   if (seed >= READS_SEED_MIN && seed % 25 == 1) return WORKLOAD_READS;
+  if (seed >= READS_SEED_MIN && seed % 49 == 1) return WORKLOAD_MACHINES;
   if (one_in(&random, 2))
     return one_in(&random, 3) ? (enum workload)between(&random, WORKLOAD_BOOKINGS, WORKLOAD_SCHEMAS)
                               : WORKLOAD_MIXED;
@@ -254,7 +255,7 @@ const char *workload_name(enum workload workload) {
   static const char *const names[WORKLOADS_N] = {
       [WORKLOAD_MIXED] = "mixed",     [WORKLOAD_STOCK] = "stock",       [WORKLOAD_JOBS] = "jobs",
       [WORKLOAD_SIGNUPS] = "signups", [WORKLOAD_BOOKINGS] = "bookings", [WORKLOAD_SCHEMAS] = "schemas",
-      [WORKLOAD_READS] = "reads"};
+      [WORKLOAD_READS] = "reads",     [WORKLOAD_MACHINES] = "machines"};
   return names[workload];
 }
 
@@ -265,6 +266,14 @@ void plan_draw(struct plan *plan, uint64_t seed, enum workload workload) {
   *plan = (struct plan){.seed = seed, .workload = workload};
   if (workload == WORKLOAD_READS) {
     draw_slow_reads(plan, &random);
+    return;
+  }
+  if (workload == WORKLOAD_MACHINES) { /* machines.c makes its own faults, and three nodes are clones */
+    plan->nodes = 6;
+    plan->durable = plan->peers = true;
+    plan->follower_writes = (enum api_follower_writes)random_below(&random, 3);
+    plan->disk_us = disks_us[random_below(&random, sizeof disks_us / sizeof disks_us[0])];
+    plan->resident_bytes = one_in(&random, 2) ? 300 : 0;
     return;
   }
   plan->nodes = sizes[random_below(&random, sizeof sizes / sizeof sizes[0])];

@@ -46,9 +46,11 @@ static void begin(struct sim *s, uint64_t seed, enum workload workload) {
       &(struct world_options){.seed = seed,
                               .nodes = sim_lasting_nodes(s) + (s->plan.every_ms[FAULT_VISITOR] > 0),
                               .has_standby = s->plan.standby,
+                              .has_clones = workload == WORKLOAD_MACHINES,
                               .follower_writes = s->plan.follower_writes,
                               .durable = s->plan.durable,
-                              .disk_faults = true,
+                              /* A power cut here loses the note of the commit index however old it is. */
+                              .disk_faults = workload != WORKLOAD_MACHINES,
                               .keeps_history = s->plan.every_ms[FAULT_FORGET] > 0 && seed % 2 == 0,
                               .segment_bytes = s->plan.segment_bytes,
                               .peers = s->plan.peers,
@@ -350,8 +352,8 @@ static void end(struct sim *s, struct sim_result *result) {
 void sim_run(uint64_t seed, enum workload workload, struct sim_result *result) {
   struct sim *s = memory_alloc(sizeof *s);
   begin(s, seed, workload);
-  if (workload == WORKLOAD_READS) {
-    slow_reads_run(s);
+  if (workload == WORKLOAD_READS || workload == WORKLOAD_MACHINES) {
+    (workload == WORKLOAD_READS ? slow_reads_run : machines_run)(s);
     end(s, result);
     return;
   }

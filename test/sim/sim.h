@@ -18,6 +18,7 @@
  *   locks.c      clients that take a lock in turn
  *   tokens.c     clients that change the tokens, and others that come with one or without
  *   restarts.c   a lock that is to expire in time while nodes are restarted
+ *   machines.c    cloned and restored machines, in place of both phases
  *   slow_reads.c  reads of every kind that wait at a node while it empties its store, in place of both phases
  *   run.c        the two phases
  *   coracle_sim.c  the program */
@@ -84,6 +85,7 @@ enum workload {
   WORKLOAD_BOOKINGS, /* reads, and transactions that check them, beside writes of every kind */
   WORKLOAD_SCHEMAS,  /* writes of every kind, and a schema that keeps changing */
   WORKLOAD_READS,    /* pipelined reads of slow clients, at nodes that lack the memory for two stores */
+  WORKLOAD_MACHINES, /* plain writes, while whole disks are cloned and restored */
   WORKLOADS_N,
 };
 
@@ -201,6 +203,8 @@ enum count {
   /* Of slow reads that had no response when their node emptied its store. */
   COUNT_SLOW_RIGHT,
   COUNT_SLOW_REFUSED,
+  COUNT_CLONES, /* that have stopped themselves */
+  COUNT_FORKS,  /* nodes that have refused to serve a second history */
   COUNTS_N,
 };
 
@@ -340,6 +344,9 @@ void lists_check(struct sim *);
 
 /* slow_reads.c: runs a whole seed of WORKLOAD_READS */
 void slow_reads_run(struct sim *);
+
+/* machines.c: runs a whole seed of WORKLOAD_MACHINES */
+void machines_run(struct sim *);
 
 /* run.c */
 /* Time passes, with all that is due in it. */

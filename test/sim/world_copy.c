@@ -80,6 +80,14 @@ void world_put_former_back(struct world *w, int node) {
   world_confine(w, node, -1);
 }
 
+void world_install_disk(struct world *w, int node, struct world_disk *copy) {
+  struct world_disk former = w->processes[node].disk;
+  world_trace(w, node, "gets a copy of a disk: term %" PRIu64 ", log to %" PRIu64, copy->term,
+              world_disk_last_index(copy));
+  take(w, node, copy);
+  world_disk_free(&former);
+}
+
 void world_forget_former(struct world *w, int node) {
   world_free_copy(w->processes[node].former);
   w->processes[node].former = NULL;

@@ -262,7 +262,7 @@ static bool cannot_start(struct world *w, int node, int error, const struct disk
 /* What is believed to be committed is. */
 static void check_commit(struct world *w, const struct world_directory *d) {
   const uint64_t index = d->found.commit_index;
-  if (index <= d->found.snapshot.index) return;
+  if (index <= d->found.snapshot.index || w->forgets_history) return;
   const struct committed *committed = queue_at(&record_of(w, d->found.cluster)->committed, index - 1);
   if (committed == NULL) return; /* nobody has applied it yet */
   WORLD_CHECK(w, committed->term == d->found.entries[index - d->found.entries[0]->index]->term);

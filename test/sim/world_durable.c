@@ -122,7 +122,7 @@ void durable_vote(struct world *w, int node, uint64_t term, uint64_t voted_for) 
     return;
   }
   uint64_t *vote = ledger_put(&w->votes, vote_key(disk->id, term));
-  if (*vote != 0 && *vote != voted_for && !is_told_to_have_voted(w, node, term, voted_for))
+  if (*vote != 0 && *vote != voted_for && !w->forgets_history && !is_told_to_have_voted(w, node, term, voted_for))
     world_fail(w, "%c votes twice in term %" PRIu64, 'a' + node, term);
   *vote = voted_for;
 }
@@ -155,7 +155,7 @@ void durable_votes(struct world *w, int node, const struct coracle_raft_status *
 static void check_truncation(struct world *w, int node, struct cluster_record *cluster, uint64_t from) {
   struct asked_log *asked = asked_of(w, node);
   const struct committed *committed = queue_at(&cluster->committed, from - 1);
-  if (committed != NULL && asked_term_at(asked, from) == committed->term)
+  if (committed != NULL && !w->forgets_history && asked_term_at(asked, from) == committed->term)
     world_fail(w, "%c truncates entry %" PRIu64 ", which is committed", 'a' + node, from);
   while (asked->n > 0 && asked_last(asked) >= from) asked->n--;
   while (asked->configurations_n > 0 && asked->configurations[asked->configurations_n - 1].index >= from)
@@ -239,7 +239,7 @@ static void check_entry(struct world *w, int node, struct cluster_record *cluste
   uint64_t *known = ledger_put(&cluster->entries, hash_bytes(1, place, sizeof place) | 1);
   const uint64_t hash = (hash_bytes(entry->type, entry->data, entry->bytes) ^ previous << 1) | 1;
   const bool news = *known == 0;
-  if (!news && *known != hash)
+  if (!news && *known != hash && !w->forgets_history)
     world_fail(w, "%c has another entry %" PRIu64 " of term %" PRIu64 ", or another before it, than others",
                'a' + node, entry->index, entry->term);
   *known = hash;

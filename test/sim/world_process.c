@@ -88,6 +88,12 @@ static void log_line(struct world *w, int node, const struct node_effect *effect
   w->processes[node].events |= 1u << effect->event;
   bytes_printf(&w->processes[node].log, "%s %s\n", levels[effect->level], effect->text);
   world_trace(w, node, "%s %s", levels[effect->level], effect->text);
+  if (!w->may_fork && !w->options.broken) WORLD_CHECK(w, strstr(effect->text, "two histories") == NULL);
+}
+
+/* The node of which this one is a clone, or the node itself. */
+static int original_of(const struct world *w, int node) {
+  return w->options.has_clones ? node % (w->options.nodes / 2) : node;
 }
 
 static void carry_out(struct world *w, int node, const struct node_effect *effect) {
@@ -143,7 +149,8 @@ static void carry_out(struct world *w, int node, const struct node_effect *effec
     wake_at(w, node, effect->at_ms);
     return;
   case NODE_EXIT:
-    WORLD_CHECK(w, effect->status == 0 || effect->status == NODE_STATUS_RESTART || w->options.broken);
+    WORLD_CHECK(w, effect->status == 0 || effect->status == NODE_STATUS_RESTART || w->options.broken ||
+                       (original_of(w, node) != node && world_is_running(w, original_of(w, node))));
     p->exited = true;
     p->restarts = effect->status == NODE_STATUS_RESTART;
     return;
@@ -327,6 +334,12 @@ static void fill_options(struct world *w, int node, struct node_options *options
                                              .has_tls = p->has_tls};
   if (w->options.names) {
     names_fill(w, node, &options->settings);
+  } else if (w->options.has_clones) {
+    const int original = original_of(w, node);
+    options->settings.election = p->udp;
+    options->settings.peers.n = (size_t)w->options.nodes / 2;
+    for (int i = 0; i < w->options.nodes / 2; i++)
+      options->settings.peers.at[i] = peer_address(w->lists_originals && i != original ? i : i + node - original);
   } else if (w->options.peers) {
     options->settings.election = p->udp;
     options->settings.peers.n = (size_t)world_listed_peers(w, node);
@@ -369,7 +382,7 @@ void world_start(struct world *w, int node) {
   struct process *p = &w->processes[node];
   struct node_options options;
   struct node_restored restored;
-  char name[] = {(char)('a' + node), '\0'};
+  char name[] = {(char)('a' + original_of(w, node)), '\0'};
   WORLD_CHECK(w, p->node == NULL);
   reset(w, node);
   if (!find_identity(w, node)) return;

@@ -162,6 +162,7 @@ void world_note_asked(struct world *w, uint64_t value) {
 void check_read(struct world *w, const uint8_t cluster[CLUSTER_ID_BYTES], const char *target,
                 const struct answer_seen *answer) {
   const char *revision = answer_header(answer, "Coracle-Revision");
+  if (w->forgets_history) return;
   if (strstr(target, "/indexes/") != NULL) return; /* the state of an index is each node's own */
   WORLD_CHECK(w, revision != NULL);
   uint64_t key = hash_bytes(1, cluster, CLUSTER_ID_BYTES), hash = hash_bytes((uint64_t)answer->status, "", 0);
@@ -175,6 +176,7 @@ void check_read(struct world *w, const uint8_t cluster[CLUSTER_ID_BYTES], const 
 }
 
 void check_acknowledged(struct world *w, const uint8_t cluster[CLUSTER_ID_BYTES], uint64_t revision) {
+  if (w->forgets_history) return;
   const struct cluster_record *record = record_of(w, cluster);
   const struct committed *committed = revision > 0 ? queue_at(&record->committed, revision - 1) : NULL;
   if (committed == NULL || (committed->term != 0 && committed->type != CORACLE_RAFT_COMMAND))

@@ -177,6 +177,7 @@ void bind_yield(struct join *j, const char *why) {
   j->bind_next_ms = j->now_ms;
   j->accept_next_ms = j->now_ms;
   j->removed = false;
+  join_end_refusals(j);
   handshake_reset(j);
   join_act(j, JOIN_DO_YIELD);
 }

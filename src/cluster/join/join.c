@@ -443,7 +443,11 @@ void size_begin(struct join *j) {
   j->awaits_until_ms = !j->is_told && age_ms < FOUNDING_MS ? j->now_ms + FOUNDING_MS - age_ms : 0;
 }
 
-void join_restored(struct join *j, const struct join_situation *s) {
+void join_restored(struct join *j, const struct join_situation *s, uint64_t now_ms) {
+  j->now_ms = now_ms;
+  /* The directory may be from the time before the peers got their votes. Their leader needs time to answer. */
+  if (j->options.peers.n > 1 && coracle_raft_configuration_voters(s->configuration) == 1)
+    j->campaign_at_ms = now_ms + j->options.election_timeout_ms;
   /* Owners of older clusters may rely on a single node staying the only voter. */
   if (!j->is_told && s->raft.voter && s->configuration->members_n == 1 &&
       cluster_id_protocol_version(j->cluster) >= PROTOCOL_LATE_GROWTH)

@@ -236,7 +236,7 @@ struct join *join_new(const struct join_options *, uint64_t now_ms);
 void join_free(struct join *); /* NULL is fine */
 
 /* The core has been restored from the disk. Call this before the first tick. */
-void join_restored(struct join *, const struct join_situation *);
+void join_restored(struct join *, const struct join_situation *, uint64_t now_ms);
 void join_tick(struct join *, const struct join_situation *, uint64_t now_ms);
 /* A host name of `options` now has this address. The name belongs to another node, or to this one. */
 void join_resolved(struct join *, const struct address *name, const struct address *address);
@@ -264,8 +264,14 @@ bool join_is_refused(struct join *, uint64_t id);
 uint64_t join_start_of(const struct join *, uint64_t id);
 /* Tells whether JOIN_STREAM_OLD is the reason why there is no stream to that node, and was logged. */
 bool join_is_old(struct join *, uint64_t id);
-/* The member refused this token, so a new handshake is needed. */
-void join_token_refused(struct join *, uint64_t id, const uint8_t token[WRITE_TOKEN_BYTES]);
+/* The member refused this token, or any if it is NULL, so a new handshake is needed. */
+void join_token_refused(struct join *, uint64_t id, const uint8_t *token);
+/* Notes that this node will not follow that one, until that one is restarted or the refusals are ended. */
+void join_refuse_leader(struct join *, uint64_t id);
+bool join_refuses_leader(const struct join *, uint64_t id);
+void join_end_refusals(struct join *);
+/* Returns a PROBE. A node that looks for its original gives its own id as the round. */
+struct join_message join_probe(const struct join *, const struct join_situation *, uint64_t round);
 
 /* A newer start of a node silences its older one until the newer was silent for this long. The older one is
  * heard again then: its data directory was copied, and the copy is gone. */
@@ -317,7 +323,8 @@ bool join_standby_awaits_version(const struct join *, const struct join_situatio
 /* Explains in one sentence why this node must not run: its log has it as a standby and its options do not, or
  * the reverse. NULL: they agree. */
 const char *join_standby_mismatch(const struct join *, const struct join_situation *);
-/* The cluster has removed this node, which must not campaign any more. */
+/* A leader has told this node that it was removed. That leader may have been restored from an old copy, so the
+ * core still asks for pre-votes, and hearing a leader ends this. */
 bool join_is_removed(const struct join *);
 
 /* ---- Changes that a person has asked for ---- */

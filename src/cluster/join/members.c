@@ -43,11 +43,26 @@ void join_heard(struct join *j, uint64_t id, const struct address *source, uint6
   const bool is_silent = join_elapsed(j, entry->heard_ms, SENDER_SILENT_MS);
   /* A copied datagram moves nobody. */
   if (!is_silent && (start < entry->start || (start == entry->start && counter <= entry->counter))) return;
+  if (start != entry->start) entry->is_refused = false;
   entry->source = *source;
   entry->start = start;
   entry->counter = counter;
   entry->heard_ms = now_ms;
   if (raft) j->cluster_heard_ms = now_ms;
+}
+
+void join_refuse_leader(struct join *j, uint64_t id) {
+  for (size_t i = 0; i < BOOK_MAX; i++) j->book[i].is_refused |= j->book[i].id == id;
+  handshake_reset(j);
+}
+
+bool join_refuses_leader(const struct join *j, uint64_t id) {
+  const struct book_entry *entry = book_find(j, id);
+  return entry != NULL && entry->is_refused;
+}
+
+void join_end_refusals(struct join *j) {
+  for (size_t i = 0; i < BOOK_MAX; i++) j->book[i].is_refused = false;
 }
 
 /* When the leader has heard a member at another address than the log had, the log gets the new one. That is

@@ -128,10 +128,15 @@ void probes_begin_round(struct join *j) {
   j->probe_round_ms = j->probe_next_ms = j->now_ms;
 }
 
-void probes_send(struct join *j, const struct join_situation *s, const struct address *to, uint64_t round) {
+struct join_message join_probe(const struct join *j, const struct join_situation *s, uint64_t round) {
   struct join_message message = {
       .type = JOIN_PROBE, .card = join_card(j, s), .round = round, .peers = j->options.peers};
   address_list_sort(&message.peers); /* by the bytes, as nodes that know no names expect it */
+  return message;
+}
+
+void probes_send(struct join *j, const struct join_situation *s, const struct address *to, uint64_t round) {
+  const struct join_message message = join_probe(j, s, round);
   join_send(j, to, 0, &message);
 }
 
@@ -170,7 +175,8 @@ void probes_receive(struct join *j, const struct join_situation *s, const struct
     if (s->raft.peers[i].id != j->options.id && s->raft.peers[i].link) answer.round = 0;
   join_send(j, &datagram->source, datagram->from, &answer);
   orphan_help(j, s, datagram, &answer);
-  check_list(j, datagram);
+  /* A member that looks for its original names no cluster, but does not want to found one. */
+  if (!datagram->message->card.was_member || !cluster_id_is_none(datagram->cluster)) check_list(j, datagram);
 }
 
 void probes_receive_answer(struct join *j, const struct join_situation *s,

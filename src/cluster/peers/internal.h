@@ -211,6 +211,7 @@ enum frame_type {
   FRAME_WAITING = 15,       /* follower to leader */
   FRAME_BACKUP = 16,        /* either way */
   FRAME_INDEXING = 17,      /* follower to leader */
+  FRAME_SAMPLE = 18,        /* leader to follower */
 };
 
 struct frame {
@@ -319,6 +320,10 @@ struct state_report {
 void state_report_encode(const struct state_report *, struct bytes *out);
 MUST_CHECK int state_report_decode(const struct frame *, struct state_report *);
 
+/* SAMPLE: term, last_index, first_index; then the term and the digest of each entry. */
+void log_sample_encode(const struct log_sample *, struct bytes *out);
+MUST_CHECK int log_sample_decode(const struct frame *, struct log_sample *);
+
 /* ---- The room's state ---- */
 
 enum {
@@ -361,6 +366,7 @@ struct link {
   enum storage_condition storage_told; /* ... namely this one */
   enum storage_condition storage;      /* to a follower: its own report; UNKNOWN: none has come */
   uint64_t memory_limit_bytes;         /* the follower has named it for this stream; 0: it has not */
+  uint64_t commit_index;               /* likewise */
   enum reach reach;                    /* to a follower: its report of this node's HTTP port */
   bool is_waiting;                     /* the follower's last report: its clients wait for commits */
   bool is_indexing;                    /* the follower's last report: it is building indexes */
@@ -409,7 +415,8 @@ struct peers {
   uint64_t counter;          /* of datagrams sent */
   struct senders senders;
   uint64_t faults[DATAGRAM_FAULTS_N];
-  uint64_t faults_logged_ms, double_logged_ms;
+  uint64_t faults_logged_ms;
+  uint64_t alias;                   /* the id of the last peers_send_as(); 0: none */
   uint64_t stalled_ms;              /* when a stream last stood still while datagrams came; 0: never */
   struct queue held;                /* of struct held_message */
   struct list links;                /* of struct link: clients have thousands of other streams */

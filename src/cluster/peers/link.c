@@ -184,6 +184,8 @@ static void receive_upgrade_answer(struct peers *p, struct link *link) {
   if (!slice_to_u64(header_in(head, end + 2, MEMORY_LIMIT_HEADER ":"), &link->memory_limit_bytes))
     link->memory_limit_bytes = 0;
   stream->peer_level = level < p->level ? level : p->level;
+  if (stream->peer_level < PROTOCOL_LOG_SAMPLES || !slice_to_u64(header_in(head, end + 2, COMMIT_HEADER ":"), &link->commit_index))
+    link->commit_index = 0;
   if (stream->peer_level < replica_version_to_join(p->replica)) { /* it would end at what it cannot read */
     join_stream_refused(p->join, link->peer, JOIN_STREAM_OLD);
     outbox_stream_close(p->outbox, stream);
@@ -275,6 +277,10 @@ static enum frame_verdict receive_leader_hello(struct peers *p, struct link *lin
     return VERDICT_REFUSED;
   if (hello.to != join_id(p->join) || hello.from == hello.to || hello.from == 0) return VERDICT_REFUSED;
   if (hello.term < status.term || status.role == CORACLE_RAFT_LEADER) return VERDICT_REFUSED;
+  if (join_refuses_leader(p->join, hello.from)) { /* an older leader keeps trying, so this is not logged */
+    outbox_stream_close(p->outbox, link->stream);
+    return VERDICT_TAKEN;
+  }
 
   struct link *older = p->leader;
   if (older != NULL && older->peer_term > hello.term) return VERDICT_REFUSED;
@@ -332,6 +338,10 @@ static enum frame_verdict receive_frame(struct peers *p, struct link *link, cons
     p->backup_heard_ms = wall_ms;
     return VERDICT_TAKEN;
   }
+  case FRAME_SAMPLE:
+    event->type = PEERS_SAMPLE;
+    event->peer = link->peer;
+    return log_sample_decode(frame, &event->sample) == 0 ? VERDICT_EVENT : VERDICT_REFUSED;
   case FRAME_STATE:
     if (state_report_decode(frame, &state) != 0) return VERDICT_REFUSED;
     replica_expect_state(p->replica, &(struct replica_state){state.index, {state.low, state.high}});

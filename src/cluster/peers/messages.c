@@ -27,8 +27,7 @@ static void drop(struct peers *p, const struct address *from, enum datagram_faul
 
 /* Checks whether the datagram is for this node, and new. Messages of the handshake are read across clusters,
  * because that is how clusters meet; Raft's messages within one only. */
-static enum datagram_fault check(struct peers *p, const struct address *from,
-                                 const struct datagram *datagram) {
+static enum datagram_fault check(struct peers *p, const struct datagram *datagram, bool *is_doubled) {
   const uint64_t self = join_id(p->join), now_ms = p->outbox->now_ms;
   if (datagram->from == self) return DATAGRAM_SENDER;
   if (datagram->to != 0 && datagram->to != self) return DATAGRAM_RECEIVER;
@@ -41,20 +40,8 @@ static enum datagram_fault check(struct peers *p, const struct address *from,
   const enum sender_verdict verdict =
       senders_take(&p->senders, coracle_raft_latest_configuration(replica_raft(p->replica)), datagram->from,
                    datagram->start, datagram->counter, now_ms);
-  if (verdict == SENDER_FIRST) return DATAGRAM_NONE;
-  if (verdict == SENDER_DOUBLED &&
-      (p->double_logged_ms == 0 || now_ms - p->double_logged_ms >= FAULTS_LOG_MS)) {
-    char address[ADDRESS_TEXT_MAX];
-    struct join_member info;
-    const char *name = peers_member_name(p, datagram->from, &info);
-    p->double_logged_ms = now_ms > 0 ? now_ms : 1;
-    outbox_log(p->outbox, NODE_LOG_WARN,
-               "two processes run with the data of %s (%016" PRIx64
-               "), probably from a copied data directory. The older process, at UDP address %s, is ignored. "
-               "Stop one of the two processes",
-               name != NULL ? name : "one node", datagram->from, address_format(from, address));
-  }
-  return DATAGRAM_REPLAY;
+  *is_doubled = verdict == SENDER_DOUBLED;
+  return verdict == SENDER_FIRST ? DATAGRAM_NONE : DATAGRAM_REPLAY;
 }
 
 bool peers_receive_datagram(struct peers *p, const struct address *from, const uint8_t *data, size_t n,
@@ -76,13 +63,18 @@ bool peers_receive_datagram(struct peers *p, const struct address *from, const u
                                             .term = datagram.term,
                                             .message = &event->handshake_message};
   memcpy(event->handshake.cluster, datagram.cluster, sizeof event->handshake.cluster);
-  fault = check(p, from, &datagram);
+  if (p->alias != 0 && (datagram.to == p->alias || datagram.from == p->alias)) {
+    event->type = PEERS_ALIAS;
+    return true;
+  }
+  bool is_doubled = false;
+  fault = check(p, &datagram, &is_doubled);
   if (fault != DATAGRAM_NONE) {
     /* This is nothing to log. A node that has started afresh still gets messages for its former self, a node
      * that wins the election address gets its own messages to it, and networks double datagrams. */
     p->faults[fault]++;
-    event->type = PEERS_MISDIRECTED;
-    return fault == DATAGRAM_RECEIVER || fault == DATAGRAM_CLUSTER;
+    event->type = is_doubled ? PEERS_DOUBLED : PEERS_MISDIRECTED;
+    return is_doubled || fault == DATAGRAM_RECEIVER || fault == DATAGRAM_CLUSTER;
   }
   const bool is_raft = datagram.type >= DATAGRAM_TYPE_RAFT;
   const int error = is_raft ? raft_message_from_datagram(&datagram, &event->message)
@@ -116,6 +108,19 @@ static bool identity_is_current(const struct peers *p) {
          memcmp(p->storage->cluster, join_cluster(p->join), CLUSTER_ID_BYTES) == 0;
 }
 
+static void send_datagram(struct peers *p, const struct address *to, struct datagram *datagram,
+                          const struct bytes *body) {
+  uint8_t nonce[SEAL_NONCE_BYTES];
+  struct bytes out = {0};
+  datagram->start = p->start;
+  datagram->counter = ++p->counter;
+  datagram->body = slice_of_bytes(body);
+  seal_source_nonce(&p->source, nonce);
+  datagram_seal(datagram, p->keys.datagrams, nonce, &out);
+  outbox_send(p->outbox, to, &out);
+  bytes_close(&out);
+}
+
 /* Sends the message when its data is durable. Takes over held->bytes. If too many wait, datagrams are
  * dropped, which does no harm. Frames are kept: there are no more of them than this node has caused by what
  * it took in. */
@@ -134,19 +139,10 @@ static void send_or_hold(struct peers *p, struct held_message *held) {
     bytes_append(&stream->out, held->bytes.data, held->bytes.n);
     outbox_stream_touch(p->outbox, stream);
   } else {
-    struct datagram *datagram = &held->datagram;
-    uint8_t nonce[SEAL_NONCE_BYTES];
-    struct bytes out = {0};
     assert(identity_is_current(p));
-    datagram->from = join_id(p->join);
-    datagram->start = p->start;
-    datagram->counter = ++p->counter;
-    datagram->body = slice_of_bytes(&held->bytes);
-    memcpy(datagram->cluster, join_cluster(p->join), CLUSTER_ID_BYTES);
-    seal_source_nonce(&p->source, nonce);
-    datagram_seal(datagram, p->keys.datagrams, nonce, &out);
-    outbox_send(p->outbox, &held->to, &out);
-    bytes_close(&out);
+    held->datagram.from = join_id(p->join);
+    memcpy(held->datagram.cluster, join_cluster(p->join), CLUSTER_ID_BYTES);
+    send_datagram(p, &held->to, &held->datagram, &held->bytes);
   }
   bytes_close(&held->bytes);
 }
@@ -216,6 +212,15 @@ void peers_send_handshake(struct peers *p, const struct address *to, uint64_t to
                                     .round = message->type == JOIN_SAVED ? message->round : 0};
   join_message_encode(message, &held.bytes);
   send_or_hold(p, &held);
+}
+
+void peers_send_as(struct peers *p, uint64_t alias, const struct address *to,
+                   const struct join_message *message) {
+  struct bytes body = {0};
+  p->alias = alias;
+  join_message_encode(message, &body);
+  send_datagram(p, to, &(struct datagram){.type = (uint8_t)message->type, .from = alias}, &body);
+  bytes_close(&body);
 }
 
 void messages_send_frame(struct peers *p, const struct link *link, struct bytes *frame) {
@@ -324,4 +329,15 @@ void peers_tell_states(struct peers *p, uint64_t peer, uint64_t after_index) {
     peers_tell_state(p, peer, &state);
     after_index = state.index;
   }
+}
+
+uint64_t peers_commit_of(struct peers *p, uint64_t follower) {
+  const struct link *link = link_find(p, follower, STREAM_FOLLOWER);
+  return link != NULL ? link->commit_index : 0;
+}
+
+void peers_send_sample(struct peers *p, uint64_t follower, const struct log_sample *sample) {
+  struct bytes frame = {0};
+  log_sample_encode(sample, &frame);
+  messages_send_frame(p, link_find(p, follower, STREAM_FOLLOWER), &frame);
 }

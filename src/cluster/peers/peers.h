@@ -60,12 +60,32 @@ const char *peers_older_follower(struct peers *, uint64_t level, struct join_mem
 /* Returns the member's name, which lies in *info; NULL: the configuration does not have it. */
 const char *peers_member_name(const struct peers *, uint64_t id, struct join_member *info);
 
+/* ---- Samples of the log ---- */
+
+enum { LOG_SAMPLE_ENTRIES = 16 };
+
+/* The leader's entries around a follower's commit index, with which that follower compares its own. */
+struct log_sample {
+  uint64_t term, last_index; /* of the leader */
+  uint64_t first_index;      /* of `entries` */
+  struct {
+    uint64_t term, digest; /* 0: not known */
+  } entries[LOG_SAMPLE_ENTRIES];
+};
+
+/* Returns the follower's commit index when its stream opened; 0: it takes no sample. */
+uint64_t peers_commit_of(struct peers *, uint64_t follower);
+void peers_send_sample(struct peers *, uint64_t follower, const struct log_sample *);
+
 /* ---- Events ---- */
 
 enum peers_event_type {
   PEERS_MESSAGE,     /* `message` is for the core; the receiver releases it with raft_message_close() */
   PEERS_HANDSHAKE,   /* `handshake` is for join/ */
   PEERS_MISDIRECTED, /* a datagram was for another node or cluster; `handshake` has only its sender */
+  PEERS_ALIAS,       /* likewise, but it was for or from the id of peers_send_as() */
+  PEERS_DOUBLED,     /* likewise, but its sender keeps running beside a newer process with the same id */
+  PEERS_SAMPLE,      /* `sample` has come from the leader `peer` */
   PEERS_LINK_UP,     /* the stream from or to `peer` is open */
   PEERS_LINK_DOWN,   /* this leader's stream to `peer` has ended */
   PEERS_LEADER_LOST, /* the stream from `peer`, which led, has ended */
@@ -84,6 +104,7 @@ struct peers_event {
   bool is_silent;             /* LINK_DOWN, LEADER_LOST: nothing came over it any more */
   bool is_expected;           /* LINK_DOWN: the follower was stopped or restarted, as far as can be told */
   struct coracle_raft_message message;
+  struct log_sample sample;
   struct join_datagram handshake; /* its message is the next field */
   struct join_message handshake_message;
 };
@@ -92,6 +113,9 @@ struct peers_event {
 void raft_message_close(struct coracle_raft_message *);
 
 /* ---- Datagrams ---- */
+
+/* Sends the message under another id, and without a cluster. A node would drop a datagram with its own id. */
+void peers_send_as(struct peers *, uint64_t alias, const struct address *to, const struct join_message *);
 
 /* The reasons to drop a datagram, each with the label of its counter in /metrics and its text in the log. */
 #define DATAGRAM_FAULTS(X)                                                                                   \

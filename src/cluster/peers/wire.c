@@ -224,7 +224,7 @@ int frame_next(const void *data, size_t n, size_t *consumed, size_t *needed, str
   const uint8_t *tag = get_raw(&r, SEAL_TAG_BYTES);
   uint8_t type = get_u8(&r);
   if (payload_bytes > FRAME_BYTES_MAX) return CORACLE_ELIMIT;
-  if (type < FRAME_HELLO || type > FRAME_INDEXING || memcmp(tag, zeros, SEAL_TAG_BYTES) != 0)
+  if (type < FRAME_HELLO || type > FRAME_SAMPLE || memcmp(tag, zeros, SEAL_TAG_BYTES) != 0)
     return CORACLE_EMALFORMED;
   if (reader_left(&r) < payload_bytes) {
     *needed = FRAME_HEADER_BYTES + payload_bytes;
@@ -253,7 +253,8 @@ static const uint8_t frame_types[] = {
 
 bool raft_frame_is_leaders(uint8_t frame_type) {
   return frame_type == FRAME_APPEND || frame_type == FRAME_READ_REPLY || frame_type == FRAME_TIMEOUT_NOW ||
-         frame_type == FRAME_SNAPSHOT || frame_type == FRAME_STATE || frame_type == FRAME_ACKNOWLEDGED;
+         frame_type == FRAME_SNAPSHOT || frame_type == FRAME_STATE || frame_type == FRAME_ACKNOWLEDGED ||
+         frame_type == FRAME_SAMPLE;
 }
 
 bool raft_message_is_leaders(const struct coracle_raft_message *message) {
@@ -526,4 +527,28 @@ int state_report_decode(const struct frame *frame, struct state_report *report) 
   if (!reader_done(&r) || read.index == 0) return CORACLE_EMALFORMED;
   *report = read;
   return 0;
+}
+
+void log_sample_encode(const struct log_sample *sample, struct bytes *out) {
+  const size_t frame_offset = frame_begin(out, FRAME_SAMPLE);
+  put_u64(out, sample->term);
+  put_u64(out, sample->last_index);
+  put_u64(out, sample->first_index);
+  for (size_t i = 0; i < LOG_SAMPLE_ENTRIES; i++) {
+    put_u64(out, sample->entries[i].term);
+    put_u64(out, sample->entries[i].digest);
+  }
+  frame_end(out, frame_offset);
+}
+
+int log_sample_decode(const struct frame *frame, struct log_sample *sample) {
+  struct reader r = reader_of(frame->payload.at, frame->payload.n);
+  sample->term = get_u64(&r);
+  sample->last_index = get_u64(&r);
+  sample->first_index = get_u64(&r);
+  for (size_t i = 0; i < LOG_SAMPLE_ENTRIES; i++) {
+    sample->entries[i].term = get_u64(&r);
+    sample->entries[i].digest = get_u64(&r);
+  }
+  return reader_done(&r) ? 0 : CORACLE_EMALFORMED;
 }

@@ -627,6 +627,12 @@ void replica_expect_state(struct replica *r, const struct replica_state *state) 
   states_expect(&r->states, state);
 }
 
+void replica_forget_expected_states(struct replica *r) {
+  memset(r->states.expected, 0, sizeof r->states.expected);
+  r->states.latest_expected = (struct replica_state){0};
+  r->states.differs_at = 0;
+}
+
 /* ---- For other modules ---- */
 
 const struct store *replica_store(const struct replica *r) {

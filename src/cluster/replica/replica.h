@@ -384,6 +384,10 @@ bool states_after(const struct states *, uint64_t index, struct replica_state *)
 /* Compares the leader's state with that of this node, now or when this node has applied as much. A state that
  * is no longer kept here is not compared. */
 void replica_expect_state(struct replica *, const struct replica_state *);
+/* Drops the states of a leader that this node no longer follows, and any difference from them. */
+void replica_forget_expected_states(struct replica *);
+/* A follower names its commit index in this header when it accepts a replication stream. */
+#define COMMIT_HEADER "Coracle-Commit"
 
 /* ---- Handing leadership on ---- */
 

@@ -142,7 +142,7 @@ static void carry_out(struct node *node, const struct coracle_raft_effects *effe
   const struct coracle_raft_persist *persist = &effects->persist;
   const struct coracle_raft_snapshot *installed = persist->chunk.installs ? persist->chunk.snapshot : NULL;
   storage_persist(&node->storage, persist); /* first: the messages may depend on it */
-  for (size_t i = 0; i < effects->messages_n; i++) {
+  for (size_t i = 0; i < effects->messages_n && !forks_is_silent(node); i++) {
     leaders_heed_sent(node, &effects->messages[i]);
     events_on_send(node, &effects->messages[i]);
     peers_send(node->peers, &effects->messages[i]);
@@ -279,9 +279,6 @@ void consensus_restore(struct node *node, const struct node_restored *restored) 
   node->member = true;
   tell_rooms(node);
   node->raft_wakeup_ms = effects->wakeup_ms;
-  struct join_situation situation;
-  peers_situation(node->peers, &situation);
-  join_restored(node->join, &situation);
   log_configuration(node);
   log_own_copy(node);
   forget_on_restore(node);
@@ -305,6 +302,8 @@ static void start_afresh(struct node *node) {
   node->handover = (struct handover){0};
   node->followers = (struct followers){0};
   node->forget = (struct forget){0};
+  node->forks = (struct forks){0};
+  node->copies = (struct copies){0};
   node->committed_configuration = 0;
   node->texts_index = node->texts_term = 0;
   consensus_changed(node);
@@ -398,6 +397,7 @@ static void fill_situation(const struct node *node, struct join_situation *s) {
 
 void consensus_changed(struct node *node) {
   struct join_situation s;
+  if (node->copies.holds_start) return;
   fill_situation(node, &s);
   s.level = peers_level(node->peers);
   join_tick(node->join, &s, node->outbox.now_ms);
@@ -415,6 +415,7 @@ static void tell_link_up(struct node *node, uint64_t peer) {
   const bool is_asked = peers_follower_level(node->peers, peer) >= PROTOCOL_OLD_COPY_CHECK;
   struct coracle_raft_event up = {.type = is_asked ? CORACLE_RAFT_LINK_UP_CHECKED : CORACLE_RAFT_LINK_UP,
                                   .peer = peer};
+  if (!forks_send_sample(node, peer)) return;
   consensus_step(node, &up);
   /* The follower may have reported this before the core knew it as a member. */
   coracle_raft_announce_at_once(replica_raft(node->replica), peer, peers_is_waiting(node->peers, peer));
@@ -424,7 +425,7 @@ static void tell_link_up(struct node *node, uint64_t peer) {
 static void open_link(struct node *node, const struct join_action *action) {
   struct coracle_raft_status status;
   struct peers_event ended;
-  if (!peers_node_leads(node->peers) || node->stop_deadline_ms != 0) return;
+  if (!peers_node_leads(node->peers) || node->stop_deadline_ms != 0 || forks_is_silent(node)) return;
   if (peers_end_former(node->peers, action->to_id, action->token, &ended)) consensus_heed(node, &ended);
   if (peers_follower_level(node->peers, action->to_id) != 0) {
     /* The core does not know a stream that came up while its peer was no member. */
@@ -515,6 +516,8 @@ static void receive_handshake(struct node *node, const struct join_datagram *dat
     return;
   }
   fencing_on_call(node, datagram);
+  if (!forks_admit_handshake(node, datagram)) return;
+  if (datagram->message->type == JOIN_PROBE) copies_on_probe(node, datagram);
   fill_situation(node, &situation);
   if (datagram->message->is_standby) situation.older_members = standbys_find_older(node, &situation, &older);
   join_receive(node->join, &situation, datagram, node->outbox.now_ms);
@@ -524,12 +527,15 @@ static void receive_handshake(struct node *node, const struct join_datagram *dat
 void consensus_heed(struct node *node, struct peers_event *event) {
   struct coracle_raft_event received = {.type = CORACLE_RAFT_RECEIVE, .message = &event->message};
   struct coracle_raft_event down = {.type = CORACLE_RAFT_LINK_DOWN, .peer = event->peer};
+  if (node->copies.holds_start && event->type != PEERS_ALIAS) return;
   switch (event->type) {
   case PEERS_MESSAGE:
+    if (forks_admit_message(node, &event->message)) {
     leaders_heed(node, &event->message);
     events_on_receive(node, &event->message);
     log_followers_copy(node, &event->message);
     consensus_step(node, &received);
+}
     raft_message_close(&event->message);
     return;
   case PEERS_HANDSHAKE:
@@ -538,11 +544,21 @@ void consensus_heed(struct node *node, struct peers_event *event) {
   case PEERS_MISDIRECTED:
     fencing_on_call(node, &event->handshake);
     return;
+  case PEERS_ALIAS:
+    copies_on_answer(node, &event->handshake);
+    return;
+  case PEERS_DOUBLED:
+    copies_on_doubled(node, &event->handshake);
+    return;
+  case PEERS_SAMPLE:
+    forks_receive_sample(node, event->peer, &event->sample);
+    return;
   case PEERS_LINK_UP:
     if (event->is_follower) {
       integrity_on_follower_connected(node, event->peer);
       fencing_on_follower_connected(node);
     } else {
+      forks_on_leader_connected(node);
       if (event->peer == node->leaders.leader) node->leaders.lost_ms = 0;
       if (node->stop_deadline_ms != 0) peers_say_farewell(node->peers); /* the next leader has not heard it */
     }

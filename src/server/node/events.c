@@ -3,7 +3,7 @@
  * Every log line that has an event kind (base/event.h) is copied into a ring buffer, whatever the log level.
  * The Raft library logs nothing, so this file also logs election events, which it derives from vote
  * messages. It also logs two changes that need an operator's attention: a drop, and a higher protocol
- * version. */
+ * version. Alarms are warnings that the health shows too. */
 #include "base/memory.h"
 #include "node/internal.h"
 
@@ -163,4 +163,18 @@ void events_log_protocol_version(struct node *node) {
              version, bytes_text(&cause));
   outbox_log_number(&node->outbox, "protocol_version", version);
   bytes_close(&cause);
+}
+
+/* ---- Alarms ---- */
+
+void alarm_raise(struct node *node, struct alarm *alarm, uint64_t lasts_ms, const char *format, ...) {
+  enum { LOG_EVERY_MS = 60000 };
+  va_list arguments;
+  va_start(arguments, format);
+  vsnprintf(alarm->text, sizeof alarm->text, format, arguments);
+  va_end(arguments);
+  alarm->until_ms = node->outbox.now_ms + lasts_ms;
+  if (node->outbox.now_ms < alarm->next_log_ms) return;
+  alarm->next_log_ms = node->outbox.now_ms + LOG_EVERY_MS;
+  outbox_log(&node->outbox, NODE_LOG_WARN, "%s", alarm->text);
 }

@@ -29,7 +29,6 @@ enum {
   ANSWER_HEARTBEATS = 4,   /* after an outage, writes wait so long for a notice from a silent member */
   ROUTINE_HEARTBEATS = 20, /* between two messages while there is no notice */
   ALARM_HEARTBEATS = 100,  /* for so long an alarm outlasts the other cluster's last datagram */
-  ALARM_LOG_MS = 60000,
 };
 
 static uint64_t heartbeats_ms(const struct node *node, uint64_t n) {
@@ -47,18 +46,6 @@ struct fence_record *node_fence_record(struct node *node) {
     memcpy(f->record.cluster, join_cluster(node->join), CLUSTER_ID_BYTES);
   }
   return &f->record;
-}
-
-__attribute__((format(printf, 2, 3))) static void raise_alarm(struct node *node, const char *format, ...) {
-  struct fencing *f = &node->fencing;
-  va_list arguments;
-  va_start(arguments, format);
-  vsnprintf(f->alarm, sizeof f->alarm, format, arguments);
-  va_end(arguments);
-  f->alarm_until_ms = node->outbox.now_ms + heartbeats_ms(node, ALARM_HEARTBEATS);
-  if (node->outbox.now_ms < f->next_log_ms) return;
-  f->next_log_ms = node->outbox.now_ms + ALARM_LOG_MS;
-  outbox_log(&node->outbox, NODE_LOG_WARN, "%s", f->alarm);
 }
 
 /* A follower does not know the others' versions, and an older node drops the message. */
@@ -84,7 +71,7 @@ void fencing_on_call(struct node *node, const struct join_datagram *call) {
   if (cluster_id_is_none(call->cluster)) return;
   const bool fences = cluster_id_equal(call->cluster, predecessor->cluster);
   if (!fences && !cluster_id_is_recovered_from(record->cluster, call->cluster)) return;
-  raise_alarm(node,
+  alarm_raise(node, &node->fencing.alarm, heartbeats_ms(node, ALARM_HEARTBEATS),
               "The node at %s still belongs to cluster %s, from which this cluster was recovered, and copies "
               "nothing from this one. Unless this is a drill, let that node join again: " HOW_TO_JOIN ".",
               address_format(&call->source, address), cluster_id_to_hex(call->cluster, cluster));
@@ -186,10 +173,10 @@ static void overrule(struct node *node, const uint8_t *successor) {
   fence_overrule(&f->record, successor);
   if (f->has_notice && cluster_id_equal(f->notice.successor, successor)) {
     f->has_notice = false;
-    f->next_log_ms = 0;
+    f->alarm.next_log_ms = 0;
   }
   if (f->has_notice) return;
-  raise_alarm(node,
+  alarm_raise(node, &node->fencing.alarm, heartbeats_ms(node, ALARM_HEARTBEATS),
               "Cluster %s was recovered from a member of this cluster, which continues, so two clusters take "
               "writes. Stop one of them. For a drill, use 'coracle recover --into'.",
               cluster_id_to_hex(successor, cluster));
@@ -205,13 +192,23 @@ bool fencing_exit_if_fenced(struct node *node) {
   const struct fence_record *record = node_fence_record(node);
   char cluster[CLUSTER_ID_TEXT_BYTES];
   if (cluster_id_is_none(record->fenced_by)) return false;
-  outbox_log(
-      &node->outbox, NODE_LOG_ERROR,
-      "exiting: this node is fenced, because the recovered cluster %s has replaced this cluster. Its "
-      "data is kept, and may have writes that the new cluster lacks: 'coracle recover DATA --into DIR' "
-      "makes a copy that can be served. To let the node join the new cluster, " HOW_TO_JOIN ". To run "
-      "the old cluster anyway, run 'coracle recover DATA --unfence' for each of its nodes",
-      cluster_id_to_hex(record->fenced_by, cluster));
+  if (fence_is_copy(record))
+    outbox_log(
+        &node->outbox, NODE_LOG_ERROR,
+        "exiting: this node is a copy, because its original answered at the address in its log. Its data is "
+        "kept. "
+        "To make it a cluster of its own, run 'coracle recover DATA', and give it another secret, other "
+        "peers and another backup target, as in \"A copy for staging\" in hosts.md. If you are moving the "
+        "node, "
+        "turn the original off for good, and run 'coracle recover DATA --unfence'");
+  else
+    outbox_log(
+        &node->outbox, NODE_LOG_ERROR,
+        "exiting: this node is fenced, because the recovered cluster %s has replaced this cluster. Its "
+        "data is kept, and may have writes that the new cluster lacks: 'coracle recover DATA --into DIR' "
+        "makes a copy that can be served. To let the node join the new cluster, " HOW_TO_JOIN ". To run "
+        "the old cluster anyway, run 'coracle recover DATA --unfence' for each of its nodes",
+        cluster_id_to_hex(record->fenced_by, cluster));
   outbox_push(&node->outbox, NODE_EXIT, NULL)->status = EXIT_STATUS_FENCED;
   node->stopping = node->exited = true;
   return true;
@@ -251,9 +248,9 @@ void fencing_receive(struct node *node, const struct join_datagram *datagram) {
     f->has_notice = true;
     f->notice = *message;
     f->notice_ms = node->outbox.now_ms;
-    f->unopposed_heartbeats = f->next_log_ms = 0;
-    raise_alarm(
-        node,
+    f->unopposed_heartbeats = f->alarm.next_log_ms = 0;
+    alarm_raise(
+        node, &node->fencing.alarm, heartbeats_ms(node, ALARM_HEARTBEATS),
         "The recovered cluster %s has replaced this cluster, so this node serves no documents. To let "
         "it join the new cluster, " HOW_TO_JOIN ". 'coracle recover DATA "
         "--into DIR' makes a copy of its data that can be served.",
@@ -306,8 +303,8 @@ void fencing_fill_view(struct node *node, struct api_view *view) {
   const struct fencing *f = &node->fencing;
   if (node->options.level < PROTOCOL_FENCING) return;
   if (!cluster_id_is_none(f->record.predecessor.cluster)) view->predecessor = f->record.predecessor.cluster;
-  if (f->has_notice || view->now_ms < f->alarm_until_ms) view->report.other_cluster = f->alarm;
-  if (f->has_notice) view->replaced = f->alarm;
+  if (f->has_notice || view->now_ms < f->alarm.until_ms) view->report.other_cluster = f->alarm.text;
+  if (f->has_notice) view->replaced = f->alarm.text;
   if (view->role != CORACLE_RAFT_LEADER || view->writes_stopped != NULL) return;
   view->writes_stopped = view->replaced;
   if (!f->has_notice && view->committed_own_term && awaits_standby(node, view))

@@ -61,6 +61,7 @@ void integrity_on_follower_connected(struct node *node, uint64_t follower) {
 bool integrity_check_hashes(struct node *node) {
   const uint64_t diverged_index = replica_states(node->replica)->differs_at;
   if (node->exited || diverged_index == 0) return send_store_hashes(node);
+  if (forks_explain_hashes(node)) return true;
   /* This node may be serving wrong documents. Only an operator can find out which copy is correct. */
   outbox_log(&node->outbox, NODE_LOG_ERROR,
              "exiting: this node's documents differ from the leader's at log index %" PRIu64

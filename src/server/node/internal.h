@@ -10,6 +10,8 @@
  *   capacity.c     how far unique indexes may grow, and the wait for memory
  *   integrity.c    stops a node whose data differs from the leader's, or is gone
  *   fencing.c      stops a cluster that a recovered one has replaced
+ *   copies.c       stops a node that is a copy of a running one
+ *   forks.c        notices that restored nodes have begun a second history
  *   unique_steps.c the leader advances the check of a unique index
  *   events.c       the recent cluster events
  *   commit_latency.c  how long log entries take to commit */
@@ -196,6 +198,30 @@ struct majority_run {
   uint64_t first_term;
 };
 
+/* A finding that lasts for a while after its cause was last seen. */
+struct alarm {
+  char text[SENTENCE_BYTES_MAX];
+  uint64_t until_ms, next_log_ms;
+};
+
+struct copies {
+  struct address logged; /* this node's UDP address, as its log has it */
+  uint64_t probe_id;     /* under which this node sends probes there; 0: it sends none */
+  uint64_t next_probe_ms, probes_end_ms;
+  bool holds_start;     /* the node does nothing else yet */
+  struct alarm asked;   /* a copy of this node has sent a probe */
+  struct alarm doubled; /* two processes use another member's id */
+};
+
+struct forks {
+  struct alarm refusing; /* this node has refused a leader, and has found none that fits */
+  struct alarm refused;  /* a member refuses this leader */
+  struct alarm rival;    /* another leader calls this sole voter */
+  uint64_t rival_since_ms, rival_heard_ms;
+  uint64_t commit_before_stream; /* the commit index when the leader's stream opened */
+  bool awaits_load;              /* a sample waits for evicted entries */
+};
+
 struct fencing {
   struct fence_record record;
   struct majority_run majority;
@@ -205,8 +231,7 @@ struct fencing {
   uint64_t unopposed_heartbeats; /* for which this leader has repeated it */
   uint64_t no_wait_until_ms;     /* until then, writes do not wait for a silent standby */
   uint64_t next_routine_ms;
-  char alarm[SENTENCE_BYTES_MAX];
-  uint64_t alarm_until_ms, next_log_ms;
+  struct alarm alarm;
 };
 
 struct capacity {
@@ -258,6 +283,8 @@ struct node {
   struct events events;
   struct forget forget;
   struct fencing fencing;
+  struct copies copies;
+  struct forks forks;
   struct capacity capacity;
   struct index_shortages {
     struct index_shortage *all; /* owned; in the order of their names */
@@ -416,6 +443,31 @@ bool integrity_blocks_writes(const struct node *);
 void integrity_restart_if_documents_dropped(struct node *);
 void integrity_exit_if_directory_gone(struct node *);
 
+/* copies.c */
+/* Continues the node's start, now or when no original has answered. */
+void copies_begin(struct node *);
+void copies_tick(struct node *);
+void copies_on_answer(struct node *, const struct join_datagram *);  /* takes a PEERS_ALIAS */
+void copies_on_doubled(struct node *, const struct join_datagram *); /* takes a PEERS_DOUBLED */
+void copies_on_probe(struct node *, const struct join_datagram *);   /* takes a JOIN_PROBE */
+
+/* forks.c */
+/* These return false if the core, or join/, must not get the message. */
+bool forks_admit_message(struct node *, const struct coracle_raft_message *);
+bool forks_admit_handshake(struct node *, const struct join_datagram *);
+/* Returns true if this node must send no messages of Raft, and open no streams. */
+bool forks_is_silent(const struct node *);
+/* Call this before the core uses a new stream. Returns false if entries have to be loaded first. */
+bool forks_send_sample(struct node *, uint64_t follower);
+void forks_on_loaded(struct node *);
+void forks_on_leader_connected(struct node *);
+void forks_receive_sample(struct node *, uint64_t leader, const struct log_sample *);
+/* Refuses the leader, and returns true, if the stores' hashes differed even before its stream opened. */
+bool forks_explain_hashes(struct node *);
+void forks_watch(struct node *);
+/* Call this last: its reason replaces the others. */
+void forks_fill_view(const struct node *, struct api_view *);
+
 /* fencing.c */
 /* Answers the sender of an authentic datagram if it belongs to this cluster's predecessor. */
 void fencing_on_call(struct node *, const struct join_datagram *);
@@ -451,6 +503,13 @@ enum forget_remainder forget_obstacle(const struct node *);
 bool forget_step(struct node *);
 
 /* events.c */
+/* Begins or prolongs the alarm, and logs it once a minute. */
+__attribute__((format(printf, 4, 5))) void alarm_raise(struct node *, struct alarm *, uint64_t lasts_ms,
+                                                       const char *format, ...);
+/* Returns NULL if the alarm is over. */
+static inline const char *alarm_text(const struct node *node, const struct alarm *alarm) {
+  return node->outbox.now_ms < alarm->until_ms ? alarm->text : NULL;
+}
 void events_close(struct events *);
 /* Copies a log line that has an event kind into the ring buffer. */
 void events_record_log_line(struct node *, const struct node_effect *);

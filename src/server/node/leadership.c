@@ -208,6 +208,7 @@ void leaders_watch(struct node *node) {
   const uint64_t span_ms = node->outbox.now_ms - since_ms;
   struct join_situation situation;
   if (l->missed || l->leader != 0 || !node->member || node->stop_deadline_ms != 0) return;
+  if (alarm_text(node, &node->forks.refusing) != NULL) return; /* the reason has been logged */
   if (span_ms < MISSED_TIMEOUTS * node->options.settings.election_timeout_ms) return;
   l->missed = true;
   peers_situation(node->peers, &situation);

@@ -323,12 +323,14 @@ static void tick(struct node *node) {
   const uint64_t now_ms = node->outbox.now_ms;
   struct coracle_raft_event timeout = {.type = CORACLE_RAFT_TIMEOUT};
   struct peers_event event;
-  if (join_is_removed(node->join)) node->raft_wakeup_ms = UINT64_MAX; /* it must not campaign any more */
+  copies_tick(node);
+  if (node->copies.holds_start) return;
   node->ticked_ms = now_ms;
   node->view_is_shared = false;
   if (node->member && now_ms >= node->raft_wakeup_ms) consensus_step(node, &timeout);
   if (peers_watch(node->peers)) {
     fencing_watch(node);
+    forks_watch(node);
     peers_check_reach(node->peers);
     peers_check_voters(node->peers);
     while (peers_end_silent(node->peers, &event)) consensus_heed(node, &event);
@@ -378,7 +380,7 @@ void node_step(struct node *node, const struct node_event *event) {
   case NODE_START:
     assert(!node->started);
     node->started = true;
-    if (!fencing_exit_if_fenced(node) && !standbys_refuse_start(node)) consensus_changed(node);
+    if (!fencing_exit_if_fenced(node) && !standbys_refuse_start(node)) copies_begin(node);
     break;
   case NODE_TICK:
     node->wake_ms = UINT64_MAX; /* used up, even if it came early */
@@ -428,6 +430,7 @@ void node_step(struct node *node, const struct node_event *event) {
   case NODE_LOADED:
     node->is_loading = false;
     replica_loaded(node->replica, event->entries, event->n, now_ms);
+    forks_on_loaded(node);
     break;
   case NODE_STORAGE:
     if (storage_set_full(&node->storage, event->full) && !event->full && node->member)
@@ -471,7 +474,7 @@ void node_step(struct node *node, const struct node_event *event) {
 
 /* Tells the shell when the next turn has to begin. */
 static void set_wake(struct node *node) {
-  uint64_t at_ms = smaller_of(node->raft_wakeup_ms, join_wakeup_ms(node->join));
+  uint64_t at_ms = node->copies.holds_start ? node->copies.next_probe_ms : smaller_of(node->raft_wakeup_ms, join_wakeup_ms(node->join));
   if (node->drain_deadline_ms != 0) at_ms = smaller_of(at_ms, node->drain_deadline_ms);
   at_ms = smaller_of(at_ms, replica_flush_due_ms(node->replica));
   at_ms = smaller_of(at_ms, replica_reads_wakeup_ms(node->replica));

@@ -246,6 +246,8 @@ const struct api_view *node_view(struct node *node) {
                         .committed_own_term = raft->committed_own_term && replica_knows_clock(node->replica),
                         .freshness_known = fresh_ms != 0};
   memcpy(view->cluster, cluster, sizeof view->cluster);
+  view->report.stopped_copy = alarm_text(node, &node->copies.asked);
+  view->report.running_copy = alarm_text(node, &node->copies.doubled);
   view->drops_log = node->drops_log;
   view->report.memory_used_bytes = node->memory_used_bytes;
   view->report.memory_accepted_bytes = node->memory_accepted_bytes;
@@ -292,6 +294,7 @@ const struct api_view *node_view(struct node *node) {
     view->no_leader_reason = node->stopping
                                  ? "this node is shutting down; send the request to another node"
                                  : join_no_leader_reason(node->join, &situation, node->outbox.now_ms);
+  forks_fill_view(node, view);
   return view;
 }
 

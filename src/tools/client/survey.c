@@ -377,6 +377,10 @@ static bool takes_writes(const struct survey *survey, struct health *health) {
 
 /* ---- Health: the notes ---- */
 
+static bool is_noted(const struct health *health, const char *text) {
+  return health->notes.n > 0 && memmem(health->notes.data, health->notes.n, text, strlen(text)) != NULL;
+}
+
 /* Adds a line to the notes, unless they have that line already. */
 __attribute__((format(printf, 3, 4))) static void note(struct health *health, bool is_warning,
                                                        const char *format, ...) {
@@ -385,8 +389,7 @@ __attribute__((format(printf, 3, 4))) static void note(struct health *health, bo
   va_start(arguments, format);
   vsnprintf(text, sizeof text, format, arguments);
   va_end(arguments);
-  if (health->notes.n == 0 || memmem(health->notes.data, health->notes.n, text, strlen(text)) == NULL)
-    bytes_printf(&health->notes, "%s\n", text);
+  if (!is_noted(health, text)) bytes_printf(&health->notes, "%s\n", text);
   if (is_warning && health->verdict == HEALTH_WELL) health->verdict = HEALTH_ATTENTION;
 }
 
@@ -428,7 +431,7 @@ static void note_member(const struct survey *survey, struct health *health,
   if (!http_node_may_lead_to(survey->nodes[0].address.text, node->address.text))
     note(health, true, "Node %s has no TLS, unlike other nodes. Give it a certificate.", member->name);
   /* Without writes most nodes are not ready, for the reason that the summary gives. */
-  if (node->unready != NULL &&
+  if (node->unready != NULL && !is_noted(health, node->unready) &&
       (health->verdict != HEALTH_NO_WRITES || member->contact == CLUSTER_CONTACT_SILENT))
     note(health, !member->standby, "Node %s is running, but is not ready: %s", member->name, node->unready);
 }

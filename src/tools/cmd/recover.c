@@ -38,8 +38,8 @@ static bool lacks_image(const struct disk_found *found) {
 /* Fails if there is nothing to recover, or if the requested revision is not available. An empty configuration
  * without a snapshot means that the node never received data from its cluster. */
 static int check_recoverable(const struct disk_found *found, const struct recovery_request *request,
-                             const struct coracle_raft_configuration *configuration,
-                             struct disk_fault *fault) {
+                             const struct recovery *recovery, struct disk_fault *fault) {
+  const struct coracle_raft_configuration *configuration = &recovery->configuration;
   const struct coracle_raft_member *self = coracle_raft_configuration_find(configuration, found->id);
   const bool is_alone = self != NULL && self->voter && coracle_raft_configuration_voters(configuration) == 1;
   const uint64_t until = request->until;
@@ -57,7 +57,8 @@ static int check_recoverable(const struct disk_found *found, const struct recove
   } else if (found->last_index > RECOVERABLE_INDEX_MAX) {
     disk_fault_set(fault,
                    "the revisions of this cluster are too high for another recovery: restore a backup");
-  } else if (is_alone && until == UINT64_MAX && !request->uses_new_directory) {
+  } else if (is_alone && until == UINT64_MAX && !request->uses_new_directory &&
+             !fence_is_copy(&recovery->fence)) {
     disk_fault_set(
         fault, "this node is already the only voter of its cluster and needs no recovery: start it normally");
   } else if (until != UINT64_MAX && until > found->last_index) {
@@ -212,7 +213,7 @@ static int try_load_data(const struct files *files, const struct recovery_reques
         coracle_raft_configuration_decode(entry->data, entry->bytes, &recovery->configuration) == 0)
       break;
   }
-  error = check_recoverable(&found, request, &recovery->configuration, fault);
+  error = check_recoverable(&found, request, recovery, fault);
   if (error == 0) error = replay_log_for_recovery(files, &found, key, recovery, loaded_data, fault);
   disk_found_close(&found);
   if (error != 0) free_loaded_data(loaded_data);
@@ -342,6 +343,7 @@ static int write_predecessor(const struct files *files, const struct recovery *r
                              const struct recovered_node_identity *identity, struct disk_fault *fault) {
   struct fence_record record = {
       .predecessor = {.member = recovery->id, .term = recovery->last_term, .wall_ms = identity->start_min}};
+  if (fence_is_copy(&recovery->fence)) return 0; /* a copy never stops its original */
   memcpy(record.cluster, identity->cluster, CLUSTER_ID_BYTES);
   memcpy(record.predecessor.cluster, recovery->cluster, CLUSTER_ID_BYTES);
   /* If a recovered node is recovered again while it is alone, only the first cluster has nodes to return. */
@@ -433,7 +435,9 @@ static void append_data_summary(const struct recover_options *options, const str
   if (recovery->has_damaged_snapshot)
     bytes_append_string(
         out, "  The newest snapshot is damaged. The history replaces it, and nothing is missing.\n");
-  if (!cluster_id_is_none(recovery->fence.fenced_by))
+  if (fence_is_copy(&recovery->fence))
+    bytes_append_string(out, "  This node is a copy: its original has answered at the address in its log.\n");
+  else if (!cluster_id_is_none(recovery->fence.fenced_by))
     bytes_printf(out, "  This node is fenced: cluster %s has already replaced its cluster.\n",
                  cluster_id_to_hex(recovery->fence.fenced_by, cluster));
   if (configuration->members_n == 0)
@@ -476,7 +480,7 @@ static void append_recovery_consequences(const struct recovery *recovery, struct
   bytes_append_string(out,
                       "\n"
                       "This node will become the only voter of a new cluster, with the data listed above.");
-  if (coracle_raft_configuration_voters(&recovery->configuration) != 1)
+  if (coracle_raft_configuration_voters(&recovery->configuration) != 1 && !fence_is_copy(&recovery->fence))
     bytes_append_string(
         out, " Do this only if a\n"
              "majority of the voters is permanently lost, and on one node only: the one with the most "
@@ -509,6 +513,10 @@ void recovery_append_description(const struct recover_options *options, const st
                  "\n"
                  "%s stays unchanged. The data listed above will be written to %s.\n",
                  options->path, options->into);
+  if (fence_is_copy(&recovery->fence)) {
+    bytes_append_string(out, "The new cluster will never stop the original's cluster.\n");
+    return;
+  }
   if (recovery->configuration.members_n == 1) return;
   if (options->into != NULL && !options->fence) {
     bytes_append_string(out,
@@ -659,7 +667,11 @@ static int confirm_and_run_recovery(const struct files *files, const struct reco
   if (error != 0) goto done;
   bytes_printf(&text, "\nNode %016" PRIx64 " is the only voter of cluster %s.\n", identity.id,
                cluster_id_to_hex(identity.cluster, cluster));
-  if (request.fences)
+  if (fence_is_copy(&recovery.fence))
+    bytes_append_string(
+        &text, "Give the node another secret, other peers and another backup target before you start it.\n"
+               "\"A copy for staging\" in hosts.md has the commands.\n");
+  else if (request.fences)
     bytes_printf(&text, "Start the node with its previous options%s: coracle serve --data-dir %s\n",
                  is_of_standby(&recovery) ? ", but without --standby and the lost nodes in --peers" : "",
                  request.uses_new_directory ? options->into : options->path);
@@ -691,15 +703,19 @@ static int unfence(const struct files *files, const char *path) {
     return 0;
   }
   cluster_id_to_hex(record.fenced_by, successor);
-  fence_overrule(&record, record.fenced_by);
+  const bool is_copy = fence_is_copy(&record);
+  if (!is_copy) fence_overrule(&record, record.fenced_by);
   memset(record.fenced_by, 0, sizeof record.fenced_by);
   if (error != 0 || fence_file_write(files, &record, &fault) != 0) {
     fprintf(stderr, "coracle recover: %s\n", fault.text);
     return 1;
   }
-  printf("Cluster %s no longer fences this node. Stop that cluster before you start\n"
-         "the node, or both will take writes. Restart the clients that have used it.\n",
-         successor);
+  if (is_copy)
+    puts("This node no longer counts as a copy. Turn its original off for good before you start it.");
+  else
+    printf("Cluster %s no longer fences this node. Stop that cluster before you start\n"
+           "the node, or both will take writes. Restart the clients that have used it.\n",
+           successor);
   return 0;
 }
 
@@ -813,7 +829,8 @@ int recover_command(int argc, char **argv) {
       {
           FLAG_OPTION("unfence", offsetof(struct recover_options, unfence)),
           .has_no_variable = true,
-          .help = "Recover nothing, but let a node start again that a recovered cluster has stopped.",
+          .help = "Recover nothing, but let a node start again that a recovered cluster has stopped, or that "
+                  "has stopped as a copy of another node.",
       },
       {
           FLAG_OPTION("yes", offsetof(struct recover_options, yes)),

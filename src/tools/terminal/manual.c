@@ -88,7 +88,7 @@ static const char REST[] =
     "An option, an environment variable or the secret file is invalid.\n"
     ".TP\n"
     "3\n"
-    "A node stopped because its documents differ from the leader\\(aqs.\n"
+    "A node stopped because it is fenced, is a copy, or its documents differ from the leader\\(aqs.\n"
     ".PP\n"
     "Commands with other exit statuses list them on their own pages.\n"
     ".SH ENVIRONMENT\n"

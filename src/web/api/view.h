@@ -92,6 +92,9 @@ struct api_diagnostics {
   const char *no_vote_reason;   /* why some learners are not promoted */
   const char *writes_stalled;   /* why this leader's writes do not reach a majority */
   const char *handover_failure; /* why this leader could not transfer its leadership */
+  const char *other_history;    /* a warning that restored nodes have begun a second history */
+  const char *running_copy;     /* a warning that two processes have one member's id */
+  const char *stopped_copy;     /* a note that a copy of this node has been started */
   const char *other_cluster;    /* a warning that both clusters of a recovery have running nodes */
   const struct api_raft_log_stats *progress;
   const struct api_request_counters *requests;
@@ -130,7 +133,7 @@ struct api_view {
   const struct api_member *leader; /* points into `members`; NULL if no leader is in contact */
   const char *no_leader_reason;    /* a message for clients that explains why `leader` is NULL */
   const uint8_t *predecessor;      /* the id of the cluster that this one has replaced; or NULL */
-  const char *replaced;            /* a message for clients if a recovered cluster has replaced this one */
+  const char *replaced;            /* a message for clients if another cluster or history rivals this one */
 
   /* These fields say how far the local store has caught up with the cluster. */
   uint64_t commit, applied;                   /* the Raft commit index, and the last applied log index */

@@ -267,6 +267,12 @@ static void add_local_findings(struct finding_list *out, const struct api_view *
                 view->name, view->report.undecrypted_n, plural_suffix(view->report.undecrypted_n));
   if (view->report.other_cluster != NULL)
     add_finding(out, "two_clusters", WARNING, view->name, "%s", view->report.other_cluster);
+  if (view->report.other_history != NULL)
+    add_finding(out, "two_histories", WARNING, view->name, "%s", view->report.other_history);
+  if (view->report.running_copy != NULL)
+    add_finding(out, "copied_node", WARNING, view->name, "%s", view->report.running_copy);
+  if (view->report.stopped_copy != NULL)
+    add_finding(out, "copied_node", INFO, view->name, "%s", view->report.stopped_copy);
   add_capacity_findings(out, view, facts);
   if (facts->search_without_memory.n > 0)
     add_finding(out, "search_unavailable", WARNING, view->name,

@@ -295,6 +295,7 @@ enum api_action replication_upgrade_get(struct exchange *x) {
   http_response_header(a->out, "Upgrade", slice_of(protocol));
   http_response_header(a->out, "Connection", slice_of("Upgrade"));
   http_response_header_u64(a->out, PROTOCOL_HEADER, x->api->level);
+  http_response_header_u64(a->out, COMMIT_HEADER, x->view->commit);
   if (x->view->memory_limit_bytes != 0)
     http_response_header_u64(a->out, MEMORY_LIMIT_HEADER, x->view->memory_limit_bytes);
   http_response_end(a->out, NULL, (struct slice){0}, true, false);

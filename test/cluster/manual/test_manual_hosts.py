@@ -143,6 +143,56 @@ def test_a_host_behind_nat(tmp_path):
         assert "If this host is behind NAT" not in db3.run(doctor).stdout + db1.run(doctor).stdout
 
 
+def ids_at(host):
+    return re.findall(r'"id":"(\w+)"', host.type("coracle export items"))
+
+
+def wait_for_three(host):
+    wait_until("three voters work", lambda: re.match("healthy: .*1 may fail", host.run("coracle status").stdout))
+
+
+@pytest.mark.long
+def test_a_copy_for_staging(tmp_path):
+    with Machines(tmp_path, 6) as machines:
+        follow(machines, "Set up")
+        follow(machines, "Every night")
+        production = machines["db1"]
+        production.type("coracle put items old {}")
+        staging, *_ = [machines.clone(f"db{n}", f"db{n + 3}") for n in (1, 2, 3)]
+        assert "A copy of node db3 was started" in production.type("coracle status")
+        follow(machines, "A copy for staging")
+        for host, name in (production, "real"), (staging, "test"):
+            wait_for_three(host)
+            host.type(f"coracle put items {name} {{}}")
+        assert (ids_at(machines["db2"]), ids_at(machines["db5"])) == (["old", "real"], ["old", "test"])
+        keys = "sha256sum /etc/coracle/secret /etc/coracle/authority.key"
+        for name in "db4", "db5", "db6":
+            assert set(machines[name].type(keys).splitlines()).isdisjoint(production.type(keys).splitlines())
+            assert not re.search("^CORACLE_.*(db[123]|offsite)", machines[name].type("cat /etc/coracle/*.env"), re.M)
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("heading, kept", [("Keep the leader's history", "after"), ("Keep the other history", "lost")])
+def test_two_restored_machines(tmp_path, heading, kept):
+    with Machines(tmp_path, 3) as machines:
+        follow(machines, "Set up")
+        db1, db2, db3 = machines["db1"], machines["db2"], machines["db3"]
+        wait_for_three(db1)
+        for host in db1, db2:
+            host.type("systemctl stop coracle; cp -a /var/lib/coracle/main ~/image; systemctl start coracle")
+        db3.type("coracle put items lost {}; coracle get items lost; systemctl stop coracle")
+        for host in db1, db2:
+            host.type("systemctl stop coracle; rm -r /var/lib/coracle/main; mv ~/image /var/lib/coracle/main")
+        for host in db1, db2:
+            host.type("systemctl start coracle")
+        db1.type("coracle put items after {}")
+        db3.type("systemctl start coracle")
+        wait_until("db3 is named", lambda: "two histories: db3 has committed" in db1.run("coracle status").stdout)
+        follow(machines, heading)
+        wait_for_three(db1)
+        assert [ids_at(host) for host in (db1, db2, db3)] == [[kept]] * 3
+
+
 def test_the_way_back_takes_ten_commands():
     """A line counts once for each host on which it is typed."""
     steps = sections()["Back to the main site"]

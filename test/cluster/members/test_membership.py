@@ -33,10 +33,23 @@ def test_members_by_hand(trio):
 
 
 def test_a_copied_data_directory(trio, tmp_path):
-    """The newer process is heard, and the others tell the one who looks into their logs."""
+    """The copy exits beside its original. If it has started alone, the leader names the two processes."""
     leader, (follower, _) = trio.wait_formed()
     folder = tmp_path / "copy"
     shutil.copytree(follower.data_dir, folder / "data")
-    copy = Node(folder, trio.election_port, follower.name, trio.options).start()
+    copy = Node(folder, trio.election_port, follower.name, trio.options)
+    assert copy.start_to_fail() == 3 and copy.logged("this node is a copy")
+    follower.wait_logged(f"A copy of node {follower.name} was started")
+
+    follower.pause()
+    assert copy.start_to_fail() == 3  # The mark stays.
+    assert "no longer counts as a copy" in run(folder, "recover", copy.data_dir, "--unfence", status=0).stdout
+    copy.start().wait_logged("ready: open")
+    leader.wait_logged(f"updating member {follower.name}")
+    assert leader.put("a", "{}").status == 201 and copy.get("/v1/collections/items/a").status == 200
+    copy.stop()
+    copy.start().wait_logged("ready: open")  # Its log now has its own address.
+    follower.resume()
     leader.wait_logged(f"two processes run with the data of {follower.name}")
+    assert "copied_node" in [finding["code"] for finding in leader.view()["health"]["findings"]]
     copy.stop()

@@ -67,6 +67,7 @@ def test_copies_of_a_host(machines):
 
     db4 = machines.clone("db3", "db4")
     db3.type("systemctl stop coracle")
+    db4.type("coracle recover /var/lib/coracle/main --unfence; systemctl start coracle")
     before = db4.type("ls /var/lib/coracle")
     refuses(db4, f"{JOIN} --host db4 --set-aside", "To rename the member, leave out --set-aside", file)
     db4.type(f"{JOIN} --host db4; coracle get items oar", file)

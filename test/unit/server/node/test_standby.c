@@ -76,9 +76,10 @@ TEST(it_fills_no_vacancy) {
     write_some(w, 60); /* after this restart, only snapshots say who is a standby */
     for (int i = 0; i <= STANDBY; i++) world_kill(w, i);
     world_start_all(w);
-    WORLD_UNTIL(w, world_is_formed(w), FORM_MS);
+    WORLD_UNTIL(w, world_leader(w) >= 0, FORM_MS);
     assert_true(situation_of(w, world_leader(w)).raft.first_index >
                 situation_of(w, world_leader(w)).raft.configuration_index);
+    WORLD_UNTIL(w, world_is_formed(w), FORM_MS);
     assert_true(world_remove(w, world_leader(w), world_leader(w)));
     world_run(w, 3000);
     assert_int_equal(voters(w), 2);

@@ -1,0 +1,273 @@
+/* Notices that the cluster has two histories, a fork. That happens when a majority of the voters, or a voter
+ * from the time when it was the only one, is restored from old copies of their disks.
+ *
+ * No node can know which history its owner wants. So a node that has the proof keeps its files, warns, and
+ * refuses its clients, but does not exit:
+ *
+ *   - A follower refuses a leader whose log contradicts its committed entries, until it has a leader that
+ * fits. Both histories may use the same terms, so each stream begins with digests of the leader's entries.
+ *   - A sole voter falls silent while another leader of its cluster keeps calling it. */
+#include "node/internal.h"
+
+#include <inttypes.h>
+#include <xxhash.h>
+
+#define REFUSAL "two_histories" /* the text of the REFUSED that a follower sends to the leader */
+/* It takes the name of the node that differs from the others. */
+#define REMEDY                                                                                               \
+  "If the others have the data that you want, stop %s, move its data directory away, and start it with all " \
+  "nodes in --peers; "                                                                                       \
+  "'coracle recover DATA --into DIR' makes a copy of the old data that can be served. To keep that node's "  \
+  "data "                                                                                                    \
+  "instead, see \"Restored machines\" in hosts.md."
+
+enum {
+  DIGESTED_BYTES_MAX = 64 * 1024, /* of an entry */
+  DEPOSED_TIMEOUTS = 2,           /* a leader without a majority steps down after so many election timeouts */
+  REFUSED_TIMEOUTS = 4,           /* for so long a leader warns after a follower's last refusal */
+  RIVAL_TIMEOUTS = 20, /* a sole voter stays silent for so long, to outlast the others' elections */
+};
+
+static uint64_t timeouts_ms(const struct node *node, uint64_t n) {
+  return n * node->options.settings.election_timeout_ms;
+}
+
+static uint64_t current_term(const struct node *node) {
+  struct coracle_raft_status status;
+  node_status(node, &status);
+  return status.term;
+}
+
+/* ---- A sole voter beside another leader ---- */
+
+static bool is_sole_voter(const struct node *node) {
+  const struct coracle_raft_configuration *members =
+      coracle_raft_latest_configuration(replica_raft(node->replica));
+  const struct coracle_raft_member *self = coracle_raft_configuration_find(members, join_id(node->join));
+  return self != NULL && self->voter && coracle_raft_configuration_voters(members) == 1;
+}
+
+bool forks_is_silent(const struct node *node) {
+  return alarm_text(node, &node->forks.rival) != NULL;
+}
+
+static void fall_silent(struct node *node) {
+  alarm_raise(
+      node, &node->forks.rival, timeouts_ms(node, RIVAL_TIMEOUTS),
+      "The cluster has two histories: %s is the only voter by its own data, but another node leads too. "
+      "It was probably restored from an old copy, and serves no documents. " REMEDY,
+      node->name, node->name);
+}
+
+/* No election succeeds without a sole voter, so a leader of its term or a later one proves a fork. A leader
+ * of an earlier term may only be slow to step down. */
+static void hear_leader(struct node *node, uint64_t term) {
+  struct forks *f = &node->forks;
+  const uint64_t now_ms = node->outbox.now_ms;
+  if (!forks_is_silent(node) && !(peers_node_leads(node->peers) && is_sole_voter(node))) return;
+  if (now_ms - f->rival_heard_ms > timeouts_ms(node, 1)) f->rival_since_ms = now_ms;
+  f->rival_heard_ms = now_ms;
+  if (forks_is_silent(node) || term >= current_term(node) ||
+      now_ms - f->rival_since_ms > timeouts_ms(node, DEPOSED_TIMEOUTS))
+    fall_silent(node);
+}
+
+/* ---- Comparing two logs ---- */
+
+/* Returns NULL if the entry is not in memory. */
+static const struct coracle_raft_entry *entry_at(const struct node *node, uint64_t index) {
+  const struct coracle_raft_entry *applied = replica_applied_entry(node->replica, index);
+  return applied != NULL ? applied : replica_entry(node->replica, index);
+}
+
+/* Returns 0 only for NULL. */
+static uint64_t digest_of(const struct coracle_raft_entry *entry) {
+  if (entry == NULL) return 0;
+  return XXH3_64bits_withSeed(entry->data, smaller_of(entry->bytes, DIGESTED_BYTES_MAX), entry->bytes) | 1;
+}
+
+/* Returns true if a log that has this term at this index cannot contain this node's committed entries. Terms
+ * never fall within a log, so a compacted index may prove that too. */
+static bool term_contradicts(const struct node *node, uint64_t index, uint64_t term) {
+  const struct coracle_raft *raft = replica_raft(node->replica);
+  uint64_t commit_term;
+  const uint64_t commit = replica_committed(node->replica, &commit_term);
+  if (term == 0 || commit == 0) return false;
+  if (index >= commit) return index == commit ? term != commit_term : term < commit_term;
+  const uint64_t own_term = coracle_raft_term_at(raft, index);
+  return own_term != 0 ? term != own_term : term > coracle_raft_snapshot(raft)->term;
+}
+
+/* Within one history, entries of the same index and term are equal (Raft dissertation, section 3.5). */
+static bool entry_contradicts(const struct node *node, uint64_t index, uint64_t term, uint64_t digest) {
+  const struct coracle_raft_entry *own = entry_at(node, index);
+  return term_contradicts(node, index, term) ||
+         (own != NULL && own->term == term && digest != 0 && digest_of(own) != digest);
+}
+
+/* Returns an index at which the message contradicts this node's log, or 0. Older leaders send no sample. */
+static uint64_t find_contradiction(const struct node *node, const struct coracle_raft_message *message) {
+  if (message->type == CORACLE_RAFT_SNAPSHOT) {
+    const struct coracle_raft_snapshot *snapshot = message->snapshot.snapshot;
+    return term_contradicts(node, snapshot->index, snapshot->term) ? snapshot->index : 0;
+  }
+  if (message->type != CORACLE_RAFT_APPEND && message->type != CORACLE_RAFT_ACKNOWLEDGED) return 0;
+  if (term_contradicts(node, message->append.previous_index, message->append.previous_term))
+    return message->append.previous_index;
+  for (size_t i = 0; i < message->append.entries_n; i++) {
+    const struct coracle_raft_entry *entry = message->append.entries[i];
+    if (coracle_raft_term_at(replica_raft(node->replica), entry->index) == 0) break; /* the entries are new */
+    if (entry_contradicts(node, entry->index, entry->term, digest_of(entry))) return entry->index;
+  }
+  return 0;
+}
+
+/* ---- The leader ---- */
+
+bool forks_send_sample(struct node *node, uint64_t follower) {
+  const uint64_t commit = peers_commit_of(node->peers, follower);
+  struct coracle_raft_status status;
+  struct replica_state state;
+  if (commit == 0) return true;
+  node_status(node, &status);
+
+  /* The newest entry that both have is the likeliest to differ, so it is worth a load from the disk. */
+  const uint64_t shared = smaller_of(commit, status.last_index);
+  if (shared >= status.first_index && entry_at(node, shared) == NULL &&
+      replica_can_load(node->replica, shared)) {
+    replica_want_entry(node->replica, shared);
+    node->forks.awaits_load = true;
+    return false;
+  }
+  /* The follower may have forgotten its newest commits, so the sample reaches beyond them. */
+  struct log_sample sample = {.term = status.term,
+                              .last_index = status.last_index,
+                              .first_index = shared + 1 - smaller_of(shared, LOG_SAMPLE_ENTRIES / 2)};
+  for (size_t i = 0; i < LOG_SAMPLE_ENTRIES; i++) {
+    sample.entries[i].term = coracle_raft_term_at(replica_raft(node->replica), sample.first_index + i);
+    sample.entries[i].digest = digest_of(entry_at(node, sample.first_index + i));
+  }
+  peers_send_sample(node->peers, follower, &sample);
+  /* The store's hashes outlast a compaction of the log. */
+  if (shared >= REPLICA_STATE_EVERY &&
+      states_after(replica_states(node->replica), shared - REPLICA_STATE_EVERY, &state))
+    peers_tell_state(node->peers, follower, &state);
+  return true;
+}
+
+void forks_on_loaded(struct node *node) {
+  if (node->forks.awaits_load) consensus_changed(node); /* which asks for the missing streams again */
+  node->forks.awaits_load = false;
+}
+
+static void receive_refusal(struct node *node, uint64_t follower) {
+  struct join_member info;
+  const char *name = peers_member_name(node->peers, follower, &info);
+  if (name == NULL || !peers_node_leads(node->peers)) return;
+  join_token_refused(node->join, follower, NULL);
+  alarm_raise(node, &node->forks.refused, timeouts_ms(node, REFUSED_TIMEOUTS),
+              "The cluster has two histories: %s refuses the leader %s. 'coracle status' and the log of %s "
+              "say what to do.",
+              name, node->name, name);
+}
+
+/* ---- The follower ---- */
+
+static void refuse_leader(struct node *node, uint64_t leader, uint64_t index) {
+  struct join_member info;
+  const char *name = peers_member_name(node->peers, leader, &info);
+  alarm_raise(
+      node, &node->forks.refusing, UINT64_MAX - node->outbox.now_ms,
+      "The cluster has two histories: %s has committed writes that the leader %s lacks, as revision %" PRIu64
+      " shows, and serves no documents. Nodes were probably restored from old copies. " REMEDY,
+      node->name, name != NULL ? name : "?", index, node->name);
+  if (is_sole_voter(node)) fall_silent(node);
+  replica_forget_expected_states(node->replica);
+  join_refuse_leader(node->join, leader);
+  peers_close_leader(node->peers);
+  consensus_heed(node, &(struct peers_event){.type = PEERS_LEADER_LOST, .peer = leader});
+}
+
+void forks_on_leader_connected(struct node *node) {
+  uint64_t term;
+  node->forks.commit_before_stream = replica_committed(node->replica, &term);
+}
+
+void forks_receive_sample(struct node *node, uint64_t leader, const struct log_sample *sample) {
+  uint64_t term, index = 0;
+  if (sample->term < current_term(node)) return; /* a deposed leader may lack committed entries */
+  if (sample->last_index < replica_committed(node->replica, &term)) index = sample->last_index + 1;
+  for (size_t i = LOG_SAMPLE_ENTRIES; i-- > 0;)
+    if (entry_contradicts(node, sample->first_index + i, sample->entries[i].term, sample->entries[i].digest))
+      index = sample->first_index + i;
+  if (index != 0) refuse_leader(node, leader, index);
+}
+
+bool forks_explain_hashes(struct node *node) {
+  const uint64_t index = replica_states(node->replica)->differs_at, leader = peers_linked_leader(node->peers);
+  if (index == 0 || index > node->forks.commit_before_stream) return false;
+  if (leader != 0)
+    refuse_leader(node, leader, index);
+  else
+    replica_forget_expected_states(node->replica); /* the next stream brings them again */
+  return true;
+}
+
+void forks_watch(struct node *node) {
+  struct coracle_raft_status status;
+  if (alarm_text(node, &node->forks.refusing) == NULL || forks_is_silent(node)) return;
+  node_status(node, &status);
+  const bool has_leader = status.role == CORACLE_RAFT_LEADER ||
+                          (status.hears_leader && peers_linked_leader(node->peers) == status.leader);
+  if (!has_leader || coracle_raft_term_at(replica_raft(node->replica), status.commit_index) != status.term)
+    return;
+  node->forks.refusing = (struct alarm){0};
+  join_end_refusals(node->join);
+  outbox_log(&node->outbox, NODE_LOG_INFO,
+             "this node serves documents again: the new leader has its history");
+}
+
+/* ---- Messages ---- */
+
+bool forks_admit_message(struct node *node, const struct coracle_raft_message *message) {
+  if (message->type == CORACLE_RAFT_HEARTBEAT) hear_leader(node, message->term);
+  if (forks_is_silent(node)) return false;
+  /* The refused node must not raise this node's term, or keep it from electing a leader that fits. */
+  if (alarm_text(node, &node->forks.refusing) != NULL && join_refuses_leader(node->join, message->from)) {
+    struct join_situation s;
+    struct address address;
+    peers_situation(node->peers, &s);
+    if (message->type == CORACLE_RAFT_HEARTBEAT && join_find_address(node->join, &s, message->from, &address))
+      peers_send_handshake(node->peers, &address, message->from,
+                           &(struct join_message){.type = JOIN_REFUSED, .text = REFUSAL});
+    return s.raft.role == CORACLE_RAFT_LEADER && message->term == s.raft.term;
+  }
+  if (forks_explain_hashes(node)) return false;
+  const uint64_t index = find_contradiction(node, message);
+  if (index == 0 || message->term < current_term(node)) return true;
+  refuse_leader(node, message->from, index);
+  return false;
+}
+
+bool forks_admit_handshake(struct node *node, const struct join_datagram *datagram) {
+  const struct join_message *message = datagram->message;
+  const bool is_of_leader = message->type == JOIN_CREDENTIALS && message->card.leader;
+  if (message->type == JOIN_REFUSED && strcmp(message->text, REFUSAL) == 0) {
+    receive_refusal(node, datagram->from);
+    return false;
+  }
+  if (is_of_leader && cluster_id_equal(datagram->cluster, join_cluster(node->join)))
+    hear_leader(node, datagram->term);
+  /* A silent node neither admits new members nor tells the others that they were removed. */
+  if (forks_is_silent(node)) return message->type == JOIN_PROBE;
+  return !(is_of_leader || message->type == JOIN_REMOVED) || !join_refuses_leader(node->join, datagram->from);
+}
+
+void forks_fill_view(const struct node *node, struct api_view *view) {
+  const struct forks *f = &node->forks;
+  const char *own = alarm_text(node, forks_is_silent(node) ? &f->rival : &f->refusing);
+  view->report.other_history = own != NULL ? own : alarm_text(node, &f->refused);
+  if (own == NULL) return;
+  view->replaced = view->no_leader_reason = own;
+  if (view->role == CORACLE_RAFT_LEADER) view->writes_stopped = own;
+}
