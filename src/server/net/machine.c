@@ -57,17 +57,19 @@ static void read_group(struct memory_groups *groups, const char *folder, bool un
   static const char *const kept_in_version_1[] = {"total_rss", "total_shmem", NULL};
   static const char *const kept_in_version_2[] = {
       "anon", "shmem", "kernel_stack", "pagetables", "slab_unreclaimable", "sock", NULL};
+  static const char *const inherited[] = {"hierarchical_memory_limit", NULL};
   struct bytes path = {0};
   uint64_t limit = read_limit(folder, unified ? "memory.max" : "memory.limit_in_bytes");
-  if (unified) {
-    const uint64_t high = read_limit(folder, "memory.high");
-    if (high < limit) limit = high;
-  }
-  if (limit < groups->limit) groups->limit = limit;
-  if (limit >= INT64_MAX / 2) return; /* version 1 has a great number for "none" */
   bytes_printf(&path, "%s/memory.stat", folder);
-  const uint64_t used = sum_of(bytes_text(&path), unified ? kept_in_version_2 : kept_in_version_1);
+  /* A container cannot see the groups above its own, but version 1 reports their lowest limit. */
+  const uint64_t other = unified ? read_limit(folder, "memory.high") : sum_of(bytes_text(&path), inherited);
+  if (unified || other > 0) limit = smaller_of(limit, other);
+  if (limit < groups->limit) groups->limit = limit;
+  const bool is_limited = limit < INT64_MAX / 2; /* version 1 has a great number for "none" */
+  const uint64_t used =
+      is_limited ? sum_of(bytes_text(&path), unified ? kept_in_version_2 : kept_in_version_1) : 0;
   bytes_close(&path);
+  if (!is_limited) return;
   const uint64_t left = limit > used ? limit - used : 0;
   if (left < groups->left) groups->left = left;
 }

@@ -110,6 +110,16 @@ TEST_WITH(test_in_a_container, begin, end) {
   assert_int_equal(limit("4:memory:/docker/abc\n"), 6666);
 }
 
+TEST_WITH(test_version_1_below_a_hidden_group, begin, end) {
+  put("memory/memory.limit_in_bytes", "9223372036854771712\n");
+  put("memory/memory.stat", "hierarchical_memory_limit 9223372036854771712\ntotal_rss 3000\n");
+  assert_true(left("4:memory:/task/container\n") == UINT64_MAX);
+  put("memory/memory.stat",
+      "hierarchical_memory_limit 8000\nhierarchical_memsw_limit 9000\ntotal_rss 3000\n");
+  assert_int_equal(limit("4:memory:/task/container\n"), 8000);
+  assert_int_equal(left("4:memory:/task/container\n"), 5000);
+}
+
 /* Copies of files are no matter: the kernel drops them when it needs memory. */
 TEST_WITH(test_what_is_left, begin, end) {
   assert_true(left("0::/gone\n") == UINT64_MAX);
