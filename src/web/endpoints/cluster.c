@@ -216,6 +216,7 @@ struct health_report_inputs health_gather_inputs(const struct exchange *x, bool 
       .anyone = x->api->grants.anyone->may,
       .is_busy = activity_is_busy(x->api->activity),
       .sees_memory = sees_all,
+      .sees_names = x->call->grant->may >= RIGHT_READ,
       .search_without_memory = sees_all ? find_search_without_memory(store) : (struct slice){0},
       .search_lacks_language = sees_all && store_count_searches_in_state(store, SEARCH_UNSUPPORTED) > 0,
       .is_reachable = !x->api->loopback};

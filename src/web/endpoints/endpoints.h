@@ -136,6 +136,7 @@ struct health_report_inputs {
   bool is_reachable;          /* other hosts can reach this node's HTTP port */
   bool is_busy;               /* the event loop has had almost no rest lately */
   bool sees_memory;           /* the client may know how much memory and disk space the node uses */
+  bool sees_names;            /* of collections and fields; the right to watch does not show them */
   struct slice search_without_memory; /* the first such collection; empty if the client may not see all */
   bool search_lacks_language;      /* for some collection; false if the client may not see all collections */
   size_t indexes_without_memory_n; /* in the collections that the client may see */

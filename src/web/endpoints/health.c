@@ -237,14 +237,19 @@ static void add_capacity_findings(struct finding_list *out, const struct api_vie
                 " MiB more memory, and applies no writes until then. Give the process more memory.",
                 view->name, view->missing_memory_bytes / 1024 / 1024 + 1);
   if (facts->indexes_without_memory_n > 0) {
-    char others[sizeof ", and 18446744073709551615 more"] = "";
+    struct bytes which = {0};
+    if (facts->sees_names)
+      bytes_printf(&which, "the index %.*s of %.*s", (int)index->member.n, index->member.at,
+                   (int)index->collection.n, index->collection.at);
+    else
+      bytes_append_string(&which, "an index that its log names");
     if (facts->indexes_without_memory_n > 1)
-      snprintf(others, sizeof others, ", and %zu more", facts->indexes_without_memory_n - 1);
+      bytes_printf(&which, ", and %zu more", facts->indexes_without_memory_n - 1);
     add_finding(out, "index_unavailable", WARNING, view->name,
-                "Node %s lacks memory for the index %.*s of %.*s%s. Lists are slower, and transactions that "
+                "Node %s lacks memory for %s. Lists are slower, and transactions that "
                 "check by it may be rejected. Add memory, or delete documents or other indexes.",
-                view->name, (int)index->member.n, index->member.at, (int)index->collection.n,
-                index->collection.at, others);
+                view->name, bytes_text(&which));
+    bytes_close(&which);
   }
 }
 
@@ -263,11 +268,13 @@ static void add_local_findings(struct finding_list *out, const struct api_view *
   if (view->report.other_cluster != NULL)
     add_finding(out, "two_clusters", WARNING, view->name, "%s", view->report.other_cluster);
   add_capacity_findings(out, view, facts);
+  const struct slice searched =
+      facts->sees_names ? facts->search_without_memory : slice_of("a collection that its log names");
   if (facts->search_without_memory.n > 0)
     add_finding(out, "search_unavailable", WARNING, view->name,
                 "Node %s cannot build a search index, so it rejects match in %.*s. Add memory, delete "
                 "documents, or search fewer fields.",
-                view->name, (int)facts->search_without_memory.n, facts->search_without_memory.at);
+                view->name, (int)searched.n, searched.at);
   else if (facts->search_lacks_language)
     add_finding(out, "search_unavailable", WARNING, view->name,
                 "Node %s cannot build a search index, so it rejects match in that collection. It lacks the "

@@ -147,9 +147,19 @@ TEST(indexes_without_memory_are_named_to_clients_that_see_them) {
   assert_health(&c, FOLLOWS " | warning index_unavailable a | warning search_unavailable a" OPEN);
   assert_non_null(strstr(c.body, "the index n of accounts, and 1 more."));
   assert_non_null(strstr(c.body, "match in accounts."));
+  ask(&c, "POST", "/v1/tokens", JSON, "{\"name\":\"monitor\",\"may\":\"watch\"}");
+  json_t *made = body_json(&c);
+  char header[160];
+  snprintf(header, sizeof header, "Authorization: Bearer %s\r\n",
+           json_string_value(json_object_get(made, "token")));
+  json_decref(made);
   limit_to_news(&c);
   assert_health(&c, FOLLOWS " | warning index_unavailable a" OPEN);
   assert_non_null(strstr(c.body, "the index n of news."));
+  assert_null(strstr(c.body, "accounts"));
+  ask(&c, "GET", "/v1/cluster", header, NULL);
+  assert_non_null(strstr(c.body, "an index that its log names, and 1 more."));
+  assert_non_null(strstr(c.body, "search_unavailable"));
   assert_null(strstr(c.body, "accounts"));
   client_close(&c);
 }
