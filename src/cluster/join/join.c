@@ -64,6 +64,7 @@ static void tick(struct join *j, const struct join_situation *s, uint64_t now_ms
   book_read_configuration(j, s);
   if (join_hears_leader(s)) {
     j->leaderless_since_ms = now_ms;
+    if (!join_leads(s)) j->followed_ms = book_heard_ms(j, s->raft.leader);
     j->removed = false; /* a leader that had removed this node would send it nothing */
   }
   orphan_tick(j, s);
@@ -275,6 +276,8 @@ static void voters_reason(struct join *j, const struct join_situation *s) {
     uint64_t heard_ms = book_heard_ms(j, peer->id);
     if (peer->last_contact_ms > heard_ms) heard_ms = peer->last_contact_ms;
     if (heard_ms < j->started_ms) heard_ms = j->started_ms;
+    /* Followers send each other nothing while they have a leader, so that time is no silence. */
+    if (heard_ms < j->followed_ms) heard_ms = j->followed_ms;
     const uint64_t silent_ms = j->now_ms > heard_ms ? j->now_ms - heard_ms : 0;
     if (peer->id == j->options.id || silent_ms < timeout_ms) {
       reached++;
@@ -334,6 +337,9 @@ const char *join_no_leader_reason(struct join *j, const struct join_situation *s
     snprintf(j->reason, sizeof j->reason,
              "this node was removed from its cluster. To rejoin as a new member, stop the node, move its "
              "data directory away and start it again");
+  } else if (s->has_stream) { /* the list of members, with the leader, comes with the data */
+    snprintf(j->reason, sizeof j->reason,
+             "this node is still receiving the cluster's data from the leader. Wait, or use another node");
   } else if (join_hears_leader(s)) {
     stream_reason(j, s->raft.leader);
   } else if (!join_is_fresh(j) && s->member && s->raft.voter) {

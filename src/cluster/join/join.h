@@ -182,6 +182,7 @@ struct join_situation {
   bool established; /* its log holds a client's command or a configuration of two voters or more */
   struct coracle_raft_status raft;
   const struct coracle_raft_configuration *configuration; /* not owned */
+  bool has_stream; /* it hears a leader, whose replication stream to it is open */
   bool lacks_room; /* its disk or memory has no room for writes: others lead if they can */
   uint64_t level;  /* the lowest of this node's and all those with an open stream (base/protocol.h); 0: not
                       looked up for this call */

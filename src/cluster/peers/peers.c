@@ -71,6 +71,7 @@ void peers_situation(const struct peers *p, struct join_situation *situation) {
   situation->established = p->is_member && replica_is_established(p->replica);
   situation->configuration = coracle_raft_latest_configuration(replica_raft(p->replica));
   peers_status(p, &situation->raft);
+  situation->has_stream = situation->raft.hears_leader && peers_linked_leader(p) == situation->raft.leader;
 }
 
 bool peers_node_leads(const struct peers *p) {

@@ -209,8 +209,9 @@ void leaders_watch(struct node *node) {
   struct join_situation situation;
   if (l->missed || l->leader != 0 || !node->member || node->stop_deadline_ms != 0) return;
   if (span_ms < MISSED_TIMEOUTS * node->options.settings.election_timeout_ms) return;
-  l->missed = true;
   peers_situation(node->peers, &situation);
+  if (situation.has_stream) return; /* there is a leader, whose name comes with its snapshot */
+  l->missed = true;
   outbox_event(&node->outbox, EVENT_LEADERLESS, NODE_LOG_WARN,
                "no leader for %" PRIu64 " s, so writes are unavailable: %s", span_ms / 1000,
                join_no_leader_reason(node->join, &situation, node->outbox.now_ms));

@@ -68,6 +68,10 @@ static bool is_indexing_voter(const struct api_member *member) {
  * scripts restart the next node when it says that one may fail, so it does not say so during a build. */
 static void append_summary(struct bytes *out, const struct api_view *view, uint32_t voters) {
   uint32_t unavailable = 0, silent = 0;
+  if (view->has_cluster && voters == 0) {
+    bytes_append_string(out, "this node has not received the list of members yet");
+    return;
+  }
   if (view->has_cluster) bytes_printf(out, "size %" PRIu32 ", ", view->report.size);
   bytes_printf(out, "%" PRIu32 " voter%s", voters, plural_suffix(voters));
   for (size_t state = API_VOTER_OUT_OF_CONTACT; state < sizeof problems / sizeof *problems; state++) {
@@ -173,7 +177,8 @@ static void add_member_findings(struct finding_list *out, const struct api_view 
 }
 
 static void add_size_finding(struct finding_list *out, const struct api_view *view, uint32_t voters) {
-  if (!view->has_cluster || voters == view->report.size) return;
+  /* A new node knows no voters until it has received the list of members. */
+  if (!view->has_cluster || voters == 0 || voters == view->report.size) return;
   char advice[80] = "A learner becomes a voter when it has caught up with the leader.";
   size_t nodes = 0; /* that vote, or could */
   for (size_t i = 0; i < view->members_n; i++) nodes += !view->members[i].standby;

@@ -59,6 +59,14 @@ TEST(other_nodes_report_on_themselves) {
   client_close(&c);
 }
 
+TEST(a_joining_node_asks_for_no_more_nodes) {
+  struct client c;
+  client_open(&c, LEADERLESS, API_REDIRECT);
+  c.view.report.size = 1, c.view.members_n = 0;
+  assert_health(&c, "this node has not received the list of members yet | critical no_leader a" OPEN);
+  client_close(&c);
+}
+
 #define FOLLOWS "size 2, 2 voters; only the leader knows how many voters may fail"
 
 TEST(a_history_that_has_lost_the_moment_before_a_bulk_change) {
