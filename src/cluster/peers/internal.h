@@ -213,6 +213,9 @@ enum frame_type {
   FRAME_INDEXING = 17,      /* follower to leader */
 };
 
+/* Marks the time in a FRAME_BACKUP as that of a copied backup. Older nodes ignore it as far in the future. */
+#define BACKUP_COPIED_BIT (UINT64_C(1) << 63)
+
 struct frame {
   uint8_t type;         /* enum frame_type */
   struct slice payload; /* points into the bytes it was read from */
@@ -365,7 +368,7 @@ struct link {
   bool is_waiting;                     /* the follower's last report: its clients wait for commits */
   bool is_indexing;                    /* the follower's last report: it is building indexes */
   uint64_t waited_ms;                  /* from a leader: when a client of this node last waited for commits */
-  uint64_t backup_told_ms;             /* the time of the last backup, as last sent to the peer */
+  struct backup_times backup_told;     /* as last sent to the peer */
   uint64_t writes_failed_ms; /* to a follower: when a stream for writes last could not be opened; 0: never */
   /* Of a stream for writes: */
   struct bytes sealed_in; /* received, and not opened yet */
@@ -418,7 +421,7 @@ struct peers {
   bool heard_leader;                /* a leader has opened a stream since this node belongs to its cluster */
   bool heard_of_tokens;             /* and has said that the cluster has tokens */
   uint64_t memory_limit_bytes;      /* of this node; 0: unknown */
-  uint64_t backup_heard_ms;         /* the time of a backup that a peer has just sent; or 0 */
+  struct backup_times backup_heard; /* as a peer has just sent them */
   uint64_t backup_repeat_ms;        /* when this node sends its own again */
   struct list writes;               /* of struct link: streams for writes */
   bool writes_due;                  /* it is time to look whether each follower has one */

@@ -329,7 +329,10 @@ static enum frame_verdict receive_frame(struct peers *p, struct link *link, cons
     struct reader payload = reader_of(frame->payload.at, frame->payload.n);
     const uint64_t wall_ms = get_u64(&payload);
     if (!reader_done(&payload)) return VERDICT_REFUSED;
-    p->backup_heard_ms = wall_ms;
+    if (wall_ms & BACKUP_COPIED_BIT)
+      p->backup_heard.copied_ms = wall_ms & ~BACKUP_COPIED_BIT;
+    else
+      p->backup_heard.made_ms = wall_ms;
     return VERDICT_TAKEN;
   }
   case FRAME_STATE:

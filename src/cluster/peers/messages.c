@@ -270,25 +270,31 @@ void peers_tell_indexing(struct peers *p, bool is_indexing) {
   messages_send_frame(p, leader, &frame);
 }
 
-uint64_t peers_exchange_backup_time(struct peers *p, uint64_t wall_ms) {
+static void send_backup_time(struct peers *p, struct link *link, uint64_t wall_ms) {
+  struct bytes frame = {0};
+  const size_t frame_offset = frame_begin(&frame, FRAME_BACKUP);
+  put_u64(&frame, wall_ms);
+  frame_end(&frame, frame_offset);
+  messages_send_frame(p, link, &frame);
+}
+
+struct backup_times peers_exchange_backup_time(struct peers *p, struct backup_times times) {
   enum { REPEAT_MS = 60000 }; /* a peer has ignored the time if its clock was behind */
-  const uint64_t heard_ms = p->backup_heard_ms;
-  p->backup_heard_ms = 0;
-  if (wall_ms == 0) return heard_ms;
+  const struct backup_times heard = p->backup_heard;
+  p->backup_heard = (struct backup_times){0};
+  if (times.made_ms == 0) return heard;
   const bool repeats = p->outbox->now_ms >= p->backup_repeat_ms;
   if (repeats) p->backup_repeat_ms = p->outbox->now_ms + REPEAT_MS;
   for (struct link *link = NULL; (link = link_next(&p->links, link)) != NULL;) {
-    struct bytes frame = {0};
-    if (link->backup_told_ms == wall_ms && !repeats) continue;
+    if (memcmp(&link->backup_told, &times, sizeof times) == 0 && !repeats) continue;
     if (link->state != LINK_OPEN || link->stream->closing) continue;
     if (link->stream->peer_level < PROTOCOL_BACKUP_TIMES) continue;
-    link->backup_told_ms = wall_ms;
-    const size_t frame_offset = frame_begin(&frame, FRAME_BACKUP);
-    put_u64(&frame, wall_ms);
-    frame_end(&frame, frame_offset);
-    messages_send_frame(p, link, &frame);
+    link->backup_told = times;
+    /* In this order, since an older node looks only at the last of the frames that arrive together. */
+    if (times.copied_ms != 0) send_backup_time(p, link, times.copied_ms | BACKUP_COPIED_BIT);
+    send_backup_time(p, link, times.made_ms);
   }
-  return heard_ms;
+  return heard;
 }
 
 void peers_say_farewell(struct peers *p) {

@@ -221,9 +221,12 @@ bool peers_is_waiting(struct peers *, uint64_t follower);
 void peers_tell_indexing(struct peers *, bool is_indexing);
 /* That follower has said that it is building indexes. One of an older version never says so. */
 bool peers_is_indexing(struct peers *, uint64_t follower);
-/* Sends the time of the last backup (0: none is known) to the peers that lack it. Returns the time that a
- * peer has sent since the last call, or 0. */
-uint64_t peers_exchange_backup_time(struct peers *, uint64_t wall_ms);
+/* The Unix times of the last backup, and of the last one that was copied to another host; 0: none. */
+struct backup_times {
+  uint64_t made_ms, copied_ms;
+};
+/* Sends the times to the peers that lack them. Returns those that a peer has sent since the last call. */
+struct backup_times peers_exchange_backup_time(struct peers *, struct backup_times);
 /* Tells the leader that this node is being stopped. */
 void peers_say_farewell(struct peers *);
 /* Tells a follower (0: all connected ones) the hashes of this leader's states after that index. */

@@ -334,8 +334,8 @@ struct shell {
   } fence;
 
   /* last_backup.c */
-  uint64_t saved_backup_ms; /* the time that was last read from the file, or given to the thread */
-  bool is_saving_backup;    /* the thread is writing it */
+  struct last_backup saved_backup; /* as last read from the file, or given to the thread */
+  bool is_saving_backup;           /* the thread is writing it */
 
   char read_buffer[READ_BUFFER_BYTES];
 };

@@ -313,9 +313,11 @@ struct last_backup *node_last_backup(struct node *node) {
 static void exchange_backup_time(struct node *node) {
   struct last_backup *last = node_last_backup(node);
   const uint8_t *cluster = join_cluster(node->join);
-  const uint64_t heard_ms =
-      peers_exchange_backup_time(node->peers, last_backup_time_ms(last, cluster, node->wall_ms));
-  if (heard_ms != 0) last_backup_record(last, cluster, node->wall_ms, heard_ms);
+  const struct backup_times own = {last_backup_time_ms(last, cluster, node->wall_ms),
+                                   last_backup_copied_ms(last, cluster, node->wall_ms)};
+  const struct backup_times heard = peers_exchange_backup_time(node->peers, own);
+  if (heard.made_ms != 0) last_backup_record(last, cluster, node->wall_ms, heard.made_ms);
+  if (heard.copied_ms != 0) last_backup_record_copy(last, cluster, node->wall_ms, heard.copied_ms);
 }
 
 /* Does everything that is due at this time. */

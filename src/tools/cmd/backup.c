@@ -307,14 +307,21 @@ static bool fetch(struct client *client, struct sink *sink) {
   return is_answered;
 }
 
+static bool post_confirmation(struct client *client, uint64_t begun_ms, bool is_copied) {
+  char path[64];
+  snprintf(path, sizeof path, "/v1/cluster/backups?age_ms=%" PRIu64 "%s", clock_now_ms() - begun_ms,
+           is_copied ? "&copied=true" : "");
+  /* A node of 0.1.0 answers 404. */
+  return client_request(client, "POST", path, NULL) || client->reply.status == 404;
+}
+
 /* Tells the cluster that a whole backup is stored. The backup is good even if that fails. */
-static void confirm(struct client *client, uint64_t begun_ms) {
+static void confirm(struct client *client, uint64_t begun_ms, bool is_copied) {
   /* The node that served the backup may have gone while --then was running. */
   for (size_t i = 0; i < client->nodes_n; i++, client_next_node(client)) {
-    char path[64];
-    snprintf(path, sizeof path, "/v1/cluster/backups?age_ms=%" PRIu64, clock_now_ms() - begun_ms);
-    /* A node of 0.1.0 answers 404. */
-    if (client_request(client, "POST", path, NULL) || client->reply.status == 404) return;
+    if (post_confirmation(client, begun_ms, is_copied)) return;
+    /* A node before 0.6.0 does not know the parameter `copied`. */
+    if (is_copied && client->reply.status == 400 && post_confirmation(client, begun_ms, false)) return;
     if (!reply_is_unavailable(&client->reply)) break;
   }
   fprintf(stderr, "coracle backup: the backup is saved, but the cluster has not recorded its time: %s\n",
@@ -388,7 +395,8 @@ static bool save(struct client *client, const struct backup_options *options, st
 
   const bool replaces_older = !may_be_partial && replaces_older_backups(text);
   if (!send_away(client, options, path, replaces_older)) return false;
-  if (is_kept && !may_be_partial) confirm(client, begun_ms);
+  /* The cluster expects a copy every day from then on, so a single one without --keep does not count. */
+  if (is_kept && !may_be_partial) confirm(client, begun_ms, options->then != NULL && options->keep > 0);
   if (options->keep == 0) return true;
   if (replaces_older) return delete_old_backups(client, options->file, bytes_text(path), options->keep);
   fprintf(stderr, "coracle backup: no older backup is deleted, because this one %s\n",

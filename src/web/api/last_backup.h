@@ -14,6 +14,7 @@ enum { LAST_BACKUP_SKEW_MS = 5 * 60 * 1000 }; /* how far another node's clock ma
 struct last_backup {
   uint8_t cluster[CLUSTER_ID_BYTES]; /* the cluster that was backed up; a node can move to another */
   uint64_t wall_ms;                  /* Unix time of the backup's documents; 0 if no backup is known */
+  uint64_t copied_ms;                /* the same for the last backup that was copied to another host */
 };
 
 struct api;
@@ -24,5 +25,10 @@ struct last_backup *api_last_backup(struct api *);
 uint64_t last_backup_time_ms(const struct last_backup *, const uint8_t *cluster, uint64_t now_wall_ms);
 /* Records a backup of that cluster, unless a later one is known. */
 void last_backup_record(struct last_backup *, const uint8_t *cluster, uint64_t now_wall_ms, uint64_t wall_ms);
+/* The same two for backups that were copied to another host. The command that copies them is a setting of one
+ * host, so only this time shows that the copies have ended with that host. */
+uint64_t last_backup_copied_ms(const struct last_backup *, const uint8_t *cluster, uint64_t now_wall_ms);
+void last_backup_record_copy(struct last_backup *, const uint8_t *cluster, uint64_t now_wall_ms,
+                             uint64_t wall_ms);
 
 #endif

@@ -148,8 +148,8 @@ static uint64_t backup_time_ms(const struct exchange *x) {
 }
 
 /* Returns 0 if no backup is known. */
-static uint64_t backup_age_s(const struct exchange *x) {
-  const uint64_t now_ms = x->view->wall_ms, backup_ms = backup_time_ms(x);
+static uint64_t backup_age_s(const struct exchange *x, uint64_t backup_ms) {
+  const uint64_t now_ms = x->view->wall_ms;
   return backup_ms != 0 && now_ms > backup_ms ? (now_ms - backup_ms) / 1000 : 0;
 }
 
@@ -161,7 +161,7 @@ static void append_last_backup(struct bytes *out, const struct exchange *x) {
   }
   field_open_nested(out, "last_backup", "{");
   field_time(out, "time", backup_ms);
-  field_u64(out, "age_s", backup_age_s(x));
+  field_u64(out, "age_s", backup_age_s(x, backup_ms));
   bytes_append_string(out, "}");
 }
 
@@ -212,7 +212,9 @@ struct health_report_inputs health_gather_inputs(const struct exchange *x, bool 
       .data_bytes = sees_all ? store_bytes(store) : 0,
       .data_bytes_max = x->api->data_bytes_max,
       .token_expiry_s = next_token_expiry_s(x),
-      .backup_age_s = backup_age_s(x),
+      .backup_age_s = backup_age_s(x, backup_time_ms(x)),
+      .copy_age_s =
+          backup_age_s(x, last_backup_copied_ms(api_last_backup(x->api), x->view->cluster, x->view->wall_ms)),
       .anyone = x->api->grants.anyone->may,
       .is_busy = activity_is_busy(x->api->activity),
       .sees_memory = sees_all,

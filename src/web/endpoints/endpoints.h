@@ -132,6 +132,7 @@ struct health_report_inputs {
   uint64_t data_bytes_max;    /* this node's --max-data-bytes; 0 means no limit */
   uint64_t token_expiry_s;    /* seconds until the next token expires; 0 if no token does */
   uint64_t backup_age_s;      /* of the last whole backup; 0 if none is known */
+  uint64_t copy_age_s;        /* of the last backup that was copied to another host; likewise */
   enum right anyone;          /* the right of requests without a token */
   bool is_reachable;          /* other hosts can reach this node's HTTP port */
   bool is_busy;               /* the event loop has had almost no rest lately */

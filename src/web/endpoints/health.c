@@ -316,14 +316,23 @@ static uint32_t count_voters(const struct api_view *view) {
 }
 
 /* A cluster that never had a backup gets no finding: it may be a trial, or a cache. */
-static void add_backup_finding(struct finding_list *out, uint64_t age_s) {
-  const uint64_t hours = age_s / 3600, days = age_s / SECONDS_PER_DAY;
-  if (age_s <= BACKUP_AGE_MAX_S) return;
-  add_finding(out, "backup_old", WARNING, NULL,
-              "The last backup is %" PRIu64
-              " %s old. Run 'coracle backup FILE' now. With the package's timer, "
-              "see 'journalctl -u coracle-backup', and check that one host has coracle-backup.timer enabled.",
-              days < 2 ? hours : days, days < 2 ? "hours" : "days");
+static void add_backup_finding(struct finding_list *out, const struct health_report_inputs *facts) {
+  const bool is_old = facts->backup_age_s > BACKUP_AGE_MAX_S;
+  const uint64_t age_s = is_old ? facts->backup_age_s : facts->copy_age_s;
+  const uint64_t days = age_s / SECONDS_PER_DAY, age = days < 2 ? age_s / 3600 : days;
+  const char *unit = days < 2 ? "hours" : "days";
+  if (is_old)
+    add_finding(
+        out, "backup_old", WARNING, NULL,
+        "The last backup is %" PRIu64 " %s old. Run 'coracle backup FILE' now. With the package's timer, "
+        "see 'journalctl -u coracle-backup', and check that one host has coracle-backup.timer enabled.",
+        age, unit);
+  else if (age_s > BACKUP_AGE_MAX_S)
+    add_finding(out, "backup_not_copied", WARNING, NULL,
+                "Backups continue, but none was copied to another host for %" PRIu64 " %s. "
+                "On the host that makes them, set CORACLE_THEN in /etc/coracle/backup.env, and run "
+                "'systemctl start coracle-backup'. If you no longer want copies, set CORACLE_THEN=true.",
+                age, unit);
 }
 
 void health_list_findings(const struct api_view *view, const struct health_report_inputs *facts,
@@ -340,7 +349,7 @@ void health_list_findings(const struct api_view *view, const struct health_repor
   if (view->report.handover_failure != NULL)
     add_finding(out, "handover_failed", INFO, view->name, "%s", view->report.handover_failure);
   add_local_findings(out, view, facts);
-  add_backup_finding(out, facts->backup_age_s);
+  add_backup_finding(out, facts);
   const uint64_t days = (facts->token_expiry_s + SECONDS_PER_DAY - 1) / SECONDS_PER_DAY;
   if (days > 0 && days <= TOKEN_NOTICE_DAYS)
     add_finding(out, "token_expires", INFO, NULL,

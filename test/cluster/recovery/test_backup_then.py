@@ -115,3 +115,31 @@ def test_another_node_records_the_backup(make_cluster, patience, tmp_path):
     (tmp_path / "killed").touch()
     assert command.communicate(timeout=DEADLINE_S)[1] == "" and command.returncode == 0
     assert last_backup(leader) is not None
+
+
+@pytest.mark.elections
+def test_copies_do_not_end_in_silence(make_cluster, tmp_path):
+    """Goal: the others warn when the host that copied the backups is lost, also after restarts, until copies resume."""
+    cluster = make_cluster(3).start()
+    leader, (lost, heir) = cluster.wait_formed()
+
+    def backup(*words):
+        run(tmp_path, "backup", "--node", heir.address, *words, status=0)
+
+    def warns(node):
+        return "backup_not_copied" in [finding["code"] for finding in node.view()["health"]["findings"]]
+
+    backup("--then", "true", tmp_path / "by-hand")
+    assert not warns(heir)
+    assert lost.request("POST", f"/v1/cluster/backups?age_ms={27 * 3600_000}&copied=true").status == 204
+    saved = heir.data_dir / "last-backup"
+    wait_until("the time is saved", lambda: saved.exists() and any(map(int, saved.read_text().split()[3:])))
+    cluster.kill_all()
+    for node in (leader, heir):
+        node.start()
+    heir.wait_ready()
+    backup("--keep", "7", tmp_path)
+    wait_until("both warn", lambda: warns(leader) and warns(heir))
+    assert "for 27 hours" in run(tmp_path, "status", "--node", heir.address).stdout
+    backup("--keep", "7", "--then", "true", heir.folder)
+    wait_until("neither warns", lambda: not warns(leader) and not warns(heir))

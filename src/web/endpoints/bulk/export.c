@@ -387,6 +387,7 @@ enum api_action backup_get(struct exchange *x) {
 
 const struct parameter confirm_parameters[] = {
     {"age_ms", PARAMETER_NUMBER, 0, UINT32_MAX, .allowed = "the milliseconds since the backup began"},
+    {"copied", PARAMETER_CHOICE, .choices = "true,false", .allowed = "true or false"},
     {0},
 };
 
@@ -397,7 +398,11 @@ enum api_action backup_confirm(struct exchange *x) {
   if (!access_check(x, NEED_WATCH, (struct slice){0}, &error)) return respond_error(&x->response, &error);
   if (!x->view->has_cluster)
     return respond_not_ready(&x->response, "This node belongs to no cluster yet; use another node.");
-  if (age_ms < x->view->wall_ms) record_backup(x, x->view->wall_ms - age_ms);
+  const uint64_t begun_ms = x->view->wall_ms - smaller_of(age_ms, x->view->wall_ms);
+  if (parameter_equals(x, "copied", "true"))
+    last_backup_record_copy(api_last_backup(x->api), x->view->cluster, x->view->wall_ms, begun_ms);
+  else
+    record_backup(x, begun_ms);
   return respond_empty(&x->response, 204);
 }
 

@@ -39,7 +39,7 @@ static const struct slice_request node[] = {
     GET(200, "/v1/cluster/events?after=0"),
     {101, "GET", "/v1/replication",
      "Connection: Upgrade\r\nUpgrade: coracle-replication/1\r\nAuthorization: Bearer " TOKEN "\r\n", NULL},
-    {204, "POST", "/v1/cluster/backups?age_ms=5", NULL, NULL},
+    {204, "POST", "/v1/cluster/backups?age_ms=5&copied=true", NULL, NULL},
     {200, "POST", "/v1/cluster/leader?wait_ms=5", JSON, "{$SPACE\"name\":\"a\"}"},
     {200, "PUT", "/v1/cluster/size?wait_ms=5", JSON, "{$SPACE\"size\":5}"},
     {200, "DELETE", "/v1/cluster/members/b?wait_ms=5", NULL, NULL},
