@@ -273,3 +273,36 @@ TEST(a_closed_tcp_port_is_named) {
   WORLD_UNTIL(w, world_is_formed(w), 1000);
   world_free(w);
 }
+
+TEST(a_slow_first_snapshot_is_no_fault_of_the_network) {
+  struct world *w = world_new(&(struct world_options){
+      .seed = 1, .nodes = 2, .durable = true, .expect = 1, .compact_bytes = 4096, .chunk_bytes_max = 1024});
+  world_start(w, 0);
+  WORLD_UNTIL(w, world_is_formed(w), 5000);
+  for (int i = 0; i < 200; i++) {
+    char target[64], body[1024];
+    snprintf(target, sizeof target, "/v1/collections/c/%d", i);
+    snprintf(body, sizeof body, "{\"text\":\"%01000d\"}", i);
+    assert_answer(w, 0, "PUT", target, body, 201, NULL);
+  }
+  world_limit_link(w, 0, 1, 10000);
+  world_start(w, 1);
+  world_run(w, 7000);
+  assert_answer(w, 1, "GET", "/v1/cluster", NULL, 200, "still receiving the cluster's data");
+  WORLD_CHECK(w, !world_has_logged(w, 1, "writes are unavailable"));
+  WORLD_UNTIL(w, world_is_formed(w), 60000);
+  world_free(w);
+}
+
+TEST(the_time_under_a_leader_is_no_silence_of_another_follower) {
+  struct world *w = three(2);
+  const int leader = world_leader(w), lost = follower_of(w, 0), left = follower_of(w, 1);
+  char expected[32];
+  world_run(w, 20000);
+  world_kill(w, lost);
+  world_kill(w, leader);
+  world_run(w, 3200);
+  snprintf(expected, sizeof expected, "no message from %c for 3.", 'a' + lost);
+  assert_answer(w, left, "GET", "/readyz", NULL, 503, expected);
+  world_free(w);
+}
