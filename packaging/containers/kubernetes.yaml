@@ -11,7 +11,7 @@
 #     kubectl exec coracle-0 -- coracle token add shop --may write
 #     kubectl exec coracle-0 -- coracle token set anyone --may nothing
 #
-# kubernetes-backup.yaml shows how another pod gets its token.
+# kubernetes-backup.yaml shows how another pod gets its token. docs/containers.md says how to upgrade, scale and repair.
 
 apiVersion: v1
 kind: Service
@@ -51,8 +51,11 @@ metadata:
   name: coracle
 spec:
   serviceName: coracle
-  replicas: 3
+  replicas: 3 # more need their names in CORACLE_PEERS, and `coracle resize`
   podManagementPolicy: Parallel # one alone is no majority, and would never be ready
+  # A rolling update of parallel pods stops one while another is down, whatever the budget above says. That costs the
+  # majority, so you replace the pods yourself. The null removes the default from a StatefulSet that exists already.
+  updateStrategy: {type: OnDelete, rollingUpdate: null}
   selector:
     matchLabels: {app: coracle}
   template:
@@ -81,15 +84,21 @@ spec:
             - serve
             - --name=$(POD)
             - --election=$(POD).coracle:8000
-            - --peers=coracle-0.coracle:8000,coracle-1.coracle:8000,coracle-2.coracle:8000
             - --http=0.0.0.0:8001
-            - --advertise=$(POD).coracle:8001
+            # The full name is in the pod's /etc/hosts. For a shorter one, DNS may still have the previous pod's address.
+            # Replace cluster.local if your cluster has another domain.
+            - --advertise=$(POD).coracle.$(NAMESPACE).svc.cluster.local:8001
             - --secret-file=/etc/coracle/secret
             - --data-dir=/var/lib/coracle/main
           env:
             - name: POD
               valueFrom:
                 fieldRef: {fieldPath: metadata.name}
+            - name: NAMESPACE
+              valueFrom:
+                fieldRef: {fieldPath: metadata.namespace}
+            - name: CORACLE_PEERS
+              value: coracle-0.coracle:8000,coracle-1.coracle:8000,coracle-2.coracle:8000
           ports:
             - {name: election, containerPort: 8000, protocol: UDP}
             - {name: http, containerPort: 8001, protocol: TCP}
@@ -97,11 +106,12 @@ spec:
           lifecycle:
             preStop:
               sleep: {seconds: 5}
-          # The port opens when the data was read; until then nothing else is asked.
+          # Only this probe waits for indexes. If readiness did, a new index would make all pods unready at once.
           startupProbe:
-            httpGet: {path: /livez, port: http}
+            httpGet: {path: "/readyz?indexes=true", port: http}
             periodSeconds: 2
-            failureThreshold: 900
+            timeoutSeconds: 2
+            failureThreshold: 43200 # a day: a restart does not help a node that waits for a majority or for its data
           livenessProbe:
             httpGet: {path: /livez, port: http}
             periodSeconds: 10

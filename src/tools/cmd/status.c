@@ -232,7 +232,7 @@ static void status_json(const struct survey *survey, const struct health *health
 
 struct status_options {
   struct client_options client;
-  bool watch;
+  bool watch, ready;
 };
 
 /* The last survey, and the addresses for the next one. */
@@ -301,12 +301,35 @@ static void watch(struct observation *seen, enum client_output output, struct sc
   screen_close(&screen);
 }
 
+/* /readyz needs no credentials, so a closed cluster counts no refusal for this. */
+static bool print_readiness(struct client *client) {
+  if (!client_request(client, "GET", "/readyz", NULL)) return false;
+  if (client->options->output == CLIENT_JSON)
+    client_print_json(slice_of_bytes(&client->reply.body));
+  else
+    puts("ready");
+  return client_flush_stdout(client);
+}
+
+static bool check_options(const void *values, struct bytes *why) {
+  const struct status_options *options = values;
+  if (!options->ready || !options->watch) return true;
+  bytes_append_string(why, "--ready and --watch exclude each other: remove one of them");
+  return false;
+}
+
 int status_command(int argc, char **argv) {
   static const struct option table[] = {
       CLIENT_OPTIONS(struct status_options),
       {
           FLAG_OPTION("watch", offsetof(struct status_options, watch)),
           .help = "Refresh the status every second, until you press Ctrl-C or q.",
+      },
+      {
+          FLAG_OPTION("ready", offsetof(struct status_options, ready)),
+          .has_no_variable = true,
+          .help = "Only ask the node whether it can answer reads, as GET /readyz does, and exit with 1 if it "
+                  "cannot. This needs no token, and suits the health check of a container.",
       },
   };
   static const struct option_command command = {
@@ -319,6 +342,7 @@ int status_command(int argc, char **argv) {
                  "three voting nodes, and has three. '1 may fail' is the number of voters that it can lose "
                  "and still accept writes.",
       OPTION_TABLE(table),
+      .check = check_options,
   };
   struct status_options options = {0};
   struct observation seen = {0};
@@ -331,6 +355,12 @@ int status_command(int argc, char **argv) {
   seen.ca = options.client.ca;
   client_open(&client, command.name, &options.client);
   client_choose_node(&client);
+  if (options.ready) {
+    status = print_readiness(&client) ? 0 : 1;
+    if (status != 0) client_print_error(&client);
+    client_close(&client);
+    return status;
+  }
   know(&seen, client.node);
   client_close(&client);
   look(&seen, -1);

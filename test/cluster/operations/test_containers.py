@@ -2,12 +2,14 @@
 
 There is no container engine here. Instead each node has a network namespace with the address of its container, and a
 mount namespace with the files that its container has: the volume, the secret, and names for the others. It gets the
-arguments, the environment and the user that the files give it, and nothing else."""
+arguments, the environment and the user that the files give it, and nothing else. Two classes imitate `docker` and
+`kubectl`, as far as docs/containers.md uses them."""
 
 import json
 import os
 import re
 import shlex
+import shutil
 import string
 import subprocess
 from pathlib import Path
@@ -35,7 +37,7 @@ PROBE = {"httpGet": {"path": "/.*", "port": NAME}, "periodSeconds": int, "timeou
 AFFINITY = {"requiredDuringSchedulingIgnoredDuringExecution": [{"topologyKey": TEXT, "labelSelector": SELECTOR}]}
 CONTAINER = {
     "name": NAME, "image": TEXT, "imagePullPolicy": "Always|IfNotPresent|Never", "args": [TEXT],
-    "env": [{"name": r"\w+", "value": TEXT, "valueFrom": {"fieldRef": {"fieldPath": r"metadata\.name"}}}],
+    "env": [{"name": r"\w+", "value": TEXT, "valueFrom": {"fieldRef": {"fieldPath": r"metadata\.name(space)?"}}}],
     "ports": [{"name": "[a-z]{1,15}", "containerPort": int, "protocol": "TCP|UDP"}],
     "lifecycle": {"preStop": {"sleep": {"seconds": int}}},
     "startupProbe": PROBE, "livenessProbe": PROBE, "readinessProbe": PROBE,
@@ -63,8 +65,10 @@ KINDS = {
     "StatefulSet": ("apps/v1", {
         "serviceName": NAME, "replicas": int, "podManagementPolicy": "OrderedReady|Parallel", "selector": SELECTOR,
         "template": {"metadata": METADATA, "spec": POD},
+        "updateStrategy": {"type": "OnDelete", "rollingUpdate": None},
         "volumeClaimTemplates": [{"metadata": METADATA, "spec": CLAIM}],
     }),
+    "Pod": ("v1", POD),
     "PersistentVolumeClaim": ("v1", CLAIM),
     "CronJob": ("batch/v1", {
         "schedule": r"([\d*]+ ){4}[\d*]+", "concurrencyPolicy": "Allow|Forbid|Replace",
@@ -133,30 +137,22 @@ class Container(Node):
     def arguments(self):
         return self.running(self.words)
 
-    def run(self, words):
-        """What the command prints; it has to succeed."""
-        done = subprocess.run(self.running(words), capture_output=True, text=True, timeout=DEADLINE_S, check=False)
-        assert done.returncode == 0, f"{self}: {words}: {done.stdout}{done.stderr}"
+    def run(self, words, stdin="", status=0):
+        """Returns what the command prints."""
+        done = subprocess.run(self.running(words), input=stdin, capture_output=True, text=True, timeout=DEADLINE_S)
+        assert done.returncode == status, f"{self}: {words}: {done.stdout}{done.stderr}"
         return done.stdout
 
+    def wipe(self):
+        assert not self.is_running, self
+        shutil.rmtree(self.folder / "volume")
+        (self.folder / "volume").mkdir()
 
-@pytest.fixture
-def run_all(network, make_cluster, tmp_path):
-    """Starts [(name, its host's name, what Container() takes then)], which become a cluster that takes writes."""
 
-    def run(containers):
-        cluster = make_cluster.adopt(Cluster(tmp_path / "containers", 0))
-        names = "".join(f"{place.address} {host}\n" for place, (_, host, *_) in zip(network.hosts, containers))
-        names += f"{network.hosts[1].address} coracle-client\n"  # the service that kubernetes.yaml has for clients
-        for place, (name, *others, files) in zip(network.hosts, containers):
-            files = files | {"/etc/hosts": (names, 0o444)}
-            cluster.nodes.append(Container(tmp_path / name, place, name, *others, files))
-        cluster.start()
-        leader, _ = cluster.wait_formed()
-        assert leader.put("oar", "{}").status == 201
-        return cluster.nodes
-
-    return run
+@pytest.fixture(scope="module")
+def network():
+    with hosts.Network(5) as network:
+        yield network
 
 
 def image():
@@ -189,16 +185,226 @@ def type_commands(name, nodes):
 
 
 def close_cluster(name, nodes):
-    """As the file says; requests without a token get nothing then."""
+    """As the file says; requests without a token get nothing then. Returns the header with a token."""
     token, _ = type_commands(name, nodes)
-    assert nodes[0].get("/v1/cluster", headers={"Authorization": f"Bearer {token.strip()}"}).status == 200
+    header = {"Authorization": f"Bearer {token.strip()}"}
+    assert nodes[0].get("/v1/cluster", headers=header).status == 200
     for node in nodes:
         wait_until("it is closed", lambda node=node: node.get("/v1/cluster").status == 401)
+    return header
 
 
 def new_secret():
     """As the examples make it: a shell takes the line end away."""
     return subprocess.run([BINARY, "secret", "generate"], capture_output=True, text=True, check=True).stdout.rstrip()
+
+
+# ---- Stand-ins for the tools
+
+
+class Engine:
+    """Has the containers by their names. A subclass starts them, and carries out its tool's commands in do()."""
+
+    def __init__(self, cluster):
+        self.cluster, self.containers, self.host_files = cluster, {}, {}
+
+    def add(self, place, name, *others):
+        self.containers[name] = Container(self.cluster.folder / name, place, name, *others)
+        return self.containers[name]
+
+    def stop(self, names):
+        for name in names:
+            assert not self.containers[name].is_running or self.containers[name].stop() == 0
+
+    def type(self, line):
+        """Types a line of the manual, which may have a loop, a grep or a redirection."""
+        if loop := re.fullmatch(r"until (.*?)(?: \| grep '(.*)')?; do sleep 1; done", line):
+            return wait_until(line, lambda: re.search(loop[2] or "", self.type(loop[1])), every_s=0.2)
+        command, arrow, file = re.fullmatch(rf"{self.program} (.*?)(?: ([<>])(\S+))?", line).groups()
+        printed = self.do(shlex.split(command), self.host_files[file] if arrow == "<" else "")
+        if arrow == ">":
+            self.host_files[file] = printed
+        return printed
+
+
+class Compose(Engine):
+    program = "docker"
+
+    def __init__(self, cluster, network):
+        super().__init__(cluster)
+        # Compose replaces $NAME and ${NAME}; $$ is a dollar.
+        text = string.Template((CONTAINERS / "compose.yaml").read_text())
+        compose = {name: part for name, part in yaml.safe_load(text.safe_substitute()).items() if name[:2] != "x-"}
+        check(compose, COMPOSE, "compose.yaml")
+        services = compose["services"]
+        assert len({port.rpartition(":")[0] for one in services.values() for port in one["ports"]}) == len(services)
+        assert compose["name"] == "coracle"
+        entry_point, arguments, variables, _, data = image()
+        secret_volume, words = re.search(rf"docker run -v (\S+):{data} .*/coracle (.*)", text.template).groups()
+        assert compose["volumes"][secret_volume] == {"external": True, "name": secret_volume}
+        subprocess.run([BINARY, *words.split()], cwd=cluster.folder.parent, check=True)
+        made = cluster.folder.parent / words.split()[-1]
+        names = "".join(f"{place.address} {name}\n" for place, name in zip(network.hosts, services))
+        self.volumes = {}
+        for place, (name, service) in zip(network.hosts, services.items()):
+            (volume, path), (shared, folder, access) = (mount.split(":") for mount in service["volumes"])
+            assert volume in compose["volumes"] and path == data and (shared, access) == (secret_volume, "ro")
+            assert service["ports"][0].endswith(f":{hosts.HTTP_PORT}")
+            secret = made.read_text(), made.stat().st_mode & 0o777
+            files = {f"{folder}/{made.name}": secret, "/etc/hosts": (names, 0o444)}
+            node = self.add(place, name, name, entry_point + arguments, variables | service["environment"], path, files)
+            self.volumes[f"coracle_{volume}"] = node
+            cluster.nodes.append(node.start())
+
+    def do(self, words, stdin):
+        match words:
+            case ["compose", "exec", "-T", name, *command] | ["compose", "exec", name, *command]:
+                assert self.containers[name].is_running
+                return self.containers[name].run(command, stdin)
+            case ["compose", "run", "--rm", name, *arguments]:
+                return self.containers[name].run(image()[0] + arguments)
+            case ["compose", "up", "--detach", "--force-recreate", name]:
+                self.stop([name])
+                self.containers[name].start()
+            case ["compose", "up", "--detach", *names]:
+                for name in names or self.containers:
+                    self.containers[name].start()
+            case ["compose", "rm", "--stop", "--force", *names] | ["compose", "down", *names]:
+                self.stop(names or self.containers)
+            case ["volume", "rm", "--force", *names] | ["volume", "rm", *names]:
+                for name in names:
+                    self.volumes[name].wipe()
+            case _:
+                pytest.fail(f"no stand-in for {words}")
+
+
+class Kubernetes(Engine):
+    program = "kubectl"
+
+    def __init__(self, cluster, network):
+        super().__init__(cluster)
+        self.places = {f"coracle-{number}": place for number, place in enumerate(network.hosts)}
+        self.dns = "".join(f"{place.address} {name}.coracle {self.full(name)}\n" for name, place in self.places.items())
+        self.dns += f"{network.hosts[1].address} coracle-client\n"
+        self.secret, self.deleted_claims = new_secret(), set()
+        self.do(["apply", "-f", "kubernetes.yaml"], "")
+
+    @staticmethod
+    def full(name):
+        return f"{name}.coracle.shop.svc.cluster.local"
+
+    def apply(self):
+        """Reads kubernetes.yaml, whose objects must fit each other."""
+        specs = objects("kubernetes.yaml")
+        spec = specs["StatefulSet", "coracle"]
+        pod, labels = spec["template"]["spec"], spec["template"]["metadata"]["labels"]
+        assert spec["serviceName"] == "coracle" and specs["Service", "coracle"]["clusterIP"] == "None"
+        assert spec["updateStrategy"]["type"] == "OnDelete"
+        for other in specs.values():
+            assert other["selector"].get("matchLabels", other["selector"]) == labels == {"app": "coracle"}
+        (self.container,), self.replicas = pod["containers"], spec["replicas"]
+        assert {pod["securityContext"][field] for field in ("runAsUser", "runAsGroup", "fsGroup")} == {USER}
+        assert self.container["lifecycle"]["preStop"]["sleep"]["seconds"] < pod["terminationGracePeriodSeconds"] / 2
+        mounts = {mount["name"]: mount["mountPath"] for mount in self.container["volumeMounts"]}
+        (claim,), (volume,) = spec["volumeClaimTemplates"], pod["volumes"]
+        self.claim = claim["metadata"]["name"]
+        assert set(mounts) == {self.claim, volume["name"]}
+        self.data = mounts[self.claim]
+        self.files = {f"{mounts[volume['name']]}/secret": (self.secret, volume["secret"]["defaultMode"])}
+
+    def start_pod(self, name):
+        entry_point, _, variables, _, _ = image()
+        # Of a service with an address of its own each pod that starts later has variables.
+        variables |= {"CORACLE_CLIENT_SERVICE_HOST": "10.0.0.1", "CORACLE_CLIENT_PORT": "tcp://10.0.0.1:8001"}
+        fields, place = {"metadata.name": name, "metadata.namespace": "shop"}, self.places[name]
+        for given in self.container["env"]:
+            variables[given["name"]] = given.get("value") or fields[given["valueFrom"]["fieldRef"]["fieldPath"]]
+        words = [re.sub(r"\$\((\w+)\)", lambda match: variables[match[1]], word) for word in self.container["args"]]
+        if name not in self.containers:
+            self.cluster.nodes.append(self.add(place, name, self.full(name), [], {}, self.data, {}))
+        node = self.containers[name]
+        node.place, node.host, node.words, node.variables = place, place.address, entry_point + words, variables
+        # Kubernetes writes the first line. The others stand in for its name server.
+        names = f"{place.address} {self.full(name)} {name}\n" + self.dns.replace(self.full(name), "")
+        node.files = self.files | {"/etc/hosts": (names, 0o444)}
+        node.start()
+        wait_until("the program runs", lambda: any(file.stat().st_size for file in node.log_files()[-2:]))
+
+    def control(self):
+        """Does the work of the controllers. A deleted claim stays while its pod runs."""
+        wanted = list(self.places)[: self.replicas]
+        self.stop(node.name for node in self.cluster.nodes if node.name not in wanted)
+        for node in self.cluster.nodes:
+            if (claim := f"{self.claim}-{node.name}") in self.deleted_claims and not node.is_running:
+                self.deleted_claims.remove(claim)
+                node.wipe()
+        for name in wanted:
+            if name not in self.containers or not self.containers[name].is_running:
+                self.start_pod(name)
+
+    def add_other_pod(self, name, pod, variables, token=""):
+        """Adds a pod with the volume of the backups."""
+        (container,) = pod["containers"]
+        volumes = {volume["name"]: volume for volume in pod["volumes"]}
+        (data, claim), *secrets = ((m["mountPath"], volumes[m["name"]]) for m in container["volumeMounts"])
+        claim_name = claim["persistentVolumeClaim"]["claimName"]
+        assert ("PersistentVolumeClaim", claim_name) in objects("kubernetes-backup.yaml")
+        variables |= {variable["name"]: variable["value"] for variable in container.get("env", [])}
+        files = {f"{path}/token": (token, secret["secret"]["defaultMode"]) for path, secret in secrets}
+        files["/etc/hosts"] = self.dns, 0o444
+        place, folder = self.places["coracle-0"], self.cluster.folder / claim_name
+        self.containers[name] = Container(folder, place, name, name, container["args"], variables, data, files)
+        return self.containers[name]
+
+    def back_up(self):
+        """Runs the job of kubernetes-backup.yaml with a token of its own, and returns its file."""
+        (token,) = type_commands("kubernetes-backup.yaml", self.cluster.nodes)
+        pod = objects("kubernetes-backup.yaml")["CronJob", "coracle-backup"]["jobTemplate"]["spec"]["template"]["spec"]
+        entry_point, _, variables, _, _ = image()
+        job = self.add_other_pod("backup", pod, variables, token)
+        job.run(entry_point + job.words)
+        (saved,) = (job.folder / "volume").iterdir()
+        return saved
+
+    def do(self, words, stdin):
+        match words:
+            case ["exec", "-i", name, "--", *command] | ["exec", name, "--", *command]:
+                return self.containers[name].run(command, stdin if "-i" in words else "")
+            case ["apply", "-f", "kubernetes.yaml"]:
+                self.apply()
+            case ["apply", "-f", file]:
+                (((_, name), pod),) = objects(file).items()
+                self.add_other_pod(name, pod, {"PATH": "/usr/bin:/bin"})
+            case ["wait", "--for=condition=Ready", pod, _]:
+                assert pod.removeprefix("pod/") in self.containers
+            case ["set", "env", "statefulset/coracle", setting]:
+                self.container["env"].append(dict(zip(("name", "value"), setting.split("="))))
+            case ["scale", "statefulset/coracle", replicas]:
+                self.replicas = int(replicas.removeprefix("--replicas="))
+            case ["patch", "statefulset/coracle", "-p", patch]:
+                (changed,) = json.loads(patch)["spec"]["template"]["spec"]["containers"]
+                assert changed["name"] == self.container["name"]
+                self.container |= changed
+            case ["delete", "pod", "-l", "app=coracle", *names] | ["delete", "pod", *names]:
+                self.stop(names or [node.name for node in self.cluster.nodes])
+            case ["delete", "pvc", *names, "--wait=false"] | ["delete", "pvc", *names]:
+                self.deleted_claims.update(names)
+            case _:
+                pytest.fail(f"no stand-in for {words}")
+        self.control()
+
+
+@pytest.fixture
+def start(network, make_cluster, tmp_path):
+    """Starts the containers of Compose or Kubernetes, which become a cluster that takes writes."""
+
+    def run(kind):
+        engine = kind(make_cluster.adopt(Cluster(tmp_path / "containers", 0)), network)
+        leader, _ = engine.cluster.wait_formed()
+        assert leader.put("oar", "{}").status == 201
+        return engine
+
+    return run
 
 
 # ---- The examples
@@ -220,88 +426,83 @@ def test_the_manual_has_the_files_commands():
         assert commands and [command for command in commands if command not in page] == []
 
 
-def test_compose(run_all, tmp_path):
-    """Goal: `docker compose up` gives a cluster, whose containers are healthy."""
-    # Compose replaces $NAME and ${NAME}; $$ is a dollar.
-    text = string.Template((CONTAINERS / "compose.yaml").read_text())
-    compose = {name: part for name, part in yaml.safe_load(text.safe_substitute()).items() if not name.startswith("x-")}
-    check(compose, COMPOSE, "compose.yaml")
-    services = compose["services"]
-    assert len({port.rpartition(":")[0] for service in services.values() for port in service["ports"]}) == len(services)
-    assert compose["name"] == "coracle"
-    entry_point, arguments, variables, health, data = image()
-    secret_volume, words = re.search(rf"docker run -v (\S+):{data} .*/coracle (.*)", text.template).groups()
-    assert compose["volumes"][secret_volume] == {"external": True, "name": secret_volume}
-    subprocess.run([BINARY, *words.split()], cwd=tmp_path, check=True)
-    made = tmp_path / words.split()[-1]
-    containers = []
-    for name, service in services.items():
-        (volume, path), (shared, folder, access) = (mount.split(":") for mount in service["volumes"])
-        assert volume in compose["volumes"] and path == data and (shared, access) == (secret_volume, "ro")
-        secret = {f"{folder}/{made.name}": (made.read_text(), made.stat().st_mode & 0o777)}
-        assert service["ports"][0].endswith(f":{hosts.HTTP_PORT}")
-        containers.append((name, name, entry_point + arguments, variables | service["environment"], path, secret))
-    nodes = run_all(containers)
-    close_cluster("compose.yaml", nodes)
+def test_compose(start):
+    """Goal: `docker compose up` gives a cluster. Its containers are healthy only with a majority, and their health
+    check is never refused, which would raise an alert."""
+    nodes, health = start(Compose).cluster.nodes, image()[3]
+    token = close_cluster("compose.yaml", nodes)
+
+    def refusals(node):
+        return re.findall(rb"coracle_requests_refused_total{.*", node.get("/metrics", headers=token).body)
+
     for node in nodes:
-        node.run(health)
+        before = refusals(node)
+        assert wait_until("it is healthy", lambda node=node: node.run(health)) == "ready\n"
+        assert refusals(node) == before != []
+    assert json.loads(wait_until("it answers", lambda: nodes[0].run([*health, "--output=json"])))["status"] == "ok"
+    nodes[0].run([*health, "--watch"], status=2)
+    for node in nodes[1:]:
+        node.kill()
+    nodes[0].run(health, status=1)
 
 
-def test_kubernetes(run_all):
-    """Goal: the objects fit each other, their nodes become a cluster, and all probes are answered."""
-    specs = objects("kubernetes.yaml")
-    ((name, spec),) = ((name, spec) for (kind, name), spec in specs.items() if kind == "StatefulSet")
-    domain, pod, labels = spec["serviceName"], spec["template"]["spec"], spec["template"]["metadata"]["labels"]
-    assert specs["Service", domain]["clusterIP"] == "None"
-    for other in specs.values():
-        selector = other["selector"]
-        assert selector.get("matchLabels", selector) == labels
-    (container,) = pod["containers"]
-    security = pod["securityContext"]
-    assert {security["runAsUser"], security["runAsGroup"], security["fsGroup"]} == {USER}
-
-    mounts = {mount["name"]: mount["mountPath"] for mount in container["volumeMounts"]}
-    (claim,), (volume,) = spec["volumeClaimTemplates"], pod["volumes"]
-    assert set(mounts) == {claim["metadata"]["name"], volume["name"]}
-    secret = {f"{mounts[volume['name']]}/secret": (new_secret(), volume["secret"]["defaultMode"])}
-    entry_point, _, variables, _, _ = image()
-    # Of a service with an address of its own each pod that starts later has variables.
-    variables |= {"CORACLE_CLIENT_SERVICE_HOST": "10.0.0.1", "CORACLE_CLIENT_PORT": "tcp://10.0.0.1:8001"}
-    containers = []
-    for number in range(spec["replicas"]):
-        own = {variable["name"]: f"{name}-{number}" for variable in container["env"]}
-        words = [re.sub(r"\$\((\w+)\)", lambda match, own=own: own[match[1]], word) for word in container["args"]]
-        pod_name = f"{name}-{number}"
-        path = mounts[claim["metadata"]["name"]]
-        containers.append((pod_name, f"{pod_name}.{domain}", entry_point + words, variables | own, path, secret))
-
+def test_kubernetes(start):
+    """Goal: the nodes become a cluster, all probes are answered, and the nightly job saves what there is."""
+    pods = start(Kubernetes)
+    container = pods.container
     ports = {port["name"]: port["containerPort"] for port in container["ports"]}
-    nodes = run_all(containers)
-    close_cluster("kubernetes.yaml", nodes)
-    for node in nodes:
-        for probe in ("startupProbe", "livenessProbe", "readinessProbe"):
-            asked = container[probe]["httpGet"]
+    close_cluster("kubernetes.yaml", pods.cluster.nodes)
+    for probe in ("startupProbe", "livenessProbe", "readinessProbe"):
+        asked = container[probe]["httpGet"]
+        assert ("indexes=true" in asked["path"]) == (probe == "startupProbe")
+        for node in pods.cluster.nodes:
             assert ports[asked["port"]] == node.port and node.get(asked["path"]).status == 200, probe
-    assert container["lifecycle"]["preStop"]["sleep"]["seconds"] < pod["terminationGracePeriodSeconds"] / 2
-    check_backup(nodes)
-
-
-def check_backup(nodes):
-    """The job of kubernetes-backup.yaml, with a token of its own, saves what there is."""
-    (token,) = type_commands("kubernetes-backup.yaml", nodes)
-    specs = objects("kubernetes-backup.yaml")
-    pod = specs["CronJob", "coracle-backup"]["jobTemplate"]["spec"]["template"]["spec"]
-    (container,) = pod["containers"]
-    volumes = {volume["name"]: volume for volume in pod["volumes"]}
-    (data, claim), (path, secret) = ((m["mountPath"], volumes[m["name"]]) for m in container["volumeMounts"])
-    assert ("PersistentVolumeClaim", claim["persistentVolumeClaim"]["claimName"]) in specs
-    entry_point, _, variables, _, _ = image()
-    variables |= {variable["name"]: variable["value"] for variable in container["env"]}
-    files = {"/etc/hosts": nodes[0].files["/etc/hosts"], f"{path}/token": (token, secret["secret"]["defaultMode"])}
-    folder = nodes[0].folder.parent / "backup"
-    job = Container(folder, nodes[0].place, "backup", "backup", container["args"], variables, data, files)
-    job.run(entry_point + job.words)
-    (saved,) = (job.folder / "volume").iterdir()
+    saved = pods.back_up()
     assert re.fullmatch(r"coracle-\d{8}T\d{6}Z\.ndjson", saved.name)
     assert '"id":"oar"' in saved.read_text() and '{"end":true,"documents":1,' in saved.read_text()
     assert '"anyone"' in saved.read_text() and '"shop"' in saved.read_text()
+
+
+def test_a_new_pod_announces_its_own_address(start, network):
+    """Goal: the leader reaches a pod while the name server still has the address of the previous one."""
+    pods = start(Kubernetes)
+    _, (follower, _) = pods.cluster.wait_formed()
+    pods.places[follower.name] = network.hosts[-1]
+    pods.do(["delete", "pod", follower.name], "")
+    assert follower.wait_ready().host == network.hosts[-1].address
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("kind", [Compose, Kubernetes])
+def test_the_page(start, kind):
+    """Goal: each procedure of docs/containers.md has its effect, and ends with a whole cluster that has the data."""
+    engine = start(kind)
+    cluster = engine.cluster
+    _, second, third = cluster.nodes
+    page = (CONTAINERS.parents[1] / "docs/containers.md").read_text()
+    blocks = [block for block in re.findall(r"```sh\n(.*?)```", page, re.S) if kind.program in block]
+
+    def follow(blocks_n=1, voters=3):
+        for line in "".join(blocks.pop(0) for _ in range(blocks_n)).splitlines():
+            engine.type(line)
+        leader, followers = cluster.wait_formed()
+        assert len(followers) + 1 == leader.view()["size"] == voters
+        assert all(node.get("/v1/collections/items/oar").status == 200 for node in cluster.running)
+        return leader
+
+    follow()
+    assert third.starts == 2
+    if kind is Kubernetes:
+        follow(voters=5)
+        follow()
+        engine.back_up()
+    old_id = second.about()["id"]
+    follow()
+    assert second.about()["id"] != old_id
+    for node in (second, third):
+        node.kill()
+        node.wipe()
+    follow(blocks_n=2)
+    assert follow().request("DELETE", "/v1/collections/items").status == 204
+    follow()
+    assert blocks == []
