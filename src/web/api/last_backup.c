@@ -34,7 +34,7 @@ void last_backup_record(struct last_backup *last, const uint8_t *cluster, uint64
 
 void last_backup_record_copy(struct last_backup *last, const uint8_t *cluster, uint64_t now_wall_ms,
                              uint64_t wall_ms) {
-  if (cluster_id_is_none(cluster) || is_future(wall_ms, now_wall_ms)) return;
   last_backup_record(last, cluster, now_wall_ms, wall_ms);
+  if (wall_ms > last_backup_time_ms(last, cluster, now_wall_ms)) return; /* that has ignored the time */
   if (wall_ms > last_backup_copied_ms(last, cluster, now_wall_ms)) last->copied_ms = wall_ms;
 }

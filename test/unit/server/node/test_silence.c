@@ -279,13 +279,14 @@ TEST(a_slow_first_snapshot_is_no_fault_of_the_network) {
       .seed = 1, .nodes = 2, .durable = true, .expect = 1, .compact_bytes = 4096, .chunk_bytes_max = 1024});
   world_start(w, 0);
   WORLD_UNTIL(w, world_is_formed(w), 5000);
-  for (int i = 0; i < 200; i++) {
-    char target[64], body[1024];
+  for (int i = 0; i < 3; i++) {
+    char target[64], body[60020];
     snprintf(target, sizeof target, "/v1/collections/c/%d", i);
-    snprintf(body, sizeof body, "{\"text\":\"%01000d\"}", i);
+    snprintf(body, sizeof body, "{\"text\":\"%060000d\"}", i);
     assert_answer(w, 0, "PUT", target, body, 201, NULL);
+    world_run(w, 1000);
   }
-  world_limit_link(w, 0, 1, 10000);
+  world_limit_link(w, 0, 1, 5000);
   world_start(w, 1);
   world_run(w, 7000);
   assert_answer(w, 1, "GET", "/v1/cluster", NULL, 200, "still receiving the cluster's data");

@@ -120,4 +120,11 @@ TEST(the_latest_time_wins_unless_it_is_in_the_future) {
   assert_int_equal(last_backup_time_ms(&last, ours, NOW_MS), 0);
   last_backup_record(&last, ours, NOW_MS, NOW_MS);
   assert_int_equal(last_backup_time_ms(&last, ours, NOW_MS), NOW_MS);
+
+  last_backup_record_copy(&last, ours, NOW_MS, NOW_MS - 5);
+  last_backup_record_copy(&last, ours, NOW_MS, NOW_MS - 9);
+  last_backup_record_copy(&last, ours, NOW_MS, far_ms);
+  assert_int_equal(last_backup_copied_ms(&last, ours, NOW_MS), NOW_MS - 5);
+  last_backup_record(&last, other, NOW_MS, NOW_MS);
+  assert_int_equal(last_backup_copied_ms(&last, other, NOW_MS), 0);
 }
