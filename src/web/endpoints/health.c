@@ -68,6 +68,10 @@ static bool is_indexing_voter(const struct api_member *member) {
  * scripts restart the next node when it says that one may fail, so it does not say so during a build. */
 static void append_summary(struct bytes *out, const struct api_view *view, uint32_t voters) {
   uint32_t unavailable = 0, silent = 0;
+  if (view->has_cluster && voters == 0) {
+    bytes_append_string(out, "this node has not received the list of members yet");
+    return;
+  }
   if (view->has_cluster) bytes_printf(out, "size %" PRIu32 ", ", view->report.size);
   bytes_printf(out, "%" PRIu32 " voter%s", voters, plural_suffix(voters));
   for (size_t state = API_VOTER_OUT_OF_CONTACT; state < sizeof problems / sizeof *problems; state++) {
@@ -178,7 +182,8 @@ static void add_size_finding(struct finding_list *out, const struct api_view *vi
                 "Only node %s votes, so the cluster stops when that node fails. Run 'coracle resize 3' for a "
                 "failover, or 'coracle resize 1' to keep one voter.",
                 view->name);
-  if (!view->has_cluster || voters == view->report.size) return;
+  /* A new node knows no voters until it has received the list of members. */
+  if (!view->has_cluster || voters == 0 || voters == view->report.size) return;
   char advice[80] = "A learner becomes a voter when it has caught up with the leader.";
   size_t nodes = 0; /* that vote, or could */
   for (size_t i = 0; i < view->members_n; i++) nodes += !view->members[i].standby;
@@ -242,14 +247,19 @@ static void add_capacity_findings(struct finding_list *out, const struct api_vie
                 " MiB more memory, and applies no writes until then. Give the process more memory.",
                 view->name, view->missing_memory_bytes / 1024 / 1024 + 1);
   if (facts->indexes_without_memory_n > 0) {
-    char others[sizeof ", and 18446744073709551615 more"] = "";
+    struct bytes which = {0};
+    if (facts->sees_names)
+      bytes_printf(&which, "the index %.*s of %.*s", (int)index->member.n, index->member.at,
+                   (int)index->collection.n, index->collection.at);
+    else
+      bytes_append_string(&which, "an index that its log names");
     if (facts->indexes_without_memory_n > 1)
-      snprintf(others, sizeof others, ", and %zu more", facts->indexes_without_memory_n - 1);
+      bytes_printf(&which, ", and %zu more", facts->indexes_without_memory_n - 1);
     add_finding(out, "index_unavailable", WARNING, view->name,
-                "Node %s lacks memory for the index %.*s of %.*s%s. Lists are slower, and transactions that "
+                "Node %s lacks memory for %s. Lists are slower, and transactions that "
                 "check by it may be rejected. Add memory, or delete documents or other indexes.",
-                view->name, (int)index->member.n, index->member.at, (int)index->collection.n,
-                index->collection.at, others);
+                view->name, bytes_text(&which));
+    bytes_close(&which);
   }
 }
 
@@ -274,11 +284,13 @@ static void add_local_findings(struct finding_list *out, const struct api_view *
   if (view->report.stopped_copy != NULL)
     add_finding(out, "copied_node", INFO, view->name, "%s", view->report.stopped_copy);
   add_capacity_findings(out, view, facts);
+  const struct slice searched =
+      facts->sees_names ? facts->search_without_memory : slice_of("a collection that its log names");
   if (facts->search_without_memory.n > 0)
     add_finding(out, "search_unavailable", WARNING, view->name,
                 "Node %s cannot build a search index, so it rejects match in %.*s. Add memory, delete "
                 "documents, or search fewer fields.",
-                view->name, (int)facts->search_without_memory.n, facts->search_without_memory.at);
+                view->name, (int)searched.n, searched.at);
   else if (facts->search_lacks_language)
     add_finding(out, "search_unavailable", WARNING, view->name,
                 "Node %s cannot build a search index, so it rejects match in that collection. It lacks the "
@@ -315,14 +327,23 @@ static uint32_t count_voters(const struct api_view *view) {
 }
 
 /* A cluster that never had a backup gets no finding: it may be a trial, or a cache. */
-static void add_backup_finding(struct finding_list *out, uint64_t age_s) {
-  const uint64_t hours = age_s / 3600, days = age_s / SECONDS_PER_DAY;
-  if (age_s <= BACKUP_AGE_MAX_S) return;
-  add_finding(out, "backup_old", WARNING, NULL,
-              "The last backup is %" PRIu64
-              " %s old. Run 'coracle backup FILE' now. With the package's timer, "
-              "see 'journalctl -u coracle-backup', and check that one host has coracle-backup.timer enabled.",
-              days < 2 ? hours : days, days < 2 ? "hours" : "days");
+static void add_backup_finding(struct finding_list *out, const struct health_report_inputs *facts) {
+  const bool is_old = facts->backup_age_s > BACKUP_AGE_MAX_S;
+  const uint64_t age_s = is_old ? facts->backup_age_s : facts->copy_age_s;
+  const uint64_t days = age_s / SECONDS_PER_DAY, age = days < 2 ? age_s / 3600 : days;
+  const char *unit = days < 2 ? "hours" : "days";
+  if (is_old)
+    add_finding(
+        out, "backup_old", WARNING, NULL,
+        "The last backup is %" PRIu64 " %s old. Run 'coracle backup FILE' now. With the package's timer, "
+        "see 'journalctl -u coracle-backup', and check that one host has coracle-backup.timer enabled.",
+        age, unit);
+  else if (age_s > BACKUP_AGE_MAX_S)
+    add_finding(out, "backup_not_copied", WARNING, NULL,
+                "Backups continue, but none was copied to another host for %" PRIu64 " %s. "
+                "On the host that makes them, set CORACLE_THEN in /etc/coracle/backup.env, and run "
+                "'systemctl start coracle-backup'. If you no longer want copies, set CORACLE_THEN=true.",
+                age, unit);
 }
 
 void health_list_findings(const struct api_view *view, const struct health_report_inputs *facts,
@@ -339,7 +360,7 @@ void health_list_findings(const struct api_view *view, const struct health_repor
   if (view->report.handover_failure != NULL)
     add_finding(out, "handover_failed", INFO, view->name, "%s", view->report.handover_failure);
   add_local_findings(out, view, facts);
-  add_backup_finding(out, facts->backup_age_s);
+  add_backup_finding(out, facts);
   const uint64_t days = (facts->token_expiry_s + SECONDS_PER_DAY - 1) / SECONDS_PER_DAY;
   if (days > 0 && days <= TOKEN_NOTICE_DAYS)
     add_finding(out, "token_expires", INFO, NULL,
