@@ -51,7 +51,8 @@ static const char *compare_included(struct world *w, const struct world_disk *di
     const struct coracle_raft_entry *entry = found->entries[i];
     const struct committed *committed = queue_at(&cluster->committed, entry->index - 1);
     if (entry->index != found->entries[0]->index + i) return "there is a gap before its snapshot";
-    if (committed != NULL && committed->term != entry->term) return "an entry before its snapshot is another";
+    if (committed != NULL && committed->term != entry->term && !w->forgets_history)
+      return "an entry before its snapshot is another";
     if (entry->index == disk->snapshot.index && entry->term != disk->snapshot.term)
       return "the last entry of its snapshot is another";
   }

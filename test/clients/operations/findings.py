@@ -6,6 +6,7 @@ import json
 import os
 import re
 import resource
+import shutil
 import subprocess
 import time
 
@@ -195,3 +196,29 @@ def test_followers_that_cannot_connect(make_cluster, tmp_path):
         wait_until("it connects", lambda: "link_broken" not in full_nodes.findings(one))
         assert_ended(nodes, "CoracleLinkBroken")
         make_cluster.end(cluster)
+
+
+def test_two_restored_voters(make_cluster):
+    cluster = make_cluster(3).start()
+    cluster.wait_formed()
+    *restored, survivor = cluster.nodes
+    for node in restored:
+        node.stop()
+        shutil.copytree(node.data_dir, node.folder / "image")
+        node.start()
+    assert cluster.wait_formed()[0].put("oar", "{}").status == 201
+    assert survivor.get("/v1/collections/items/oar").status == 200
+    survivor.stop()
+    for node in restored:
+        node.stop()
+        node.wipe()
+        (node.folder / "image").rename(node.data_dir)
+    for node in restored:
+        node.start()
+    run(survivor.folder, "put", "items", "sail", "{}", "--node", restored[0].address, status=0)
+    survivor.start().wait_logged(f"two histories: {survivor.name} has committed")
+    assert_named(restored, f"two histories: {survivor.name} refuses", "CoracleCopiedOrRestored", "two_histories")
+    survivor.stop()
+    survivor.wipe()
+    survivor.start()
+    assert_ended(cluster.nodes, "CoracleCopiedOrRestored", "two_histories")
