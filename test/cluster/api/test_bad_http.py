@@ -97,6 +97,6 @@ def test_letters_in_a_query_need_no_encoding(shared_trio):
             return connection.answer()
 
     assert send(leader, "GET", "id:in=Köln,kept").json() == [{"id": "kept"}]
-    assert send(followers[0], "DELETE", "limit=1&town:eq=Köln").header("Location").endswith("town:eq=K%C3%B6ln")
+    assert send(followers[0], "DELETE", "limit=1&town:eq=Köln").header("location").endswith("town:eq=K%C3%B6ln")
     assert "not in UTF-8" in send(leader, "GET", "q=Köln", "latin-1").json()["detail"]
     assert send(leader, "GET", "q=" + "ö" * 2000).status == 414
