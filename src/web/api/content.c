@@ -281,8 +281,8 @@ static void append_upload_advice(const struct exchange *x, struct bytes *out) {
     bytes_append_string(out, "To import many documents, one per line, run: ");
     request_append_curl_command(x, API_STREAMED_TYPE, out);
   } else {
-    bytes_append_string(
-        out, "Send Content-Type: application/json. For example: curl -L --json '{\"name\": \"value\"}' ");
+    bytes_append_string(out, "Send Content-Type: application/json. For example: curl -L -H 'Content-Type: "
+                             "application/json' -d '{\"name\": \"value\"}' ");
     if (request->method != HTTP_POST_) bytes_printf(out, "-X %.*s ", (int)method.n, method.at);
     request_append_url(x, out);
   }

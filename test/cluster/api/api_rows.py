@@ -236,7 +236,7 @@ REPLACES = [
     Row("put of what is no JSON", "PUT", DOCUMENT, 400, "invalid_json", body='{"n":}', shows=r'"offset":5'),
     Row("put of a list", "PUT", DOCUMENT, 400, "not_an_object", body="[]"),
     Row("put as a form", "PUT", DOCUMENT, 415, "unsupported_media_type", body="{}",
-        headers={"Content-Type": "application/x-www-form-urlencoded"}, shows="curl .*--json"),
+        headers={"Content-Type": "application/x-www-form-urlencoded"}, shows="curl .*json' -d"),
     Row("put compressed", "PUT", DOCUMENT, 415, "unsupported_content_encoding", body="{}",
         headers={"Content-Encoding": "gzip"},
         is_refused_anywhere=True),

@@ -246,7 +246,7 @@ void narrator_exchange(struct narrator *narrator, const struct http_client_call 
   /* No escaping is needed, because the demo's bodies and URLs contain no single quotes. */
   bytes_append_string(&curl, "curl");
   if (!is_default_method) bytes_printf(&curl, " -X %s", call->method);
-  if (call->json != NULL) bytes_printf(&curl, " --json '%s'", call->json);
+  if (call->json != NULL) bytes_printf(&curl, " -H 'Content-Type: application/json' -d '%s'", call->json);
   bytes_printf(&curl, is_quoted ? " '%s'" : " %s", call->url);
   bytes_append_string(&out, "  $ ");
   append_coloured(&out, narrator, BOLD, slice_of_bytes(&curl));

@@ -481,9 +481,12 @@ static void invite(struct tour *tour) {
     narrator_print(tour->narrator, NARRATOR_TEXT, "%s: %s, process %d%s", tour->nodes[i].name,
                    tour->nodes[i].url, (int)tour->nodes[i].process.pid, i == tour->leader ? ", leader" : "");
   narrator_print(tour->narrator, NARRATOR_TEXT,
-                 "Try these on any node; -L follows a redirect to the leader:\n  curl %s/v1/cluster\n  curl "
-                 "-L --json '{\"name\":\"Mary\",\"seats\":3}' %s/v1/collections/boats\n  curl -L -X PUT "
-                 "--json '{\"name\":\"Mary\",\"seats\":4}' %s/v1/collections/boats/mary\n"
+                 "Try these on any node; -L follows a redirect to the leader:\n"
+                 "  curl %s/v1/cluster\n"
+                 "  curl -L -H 'Content-Type: application/json' -d '{\"name\":\"Mary\",\"seats\":3}' "
+                 "%s/v1/collections/boats\n"
+                 "  curl -L -X PUT -H 'Content-Type: application/json' -d '{\"name\":\"Mary\",\"seats\":4}' "
+                 "%s/v1/collections/boats/mary\n"
                  "  curl %s/v1/collections/boats\n  curl -L -X DELETE %s/v1/collections/boats/mary",
                  url, url, url, url, url);
   narrator_print(

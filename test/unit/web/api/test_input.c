@@ -218,12 +218,12 @@ TEST(bodies_need_a_json_content_type) {
   for (size_t i = 0; i < sizeof wrong / sizeof *wrong; i++) {
     ask(&c, "PUT", ITEMS "/a", wrong[i], "{}");
     assert_problem(&c, 415, "unsupported_media_type");
-    assert_non_null(strstr(
-        c.body, "curl -L --json '{\\\"name\\\": \\\"value\\\"}' -X PUT http://127.0.0.1:8001" ITEMS "/a"));
+    assert_non_null(strstr(c.body, "curl -L -H 'Content-Type: application/json' -d '{\\\"name\\\": "
+                                   "\\\"value\\\"}' -X PUT http://127.0.0.1:8001" ITEMS "/a"));
     ask(&c, "POST", ITEMS, wrong[i], "{}");
     assert_problem(&c, 415, "unsupported_media_type");
-    assert_non_null(
-        strstr(c.body, "curl -L --json '{\\\"name\\\": \\\"value\\\"}' http://127.0.0.1:8001" ITEMS));
+    assert_non_null(strstr(c.body, "curl -L -H 'Content-Type: application/json' -d '{\\\"name\\\": "
+                                   "\\\"value\\\"}' http://127.0.0.1:8001" ITEMS));
   }
   for (size_t i = 0; i < sizeof right / sizeof *right; i++) {
     ask(&c, "PUT", ITEMS "/a", right[i], "{}");
