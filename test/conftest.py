@@ -1,8 +1,13 @@
 """A run of pytest without failures removes its files. After a failure they stay, to be looked at."""
 
 import shutil
+import sys
+from pathlib import Path
 
 import pytest
+
+# Pytest 6 lacks the option pythonpath.
+sys.path[:0] = [str(Path(__file__).parent / name) for name in ("harness", "cluster")]
 
 
 @pytest.hookimpl(trylast=True)

@@ -22,7 +22,7 @@ from process import BINARY
 TEST_LIMIT_S = 300  # for one test; @pytest.mark.limit_s(N) sets another
 
 _measured = []  # lines for the end of the run
-_failed = pytest.StashKey()
+_failed = set()  # ids of tests
 
 
 def pytest_configure(config):
@@ -37,7 +37,7 @@ def pytest_runtest_makereport(item, call):
     outcome = yield
     report = outcome.get_result()
     if report.failed:
-        item.stash[_failed] = True
+        _failed.add(item.nodeid)
         report.sections += [tail for cluster in Maker.alive for node in cluster.nodes for tail in node.log_tails()]
     if report.when == "teardown":
         Maker.alive[:] = [cluster for cluster in Maker.alive if not cluster.closed]
@@ -75,7 +75,7 @@ def make_cluster(tmp_path, request):
     """make_cluster(size, options) is a Cluster whose nodes are not started yet."""
     maker = Maker(tmp_path)
     yield maker
-    maker.close(gently=not request.node.stash.get(_failed, False))
+    maker.close(gently=request.node.nodeid not in _failed)
 
 
 @pytest.fixture

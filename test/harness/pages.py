@@ -5,6 +5,7 @@ one are its output: all of it. Where it differs each time the page has "…", wh
 a line, and on a line of its own for any lines; an id that a POST has made stands for any other. A Terminal
 runs commands as they are, in one shell on a terminal, so that curl does what it does for a person."""
 
+import functools
 import os
 import pty
 import re
@@ -154,10 +155,25 @@ def open_terminal(folder):
     return Terminal(folder, Path(BINARY).parent, wrapper or ())
 
 
+@functools.cache
+def curl_version():
+    printed = subprocess.check_output(["curl", "--version"], text=True)
+    return tuple(int(part) for part in printed.split()[1].split(".")[:2])
+
+
+def for_this_curl(command):
+    """The command as docs/api.md tells the user of an old curl to type it."""
+    if "%header{" in command and curl_version() < (7, 84):
+        pytest.skip("the page needs curl 7.84, for %header")
+    if "curl " in command and curl_version() < (7, 82):
+        return command.replace("--json ", "-H 'Content-Type: application/json' -d ")
+    return command
+
+
 def run_page(terminal, shown):
     """Runs each, and holds what it prints against the page."""
     for one in shown:
-        output, _ = terminal.run(one.command)
+        output, _ = terminal.run(for_this_curl(one.command))
         if output and not output.endswith("\n"):
             output += "\n"
         told = f"{one}\nprints\n{output}\nand the page has\n" + "\n".join(one.output)

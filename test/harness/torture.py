@@ -100,8 +100,7 @@ def torture(cluster, rounds, seed, blow=None, measured=print):
             try:
                 check_round(cluster, load, known)
             except AssertionError as error:
-                error.add_note(f"round {number} of seed {seed}: {strike.__name__} {victims}")
-                raise
+                raise AssertionError(f"round {number} of seed {seed}: {strike.__name__} {victims}") from error
             blows[strike.__name__] = blows.get(strike.__name__, 0) + 1
     took = time.monotonic() - begin
     measured(

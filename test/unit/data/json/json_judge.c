@@ -29,7 +29,7 @@ static bool is_same_object(const json_t *a, const json_t *b) {
   void *at = json_object_iter((json_t *)(uintptr_t)a);
   if (json_object_size(a) != json_object_size(b)) return false;
   for (; at != NULL; at = json_object_iter_next((json_t *)(uintptr_t)a, at)) {
-    const json_t *other = json_object_getn(b, json_object_iter_key(at), json_object_iter_key_len(at));
+    const json_t *other = json_object_get(b, json_object_iter_key(at));
     if (other == NULL || !is_same(json_object_iter_value(at), other)) return false;
   }
   return true;
@@ -271,12 +271,11 @@ static json_t *merge(json_t *target, const json_t *patch) {
   void *at = json_object_iter((json_t *)(uintptr_t)patch);
   for (; at != NULL; at = json_object_iter_next((json_t *)(uintptr_t)patch, at)) {
     const char *key = json_object_iter_key(at);
-    const size_t n = json_object_iter_key_len(at);
     const json_t *value = json_object_iter_value(at);
     if (json_is_null(value))
-      json_object_deln(target, key, n);
+      json_object_del(target, key);
     else
-      json_object_setn_new(target, key, n, merge(json_incref(json_object_getn(target, key, n)), value));
+      json_object_set_new(target, key, merge(json_incref(json_object_get(target, key)), value));
   }
   return target;
 }

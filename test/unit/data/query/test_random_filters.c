@@ -100,7 +100,9 @@ static bool some_value_meets(json_t *value, const char *path, const char *op, js
     if ((*path == '*' || (size_t)(*path - '0') == i) && some_value_meets(element, rest, op, operand))
       return true;
   }
-  return some_value_meets(json_object_getn(value, path, n), rest, op, operand);
+  char key[64];
+  snprintf(key, sizeof key, "%.*s", (int)n, path);
+  return some_value_meets(json_object_get(value, key), rest, op, operand);
 }
 
 static bool condition_holds(json_t *document, const char *path, const char *op, json_t *operand) {

@@ -196,7 +196,9 @@ static json_t *resolve(const struct coverage *coverage, json_t *object) {
   object = coverage->openapi;
   for (const char *at = reference + strlen("#/"); *at != '\0'; at += *at == '/') {
     const size_t n = strcspn(at, "/");
-    object = json_object_getn(object, at, n);
+    char key[64];
+    snprintf(key, sizeof key, "%.*s", (int)n, at);
+    object = json_object_get(object, key);
     at += n;
   }
   assert_non_null(object);
