@@ -1,4 +1,4 @@
-cmake_minimum_required(VERSION 3.25)
+cmake_minimum_required(VERSION 3.22)
 
 # A build in a folder of the source would overwrite the Makefile, and files of the console.
 if(CMAKE_SOURCE_DIR STREQUAL CMAKE_CURRENT_SOURCE_DIR AND EXISTS "${CMAKE_BINARY_DIR}/CMakeLists.txt")
@@ -41,6 +41,7 @@ string(REGEX REPLACE "/Coracle$" "/coracle" CMAKE_INSTALL_DOCDIR "${CMAKE_INSTAL
 
 if(CORACLE_PROGRAM)
   include(CoracleLibraries)
+  include(CoracleLlhttp)
   include(CoracleCommit)
 endif()
 

@@ -26,7 +26,7 @@ FIXED_ADDRESSES = $$(setarch -R true 2>/dev/null && echo setarch -R)
 .DEFAULT_GOAL := help
 .PHONY: help setup setup-all setup-program setup-ci demo build install uninstall package everything check test test-medium test-all \
   test-release test-rest test-asan build-tsan test-tsan test-clients lint asan tsan jitter coverage mutants model fuzz torture bench pictures format clean \
-  test-surroundings screenshots dist test-dist $(TORTURES:%=torture-%) $(BENCHES:%=bench-%)
+  test-surroundings test-old-toolchain screenshots dist test-dist $(TORTURES:%=torture-%) $(BENCHES:%=bench-%)
 
 help:
 	@echo 'make demo          runs three nodes on this machine and shows them at work; without a terminal it exits after the tour'
@@ -41,6 +41,7 @@ help:
 	@echo 'make test-all      runs both, the long tests and the models, and some tests under sanitizers'
 	@echo 'make test-clients  tests with third-party clients, test suites, proxies and Chromium'
 	@echo 'make test-surroundings  tests the clients in Next.js, Jest and FastAPI, and behind HAProxy and Varnish'
+	@echo 'make test-old-toolchain runs `make demo` and `make test` with the versions of Ubuntu 22.04; needs micromamba'
 	@echo 'make test-dist     runs the tests of `make dist` again'
 	@echo 'make lint          runs clang-tidy, shellcheck, flake8 and mypy, except on the files in test/lint/older_files.txt'
 	@echo 'make asan          runs all tests with the address and undefined-behaviour sanitizers'
@@ -107,6 +108,9 @@ package: build
 	@sh cmake/setup.sh package
 	cd $(BUILD)/release && umask 022 && cpack -G DEB -B ../package
 	@ls -l $(BUILD)/package/*.deb
+
+test-old-toolchain:
+	test/debian/old_toolchain.sh $(BUILD)/old-toolchain
 
 # Static programs with musl. Their libraries take minutes, so they are kept, and `make clean` leaves them.
 ARCHITECTURES = amd64 arm64
@@ -373,4 +377,4 @@ format:
 
 clean:
 	rm -rf $(BUILD)/release $(BUILD)/debug $(BUILD)/asan $(BUILD)/tsan $(BUILD)/jitter $(BUILD)/fuzz $(BUILD)/coverage \
-	  $(BUILD)/static-* $(BUILD)/dist
+	  $(BUILD)/static-* $(BUILD)/dist $(BUILD)/old-toolchain

@@ -1,6 +1,6 @@
 # Finds libraries, and notes all that are missing, so that one message can name them together.
 #
-#     coracle_find_library(libuv 1.44 libuv1-dev)   makes PkgConfig::libuv, or notes it with its Debian package
+#     coracle_find_library(libuv 1.43 libuv1-dev)   makes PkgConfig::libuv, or notes it with its Debian package
 #     coracle_note_missing(pytest python3-pytest)   notes anything else
 #     coracle_missing_text(text "The program")      the message; empty if nothing is missing
 
@@ -34,8 +34,8 @@ find_package(PkgConfig QUIET)
 if(NOT PKG_CONFIG_FOUND)
   coracle_note_missing("pkg-config (which finds the libraries)" pkg-config)
 endif()
-coracle_find_library(libuv 1.44 libuv1-dev)
-coracle_find_library(jansson 2.14 libjansson-dev)
+coracle_find_library(libuv 1.43 libuv1-dev)
+coracle_find_library(jansson 2.13 libjansson-dev)
 coracle_find_library(libsodium 1.0.18 libsodium-dev)
 coracle_find_library(libxxhash 0.8 libxxhash-dev)
 coracle_find_library(libutf8proc 2.5 libutf8proc-dev)
@@ -51,16 +51,6 @@ if(Stemmer_INCLUDE_DIR AND Stemmer_LIBRARY)
     INTERFACE_INCLUDE_DIRECTORIES ${Stemmer_INCLUDE_DIR})
 else()
   coracle_note_missing(libstemmer libstemmer-dev)
-endif()
-
-find_package(Llhttp 8.1 QUIET)
-if(NOT Llhttp_FOUND)
-  cmake_host_system_information(RESULT release QUERY DISTRIB_VERSION_CODENAME)
-  if(release STREQUAL bookworm)
-    coracle_note_missing("llhttp 8.1 or later" node-llhttp)
-  else()
-    coracle_note_missing("llhttp 8.1 or later" libllhttp-dev)
-  endif()
 endif()
 
 coracle_missing_text(missing "The program")

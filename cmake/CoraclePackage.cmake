@@ -41,10 +41,10 @@ set(CPACK_DEBIAN_PACKAGE_CONTROL_EXTRA
   ${PROJECT_SOURCE_DIR}/packaging/debian/prerm
   ${PROJECT_SOURCE_DIR}/packaging/debian/postrm)
 
-# Debian 12 has llhttp as sources, which the program contains then: its licence comes along.
+# Where llhttp is built from sources, the program contains it, so its licence comes along.
 set(CPACK_CORACLE_LICENSES ${PROJECT_SOURCE_DIR}/LICENSE)
-if(TARGET llhttp AND NOT CORACLE_STATIC AND EXISTS /usr/share/doc/node-llhttp/copyright)
-  list(APPEND CPACK_CORACLE_LICENSES /usr/share/doc/node-llhttp/copyright)
+if(TARGET llhttp AND NOT CORACLE_STATIC)
+  list(APPEND CPACK_CORACLE_LICENSES ${Llhttp_LICENSES})
 endif()
 set(CPACK_PRE_BUILD_SCRIPTS ${PROJECT_SOURCE_DIR}/cmake/DebianFiles.cmake)
 

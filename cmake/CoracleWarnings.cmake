@@ -1,4 +1,4 @@
-# coracle_warnings(TARGET): the warnings that all of our own C is compiled with, clean under GCC 12 to 16 and Clang 14.
+# coracle_warnings(TARGET): the warnings that all of our own C is compiled with, clean under GCC 11 to 16 and Clang 14.
 # They are errors only where CORACLE_WERROR is on, as in .ci/run (the presets take it from the environment), so that a
 # newer compiler's new warning never stops somebody who wants to build.
 

@@ -1,14 +1,14 @@
-# Finds llhttp and makes the target Llhttp::llhttp; sources include <llhttp.h>.
+# Finds an installed llhttp.
 #
-# An installed library is taken where there is one, with or without a CMake package of its own. Debian 12 has none,
-# but there the package node-llhttp ships the generated C sources: these are then built into a static library here,
-# hardened like the rest, but without our warnings, because they are not ours to change.
+# A library, with or without a CMake package of its own, becomes the target Llhttp::llhttp. Debian 12 has only the
+# generated C sources, in node-llhttp. For these it sets Llhttp_SOURCE_DIR and Llhttp_INCLUDE_DIR.
 #
 # Llhttp_ROOT or CMAKE_PREFIX_PATH may name another place to look.
 
 find_package(llhttp CONFIG QUIET) # any version: ours is compared below, and it is a minimum
 foreach(target llhttp::llhttp llhttp::llhttp_shared llhttp::llhttp_static)
-  if(TARGET ${target} AND NOT TARGET Llhttp::llhttp)
+  if(TARGET ${target} AND NOT TARGET Llhttp::llhttp AND
+    (NOT llhttp_VERSION OR llhttp_VERSION VERSION_GREATER_EQUAL Llhttp_FIND_VERSION))
     add_library(Llhttp::llhttp ALIAS ${target})
     set(Llhttp_LIBRARY ${target})
     set(Llhttp_VERSION ${llhttp_VERSION})
@@ -48,19 +48,10 @@ find_package_handle_standard_args(Llhttp
   REQUIRED_VARS ${required}
   VERSION_VAR Llhttp_VERSION)
 
-if(Llhttp_FOUND AND NOT TARGET Llhttp::llhttp)
-  if(Llhttp_LIBRARY)
-    add_library(Llhttp::llhttp UNKNOWN IMPORTED)
-    set_target_properties(Llhttp::llhttp PROPERTIES
-      IMPORTED_LOCATION ${Llhttp_LIBRARY}
-      INTERFACE_INCLUDE_DIRECTORIES ${Llhttp_INCLUDE_DIR})
-  else()
-    add_library(llhttp STATIC
-      ${Llhttp_SOURCE_DIR}/api.c ${Llhttp_SOURCE_DIR}/http.c ${Llhttp_SOURCE_DIR}/llhttp.c)
-    target_compile_options(llhttp PRIVATE -w)
-    coracle_harden(llhttp)
-    target_include_directories(llhttp SYSTEM PUBLIC ${Llhttp_INCLUDE_DIR})
-    add_library(Llhttp::llhttp ALIAS llhttp)
-  endif()
+if(Llhttp_FOUND AND Llhttp_LIBRARY AND NOT TARGET Llhttp::llhttp)
+  add_library(Llhttp::llhttp UNKNOWN IMPORTED)
+  set_target_properties(Llhttp::llhttp PROPERTIES
+    IMPORTED_LOCATION ${Llhttp_LIBRARY}
+    INTERFACE_INCLUDE_DIRECTORIES ${Llhttp_INCLUDE_DIR})
 endif()
 mark_as_advanced(Llhttp_INCLUDE_DIR Llhttp_LIBRARY Llhttp_SOURCE_DIR)

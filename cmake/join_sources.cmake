@@ -5,7 +5,7 @@
 # INPUT is the package's main file, in JavaScript or Python. Each source follows those that it imports. So the sources
 # must not import each other in a circle or rename what they import, and their top-level names must differ.
 
-cmake_minimum_required(VERSION 3.25)
+cmake_minimum_required(VERSION 3.22)
 
 cmake_path(GET INPUT EXTENSION extension)
 if(extension STREQUAL ".js")

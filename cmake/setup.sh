@@ -13,14 +13,19 @@
 #     setup.sh clients    for `make test-clients`; content with any Node.js that is new enough
 #     setup.sh servers    the proxies and frameworks of `make test-surroundings`
 #     setup.sh old        for the older version that `make test-clients` builds
+#     setup.sh toolchain  for `make test-old-toolchain`
 #
 # With --list behind that word it only prints the packages, a line for each need.
 #
 # Prints what is missing, asks first on a terminal (not with YES=1), and installs it with apt-get, through sudo where
-# the user is not root. Says nothing and takes no time when nothing is missing. On a system without apt it prints
-# the list, with the commands for Fedora and Alpine, and exits 1; SETUP=no leaves it all out, for those who brought
-# the packages themselves.
+# the user is not root. Says nothing and takes no time when nothing is missing. On a system without apt it looks
+# for the tools and libraries themselves. If one is missing, it prints the commands for Fedora and Alpine, and exits 1.
+# SETUP=no leaves it all out, for those who brought the packages themselves.
 set -eu
+
+# Ubuntu 22.04, 24.04 and their derivatives have no libllhttp-dev. CMake downloads llhttp there, over HTTPS.
+llhttp='libllhttp-dev node-llhttp'
+if grep -qsE '^UBUNTU_CODENAME="?(jammy|noble)' /etc/os-release; then llhttp=ca-certificates; fi
 
 # One line per need: the package, or the names that it has in one release of Debian or another.
 program='
@@ -31,7 +36,7 @@ ninja-build
 pkg-config pkgconf
 libuv1-dev
 libjansson-dev
-libllhttp-dev node-llhttp
+'$llhttp'
 libsodium-dev
 libxxhash-dev
 libutf8proc-dev
@@ -162,8 +167,9 @@ clients)
   ;;
 servers) needs=$servers ;;
 old) needs=$old ;;
+toolchain) needs=$program${tests}gcc-11 ;;
 *)
-  echo "usage: setup.sh program | tests | all | package | static | dist | images | debian | lint | clients | servers | old" >&2
+  echo "usage: setup.sh program | tests | all | package | static | dist | images | debian | lint | clients | servers | old | toolchain" >&2
   exit 2
   ;;
 esac
@@ -177,22 +183,46 @@ if [ "${SETUP:-}" = no ]; then
   exit 0
 fi
 
+# Prints what the build or the quick tests lack, without asking a package manager. CMake checks the versions.
+not_found() {
+  compiler=${CC:-cc}
+  tools="${compiler%% *} cmake pkg-config"
+  libraries='libuv jansson libsodium libxxhash libutf8proc libssl'
+  if [ "$what" != program ]; then
+    tools="$tools bash curl jq python3"
+    libraries="$libraries cmocka"
+    for module in pytest nacl cryptography yaml; do
+      { /usr/bin/python3 -c "import $module" || python3 -c "import $module"; } 2>/dev/null || printf ' python3-%s' $module
+    done
+  fi
+  command -v ninja >/dev/null || command -v samu >/dev/null || printf ' ninja'
+  for tool in $tools; do command -v "$tool" >/dev/null || printf ' %s' "$tool"; done
+  for library in $libraries; do pkg-config --exists "$library" 2>/dev/null || printf ' %s' "$library"; done
+}
+
 if ! command -v apt-get >/dev/null || ! command -v dpkg-query >/dev/null; then
-  echo "This system has no apt. Coracle needs, in the names of Debian:" >&2
-  echo "$needs" | sed -n 's/^\([^ ][^ ]*\).*/  \1/p' >&2
   case $what in
   program | tests | all)
+    missing=$(not_found)
+    if [ -z "$missing" ]; then exit 0; fi
     cat >&2 <<END
+This system has no apt, so make cannot install what is missing:$missing
 To build the program on Fedora:
   sudo dnf install gcc make cmake ninja-build pkgconf-pkg-config libuv-devel jansson-devel llhttp-devel \\
     libsodium-devel xxhash-devel utf8proc-devel libstemmer-devel openssl-devel curl
+  sudo dnf install libcmocka-devel python3-pytest python3-pynacl python3-cryptography python3-pyyaml jq  # for tests
 On Alpine, as root:
   apk add build-base linux-headers cmake samurai pkgconf libuv-dev jansson-dev llhttp-dev \\
     libsodium-dev xxhash-dev utf8proc-dev libstemmer-dev openssl-dev curl
-Install them, then continue with SETUP=no: make demo SETUP=no
+  apk add cmocka-dev py3-pytest py3-pynacl py3-cryptography py3-yaml jq bash  # for tests
+Install them, and run make again. SETUP=no skips this check.
 END
     ;;
-  *) echo "This target needs Debian. packaging/containers/Containerfile builds the static program anywhere." >&2 ;;
+  *)
+    echo "This system has no apt. This target needs these packages of Debian:" >&2
+    echo "$needs" | sed -n 's/^\([^ ][^ ]*\).*/  \1/p' >&2
+    echo "packaging/containers/Containerfile builds the static program anywhere." >&2
+    ;;
   esac
   exit 1
 fi

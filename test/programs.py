@@ -2,7 +2,7 @@
 
 LIST names a list of packages in cmake/setup.sh. The command's PATH has the programs of those packages, of a minimal
 Debian, and of all that they depend on. So a test that uses another program fails here too, where it is installed.
-With SETUP=no the machine's own PATH stays.
+With SETUP=no, or without apt, the machine's own PATH stays.
 """
 
 import os
@@ -59,7 +59,7 @@ def link_programs(packages, folder):
 
 
 def main(packages, program, *arguments):
-    if os.environ.get("SETUP") == "no":
+    if os.environ.get("SETUP") == "no" or not (shutil.which("apt-get") and shutil.which("dpkg-query")):
         os.execvp(program, [program, *arguments])
     needs = [line.split() for line in output_of("sh", SETUP, packages, "--list")]
     with tempfile.TemporaryDirectory(prefix="coracle-programs-") as folder:

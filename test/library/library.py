@@ -324,7 +324,7 @@ def embed(name, lines):
         "int main(void) { return puts(CORACLE_VERSION) < 0; }\n"
     )
     (folder / "CMakeLists.txt").write_text(
-        "cmake_minimum_required(VERSION 3.25)\nproject(Embedder LANGUAGES C)\ninclude(CTest)\n"
+        "cmake_minimum_required(VERSION 3.22)\nproject(Embedder LANGUAGES C)\ninclude(CTest)\n"
         + lines
         + "foreach(program counter version)\n"
         "  add_executable(${program} ${program}.c)\n"

@@ -1,11 +1,16 @@
 """Configuring, installing and the tests' own set-up, as a newcomer meets them. Method: the real tools run on a copy of
 the source, or with libraries hidden from pkg-config."""
 
+import functools
+import hashlib
+import http.server
 import os
 import re
 import shutil
+import socket
 import subprocess
 import sys
+import threading
 from pathlib import Path
 
 import pytest
@@ -15,6 +20,12 @@ CMAKE, CTEST, BUILD = (os.environ[name] for name in ("CMAKE", "CTEST", "BUILD"))
 PARTS = ["CMakeLists.txt", "Makefile", "README.md", "CHANGELOG.md", "LICENSE", ".gitattributes", ".gitignore"]
 FOLDERS = ["cmake", "docs", "include", "packaging", "sdk", "src"]
 AUTHOR = ["-c", "user.name=Test", "-c", "user.email=test@example.org", "-c", "commit.gpgsign=false"]
+
+
+@pytest.fixture(autouse=True)
+def no_download(monkeypatch):
+    """Where llhttp is not installed, the tests take the archive that the build has downloaded."""
+    monkeypatch.setenv("CORACLE_LLHTTP_URL", Path(BUILD, "llhttp.tar.gz").as_uri())
 
 
 @pytest.fixture
@@ -101,11 +112,76 @@ def test_the_commit_is_known(source, tmp_path):
     assert commit_in(source) == f"{commit}-modified"
 
 
-def test_without_apt_the_packages_of_other_systems_are_named(tmp_path):
-    for program in ("cat", "sed", "uname"):
-        (tmp_path / program).symlink_to(shutil.which(program))
-    printed = run(shutil.which("sh"), SOURCE / "cmake/setup.sh", "program", status=1, PATH=str(tmp_path), SETUP="")
-    assert re.search(r"dnf install .*libuv-devel.*apk add .*libuv-dev .*make demo SETUP=no", printed, re.S)
+def test_without_apt(tmp_path):
+    """Goal: the set-up names what is missing, with the commands of other systems, and passes once all is there."""
+
+    def install(*programs):
+        for program in programs:
+            (tmp_path / program).symlink_to(shutil.which(program))
+
+    system = {"PATH": str(tmp_path), "SETUP": "", "CC": ""}
+    setup = functools.partial(run, "/bin/sh", SOURCE / "cmake/setup.sh", **system)
+    install("cat", "grep", "uname", "cc", "ninja", "pkg-config", "bash", "curl")
+    (tmp_path / "python3").symlink_to(sys.executable)
+    printed = setup("program", status=1, **hiding(tmp_path / "libraries", "libuv"))
+    assert re.search(r"missing: cmake libuv\n.*dnf install .*libuv-devel.*apk add .*libuv-dev ", printed, re.S)
+    install("cmake")
+    assert setup("program") == ""
+    assert "missing: jq\n" in setup("tests", status=1)
+    install("jq")
+    assert setup("tests") == ""
+    assert run(sys.executable, SOURCE / "test/programs.py", "tests", "jq", "-n", "1", **system) == "1\n"
+
+
+@pytest.mark.parametrize(("codename", "has_llhttp"), [("jammy", False), ("noble", False), ("plucky", True)])
+def test_packages_of_ubuntu(tmp_path, codename, has_llhttp):
+    """Goal: apt is not asked for a package that the release lacks. Method: the script sees another os-release."""
+    (tmp_path / "os-release").write_text(f"ID=ubuntu\nUBUNTU_CODENAME={codename}\n")
+    script = 'mount --bind "$0" /etc/os-release && exec "$@"'
+    ubuntu = ["unshare", "--map-root-user", "--mount", "sh", "-c", script, tmp_path / "os-release"]
+    if subprocess.run([*ubuntu, "true"], capture_output=True, check=False).returncode != 0:
+        pytest.skip("no mount namespace of our own here")
+    packages = run(*ubuntu, "sh", SOURCE / "cmake/setup.sh", "program", "--list")
+    assert ("llhttp" in packages, "ca-certificates" in packages) == (has_llhttp, not has_llhttp)
+
+
+@pytest.fixture
+def server(tmp_path):
+    """The URL of a server for the files in tmp_path."""
+    handler = functools.partial(http.server.SimpleHTTPRequestHandler, directory=tmp_path)
+    with http.server.HTTPServer(("127.0.0.1", 0), handler) as running:
+        threading.Thread(target=running.serve_forever).start()
+        yield f"http://127.0.0.1:{running.server_port}"
+        running.shutdown()
+
+
+def test_llhttp_is_downloaded(tmp_path, server):
+    """Goal: a failed download says why and leaves nothing, and a good one is not repeated. The archive's files are
+    empty; `make test-old-toolchain` compiles real ones."""
+    build = tmp_path / "build"
+    for name in ("src/api.c", "src/http.c", "src/llhttp.c", "include/llhttp.h", "LICENSE-MIT"):
+        (tmp_path / "release" / name).parent.mkdir(parents=True, exist_ok=True)
+        (tmp_path / "release" / name).touch()
+    archive = Path(shutil.make_archive(str(tmp_path / "release"), "gztar", tmp_path, "release"))
+    sha256 = hashlib.sha256(archive.read_bytes()).hexdigest()
+
+    def configure(url, status, expected=""):
+        options = ["-DBUILD_TESTING=OFF", "-DCMAKE_DISABLE_FIND_PACKAGE_Llhttp=ON"]
+        environment = {"CORACLE_LLHTTP_URL": url, "CORACLE_LLHTTP_SHA256": expected, "no_proxy": "127.0.0.1"}
+        return " ".join(run(CMAKE, "-S", SOURCE, "-B", build, *options, status=status, **environment).split())
+
+    with socket.socket() as closed:
+        closed.bind(("127.0.0.1", 0))
+        for url, cause in (
+            (f"http://127.0.0.1:{closed.getsockname()[1]}/", "could not be downloaded.*connect"),
+            (f"{server}/absent", "could not be downloaded.*HTTP"),
+            (f"{server}/{archive.name}", f"wrong SHA-256.*received {sha256}"),
+        ):
+            assert re.search(f"Downloading .* from {url}.*{cause}.*export CORACLE_LLHTTP_URL=file:", configure(url, 1))
+            assert not list(build.glob("llhttp*"))
+    assert "Downloading" in configure(archive.as_uri(), 0, sha256)
+    assert "LICENSE-MIT" in (build / "CPackConfig.cmake").read_text()
+    assert "Downloading" not in configure(f"{server}/absent", 0)
 
 
 # ---- Installing
