@@ -53,7 +53,8 @@ def commit_all(folder):
 def hiding(folder, *libraries):
     """The environment in which pkg-config finds all libraries but these."""
     folder.mkdir()
-    for place in run("pkg-config", "--variable=pc_path", "pkg-config").strip().split(":"):
+    places = os.environ.get("PKG_CONFIG_PATH", "") + ":" + run("pkg-config", "--variable=pc_path", "pkg-config").strip()
+    for place in reversed(places.split(":")):
         for file in Path(place).glob("*.pc"):
             if file.stem not in libraries:
                 shutil.copy(file, folder)
