@@ -85,6 +85,12 @@ class _Layout:
         return any({"date", "datetime"} <= {each.kind for each in union._reach(False)} for union in unions)
 
     @functools.cached_property
+    def mixes_kinds_of_classes(self) -> bool:
+        """Tells whether a union holds a model of pydantic, and also a dataclass or a TypedDict."""
+        unions = [{each.kind for each in union._reach(True)} for union in self._reach(True) if union.kind == "union"]
+        return any("model" in kinds and kinds & {"dataclass", "typed-dict"} for kinds in unions)
+
+    @functools.cached_property
     def _by_name(self) -> dict[object, list[_Field]]:
         stored: dict[object, list[_Field]] = {}
         other: dict[object, list[_Field]] = {}

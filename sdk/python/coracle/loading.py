@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import copy
 import dataclasses
 import functools
 import json
@@ -62,6 +63,8 @@ def _load_pydantic(model: Any, value: Any, is_lenient: bool = True) -> Any:
         with suppress(TypeError, ValueError):
             return model.model_validate_json(json.dumps(renamed, default=str))
     try:
+        if layout.mixes_kinds_of_classes:
+            return _load_mixed_unions(model, value, renamed)
         return model.model_validate(renamed, strict=False)  # JSON has no dates, which a strict model would demand.
     except (TypeError, ValueError) as error:
         with suppress(TypeError, ValueError):  # Some types are read only from JSON, such as a key that is a number.
@@ -73,6 +76,22 @@ def _load_pydantic(model: Any, value: Any, is_lenient: bool = True) -> Any:
                 _warn_once(message, model.__name__, key=model.__name__)
                 return instance
         raise error
+
+
+def _load_mixed_unions(model: Any, value: Any, renamed: Any) -> Any:
+    """From a dict, newer versions of pydantic take a union's model even if another class has more of the fields. From
+    JSON they do not, but they settle ties differently. So the result from JSON counts only if it loses less."""
+    def lost(instance: object) -> int:
+        return _count_changes(known, _dump_model(instance))[0]
+
+    layout, known = _layout_of(model), value
+    if isinstance(value, dict) and layout.own_fields:  # An id that the model lacks is no reason for a second read.
+        known = {name: inner for name, inner in value.items() if layout.named(name)}
+    from_dict = model.model_validate(copy.deepcopy(renamed), strict=False)  # A validator may change its input.
+    with suppress(TypeError, ValueError):
+        if lost(from_dict):
+            return min(from_dict, model.model_validate_json(json.dumps(renamed, default=str)), key=lost)
+    return from_dict
 
 
 def _substitute(hint: Any, generic: Any, arguments: tuple[Any, ...]) -> Any:

@@ -1,5 +1,7 @@
 """Goal: what a program stores with a model, it reads back, and no name of a model makes a change hit other documents.
-Each test has a model with which that is hard. Those that need pydantic 2 are skipped with pydantic 1."""
+Each test has a model with which that is hard. Those that need pydantic 2 are skipped with pydantic 1.
+
+With CORACLE_PYDANTIC=1 or 2, the file fails unless that version is the installed one."""
 
 import enum
 import logging
@@ -11,14 +13,17 @@ from decimal import Decimal
 from typing import Annotated, Any, Literal, Optional, Union
 from uuid import UUID
 
+import pydantic
 import pytest
 from conftest import ROOT
+from typing_extensions import TypedDict
 
-pydantic = pytest.importorskip("pydantic")
 sys.path.append(str(ROOT / "sdk/python"))
 
 from coracle import Coracle, CoracleError, errors, increment  # noqa: E402
 from pydantic import BaseModel, Field  # noqa: E402
+
+assert pydantic.VERSION.startswith(os.environ.get("CORACLE_PYDANTIC", "")), "Debian 12 has pydantic 1, and 13 has 2"
 
 IS_NEW = pydantic.VERSION >= "2"
 needs_pydantic_2 = pytest.mark.skipif(not IS_NEW, reason="it needs pydantic 2")
@@ -342,6 +347,44 @@ def test_a_union_keeps_the_class(of, plain):
         sales.put(3, Sale([Voucher(1)]))
     with pytest.raises(ValueError, match="Card would become Cash"):
         sales.put(3, Sale(fee=Card(1)))
+
+
+class Coins(BaseModel):
+    cents: int
+
+
+class Cheque(TypedDict):
+    cents: int
+    due: date
+
+
+@needs_pydantic_2
+@pytest.mark.parametrize("hint, payment", [
+    (Union[Coins, Card], Card(9, "ch_1")),
+    (Union[Coins, Card], Coins(cents=9)),
+    (Union[Coins, Cheque], Cheque(cents=9, due=date(2026, 6, 1))),
+    (Union[list[Coins], list[Card]], [Card(9, "ch_1")]),
+    (dict[str, Union[Coins, Card, None]], {"a": Card(9, "ch_1"), "b": Coins(cents=1)}),
+], ids=["dataclass", "model", "typed_dict", "lists", "nested"])
+def test_a_union_of_a_model_and_another_class(of, plain, hint, payment):
+    Bill = pydantic.create_model("Bill", payment=(hint, Field(serialization_alias="paid")), n=(int, 0))
+    bills, bill = of(Bill), Bill.model_construct(payment=payment)
+    assert bills.put("a", bill).payment == payment
+    plain.patch("a", {"unknown": 1})
+    assert bills.update("a", lambda old: changed(old, n=1)).payment == payment
+    assert plain.get("a") == {**bill.model_dump(mode="json", by_alias=True), "id": "a", "n": 1, "unknown": 1}
+
+
+@needs_pydantic_2
+def test_a_tie_in_such_a_union_is_read_once_and_from_a_dict(of, plain):
+    """Version 0.5.0 read it so, and from JSON pydantic may take the other class."""
+    reads = []
+
+    class Bill(BaseModel):
+        payment: Annotated[Union[Cash, Coins], pydantic.AfterValidator(lambda read: reads.append(read) or read)]
+
+    stored = plain.put("a", {"payment": {"cents": 9}})
+    assert of(Bill).get("a") == Bill.model_validate(stored) and len(reads) == 2
 
 
 def test_keys_and_aliases_of_types(of):

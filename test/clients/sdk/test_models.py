@@ -10,6 +10,7 @@ from datetime import date, datetime, timedelta, timezone
 from decimal import Decimal
 from typing import Literal, Optional, Union
 
+import pydantic
 import pytest
 from conftest import ROOT
 
@@ -128,8 +129,6 @@ def test_mistakes(db, orders, plain):
 
 
 def test_pydantic(db, plain):
-    pydantic = pytest.importorskip("pydantic")
-
     class Visit(pydantic.BaseModel):
         at: datetime
         price: Decimal

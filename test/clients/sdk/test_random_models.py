@@ -13,10 +13,10 @@ from contextlib import suppress
 from datetime import datetime
 from decimal import Decimal
 
+import pydantic
 import pytest
 from conftest import ROOT
 
-pydantic = pytest.importorskip("pydantic")
 sys.path.append(str(ROOT / "sdk/python"))
 
 from coracle import Coracle  # noqa: E402
