@@ -4,9 +4,10 @@
 #     newcomer.sh BUILD RELEASE
 #
 # An ordinary user of a minimal Debian (bookworm or trixie) with git, make and sudo clones the last commit, and types
-# `make demo` and `make test`. The user then runs the medium tests, installs the program, with sudo and without, and
-# makes its package. The system is made in BUILD/debian. The package stays there for debian_package.sh, and
-# RELEASE-skipped.txt names the tests that have skipped cases. Takes root, through sudo where one is not.
+# `make demo` and `make test`. The user then runs the medium tests and those of Python's models, installs the program,
+# with sudo and without, and makes its package. The system is made in BUILD/debian. The package stays there for
+# debian_package.sh, and RELEASE-skipped.txt names the tests that have skipped cases.
+# Takes root, through sudo where one is not.
 set -eu
 
 if [ "$(id -u)" != 0 ]; then exec sudo "$0" "$@"; fi
@@ -44,6 +45,10 @@ for target in test test-medium; do
   types "make $target"
   cat "$system$clone/build/release/skipped.txt" >>"$skipped" || status=1
 done
+pydantic=2
+if [ "$release" = bookworm ]; then pydantic=1; fi
+types "CORACLE_PYDANTIC=$pydantic ctest --test-dir build/release -C clients -R '^clients_py_sdk_.*model' -j4 \
+--output-on-failure --no-tests=error"
 types 'sudo make install >/dev/null && coracle version && sudo make uninstall >/dev/null && ! test -e /usr/local/bin/coracle'
 types 'make install PREFIX=~/.local >/dev/null && ~/.local/bin/coracle version'
 types 'make package'

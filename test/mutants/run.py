@@ -3,7 +3,7 @@
 
     run.py BUILD               all of them
     run.py BUILD NAME...       these; a single one is tried in all of its places
-    run.py BUILD --sample N    N of them, chosen by the id of the commit
+    run.py BUILD --sample N    N of them, evenly spread over the sorted names
     run.py --check-applies     builds nothing: does each mutant still fit the tree?
 
 BUILD is a Ninja folder in which the tests are built and up to date. Its commands are repeated for the files that a
@@ -12,7 +12,6 @@ mutant changes, into a temporary folder. Neither BUILD nor the source tree is wr
 import argparse
 import contextlib
 import functools
-import hashlib
 import os
 import re
 import shlex
@@ -231,8 +230,7 @@ def main() -> int:
     if options.sample is not None:
         if options.sample < 1:
             parser.error("--sample must be at least 1")
-        commit = output_of("git rev-parse HEAD", ROOT).strip()
-        names = sorted(names, key=lambda name: hashlib.sha256(f"{commit} {name}".encode()).digest())[:options.sample]
+        names = names[::max(1, len(names) // options.sample)][:options.sample]
     if options.check_applies:
         return check_applies(names)
     if options.build is None or not (options.build / "build.ninja").exists():
