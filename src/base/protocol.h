@@ -13,7 +13,7 @@
 
 #include "base/bytes.h"
 
-/* Coracle 0.1.0 had protocol versions 1, 6 and 9. 0.2.0 has 10, 0.3.0 has 11, and 0.4.0 and 0.5.0 have 12. */
+/* docs/upgrading.md lists the protocol version of each release. */
 enum {
   PROTOCOL_FIRST = 1, /* the first release, which announces no version */
 
@@ -68,8 +68,8 @@ enum {
   PROTOCOL_LARGE_TRANSACTIONS = 12, /* a transaction can have more than 128 operations */
   PROTOCOL_NULLABLE = 12,           /* the declaration of a schema takes the parameter nullable */
 
-  PROTOCOL_VERSION = 12, /* the protocol version of this build */
-  /* A new cluster starts at PROTOCOL_VERSION, or at this version if one of its first voters is older. */
+  PROTOCOL_VERSION = 13, /* the protocol version of this build */
+  /* A new cluster starts at this version if one of its first voters is older than PROTOCOL_ORIGINS. */
   PROTOCOL_OF_NEW_CLUSTERS = 10,
 };
 

@@ -372,6 +372,8 @@ static bool all_voters_have(struct node *node, const struct join_situation *s, u
 static void establish_founding_protocol(struct node *node, const struct join_situation *s) {
   uint64_t founder = cluster_id_protocol_version(join_cluster(node->join));
   if (node->options.founded_by_older && founder >= PROTOCOL_RAISE) founder = PROTOCOL_RAISE - 1;
+  /* A newer founder must not cost a cluster the features that its older voters would have started with. */
+  while (founder > PROTOCOL_ORIGINS && !all_voters_have(node, s, founder)) founder--;
   const bool takes_writes = s->member && join_writes_stopped(node->join, s) == NULL;
   const bool is_new =
       takes_writes && all_voters_have(node, s, founder) && !replica_has_any_command(node->replica);

@@ -132,8 +132,8 @@ static void describe_raise(const struct node *node, struct bytes *out) {
     index--;
   if (entry == NULL) return;
   bytes_printf(out, " at revision %" PRIu64, index);
-  if (store_protocol(replica_store(node->replica)) == PROTOCOL_ORIGINS)
-    return; /* no command causes this one */
+  if (store_protocol(replica_store(node->replica)) >= PROTOCOL_ORIGINS)
+    return; /* `coracle upgrade --finish` may be the cause, and then the next entry is unrelated */
   if ((entry = coracle_raft_entry_at(raft, index + 1)) == NULL) return;
   const int type = entry->type == CORACLE_RAFT_COMMAND && entry->bytes > 0 ? entry->data[0] : 0;
   if (entry->type == CORACLE_RAFT_CONFIGURATION)

@@ -111,6 +111,11 @@ static bool show_or_finish(struct client *client, const struct upgrade_options *
   uint64_t version = view->protocol.n;
   if (view->members_n == 0) return client_fail(client, "the node is in no cluster yet; see 'coracle status'");
   if (options->finish && version < newest && !finish(client, options, &version)) return false;
+  if (options->finish && version < newest) /* an older leader succeeds with its own version */
+    return client_fail(client,
+                       "the cluster has protocol version %" PRIu64 ", and its leader is too old for %" PRIu64
+                       "; upgrade the nodes that 'coracle upgrade' names",
+                       version, newest);
 
   if (options->client.output == CLIENT_JSON)
     printf("{\"protocol_version\":%" PRIu64 ",\"finished\":%s}\n", version,

@@ -12,9 +12,9 @@ trap 'rm -rf "$folder"' EXIT
 
 # The cases find their clients in the folder sdk of the tree that they are in.
 mkdir "$folder/old-clients" "$folder/new-clients"
-git -C "$source" archive --output="$folder/old.tar" "$commit" sdk test/clients test/harness
+git -C "$source" archive --output="$folder/old.tar" "$commit" docs sdk test/clients test/harness
 tar -x -f "$folder/old.tar" -C "$folder/old-clients"
-tar -x -f "$folder/old.tar" -C "$folder/new-clients" test
+tar -x -f "$folder/old.tar" -C "$folder/new-clients" docs test
 ln -s "$source/sdk" "$folder/new-clients/sdk"
 
 # run_cases TREE PROGRAM

@@ -1,5 +1,5 @@
-"""Clusters with fbb55ecb, which is 0.4.0 and has today's protocol version. It is run as old_nodes.py is, with that
-program."""
+"""Clusters with a release of protocol version 12: fbb55ecb, which is 0.4.0, or bbb03b63, which is 0.5.0. It is run as
+old_nodes.py is, with one of these programs. The tests with 0_4_0 in their names are only for that release."""
 
 import json
 import re
@@ -11,10 +11,11 @@ from documents import Writer, documents, wait_same
 from old_data.make import TEN_YEARS_S, fill, use_every_feature, write_until_snapshot
 from old_nodes import COMPACT, OLD_BINARY, compare_states, of_old_nodes
 from old_protocol_10 import EITHER, PATIENT, make_leader, start_mixed
-from old_protocol_11 import command, version, write_in_every_way
+from old_protocol_11 import HINT, command, version, write_in_every_way
 from process import BINARY
 from test_old_data import check_declarations, check_keys, check_searches, undo_mistakes
 from commands.test_declarations_command import SAMPLE
+from data.test_declarations import restore
 from members.test_standby import add_standby, wait_copied
 from recovery.test_forget import forget
 from storage import test_unique_memory as unique_memory
@@ -23,12 +24,16 @@ from storage import test_unique_memory as unique_memory
 @EITHER
 def test_each_version_leads_and_sends_its_snapshot(make_cluster, founder, other):
     """Goal: every feature works under either leader, and a node of the other version has all of it from a snapshot.
-    The nodes have the same state, and no write of a client that runs throughout is lost."""
+    The nodes have the same state, and no write of a client that runs throughout is lost. The cluster has protocol
+    version 12 from its start, and the upgrade cannot be finished."""
     cluster, keyed, parts = start_mixed(make_cluster, founder, other, PATIENT), [], []
     a, _, c = cluster.nodes
+    assert version(a) == 12
     with Writer(cluster.nodes) as writer:
         for part, leader, emptied in (("first", a, c), ("second", c, a)):
             make_leader(cluster, leader)
+            refusal = command(leader, "upgrade", "--finish", status=1).stderr
+            assert ("leader is too old for 13" if leader.binary == OLD_BINARY else "(older version)") in refusal
             parts.append(use_every_feature(leader, part, keyed))
             for node in cluster.nodes:
                 write_in_every_way(node)
@@ -45,11 +50,11 @@ def test_each_version_leads_and_sends_its_snapshot(make_cluster, founder, other)
     writer.check_kept(wait_same(cluster.nodes))
 
     assert version(c) == 12 and "versions differ" in command(c, "status").stdout
-    older = re.findall(r"(\w+) runs 0\.4\.0: upgrade it to", command(c, "upgrade").stdout)
+    older = re.findall(r"(\w+) has protocol version 12: upgrade it", command(c, "upgrade").stdout)
     assert sorted(older) == [node.name for node in cluster.nodes if node.binary == OLD_BINARY]
 
 
-def test_searches_between_the_versions(make_cluster):
+def test_searches_beside_0_4_0(make_cluster):
     """Goal: a node refuses the other version's cursor, whose scores differ from its own. Today's commands manage the
     searches of an old node, and do not call a search unused while such a node may use it."""
     cluster = start_mixed(make_cluster, OLD_BINARY, BINARY, PATIENT)
@@ -79,7 +84,7 @@ def test_searches_between_the_versions(make_cluster):
     assert listed() == listed("posts") == []
 
 
-def test_declarations_at_an_old_node(make_cluster):
+def test_declarations_at_a_node_of_0_4_0(make_cluster):
     """Goal: `coracle declarations` works without GET /v1/searches, and says what a dump may lack."""
     cluster = start_mixed(make_cluster, OLD_BINARY, BINARY, PATIENT)
     old, _, new = cluster.nodes
@@ -109,22 +114,18 @@ def token_names(node):
     return [entry["name"] for entry in node.get("/v1/tokens").json()["tokens"]]
 
 
-@pytest.mark.parametrize("founder", [OLD_BINARY, BINARY], ids=["upgraded", "founded"])
-def test_a_cluster_with_every_feature_goes_back(make_cluster, monkeypatch, tmp_path, founder):
-    """Goal: 0.4.0 has all that today's program wrote into snapshots, logs, histories and a backup, also after
-    `coracle upgrade --finish`. Its own commands restore that backup, and undo from that history."""
+def test_a_cluster_with_every_feature_goes_back(make_cluster, monkeypatch, tmp_path):
+    """Goal: the old release has all that today's program wrote into snapshots, logs, histories and a backup. Its own
+    commands restore that backup, and undo from that history."""
     cluster = make_cluster(3, [*PATIENT, *COMPACT])
     voters, standby = list(cluster.nodes), add_standby(cluster)
-    for node in cluster.nodes:
-        node.binary = founder
+    of_old_nodes(cluster)
     for node in voters:
         node.start()
     writing, _ = cluster.wait_formed(voters)
     wait_copied(writing, standby.start())
     keyed = fill(writing, "first")
-    if founder == OLD_BINARY:
-        writing = replace_all(cluster, voters, BINARY)
-    assert "The upgrade is finished" in command(writing, "upgrade", "--finish", status=0).stdout
+    writing = replace_all(cluster, voters, BINARY)
     forget(writing, "--yes")
     parts = [use_every_feature(writing, "first", keyed)]
     declared = writing.view()["applied"]
@@ -139,7 +140,7 @@ def test_a_cluster_with_every_feature_goes_back(make_cluster, monkeypatch, tmp_p
     monkeypatch.setattr(process, "BINARY", OLD_BINARY)  # for the commands
     assert wait_same(cluster.nodes) == expected
     for node in cluster.nodes:
-        assert node.about()["version"] == "0.4.0" and token_names(node) == tokens
+        assert node.about()["protocol_version"] == version(node) == 12 and token_names(node) == tokens
         check_searches(node, parts)
     check_keys(leader, keyed)
 
@@ -157,7 +158,35 @@ def test_a_cluster_with_every_feature_goes_back(make_cluster, monkeypatch, tmp_p
     wait_same(cluster.nodes)
 
 
-def test_a_directory_that_outgrew_the_old_version_opens_with_more_memory(make_cluster):
+def test_only_finishing_closes_the_way_back(make_cluster, tmp_path):
+    """Goal: the backup of a new cluster raises no other cluster, and the old release restores it too. After `coracle
+    upgrade --finish` that release refuses the directory without harming it, and cannot join."""
+    source = make_cluster(1).start().wait_leader()
+    parts = [use_every_feature(source, "first", [])]
+    assert version(source) == 13
+    command(source, "backup", "--tokens", tmp_path / "backup", status=0)
+
+    cluster = of_old_nodes(make_cluster(1)).start()
+    cluster.wait_formed()
+    for binary in (BINARY, OLD_BINARY, BINARY):
+        node = replace_all(cluster, cluster.nodes, binary)
+        assert restore(node, (tmp_path / "backup").read_bytes(), "?existing=replace").status == 200
+        assert version(node) == 12
+    assert HINT in command(node, "status").stdout
+    assert "finished: the cluster has protocol version 13" in command(node, "upgrade", "--finish", status=0).stdout
+
+    assert node.stop() == 0
+    node.binary = OLD_BINARY
+    assert node.start_to_fail() == 1 and node.logged("cannot read. Upgrade this node")
+    node.binary = BINARY
+    node.start().wait_ready()
+    check_searches(node, parts)
+    standby = add_standby(cluster)
+    standby.binary = OLD_BINARY
+    standby.start().wait_logged("upgrade it")
+
+
+def test_a_directory_that_outgrew_0_4_0_opens_with_more_memory(make_cluster):
     """The old version commits a transaction whose unique values do not fit, and exits when it applies it."""
     cluster = of_old_nodes(make_cluster(1))
     (node,) = cluster.nodes

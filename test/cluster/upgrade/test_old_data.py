@@ -160,11 +160,12 @@ def undo_mistakes(node, parts):
         assert comparable(matches(node, part)) == comparable(noted["intact"])
 
 
-def test_a_directory_with_searches_and_origins(make_cluster):
+@pytest.mark.parametrize("name", ["search", "undos"])
+def test_a_directory_with_searches_and_origins(make_cluster, name):
     """Goal: searches find what they found then, and mistakes are undone from the history and from the log."""
     cluster = make_cluster(1, ["--history", "3650d"])
     (node,) = cluster.nodes
-    then, expected = unpack("search", node.data_dir)
+    then, expected = unpack(name, node.data_dir)
     first, second = then["parts"]
     found = inspect(node)
     assert first["emptied"] < found["segments"][0]["first_index"] <= found["snapshots"][0]["index"] < second["before"]
@@ -173,13 +174,25 @@ def test_a_directory_with_searches_and_origins(make_cluster):
     check_keys(node, then["keyed"])
     check_declarations(node, then["parts"])
     undo_mistakes(node, then["parts"])
+    assert node.view()["protocol_version"] == 12
+
+
+def test_a_directory_with_undos(make_cluster):
+    """Goal: the mistakes that 0.5.0 has undone count as undone, and its undo can be undone."""
+    cluster = make_cluster(1, ["--history", "3650d"])
+    (node,) = cluster.nodes
+    imported, dropped = unpack("undos", node.data_dir)[0]["undone"]
+    cluster.start().wait_formed()
+    assert [undo(node, "--change", each["mistake"]) for each in (dropped, imported)] == [{"unchanged": 2}] * 2
+    assert undo(node, "--change", imported["undo"]) == {"restore": 2, "written": 2}
 
 
 @pytest.mark.parametrize("name, check", [
     ("history", check_unique_index),
     ("standby", check_schemas),
     ("search", lambda node: check_declarations(node, noted_of("search")["parts"])),
-], ids=["history", "standby", "search"])
+    ("undos", lambda node: check_declarations(node, noted_of("undos")["parts"])),
+], ids=["history", "standby", "search", "undos"])
 def test_a_backup(make_cluster, name, check):
     node, _ = make_cluster(1).start().wait_formed()
     run(node.folder, "restore", "--node", node.address, FOLDER / f"{name}.backup", status=0)

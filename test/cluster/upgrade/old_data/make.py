@@ -15,6 +15,7 @@ Writes to this folder, of a node that was alone:
                writes. history.backup is a backup of it
     search     of fbb55ecb: likewise, with all that use_every_feature() writes, once in the history and the snapshot,
                and once in the log. search.backup is a backup of it
+    undos      of bbb03b63: like search, and its log ends with undos, whose change ids have a mark
 
 and of three nodes with certificates, each in a folder of its name:
 
@@ -27,8 +28,8 @@ and of a voter and its standby:
 A node of 69435ae that wrote snapshots under load left members_lost.tar.xz behind: see test_damaged_member_list.py.
 
 NAME.tar.xz is the directory; NAME.json has each document with its bytes and ETag, and each write with an idempotency
-key and how that version answers it when it is sent again. search.json also has the matches of searches, and the
-revisions of the changes that the tests undo."""
+key and how that version answers it when it is sent again. search.json and undos.json also have the matches of
+searches, and the revisions of the changes that the tests undo."""
 
 import json
 import sys
@@ -49,7 +50,8 @@ from process import run  # noqa: E402
 
 SMALL_LOG = ["--compact-bytes", "16384"]
 OPTIONS: dict[str, list[str]] = {"log": [], "snapshot": SMALL_LOG, "indexes": SMALL_LOG, "expiring": SMALL_LOG}
-OPTIONS["tokens"] = OPTIONS["closed"] = OPTIONS["history"] = OPTIONS["standby"] = OPTIONS["search"] = SMALL_LOG
+OPTIONS["tokens"] = OPTIONS["closed"] = OPTIONS["history"] = OPTIONS["standby"] = SMALL_LOG
+OPTIONS["search"] = OPTIONS["undos"] = SMALL_LOG
 TOKEN = "made-elsewhere-for-a-test-of-old-data"
 MANAGER = "made-elsewhere-to-manage-the-old-data"
 TEN_YEARS_S = 315_360_000
@@ -228,6 +230,22 @@ def use_every_feature(node: Node, part: str, keyed: list[dict[str, object]]) -> 
     return {"part": part, "before": before, "emptied": emptied, "intact": intact, "matches": matches(node, part)}
 
 
+def make_and_undo_mistakes(node: Node) -> list[dict[str, object]]:
+    """Returns the revisions of an import and a drop, and of their undos. The import's undo comes last. Only the mark in
+    its change id tells it from an undo of the drop's undo, which would leave the same documents."""
+    notes = "/v1/collections/notes"
+    mistakes: list[Write] = [("POST", notes, '{"id":"a"}\n{"id":"b"}\n', NDJSON), ("DELETE", notes, "", {})]
+    undone: list[dict[str, object]] = []
+    for mistake in mistakes:
+        assert send(node, mistake).status // 100 == 2
+        undone.append({"mistake": node.view()["applied"]})
+    for each in reversed(undone):
+        where = ["--node", node.address, "--data-dir", str(node.data_dir)]
+        run(node.folder, "undo", *where, "--change", str(each["mistake"]), "--yes", status=0)
+        each["undo"] = node.view()["applied"]
+    return undone
+
+
 def matches(node: Node, part: str) -> dict[str, str]:
     """Returns the ids that each of QUERIES finds, in their order. An id is one digit."""
 
@@ -261,7 +279,7 @@ def make(name: str, folder: Path) -> None:
         assert node.put("ada", '{"mail": "ada@example.org"}', "users").status == 201
         keyed += claim(node, "first")
         move_log_to_history(node)
-    if name == "search":
+    if name in ("search", "undos"):
         parts = [use_every_feature(node, "first", keyed)]
         move_log_to_history(node)
     if name == "standby":
@@ -283,9 +301,10 @@ def make(name: str, folder: Path) -> None:
         keyed += claim(node, "second")
     if name == "standby":
         declare_schema(node, "oars")
-    if name == "search":
+    if name in ("search", "undos"):
         parts.append(use_every_feature(node, "second", keyed))
-    if name in ("history", "standby", "search"):
+    undone = make_and_undo_mistakes(node) if name == "undos" else []
+    if name in ("history", "standby", "search", "undos"):
         run(folder, "backup", "--node", node.address, "--overwrite", HERE / f"{name}.backup", status=0)
     wait_same(cluster.nodes)
     found: list[dict[str, object]] = [
@@ -298,7 +317,7 @@ def make(name: str, folder: Path) -> None:
     with tarfile.open(HERE / f"{name}.tar.xz", "w:xz", preset=9) as archive:
         for each in cluster.nodes:
             archive.add(each.data_dir, each.name if len(cluster.nodes) > 1 else ".", filter=without_owner)
-    noted = {"documents": found, "keyed": keyed, "parts": parts}
+    noted = {"documents": found, "keyed": keyed, "parts": parts, "undone": undone}
     lists = [f' "{title}": [\n{rows(of)}\n ]' for title, of in noted.items() if of]
     (HERE / f"{name}.json").write_text("{\n" + ",\n".join(lists) + "\n}\n", encoding="utf-8")
 
