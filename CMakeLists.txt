@@ -1,4 +1,4 @@
-cmake_minimum_required(VERSION 3.25)
+cmake_minimum_required(VERSION 3.22)
 
 # A build in a folder of the source would overwrite the Makefile, and files of the console.
 if(CMAKE_SOURCE_DIR STREQUAL CMAKE_CURRENT_SOURCE_DIR AND EXISTS "${CMAKE_BINARY_DIR}/CMakeLists.txt")
@@ -8,7 +8,7 @@ if(CMAKE_SOURCE_DIR STREQUAL CMAKE_CURRENT_SOURCE_DIR AND EXISTS "${CMAKE_BINARY
     "  cmake -S '${CMAKE_SOURCE_DIR}' -B '${CMAKE_SOURCE_DIR}/build'\n")
 endif()
 
-project(Coracle VERSION 0.5.0 LANGUAGES C
+project(Coracle VERSION 0.6.0 LANGUAGES C
   DESCRIPTION "A small replicated store of JSON documents")
 
 # Inside another project (FetchContent, add_subdirectory) this is the library alone, docs/library.md.
@@ -41,6 +41,7 @@ string(REGEX REPLACE "/Coracle$" "/coracle" CMAKE_INSTALL_DOCDIR "${CMAKE_INSTAL
 
 if(CORACLE_PROGRAM)
   include(CoracleLibraries)
+  include(CoracleLlhttp)
   include(CoracleCommit)
 endif()
 

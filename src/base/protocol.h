@@ -13,7 +13,7 @@
 
 #include "base/bytes.h"
 
-/* Coracle 0.1.0 had protocol versions 1, 6 and 9. 0.2.0 has 10, 0.3.0 has 11, and 0.4.0 and 0.5.0 have 12. */
+/* docs/upgrading.md lists the protocol version of each release. */
 enum {
   PROTOCOL_FIRST = 1, /* the first release, which announces no version */
 
@@ -73,7 +73,7 @@ enum {
       13, /* a cluster that was founded with it awaits two more voters at each lone start */
 
   PROTOCOL_VERSION = 13, /* the protocol version of this build */
-  /* A new cluster starts at PROTOCOL_VERSION, or at this version if one of its first voters is older. */
+  /* A new cluster starts at this version if one of its first voters is older than PROTOCOL_ORIGINS. */
   PROTOCOL_OF_NEW_CLUSTERS = 10,
 };
 
