@@ -12,7 +12,11 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-enum { STREAMED_BYTES = 64 * 1024 }; /* at a time */
+enum {
+  STREAMED_BYTES = 64 * 1024, /* at a time */
+  OVERDUE_MS = 250,           /* a watched request is first checked after this time */
+  CHECK_EVERY_MS = 500,
+};
 
 enum stage {
   IDLE,
@@ -26,12 +30,16 @@ struct http_client {
   struct transport transport;          /* stays open between requests while it can be used */
   struct http_response_parser *parser; /* of this connection */
 
+  bool (*is_silent)(void *context, uint64_t left_ms); /* NULL: requests are not watched */
+  void *watch_context;
+
   /* The request under way. */
   const struct http_client_call *call; /* the caller's */
   struct http_client_reply *reply;     /* the caller's */
   struct http_url url;
   char node[HTTP_NODE_MAX]; /* of the URL, for messages */
   uint64_t deadline_ms;
+  uint64_t check_ms; /* when is_silent is called next */
   struct bytes head; /* request line and fields; of a stream later the current chunk */
   size_t body_n;     /* bytes of call->json */
   size_t sent_n;     /* bytes of head and body that the transport has taken */
@@ -50,6 +58,12 @@ struct http_client *http_client_new(const char *ca) {
   struct http_client *client = memory_zalloc(sizeof *client);
   client->transport = (struct transport){.ca = ca, .fd = -1};
   return client;
+}
+
+void http_client_watch(struct http_client *client, bool (*is_silent)(void *context, uint64_t left_ms),
+                       void *context) {
+  client->is_silent = is_silent;
+  client->watch_context = context;
 }
 
 static void disconnect(struct http_client *client) {
@@ -141,6 +155,7 @@ void http_client_start(struct http_client *client, const struct http_client_call
   client->call = call;
   client->reply = reply;
   client->deadline_ms = clock_now_ms() + (uint64_t)call->timeout_ms;
+  client->check_ms = client->is_silent != NULL ? clock_now_ms() + OVERDUE_MS : UINT64_MAX;
   client->body_n = call->json != NULL ? strlen(call->json) : 0;
   if (http_url_parse(call->url, &client->url) != 0) {
     fail(client, "invalid URL (it needs http:// or https:// and a host): %s", call->url);
@@ -385,13 +400,25 @@ static void step(struct http_client *client) {
          client->call->timeout_ms);
 }
 
+static void leave_if_silent(struct http_client *client) {
+  const uint64_t now = clock_now_ms();
+  if (now < client->check_ms || now >= client->deadline_ms) return;
+  const bool is_silent = client->is_silent(client->watch_context, client->deadline_ms - now);
+  client->check_ms = clock_now_ms() + CHECK_EVERY_MS;
+  step(client); /* the reply may have come meanwhile */
+  if (!is_silent || client->stage == DONE) return;
+  fail(client, "%s is silent, while another node responds", client->node);
+  client->reply->is_unsent = !client->was_sent;
+}
+
 bool http_client_turn(struct http_client *client, const int *watched, size_t watched_n, int wait_ms) {
   assert(client->stage != IDLE && watched_n <= HTTP_CLIENT_WATCHED_MAX && wait_ms >= 0);
   if (client->stage != DONE) step(client);
   if (client->stage != DONE) {
     struct pollfd polled[HTTP_CLIENT_WATCHED_MAX + 1];
     const uint64_t now = clock_now_ms(),
-                   until = client->stage == CONNECTING ? client->transport.attempt_ms : client->deadline_ms;
+                   end = client->stage == CONNECTING ? client->transport.attempt_ms : client->deadline_ms,
+                   until = smaller_of(end, client->check_ms);
     const uint64_t left = until > now ? until - now : 0;
     const bool has_more = client->stage == CONNECTING || has_to_send(client);
     for (size_t i = 0; i < watched_n; i++) polled[i] = (struct pollfd){.fd = watched[i], .events = POLLIN};
@@ -400,6 +427,7 @@ bool http_client_turn(struct http_client *client, const int *watched, size_t wat
     poll(polled, watched_n + 1, left < (uint64_t)wait_ms ? (int)left : wait_ms);
     step(client);
   }
+  if (client->stage != DONE) leave_if_silent(client);
   if (client->stage != DONE) return false;
   client->stage = IDLE;
   return true;

@@ -53,17 +53,17 @@ struct http_client_call {
 
 /* All zero to begin with; http_client_reply_close() releases the body. */
 struct http_client_reply {
-  int status;                          /* 0: there was no answer, and `error` says why */
-  bool unresolved;                     /* there was none because the host's name has no address here */
-  bool is_unsent;                      /* there was none, and the server has not got the request */
-  bool says_remedy;                    /* there was none, and `error` says what to do */
-  char reason[64];                     /* "Created" */
-  char etag[HTTP_CLIENT_TEXT_MAX];     /* empty when the reply has no such field */
+  int status;                              /* 0: there was no answer, and `error` says why */
+  bool unresolved;                         /* there was none because the host's name has no address here */
+  bool is_unsent;                          /* there was none, and the server has not got the request */
+  bool says_remedy;                        /* there was none, and `error` says what to do */
+  char reason[64];                         /* "Created" */
+  char etag[HTTP_CLIENT_TEXT_MAX];         /* empty when the reply has no such field */
   char location[HTTP_CLIENT_LOCATION_MAX]; /* as sent: a path or a whole URL */
-  char nonce[HTTP_CLIENT_NONCE_MAX];   /* of a 401, for a proof (http/authorization.h); empty without */
-  uint64_t revision;                   /* Coracle-Revision; 0 without */
-  struct bytes link;                   /* owned; the Link header */
-  struct bytes body;                   /* owned */
+  char nonce[HTTP_CLIENT_NONCE_MAX];       /* of a 401, for a proof (http/authorization.h); empty without */
+  uint64_t revision;                       /* Coracle-Revision; 0 without */
+  struct bytes link;                       /* owned; the Link header */
+  struct bytes body;                       /* owned */
   char error[HTTP_CLIENT_ERROR_MAX];
 };
 
@@ -74,6 +74,11 @@ struct http_client;
 struct http_client *http_client_new(const char *ca);
 /* Gives up a request that is under way. NULL is fine. */
 void http_client_free(struct http_client *);
+
+/* While a request is overdue, `is_silent` is called now and then with the time that the request has left. If
+ * it returns true, the request ends without a reply. NULL ends the watching. */
+void http_client_watch(struct http_client *, bool (*is_silent)(void *context, uint64_t left_ms),
+                       void *context);
 
 /* Begins a request, giving up one that is under way. `call` and everything it points to must live until the
  * reply is there. `reply` is emptied, and complete when http_client_turn() returns true. */

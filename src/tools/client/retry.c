@@ -11,6 +11,7 @@
 enum {
   PAUSE_STEP_MS = 50, /* the pause grows by this much each time that all addresses have failed */
   PAUSE_MAX_MS = 500,
+  PROBE_MS = 500,
   NOTICE_ROUND = 6, /* a user at a terminal is told of the delay after this many rounds */
 };
 
@@ -77,6 +78,48 @@ bool retry_after_failure(struct client *client, struct retry *retry, enum outcom
   return clock_now_ms() < retry->until_ms;
 }
 
+/* A frozen process or a vanished host closes no connection. Probes tell it from a slow request. */
+struct probes {
+  const struct client *client;
+  int timeout_ms;
+  int departures_n;     /* how often a node was found silent */
+  size_t other_at;      /* in client->nodes: the last other node that was asked */
+  bool has_found_other; /* the next attempt goes there */
+};
+
+/* Returns the status of the node's response, or 0. */
+static int probe(const struct probes *probes, const char *node) {
+  struct http_client *http = http_client_new(probes->client->options->ca);
+  struct http_client_reply reply = {0};
+  struct bytes url = {0};
+  http_node_url(node, "/livez", &url);
+  const struct http_client_call call = {
+      .method = "GET", .url = (const char *)url.data, .timeout_ms = probes->timeout_ms};
+  http_client_start(http, &call, &reply);
+  while (!http_client_turn(http, NULL, 0, PROBE_MS)) continue;
+  const int status = reply.status;
+  http_client_reply_close(&reply);
+  http_client_free(http);
+  bytes_close(&url);
+  return status;
+}
+
+static bool is_silent(void *context, uint64_t left_ms) {
+  struct probes *probes = context;
+  const struct client *client = probes->client;
+  /* The probes must not outlast the attempt. */
+  if (left_ms < 2 * (uint64_t)probes->timeout_ms || probe(probes, client->current) != 0) return false;
+  for (size_t i = 0; i < client->nodes_n; i++) {
+    probes->other_at = (probes->other_at + 1) % client->nodes_n;
+    if (strcmp(client->nodes[probes->other_at], client->current) != 0) break;
+  }
+  const int status = probe(probes, client->nodes[probes->other_at]);
+  if (status == 0 || status >= 500) return false;          /* a proxy says 502 for a node that is down */
+  if (++probes->departures_n > 1) probes->timeout_ms *= 4; /* a slow link looks like silence */
+  probes->has_found_other = true;
+  return true;
+}
+
 enum outcome retry_request(struct client *client, struct http_client_call call, uint64_t total_ms) {
   struct retry retry = {.until_ms = clock_now_ms() + total_ms};
   const struct http_client_reply *reply = &client->reply;
@@ -85,10 +128,16 @@ enum outcome retry_request(struct client *client, struct http_client_call call, 
       smaller_of((uint64_t)call.timeout_ms, total_ms / smaller_of(client->nodes_n, 3) + 1);
   enum outcome outcome;
   bool is_in_doubt = false;
+  struct probes probes = {.client = client, .timeout_ms = clock_stretch_ms(PROBE_MS)};
   do {
     const uint64_t now_ms = clock_now_ms();
     call.timeout_ms = (long)smaller_of(attempt_ms, retry.until_ms > now_ms ? retry.until_ms - now_ms : 1);
-    if (client_send(client, call)) {
+    while (probes.has_found_other && client->node_at != probes.other_at) client_next_node(client);
+    probes.has_found_other = false;
+    http_client_watch(client->http, client->nodes_n > 1 ? is_silent : NULL, &probes);
+    const bool is_done = client_send(client, call);
+    http_client_watch(client->http, NULL, NULL);
+    if (is_done) {
       client->error[0] = '\0';
       return OUTCOME_DONE;
     }

@@ -26,7 +26,8 @@ enum outcome {
 };
 
 /* Sends the request until a node serves or rejects it, for up to `total_ms`. `call.url` is a path, and
- * `call.timeout_ms` limits each attempt. The last response is in client->reply. */
+ * `call.timeout_ms` limits each attempt, which ends sooner if its node fails a probe. The last response is in
+ * client->reply. */
 enum outcome retry_request(struct client *, struct http_client_call call, uint64_t total_ms);
 
 /* The state of a series of attempts, for callers whose request changes between them. */

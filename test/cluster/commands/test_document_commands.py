@@ -309,6 +309,21 @@ def test_a_write_whose_response_is_504_takes_effect_once(coracle, shared_trio, f
     assert len(proxy.asked) == 1 and json.loads(done) == {"revision": leader.get(path).revision, "created": True}
 
 
+@pytest.mark.parametrize("is_silent", [True, False])
+def test_a_silent_node_is_left_but_not_a_slow_one(coracle, fake_node, is_silent):
+    first, second, path = fake_node("a"), fake_node("b"), "/v1/collections/c/a"
+
+    def hold():
+        wait_until("the command decides", lambda: f"GET {path}" in second.asked or first.asked.count("GET /livez") > 2)
+        return ok({"at": "first"})
+
+    first.replies = {("GET", path): hold, ("GET", "/livez"): hold if is_silent else ok({})}
+    second.replies = {("GET", path): ok({"at": "second"}), ("GET", "/livez"): ok({})}
+    done = coracle("get", "c", "a", CORACLE_NODE=f"{first.address},{second.address}", CORACLE_DEADLINE_FACTOR="3")
+    assert json.loads(done) == {"at": "second" if is_silent else "first"}
+    assert "GET /livez" in first.asked
+
+
 def test_unavailable(tmp_path, fake_node):
     node = fake_node("a")
     node.replies["DELETE", "/v1/collections/a/b"] = problem(504, "outcome_unknown", "The leader was lost.")
