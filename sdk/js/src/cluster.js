@@ -15,7 +15,8 @@ import { backoffMs, environment, now, pause } from './time.js';
 /** @import { Coracle } from './client.js' */
 /** @import { Lane, Options, Prepared, Received, Transport } from './request.js' */
 
-/** @typedef {{signal?: AbortSignal, isRepeatable: boolean, retrySeconds: number, attemptSeconds: number}} Limits */
+/** @typedef {{signal?: AbortSignal, isRepeatable: boolean, callerRepeats?: boolean, retrySeconds: number,
+ *    attemptSeconds: number}} Limits */
 
 export const MINIMAL = { Prefer: 'return=minimal' };
 // Slow calls of one shape leave room for others, so that a lookup does not wait for a burst of reports.
@@ -117,6 +118,8 @@ export class Cluster {
       await places.wait(limits.signal);
     }
     const began = now();
+    const repeatSeconds = limits.isRepeatable || !request.isWrite ? limits.retrySeconds : 0;
+    const leavesUntil = limits.callerRepeats ? Infinity : began + repeatSeconds * 1000;
     try {
       if (places?.outage) this.#failAfterOutage(places.outage, arrived, request, limits);
       for (let failures; ; ) {
@@ -125,7 +128,7 @@ export class Cluster {
         limits.signal?.throwIfAborted();
         const node = this.#nodes.choose(request);
         try {
-          const response = await this.#send(transport, node, request, limits);
+          const response = await this.#nodes.send(transport, node, request, limits, leavesUntil);
           if (response.status < 500) this.#nodes.noteResponse(transport, node, request, response);
           return this.#replyOf(response, node, request, isRaw);
         } catch (error) {
@@ -139,7 +142,7 @@ export class Cluster {
   }
 
   /** @param {Options} options */
-  #limitsOf({ signal, retry, retrySeconds = this.retrySeconds, attemptSeconds = this.attemptSeconds }) {
+  #limitsOf({ signal, retry, callerRepeats, retrySeconds = this.retrySeconds, attemptSeconds = this.attemptSeconds }) {
     if (signal && typeof signal.throwIfAborted !== 'function') {
       throw new TypeError('signal must be an AbortSignal, such as controller.signal.');
     }
@@ -147,6 +150,7 @@ export class Cluster {
     return {
       signal,
       isRepeatable: retry !== 'never',
+      callerRepeats,
       retrySeconds: checkedSeconds('retrySeconds', retrySeconds),
       attemptSeconds: checkedSeconds('attemptSeconds', attemptSeconds),
     };
@@ -159,12 +163,6 @@ export class Cluster {
   #failAfterOutage(outage, arrived, request, { retrySeconds, attemptSeconds }) {
     if (now() < Math.max(arrived, outage.since) + Math.max(retrySeconds, attemptSeconds) * 1000) return;
     throw unavailable(request, this.#nodes.current, outage.error, false);
-  }
-
-  /** @param {Transport} transport @param {string} node @param {Prepared} request @param {Limits} limits */
-  #send(transport, node, request, { attemptSeconds, signal, isRepeatable }) {
-    if (!this.#nodes.isUntried || !isRepeatable) return transport.send(node, request, attemptSeconds, signal);
-    return this.#nodes.sendFirst(transport, node, request, attemptSeconds, signal);
   }
 
   /** @param {Received} response @param {string} node @param {Prepared} request @param {boolean} [isRaw] */

@@ -46,7 +46,8 @@ function openQuestion(db) {
   const ask = async () => {
     await nextTask();
     if (openQuestions.get(db) === question) openQuestions.delete(db);
-    const options = { body: { reads: question.reads }, retrySeconds: 0, signal: question.controller.signal };
+    const { reads, controller } = question;
+    const options = { body: { reads }, retrySeconds: 0, callerRepeats: true, signal: controller.signal };
     const { body } = await db.request('POST', '/v1/reads', options);
     return { revision: body.revision, found: body.results.map((/** @type {any} */ { count }) => count !== 0) };
   };

@@ -14,10 +14,11 @@ export const unknownOutcome = (detail, cause) =>
  *  @param {Coracle} db @param {string} method @param {string} path @param {Options} options
  *  @returns {Promise<{reply: api.Reply, isRepeat: boolean}>} */
 export async function sendNotingDoubt(db, method, path, options) {
+  const callerRepeats = db.retrySeconds > 0;
   try {
-    return { reply: await db.request(method, path, { ...options, retry: 'never' }), isRepeat: false };
+    return { reply: await db.request(method, path, { ...options, retry: 'never', callerRepeats }), isRepeat: false };
   } catch (error) {
-    if (!(error instanceof Unavailable && error.outcomeUnknown && db.retrySeconds > 0)) throw error;
+    if (!(error instanceof Unavailable && error.outcomeUnknown && callerRepeats)) throw error;
   }
   try {
     return { reply: await db.request(method, path, { ...options, retry: 'plain' }), isRepeat: true };

@@ -56,9 +56,10 @@ const closesUntil = new Map();
 export const fetchTransport = {
   quickCallsMax: 64,
 
-  async send(node, { method, path, headers, body, lane }, seconds, signal) {
+  async send(node, { method, path, headers, body, lane }, seconds, signal, attempt) {
     const controller = new AbortController();
     const unlink = forwardAbort(signal, controller);
+    if (attempt) attempt.abandon = (cause) => controller.abort(cause);
     const timer = startTimer(() => controller.abort(timeoutError(seconds)), seconds * 1000);
     const closes = now() < (closesUntil.get(node) ?? 0);
     try {

@@ -74,7 +74,7 @@ export class Lease {
   async #tryRenewal() {
     this.#isRenewing = true;
     try {
-      await this.renew({ retrySeconds: 0 });
+      await this.renew({ retrySeconds: 0, callerRepeats: true });
     } catch (/** @type {any} */ error) {
       this.#renewalError = error;
       if (isMismatch(error?.code) || hasCode(error, 'job_lost')) this.lose(error);

@@ -2,12 +2,12 @@
 
 import { warnOnce } from './errors.js';
 import { prepare } from './request.js';
-import { environment, forwardAbort, now, startTimer, stopTimer } from './time.js';
+import { Monitor, Patience } from './silence.js';
+import { environment, now } from './time.js';
 
 /** @import { Prepared, Received, Transport } from './request.js' */
 
-const PROBE_AFTER_MS = 250;
-const PROBE_SECONDS = 0.75;
+const DETOUR_MS = 1000;
 const SEARCH_AFTER_RESPONSES = 3; // a shorter program would gain nothing from finding the leader
 const SEARCH_EVERY_MS = 5000;
 const SEARCH_SECONDS = 2;
@@ -46,8 +46,11 @@ export function warnOfPlainHttp(nodes) {
 export class Nodes {
   #urls;
   #turn = 0;
-  /** @type {Map<string, Promise<string | undefined>>} */
-  #probes = new Map();
+  /** @type {Map<string, Monitor | undefined>} */
+  #monitors = new Map();
+  #patience = new Patience();
+  /** Followers redirect to a silent leader until they have elected another, so it is avoided for a while. */
+  #detour = { from: '', to: '', until: 0 };
   /** The given URL at which the leader has answered a probe. @type {string | undefined} */
   #leader;
   #responses = 0;
@@ -63,14 +66,13 @@ export class Nodes {
     this.used = new Set(this.#urls);
     /** Requests that are not for the leader go here until it fails. After a redirect it need not be in the list. */
     this.current = this.#urls[0];
-    /** No node has responded yet, and there is a choice. */
-    this.isUntried = this.#urls.length > 1;
   }
 
   /** A follower would ask the leader about a write or a default read. Other paths tell of the node itself.
    *  @param {Prepared} request */
   choose({ isWrite, path }) {
     if (this.#leader && (isWrite || (DATA_PATH.test(path) && !STALE_READ.test(path)))) return this.#leader;
+    if (this.current === this.#detour.from && now() < this.#detour.until) this.current = this.#detour.to;
     this.used.add(this.current);
     return this.current;
   }
@@ -150,40 +152,33 @@ export class Nodes {
     return true;
   }
 
-  /** Sends a request of a new client. A frozen node accepts connections, so every short-lived program would wait a
-   *  whole attempt for it. A probe tells such a node from a slow request.
-   *  @param {Transport} transport @param {string} node @param {Prepared} request @param {number} seconds
-   *  @param {AbortSignal} [signal] */
-  async sendFirst(transport, node, request, seconds, signal) {
-    const controller = new AbortController();
-    const unlink = forwardAbort(signal, controller);
-    const timer = startTimer(async () => {
-      if (!this.#probes.has(node)) this.#probes.set(node, this.#findBetter(transport, node));
-      const better = await this.#probes.get(node);
-      if (!better) return;
-      if (this.current === node) this.current = better;
-      controller.abort(new Error('The node is silent, while another one responds.'));
-    }, PROBE_AFTER_MS);
+  /** Makes one attempt. It ends early if the node turns out to be silent before the time `leavesUntil`.
+   *  @param {Transport} transport @param {string} node @param {Prepared} request
+   *  @param {{attemptSeconds: number, signal?: AbortSignal}} limits @param {number} leavesUntil */
+  async send(transport, node, request, { attemptSeconds, signal }, leavesUntil) {
+    const monitor = this.#monitorOf(node);
+    const attempt = { leavesUntil };
+    monitor?.add(attempt, transport);
     try {
-      const response = await transport.send(node, request, seconds, controller.signal);
-      this.isUntried = false;
+      const response = await transport.send(node, request, attemptSeconds, signal, attempt);
+      monitor?.noteResponse();
       return response;
     } finally {
-      stopTimer(timer);
-      unlink();
+      monitor?.remove(attempt);
     }
   }
 
-  /** Returns a node that responds, if this one does not. @param {Transport} transport @param {string} node */
-  async #findBetter(transport, node) {
-    const controller = new AbortController();
-    const request = prepare('GET', '/livez', { lane: 'urgent' });
-    const probe = (/** @type {string} */ url) =>
-      transport.send(url, request, PROBE_SECONDS, controller.signal).then(() => url);
-    const other = Promise.any(this.#urls.filter((url) => url !== node).map(probe)).catch(() => undefined);
-    const better = await probe(node).then(() => undefined, () => other);
-    controller.abort();
-    this.#probes.delete(node);
-    return better;
+  /** Returns nothing if there is no other node to turn to. @param {string} node */
+  #monitorOf(node) {
+    if (!this.#monitors.has(node)) {
+      const others = this.#urls.filter((url) => url !== node);
+      const moveTo = (/** @type {string} */ other) => {
+        this.#detour = { from: node, to: other, until: now() + DETOUR_MS };
+        if (this.current === node) this.current = other;
+        this.leave(node);
+      };
+      this.#monitors.set(node, others.length > 0 ? new Monitor(node, others, this.#patience, moveTo) : undefined);
+    }
+    return this.#monitors.get(node);
   }
 }

@@ -13,10 +13,11 @@ import { environment, newId } from './time.js';
  *
  *  @typedef {'read' | 'write' | 'slow' | 'poll' | 'urgent'} Lane */
 
-/** The client's own calls have four more options. `lane` overrides the lane that method and path suggest. `encoded`
+/** The client's own calls have five more options. `lane` overrides the lane that method and path suggest. `encoded`
  *  is a body that is sent as it is. With `raw`, the body of a successful response stays text. `shape` overrides
- *  shapeOf().
- *  @typedef {api.RequestOptions & {lane?: Lane, encoded?: string, raw?: boolean, shape?: string}} Options */
+ *  shapeOf(). With `callerRepeats`, a request leaves a silent node although it has no retries of its own.
+ *  @typedef {api.RequestOptions & {lane?: Lane, encoded?: string, raw?: boolean, shape?: string,
+ *    callerRepeats?: boolean}} Options */
 
 /** The names of `headers` are spelled like Content-Type. No path or header holds anything that could end a line.
  *  @typedef {object} Prepared
@@ -29,10 +30,14 @@ import { environment, newId } from './time.js';
 
 /** @typedef {{status: number, headers: Headers, text: string}} Received */
 
+/** The transport sets `abandon`, which makes the attempt fail. A signal for each attempt would cost more.
+ *  @typedef {{leavesUntil: number, abandon?: (cause: Error) => void}} Attempt */
+
 /** `send` makes one attempt. It rejects with `NoResponse`, also after an abort.
  *  @typedef {object} Transport
  *  @property {number} quickCallsMax of the lanes `read` and `write`, each
- *  @property {(node: string, request: Prepared, seconds: number, signal?: AbortSignal) => Promise<Received>} send */
+ *  @property {(node: string, request: Prepared, seconds: number, signal?: AbortSignal, attempt?: Attempt) =>
+ *    Promise<Received>} send */
 
 const METHODS = new Set(['GET', 'PUT', 'POST', 'PATCH', 'DELETE', 'HEAD', 'OPTIONS']);
 const QUICK_BODY_MAX = 64 * 1024;

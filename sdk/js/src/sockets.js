@@ -5,7 +5,7 @@ import { Call, Connection } from './connection.js';
 import { isQuickLane } from './request.js';
 import { environment, isNodeJs, now, onAbort } from './time.js';
 
-/** @import { Lane, Prepared, Received } from './request.js' */
+/** @import { Attempt, Lane, Prepared, Received } from './request.js' */
 
 // The connections of one pool. The cluster's places bound those of slow calls, and each long poll needs its own.
 const PIPELINES_MAX = 8;
@@ -157,14 +157,15 @@ class SocketTransport {
   }
 
   /** @param {string} node @param {Prepared} request @param {number} seconds @param {AbortSignal} [signal]
-   *  @returns {Promise<Received>} */
-  send(node, request, seconds, signal) {
+   *  @param {Attempt} [attempt] @returns {Promise<Received>} */
+  send(node, request, seconds, signal, attempt) {
     let pools = this.#pools.get(node);
     if (!pools) this.#pools.set(node, (pools = { addresses: new Addresses() }));
     const pool = (pools[request.lane] ??= new Pool(node, request.lane, pools.addresses, this));
     return new Promise((resolve, reject) => {
       const call = new Call(request, seconds, resolve, reject);
       if (signal) call.unlink = onAbort(signal, () => pool.abandon(call, new Error('The call was aborted.')));
+      if (attempt) attempt.abandon = (cause) => pool.abandon(call, cause);
       pool.add(call);
     });
   }

@@ -159,10 +159,11 @@ class Poll {
    *  @param {string[]} collections @param {string[]} filters @param {boolean} wasQuiet @param {AbortSignal} signal */
   async #ask(collections, filters, wasQuiet, signal) {
     const from = this.#position;
+    const once = { retrySeconds: 0, callerRepeats: true, signal };
     // A node that is cut off reports no changes, and no error either.
-    if (wasQuiet) await findCurrentNode(this.#db, collections[0], { retrySeconds: 0, signal, lane: 'poll' });
+    if (wasQuiet) await findCurrentNode(this.#db, collections[0], { ...once, lane: 'poll' });
     const parameters = { collection: collections, since: from, fields: 'id', wait_ms: from ? POLL_SECONDS * 1000 : 0 };
-    const options = { attemptSeconds: this.#db.attemptSeconds + POLL_SECONDS, retrySeconds: 0, signal };
+    const options = { ...once, attemptSeconds: this.#db.attemptSeconds + POLL_SECONDS };
     const { body } = await this.#db.request('GET', `/v1/changes${query(parameters, filters)}`, options);
     signal.throwIfAborted();
     this.#position = body.position;

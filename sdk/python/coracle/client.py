@@ -36,6 +36,7 @@ class _Client(_Cluster, Generic[_L, _Q]):
     async def close(self) -> None:
         """Closes the idle connections. A later call works, and opens a new connection."""
         self._leader_search.stop()
+        self._monitor.stop()
         self._transport.close_idle()
         await self._runtime.sleep(0)  # An event loop closes its sockets in its next turn.
 

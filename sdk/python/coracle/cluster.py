@@ -22,6 +22,7 @@ from .errors import (
 from .leaders import _LeaderSearch
 from .messages import Reply, _header_lines, _Headers, _Lane, _Node, _Request, _Response, _tls_with_authority
 from .runtime import _Runtime
+from .silence import _Monitor
 from .values import _Encoded, _json_parser, _stringify, _TimeFormat
 
 _MINIMAL = {"Prefer": "return=minimal"}
@@ -83,6 +84,7 @@ class _Cluster:
         self._old_form_ends_at = 0.0  # Until then, snapshot.py avoids content etags.
         self._set_up()
         self._leader_search = _LeaderSearch(self._nodes, self._runtime, self._transport.exchange)
+        self._monitor = _Monitor(self._nodes, self._runtime, self._transport.exchange)
 
     def _set_up(self) -> None:
         """Makes the runtime and the transport."""
@@ -107,7 +109,7 @@ class _Cluster:
     def _send(
         self, method: str, path: str, body: object = None, *, headers: Mapping[str, str] | None = None,
         retry: str = "key", retry_seconds: float | None = None, attempt_seconds: float | None = None,
-        lane: _Lane | None = None, shape: str = "",
+        lane: _Lane | None = None, shape: str = "", caller_repeats: bool = False,
     ) -> Awaitable[Reply]:
         lines, data, is_ndjson = _header_lines(headers) if headers else {}, b"", False
         if body is not None:
@@ -119,6 +121,7 @@ class _Cluster:
             lines["idempotency-key"] = f"Idempotency-Key: {os.urandom(16).hex()}\r\n"
         request.retry_seconds = self.retry_seconds if retry_seconds is None else retry_seconds
         request.may_repeat, request.is_ndjson, request.shape = retry != "never", is_ndjson, shape
+        request.caller_repeats = caller_repeats
         return self._transport.admit(self._try_nodes, request)
 
     # This is request() for the client's own calls, which may name a lane and a shape.
@@ -126,6 +129,8 @@ class _Cluster:
 
     async def _try_nodes(self, request: _Request) -> Reply:
         deadline = time.monotonic() + request.retry_seconds
+        may_repeat = request.may_repeat or not request.is_write
+        request.leaves_until = math.inf if request.caller_repeats else deadline if may_repeat else -math.inf
         failures, foreign_redirects, outcome_unknown = 0, 0, False
         while True:
             if token := await self._runtime.resolve(self.token()) if callable(self.token) else self.token:
@@ -133,9 +138,13 @@ class _Cluster:
             if self._predecessors:
                 request.headers["coracle-predecessor"] = f"Coracle-Predecessor: {','.join(self._predecessors)}\r\n"
             node = self._leader_search.node_for(request) or self._node
+            if (better := self._monitor.instead_of(node)) is not node:
+                self._leave(node)
+                node = better
             try:
                 if node.is_new:
                     await self._greet(node, request)
+                self._monitor.watch(node, request)
                 response = await self._transport.exchange(node, request)
                 self._leader_search.note_response(node, request, response)
                 return self._read(request, response)
@@ -220,6 +229,8 @@ class _Cluster:
                 if leader:
                     url = leader[0]
                     self._node = self._known.get(url) or self._known.setdefault(url, _Node(url, node.tls))
+            if self._node is node:
+                self._node = self._monitor.instead_of(node)
             for _ in self._nodes:
                 if self._node is node:
                     self._turn += 1

@@ -384,7 +384,9 @@ class _Collection(_Named[T]):
         while True:  # request() would repeat it too, but would not tell that it has.
             left = max(deadline - time.monotonic(), 0)
             try:
-                reply = await self._db._request("PATCH", path, body, headers=key, retry="never", retry_seconds=left)
+                reply = await self._db._request(
+                    "PATCH", path, body, headers=key, retry="never", retry_seconds=left, caller_repeats=left > 0
+                )
                 break
             except CoracleError as error:
                 error.outcome_unknown |= failures > 0 and not _is_final(error)

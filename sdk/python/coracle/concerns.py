@@ -38,7 +38,8 @@ class _Question:
             await self._db._runtime.sleep(0)
             self.close()
             with suppress(Exception):
-                reply = await self._db._request("POST", "/v1/reads", {"reads": self.reads}, retry_seconds=0)
+                body = {"reads": self.reads}
+                reply = await self._db._request("POST", "/v1/reads", body, retry_seconds=0, caller_repeats=True)
                 self.answer = reply.body
         finally:
             self.close()

@@ -118,7 +118,10 @@ class _Import:
             body = _Encoded("".join(line.text for line in batch), is_ndjson=True)
             cause: Exception = ConnectionError("The response has ended early.")
             try:
-                reply = await self._db._request("POST", self._url, body, headers=self._headers, retry="never")
+                reply = await self._db._request(
+                    "POST", self._url, body, headers=self._headers, retry="never",
+                    caller_repeats=time.monotonic() < deadline,
+                )
                 results = {result.get("line"): result for result in reply.body}
             except Unavailable as error:
                 if not error.outcome_unknown:

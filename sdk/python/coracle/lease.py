@@ -53,7 +53,7 @@ class _Lease(Generic[_E]):
         """Each attempt is a request of its own, so that the new time counts from the attempt that has succeeded."""
         while await self._wait_for_age(_RENEW_AFTER):
             try:
-                await self._renew(retry_seconds=0, attempt_seconds=self._attempt_seconds)
+                await self._renew(retry_seconds=0, caller_repeats=True, attempt_seconds=self._attempt_seconds)
             except Exception as error:  # also one of the function that gives the token
                 self._renewal_error = error
                 if isinstance(error, CoracleError) and error.code in (*_MISMATCH, "job_lost"):

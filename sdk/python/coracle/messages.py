@@ -3,11 +3,12 @@
 from __future__ import annotations
 
 import http.client
+import math
 import os
 import re
 import ssl
 import warnings
-from collections.abc import Generator, Iterator, Mapping
+from collections.abc import Callable, Generator, Iterator, Mapping
 from contextlib import suppress
 from typing import Any, Literal, NamedTuple
 from urllib.parse import urlsplit
@@ -68,6 +69,8 @@ class _Node:
             _warn_once('"%s" means http://, so a token travels unencrypted. Write "https://%s".', url, url, key=url)
         self.tls = (tls or _default_tls()) if parts.scheme == "https" else None
         self.is_new = True  # No attempt at this node has ended yet.
+        self.heard_at = -math.inf  # The monotonic time at which its latest bytes have come.
+        self.silent_at = -math.inf  # Likewise, when it has last failed a probe.
         self.failed_addresses: list[object] = []  # Socket addresses of `host`; the latest failure is last.
 
 
@@ -76,6 +79,9 @@ class _Request:
 
     retry_seconds = 0.0  # No further attempt begins after this time.
     may_repeat = True  # It may be sent again after an attempt whose outcome is unknown.
+    caller_repeats = False  # It leaves a silent node although it has no retries of its own.
+    leaves_until = 0.0  # After this monotonic time, it keeps waiting for a silent node.
+    sent_at = 0.0  # Its latest attempt has begun then.
     is_ndjson = False  # Its body and its response have one value on each line.
     shape = ""  # It replaces the shape that the method and the path suggest.
 
@@ -90,6 +96,9 @@ class _Request:
             headers["content-length"] = f"Content-Length: {len(body)}\r\n"
         self.method, self.path, self.headers, self.body = method, path, headers, body
         self.attempt_seconds, self.lane = attempt_seconds, lane
+        # The transport calls this while the attempt is overdue. It returns the seconds until the next call, or raises
+        # TimeoutError to end the attempt.
+        self.check: Callable[[_Node, _Request], float] | None = None
         self.is_write = method not in ("GET", "HEAD") and not path.startswith("/v1/reads")
 
     def describe(self, node: _Node) -> str:

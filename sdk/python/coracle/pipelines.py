@@ -27,6 +27,7 @@ from typing import TYPE_CHECKING, Any
 from .addresses import _addresses_to_try, _is_stale, _note_failure, _shows_failure
 from .errors import CoracleError, Unavailable, _NotSent, _unavailable
 from .messages import Reply, _Lane, _Node, _Parser, _Request, _Response
+from .silence import _OVERDUE_SECONDS
 
 if TYPE_CHECKING:
     import asyncio
@@ -156,6 +157,8 @@ class _Connection:
         parser, calls = self._parser, self.calls
         parser.buffer += data
         self._heard_at, self._idle_since = time.monotonic(), time.time()
+        if data:
+            self._pool.node.heard_at = self._heard_at
         try:
             while calls:
                 request, future = calls[0]
@@ -230,7 +233,7 @@ class _Pool:
         self.waiting: deque[_Call] = deque()  # They are not sent yet.
         self.depth = 0  # The peer takes this many requests at a time; 0 until its first response.
         self._opening: set[asyncio.Task[None]] = set()
-        self._will_flush = False
+        self._will_flush = self._will_check = False
 
     def send(self, request: _Request) -> Awaitable[_Response]:
         future: asyncio.Future[_Response] = self.loop.create_future()
@@ -239,7 +242,25 @@ class _Pool:
         self.waiting.append((request, future))
         if not self._will_flush:
             self.flush_soon()
+        if request.check and not self._will_check:
+            self._will_check = True
+            self.loop.call_later(_OVERDUE_SECONDS, self._check_node)
         return future
+
+    def _check_node(self) -> None:
+        """Ends the attempts that leave a silent node. One timer serves all calls."""
+        seconds = math.inf
+        for calls in [self.waiting, *(connection.calls for connection in self.connections)]:
+            for request, future in calls:
+                try:
+                    if request.check and not future.done():
+                        seconds = min(seconds, request.check(self.node, request))
+                except TimeoutError as error:
+                    future.set_exception(_NotSent(error) if calls is self.waiting else error)
+        self.waiting = deque(call for call in self.waiting if not call[1].done())
+        self._will_check = seconds < math.inf
+        if self._will_check:
+            self.loop.call_later(seconds, self._check_node)
 
     def flush_soon(self) -> None:
         if self.waiting and not self._will_flush:

@@ -3,16 +3,20 @@
 from __future__ import annotations
 
 import os
+import selectors
 import socket
 import ssl
 import time
 from collections import defaultdict
 from collections.abc import Awaitable, Callable
 from contextlib import ExitStack, suppress
+from typing import Any
 
 from .addresses import _addresses_to_try, _is_stale, _note_failure, _shows_failure
+from .calls import _R
 from .errors import _is_from_signal, _NotSent
 from .messages import Reply, _Node, _Parser, _Request, _Response
+from .silence import _OVERDUE_SECONDS
 
 
 class _Sockets:
@@ -29,17 +33,19 @@ class _Sockets:
             self.close_idle()
             self._pid = os.getpid()
         seconds = request.attempt_seconds
-        connection, address, parser = self._take(node, seconds)
+        connection, address, parser = self._take(node, request)
         try:
-            if connection.gettimeout() != seconds:
-                connection.settimeout(seconds)
             try:
-                connection.sendall(request.encode(node))
+                unsent = memoryview(request.encode(node))
+                while unsent:
+                    unsent = unsent[_watched(node, request, connection, seconds, connection.send, unsent):]
             except (BrokenPipeError, ConnectionResetError):
                 pass  # A node that rejects a large body may close the connection early. Its response says why.
             parser.method, response = request.method, None
             while response is None:
-                data = connection.recv(65536)
+                data = _watched(node, request, connection, seconds, connection.recv, 65536)
+                if data:
+                    node.heard_at = time.monotonic()
                 parser.buffer += data
                 parser.has_ended = not data
                 response = next(parser.responses)
@@ -56,7 +62,7 @@ class _Sockets:
             connection.close()
         return response
 
-    def _take(self, node: _Node, seconds: float) -> tuple[socket.socket, object, _Parser]:
+    def _take(self, node: _Node, request: _Request) -> tuple[socket.socket, object, _Parser]:
         while True:
             try:
                 connection, address, parser, idle_since = self._idle[node].pop()
@@ -66,7 +72,7 @@ class _Sockets:
                 return connection, address, parser
             connection.close()
         try:
-            return *_connect(node, seconds), _Parser()
+            return *_connect(node, request), _Parser()
         except OSError as error:
             if _is_from_signal(error):
                 raise
@@ -79,18 +85,52 @@ class _Sockets:
                     idle.pop()[0].close()
 
 
-def _connect(node: _Node, seconds: float) -> tuple[socket.socket, object]:
+def _watched(
+    node: _Node, request: _Request, connection: socket.socket, seconds: float, step: Callable[..., _R], *values: Any
+) -> _R:
+    """Gives a blocking step of the connection that many seconds, and interrupts it to check on the node."""
+    deadline = time.monotonic() + seconds
+    timeout = min(seconds, _OVERDUE_SECONDS) if request.check else seconds
+    while True:
+        if connection.gettimeout() != timeout:
+            connection.settimeout(timeout)
+        try:
+            return step(*values)
+        except socket.timeout as error:
+            left = deadline - time.monotonic()
+            if not request.check or left <= 0 or error.errno or _is_from_signal(error):
+                raise
+        timeout = min(left, request.check(node, request))
+
+
+def _finish_connecting(connection: socket.socket) -> None:
+    """connect() itself cannot be continued after a timeout."""
+    with selectors.DefaultSelector() as selector:
+        selector.register(connection, selectors.EVENT_WRITE)
+        if not selector.select(connection.gettimeout()):
+            raise socket.timeout("timed out")
+    if code := connection.getsockopt(socket.SOL_SOCKET, socket.SO_ERROR):
+        raise OSError(code, os.strerror(code))
+
+
+def _connect(node: _Node, request: _Request) -> tuple[socket.socket, object]:
     failure = OSError(f"{node.host} has no address.")
     found = socket.getaddrinfo(node.host, node.port, 0, socket.SOCK_STREAM)
-    for kind, address, share in _addresses_to_try(node, found, seconds):
+    for kind, address, share in _addresses_to_try(node, found, request.attempt_seconds):
         try:
             with ExitStack() as cleanup:
                 connection = cleanup.enter_context(socket.socket(*kind))
-                connection.settimeout(share)
-                connection.connect(address)
+                connection.setblocking(False)
+                with suppress(BlockingIOError):
+                    connection.connect(address)
+                _watched(node, request, connection, share, _finish_connecting, connection)
                 connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+                if node.tls:
+                    secure = node.tls.wrap_socket(connection, server_hostname=node.host, do_handshake_on_connect=False)
+                    connection = cleanup.enter_context(secure)
+                    _watched(node, request, secure, share, secure.do_handshake)
                 cleanup.pop_all()
-            return node.tls.wrap_socket(connection, server_hostname=node.host) if node.tls else connection, address
+            return connection, address
         except OSError as error:
             if _is_from_signal(error):
                 raise

@@ -6,7 +6,7 @@ import { readFileSync } from 'node:fs';
 import { Coracle, increment } from '../../../sdk/js/coracle.js';
 
 const [calls, faults] = process.argv.slice(2, 4).map(Number);
-const db = new Coracle(process.argv.slice(4), { attemptSeconds: 1, retrySeconds: 120 });
+const db = new Coracle(process.argv.slice(4), JSON.parse(process.env.CLIENT_OPTIONS));
 const [fixed, added, counters] = ['fixed', 'added', 'counters'].map((name) => db.collection(name));
 const FIXED = 101;
 const textOf = (n) => '船'.repeat(n % 50); // responses differ in length

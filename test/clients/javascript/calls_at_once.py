@@ -21,6 +21,7 @@ from process import Process, die_with_parent, free_port
 
 HERE = Path(__file__).resolve().parent
 CALLS, FAULTS = map(int, os.environ.get("CORACLE_CALLS_AT_ONCE", "3000 2").split())
+HASTY = {"attemptSeconds": 1, "retrySeconds": 120}
 
 
 @pytest.fixture
@@ -46,8 +47,8 @@ def nginx(tmp_path, cluster):
     server.kill()
 
 
-@pytest.mark.parametrize("way", ["direct", "nginx"])
-def test_calls_at_once(cluster, nginx, tmp_path, way):
+@pytest.mark.parametrize("way, options", [("direct", {}), ("direct", HASTY), ("nginx", HASTY)])
+def test_calls_at_once(cluster, nginx, tmp_path, way, options):
     leader, followers = cluster.wait_formed()
     ports = [node.port for node in (leader, *followers)]
     if way == "nginx":
@@ -57,7 +58,8 @@ def test_calls_at_once(cluster, nginx, tmp_path, way):
     os.mkfifo(pipe)
     command = ["node", "--expose-gc", HERE / "calls_at_once.mjs", str(CALLS), str(FAULTS)]
     program = subprocess.Popen(
-        [*command, *(f"{LOOPBACK}:{port}" for port in ports)], env={**os.environ, "FAULT_PIPE": str(pipe)},
+        [*command, *(f"{LOOPBACK}:{port}" for port in ports)],
+        env={**os.environ, "FAULT_PIPE": str(pipe), "CLIENT_OPTIONS": json.dumps(options)},
         stdout=subprocess.PIPE, preexec_fn=die_with_parent,
     )
     for number in range(FAULTS):

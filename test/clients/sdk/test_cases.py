@@ -222,9 +222,10 @@ def test_an_error_says_that_an_earlier_attempt_may_still_arrive(connect, proxy, 
     assert [fail("patch", "missing", {"n": 1})["unknown"] for _ in range(2)] == [True, False]
 
 
-def test_dead_and_hanging_nodes(connect, cluster, proxy, name):
+@pytest.mark.parametrize("options", [{}, {"attempt_seconds": 0.3}])
+def test_dead_and_hanging_nodes(connect, cluster, proxy, name, options):
     dead, paused = SimpleNamespace(url=f"127.0.0.1:{free_port()}"), cluster.followers[0]
-    client = connect([dead, paused, cluster.followers[1]], attempt_seconds=0.3)
+    client = connect([dead, paused, cluster.followers[1]], **options)
     paused.pause()
     try:
         client.collection(name, "patch", "a", {"n": increment(1)}, create=True)

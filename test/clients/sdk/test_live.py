@@ -19,7 +19,7 @@ class Interrupting(ProxyHandler):
         self.server.before(f"{self.command} {self.path}")
         super().handle_any()
 
-    do_GET = do_PUT = do_POST = handle_any
+    do_GET = do_PUT = do_POST = do_DELETE = handle_any
 
 
 @contextmanager

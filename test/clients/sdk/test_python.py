@@ -489,11 +489,12 @@ def test_many_locks_share_few_connections(cluster, name):
     assert run(main()) <= 4 + 4 + 1
 
 
-def test_many_calls_outlast_failures_and_cancellations(make_cluster):
+@pytest.mark.parametrize("fault", ["kill", "pause"])
+def test_many_calls_outlast_failures_and_cancellations(make_cluster, fault):
     leader, followers = make_cluster(3).start().wait_formed()
 
     async def main():
-        async with AsyncCoracle([node.url for node in (leader, *followers)], attempt_seconds=2) as db:
+        async with AsyncCoracle([node.url for node in (leader, *followers)]) as db:
             await db["known"].add_all({"id": n} for n in range(100))
 
             async def call(n):
@@ -507,7 +508,7 @@ def test_many_calls_outlast_failures_and_cancellations(make_cluster):
             for task in tasks[::7]:
                 task.cancel()
             await asyncio.wait([tasks[CALLS // 6 * 2 - 2]])
-            leader.kill()
+            getattr(leader, fault)()
             results = await asyncio.gather(*tasks, return_exceptions=True)
             assert [result for result in results if isinstance(result, Exception)] == []
             assert await db["once"].count({"n": {"ne": 1}}) == 0

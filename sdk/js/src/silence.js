@@ -1,0 +1,121 @@
+// Tells a silent node from a slow call. A frozen process or a vanished host closes no connection, so its calls would
+// wait a whole attempt. docs/internals/clients.md has the rules.
+
+import { prepare } from './request.js';
+import { environment, nextTask, now, pause, startTimer, stopTimer } from './time.js';
+
+/** @import { Attempt, Transport } from './request.js' */
+
+const OVERDUE_MS = 250; // for a call, and for a probe
+const QUIET_MS = 500; // a node that has responded within this time gets no probe
+const PATIENCE_MS = 500;
+const PROBE_EXTRA_MS = 2000; // a probe ends this long after the patience
+const DEPARTURES_KEPT_MS = 20000;
+const BROWSER_CONNECTIONS = 6;
+
+/** How long a client waits for a probe. A client that leaves nodes again and again probably mistakes a slow link for
+ *  silence, so it waits longer each time. */
+export class Patience {
+  /** @type {number[]} */
+  #departures = [];
+
+  noteDeparture() {
+    this.#departures.push(now());
+  }
+
+  get ms() {
+    this.#departures = this.#departures.filter((time) => now() < time + DEPARTURES_KEPT_MS);
+    return PATIENCE_MS * Math.max(this.#departures.length, 1) ** 2;
+  }
+}
+
+/** Watches the attempts at one node. They share one timer and one probe. */
+export class Monitor {
+  #node;
+  #others;
+  #patience;
+  #moveTo;
+  /** @type {Set<Attempt>} */
+  #attempts = new Set();
+  #heardAt = -Infinity;
+  /** @type {ReturnType<typeof setTimeout> | undefined} */
+  #timer;
+  /** @type {AbortController | undefined} */
+  #probing;
+
+  /** @param {string} node @param {string[]} others @param {Patience} patience
+   *  @param {(other: string) => void} moveTo is called when the node is silent */
+  constructor(node, others, patience, moveTo) {
+    this.#node = node;
+    this.#others = others;
+    this.#patience = patience;
+    this.#moveTo = moveTo;
+  }
+
+  /** @param {Attempt} attempt @param {Transport} transport */
+  add(attempt, transport) {
+    if (this.#attempts.add(attempt).size === 1) this.#checkIn(OVERDUE_MS, transport);
+  }
+
+  /** @param {Attempt} attempt */
+  remove(attempt) {
+    this.#attempts.delete(attempt);
+    if (this.#attempts.size > 0) return;
+    stopTimer(this.#timer);
+    this.#probing?.abort();
+  }
+
+  noteResponse() {
+    this.#heardAt = now();
+  }
+
+  /** @param {number} ms @param {Transport} transport */
+  #checkIn(ms, transport) {
+    stopTimer(this.#timer);
+    if (this.#attempts.size > 0) this.#timer = startTimer(() => this.#check(transport), ms);
+  }
+
+  /** @param {Transport} transport */
+  async #check(transport) {
+    const leftMs = this.#heardAt + QUIET_MS - now();
+    if (leftMs > 0) return this.#checkIn(leftMs, transport);
+    // A browser would hold the probe back until one of the calls has ended.
+    const hasNoConnection = environment.location && this.#attempts.size >= BROWSER_CONNECTIONS;
+    const other = hasNoConnection ? undefined : await this.#findBetter(transport);
+    if (!other) return this.#checkIn(OVERDUE_MS, transport);
+    this.#patience.noteDeparture();
+    this.#moveTo(other);
+    const error = new Error('The node is silent, while another one responds.');
+    for (const { leavesUntil, abandon } of this.#attempts) if (now() < leavesUntil) abandon?.(error);
+    return this.#attempts.clear();
+  }
+
+  /** Returns a node that responds, if this one does not. @param {Transport} transport */
+  async #findBetter(transport) {
+    const controller = (this.#probing = new AbortController());
+    const { signal } = controller;
+    const [began, patienceMs] = [now(), this.#patience.ms];
+    const probeMs = patienceMs + PROBE_EXTRA_MS;
+    const isSilent = () => !signal.aborted && this.#heardAt < began;
+    const request = prepare('GET', '/livez', { lane: 'urgent' });
+    const probe = (/** @type {string} */ url) => transport.send(url, request, probeMs / 1000, signal);
+    const timer = startTimer(() => controller.abort(), probeMs);
+    probe(this.#node).then(() => this.noteResponse(), () => {});
+    try {
+      await pause(OVERDUE_MS, signal);
+      if (!isSilent()) return undefined;
+      const askedAt = now();
+      // A proxy says 502 for a node that is down.
+      const ask = async (/** @type {string} */ url) => ((await probe(url)).status < 500 ? url : Promise.reject());
+      const other = await Promise.any(this.#others.map(ask)).catch(() => undefined);
+      // A slow link or a busy program delays both probes.
+      await pause(Math.max(began + patienceMs - now(), 2 * (now() - askedAt)), signal);
+      await nextTask(); // a busy program runs its timers before it reads
+      return isSilent() ? other : undefined;
+    } finally {
+      stopTimer(timer);
+      controller.abort();
+      if (this.#probing === controller) this.#probing = undefined;
+    }
+  }
+}
