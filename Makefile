@@ -10,7 +10,7 @@ MODULE = $(ROOM)
 
 TORTURES = processes once sale bookings unique schemas search limits fill locks desk holders calls undo moments power sim
 PYTHON_BENCHES = abuse change contention groups history_cost index_build lists overload postgres previous reads restart rolling sdk search standby streams tls undo year
-BENCHES = $(sort backup busy checks compare distance export page schemas static turns unique validator $(PYTHON_BENCHES))
+BENCHES = $(sort backup busy checks compare distance export failover page schemas static turns unique validator $(PYTHON_BENCHES))
 
 CORACLE = $(BUILD)/release/coracle
 # Most tests wait more than they compute.
@@ -349,6 +349,10 @@ $(PYTHON_BENCHES:%=bench-%): bench-%: build | setup-all
 
 bench-backup bench-export: bench-%: build | setup-all
 	$(BENCH_PYTHON) test/bench/bulk.py $(CORACLE) $* $(ARGS)
+
+bench-failover: build | setup-all
+	@sh cmake/setup.sh clients
+	$(BENCH_PYTHON) test/bench/client_failover.py $(CORACLE) $(ARGS)
 
 bench-schemas bench-unique: bench-%: build | setup-all
 	$(BENCH_PYTHON) test/bench/declarations.py $(CORACLE) $* $(ARGS)
