@@ -9,7 +9,7 @@ from typing import Any, Generic, TypeVar, overload
 
 from .arguments import Id, _function, _name, _positive, _seconds
 from .calls import _R, _Awaiting, _block, _Blocking, _call
-from .cluster import _Cluster
+from .cluster import _Cluster, _repeated_by_caller
 from .collection import AsyncCollection, Collection
 from .errors import Document
 from .jobs import AsyncQueue, Queue, _Queue
@@ -105,8 +105,12 @@ class Coracle(_Client[Lock, Queue], _Blocking):
             return self._send(*values, **options)
         return self._call_request(*values, **options)
 
-    async def _call_request(self, *values: Any, **options: Any) -> Reply:
-        return self.request(*values, **options)
+    async def _call_request(self, *values: Any, caller_repeats: bool = False, **options: Any) -> Reply:
+        earlier = _repeated_by_caller.set(values[:2] if caller_repeats else ())
+        try:
+            return self.request(*values, **options)
+        finally:
+            _repeated_by_caller.reset(earlier)
 
     def __enter__(self) -> Coracle:
         return self

@@ -10,6 +10,7 @@ import threading
 import time
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 from contextlib import suppress
+from contextvars import ContextVar
 from typing import Any, Literal, Protocol
 from weakref import WeakValueDictionary
 
@@ -30,6 +31,9 @@ _REDIRECTS = (301, 302, 303, 307, 308)
 _GREETING_SECONDS = 1  # A node that was never asked gets this long to show that it is alive.
 _PREDECESSOR = re.compile(r"\n(?i:coracle-predecessor): *([0-9a-f]{32})\b")
 _PREDECESSORS_MAX = 8
+
+# A program's replacement of request() takes no private option. So this has the method and path for `caller_repeats`.
+_repeated_by_caller: ContextVar[tuple[str, ...]] = ContextVar("coracle", default=())
 
 
 class _Transport(Protocol):
@@ -104,6 +108,7 @@ class _Cluster:
             method, path, body, headers=dict(headers or {}), retry=retry,
             retry_seconds=None if retry_seconds is None else _seconds("retry_seconds", retry_seconds),
             attempt_seconds=_timeout("attempt_seconds", attempt_seconds) if attempt_seconds else None,
+            caller_repeats=_repeated_by_caller.get() == (method, path),
         )
 
     def _send(

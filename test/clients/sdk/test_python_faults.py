@@ -112,6 +112,24 @@ def test_a_sorted_list_gives_each_document_once(db, name):
     assert list(db[name].list(sort="n", limit=1, fields=["n", *(f"f{n}" for n in range(63))])) == [{"n": 0}]
 
 
+def test_a_client_whose_request_is_replaced_leaves_a_silent_node(cluster, proxy, name):
+    with Coracle([proxy.url, cluster.leader.url], attempt_seconds=60) as db:
+        errors, request = [], db.request
+
+        def trace(*values, **named):
+            try:
+                return request(*values, **named)
+            except Unavailable as error:
+                errors.append(str(error))
+                raise
+
+        db.request = trace
+        db[name].put("a", {})
+        proxy.cut()
+        assert db[name].claim({"id": "a"}, {"n": 1})[0] == {"id": "a", "n": 1}
+        assert "is silent" in errors[0]
+
+
 def test_the_batches_of_an_import_share_a_change_id(db, name):
     preferences, request = [], db.request
     db.request = lambda *values, **named: preferences.append(named["headers"]["Prefer"]) or request(*values, **named)

@@ -63,7 +63,9 @@ def test_a_host_that_drops_packets_is_left(patient, cluster):
         client.request("GET", "/")
         proxy.shutdown()
         proxy.socket.listen(0)
-        with socket.create_connection(proxy.server_address):
+        with socket.socket() as filler:
+            filler.setblocking(False)  # fetch() may have filled the queue already.
+            filler.connect_ex(proxy.server_address)
             assert client.request("GET", "/") == 200
 
 
