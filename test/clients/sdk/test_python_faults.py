@@ -119,7 +119,7 @@ def test_a_client_whose_request_is_replaced_leaves_a_silent_node(cluster, proxy,
         def trace(*values, **named):
             try:
                 return request(*values, **named)
-            except Unavailable as error:
+            except CoracleError as error:
                 errors.append(str(error))
                 raise
 
