@@ -152,24 +152,8 @@ export class Nodes {
     return true;
   }
 
-  /** Makes one attempt. It ends early if the node turns out to be silent before the time `leavesUntil`.
-   *  @param {Transport} transport @param {string} node @param {Prepared} request
-   *  @param {{attemptSeconds: number, signal?: AbortSignal}} limits @param {number} leavesUntil */
-  async send(transport, node, request, { attemptSeconds, signal }, leavesUntil) {
-    const monitor = this.#monitorOf(node);
-    const attempt = { leavesUntil };
-    monitor?.add(attempt, transport);
-    try {
-      const response = await transport.send(node, request, attemptSeconds, signal, attempt);
-      monitor?.noteResponse();
-      return response;
-    } finally {
-      monitor?.remove(attempt);
-    }
-  }
-
   /** Returns nothing if there is no other node to turn to. @param {string} node */
-  #monitorOf(node) {
+  monitorOf(node) {
     if (!this.#monitors.has(node)) {
       const others = this.#urls.filter((url) => url !== node);
       const moveTo = (/** @type {string} */ other) => {

@@ -31,7 +31,7 @@ import { environment, newId } from './time.js';
 /** @typedef {{status: number, headers: Headers, text: string}} Received */
 
 /** The transport sets `abandon`, which makes the attempt fail. A signal for each attempt would cost more.
- *  @typedef {{leavesUntil: number, abandon?: (cause: Error) => void}} Attempt */
+ *  @typedef {{index: number, leavesUntil: number, abandon?: (cause: Error) => void}} Attempt */
 
 /** `send` makes one attempt. It rejects with `NoResponse`, also after an abort.
  *  @typedef {object} Transport

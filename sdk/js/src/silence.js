@@ -2,7 +2,7 @@
 // wait a whole attempt. docs/internals/clients.md has the rules.
 
 import { prepare } from './request.js';
-import { environment, nextTask, now, pause, startTimer, stopTimer } from './time.js';
+import { environment, isNodeJs, nextTask, now, pause, startTimer, stopTimer } from './time.js';
 
 /** @import { Attempt, Transport } from './request.js' */
 
@@ -35,10 +35,12 @@ export class Monitor {
   #others;
   #patience;
   #moveTo;
-  /** @type {Set<Attempt>} */
-  #attempts = new Set();
+  /** Each knows its index. A Set would cost a pipelined call much of its time. @type {Attempt[]} */
+  #attempts = [];
   #heardAt = -Infinity;
-  /** @type {ReturnType<typeof setTimeout> | undefined} */
+  #busySince = 0;
+  #timerAt = -Infinity;
+  /** @type {any} */
   #timer;
   /** @type {AbortController | undefined} */
   #probing;
@@ -52,16 +54,24 @@ export class Monitor {
     this.#moveTo = moveTo;
   }
 
-  /** @param {Attempt} attempt @param {Transport} transport */
-  add(attempt, transport) {
-    if (this.#attempts.add(attempt).size === 1) this.#checkIn(OVERDUE_MS, transport);
+  /** Returns a new attempt. It is abandoned if the node turns out to be silent before the time `leavesUntil`.
+   *  @param {Transport} transport @param {number} leavesUntil @returns {Attempt} */
+  add(transport, leavesUntil) {
+    const attempt = { index: this.#attempts.length, leavesUntil, abandon: undefined };
+    if (this.#attempts.push(attempt) > 1) return attempt;
+    this.#busySince = now();
+    if (!isNodeJs || this.#timerAt <= this.#busySince) this.#checkIn(OVERDUE_MS, transport);
+    return attempt;
   }
 
-  /** @param {Attempt} attempt */
+  /** @param {Attempt | undefined} attempt */
   remove(attempt) {
-    this.#attempts.delete(attempt);
-    if (this.#attempts.size > 0) return;
-    stopTimer(this.#timer);
+    if (!attempt || this.#attempts[attempt.index] !== attempt) return;
+    const last = /** @type {Attempt} */ (this.#attempts.pop());
+    if (last !== attempt) this.#attempts[(last.index = attempt.index)] = last;
+    if (this.#attempts.length > 0) return;
+    // A timer for each call is costly. But only in Node.js can one run on without keeping the program alive.
+    if (!isNodeJs) stopTimer(this.#timer);
     this.#probing?.abort();
   }
 
@@ -71,23 +81,28 @@ export class Monitor {
 
   /** @param {number} ms @param {Transport} transport */
   #checkIn(ms, transport) {
+    if (this.#attempts.length === 0) return;
     stopTimer(this.#timer);
-    if (this.#attempts.size > 0) this.#timer = startTimer(() => this.#check(transport), ms);
+    this.#timerAt = now() + ms;
+    this.#timer = startTimer(() => this.#check(transport), ms);
+    this.#timer.unref?.();
   }
 
   /** @param {Transport} transport */
   async #check(transport) {
-    const leftMs = this.#heardAt + QUIET_MS - now();
+    this.#timerAt = -Infinity;
+    if (this.#attempts.length === 0) return undefined;
+    const leftMs = Math.max(this.#busySince + OVERDUE_MS, this.#heardAt + QUIET_MS) - now();
     if (leftMs > 0) return this.#checkIn(leftMs, transport);
     // A browser would hold the probe back until one of the calls has ended.
-    const hasNoConnection = environment.location && this.#attempts.size >= BROWSER_CONNECTIONS;
+    const hasNoConnection = environment.location && this.#attempts.length >= BROWSER_CONNECTIONS;
     const other = hasNoConnection ? undefined : await this.#findBetter(transport);
     if (!other) return this.#checkIn(OVERDUE_MS, transport);
     this.#patience.noteDeparture();
     this.#moveTo(other);
     const error = new Error('The node is silent, while another one responds.');
-    for (const { leavesUntil, abandon } of this.#attempts) if (now() < leavesUntil) abandon?.(error);
-    return this.#attempts.clear();
+    for (const { leavesUntil, abandon } of this.#attempts.splice(0)) if (now() < leavesUntil) abandon?.(error);
+    return undefined;
   }
 
   /** Returns a node that responds, if this one does not. @param {Transport} transport */
