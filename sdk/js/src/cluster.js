@@ -128,15 +128,15 @@ export class Cluster {
         limits.signal?.throwIfAborted();
         const node = this.#nodes.choose(request);
         const monitor = this.#nodes.monitorOf(node);
-        const attempt = monitor?.add(transport, leavesUntil);
+        const attempt = monitor.add(transport, leavesUntil);
         try {
           const response = await transport.send(node, request, limits.attemptSeconds, limits.signal, attempt);
-          monitor?.noteResponse();
-          monitor?.remove(attempt);
+          monitor.noteResponse();
+          monitor.remove(attempt);
           if (response.status < 500) this.#nodes.noteResponse(transport, node, request, response);
           return this.#replyOf(response, node, request, isRaw);
         } catch (error) {
-          monitor?.remove(attempt);
+          monitor.remove(attempt);
           failures ??= new Failures();
           await this.#beforeRetry(error, failures, node, request, limits, began);
         }

@@ -46,7 +46,7 @@ export function warnOfPlainHttp(nodes) {
 export class Nodes {
   #urls;
   #turn = 0;
-  /** @type {Map<string, Monitor | undefined>} */
+  /** @type {Map<string, Monitor>} */
   #monitors = new Map();
   #patience = new Patience();
   /** Followers redirect to a silent leader until they have elected another, so it is avoided for a while. */
@@ -152,17 +152,18 @@ export class Nodes {
     return true;
   }
 
-  /** Returns nothing if there is no other node to turn to. @param {string} node */
+  /** @param {string} node */
   monitorOf(node) {
-    if (!this.#monitors.has(node)) {
+    let monitor = this.#monitors.get(node);
+    if (!monitor) {
       const others = this.#urls.filter((url) => url !== node);
       const moveTo = (/** @type {string} */ other) => {
         this.#detour = { from: node, to: other, until: now() + DETOUR_MS };
         if (this.current === node) this.current = other;
         this.leave(node);
       };
-      this.#monitors.set(node, others.length > 0 ? new Monitor(node, others, this.#patience, moveTo) : undefined);
+      this.#monitors.set(node, (monitor = new Monitor(node, others, this.#patience, moveTo)));
     }
-    return this.#monitors.get(node);
+    return monitor;
   }
 }

@@ -55,8 +55,9 @@ export class Monitor {
   }
 
   /** Returns a new attempt. It is abandoned if the node turns out to be silent before the time `leavesUntil`.
-   *  @param {Transport} transport @param {number} leavesUntil @returns {Attempt} */
+   *  @param {Transport} transport @param {number} leavesUntil @returns {Attempt | undefined} */
   add(transport, leavesUntil) {
+    if (this.#others.length === 0) return undefined; // there is no node to turn to
     const attempt = { index: this.#attempts.length, leavesUntil, abandon: undefined };
     if (this.#attempts.push(attempt) > 1) return attempt;
     this.#busySince = now();
