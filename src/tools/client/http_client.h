@@ -75,6 +75,11 @@ struct http_client *http_client_new(const char *ca);
 /* Gives up a request that is under way. NULL is fine. */
 void http_client_free(struct http_client *);
 
+/* While a request is overdue, `is_silent` is called now and then with the time that the request has left. If
+ * it returns true, the request ends without a reply. NULL ends the watching. */
+void http_client_watch(struct http_client *, bool (*is_silent)(void *context, uint64_t left_ms),
+                       void *context);
+
 /* Begins a request, giving up one that is under way. `call` and everything it points to must live until the
  * reply is there. `reply` is emptied, and complete when http_client_turn() returns true. */
 void http_client_start(struct http_client *, const struct http_client_call *call,
