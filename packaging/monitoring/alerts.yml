@@ -68,7 +68,7 @@ groups:
       - alert: CoracleNeedsAttention
         expr: |
           coracle_findings{severity="warning",
-            code!~"out_of_contact|link_broken|stands_still|catching_up|standby_behind|secret_differs|backup_old|disk_(full|nearly_full|hangs)"}
+            code!~"out_of_contact|link_broken|stands_still|catching_up|standby_behind|secret_differs|backup_old|disk_(full|nearly_full|hangs)|no_space_for_snapshot"}
         for: 15m
         labels:
           severity: warning
@@ -205,6 +205,15 @@ groups:
         annotations:
           summary: "The disk of {{ $labels.instance }} has {{ $value | humanizePercentage }} left"
           description: "Free some space: a node whose disk is full rejects writes."
+
+      - alert: CoracleNoSpaceForSnapshot
+        expr: coracle_findings{code="no_space_for_snapshot"} > 0
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: "No snapshot fits on the disk of {{ $labels.instance }}"
+          description: "The log grows until the disk is full. coracle status says how much space to add, or how much to delete."
 
       - alert: CoracleDiskHangs
         expr: coracle_disk_hangs == 1

@@ -40,6 +40,21 @@ enum storage_condition {
   STORAGE_UNKNOWN,          /* another node has not reported it */
 };
 
+/* The space that a data directory takes, and has left. */
+struct disk_space {
+  bool is_measured;          /* free_bytes and disposable_bytes are known */
+  bool is_blocked;           /* a write waits for space, and so does all that comes after it */
+  bool has_spare;            /* the next segment is allocated */
+  uint64_t free_bytes;       /* of the file system */
+  uint64_t disposable_bytes; /* of the history and other files that a new snapshot may delete to fit */
+  uint64_t snapshot_index;   /* of the snapshot in force */
+  uint64_t segment_bytes;    /* of one segment */
+  uint64_t closed_bytes;     /* of the segments that this snapshot needs, without the current one */
+  uint64_t closed_index;     /* of the last entry in those */
+  uint64_t unwritten_bytes;  /* that the current segment can still take */
+  uint64_t appended_bytes;   /* to the log by this process */
+};
+
 /* The part of a forget that the disk has left undone. The node then asks it again. */
 enum forget_remainder {
   FORGET_REMAINDER_NONE,

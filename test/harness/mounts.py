@@ -117,6 +117,10 @@ class Tmpfs(Mount):
     def mount(self):
         command("mount", "-t", "tmpfs", "-o", f"size={self.megabytes}m", "tmpfs", self.point)
 
+    def grow(self, megabytes):
+        self.megabytes += megabytes
+        command("mount", "-o", f"remount,size={self.megabytes}m", self.point)
+
     @property
     def free_bytes(self):
         return shutil.disk_usage(self.point).free

@@ -237,6 +237,11 @@ void fake_files_copy_on_write(struct fake_files *f) {
   f->copies_on_write = true;
 }
 
+uint64_t fake_files_left(const struct fake_files *f) {
+  if (f->room_bytes == UINT64_MAX) return UINT64_C(1) << 40;
+  return f->room_bytes - smaller_of(f->room_bytes, fake_files_used(f));
+}
+
 static bool has_room(const struct fake_files *f, size_t blocks) {
   return f->room_bytes == UINT64_MAX ||
          (uint64_t)blocks * FAKE_BLOCK_BYTES + fake_files_used(f) <= f->room_bytes;

@@ -374,6 +374,9 @@ void world_disk_feed(struct world *w, int node) {
     feed_load(w, node);
     return;
   }
+  struct disk_space space = disk_get_space(disk->directory.writer);
+  space.free_bytes = fake_files_left(disk->directory.files);
+  node_set_disk_space(w->processes[node].node, &space);
   if (disk->full != disk->full_told) {
     disk->full_told = disk->full;
     process_step(w, node, (struct node_event){.type = NODE_STORAGE, .full = disk->full});

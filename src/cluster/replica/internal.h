@@ -102,6 +102,7 @@ struct snapshots {
   uint64_t own_written;                      /* TO_STORE: bytes given to storage */
   bool own_shortens_log;                     /* short_log_bytes was set when the image was taken */
   uint64_t short_log_bytes;                  /* see replica_shorten_log() */
+  bool frees_disk;                           /* see replica_compact_for_disk() */
   uint64_t refused_log_bytes; /* length of the log when there was no room for an image; 0: there is room */
   uint64_t refused_ms;        /* when that was */
   uint64_t memory_bytes;     /* limit of what a snapshot would take out of the log, and of what images keep */

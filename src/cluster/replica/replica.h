@@ -93,6 +93,10 @@ bool replica_store_image(struct replica *, struct coracle_raft_persist *);
  * retry every few seconds. Returns false for such a retry, and if the image was given up already. */
 bool replica_image_refused(struct replica *);
 void replica_storage_has_room(struct replica *);
+/* While this is set, a snapshot is due however short the log is, and a refused one is retried. */
+void replica_compact_for_disk(struct replica *, bool is_wanted);
+/* The length that an image of the store would have now. */
+uint64_t replica_image_bytes(const struct replica *);
 /* A forget makes the replica take a snapshot, which keeps no entry from before the forget. This returns true
  * once it has that snapshot or a later one, or if there was no forget. */
 bool replica_snapshot_covers_forget(const struct replica *);

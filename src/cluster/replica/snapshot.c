@@ -121,6 +121,10 @@ static uint64_t image_bytes(const struct store *store) {
          IMAGE_KEY_BYTES * store_idempotency_key_count(store);
 }
 
+uint64_t replica_image_bytes(const struct replica *r) {
+  return image_bytes(r->store);
+}
+
 uint64_t replica_shrunk_bytes(const struct replica *r) {
   const uint64_t before = coracle_raft_snapshot(r->raft)->bytes, now = image_bytes(r->store);
   /* In memory, small documents take half as much again as in an image. */
@@ -255,7 +259,7 @@ bool snapshots_are_due(const struct replica *r) {
    * another is tried whenever one asks, though there was no room for the last. */
   const bool log_must_go = r->evicted.unreadable_index > coracle_raft_snapshot(r->raft)->index ||
                            !replica_snapshot_covers_forget(r) ||
-                           replica_discarded_index(r) != s->discard_index;
+                           replica_discarded_index(r) != s->discard_index || s->frees_disk;
   const bool may_have_space = s->refused_log_bytes == 0 || r->now_ms >= s->refused_ms + REFUSED_AGAIN_MS;
   if (!s->wanted && !(may_have_space && (log_must_go || follower_awaits_image(r)))) {
     coracle_raft_status(r->raft, 0, &status);
@@ -333,7 +337,8 @@ bool replica_image_refused(struct replica *r) {
   struct coracle_raft_status status;
   /* If storage got nothing of the newest image yet, it has refused another one. */
   if (s->own != OWN_TO_STORE || s->own_written == 0) return false;
-  const bool is_retry = replica_forget_lacks_space(r) || (s->refused_log_bytes > 0 && s->is_owed);
+  const bool is_retry =
+      replica_forget_lacks_space(r) || (s->refused_log_bytes > 0 && (s->is_owed || s->frees_disk));
   coracle_raft_status(r->raft, 0, &status);
   s->refused_log_bytes = status.log_bytes;
   s->refused_ms = r->now_ms;
@@ -343,6 +348,10 @@ bool replica_image_refused(struct replica *r) {
 
 void replica_storage_has_room(struct replica *r) {
   r->snapshots.refused_log_bytes = 0;
+}
+
+void replica_compact_for_disk(struct replica *r, bool is_wanted) {
+  r->snapshots.frees_disk = is_wanted;
 }
 
 bool replica_forget_lacks_space(const struct replica *r) {

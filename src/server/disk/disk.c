@@ -437,6 +437,7 @@ int disk_write(struct disk *disk, struct batch *batch, struct disk_fault *fault)
   if (error == CORACLE_EFULL && log_give_up_spare(disk->log)) error = write_steps(disk, batch, fault);
   if (error == 0) disk->step = 0;
   if (error == CORACLE_EFULL) note_gap(disk);
+  disk->is_blocked = error == CORACLE_EFULL;
   return error;
 }
 
@@ -450,6 +451,28 @@ enum forget_remainder disk_forget_remainder(struct disk *disk) {
   const enum forget_remainder remainder = disk->forget_remainder;
   disk->forget_remainder = FORGET_REMAINDER_NONE;
   return remainder;
+}
+
+struct disk_space disk_get_space(const struct disk *disk) {
+  const struct log *log = disk->log;
+  const struct history_keeper *h = &disk->history;
+  if (log->segments_n == 0) return (struct disk_space){0};
+  const uint64_t segment_bytes = log->options.segment_bytes;
+  const size_t trailing = log_needless(log, disk->snapshot);
+  const struct history_file *open_notes = h->notes.n > 0 ? queue_at(&h->notes, h->notes.n - 1) : NULL;
+  const uint64_t history_bytes = h->bytes + h->garbage_bytes - (open_notes != NULL ? open_notes->bytes : 0);
+  return (struct disk_space){
+      .is_measured = disk->removable == 0, /* until then the former snapshot is in no account */
+      .is_blocked = disk->is_blocked,
+      .has_spare = log->spare >= 0,
+      .disposable_bytes = history_bytes + disk->removed_bytes + trailing * segment_bytes +
+                          (disk->writer != NULL ? disk->writer->snapshot.bytes : 0),
+      .snapshot_index = disk->snapshot,
+      .segment_bytes = segment_bytes,
+      .closed_bytes = (log->segments_n - 1 - trailing) * segment_bytes,
+      .closed_index = log->header.last_index,
+      .unwritten_bytes = disk->is_blocked || log->roll ? 0 : log->header.bytes - log->end,
+      .appended_bytes = log->appended_bytes};
 }
 
 size_t disk_parts(const struct disk *disk, char names[DISK_PARTS_MAX][FILES_NAME_BYTES_MAX]) {

@@ -204,6 +204,8 @@ MUST_CHECK int disk_tidy(struct disk *, struct disk_fault *);
  * megabytes. Each call releases about `bytes`, and *is_done tells whether disk_tidy() has nothing more to do.
  */
 MUST_CHECK int disk_tidy_step(struct disk *, uint64_t bytes, bool *is_done, struct disk_fault *);
+/* Makes no system call, so the caller fills in free_bytes. */
+struct disk_space disk_get_space(const struct disk *);
 /* Names files that a start would need, relative to the directory: the segment that is written now, the meta
  * files, and the snapshot or its folder. Returns how many; 0 until there is a segment. */
 enum { DISK_PARTS_MAX = 4 };

@@ -228,6 +228,7 @@ struct log {
   uint64_t zeroed;      /* something was written up to here, if only zeros */
   uint64_t chain;       /* header checksum of the frame before */
   uint64_t dirty_bytes; /* from `end` on may not be zero: a write found no room */
+  uint64_t appended_bytes; /* of all frames that this process has written */
   bool roll;            /* the next frame goes to a new segment */
 
   int spare; /* -1: there is none */
@@ -496,6 +497,7 @@ struct disk {
   struct snapshot_writer *writer;         /* owned; NULL: no image is under way */
   uint64_t refused_index;                 /* of an own image there was no room for; 0: none */
   bool image_refused;                     /* to be told by disk_image_refused() */
+  bool is_blocked;                        /* the last disk_write() found no space */
   uint64_t forget_index;                  /* of the last forget that was begun; 0: none */
   enum forget_remainder forget_remainder; /* to be told by disk_forget_remainder() */
   uint64_t hidden_sightings;              /* so many steps of that forget have found hidden files */

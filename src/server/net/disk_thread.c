@@ -79,6 +79,7 @@ struct disk_thread {
   const char *look_at;       /* how much room there is at this path; NULL: nobody asks. The caller's */
   uint64_t disk_bytes, disk_free_bytes;
   struct history_measures history; /* only the thread changes it */
+  struct disk_space space;         /* likewise */
   int lock;  /* the directory's, from data_dir_open(); the caller's */
   bool gone; /* the directory is */
   struct histogram writes;
@@ -92,6 +93,7 @@ struct disk_thread {
   /* The thread's. */
   struct disk *disk; /* the caller's */
   struct log log;
+  const char *path;      /* of the directory, from the first look on */
   struct batch *writing; /* owned */
   size_t untidied_bytes; /* written since it last tidied */
   bool tidy_due;
@@ -128,7 +130,34 @@ static void heed_failure(struct disk_thread *t, const struct disk_fault *fault) 
   uv_async_send(&t->news);
 }
 
+/* Space that is kept for the superuser does not count. */
+static void measure_file_system(struct disk_thread *t) {
+  struct statvfs room;
+  if (t->path == NULL || statvfs(t->path, &room) != 0) return;
+  uv_mutex_lock(&t->mutex);
+  t->disk_bytes = (uint64_t)room.f_blocks * room.f_frsize;
+  t->disk_free_bytes = (uint64_t)room.f_bavail * room.f_frsize;
+  uv_mutex_unlock(&t->mutex);
+}
+
+/* The log can take several segments between two looks. So the file system is also measured whenever files
+ * have come or gone. */
+static void update_space(struct disk_thread *t) {
+  struct disk_space space = disk_get_space(t->disk);
+  space.is_measured = space.is_measured && t->disk_bytes > 0;
+  const bool has_changed =
+      space.is_measured != t->space.is_measured || space.has_spare != t->space.has_spare ||
+      space.closed_bytes != t->space.closed_bytes || space.disposable_bytes != t->space.disposable_bytes;
+  if (has_changed) measure_file_system(t);
+  space.free_bytes = t->disk_free_bytes;
+  uv_mutex_lock(&t->mutex);
+  t->space = space;
+  uv_mutex_unlock(&t->mutex);
+  if (has_changed) uv_async_send(&t->news);
+}
+
 static void set_full(struct disk_thread *t, bool full, const struct disk_fault *why) {
+  update_space(t);
   uv_mutex_lock(&t->mutex);
   const bool changed = t->full != full;
   t->full = full;
@@ -207,28 +236,25 @@ static void maintain_history(struct disk_thread *t, const struct disk_sample *sa
   uv_mutex_unlock(&t->mutex);
 }
 
-/* Finds out how much room there is, and whether the directory is, if the loop has asked. Room that is kept
- * for the superuser does not count. */
+/* Finds out how much room there is, and whether the directory is, if the loop has asked. */
 static void look_at_room(struct disk_thread *t) {
-  struct statvfs room;
   uv_mutex_lock(&t->mutex);
   const char *path = t->look_at;
   t->look_at = NULL;
   uv_mutex_unlock(&t->mutex);
   if (path == NULL) return;
   look_at_folder(t, path);
+  t->path = path;
+  measure_file_system(t);
   char notes[FILES_NAME_BYTES_MAX];
   struct disk_sample sample = {.now_ms = shell_now_ms(),
                                .wall_ms = shell_wall_ms(),
+                               .bytes = t->disk_bytes,
+                               .free_bytes = t->disk_free_bytes,
                                .lacks_notes = t->misses == 0 && disk_notes_name(t->disk, notes) &&
                                               is_missing(path, notes)};
-  if (statvfs(path, &room) == 0) {
-    uv_mutex_lock(&t->mutex);
-    t->disk_bytes = sample.bytes = (uint64_t)room.f_blocks * room.f_frsize;
-    t->disk_free_bytes = sample.free_bytes = (uint64_t)room.f_bavail * room.f_frsize;
-    uv_mutex_unlock(&t->mutex);
-  }
   if (!t->forgets) maintain_history(t, &sample);
+  update_space(t);
   uv_async_send(&t->news);
 }
 
@@ -285,6 +311,7 @@ static bool write_batch(struct disk_thread *t) {
   }
 
   t->written_ns = uv_hrtime();
+  update_space(t);
   uv_mutex_lock(&t->mutex);
   t->persisted = batch_sequence(t->writing);
   histogram_add(&t->writes, took_us, 1);
@@ -294,6 +321,9 @@ static bool write_batch(struct disk_thread *t) {
   uv_mutex_unlock(&t->mutex);
   uv_async_send(&t->news);
   t->untidied_bytes += batch_bytes(t->writing);
+  /* If this segment is the last that fits, the node must learn it before more writes use up the reserve. */
+  const bool may_be_full = !t->space.has_spare && t->space.free_bytes < t->space.segment_bytes;
+  if (t->space.is_measured && may_be_full && !t->full) t->untidied_bytes += UNTIDIED_BYTES_MAX;
   t->tidy_due = true;
   batch_clear(t->writing);
   return true;
@@ -466,6 +496,7 @@ static void on_news(uv_async_t *async) {
                                  .disk_bytes = t->disk_bytes,
                                  .disk_free_bytes = t->disk_free_bytes,
                                  .history = t->history,
+                                 .space = t->space,
                                  .has_loaded = t->has_loaded,
                                  .loaded = slice_of_bytes(&loaded),
                                  .gone = t->gone,

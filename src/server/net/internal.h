@@ -198,6 +198,7 @@ struct disk_news {
   const struct histogram *writes;         /* how long each batch took, with its sync; valid during the call */
   uint64_t disk_bytes, disk_free_bytes;   /* of the file system, found by disk_thread_look(); 0: not known */
   struct history_measures history;        /* found by disk_thread_look() too */
+  struct disk_space space;                /* as of the last batch, or later */
   bool has_loaded;                        /* disk_thread_load() is done; told once */
   struct slice loaded;                    /* then: for disk_loaded_entries(); valid during the call */
   bool gone;  /* the path that disk_thread_look() was given leads elsewhere now, or nowhere */

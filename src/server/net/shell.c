@@ -58,6 +58,7 @@ static void on_disk_news(void *argument, const struct disk_news *news) {
   shell->measures.history = news->history;
   shell->measures.disk_bytes = news->disk_bytes;
   shell->measures.disk_free_bytes = news->disk_free_bytes;
+  if (!shell->exiting) node_set_disk_space(shell->node, &news->space);
 
   if (news->persisted != shell->persisted) {
     shell->persisted = news->persisted;

@@ -8,6 +8,7 @@
  *   view.c         the node as the HTTP endpoints see it, with the reasons why it takes no writes
  *   resources.c    shortages of memory, disk space and processor time
  *   capacity.c     how far unique indexes may grow, and the wait for memory
+ *   disk_space.c   early snapshots on a tight disk, and the reserve of a full one
  *   integrity.c    stops a node whose data differs from the leader's, or is gone
  *   fencing.c      stops a cluster that a recovered one has replaced
  *   unique_steps.c the leader advances the check of a unique index
@@ -259,6 +260,11 @@ struct node {
   struct forget forget;
   struct fencing fencing;
   struct capacity capacity;
+  struct disk_space disk_space;
+  struct full_follower {
+    uint64_t id, term;       /* id 0: the member at this position is not full */
+    uint64_t appended_bytes; /* of this leader's disk_space, when it learned of that */
+  } full_followers[CORACLE_RAFT_MEMBERS_MAX];
   struct index_shortages {
     struct index_shortage *all; /* owned; in the order of their names */
     size_t n, capacity;
@@ -285,11 +291,18 @@ struct node {
   uint64_t texts_index, texts_term;   /* of the configuration entry that they were made from */
   char disk_full[SENTENCE_BYTES_MAX]; /* sentences for clients */
   char memory_short[SENTENCE_BYTES_MAX];
+  char snapshot_advice[SENTENCE_BYTES_MAX / 2], disk_advice[SENTENCE_BYTES_MAX];
 };
 
 static inline void node_status(const struct node *node, struct coracle_raft_status *status) {
   coracle_raft_status(replica_raft(node->replica), node->outbox.now_ms, status);
 }
+
+/* disk_space.c */
+/* Whether a snapshot fits and frees space, on a disk that is full or will soon have no space for one. */
+bool disk_space_wants_snapshot(const struct node *);
+/* Adds the reserve and the advice to a view that has its members and refusals. */
+void disk_space_fill_view(struct node *, const struct coracle_raft_status *, struct api_view *);
 
 /* node.c */
 /* Lets the node end in order, as SIGTERM does. */

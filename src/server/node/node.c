@@ -342,7 +342,7 @@ static void tick(struct node *node) {
   integrity_exit_if_directory_gone(node);
   replica_expire_reads(node->replica, now_ms);
   if (now_ms >= replica_expiry_wakeup_ms(node->replica)) {
-    /* Deletions make room in memory, but none on a disk that is full. */
+    /* Expiry must not use up the reserve of a full disk, which the operator needs for deletes. */
     const struct api_view *view = node_view(node);
     if (view->has_reserve)
       replica_expire_tokens(node->replica, now_ms);
@@ -360,6 +360,7 @@ void node_step(struct node *node, const struct node_event *event) {
   struct join_situation situation;
   struct peers_event heard;
   const bool begins = !node->in_turn;
+  if (begins) replica_compact_for_disk(node->replica, disk_space_wants_snapshot(node));
   /* Everything that the turn before has done has left by now, so nothing waits for this. */
   if (begins && node->member) replica_begin_turn(node->replica);
   node->in_turn = true;

@@ -186,4 +186,7 @@ size_t node_turn_units(const struct node *);
 /* Returns true if the next NODE_MEMORY should come soon, even if the size of the process stays the same. */
 bool node_wants_measurement(const struct node *);
 
+/* Gives the newest numbers of the disk. The node acts on them in its next turn. */
+void node_set_disk_space(struct node *, const struct disk_space *);
+
 #endif

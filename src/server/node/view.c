@@ -271,6 +271,7 @@ const struct api_view *node_view(struct node *node) {
   view->report.may_fail = voters_may_fail(view);
   view->report.writes_stalled = voters_fault(node, view);
   if (raft->role == CORACLE_RAFT_LEADER) fill_refusals(node, view, &situation);
+  disk_space_fill_view(node, raft, view);
   fencing_fill_view(node, view);
 
   struct progress *progress = &node->progress;

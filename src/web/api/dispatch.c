@@ -22,7 +22,7 @@
 /* Rejects the write if this leader cannot accept it now. */
 static bool leader_accepts_write(struct exchange *x) {
   struct error error;
-  if (leader_can_write(x->view, &error)) return true;
+  if (write_is_accepted(x, &error)) return true;
   /* A leaked token must be revocable even when the disk is full. */
   if (x->view->has_reserve && x->route->need == NEED_MANAGE) return true;
   /* A request with an idempotency key may be a retry of a write that succeeded before the disk was full. The
@@ -280,8 +280,8 @@ enum api_action api_request(struct api *api, const struct api_view *view, struct
     if (!require_leader(&x, &action)) return action;
     if (will_accept_writes_soon(view) && try_wait_for_leader(&x, &action)) return action;
     if (access == ACCESS_ASK_LEADER) break;
-    if (!leader_accepts_write(&x)) return API_RESPONDED;
     write_note_origin(&x);
+    if (!leader_accepts_write(&x)) return API_RESPONDED;
     if ((request->body.n > 0 || !(route->flags & ROUTE_OPTIONAL_BODY)) && !content_check_type(&x))
       return API_RESPONDED;
     if (route->body_types != NULL && request->body.n > BODY_SMALL_BYTES) return large_body_begin(&x);

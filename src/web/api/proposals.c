@@ -37,11 +37,18 @@ uint64_t write_store_growth_bytes(const struct exchange *x, const struct command
   return command->body.n > replaced ? names + command->body.n - replaced : least;
 }
 
+static bool is_stopped_by_disk(const struct exchange *x) {
+  if (x->view->disk_full == NULL) return false;
+  if (x->route == NULL || (x->route->flags & ROUTE_DELETES) == 0) return true;
+  return x->call->write_origin.kind == ORIGIN_DROP ? !x->view->has_drop_reserve
+                                                   : !x->view->has_delete_reserve;
+}
+
 /* The leader checks the limits before it proposes. They cannot be checked when the write is applied, because
  * all nodes must apply it in the same way, whatever their own limits. Pending writes count as if they all
  * succeed, so the limit is approximate. */
 bool write_has_space(const struct exchange *x, uint64_t growth_bytes) {
-  if (x->view->disk_full != NULL || (x->view->memory_short != NULL && growth_bytes > 0)) return false;
+  if (is_stopped_by_disk(x) || (x->view->memory_short != NULL && growth_bytes > 0)) return false;
   const uint64_t bytes = store_bytes(replica_store(x->replica)) + replica_pending_bytes(x->replica);
   const uint64_t limit = x->api->data_bytes_max;
   return growth_bytes == 0 || limit == 0 || (bytes <= limit && growth_bytes <= limit - bytes);
@@ -53,7 +60,9 @@ static bool sees_total_size(const struct exchange *x) {
 }
 
 void write_explain_no_space(const struct exchange *x, uint64_t growth_bytes, struct error *error) {
-  if (x->view->disk_full != NULL)
+  if (is_stopped_by_disk(x) && x->view->disk_advice != NULL && sees_total_size(x))
+    error_set(error, PROBLEM_DISK_FULL, "%s %s", x->view->disk_full, x->view->disk_advice);
+  else if (is_stopped_by_disk(x))
     error_set(error, PROBLEM_DISK_FULL, "%s", x->view->disk_full);
   else if (x->view->memory_short != NULL && store_is_busy(replica_store(x->replica)))
     error_set(error, PROBLEM_BUSY,
@@ -74,6 +83,14 @@ void write_explain_no_space(const struct exchange *x, uint64_t growth_bytes, str
               " (--max-data-bytes); delete some documents, or raise the limit.",
               store_bytes(replica_store(x->replica)) + replica_pending_bytes(x->replica) + growth_bytes,
               x->api->data_bytes_max);
+}
+
+bool write_is_accepted(const struct exchange *x, struct error *error) {
+  if (leader_can_write(x->view, error)) return true;
+  if (error->problem != PROBLEM_DISK_FULL) return false;
+  if (!is_stopped_by_disk(x)) return true;
+  write_explain_no_space(x, 0, error);
+  return false;
 }
 
 bool write_require_space(const struct exchange *x, uint64_t growth_bytes) {

@@ -148,6 +148,8 @@ struct api_view {
   bool forget_keeps_history;   /* the disk could not delete all of the history */
   bool forget_finds_hidden;    /* the data directory has hidden files that may be deleted ones */
 
+  const char *snapshot_advice; /* how much to add or delete, if this node cannot compact its log; or NULL */
+
   /* These fields say whether the leader accepts writes. Each string is an error message, or else NULL. */
   bool committed_own_term;    /* the leader has committed an entry of its term, so it may serve */
   bool is_transferring;       /* leadership is being transferred, so writes wait */
@@ -155,6 +157,9 @@ struct api_view {
   bool writes_resume_soon;    /* `writes_stopped` is set, but is expected to clear shortly */
   const char *disk_full;      /* set if the leader's disk, or too many voters' disks, are full */
   bool has_reserve;           /* the disk is full, but reserved space still allows access token changes */
+  bool has_drop_reserve;      /* it also allows drops of collections */
+  bool has_delete_reserve;    /* it also allows deletes of documents */
+  const char *disk_advice;    /* how much to add or delete to end `disk_full` */
   const char *memory_short;   /* set if memory is low, so writes that add data are rejected */
   bool memory_full;           /* memory is too low even to replace a document */
   bool memory_out;            /* this node itself has next to no memory left */

@@ -214,6 +214,11 @@ static void add_capacity_findings(struct finding_list *out, const struct api_vie
                 " MiB free on its disk, and stores no writes once that is full. "
                 "Free some disk space on that node. If backups are on that disk, move them, or keep fewer.",
                 view->name, measures->disk_free_bytes >> 20, measures->disk_bytes >> 20);
+  if (facts->sees_memory && view->snapshot_advice != NULL)
+    add_finding(
+        out, "no_space_for_snapshot", WARNING, view->name,
+        "Node %s lacks the disk space to replace its log with a snapshot, so the log fills the disk. %s",
+        view->name, view->snapshot_advice);
   if (facts->sees_memory && memory_percent >= NEARLY_FULL_PERCENT)
     add_finding(out, "memory_nearly_full", WARNING, view->name,
                 "Node %s uses %" PRIu64 " %% of the %" PRIu64 " MiB of memory at which it rejects new "

@@ -32,7 +32,7 @@ static const struct route routes[] = {
      TAKES(wait_parameters, expiry_parameters, patch_parameters), .body_types = TYPES_PATCH,
      .check = patch_check_leader},
     {PATH_DOCUMENT, HTTP_DELETE_, BY_WRITER, NEED_WRITE, document_delete, TAKES(wait_parameters),
-     .flags = ROUTE_IGNORES_BODY, .check = document_delete_validate},
+     .flags = ROUTE_IGNORES_BODY | ROUTE_DELETES, .check = document_delete_validate},
     {PATH_COLLECTIONS, HTTP_GET_, BY_READER, NEED_READ, collections_get,
      TAKES(READ_PARAMETERS, paging_parameters, backup_parameters), .produces = MEDIA_JSON | MEDIA_NDJSON},
     {PATH_COLLECTIONS, HTTP_POST_, BY_WRITER, NEED_WRITE, backup_post,
@@ -49,7 +49,7 @@ static const struct route routes[] = {
      .body_types = TYPES_PATCH, .flags = ROUTE_READS_FIRST, .check = filtered_write_validate},
     {PATH_COLLECTION, HTTP_DELETE_, BY_WRITER, NEED_WRITE, collection_drop,
      TAKES(drop_parameters, wait_parameters, change_parameters, filter_parameters),
-     .flags = ROUTE_READS_FIRST | ROUTE_IGNORES_BODY, .check = collection_drop_validate},
+     .flags = ROUTE_READS_FIRST | ROUTE_IGNORES_BODY | ROUTE_DELETES, .check = collection_drop_validate},
 
     {"/v1/reads", HTTP_POST_, BY_READER, NEED_READ, reads_post, TAKES(READ_PARAMETERS),
      .produces = MEDIA_JSON, .body_types = TYPE_JSON, .check = reads_keep_body},

@@ -105,6 +105,15 @@ def test_backups_fill_the_disk(make_cluster, tmp_path):
         assert_named([node], "of 80 MiB free on its disk.* move them", "CoracleDiskFillsUp")
         (disk.point / "older backups").unlink()
         assert_ended([node], "CoracleDiskFillsUp")
+
+        with open(disk.point / "older backups", "wb") as file:
+            os.posix_fallocate(file.fileno(), 0, disk.free_bytes - 5 * MIB)
+        for number in range(6):
+            assert node.put(f"sail{number}", json.dumps({"cloth": "x" * 1_000_000})).status == 201
+        alert = ("CoracleNoSpaceForSnapshot", "no_space_for_snapshot")
+        assert_named([node], r"Add \d+ MiB of disk space", *alert)
+        (disk.point / "older backups").unlink()
+        assert_ended([node], *alert)
         make_cluster.end(cluster)
 
 

@@ -3,6 +3,7 @@ written in place takes room too."""
 
 import contextlib
 import os
+import re
 
 import mounts
 import pytest
@@ -22,8 +23,6 @@ WRITES = [
     ("PUT", "/v1/collections/items/{id}", "{}"),
     ("POST", "/v1/collections/items", "{}"),
     ("PATCH", "/v1/collections/items/{id}", "{}"),
-    ("DELETE", "/v1/collections/items/{id}", None),
-    ("DELETE", "/v1/collections/items", None),
     ("PUT", "/v1/collections/items/indexes/n", None),
     ("DELETE", "/v1/collections/items/indexes/n", None),
     ("PUT", "/v1/collections/items/schema/current", "{}"),
@@ -89,10 +88,10 @@ def kind(request):
 
 
 @contextlib.contextmanager
-def cluster_on_disks(make_cluster, folder, numbers, kind=Disk):
-    """Three nodes that have formed a cluster, those of these numbers on small disks: (cluster, {node: disk}). The
+def cluster_on_disks(make_cluster, folder, numbers, kind=Disk, size=3):
+    """Nodes that have formed a cluster, those of these numbers on small disks: (cluster, {node: disk}). The
     nodes end before the disks do."""
-    cluster = make_cluster(3)
+    cluster = make_cluster(3) if size == 3 else make_cluster(size, ["--expect", str(size)])
     with contextlib.ExitStack() as stack:
         disks = {}
         for number in numbers:
@@ -245,4 +244,94 @@ def test_the_leader_is_full(make_cluster, tmp_path, kind):
         assert cluster.wait_formed()[0] is not small
         wait_takes_writes(others)
         disk.give_back()
+        check_kept(cluster.nodes, acknowledged)
+
+
+# ---- The node's own log fills the disk ----
+
+
+def own_disk(folder):
+    """Four segments fit, and 10 MiB."""
+    return mounts.Tmpfs(folder, 74)
+
+
+def advice_of(node):
+    return "".join(f["text"] for f in node.view()["health"]["findings"] if f["code"] == "no_space_for_snapshot")
+
+
+def mib_to(verb, text):
+    return max(int(number) for number in re.findall(rf"{verb} (\d+) MiB", text))
+
+
+def delete_mib(cluster, acknowledged, mib):
+    """Deletes one document by its id, and the rest by a filter. Returns the ids that are left."""
+    count = -(-(mib << 20) // DOCUMENT_BYTES)
+    leader = cluster.wait_leader()
+    assert leader.request("DELETE", document_path("items", acknowledged[0])).status == 204
+    answer = leader.request("DELETE", f"/v1/collections/items?filling:exists=true&limit={count - 1}")
+    assert answer.status == 200, answer
+    return acknowledged[count:]
+
+
+@needs_mounts
+@pytest.mark.parametrize("remedy", [pytest.param("Add", marks=pytest.mark.long), "delete"])
+@pytest.mark.parametrize("size", [1, pytest.param(3, marks=pytest.mark.long)])
+def test_the_507_names_a_way_out(make_cluster, tmp_path, size, remedy):
+    """Goal: either amount of the 507 brings writes back, also after a restart, and the other documents stay."""
+    with cluster_on_disks(make_cluster, tmp_path, range(size), own_disk, size) as (cluster, disks):
+        acknowledged = fill(cluster.wait_leader())
+        cluster.kill_all()
+        cluster.start().wait_formed()
+        check_reads(cluster.nodes, acknowledged)
+        wait_until("all are full", lambda: len(full_ones(cluster.wait_leader())) == size)
+        wait_until("all give advice", lambda: all("delete" in advice_of(node) for node in cluster.nodes))
+        refused = cluster.wait_leader().put("refused", "{}")
+        assert refused.code == "disk_full"
+        mib = mib_to(remedy, refused.body.decode())
+        if remedy == "Add":
+            for disk in disks.values():
+                disk.grow(mib)
+        else:
+            acknowledged = delete_mib(cluster, acknowledged, mib)
+        wait_takes_writes(cluster.nodes)
+        wait_until("all are well", lambda: not full_ones(cluster.wait_leader()))
+        wait_until("none warns", lambda: not any(advice_of(node) for node in cluster.nodes))
+        cluster.kill_all()
+        cluster.start().wait_formed()
+        assert len(acknowledged) > 30
+        check_kept(cluster.nodes, acknowledged)
+
+
+@needs_mounts
+@pytest.mark.parametrize("remedy", [pytest.param("Add", marks=pytest.mark.long), "delete"])
+def test_the_warning_names_a_way_out(make_cluster, tmp_path, remedy):
+    """Goal: a node warns while it still takes writes. After either remedy it takes more than its disk holds."""
+    with cluster_on_disks(make_cluster, tmp_path, (0,), own_disk, 1) as (cluster, disks):
+        ((node, disk),) = disks.items()
+        more = iter(range(300))
+        acknowledged = fill(node, lambda: next(more, None) is None)
+        mib = mib_to(remedy, wait_until("it warns", lambda: advice_of(node)))
+        assert not full_ones(node)
+        if remedy == "Add":
+            disk.grow(mib)
+        else:
+            acknowledged = delete_mib(cluster, acknowledged, mib)
+        wait_until("the warning ends", lambda: not advice_of(node))
+        for _ in range(2 * disk.megabytes):
+            put_until_accepted([node], "changing", '{"filling":"%s"}' % ("x" * (1 << 19)))
+        check_kept([node], acknowledged)
+
+
+@needs_mounts
+@pytest.mark.long
+def test_a_follower_without_reserve_asks_for_space(make_cluster, tmp_path):
+    """Goal: deletes cannot reach a follower whose log waits for space, so it names only the space, which is enough."""
+    with cluster_on_disks(make_cluster, tmp_path, (1,), own_disk) as (cluster, disks):
+        ((small, disk),) = disks.items()
+        leader, _ = lead(cluster, lambda node: node is not small)
+        more = iter(range(750))
+        acknowledged = fill(leader, lambda: next(more, None) is None)
+        wait_until("it asks for space alone", lambda: advice_of(small).endswith(f"on {small.name}."))
+        disk.grow(mib_to("Add", advice_of(small)))
+        wait_until("it is well", lambda: not full_ones(leader) and not advice_of(small))
         check_kept(cluster.nodes, acknowledged)

@@ -21,6 +21,7 @@
 #include "api/outcomes.h"
 #include "api/parameters.h"
 #include "api/preconditions.h"
+#include "api/proposals.h"
 #include "base/memory.h"
 #include "endpoints/bulk/backup.h"
 #include "endpoints/bulk/bulk.h"
@@ -299,7 +300,7 @@ static enum api_action result(struct exchange *x, struct job *job, struct replic
     break;
   default:
     if (x->view->disk_full != NULL)
-      error_set(&error, PROBLEM_DISK_FULL, "%s", x->view->disk_full);
+      write_explain_no_space(x, 0, &error);
     else
       error_set(&error, PROBLEM_BUSY,
                 "Too many writes are waiting to be committed, so the line was not stored; send it again.");

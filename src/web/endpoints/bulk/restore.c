@@ -31,6 +31,7 @@
 #include "api/leader.h"
 #include "api/outcomes.h"
 #include "api/parameters.h"
+#include "api/proposals.h"
 #include "base/array.h"
 #include "base/memory.h"
 #include "endpoints/bulk/backup.h"
@@ -810,7 +811,7 @@ static bool take_result(struct exchange *x, struct restore *r, enum awaited awai
                      "The leader changed during the restore; send the whole backup again.");
   default:
     r->was_rejected = true;
-    return x->view->disk_full == NULL || error_set(error, PROBLEM_DISK_FULL, "%s", x->view->disk_full);
+    return x->view->disk_full == NULL || write_is_accepted(x, error);
   }
 }
 

@@ -401,7 +401,7 @@ static enum api_action result(struct exchange *x, struct job *job, struct replic
     return respond_interrupted(&c->progress->attachment, &x->response, NULL);
   if (reply->verdict != REPLICA_APPLIED) {
     if (c->progress->changed_n == 0) return respond_write_unconfirmed(&x->response, reply->verdict);
-    if (leader_can_write(x->view, &error))
+    if (write_is_accepted(x, &error))
       error_set(&error, PROBLEM_BUSY, "The leader accepts no more writes at the moment.");
     return fail(x, c, NULL, &error);
   }

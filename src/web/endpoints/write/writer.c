@@ -183,7 +183,7 @@ enum writer_status writer_propose(struct bulk_writer *w, struct exchange *x, enu
     writer_restart(w);
     return WRITER_MORE;
   }
-  if (!leader_can_write(x->view, error) ||
+  if (!write_is_accepted(x, error) ||
       !job_try_propose(x, x->call->job, is_single ? commands : &batch, w->growth_bytes, error))
     return WRITER_REFUSED;
   return WRITER_READY;

@@ -45,7 +45,7 @@ static void assert_refused(struct world *w, int leader, const char *detail) {
   assert_answer(w, leader, "PUT", TARGET, "{}", 507, "\"disk_full\"");
   assert_answer(w, leader, "PUT", TARGET, "{}", 507, detail);
   assert_answer(w, leader, "POST", "/v1/collections/c", "{}", 507, "\"disk_full\"");
-  assert_answer(w, leader, "DELETE", TARGET, NULL, 507, "\"disk_full\"");
+  assert_answer(w, leader, "DELETE", "/v1/collections/c/indexes/n", NULL, 507, "\"disk_full\"");
 }
 
 static void assert_taken(struct world *w, int leader) {
@@ -162,6 +162,79 @@ TEST(a_follower_gets_its_snapshot_once_the_leader_has_room) {
   world_limit_disk(w, leader, UINT64_MAX);
   WORLD_UNTIL(w, world_has_logged(w, away, "installed the leader's snapshot"), LONG_MS);
   assert_answer(w, away, "GET", "/v1/collections/c/d39", NULL, 200, "fifty");
+  world_free(w);
+}
+
+/* Only the disk can cause a snapshot here. It has space for ten more segments of 32 KiB. */
+static struct world *formed_on_small_disks(int nodes) {
+  struct world *w = world_new_formed(&(struct world_options){
+      .seed = 12, .nodes = nodes, .durable = true, .one_cluster = true, .compact_bytes = 1 << 30});
+  assert_answer(w, world_leader(w), "PUT", TARGET, "{}", 201, NULL);
+  world_run(w, NEWS_MS);
+  for (int i = 0; i < nodes; i++) world_limit_disk(w, i, 340 * 1024);
+  return w;
+}
+
+/* A PUT stores 2,000 bytes. */
+static int status_of(struct world *w, const char *method, int number) {
+  char target[40], body[2000];
+  snprintf(target, sizeof target, "/v1/collections/big/%d", number);
+  snprintf(body, sizeof body, "{\"x\":\"%01990d\"}", number);
+  struct answer_seen answer =
+      world_ask(w, world_leader(w), method, target, method[0] == 'P' ? body : NULL, FORM_MS);
+  const int status = answer.status;
+  answer_close(&answer);
+  world_run(w, 20);
+  return status;
+}
+
+TEST(a_snapshot_is_taken_while_it_fits) {
+  enum { DOCUMENTS = 50, WRITES = 600, WRITES_PER_SEGMENT = 15 };
+  struct world *w = formed_on_small_disks(1);
+  uint64_t snapshots = 0;
+  for (int i = 0; i < WRITES; i++) {
+    const uint64_t before = snapshot_index(w, 0);
+    assert_int_equal(status_of(w, "PUT", i % DOCUMENTS), i < DOCUMENTS ? 201 : 200);
+    snapshots += snapshot_index(w, 0) != before;
+  }
+  assert_in_range(snapshots, 2, WRITES / WRITES_PER_SEGMENT);
+  world_free(w);
+}
+
+/* Deletes of absent documents free nothing. */
+static void use_up_reserve(struct world *w) {
+  int deletes = 0;
+  while (deletes < 1000 && status_of(w, "DELETE", -1) == 404) deletes++;
+  assert_in_range(deletes, 50, 999);
+  assert_int_equal(status_of(w, "DELETE", -1), 507);
+  assert_readable(w);
+}
+
+TEST(deletes_leave_a_reserve_for_a_drop) {
+  struct world *w = formed_on_small_disks(1);
+  for (int i = 0; i < 1000 && status_of(w, "PUT", i) == 201; i++) continue;
+  use_up_reserve(w);
+  assert_int_equal(snapshot_index(w, 0), 0); /* none would have gained anything */
+  world_kill(w, 0);
+  world_start(w, 0);
+  world_run(w, FORM_MS);
+  assert_int_equal(status_of(w, "DELETE", 0), 507);
+  assert_answer(w, 0, "DELETE", "/v1/collections/big", NULL, 204, NULL);
+  world_run(w, FORM_MS);
+  assert_taken(w, 0);
+  world_free(w);
+}
+
+TEST(a_leader_with_space_spares_the_reserve_of_its_followers) {
+  struct world *w = formed_on_small_disks(3);
+  const int leader = world_leader(w);
+  world_limit_disk(w, leader, UINT64_MAX);
+  for (int i = 0; i < 1000 && status_of(w, "PUT", i) == 201; i++) continue;
+  assert_refused(w, leader, "automatically. Add 1 MiB on each full follower.");
+  use_up_reserve(w);
+  assert_answer(w, leader, "DELETE", "/v1/collections/big", NULL, 204, NULL);
+  world_run(w, FORM_MS);
+  assert_taken(w, leader);
   world_free(w);
 }
 

@@ -373,6 +373,21 @@ TEST(a_stream_ends_with_the_secret_that_it_proved) {
   client_close(&c);
 }
 
+TEST(a_full_disk_hides_the_amounts_from_a_limited_token) {
+  struct client c;
+  client_open(&c, LEADER, API_REDIRECT);
+  add_tokens(&c);
+  c.view.disk_full = "The disk is full.";
+  c.view.disk_advice = c.view.snapshot_advice = "Add 7 MiB.";
+  ask(&c, "PUT", COLLECTIONS "/news/m", JSON BEARER(ADMIN), "{}");
+  assert_true(c.status == 507 && answer_has(&c, "7 MiB"));
+  ask(&c, "PUT", COLLECTIONS "/news/m", JSON BEARER(APP), "{}");
+  assert_true(c.status == 507 && !answer_has(&c, "7 MiB"));
+  ask(&c, "GET", "/v1/cluster", BEARER(APP), NULL);
+  assert_true(answer_has(&c, "disk is full") && !answer_has(&c, "7 MiB"));
+  client_close(&c);
+}
+
 TEST(a_full_store_hides_its_size_from_a_limited_token) {
   struct client c;
   client_open_limited(&c, 1);
