@@ -31,7 +31,7 @@
 #include <signal.h>
 #include <stdlib.h>
 #include <sys/stat.h>
-#include <sys/statvfs.h>
+#include <sys/statfs.h>
 #include <unistd.h>
 
 enum {
@@ -94,6 +94,7 @@ struct disk_thread {
   struct disk *disk; /* the caller's */
   struct log log;
   const char *path;      /* of the directory, from the first look on */
+  bool writes_in_place;  /* its file system needs no free space to write into an allocated file */
   struct batch *writing; /* owned */
   size_t untidied_bytes; /* written since it last tidied */
   bool tidy_due;
@@ -132,11 +133,13 @@ static void heed_failure(struct disk_thread *t, const struct disk_fault *fault) 
 
 /* Space that is kept for the superuser does not count. */
 static void measure_file_system(struct disk_thread *t) {
-  struct statvfs room;
-  if (t->path == NULL || statvfs(t->path, &room) != 0) return;
+  enum { TYPE_EXT4 = 0xef53, TYPE_XFS = 0x58465342, TYPE_TMPFS = 0x01021994 };
+  struct statfs room;
+  if (t->path == NULL || statfs(t->path, &room) != 0) return;
+  t->writes_in_place = room.f_type == TYPE_EXT4 || room.f_type == TYPE_XFS || room.f_type == TYPE_TMPFS;
   uv_mutex_lock(&t->mutex);
-  t->disk_bytes = (uint64_t)room.f_blocks * room.f_frsize;
-  t->disk_free_bytes = (uint64_t)room.f_bavail * room.f_frsize;
+  t->disk_bytes = (uint64_t)room.f_blocks * (uint64_t)room.f_frsize;
+  t->disk_free_bytes = (uint64_t)room.f_bavail * (uint64_t)room.f_frsize;
   uv_mutex_unlock(&t->mutex);
 }
 
@@ -150,6 +153,7 @@ static void update_space(struct disk_thread *t) {
       space.closed_bytes != t->space.closed_bytes || space.disposable_bytes != t->space.disposable_bytes;
   if (has_changed) measure_file_system(t);
   space.free_bytes = t->disk_free_bytes;
+  if (!t->writes_in_place) space.unwritten_bytes = smaller_of(space.unwritten_bytes, space.free_bytes);
   uv_mutex_lock(&t->mutex);
   t->space = space;
   uv_mutex_unlock(&t->mutex);

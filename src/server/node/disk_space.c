@@ -59,10 +59,9 @@ static bool make_forecast(const struct node *node, struct forecast *f) {
   return true;
 }
 
-bool disk_space_wants_snapshot(const struct node *node) {
+static bool snapshot_helps(const struct node *node, struct forecast f) {
   const struct disk_space *space = &node->disk_space;
-  struct forecast f;
-  if (!make_forecast(node, &f) || space->is_blocked || f.needed_bytes > f.available_bytes) return false;
+  if (space->is_blocked || f.needed_bytes > f.available_bytes) return false;
   if (f.gained_bytes == 0 || replica_applied(node->replica) < space->closed_index) return false;
   if (node->storage.full && f.available_bytes < space->segment_bytes)
     return f.available_bytes + f.gained_bytes >= space->segment_bytes;
@@ -73,6 +72,16 @@ bool disk_space_wants_snapshot(const struct node *node) {
    * snapshot is written, so it gets as much space for that time as it has wasted before. */
   const uint64_t margin_bytes = 2 * space->segment_bytes + smaller_of(f.gained_bytes, f.needed_bytes / 2);
   return f.gained_bytes >= space->segment_bytes / 2 && (node->storage.full || slack_bytes < margin_bytes);
+}
+
+bool disk_space_wants_snapshot(const struct node *node) {
+  const uint64_t segment_bytes = node->disk_space.segment_bytes;
+  struct forecast f;
+  if (!make_forecast(node, &f)) return false;
+  /* The superuser may have more space than is reported, so a full node tries any snapshot that could fit. */
+  if (node->storage.full && f.available_bytes < f.needed_bytes && f.needed_bytes < segment_bytes)
+    f.available_bytes = f.needed_bytes;
+  return snapshot_helps(node, f);
 }
 
 /* ---- The reserve ---- */
@@ -154,7 +163,7 @@ static void fill_own_advice(struct node *node, struct forecast f, struct api_vie
   /* A disk that is full with so much free space has a quota, whose rest is not known. */
   if (node->storage.full && space->free_bytes >= 2 * space->segment_bytes)
     f.available_bytes = 0;
-  else if (node->storage.full ? disk_space_wants_snapshot(node) : f.needed_bytes <= f.available_bytes)
+  else if (node->storage.full ? snapshot_helps(node, f) : f.needed_bytes <= f.available_bytes)
     return;
   bool needs_drop;
   uint64_t deleted_bytes = bytes_to_delete(node, &f, &needs_drop);

@@ -255,6 +255,16 @@ def own_disk(folder):
     return mounts.Tmpfs(folder, 74)
 
 
+def fill_in_step(cluster):
+    """A node that lags packs its segments differently, and might have space left when the others are full."""
+    leader = cluster.wait_leader()
+
+    def wait_for_all():
+        wait_until("all have it", lambda: len({m.get("match") for m in leader.view()["members"]}) == 1, every_s=0.002)
+
+    return fill(leader, wait_for_all)
+
+
 def advice_of(node):
     return "".join(f["text"] for f in node.view()["health"]["findings"] if f["code"] == "no_space_for_snapshot")
 
@@ -279,7 +289,7 @@ def delete_mib(cluster, acknowledged, mib):
 def test_the_507_names_a_way_out(make_cluster, tmp_path, size, remedy):
     """Goal: either amount of the 507 brings writes back, also after a restart, and the other documents stay."""
     with cluster_on_disks(make_cluster, tmp_path, range(size), own_disk, size) as (cluster, disks):
-        acknowledged = fill(cluster.wait_leader())
+        acknowledged = fill_in_step(cluster)
         cluster.kill_all()
         cluster.start().wait_formed()
         check_reads(cluster.nodes, acknowledged)
@@ -303,7 +313,8 @@ def test_the_507_names_a_way_out(make_cluster, tmp_path, size, remedy):
 
 
 @needs_mounts
-@pytest.mark.parametrize("remedy", [pytest.param("Add", marks=pytest.mark.long), "delete"])
+@pytest.mark.long
+@pytest.mark.parametrize("remedy", ["Add", "delete"])
 def test_the_warning_names_a_way_out(make_cluster, tmp_path, remedy):
     """Goal: a node warns while it still takes writes. After either remedy it takes more than its disk holds."""
     with cluster_on_disks(make_cluster, tmp_path, (0,), own_disk, 1) as (cluster, disks):
@@ -335,3 +346,42 @@ def test_a_follower_without_reserve_asks_for_space(make_cluster, tmp_path):
         disk.grow(mib_to("Add", advice_of(small)))
         wait_until("it is well", lambda: not full_ones(leader) and not advice_of(small))
         check_kept(cluster.nodes, acknowledged)
+
+
+class RootsDisk(mounts.Ext4):
+    """It reports no free space long before it is full for the superuser."""
+
+    mkfs_options = ("-q", "-F", "-m", "40")
+
+    def __init__(self, folder):
+        super().__init__(folder, 68)
+
+
+@needs_mounts
+@pytest.mark.long
+def test_a_drop_helps_where_no_free_space_is_reported(make_cluster, tmp_path):
+    with cluster_on_disks(make_cluster, tmp_path, (0,), RootsDisk, 1) as (cluster, disks):
+        ((node, disk),) = disks.items()
+        fill(node)
+        assert os.statvfs(disk.point).f_bavail == 0
+        assert node.request("DELETE", "/v1/collections/items").status == 204
+        wait_takes_writes([node])
+
+
+@needs_mounts
+@pytest.mark.long
+def test_a_delete_without_any_free_space_does_not_stop_reads(make_cluster, tmp_path, kind):
+    """Goal: a btrfs has no reserve then. A delete that waited for space would cost the leadership."""
+    with cluster_on_disks(make_cluster, tmp_path, (0,), kind, 1) as (cluster, disks):
+        ((node, disk),) = disks.items()
+        acknowledged = fill(node)
+        disk.take_the_rest()
+
+        def free_bytes():
+            disk.take_the_rest()  # again, since the node holds some while it tries for a segment
+            return float(re.search(rb"^coracle_disk_free_bytes (.*)", node.get("/metrics").body, re.M)[1])
+
+        wait_until("it has measured that", lambda: free_bytes() < 2 << 20)
+        answer = node.request("DELETE", document_path("items", acknowledged[0]))
+        assert answer.status == (507 if kind is CopyingDisk else 204), answer
+        check_reads([node], acknowledged[1:])

@@ -101,6 +101,11 @@ enum forget_remainder disk_forget_remainder(struct disk *disk) {
   return FORGET_REMAINDER_NONE;
 }
 
+struct disk_space disk_get_space(const struct disk *disk) {
+  (void)disk;
+  return (struct disk_space){0};
+}
+
 bool disk_image_refused(struct disk *disk) {
   (void)disk;
   const bool refused = played.refuses_image;

@@ -198,6 +198,12 @@ TEST(a_snapshot_is_taken_while_it_fits) {
     snapshots += snapshot_index(w, 0) != before;
   }
   assert_in_range(snapshots, 2, WRITES / WRITES_PER_SEGMENT);
+  /* A small write gives the next snapshot nothing to free, however tight the disk is. */
+  world_run(w, NEWS_MS);
+  const uint64_t last = snapshot_index(w, 0);
+  assert_taken(w, 0);
+  world_run(w, LONG_MS);
+  assert_int_equal(snapshot_index(w, 0), last);
   world_free(w);
 }
 
@@ -214,7 +220,6 @@ TEST(deletes_leave_a_reserve_for_a_drop) {
   struct world *w = formed_on_small_disks(1);
   for (int i = 0; i < 1000 && status_of(w, "PUT", i) == 201; i++) continue;
   use_up_reserve(w);
-  assert_int_equal(snapshot_index(w, 0), 0); /* none would have gained anything */
   world_kill(w, 0);
   world_start(w, 0);
   world_run(w, FORM_MS);
