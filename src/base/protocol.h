@@ -69,8 +69,7 @@ enum {
   PROTOCOL_NULLABLE = 12,           /* the declaration of a schema takes the parameter nullable */
 
   PROTOCOL_LOG_SAMPLES = 13, /* a stream begins with a sample of the leader's log */
-  PROTOCOL_LATE_GROWTH =
-      13, /* a cluster that was founded with it awaits two more voters at each lone start */
+  PROTOCOL_LATE_GROWTH = 13, /* in a cluster id: each lone start awaits two more voters */
 
   PROTOCOL_VERSION = 13, /* the protocol version of this build */
   /* A new cluster starts at this version if one of its first voters is older than PROTOCOL_ORIGINS. */
