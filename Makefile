@@ -26,7 +26,7 @@ FIXED_ADDRESSES = $$(setarch -R true 2>/dev/null && echo setarch -R)
 .DEFAULT_GOAL := help
 .PHONY: help setup setup-all setup-program setup-ci demo build install uninstall package everything check test test-medium test-all \
   test-release test-rest test-asan build-tsan test-tsan test-clients lint asan tsan jitter coverage mutants model fuzz torture bench pictures format clean \
-  test-surroundings test-old-toolchain screenshots dist test-dist $(TORTURES:%=torture-%) $(BENCHES:%=bench-%)
+  test-surroundings test-pydantic test-old-toolchain screenshots dist test-dist $(TORTURES:%=torture-%) $(BENCHES:%=bench-%)
 
 help:
 	@echo 'make demo          runs three nodes on this machine and shows them at work; without a terminal it exits after the tour'
@@ -41,6 +41,7 @@ help:
 	@echo 'make test-all      runs both, the long tests and the models, and some tests under sanitizers'
 	@echo 'make test-clients  tests with third-party clients, test suites, proxies and Chromium'
 	@echo 'make test-surroundings  tests the clients in Next.js, Jest and FastAPI, and behind HAProxy and Varnish'
+	@echo "make test-pydantic tests Python's models with pydantic 2.13; needs micromamba"
 	@echo 'make test-old-toolchain runs `make demo` and `make test` with the versions of Ubuntu 22.04; needs micromamba'
 	@echo 'make test-dist     runs the tests of `make dist` again'
 	@echo 'make lint          runs clang-tidy, shellcheck, flake8 and mypy, except on the files in test/lint/older_files.txt'
@@ -108,6 +109,14 @@ package: build
 	@sh cmake/setup.sh package
 	cd $(BUILD)/release && umask 022 && cpack -G DEB -B ../package
 	@ls -l $(BUILD)/package/*.deb
+
+# Some faults show only with a newer pydantic than Debian's.
+PYDANTIC = $(abspath $(BUILD))/pydantic-2.13
+test-pydantic: build
+	test -x $(PYDANTIC)/bin/pytest || micromamba create --yes --quiet --override-channels -c conda-forge -p $(PYDANTIC) \
+	  python=3.13 pydantic=2.13 pytest cryptography
+	CORACLE_BIN=$(abspath $(CORACLE)) CORACLE_PYDANTIC=2 $(PYDANTIC)/bin/python3 -B -m pytest -q -p no:cacheprovider \
+	  test/clients/sdk/test_*model*.py
 
 test-old-toolchain:
 	test/debian/old_toolchain.sh $(BUILD)/old-toolchain
