@@ -2,6 +2,7 @@
 #ifndef CORACLE_BASE_NODE_H
 #define CORACLE_BASE_NODE_H
 
+#include <stdbool.h>
 #include <stdint.h>
 
 enum {
