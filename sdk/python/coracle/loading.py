@@ -191,6 +191,8 @@ def _load_union(hints: tuple[Any, ...], value: Any) -> Any:
         lost, added = 0, 1
         with suppress(TypeError, ValueError):  # A secret cannot be stored again.
             lost, added = _count_changes(value, _dump_model(loaded))
+        # A TypedDict takes any value unchecked, so a class that fits comes first.
+        added += sum(not isinstance(value, dict) or key not in value for key in getattr(hint, "__required_keys__", ()))
         if not lost and not added:
             return loaded
         fitting.append((lost, loaded))

@@ -191,7 +191,8 @@ static void add_size_finding(struct finding_list *out, const struct api_view *vi
     add_finding(out, "too_few_voters", INFO, NULL, "%s",
                 nodes == 1 ? "This node runs alone, which is enough to try Coracle. To survive the loss of a "
                              "node, start two more."
-                : nodes == 2 ? "The cluster is forming. Start one more node, and all three will vote."
+                : nodes == 2 ? "The cluster is forming. Start one more node now, and all three will vote. "
+                               "Ten minutes after the first node's start, that needs 'coracle resize 3'."
                              : "The cluster is forming. The new nodes will vote when they have caught up.");
     return;
   }

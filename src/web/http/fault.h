@@ -11,7 +11,7 @@
   X(EMPTY_LINES, 400, "malformed_request", "Too many empty lines precede the request line.")                 \
   X(METHOD, 501, "not_implemented", "This server does not support the request's method.")                    \
   X(VERSION, 505, "http_version_not_supported", "This server speaks HTTP/1.1 and HTTP/1.0 only.")            \
-  X(URI_TOO_LONG, 414, "uri_too_long", "The request line is longer than 8192 bytes.")                        \
+  X(URI_TOO_LONG, 414, "uri_too_long", "The request line is longer than 8192 bytes when percent-encoded.")                        \
   X(HEAD_TOO_LARGE, 431, "headers_too_large", "The request line and headers are longer than 16384 bytes.")   \
   X(HEADERS_TOO_MANY, 431, "headers_too_large", "The request has more than 100 headers.")                    \
   X(HEADER, 400, "malformed_request", "A header is not NAME: VALUE, or contains invalid bytes.")             \

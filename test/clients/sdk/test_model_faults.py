@@ -375,6 +375,16 @@ def test_a_union_of_a_model_and_another_class(of, plain, hint, payment):
     assert plain.get("a") == {**bill.model_dump(mode="json", by_alias=True), "id": "a", "n": 1, "unknown": 1}
 
 
+@pytest.mark.parametrize("payment", [Coins(cents=9), Card(9, "ch_1"), date(2026, 6, 1), {"cents": 9, "due": "soon"}])
+def test_a_typed_dict_takes_only_values_with_its_keys(of, payment):
+    @dataclass
+    class Bill:
+        payment: Union[Cheque, Coins, Card, date]
+
+    read = of(Bill).put("a", Bill(payment)).payment
+    assert (type(read), read) == (type(payment), payment)
+
+
 @needs_pydantic_2
 def test_a_tie_in_such_a_union_is_read_once_and_from_a_dict(of, plain):
     """Version 0.5.0 read it so, and from JSON pydantic may take the other class."""
