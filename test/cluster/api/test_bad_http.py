@@ -92,11 +92,12 @@ def test_letters_in_a_query_need_no_encoding(shared_trio):
 
     def send(node, method, query, encoding="utf-8"):
         with node.connect() as connection:
-            head = f"{method} /v1/collections/items?{query} HTTP/1.1\r\nHost: localhost\r\n\r\n"
+            head = f"{method} /v1/collections/items?{query} HTTP/1.1\r\nHost: {node.address}\r\n\r\n"
             connection.send(head.encode(encoding))
             return connection.answer()
 
     assert send(leader, "GET", "id:in=Köln,kept").json() == [{"id": "kept"}]
-    assert send(followers[0], "DELETE", "limit=1&town:eq=Köln").header("location").endswith("town:eq=K%C3%B6ln")
+    redirect = send(followers[0], "DELETE", "limit=1&town:eq=Köln")
+    assert redirect.status == 307 and redirect.header("Location").endswith("town:eq=K%C3%B6ln"), redirect
     assert "not in UTF-8" in send(leader, "GET", "q=Köln", "latin-1").json()["detail"]
     assert send(leader, "GET", "q=" + "ö" * 2000).status == 414
