@@ -44,6 +44,18 @@ static inline void fence_overrule(struct fence_record *record, const uint8_t *su
   memcpy(record->overruled[0], successor, CLUSTER_ID_BYTES);
 }
 
+/* A node that has refused a leader of another history lists its own cluster among the overruled ones. */
+static inline bool fence_knows_fork(const struct fence_record *record) {
+  return !cluster_id_is_none(record->cluster) && fence_is_overruled(record, record->cluster);
+}
+
+static inline void fence_set_fork(struct fence_record *record, bool is_known) {
+  if (is_known) fence_overrule(record, record->cluster);
+  for (size_t i = 0; !is_known && i < FENCE_OVERRULED_MAX; i++)
+    if (cluster_id_equal(record->overruled[i], record->cluster))
+      memset(record->overruled[i], 0, CLUSTER_ID_BYTES);
+}
+
 static inline void get_cluster_id(struct reader *r, uint8_t id[CLUSTER_ID_BYTES]) {
   const uint8_t *raw = get_raw(r, CLUSTER_ID_BYTES);
   if (raw != NULL) memcpy(id, raw, CLUSTER_ID_BYTES);

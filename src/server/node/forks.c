@@ -5,8 +5,10 @@
  * refuses its clients, but does not exit:
  *
  *   - A follower refuses a leader whose log contradicts its committed entries, until it has a leader that
- * fits. Both histories may use the same terms, so each stream begins with digests of the leader's entries.
+ *     fits. Both histories may use the same terms, so each stream begins with digests of the leader's
+ *     entries. The follower notes the fork on disk, since a compaction at the leader removes the proof.
  *   - A sole voter falls silent while another leader of its cluster keeps calling it. */
+#include "node/fencing.h"
 #include "node/internal.h"
 
 #include <inttypes.h>
@@ -109,7 +111,9 @@ static bool entry_contradicts(const struct node *node, uint64_t index, uint64_t 
 static uint64_t find_contradiction(const struct node *node, const struct coracle_raft_message *message) {
   if (message->type == CORACLE_RAFT_SNAPSHOT) {
     const struct coracle_raft_snapshot *snapshot = message->snapshot.snapshot;
-    return term_contradicts(node, snapshot->index, snapshot->term) ? snapshot->index : 0;
+    /* Nothing shows to which history a snapshot belongs, so none replaces the data once there are two. */
+    const bool knows_fork = alarm_text(node, &node->forks.refusing) != NULL;
+    return knows_fork || term_contradicts(node, snapshot->index, snapshot->term) ? snapshot->index : 0;
   }
   if (message->type != CORACLE_RAFT_APPEND && message->type != CORACLE_RAFT_ACKNOWLEDGED) return 0;
   if (term_contradicts(node, message->append.previous_index, message->append.previous_term))
@@ -165,6 +169,7 @@ static void receive_refusal(struct node *node, uint64_t follower) {
   const char *name = peers_member_name(node->peers, follower, &info);
   if (name == NULL || !peers_node_leads(node->peers)) return;
   join_token_refused(node->join, follower, NULL);
+  node->forks.refused_by = follower;
   alarm_raise(node, &node->forks.refused, timeouts_ms(node, REFUSED_TIMEOUTS),
               "The cluster has two histories: %s refuses the leader %s. 'coracle status' and the log of %s "
               "say what to do.",
@@ -173,14 +178,28 @@ static void receive_refusal(struct node *node, uint64_t follower) {
 
 /* ---- The follower ---- */
 
+static void begin_refusing(struct node *node) {
+  uint64_t term;
+  node->forks.commit_at_refusal = replica_committed(node->replica, &term);
+  fence_set_fork(node_fence_record(node), true);
+  alarm_raise(node, &node->forks.refusing, UINT64_MAX - node->outbox.now_ms,
+              "The cluster has two histories: %s has committed writes that the leader lacks, and serves no "
+              "documents. "
+              "Nodes were probably restored from old copies. " REMEDY,
+              node->name, node->name);
+}
+
+void forks_on_start(struct node *node) {
+  if (fence_knows_fork(node_fence_record(node))) begin_refusing(node);
+}
+
 static void refuse_leader(struct node *node, uint64_t leader, uint64_t index) {
   struct join_member info;
   const char *name = peers_member_name(node->peers, leader, &info);
-  alarm_raise(
-      node, &node->forks.refusing, UINT64_MAX - node->outbox.now_ms,
-      "The cluster has two histories: %s has committed writes that the leader %s lacks, as revision %" PRIu64
-      " shows, and serves no documents. Nodes were probably restored from old copies. " REMEDY,
-      node->name, name != NULL ? name : "?", index, node->name);
+  outbox_log(&node->outbox, NODE_LOG_WARN,
+             "refusing the leader %s: its log does not fit this node's at revision %" PRIu64,
+             name != NULL ? name : "?", index);
+  begin_refusing(node);
   if (is_sole_voter(node)) fall_silent(node);
   replica_forget_expected_states(node->replica);
   join_refuse_leader(node->join, leader);
@@ -217,11 +236,12 @@ void forks_watch(struct node *node) {
   struct coracle_raft_status status;
   if (alarm_text(node, &node->forks.refusing) == NULL || forks_is_silent(node)) return;
   node_status(node, &status);
-  const bool has_leader = status.role == CORACLE_RAFT_LEADER ||
-                          (status.hears_leader && peers_linked_leader(node->peers) == status.leader);
-  if (!has_leader || coracle_raft_term_at(replica_raft(node->replica), status.commit_index) != status.term)
+  /* Only a leader that fits can commit an entry of its own term here. */
+  if (status.commit_index <= node->forks.commit_at_refusal ||
+      coracle_raft_term_at(replica_raft(node->replica), status.commit_index) != status.term)
     return;
   node->forks.refusing = (struct alarm){0};
+  fence_set_fork(node_fence_record(node), false);
   join_end_refusals(node->join);
   outbox_log(&node->outbox, NODE_LOG_INFO,
              "this node serves documents again: the new leader has its history");
@@ -267,6 +287,7 @@ void forks_fill_view(const struct node *node, struct api_view *view) {
   const struct forks *f = &node->forks;
   const char *own = alarm_text(node, forks_is_silent(node) ? &f->rival : &f->refusing);
   view->report.other_history = own != NULL ? own : alarm_text(node, &f->refused);
+  if (alarm_text(node, &f->refused) != NULL) view->report.refused_by = f->refused_by;
   if (own == NULL) return;
   view->replaced = view->no_leader_reason = own;
   if (view->role == CORACLE_RAFT_LEADER) view->writes_stopped = own;

@@ -215,9 +215,11 @@ struct copies {
 };
 
 struct forks {
-  struct alarm refusing; /* this node has refused a leader, and has found none that fits */
-  struct alarm refused;  /* a member refuses this leader */
-  struct alarm rival;    /* another leader calls this sole voter */
+  struct alarm refusing;      /* this node has refused a leader, and has found none that fits */
+  struct alarm refused;       /* a member refuses this leader */
+  struct alarm rival;         /* another leader calls this sole voter */
+  uint64_t refused_by;        /* the member that has last refused this leader */
+  uint64_t commit_at_refusal; /* the commit index when this node last refused a leader, or started */
   uint64_t rival_since_ms, rival_heard_ms;
   uint64_t commit_before_stream; /* the commit index when the leader's stream opened */
   bool awaits_load;              /* a sample waits for evicted entries */
@@ -472,6 +474,7 @@ bool forks_admit_handshake(struct node *, const struct join_datagram *);
 bool forks_is_silent(const struct node *);
 /* Call this before the core uses a new stream. Returns false if entries have to be loaded first. */
 bool forks_send_sample(struct node *, uint64_t follower);
+void forks_on_start(struct node *);
 void forks_on_loaded(struct node *);
 void forks_on_leader_connected(struct node *);
 void forks_receive_sample(struct node *, uint64_t leader, const struct log_sample *);

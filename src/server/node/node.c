@@ -383,6 +383,7 @@ void node_step(struct node *node, const struct node_event *event) {
   case NODE_START:
     assert(!node->started);
     node->started = true;
+    forks_on_start(node);
     if (!fencing_exit_if_fenced(node) && !standbys_refuse_start(node)) copies_begin(node);
     break;
   case NODE_TICK:

@@ -93,6 +93,7 @@ struct api_diagnostics {
   const char *writes_stalled;   /* why this leader's writes do not reach a majority */
   const char *handover_failure; /* why this leader could not transfer its leadership */
   const char *other_history;    /* a warning that restored nodes have begun a second history */
+  uint64_t refused_by;          /* the member that refuses this leader for that reason; or 0 */
   const char *running_copy;     /* a warning that two processes have one member's id */
   const char *stopped_copy;     /* a note that a copy of this node has been started */
   const char *other_cluster;    /* a warning that both clusters of a recovery have running nodes */

@@ -1,9 +1,12 @@
 """A data directory is put back from an older copy, as a snapshot of a virtual machine is, or one made with rsync."""
 
+import json
 import shutil
 
+import pytest
 from client import wait_until
 from documents import wait_same
+from process import run
 
 
 def test_a_follower_gets_what_its_copy_lacks(trio):
@@ -33,3 +36,45 @@ def test_a_follower_gets_what_its_copy_lacks(trio):
 
     other.kill()
     assert leader.put("after", "{}").status == 201
+
+
+@pytest.mark.elections
+def test_a_survivor_keeps_its_history_after_the_leader_has_compacted(make_cluster):
+    """Goal: a node that has seen two histories takes no snapshot, from another leader or after its own restart."""
+    cluster = make_cluster(3, ["--compact-bytes", "65536"]).start()
+    cluster.wait_formed()
+    *restored, survivor = cluster.nodes
+
+    def put(id, document="{}"):
+        run(survivor.folder, "put", "items", id, document, "--node", restored[0].address, status=0)
+
+    for node in restored:
+        node.stop()
+        shutil.copytree(node.data_dir, node.folder / "image")
+        node.start()
+    put("oar")
+    wait_until("the survivor has it", lambda: survivor.get("/v1/collections/items/oar").status == 200)
+    survivor.stop()
+    for node in restored:
+        node.stop()
+        node.wipe()
+        (node.folder / "image").rename(node.data_dir)
+    for node in restored:
+        node.start()
+    put("sail")
+    survivor.start().wait_logged("refusing the leader")
+
+    for _ in range(20):
+        put("sail", json.dumps({"text": "x" * 30000}))
+    for node in restored:
+        run(node.folder, "lead", node.name, "--node", node.address, status=0)
+        survivor.wait_logged(f"refusing the leader {node.name}")
+    survivor.stop()
+    survivor.start().wait_logged("refusing the leader")
+    assert survivor.get("/v1/collections/items?consistency=stale").status == 503
+    survivor.stop()
+    run(survivor.folder, "recover", survivor.data_dir, "--yes", status=0)
+    for node in restored:
+        node.stop()
+    survivor.start().wait_logged("ready: open")
+    assert survivor.get("/v1/collections/items").json() == [{"id": "oar"}]
