@@ -103,9 +103,10 @@ export function rest(ms) {
 const givesUp = (request, problem, until) =>
   isRefusal(problem) || performance.now() > until || (request.isOnce && mayHaveHappened(problem));
 
-/** A follower's refusal says nothing about an earlier try at a leader that was lost. @param {Problem} problem */
-function withDoubt(problem) {
-  if (!isRefusal(problem)) return problem;
+/** A follower's refusal says nothing about an earlier try at a leader that was lost.
+ * @param {Problem} problem @param {Problem[]} earlier the problems of the tries before it */
+function withDoubt(problem, earlier) {
+  if (!isRefusal(problem) || !earlier.some(mayHaveHappened)) return problem;
   const message = `A node was lost, and the write may have taken effect. ${problem.message}`;
   return new Problem(problem.status, message, { ...problem.body, code: 'outcome_unknown' });
 }
@@ -120,7 +121,8 @@ function withDoubt(problem) {
  */
 export async function ask(path, request = {}) {
   let until = performance.now() + PATIENCE_MS;
-  let isInDoubt = false;
+  /** @type {Problem[]} */
+  const earlier = [];
   for (;;) {
     const node = here();
     const signal = request.signal ? AbortSignal.any([request.signal, departure()]) : departure();
@@ -145,8 +147,8 @@ export async function ask(path, request = {}) {
       problem = new Problem(0, 'No node of the cluster answers. The console keeps trying to reconnect.');
       leave(node);
     }
-    if (givesUp(request, problem, until)) throw isInDoubt ? withDoubt(problem) : problem;
-    isInDoubt ||= mayHaveHappened(problem);
+    if (givesUp(request, problem, until)) throw withDoubt(problem, earlier);
+    earlier.push(problem);
     if (here() === node) await pause(PAUSE_MS);
   }
 }
