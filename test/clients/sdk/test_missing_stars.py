@@ -17,13 +17,15 @@ def test_a_change_stops_and_shows_both_paths(connect, cluster, name):
     either = {"$or": [{"members": {"exists": False}}, WITHOUT_USERS]}
     for conditions in WITHOUT_USERS, {"members.user": {"ne": "ada"}}, {"$not": {"members.n": 1}}, either:
         for method, *patch in ["delete_all"], ["patch_all", {"idle": True}], ["claim", {"idle": True}]:
-            error = fail(method, conditions, *patch)
+            # A claim stops only if no other document matches.
+            error = fail(method, {**conditions, "id": "a"} if method == "claim" else conditions, *patch)
             assert error["problem"]["id"] == "a" and "path members." in error["message"]
             assert "With members.*." in error["message"]
             if method != "claim":
                 assert "members.*." in begin(client).begin("tx", method, name, conditions, *patch).error()["message"]
                 assert "error" in end(client)
     assert stored(cluster, name) == TEAMS
+    assert call("claim", WITHOUT_USERS, {"idle": True})[0] == {**TEAMS[1], "idle": True}
     assert call("delete_all", {"members.*.user": {"exists": False}}) == 1
 
 

@@ -17,14 +17,15 @@ tar -x -f "$folder/old.tar" -C "$folder/old-clients"
 tar -x -f "$folder/old.tar" -C "$folder/new-clients" docs test
 ln -s "$source/sdk" "$folder/new-clients/sdk"
 
-# run_cases TREE PROGRAM
+# run_cases TREE PROGRAM [SELECTION]
 run_cases() {
   CORACLE_BIN=$2 "${CORACLE_PYTHON:-python3}" -B -m pytest -q -p no:cacheprovider "$folder/$1/test/clients/sdk" \
-    >"$folder/$1.log" 2>&1
+    -k "${3:-}" >"$folder/$1.log" 2>&1
 }
 
 status=0
-run_cases old-clients "$CORACLE_BIN" &
+# One case of 0.5.0 expects a corrected fault: a claim was refused at an accidental match, though another document matched.
+run_cases old-clients "$CORACLE_BIN" 'not test_a_change_stops_and_shows_both_paths' &
 old_clients=$!
 run_cases new-clients "$CORACLE_OLD_BIN" || status=1
 wait "$old_clients" || status=1
