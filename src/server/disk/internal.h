@@ -224,12 +224,12 @@ struct log {
   int file; /* -1: there is no segment */
   char name[FILES_NAME_BYTES_MAX];
   struct segment_header header;
-  uint64_t end;         /* offset of the next frame */
-  uint64_t zeroed;      /* something was written up to here, if only zeros */
-  uint64_t chain;       /* header checksum of the frame before */
-  uint64_t dirty_bytes; /* from `end` on may not be zero: a write found no room */
+  uint64_t end;            /* offset of the next frame */
+  uint64_t zeroed;         /* something was written up to here, if only zeros */
+  uint64_t chain;          /* header checksum of the frame before */
+  uint64_t dirty_bytes;    /* from `end` on may not be zero: a write found no room */
   uint64_t appended_bytes; /* of all frames that this process has written */
-  bool roll;            /* the next frame goes to a new segment */
+  bool roll;               /* the next frame goes to a new segment */
 
   int spare; /* -1: there is none */
   uint64_t spare_bytes;

@@ -18,10 +18,8 @@
 /* It takes the name of the node that differs from the others. */
 #define REMEDY                                                                                               \
   "If the others have the data that you want, stop %s, move its data directory away, and start it with all " \
-  "nodes in --peers; "                                                                                       \
-  "'coracle recover DATA --into DIR' makes a copy of the old data that can be served. To keep that node's "  \
-  "data "                                                                                                    \
-  "instead, see \"Restored machines\" in hosts.md."
+  "nodes in --peers; 'coracle recover DATA --into DIR' makes a copy of the old data that can be served. "    \
+  "To keep that node's data instead, see \"Restored machines\" in hosts.md."
 
 enum {
   DIGESTED_BYTES_MAX = 64 * 1024, /* of an entry */
