@@ -40,6 +40,18 @@ class Node(Process):
         assert not self.is_running, self
         shutil.rmtree(self.data_dir)
 
+    def save_image(self):
+        """Stops the node, and copies its data directory as a snapshot of the machine would."""
+        self.stop()
+        shutil.copytree(self.data_dir, self.folder / "image")
+        return self
+
+    def restore_image(self):
+        """Stops the node, and puts that copy back."""
+        self.stop()
+        self.wipe()
+        (self.folder / "image").rename(self.data_dir)
+
     # ---- its HTTP port
 
     def request(self, method, path, body=None, headers=None, timeout_s=DEADLINE_S):

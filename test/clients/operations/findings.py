@@ -6,7 +6,6 @@ import json
 import os
 import re
 import resource
-import shutil
 import subprocess
 import time
 
@@ -212,16 +211,12 @@ def test_two_restored_voters(make_cluster):
     cluster.wait_formed()
     *restored, survivor = cluster.nodes
     for node in restored:
-        node.stop()
-        shutil.copytree(node.data_dir, node.folder / "image")
-        node.start()
+        node.save_image().start()
     assert cluster.wait_formed()[0].put("oar", "{}").status == 201
     assert survivor.get("/v1/collections/items/oar").status == 200
     survivor.stop()
     for node in restored:
-        node.stop()
-        node.wipe()
-        (node.folder / "image").rename(node.data_dir)
+        node.restore_image()
     for node in restored:
         node.start()
     run(survivor.folder, "put", "items", "sail", "{}", "--node", restored[0].address, status=0)

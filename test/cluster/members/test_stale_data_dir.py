@@ -49,16 +49,12 @@ def test_a_survivor_keeps_its_history_after_the_leader_has_compacted(make_cluste
         run(survivor.folder, "put", "items", id, document, "--node", restored[0].address, status=0)
 
     for node in restored:
-        node.stop()
-        shutil.copytree(node.data_dir, node.folder / "image")
-        node.start()
+        node.save_image().start()
     put("oar")
     wait_until("the survivor has it", lambda: survivor.get("/v1/collections/items/oar").status == 200)
     survivor.stop()
     for node in restored:
-        node.stop()
-        node.wipe()
-        (node.folder / "image").rename(node.data_dir)
+        node.restore_image()
     for node in restored:
         node.start()
     put("sail")
