@@ -223,7 +223,7 @@ static void restore_sole_voter(struct story *t) {
   const int later = happens(t->sim, 50) ? others : 0; /* the image does not know these nodes */
   EACH_NODE(i, later) {
     world_kill(w, i);
-    WORLD_CHECK(w, world_remove(w, sole, i));
+    WORLD_UNTIL(w, world_remove(w, sole, i), STEP_MS); /* a slow disk may still hold the change before */
     world_run(w, ELECTION_TIMEOUT_MS);
     world_wipe(w, i);
   }
