@@ -230,6 +230,24 @@ TEST(deletes_leave_a_reserve_for_a_drop) {
   world_free(w);
 }
 
+TEST(drops_leave_a_reserve_for_an_election) {
+  struct world *w = formed_on_small_disks(1);
+  for (int i = 0; i < 1000 && status_of(w, "PUT", i) == 201; i++) continue;
+  use_up_reserve(w);
+  int status = 0;
+  for (int i = 0; i < 1000 && status != 507; i++) {
+    struct answer_seen answer = world_ask(w, 0, "DELETE", "/v1/collections/absent", NULL, FORM_MS);
+    status = answer.status;
+    answer_close(&answer);
+  }
+  assert_answer(w, 0, "DELETE", "/v1/collections/big", NULL, 507, "disk_full");
+  world_kill(w, 0);
+  world_start(w, 0);
+  world_run(w, FORM_MS);
+  assert_readable(w);
+  world_free(w);
+}
+
 TEST(a_leader_with_space_spares_the_reserve_of_its_followers) {
   struct world *w = formed_on_small_disks(3);
   const int leader = world_leader(w);
