@@ -544,3 +544,8 @@ bool node_is_bulk_change(const struct node *node, const struct coracle_raft_entr
   (void)entry;
   return false;
 }
+
+void node_set_disk_space(struct node *node, const struct disk_space *space) {
+  (void)node;
+  (void)space;
+}
