@@ -15,7 +15,8 @@ struct predecessor {
 
 enum { FENCE_OVERRULED_MAX = 16 };
 
-/* It has no padding, so memcmp() compares two. */
+/* It has no padding, so memcmp() compares two. The node's own cluster in `fenced_by` marks a copy, and in
+ * `overruled` a second history. */
 struct fence_record {
   uint8_t cluster[CLUSTER_ID_BYTES]; /* the node's own, to which the rest applies */
   struct predecessor predecessor;

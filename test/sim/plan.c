@@ -237,8 +237,8 @@ static void draw_slow_reads(struct plan *plan, struct random *random) {
 }
 
 /* Tests and mutants name low seeds, so those keep the mixed workload. Of the others, half have a crowd of
- * the first three kinds, and every third of the rest has bookings or schemas. Slow reads and machines take a few
- * of the seeds above all that tests name. */
+ * the first three kinds, and every third of the rest has bookings or schemas. Slow reads and machines take a
+ * few of the seeds above all that tests name. */
 enum workload workload_of_seed(uint64_t seed) {
   enum { CROWD_SEED_MIN = 1000000, READS_SEED_MIN = 3000000 };
   struct random random = {.state = seed * 0xff51afd7ed558ccdu + 1};

@@ -60,7 +60,7 @@ struct world_options {
   bool one_cluster;       /* a second one that anybody may count on is a failure */
   unsigned disk_us;       /* what it takes one to make things durable, on average; 0: 300 */
   bool has_standby;       /* the last node runs as a standby, and is in no other node's list of peers */
-  bool has_clones;        /* the second half of the nodes has the names of the first, and is in no list of it */
+  bool has_clones;   /* the second half of the nodes has the names of the first, and is in no list of it */
   bool peers;        /* as on several hosts: each has an election address of its own, node 0 the lowest */
   bool names;        /* ... which is a name, and leads elsewhere after every start */
   uint32_t expect;   /* voters before writes are taken, as in node_options; 0: all nodes, or ... */

@@ -246,7 +246,7 @@ struct world {
   uint16_t closed_ports;                                  /* a bit for each node's HTTP port */
   bool drop_resets;
   bool lists_originals; /* a clone's peers are the other originals, and not the other clones */
-  bool forgets_history; /* disks have gone back, so the records of votes and commits no longer bind the nodes */
+  bool forgets_history; /* disks have gone back, so recorded votes and commits no longer bind the nodes */
   bool may_fork;        /* ... and nodes may find two histories */
   uint64_t handovers; /* that leaders have made by themselves */
   uint64_t happened;  /* events that came from outside of a process */

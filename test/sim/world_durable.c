@@ -122,7 +122,8 @@ void durable_vote(struct world *w, int node, uint64_t term, uint64_t voted_for) 
     return;
   }
   uint64_t *vote = ledger_put(&w->votes, vote_key(disk->id, term));
-  if (*vote != 0 && *vote != voted_for && !w->forgets_history && !is_told_to_have_voted(w, node, term, voted_for))
+  if (*vote != 0 && *vote != voted_for && !w->forgets_history &&
+      !is_told_to_have_voted(w, node, term, voted_for))
     world_fail(w, "%c votes twice in term %" PRIu64, 'a' + node, term);
   *vote = voted_for;
 }

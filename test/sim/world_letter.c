@@ -74,7 +74,8 @@ void letter_check(struct world *w, int node, const void *data, size_t n) {
   if (!w->options.durable) return;
   WORLD_CHECK(w, open_datagram(data, n, plain, &datagram));
   /* A node asks for its original under another id. */
-  if (datagram.type == JOIN_PROBE && datagram.from != disk->id && cluster_id_is_none(datagram.cluster)) return;
+  if (datagram.type == JOIN_PROBE && datagram.from != disk->id && cluster_id_is_none(datagram.cluster))
+    return;
   if (datagram.from != disk->id || memcmp(datagram.cluster, disk->cluster, sizeof disk->cluster) != 0)
     world_fail(w, "%c speaks under an identity that its disk does not know yet", 'a' + node);
   if (datagram.type >= DATAGRAM_TYPE_RAFT) check_raft(w, node, &datagram);

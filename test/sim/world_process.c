@@ -339,7 +339,8 @@ static void fill_options(struct world *w, int node, struct node_options *options
     options->settings.election = p->udp;
     options->settings.peers.n = (size_t)w->options.nodes / 2;
     for (int i = 0; i < w->options.nodes / 2; i++)
-      options->settings.peers.at[i] = peer_address(w->lists_originals && i != original ? i : i + node - original);
+      options->settings.peers.at[i] =
+          peer_address(w->lists_originals && i != original ? i : i + node - original);
   } else if (w->options.peers) {
     options->settings.election = p->udp;
     options->settings.peers.n = (size_t)world_listed_peers(w, node);

@@ -544,7 +544,8 @@ void join_stream_refused(struct join *j, uint64_t id, enum join_stream_fault fau
 void join_token_refused(struct join *j, uint64_t id, const uint8_t *token) {
   struct table_entry *entry = members_find(j, id);
   /* The node may have come back meanwhile, with another token that is good. */
-  if (entry != NULL && (token == NULL || memcmp(entry->token, token, WRITE_TOKEN_BYTES) == 0)) entry->has_token = false;
+  if (entry != NULL && (token == NULL || memcmp(entry->token, token, WRITE_TOKEN_BYTES) == 0))
+    entry->has_token = false;
 }
 
 bool join_is_refused(struct join *j, uint64_t id) {

@@ -451,7 +451,7 @@ void size_begin(struct join *j) {
 
 void join_restored(struct join *j, const struct join_situation *s, uint64_t now_ms) {
   j->now_ms = now_ms;
-  /* The directory may be from the time before the peers got their votes. Their leader needs time to answer. */
+  /* The directory may be from before the peers got their votes. Their leader needs time to answer. */
   if (j->options.peers.n > 1 && coracle_raft_configuration_voters(s->configuration) == 1)
     j->campaign_at_ms = now_ms + j->options.election_timeout_ms;
   /* Owners of older clusters may rely on a single node staying the only voter. */

@@ -324,8 +324,8 @@ bool join_standby_awaits_version(const struct join *, const struct join_situatio
 /* Explains in one sentence why this node must not run: its log has it as a standby and its options do not, or
  * the reverse. NULL: they agree. */
 const char *join_standby_mismatch(const struct join *, const struct join_situation *);
-/* A leader has told this node that it was removed. That leader may have been restored from an old copy, so the
- * core still asks for pre-votes, and hearing a leader ends this. */
+/* A leader has told this node that it was removed. That leader may have been restored from an old copy, so
+ * the core still asks for pre-votes, and hearing a leader ends this. */
 bool join_is_removed(const struct join *);
 
 /* ---- Changes that a person has asked for ---- */

@@ -184,7 +184,8 @@ static void receive_upgrade_answer(struct peers *p, struct link *link) {
   if (!slice_to_u64(header_in(head, end + 2, MEMORY_LIMIT_HEADER ":"), &link->memory_limit_bytes))
     link->memory_limit_bytes = 0;
   stream->peer_level = level < p->level ? level : p->level;
-  if (stream->peer_level < PROTOCOL_LOG_SAMPLES || !slice_to_u64(header_in(head, end + 2, COMMIT_HEADER ":"), &link->commit_index))
+  if (stream->peer_level < PROTOCOL_LOG_SAMPLES ||
+      !slice_to_u64(header_in(head, end + 2, COMMIT_HEADER ":"), &link->commit_index))
     link->commit_index = 0;
   if (stream->peer_level < replica_version_to_join(p->replica)) { /* it would end at what it cannot read */
     join_stream_refused(p->join, link->peer, JOIN_STREAM_OLD);

@@ -533,11 +533,11 @@ void consensus_heed(struct node *node, struct peers_event *event) {
   switch (event->type) {
   case PEERS_MESSAGE:
     if (forks_admit_message(node, &event->message)) {
-    leaders_heed(node, &event->message);
-    events_on_receive(node, &event->message);
-    log_followers_copy(node, &event->message);
-    consensus_step(node, &received);
-}
+      leaders_heed(node, &event->message);
+      events_on_receive(node, &event->message);
+      log_followers_copy(node, &event->message);
+      consensus_step(node, &received);
+    }
     raft_message_close(&event->message);
     return;
   case PEERS_HANDSHAKE:

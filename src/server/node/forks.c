@@ -182,8 +182,7 @@ static void begin_refusing(struct node *node) {
   fence_set_fork(node_fence_record(node), true);
   alarm_raise(node, &node->forks.refusing, UINT64_MAX - node->outbox.now_ms,
               "The cluster has two histories: %s has committed writes that the leader lacks, and serves no "
-              "documents. "
-              "Nodes were probably restored from old copies. " REMEDY,
+              "documents. Nodes were probably restored from old copies. " REMEDY,
               node->name, node->name);
 }
 

@@ -478,7 +478,8 @@ void node_step(struct node *node, const struct node_event *event) {
 
 /* Tells the shell when the next turn has to begin. */
 static void set_wake(struct node *node) {
-  uint64_t at_ms = node->copies.holds_start ? node->copies.next_probe_ms : smaller_of(node->raft_wakeup_ms, join_wakeup_ms(node->join));
+  uint64_t at_ms = node->copies.holds_start ? node->copies.next_probe_ms
+                                            : smaller_of(node->raft_wakeup_ms, join_wakeup_ms(node->join));
   if (node->drain_deadline_ms != 0) at_ms = smaller_of(at_ms, node->drain_deadline_ms);
   at_ms = smaller_of(at_ms, replica_flush_due_ms(node->replica));
   at_ms = smaller_of(at_ms, replica_reads_wakeup_ms(node->replica));

@@ -309,7 +309,8 @@ uint64_t node_fresh_ms(const struct node *node, uint64_t now_ms) {
 
 enum node_readiness node_readiness(struct node *node) {
   const struct api_view *view = node_view(node);
-  if (view->leader == NULL || view->is_stopping || view->incomplete || view->replaced != NULL) return NODE_STARTING;
+  if (view->leader == NULL || view->is_stopping || view->incomplete || view->replaced != NULL)
+    return NODE_STARTING;
   if (view->leader->self) {
     if (!view->committed_own_term || view->writes_stopped != NULL) return NODE_STARTING;
     return view->report.is_forming && view->members_n == 1 ? NODE_READY_ALONE : NODE_READY_LEADER;

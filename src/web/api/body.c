@@ -34,8 +34,7 @@ void body_describe_syntax_error(const struct json_error *syntax, struct error *e
       [JSON_UNQUOTED] =
           "JSON needs double quotes around names and strings: {\"name\": \"value\"}. cmd.exe and PowerShell "
           "may remove these quotes. In any shell, you can save the JSON as UTF-8 in a file, and send that "
-          "with "
-          "curl's --data-binary \"@body.json\". On Windows, call curl as curl.exe.",
+          "with curl's --data-binary \"@body.json\". On Windows, call curl as curl.exe.",
       [JSON_SEVERAL] =
           "There is extra text after the end of the JSON value. An import needs one document per line. If "
           "you send the file with curl, use --data-binary, because -d removes the line breaks.",

@@ -11,8 +11,7 @@ uint64_t write_store_growth_bytes(const struct exchange *, const struct command 
 bool write_has_space(const struct exchange *, uint64_t growth_bytes);
 /* Describes why write_has_space() returned false. */
 void write_explain_no_space(const struct exchange *, uint64_t growth_bytes, struct error *);
-/* As leader_can_write(), but lets deletes use the reserve of a full disk, and says how much space is missing.
- */
+/* As leader_can_write(), but lets deletes use a full disk's reserve, and says how much space is missing. */
 bool write_is_accepted(const struct exchange *, struct error *);
 /* Rejects the request if the store has no room for `growth_bytes`: with 507, or 503 if it will have soon. */
 bool write_require_space(const struct exchange *, uint64_t growth_bytes);

@@ -11,7 +11,7 @@
   X(EMPTY_LINES, 400, "malformed_request", "Too many empty lines precede the request line.")                 \
   X(METHOD, 501, "not_implemented", "This server does not support the request's method.")                    \
   X(VERSION, 505, "http_version_not_supported", "This server speaks HTTP/1.1 and HTTP/1.0 only.")            \
-  X(URI_TOO_LONG, 414, "uri_too_long", "The request line is longer than 8192 bytes when percent-encoded.")                        \
+  X(URI_TOO_LONG, 414, "uri_too_long", "The request line is longer than 8192 bytes when percent-encoded.")   \
   X(HEAD_TOO_LARGE, 431, "headers_too_large", "The request line and headers are longer than 16384 bytes.")   \
   X(HEADERS_TOO_MANY, 431, "headers_too_large", "The request has more than 100 headers.")                    \
   X(HEADER, 400, "malformed_request", "A header is not NAME: VALUE, or contains invalid bytes.")             \
@@ -28,8 +28,8 @@
   X(BODY_TOO_LARGE, 413, "document_too_large", "The body is over this server's limit.")                      \
   X(TARGET, 400, "malformed_request", "The request URL must be /PATH or http://HOST/PATH.")                  \
   X(TARGET_BYTE, 400, "malformed_request", "The URL contains a byte that must be percent-encoded.")          \
-  X(TARGET_ENCODING, 400, "malformed_request", \
-    "The URL is not in UTF-8. Percent-encode the UTF-8 bytes of each letter, as in caf%C3%A9.") \
+  X(TARGET_ENCODING, 400, "malformed_request",                                                               \
+    "The URL is not in UTF-8. Percent-encode the UTF-8 bytes of each letter, as in caf%C3%A9.")              \
   X(TARGET_ESCAPE, 400, "malformed_request",                                                                 \
     "A '%' in the URL must be followed by two hexadecimal digits other than 00.")                            \
   X(TARGET_SEGMENT, 400, "malformed_request", "The path contains an empty segment, \".\" or \"..\".")        \
