@@ -363,13 +363,13 @@ static inline void write_to_tree(struct draft *d, struct field_tree *tree, struc
       copy_padded(d->keys + d->key_bytes, group.key, group.key_bytes);
       d->key_bytes += group.key_bytes;
     }
-    const size_t n = (size_t)smaller_of(group.documents_n, FIELD_LEAF_ENTRIES - d->documents_n);
+    const size_t full = field_tree_new_leaf_entries();
+    const size_t n = (size_t)smaller_of(group.documents_n, full - d->documents_n);
     copy_padded(d->documents + d->documents_n, group.documents, n * NUMBER_BYTES);
     last->entries_end = d->documents_n += n;
     group.documents += n * NUMBER_BYTES;
     group.documents_n -= n;
-    if (d->documents_n == FIELD_LEAF_ENTRIES || d->key_bytes >= FIELD_LEAF_KEY_BYTES)
-      append_draft_to_tree(d, tree);
+    if (d->documents_n == full || d->key_bytes >= FIELD_LEAF_KEY_BYTES) append_draft_to_tree(d, tree);
   }
 }
 

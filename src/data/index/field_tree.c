@@ -9,6 +9,7 @@
 #include "index/field_tree.h"
 
 #include "base/array.h"
+#include "base/simulated.h"
 
 #include <assert.h>
 
@@ -21,6 +22,8 @@ enum {
   CACHE_LINE_BYTES = 64,
   GUESSED_HEIGHTS = 8, /* higher nodes share the guesses of lower ones */
 };
+TUNABLE(FULL_LEAF_ENTRIES, LEAF_ENTRIES_MAX, 8, LEAF_ENTRIES_MAX);
+TUNABLE(FULL_BRANCHES, BRANCHES_MAX, 4, BRANCHES_MAX);
 
 struct field_node {
   uint32_t references; /* number of parents and trees that hold the node; it may change only if this is 1 */
@@ -513,8 +516,8 @@ static void leaf_remove(struct field_tree *tree, struct field_node **reference, 
 /* ---- Inserting ---- */
 
 static bool is_full(struct field_node *node) {
-  if (node->height > 0) return node->n == BRANCHES_MAX;
-  return node->n == LEAF_ENTRIES_MAX || key_bytes(as_leaf(node)) > LEAF_KEY_BYTES_MAX;
+  if (node->height > 0) return node->n == FULL_BRANCHES;
+  return node->n == FULL_LEAF_ENTRIES || key_bytes(as_leaf(node)) > LEAF_KEY_BYTES_MAX;
 }
 
 /* Returns a branch to a leaf, with the leaf's first entry as its separator. */
@@ -545,11 +548,12 @@ static struct branch split_leaf(struct field_tree *tree, struct branch *left, co
 }
 
 static struct branch split_inner(struct field_tree *tree, struct branch *left) {
-  enum { KEPT = BRANCHES_MAX / 2 };
+  RARE("an inner node is split");
+  const uint16_t kept = (uint16_t)(FULL_BRANCHES / 2);
   struct inner *inner = make_inner_writable(tree, &left->node), *other = new_inner(tree, inner->node.height);
-  other->node.n = (uint16_t)(inner->node.n - KEPT);
-  inner->node.n = KEPT;
-  memcpy(other->branches, inner->branches + KEPT, other->node.n * sizeof(struct branch));
+  other->node.n = (uint16_t)(inner->node.n - kept);
+  inner->node.n = kept;
+  memcpy(other->branches, inner->branches + kept, other->node.n * sizeof(struct branch));
   struct branch right = {
       .head = other->branches[0].head, .node = &other->node, .separator = other->branches[0].separator};
   other->branches[0].separator = NULL;
@@ -615,9 +619,12 @@ static struct branch *last_branch(struct field_node *node) {
   return &as_inner(node)->branches[node->n - 1];
 }
 
+size_t field_tree_new_leaf_entries(void) {
+  return FULL_LEAF_ENTRIES * FIELD_LEAF_ENTRIES / LEAF_ENTRIES_MAX;
+}
+
 void field_tree_append_leaf(struct field_tree *tree, const struct field_group *groups, size_t groups_n,
                             const uint32_t *numbers) {
-  enum { BRANCHES_FILLED = BRANCHES_MAX - BRANCHES_MAX / 8 };
   struct field_node *leaf = new_leaf_from_groups(tree, groups, groups_n, numbers);
   if (tree->root == NULL) {
     tree->root = leaf;
@@ -626,7 +633,7 @@ void field_tree_append_leaf(struct field_tree *tree, const struct field_group *g
   }
   struct inner *parent = NULL; /* the lowest node on the right edge that has room */
   for (struct field_node *node = tree->root; node->height > 0; node = last_branch(node)->node)
-    if (node->n < BRANCHES_FILLED) parent = as_inner(node);
+    if (node->n < FULL_BRANCHES - FULL_BRANCHES / 8) parent = as_inner(node);
   if (parent == NULL) parent = add_level(tree);
   for (struct field_node *node = tree->root; node != &parent->node; node = last_branch(node)->node)
     last_branch(node)->entries += leaf->n;
@@ -653,7 +660,7 @@ static void merge_branches_if_small(struct field_tree *tree, struct inner *inner
   if (i + 1 >= inner->node.n) return;
   struct branch *left = &inner->branches[i], *right = left + 1;
   if (inner->node.height == 1) {
-    if (left->entries + right->entries > LEAF_ENTRIES_MAX * 3 / 4) return;
+    if (left->entries + right->entries > FULL_LEAF_ENTRIES * 3 / 4) return;
     struct field_leaf *a = as_leaf(left->node), *b = as_leaf(right->node);
     if (key_bytes(a) + key_bytes(b) > LEAF_KEY_BYTES_MAX * 3 / 4) return;
     const struct span both[] = {{a, 0, a->node.n}, {b, 0, b->node.n}};
@@ -661,7 +668,8 @@ static void merge_branches_if_small(struct field_tree *tree, struct inner *inner
     drop_node(tree, &a->node);
     drop_separator(tree, right->separator);
   } else {
-    if (left->node->n + right->node->n > BRANCHES_MAX * 3 / 4) return;
+    if (left->node->n + right->node->n > FULL_BRANCHES * 3 / 4) return;
+    RARE("inner nodes are merged");
     struct inner *a = make_inner_writable(tree, &left->node), *b = make_inner_writable(tree, &right->node);
     b->branches[0].head = right->head;
     b->branches[0].separator = right->separator;

@@ -43,6 +43,7 @@ void field_batch_apply(struct field_batch *);
 
 /* The sizes at which a leaf for field_tree_append_leaf() is complete. They leave room for later writes. */
 enum { FIELD_LEAF_ENTRIES = 112, FIELD_LEAF_KEY_BYTES = 6 * FIELD_KEY_BYTES_MAX };
+size_t field_tree_new_leaf_entries(void); /* FIELD_LEAF_ENTRIES, or fewer in the simulator */
 
 /* The entries of a new leaf that have the same key. Each group begins where the one before it ends. */
 struct field_group {

@@ -15,11 +15,14 @@
 #include "store/index_build.h"
 
 #include "base/memory.h"
+#include "base/simulated.h"
 
 #include <assert.h>
 #include <stdlib.h>
 
 enum { OPERATION_UNITS = 256 }; /* this many units take as long as one store operation */
+TUNABLE(BUILD_RUN_ENTRIES, SORTER_RUN_ENTRIES, 4, SORTER_RUN_ENTRIES);
+TUNABLE(BUILD_FAN_IN, SORTER_FAN_IN, 2, SORTER_FAN_IN);
 
 struct index_build {
   enum { BUILD_NUMBERING, BUILD_READING, BUILD_ASSEMBLING, BUILD_CATCHING_UP } phase;
@@ -45,8 +48,7 @@ void index_build_begin(struct declared_index *index) {
   struct index_build *build = index->contents.build = memory_zalloc(sizeof *build);
   if (index->declaration->fields_n == 0) return;
   for (size_t t = 0; t < INDEX_TREES; t++)
-    if (unbuilt_trees(index) >> t & 1)
-      build->sorters[t] = field_sorter_new(SORTER_RUN_ENTRIES, SORTER_FAN_IN);
+    if (unbuilt_trees(index) >> t & 1) build->sorters[t] = field_sorter_new(BUILD_RUN_ENTRIES, BUILD_FAN_IN);
 }
 
 bool index_build_free_step(struct index_build *build, size_t records) {

@@ -6,15 +6,14 @@
  * are well filled, and the average holds without moving single entries between neighbours. */
 #include "store/internal.h"
 
+#include "base/simulated.h"
 #include "base/slab.h"
 
 #include <assert.h>
 #include <stdlib.h>
 
-enum {
-  ENTRIES_MAX = 64,
-  MERGED_ENTRIES_MAX = ENTRIES_MAX * 3 / 4, /* less than ENTRIES_MAX, so that a merge is not undone at once */
-};
+enum { ENTRIES_MAX = 64 };
+TUNABLE(FULL_NODE_ENTRIES, ENTRIES_MAX, 4, ENTRIES_MAX);
 
 struct record_child {
   struct record_node *node; /* a reference; never empty */
@@ -263,15 +262,16 @@ static void move_entries(struct record_node *to, size_t to_at, struct record_nod
 static struct record_node *open_entry(struct record_node **node, size_t *at, bool last) {
   struct record_node *right = NULL;
 
-  if ((*node)->n == ENTRIES_MAX) {
+  if ((*node)->n == FULL_NODE_ENTRIES) {
     /* Ids are often made in ascending order, so a full node at the end of the index stays full. Anywhere else
      * this would make a new node for every record of a descending run. */
-    size_t keep = last && *at == ENTRIES_MAX ? ENTRIES_MAX : ENTRIES_MAX / 2;
+    size_t keep = last && *at == FULL_NODE_ENTRIES ? *at : FULL_NODE_ENTRIES / 2;
+    RARE_IF((*node)->height > 0, "an inner node is split");
     right = new_node((*node)->height);
-    right->n = (uint16_t)(ENTRIES_MAX - keep);
+    right->n = (uint16_t)(FULL_NODE_ENTRIES - keep);
     move_entries(right, 0, *node, keep, right->n);
     (*node)->n = (uint16_t)keep;
-    if (*at > keep || keep == ENTRIES_MAX) {
+    if (*at > keep || keep == FULL_NODE_ENTRIES) {
       *node = right;
       *at -= keep;
     }
@@ -366,10 +366,11 @@ void record_tree_insert_entry(struct record_tree *index, struct slice key, struc
 
 /* ---- Removing ---- */
 
-/* Merges child i + 1 into child i, if both exist and fit into one node. */
+/* Merges child i + 1 into child i, if both exist and fill at most three quarters of a node. */
 static void merge(struct record_node *node, size_t i) {
   if (i + 1 >= node->n) return;
-  if (node->children[i].node->n + node->children[i + 1].node->n > MERGED_ENTRIES_MAX) return;
+  if (node->children[i].node->n + node->children[i + 1].node->n > FULL_NODE_ENTRIES * 3 / 4) return;
+  RARE_IF(node->height > 1, "inner nodes are merged");
 
   struct record_node *left = own(&node->children[i].node), *right = own(&node->children[i + 1].node);
   move_entries(left, left->n, right, 0, right->n);
