@@ -156,7 +156,10 @@ export class Collection {
 
   /** @type {Methods['delete']} */
   async delete(id, options, next = undefined) {
-    const checked = checkOptions(CALLS.delete, unlessMapped(options, next));
+    const given = unlessMapped(options, next);
+    const dryRun = /** @type {any} */ (given)?.dryRun;
+    if (dryRun && dryRun !== 'false') throw new TypeError('delete() has no dry run. Nothing was deleted. Use get().');
+    const checked = checkOptions(CALLS.delete, given);
     return Boolean(await this.#write('DELETE', `${this.path}/${segment(id)}`, undefined, checked).catch(ignoreMissing));
   }
 

@@ -11,6 +11,7 @@ import { tooOld } from './matches.js';
 import {
   FIELD_NAMES, ID, NO_EXPAND, NO_MATCH, WRITE, check, checkOptions, isOn, optionsOf, orNull,
 } from './options.js';
+import { PartialElements } from './partial.js';
 import { applyPatch } from './patch.js';
 import { allPages, countQuery, groupsQuery, listQuery, pagesOf } from './queries.js';
 import { Snapshot } from './snapshot.js';
@@ -124,6 +125,7 @@ export class Transaction {
   #changes = new Set();
   /** By COLLECTION/ID without escapes, whether a document was read only in part. @type {Map<string, boolean>} */
   #isPartial = new Map();
+  #partialElements = new PartialElements();
   #isSent = false;
 
   /** @param {Coracle} db @param {Snapshot} snapshot @param {AbortSignal} [signal] */
@@ -147,7 +149,7 @@ export class Transaction {
     const earlier = [...this.#changes];
     const { document: stored } = await this.#snapshot.read({ path, ...part });
     if (earlier.length > 0 && (await this.#missedChange(earlier, [name]))) return this.#get(name, path, id, part);
-    if (stored) this.#noteRead(name, id, Boolean(part));
+    if (stored) this.#noteRead(name, stored, part);
     const document = stored ?? (own?.create ? { id } : undefined);
     return own && document ? applyPatch(document, copyAsJson(own.body)) : document;
   }
@@ -181,15 +183,16 @@ export class Transaction {
     const read = this.#read(part ? { ...wanted, parameters: Object.assign({}, parameters, part) } : wanted);
     return read.then(({ documents }) => {
       if (!part && parameters.fields) return documents;
-      for (const row of documents) this.#noteRead(name, (parameters.expand ? row.document : row).id, Boolean(part));
+      for (const row of documents) this.#noteRead(name, parameters.expand ? row.document : row, part);
       return documents;
     });
   }
 
-  /** @param {string} name @param {unknown} id @param {boolean} isPartial */
-  #noteRead(name, id, isPartial) {
-    const key = `${name}/${id}`;
-    if (!isPartial || !this.#isPartial.has(key)) this.#isPartial.set(key, isPartial);
+  /** @param {string} name @param {{id: api.Id}} document @param {{fields?: string}} [part] */
+  #noteRead(name, document, part) {
+    const key = `${name}/${document.id}`;
+    if (!part || !this.#isPartial.has(key)) this.#isPartial.set(key, Boolean(part));
+    if (part?.fields) this.#partialElements.noteRead(`${segment(name)}/${segment(document.id)}`, part.fields, document);
   }
 
   /** @param {unknown} collection @param {unknown} filter @param {api.Search<any>} [options] */
@@ -254,6 +257,7 @@ export class Transaction {
     const patch = encodePatch(changes);
     const operation = this.#append('patch', collection, `/${segment(id)}`, copyAsJson(patch), options);
     if (hasDottedName(changes, patch)) this.#dotted.push(operation);
+    this.#partialElements.notePatch(operation.path, changes);
   }
 
   /** @type {api.Transaction['delete']} */
@@ -306,6 +310,7 @@ export class Transaction {
     for (const document of documents) {
       if (isDotted) rejectPaths(document, body);
       this.#append(patch ? 'patch' : 'delete', name, `/${segment(document.id)}`, body, { expiresIn, renew });
+      this.#partialElements.notePatch(`${segment(name)}/${segment(document.id)}`, changes);
     }
     return documents.length;
   }
@@ -375,6 +380,7 @@ export class Transaction {
     this.#isSent = true;
     if (writes.length === 0) return;
     for (const { path, body } of this.#dotted) await rejectPathsInDocument(db, `/v1/collections/${path}`, body, signal);
+    await this.#partialElements.check(db, signal);
     try {
       // The checks come last, so that an error's `operation` counts the program's own writes.
       if (!(await sendCommit(db, [...writes, ...this.#snapshot.checks()], signal))) throw this.#snapshot.useOldForm();

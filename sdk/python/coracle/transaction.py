@@ -26,6 +26,7 @@ from .lists import _check_unstored, _Pages
 from .matches import _LONG_PAGE_MAX, _too_old
 from .models import _Storable
 from .names import _UnstoredName
+from .partial import _PartialElements
 from .patches import Patch, _EncodedPatch, _pointer
 from .preview import _apply_patch
 from .queries import (
@@ -92,6 +93,7 @@ class _Transaction:
         self._operations: list[str] = []  # They are encoded at once, since the caller may reuse a document.
         self._targets: dict[str, dict[str, int]] = {}  # The index of each operation, by its collection and its id.
         self._is_partial: dict[tuple[str, str], bool] = {}  # Whether a document was read only with only_fields.
+        self._partial_elements = _PartialElements()
         self._unfinished_changes = 0
         self._locks: dict[int, _Lock[Any]] = {}  # The operation at each index tests that lock.
         self._claims: dict[int, _Claim] = {}  # The operation at each index finishes that job.
@@ -117,7 +119,7 @@ class _Transaction:
             return {"id": id, **write["body"]} if "body" in write else None
         document = (await self._snapshot.read({"path": _document_path(name, id), **part}))["document"]
         if document is not None:
-            self._note_read(name, id, bool(part))
+            self._note_read(name, document, part)
         if not write or (document is None and not write.get("create")):
             return document
         return _apply_patch(document or {"id": id}, write["body"], self._db._parse)
@@ -153,14 +155,17 @@ class _Transaction:
 
     async def _list(self, query: _Query, part: Document) -> Page[Any]:
         def note(row: Document) -> Any:
-            self._note_read(query.collection, str((row["document"] if query.expanded else row)["id"]), bool(part))
+            self._note_read(query.collection, row["document"] if query.expanded else row, part)
             return query.load(row) if query.load else row
 
         has_fields = query.parameters.get("fields") is not None
         return await self._read(query if has_fields else query.with_parameters(**part)._replace(load=note))
 
-    def _note_read(self, name: str, id: str, is_partial: bool) -> None:
-        self._is_partial[name, id] = is_partial and self._is_partial.get((name, id), True)
+    def _note_read(self, name: str, document: Document, part: Document) -> None:
+        id = str(document["id"])
+        self._is_partial[name, id] = bool(part) and self._is_partial.get((name, id), True)
+        if part:
+            self._partial_elements.note_read(_document_path(name, id), part["fields"], document)
 
     @_call
     async def count(
@@ -216,6 +221,7 @@ class _Transaction:
     ) -> None:
         patch, options = _encode_patch(self._db, collection, changes), _write_options(expires_in, renew, create)
         self._append("patch", collection, id, if_revision, body=patch.body, **options)
+        self._partial_elements.note_patch(_document_path(_collection_name(collection), id), changes)
         if patch.dotted:
             self._unchecked.append((_collection_name(collection), id, patch))
         if aliased := _aliased_names(collection, changes):
@@ -241,6 +247,7 @@ class _Transaction:
             for name in patch.dotted:
                 name.check(document)
             self._append("patch", collection, document["id"], body=patch.body, **options)
+            self._partial_elements.note_patch(_document_path(query.collection, document["id"]), changes)
         self._unfinished_changes -= 1
         return len(documents)
 
@@ -333,6 +340,7 @@ class _Transaction:
             await AsyncCollection[Document](self._db, collection)._check_names(id, patch)
         for collection, id, aliased in self._aliased:
             await AsyncCollection[Document](self._db, collection)._check_aliases(id, aliased)
+        await self._partial_elements.check(self._db)
         for attempts_left in reversed(range(_WRITE_ATTEMPTS_MAX if self._operations else 0)):
             for index, claim in self._claims.items():
                 self._operations[index] = _stringify(_operation("delete", claim.queue, claim.job["id"], claim.revision))

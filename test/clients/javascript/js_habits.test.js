@@ -61,3 +61,10 @@ test("a program's own options may resemble those of later releases", async (t) =
   ]);
   await assert.rejects(items.page({}, { limti: 1 }), /Did you mean limit/);
 });
+
+test('a delete with dryRun deletes nothing', async () => {
+  const items = new Coracle(cluster.leader.url).collection('items');
+  await items.put('a', {});
+  await assert.rejects(items.delete('a', { dryRun: true }), /no dry run/);
+  assert.equal(await items.delete('a', { dryRun: false }), true);
+});

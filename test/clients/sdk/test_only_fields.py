@@ -9,7 +9,7 @@ from test_python import run
 from test_reads import fill
 from test_transactions import begin, end
 
-from coracle import AsyncCoracle, Coracle
+from coracle import AsyncCoracle, Coracle, set_to
 
 SHOP = {"id": "a/b %", "tax": 7, "sales": 0, "place": {"city": "Ulm", "visits": 0}, "owner": "ada"}
 
@@ -70,6 +70,31 @@ def test_put_needs_the_whole_document(connect, cluster, name):
     assert "Read before" in client.begin("tx", "get", name, "c", only_fields="n").error()["message"]
     assert end(client) == {"result": None}
     assert [each["n"] for each in stored(cluster, name)] == [1, 1, 2, 2, 2]
+
+
+@pytest.mark.parametrize("field, patch, lost", [
+    ("lines.*.qty", lambda lines: {"lines": lines[::-1]}, "lines.*.parts"),
+    ("lines.*.qty", lambda lines: {"lines": {0: set_to(lines[0])}}, "lines.*.parts"),
+    ("lines.*.qty", lambda lines: [{"op": "add", "path": "/lines", "value": lines}], "lines.*.parts"),
+    ("lines.*.parts.*.n", lambda lines: {"lines": {0: {"parts": lines[0]["parts"]}}}, "lines.*.parts.*.sku"),
+    ("lines.*.qty", lambda lines: {"lines": lines[1:]}, None),
+    ("lines.*.qty", lambda lines: {"lines": {0: lines[0]}}, None),
+    ("lines.*.qty", lambda lines: {"lines": [{"qty": 1}], "before": lines}, None),
+    ("lines.*.qty", lambda lines: [{"op": "add", "path": "/lines/0", "value": lines[0]}], None),
+    ("lines.1", lambda lines: {"lines": lines}, None),
+    ("lines", lambda lines: {"lines": lines}, None),
+])
+def test_a_patch_keeps_the_unread_fields_of_elements(cluster, field, patch, lost):
+    def change(tx):
+        tx.patch("partial", 1, patch(tx.first("partial", {}, only_fields=field)["lines"]))
+
+    with Coracle(cluster.leader.url) as db:
+        before = db["partial"].put(1, {"lines": [{"qty": 1, "parts": [{"n": 1, "sku": "oar"}]}, {"qty": 2}]})
+        if lost is None:
+            return db.transaction(change)
+        with pytest.raises(TypeError) as refusal:
+            db.transaction(change)
+        assert f'would remove "{lost}"' in str(refusal.value) and db["partial"].get(1) == before
 
 
 def test_a_model_refuses_only_fields(cluster, name):

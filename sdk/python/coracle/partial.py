@@ -1,0 +1,104 @@
+"""A read with only_fields may return the elements of an array without some of their fields. A patch replaces an array
+as a whole, so it would remove those fields if it stored such elements again."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping
+from typing import Any, NamedTuple
+
+from .cluster import _Cluster
+from .errors import Document
+from .matches import _fetch_reads
+from .models import _Path
+from .patches import _is_position
+from .values import _kind_of, _stringify
+
+
+class _PartialRead(NamedTuple):
+    path: str
+    fields: str
+    text: str  # the document as it was returned
+
+
+def _starred_path(steps: _Path) -> str:
+    """Elements may move, so all positions count as the same."""
+    return ".".join("*" if _is_position(step) else step for step in map(str, steps))
+
+
+def _elements_in(value: Any, steps: _Path, is_element: bool = False) -> Iterator[tuple[object, _Path]]:
+    """Yields the dicts that are elements of arrays, at any depth of a document or a merge patch, with their paths."""
+    if _kind_of(value) == "change":
+        if value.operation["op"] == "add":
+            yield from _elements_in(value.operation["value"], steps, True)
+    elif isinstance(value, Mapping):
+        if is_element:
+            yield value, steps
+        for name, child in value.items():
+            yield from _elements_in(child, (*steps, name))
+    elif isinstance(value, (list, tuple)):
+        for position, child in enumerate(value):
+            yield from _elements_in(child, (*steps, position), True)
+
+
+def _elements_in_patch(changes: Any) -> Iterator[tuple[object, _Path]]:
+    if isinstance(changes, Mapping):
+        yield from _elements_in(changes, ())
+        return
+    for operation in (each for each in changes if isinstance(each, Mapping)):
+        steps = [step.replace("~1", "/").replace("~0", "~") for step in str(operation.get("path")).split("/")]
+        # "add" inserts a single element, and so replaces none.
+        if operation.get("op") == "replace" or (operation.get("op") == "add" and not _is_position(steps[-1])):
+            yield from _elements_in(operation.get("value"), tuple(steps[1:]), True)
+
+
+def _field_paths(value: object) -> set[str]:
+    """Returns the paths of a value's fields. Elements of inner arrays are checked on their own."""
+    if not isinstance(value, Mapping):
+        return set()
+    return {*map(str, value), *(f"{name}.{path}" for name, child in value.items() for path in _field_paths(child))}
+
+
+def _lost_field(part: Any, whole: Any, steps: _Path, patched: set[str]) -> str | None:
+    """Returns a stored field that the element at `steps` has neither in the read nor in the patch."""
+    candidates = [whole]
+    for step in steps:
+        alike = [stored for stored in candidates if type(stored) is type(part)]
+        if isinstance(part, dict):
+            candidates = [stored.get(step) for stored in alike]
+        else:  # If the read has left out elements, this one may be any of the stored ones.
+            candidates = [each for stored in alike for each in ([stored[step]] if len(stored) == len(part) else stored)]
+        part = part[step]
+    returned, stored_paths = _field_paths(part), [_field_paths(each) for each in candidates if isinstance(each, dict)]
+    lost = [paths - returned - patched for paths in stored_paths if returned <= paths]
+    return min(lost[0]) if lost and all(lost) else None
+
+
+class _PartialElements:
+    def __init__(self) -> None:
+        self._returned: dict[int, tuple[object, _PartialRead, _Path]] = {}  # It holds each element, to keep its id().
+        self._reused: dict[_PartialRead, list[tuple[_Path, set[str]]]] = {}
+
+    def note_read(self, path: str, fields: str, document: Document) -> None:
+        if "." in fields or "/" in fields:
+            read = _PartialRead(path, fields, _stringify(document))
+            self._returned.update({id(each): (each, read, steps) for each, steps in _elements_in(document, ())})
+
+    def note_patch(self, path: str, changes: object) -> None:
+        for element, target in _elements_in_patch(changes) if self._returned else ():
+            _, read, steps = self._returned.get(id(element), (None, None, ()))
+            if read and read.path == path and _starred_path(steps) == _starred_path(target):
+                self._reused.setdefault(read, []).append((steps, _field_paths(element)))
+
+    async def check(self, db: _Cluster) -> None:
+        """Raises if a patch would remove fields that the program has not seen."""
+        for (path, fields, text), elements in self._reused.items():
+            part, whole = (await _fetch_reads(db, [{"path": path, "fields": fields}, {"path": path}]))["results"]
+            if _stringify(part["document"]) != text:  # The commit will report the conflict.
+                continue
+            for steps, patched in elements:
+                if (lost := _lost_field(part["document"], whole["document"], steps, patched)) is not None:
+                    raise TypeError(
+                        f'The patch of "{path}" would remove "{_starred_path(steps)}.{lost}", which only_fields has '
+                        f'left out. Nothing was written. Read all of "{steps[0]}", or patch single elements by their '
+                        "position."
+                    )
