@@ -54,13 +54,15 @@ coracle_compile(coracle-linearize)
 set_target_properties(coracle-linearize PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR})
 
 # The simulator itself.
-add_executable(coracle-sim
+add_library(coracle_sim OBJECT
   bookings_check.c bookings_model.c bookings_request.c
   ceilings.c
   coracle_sim.c
   crowd.c crowd_check.c crowd_request.c
   faults.c faults_copy.c faults_network.c faults_room.c faults_standby.c faults_store.c strangers.c
+  heap.c
   late_copies.c
+  links.c
   lists.c
   locks.c
   machines.c
@@ -70,14 +72,39 @@ add_executable(coracle-sim
   readers_copy.c
   restarts.c
   run.c
+  simulated.c
   slow_reads.c
+  tables.c tables_draw.c tables_model.c
   tokens.c
   workload.c
   workload_answer.c
   workload_ask.c)
-target_link_libraries(coracle-sim PRIVATE coracle_world coracle_linearize_check PkgConfig::jansson)
-coracle_compile(coracle-sim)
-set_target_properties(coracle-sim PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR})
+target_link_libraries(coracle_sim PUBLIC coracle_world coracle_linearize_check PkgConfig::jansson)
+coracle_compile(coracle_sim)
+set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS heap.c)
+file(STRINGS heap.c wrapped REGEX "^WRAP")
+list(TRANSFORM wrapped REPLACE "^WRAP[^,]*, ([a-z_]+),.*" "LINKER:--wrap=\\1")
+target_link_options(coracle_sim INTERFACE ${wrapped})
+
+# coracle-sim has the program's own objects. coracle-sim-marks replaces those whose sources have a mark of
+# base/simulated.h. The first mark in a file counts once CMake has run again.
+file(GLOB_RECURSE sources ${PROJECT_SOURCE_DIR}/src/*.c)
+foreach(source ${sources})
+  file(STRINGS ${source} marks REGEX " RARE(_IF)?\\(")
+  if(marks)
+    list(APPEND marked ${source})
+  endif()
+endforeach()
+add_executable(coracle-sim)
+add_executable(coracle-sim-marks ${marked})
+target_compile_definitions(coracle-sim-marks PRIVATE CORACLE_MARKS)
+target_compile_options(coracle-sim-marks PRIVATE -Og -g1 -w)
+set_target_properties(coracle-sim-marks PROPERTIES EXPORT_COMPILE_COMMANDS OFF)
+foreach(program coracle-sim coracle-sim-marks)
+  target_link_libraries(${program} PRIVATE coracle_sim)
+  coracle_compile(${program})
+  set_target_properties(${program} PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR})
+endforeach()
 
 coracle_test(NAME sim_first_seeds LABEL sim COMMAND coracle-sim --first 20 --jobs 1)
 # The first 200 seeds find nearly every bug of test/mutants/ that the simulator finds at all.
@@ -93,5 +120,8 @@ coracle_test(NAME sim_schemas LABEL sim COMMAND coracle-sim --workload schemas -
 coracle_test(NAME sim_reads LABEL sim COMMAND coracle-sim --workload reads --first 20)
 coracle_test(NAME sim_machines LABEL sim COMMAND coracle-sim --workload machines --first 20)
 coracle_test(NAME sim_machines_long LABEL sim LONG COMMAND coracle-sim --workload machines --seeds 21..200)
+coracle_test(NAME sim_links LABEL sim LONG COMMAND coracle-sim --workload links --first 6)
+coracle_test(NAME sim_tables LABEL sim COMMAND coracle-sim --workload tables --first 1)
+coracle_test(NAME sim_marks LABEL sim LONG COMMAND coracle-sim-marks --workload tables,memory --first 24)
 coracle_test(NAME sim_same_seed_same_trace LABEL sim LONG
   COMMAND sh ${CMAKE_CURRENT_SOURCE_DIR}/same_seed.sh $<TARGET_FILE:coracle-sim>)

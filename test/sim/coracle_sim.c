@@ -6,7 +6,10 @@
  *     coracle-sim --first 500              the same as --seeds 1..500
  *     coracle-sim --minutes 40             as many as there is time for, of a range not tried before
  *     --workload stock                     this workload (sim.h) in place of each seed's own
+ *     --workload tables,memory             these in turn
  *     --keep-going                         after a failure too, to see which others fail
+ *
+ * coracle-sim-marks makes the same runs. With many seeds, it fails too if none reaches some marked path.
  *
  * A failure is told on the standard error: the end of the trace, what was wrong, what the seed drew. Exit
  * status: 0 nothing was found, 1 something was, 2 the arguments are wrong. */
@@ -29,7 +32,8 @@ struct arguments {
   uint64_t first, last; /* seeds */
   bool one, hash_only, datagrams, keep_going;
   unsigned jobs, minutes;
-  enum workload workload; /* WORKLOADS_N: each seed has its own */
+  enum workload workloads[WORKLOADS_N];
+  size_t workloads_n; /* 0: each seed has its own */
 };
 
 /* What a process that runs seeds tells the one that gives them out. */
@@ -77,8 +81,10 @@ static void aborted(int number) {
 __attribute__((noreturn)) static void usage(void) {
   fprintf(stderr,
           "usage: coracle-sim --seed N [--hash | --datagrams] | --seeds A..B | --first N | --minutes M\n"
-          "                   [--jobs N] [--keep-going] [--workload "
-          "mixed|stock|jobs|signups|bookings|schemas|reads|machines]\n");
+          "                   [--jobs N] [--keep-going] [--workload NAME,...]\nworkloads:");
+  for (enum workload workload = 0; workload < WORKLOADS_N; workload++)
+    fprintf(stderr, " %s", workload_name(workload));
+  fprintf(stderr, "\n");
   exit(EXIT_USAGE);
 }
 
@@ -100,7 +106,7 @@ static enum workload read_workload(const char *name) {
 }
 
 static struct arguments read_arguments(char **at) {
-  struct arguments a = {.jobs = 1, .workload = WORKLOADS_N};
+  struct arguments a = {.jobs = 1};
   const char *end;
   while (*++at != NULL) {
     const char *name = *at;
@@ -127,7 +133,10 @@ static struct arguments read_arguments(char **at) {
       a.first = (uint64_t)time(NULL) * 1000;
       a.last = UINT64_MAX / 2;
     } else if (strcmp(name, "--workload") == 0) {
-      a.workload = read_workload(*++at);
+      for (char *names = *++at; names != NULL;) {
+        if (a.workloads_n == WORKLOADS_N) usage();
+        a.workloads[a.workloads_n++] = read_workload(strsep(&names, ","));
+      }
     } else if (strcmp(name, "--jobs") == 0) {
       a.jobs = (unsigned)number(*++at, NULL);
     } else {
@@ -175,10 +184,12 @@ static void print_counts(const uint64_t counts[COUNTS_N]) {
          counts[COUNT_FORKS]);
   printf("reads at an emptied store: %" PRIu64 " right, %" PRIu64 " refused\n", counts[COUNT_SLOW_RIGHT],
          counts[COUNT_SLOW_REFUSED]);
+  printf("tables: %" PRIu64 " reads compared with the twin, %" PRIu64 " with the model\n",
+         counts[COUNT_TWIN_READS], counts[COUNT_MODEL_READS]);
 }
 
 static void run_seed(const struct arguments *a, uint64_t seed, struct sim_result *result) {
-  sim_run(seed, a->workload != WORKLOADS_N ? a->workload : workload_of_seed(seed), result);
+  sim_run(seed, a->workloads_n > 0 ? a->workloads[seed % a->workloads_n] : workload_of_seed(seed), result);
 }
 
 static int run_one(const struct arguments *a) {
@@ -208,10 +219,11 @@ __attribute__((noreturn)) static void run_seeds(const struct job *job, int resul
     struct report report = {.seed = seed};
     tell(results, &report);
     run_seed(a, seed, &report.result);
+    marks_end_seed();
     report.done = true;
     tell(results, &report);
   }
-  _exit(EXIT_NOTHING_FOUND);
+  exit(EXIT_NOTHING_FOUND); /* a build for coverage writes its counts now */
 }
 
 static void start_job(struct job *job, const struct arguments *a) {
@@ -309,6 +321,7 @@ static int run_many(const struct arguments *a) {
   struct job jobs[JOBS_MAX] = {0};
   struct totals t = {.began = time(NULL)};
   unsigned running = a->jobs;
+  marks_begin();
   for (unsigned i = 0; i < a->jobs; i++) {
     jobs[i].next = a->first + i;
     jobs[i].step = a->jobs;
@@ -324,7 +337,7 @@ static int run_many(const struct arguments *a) {
   }
   stop_all(jobs, a->jobs);
   summarize(a, &t);
-  return t.failed > 0 ? EXIT_FOUND : EXIT_NOTHING_FOUND;
+  return t.failed > 0 || !marks_report() ? EXIT_FOUND : EXIT_NOTHING_FOUND;
 }
 
 int main(int argc, char **argv) {

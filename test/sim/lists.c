@@ -2,6 +2,8 @@
  * documents. An index may be ready, half built or not declared; the answer is the same. */
 #include "workload.h"
 
+#include "store/search.h"
+
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -58,12 +60,13 @@ static bool check_node(struct sim *s, int node) {
   return true;
 }
 
-static bool is_built(struct sim *s, int node) {
+bool lists_have_indexes(struct sim *s, int node) {
   const struct store *store = replica_store(node_replica(world_node(s->world, node)));
   struct store_index index;
   for (size_t i = 0; store_index_at(store, i, &index); i++)
     if (!index.is_ready || index.documents != store_count(store, index.collection)) return false;
-  return store_index_work_is_done(store);
+  return store_index_work_is_done(store) && store_count_search_builds(store) == 0 &&
+         store_count_searches_in_state(store, SEARCH_LACKS_MEMORY) == 0;
 }
 
 /* Where nothing else is to be done, indexes get ready, however few operations a node applies in a turn. So
@@ -73,6 +76,6 @@ void lists_check(struct sim *s) {
   for (int i = 0; i < s->plan.nodes; i++) {
     if (!world_is_running(s->world, i)) continue;
     while (!check_node(s, i)) continue;
-    WORLD_UNTIL(s->world, is_built(s, i), BUILT_MS);
+    WORLD_UNTIL(s->world, lists_have_indexes(s, i), BUILT_MS);
   }
 }

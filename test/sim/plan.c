@@ -4,6 +4,7 @@
 #include <inttypes.h>
 
 enum { TAMED = 100 }; /* divides the drift of clocks where documents expire */
+enum { CROWD_SEED_MIN = 1000000, READS_SEED_MIN = 3000000 };
 
 static bool one_in(struct random *random, unsigned n) {
   return random_below(random, n) == 0;
@@ -236,15 +237,32 @@ static void draw_slow_reads(struct plan *plan, struct random *random) {
   plan->slice_units = slices[random_below(random, sizeof slices / sizeof *slices)];
 }
 
+/* Faults are rarer than in the mixed workload, since most reads should find their indexes ready. Small nodes of
+ * trees would falsify the estimates of memory, so the workload "memory" keeps the usual constants. */
+static void draw_tables(struct plan *plan, struct random *random) {
+  static const unsigned slices[] = {0, 2000, 8000, 20000}, applied[] = {0, 0, 16, 100};
+  static const enum fault faults[] = {FAULT_KILL, FAULT_POWER,    FAULT_PAUSE,  FAULT_HANG, FAULT_PARTITION,
+                                      FAULT_CUT,  FAULT_TRANSFER, FAULT_FORGET, FAULT_WIPE};
+  plan->nodes = one_in(random, 2) ? 1 : 3;
+  plan->draws_constants = plan->workload == WORKLOAD_TABLES && !one_in(random, 5);
+  plan->slice_units = slices[random_below(random, sizeof slices / sizeof *slices)];
+  plan->operations_per_turn = applied[random_below(random, sizeof applied / sizeof *applied)];
+  plan->compact_bytes = one_in(random, 2) ? 100000 : 0;
+  plan->segment_bytes = 256 * 1024;
+  for (size_t i = 0; i < sizeof faults / sizeof *faults; i++)
+    plan->every_ms[faults[i]] = draw_rate(random, 10000, 60000);
+}
+
 /* Tests and mutants name low seeds, so those keep the mixed workload. Of the others, half have a crowd of
- * the first three kinds, and every third of the rest has bookings or schemas. Slow reads and machines take a
- * few of the seeds above all that tests name. */
+ * the first three kinds, and every third of the rest has bookings or schemas. The later workloads take
+ * some of the seeds above all that tests name. */
 enum workload workload_of_seed(uint64_t seed) {
-  enum { CROWD_SEED_MIN = 1000000, READS_SEED_MIN = 3000000 };
   struct random random = {.state = seed * 0xff51afd7ed558ccdu + 1};
   if (seed < CROWD_SEED_MIN) return WORKLOAD_MIXED;
   if (seed >= READS_SEED_MIN && seed % 25 == 1) return WORKLOAD_READS;
   if (seed >= READS_SEED_MIN && seed % 49 == 1) return WORKLOAD_MACHINES;
+  if (seed >= READS_SEED_MIN && seed % 23 == 1) return WORKLOAD_LINKS;
+  if (seed >= READS_SEED_MIN && seed % 7 < 2) return seed % 7 == 0 ? WORKLOAD_TABLES : WORKLOAD_MEMORY;
   if (one_in(&random, 2))
     return one_in(&random, 3) ? (enum workload)between(&random, WORKLOAD_BOOKINGS, WORKLOAD_SCHEMAS)
                               : WORKLOAD_MIXED;
@@ -255,7 +273,8 @@ const char *workload_name(enum workload workload) {
   static const char *const names[WORKLOADS_N] = {
       [WORKLOAD_MIXED] = "mixed",     [WORKLOAD_STOCK] = "stock",       [WORKLOAD_JOBS] = "jobs",
       [WORKLOAD_SIGNUPS] = "signups", [WORKLOAD_BOOKINGS] = "bookings", [WORKLOAD_SCHEMAS] = "schemas",
-      [WORKLOAD_READS] = "reads",     [WORKLOAD_MACHINES] = "machines"};
+      [WORKLOAD_READS] = "reads",     [WORKLOAD_MACHINES] = "machines", [WORKLOAD_LINKS] = "links",
+      [WORKLOAD_TABLES] = "tables",   [WORKLOAD_MEMORY] = "memory"};
   return names[workload];
 }
 
@@ -276,6 +295,15 @@ void plan_draw(struct plan *plan, uint64_t seed, enum workload workload) {
     plan->resident_bytes = one_in(&random, 2) ? 300 : 0;
     return;
   }
+  if (workload >= WORKLOAD_LINKS) {
+    plan->nodes = one_in(&random, 3) ? 5 : 3;
+    plan->durable = plan->peers = true;
+    plan->follower_writes = API_FORWARD_WRITES;
+    plan->disk_us = 300;
+    if (workload != WORKLOAD_LINKS) draw_tables(plan, &random);
+    return;
+  }
+  plan->draws_constants = seed >= READS_SEED_MIN;
   plan->nodes = sizes[random_below(&random, sizeof sizes / sizeof sizes[0])];
   plan->durable = !one_in(&random, 6);
   plan->peers = one_in(&random, 2);
@@ -388,6 +416,7 @@ void plan_print(const struct plan *plan, struct bytes *out) {
   if (plan->compact_bytes > 0)
     bytes_printf(out, "  logs of more than %u bytes are compacted; chunks of %u bytes\n", plan->compact_bytes,
                  plan->chunk_bytes_max);
+  constants_print(out);
   bytes_printf(out, "  clocks:");
   for (int i = 0; i < plan->nodes; i++) bytes_printf(out, " %c %+d ppm", 'a' + i, plan->drift_ppm[i]);
   if (plan->long_percent > 0)

@@ -154,6 +154,7 @@ static void look(struct sim *s, struct change_reader *r) {
 }
 
 void readers_due(struct sim *s) {
+  if (s->readers == NULL) return;
   if (s->readers->early.n > 0) copies_check_early(s);
   for (int i = 0; i < s->readers->n; i++) {
     struct change_reader *r = &s->readers->all[i];

@@ -42,6 +42,8 @@ static void begin(struct sim *s, uint64_t seed, enum workload workload) {
   *s = (struct sim){.random.state = seed ^ 0x5bd1e9955bd1e995u};
   plan_draw(&s->plan, seed, workload);
   current = s->plan;
+  constants_set(&s->plan);
+  const bool has_table = workload == WORKLOAD_TABLES || workload == WORKLOAD_MEMORY;
   s->world = world_new(
       &(struct world_options){.seed = seed,
                               .nodes = sim_lasting_nodes(s) + (s->plan.every_ms[FAULT_VISITOR] > 0),
@@ -50,7 +52,10 @@ static void begin(struct sim *s, uint64_t seed, enum workload workload) {
                               .follower_writes = s->plan.follower_writes,
                               .durable = s->plan.durable,
                               /* A power cut here loses the note of the commit index however old it is. */
-                              .disk_faults = workload != WORKLOAD_MACHINES,
+                              .disk_faults = workload != WORKLOAD_MACHINES && !has_table,
+                              .document_bytes_max = has_table ? 2 * 1024 * 1024 : 0,
+                              .has_array_indexes = has_table,
+                              .has_no_duplicates = has_table,
                               .keeps_history = s->plan.every_ms[FAULT_FORGET] > 0 && seed % 2 == 0,
                               .segment_bytes = s->plan.segment_bytes,
                               .peers = s->plan.peers,
@@ -62,8 +67,8 @@ static void begin(struct sim *s, uint64_t seed, enum workload workload) {
                               .founded_by_older = s->plan.limited,
                               .tls = s->plan.tls,
                               .one_cluster = true,
-                              .values_once = true,
-                              .moves_records = true,
+                              .values_once = !has_table,
+                              .moves_records = !has_table, /* heap.c lets the nodes do that */
                               .deletes_by_filter = workload == WORKLOAD_JOBS || workload == WORKLOAD_BOOKINGS,
                               .slice_units = s->plan.slice_units,
                               .token = s->plan.tokens ? SIM_TOKEN : NULL,
@@ -349,11 +354,23 @@ static void end(struct sim *s, struct sim_result *result) {
   free(s);
 }
 
+void sim_recover(struct sim *s) {
+  converge(s);
+  accept_a_write(s);
+  read_everywhere(s);
+  forward_everywhere(s);
+}
+
 void sim_run(uint64_t seed, enum workload workload, struct sim_result *result) {
+  static void (*const own_runs[WORKLOADS_N])(struct sim *) = {[WORKLOAD_READS] = slow_reads_run,
+                                                              [WORKLOAD_MACHINES] = machines_run,
+                                                              [WORKLOAD_LINKS] = links_run,
+                                                              [WORKLOAD_TABLES] = tables_run,
+                                                              [WORKLOAD_MEMORY] = tables_run};
   struct sim *s = memory_alloc(sizeof *s);
   begin(s, seed, workload);
-  if (workload == WORKLOAD_READS || workload == WORKLOAD_MACHINES) {
-    (workload == WORKLOAD_READS ? slow_reads_run : machines_run)(s);
+  if (own_runs[workload] != NULL) {
+    own_runs[workload](s);
     end(s, result);
     return;
   }
@@ -363,10 +380,7 @@ void sim_run(uint64_t seed, enum workload workload, struct sim_result *result) {
   crowd_begin(s);
   storm_phase(s);
   faults_end(s);
-  converge(s);
-  accept_a_write(s);
-  read_everywhere(s);
-  forward_everywhere(s);
+  sim_recover(s);
   answer_all(s);
   crowd_end(s);
   late_copies_end(s);

@@ -20,6 +20,9 @@
  *   restarts.c   a lock that is to expire in time while nodes are restarted
  *   machines.c    cloned and restored machines, in place of both phases
  *   slow_reads.c  reads of every kind that wait at a node while it empties its store, in place of both phases
+ *   links.c      links that stay broken for good, in place of both phases
+ *   tables.c     lists on a large table, and nodes whose memory is counted (tables.h, heap.c)
+ *   simulated.c  the constants that a seed draws, and the marks on rare paths
  *   run.c        the two phases
  *   coracle_sim.c  the program */
 #ifndef CORACLE_SIM_SIM_H
@@ -75,8 +78,8 @@ enum fault {
   FAULTS_N,
 };
 
-/* A workload is the mix of requests that the clients of a seed send. The crowd runs all but the first
- * and the last. */
+/* A workload is the mix of requests that the clients of a seed send. The crowd runs those from
+ * WORKLOAD_STOCK to WORKLOAD_SCHEMAS. */
 enum workload {
   WORKLOAD_MIXED,    /* reads and writes of every kind, readers of changes, locks and tokens */
   WORKLOAD_STOCK,    /* patches and transactions on one or two documents */
@@ -86,6 +89,9 @@ enum workload {
   WORKLOAD_SCHEMAS,  /* writes of every kind, and a schema that keeps changing */
   WORKLOAD_READS,    /* pipelined reads of slow clients, at nodes that lack the memory for two stores */
   WORKLOAD_MACHINES, /* plain writes, while whole disks are cloned and restored */
+  WORKLOAD_LINKS,    /* plain writes, while the links of a minority stay broken */
+  WORKLOAD_TABLES,   /* lists, counts, groups and searches on a messy table, beside writes */
+  WORKLOAD_MEMORY,   /* the same with large indexes and writes, on nodes with little memory */
   WORKLOADS_N,
 };
 
@@ -97,6 +103,7 @@ struct plan {
   unsigned unchecked_percent; /* WORKLOAD_BOOKINGS: the share of writes without checks */
   bool has_indexes;           /* WORKLOAD_BOOKINGS: its collections get indexes */
   unsigned slice_units;       /* for one step of a job; 0: as by default */
+  bool draws_constants;       /* those of base/simulated.h */
   int nodes;
   bool durable, peers, names;
   bool standby;    /* one more node runs as a standby */
@@ -205,6 +212,9 @@ enum count {
   COUNT_SLOW_REFUSED,
   COUNT_CLONES, /* that have stopped themselves */
   COUNT_FORKS,  /* nodes that have refused to serve a second history */
+  /* Of reads of a table, by what they were compared with. */
+  COUNT_TWIN_READS,
+  COUNT_MODEL_READS,
   COUNTS_N,
 };
 
@@ -341,6 +351,7 @@ void restarts_check(struct sim *, void (*converge)(struct sim *));
 
 /* lists.c: on each node, when nothing is written any more */
 void lists_check(struct sim *);
+bool lists_have_indexes(struct sim *, int node); /* all its indexes and searches are ready */
 
 /* slow_reads.c: runs a whole seed of WORKLOAD_READS */
 void slow_reads_run(struct sim *);
@@ -348,7 +359,27 @@ void slow_reads_run(struct sim *);
 /* machines.c: runs a whole seed of WORKLOAD_MACHINES */
 void machines_run(struct sim *);
 
+/* links.c: runs a whole seed of WORKLOAD_LINKS */
+void links_run(struct sim *);
+
+/* tables.c: runs a whole seed of WORKLOAD_TABLES or WORKLOAD_MEMORY */
+void tables_run(struct sim *);
+
+/* heap.c */
+void heap_begin(struct world *); /* before any node starts */
+void heap_end(void);             /* ends all nodes, which must free all that they have allocated */
+
+/* simulated.c */
+void constants_set(const struct plan *);
+void constants_print(struct bytes *out);
+void marks_begin(void); /* before the jobs are forked */
+void marks_end_seed(void);
+/* Prints how many seeds have reached each mark. Returns false if a mark was never reached. */
+bool marks_report(void);
+
 /* run.c */
+/* After faults_end(): waits until the nodes are one cluster that takes writes and reads everywhere. */
+void sim_recover(struct sim *);
 /* Time passes, with all that is due in it. */
 void sim_pass(struct sim *, uint64_t ms);
 struct sim_result {

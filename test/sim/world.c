@@ -29,6 +29,8 @@ struct world *world_new(const struct world_options *options) {
   if (w->options.connections_max == 0) w->options.connections_max = 64;
   if (w->options.disk_us == 0) w->options.disk_us = 300;
   if (w->options.segment_bytes == 0) w->options.segment_bytes = 32 * 1024;
+  if (w->options.document_bytes_max == 0) w->options.document_bytes_max = DOCUMENT_BYTES_MAX;
+  w->acting = OWNER_TEST;
   w->random.state = options->seed;
   if (w->options.older_protocol == 0) w->options.older_protocol = PROTOCOL_EXPIRY;
   w->options.founded_by_older |= options->older != 0;

@@ -48,6 +48,9 @@ struct world_options {
   size_t connections_max; /* 0: 64 */
   uint64_t compact_bytes; /* of log, as in node_options */
   uint32_t chunk_bytes_max;
+  uint32_t document_bytes_max; /* 0: DOCUMENT_BYTES_MAX */
+  bool has_array_indexes;      /* see check_turn() in world_check.c */
+  bool has_no_duplicates;      /* no write repeats a unique value, so the model ignores unique indexes */
   size_t operations_per_turn; /* likewise, as are the next two */
   size_t deletions_max;
   uint64_t resident_bytes;
@@ -159,6 +162,9 @@ void world_confine(struct world *, int node, int other);
 void world_heal_disks(struct world *);
 /* So many parts of 32 are left of the memory that it may use (node/resources.c has the thresholds). */
 void world_limit_memory(struct world *, int node, unsigned parts);
+/* From now on the node measures what it has allocated (heap.c), and must stay within this limit. Of that,
+ * `other_bytes` are taken already. */
+void world_set_memory(struct world *, int node, uint64_t limit_bytes, uint64_t other_bytes);
 /* Its HTTP port takes no new connections, as behind a firewall, or takes them again. */
 void world_close_port(struct world *, int node, bool closed);
 /* Somebody has put the disk of a node of another, established cluster of so many voters into it. It must not

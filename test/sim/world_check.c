@@ -27,7 +27,18 @@ static void check_streams(struct world *w, const struct node *node, bool leads) 
     WORLD_CHECK(w, stream.calls_n <= PIPELINE_MAX && stream.forwarded_n <= FORWARDED_MAX);
   }
   WORLD_CHECK(w, node_unstored_bytes(node) <= HELD_BYTES_MAX);
-  WORLD_CHECK(w, node_turn_units(node) <= NODE_TURN_UNITS_MAX);
+}
+
+/* A batch is applied in one turn, with all index entries of its short arrays. Its size does not allow for
+ * those, so with several indexes on arrays only the rest of that turn is bounded. */
+static void check_turn(struct world *w, struct process *p) {
+  const struct replica *replica = node_replica(p->node);
+  const size_t units = node_turn_units(p->node), replica_units = replica_turn_units(replica);
+  if (replica_applied(replica) > p->checked.applied) p->checked.applying_units = replica_units;
+  const bool is_exempt = w->options.has_array_indexes && replica_units == p->checked.applying_units;
+  if (units > NODE_TURN_UNITS_MAX + (is_exempt ? replica_units : 0))
+    world_fail(w, "%c has a turn of %zu units, %zu of them in its replica", 'a' + (int)(p - w->processes), units,
+               replica_units);
 }
 
 static void check_peers(struct world *w, int node, const struct coracle_raft_status *status) {
@@ -106,6 +117,7 @@ void check_process(struct world *w, int node) {
   coracle_raft_status(raft, process_ms(w, node), &status);
   const bool leads = status.role == CORACLE_RAFT_LEADER;
   check_streams(w, p->node, leads);
+  check_turn(w, p);
   copy_watch(w, node);
   if (!node_is_member(p->node)) return;
   if (seen->id != join_id(node_join(p->node))) *seen = (struct checked){.id = join_id(node_join(p->node))};

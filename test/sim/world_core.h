@@ -196,6 +196,14 @@ struct checked {
   uint64_t match[CORACLE_RAFT_MEMBERS_MAX],
       match_id[CORACLE_RAFT_MEMBERS_MAX]; /* of its peers, as a leader */
   uint64_t match_term;
+  size_t applying_units; /* of its replica, in the last turn that applied an entry */
+};
+
+struct process_memory {
+  uint64_t limit_bytes, other_bytes; /* see world_set_memory(); 0: the node measures nothing */
+  uint64_t allocated_bytes;
+  uint64_t peak_bytes;                  /* allocated, since the end of its last turn */
+  uint64_t measured_ms, measured_bytes; /* at its last measurement; 0 ms: the next one is due */
 };
 
 struct process {
@@ -205,6 +213,7 @@ struct process {
   uint8_t token[WRITE_TOKEN_BYTES];
   struct address http, udp;
   unsigned memory_parts, memory_told; /* see world_limit_memory(); 0: enough */
+  struct process_memory memory;
   uint64_t handed_ms; /* by its clock, when it last handed leadership over by itself; 0: never */
   bool paused, stopping, http_open, http_closed, turn_due, exited, powerless;
   bool restarts;      /* it has exited to begin again at once */
@@ -235,6 +244,7 @@ struct world {
   uint64_t events_made;
   struct process processes[WORLD_NODES_MAX];
   uint64_t processes_made;
+  int acting; /* the node whose code runs now, or OWNER_TEST */
   int holder;
   uint64_t holder_incarnation;
   bool stranger_waits;        /* another program takes it when it is free */
@@ -263,6 +273,14 @@ struct world {
   uint64_t trace_hash;
   bool trace_at_once, spells;
 };
+
+/* Runs a statement whose allocations are the node's. */
+#define AS_NODE(world, node, statement)                                                                      \
+  do {                                                                                                       \
+    (world)->acting = (node);                                                                                \
+    statement;                                                                                               \
+    (world)->acting = OWNER_TEST;                                                                            \
+  } while (0)
 
 static inline bool world_is_standby(const struct world *w, int node) {
   return w->options.has_standby && node == w->options.nodes - 1;
@@ -301,6 +319,8 @@ void world_disk_persist(struct world *, int node, const struct node_persist *);
 void world_disk_load(struct world *, int node, struct coracle_raft_position first, size_t bytes_max);
 /* The entry of the node's log, from its memory or else from its disk; NULL: there is none. */
 struct coracle_raft_entry *world_entry(const struct world *, int node, uint64_t index);
+/* The world keeps copies, since a reference would keep a node's memory in use. */
+struct coracle_raft_entry *world_copy_entry(const struct coracle_raft_entry *);
 void world_disk_is_done(struct world *, int node, uint64_t batch);
 /* The next part of the oldest write under way that can be there without the rest. False: there is none. */
 bool world_disk_write_part(struct world *, int node);
@@ -371,6 +391,9 @@ void stream_free(struct world *);
 /* world_room.c */
 /* Tells a process how much memory it has left; false: that is nothing new. */
 bool room_feed(struct world *, int node);
+/* For a node with a limit in bytes: before the effects of its turn, and after them. */
+void room_measure(struct world *, int node);
+void room_check_limit(struct world *, int node);
 /* Its leader hands over by itself. */
 void room_count_handover(struct world *, int node);
 

@@ -43,6 +43,15 @@ struct coracle_raft_entry *world_entry(const struct world *w, int node, uint64_t
   return entry != NULL && entry->term == coracle_raft_term_at(raft, index) ? entry : NULL;
 }
 
+struct coracle_raft_entry *world_copy_entry(const struct coracle_raft_entry *entry) {
+  struct coracle_raft_entry *copy = coracle_raft_entry_new(entry->type, entry->bytes);
+  if (copy == NULL) memory_exhausted();
+  copy->index = entry->index;
+  copy->term = entry->term;
+  memcpy(copy->data, entry->data, entry->bytes);
+  return copy;
+}
+
 static void cut_from(struct world_disk *disk, uint64_t index) {
   while (disk->entries_n > 0 && world_disk_last_index(disk) >= index)
     coracle_raft_entry_unref(disk->entries[--disk->entries_n]);
@@ -88,7 +97,7 @@ static void append(struct world *w, struct world_disk *disk, struct coracle_raft
     disk->entries_capacity = disk->entries_capacity > 0 ? 2 * disk->entries_capacity : 64;
     disk->entries = memory_realloc(disk->entries, disk->entries_capacity * sizeof disk->entries[0]);
   }
-  disk->entries[disk->entries_n++] = coracle_raft_entry_ref(entry);
+  disk->entries[disk->entries_n++] = world_copy_entry(entry);
 }
 
 static void write_chunk(struct world *w, struct world_disk *disk, const struct coracle_raft_persist *raft) {
@@ -287,7 +296,7 @@ void world_disk_persist(struct world *w, int node, const struct node_persist *pe
   struct world_disk *disk = &w->processes[node].disk;
   struct world_write *write = queue_push(&disk->writes);
   WORLD_CHECK(w, persist->sequence > disk->done);
-  write->copy = persist_copy_new(persist->raft);
+  AS_NODE(w, node, write->copy = persist_copy_new(persist->raft)); /* as the batch of a real disk is */
   const struct coracle_raft_persist *raft = write->copy->persist.raft;
   write->copy->persist = *persist;
   write->copy->persist.raft = raft;
@@ -315,7 +324,8 @@ static void feed_load(struct world *w, int node) {
   size_t n;
   disk->load = (struct world_load){0};
   const bool has_failed = !directory_load(w, node, load.first, load.bytes_max, &loaded);
-  struct coracle_raft_entry **entries = disk_loaded_entries(slice_of_bytes(&loaded), &n);
+  struct coracle_raft_entry **entries;
+  AS_NODE(w, node, entries = disk_loaded_entries(slice_of_bytes(&loaded), &n));
   world_trace(w, node, "has loaded %zu entries from %" PRIu64 " on", n, load.first.index);
   const struct coracle_raft_entry *first = entry_at(disk, load.first.index);
   WORLD_CHECK(w, n > 0 || has_failed || first == NULL || first->term != load.first.term);
@@ -335,7 +345,14 @@ static void feed_load(struct world *w, int node) {
 /* ---- A process begins and ends ---- */
 
 bool world_disk_start(struct world *w, int node) {
-  return directory_start(w, node);
+  const struct disk_found *found = &w->processes[node].disk.directory.found;
+  if (!directory_start(w, node)) return false;
+  for (size_t i = 0; i < found->entries_n; i++) { /* the log that it has read is the node's memory */
+    struct coracle_raft_entry *entry = found->entries[i];
+    AS_NODE(w, node, found->entries[i] = world_copy_entry(entry));
+    coracle_raft_entry_unref(entry);
+  }
+  return true;
 }
 
 static void keep_first(struct world_disk *disk, size_t kept) {

@@ -54,7 +54,7 @@ void process_free(struct process *p) {
 void process_step(struct world *w, int node, struct node_event event) {
   event.now_ms = process_ms(w, node);
   event.wall_ms = world_wall_ms(w);
-  node_step(w->processes[node].node, &event);
+  AS_NODE(w, node, node_step(w->processes[node].node, &event));
 }
 
 void process_free_address(struct world *w) {
@@ -171,8 +171,10 @@ static void hash_effect(struct world *w, int node, const struct node_effect *eff
 
 static void carry_out_all(struct world *w, int node) {
   struct node_effect effect;
-  while (!w->processes[node].exited &&
-         node_next_effect(w->processes[node].node, process_ms(w, node), &effect)) {
+  while (!w->processes[node].exited) {
+    bool has_effect;
+    AS_NODE(w, node, has_effect = node_next_effect(w->processes[node].node, process_ms(w, node), &effect));
+    if (!has_effect) return;
     hash_effect(w, node, &effect);
     carry_out(w, node, &effect);
   }
@@ -241,12 +243,14 @@ static void move_records(const struct node *node) {
 
 static void finish_turn(struct world *w, int node) {
   struct process *p = &w->processes[node];
+  room_measure(w, node);
   carry_out_all(w, node);
   while (!p->exited && p->bind_report != BIND_NOTHING) {
     tell_bind(w, node);
     carry_out_all(w, node);
   }
   if (w->options.moves_records) move_records(p->node);
+  room_check_limit(w, node);
   check_process(w, node);
   if (!p->exited) {
     if (directory_note_commit(w, node) == DIRECTORY_FAILED) process_disk_failed(w, node);
@@ -327,7 +331,7 @@ static void fill_options(struct world *w, int node, struct node_options *options
                                              .is_standby = world_is_standby(w, node),
                                              .heartbeat_ms = HEARTBEAT_MS,
                                              .election_timeout_ms = ELECTION_TIMEOUT_MS,
-                                             .document_bytes_max = DOCUMENT_BYTES_MAX,
+                                             .document_bytes_max = w->options.document_bytes_max,
                                              .compact_bytes = w->options.compact_bytes,
                                              .connections_max = w->options.connections_max,
                                              .follower_writes = w->options.follower_writes,
@@ -361,7 +365,7 @@ static void reset(struct world *w, int node) {
   p->paused = p->stopping = p->http_open = p->http_closed = p->turn_due = p->exited = p->powerless = false;
   p->wake_ms = UINT64_MAX;
   p->memory_told = 0;
-  p->handed_ms = 0;
+  p->handed_ms = p->memory.measured_ms = 0;
   p->bind_report = BIND_NOTHING;
   p->log.n = 0;
   p->events = 0;
@@ -395,7 +399,7 @@ void world_start(struct world *w, int node) {
     options.udp = p->udp;
   }
   durable_begin(w, node);
-  p->node = node_new(&options, process_ms(w, node));
+  AS_NODE(w, node, p->node = node_new(&options, process_ms(w, node)));
   directory_started(&p->disk.directory);
   world_trace(w, node, "is started with id %016" PRIx64 "%s", p->id,
               options.restored != NULL ? ", and what was on its disk" : "");

@@ -117,7 +117,7 @@ void record_applied(struct world *w, int node, struct cluster_record *cluster, u
     committed->term = entry->term;
     committed->hash = hash;
     committed->type = entry->type;
-    committed->entry = coracle_raft_entry_ref(entry);
+    committed->entry = world_copy_entry(entry);
     if (cluster->established_by == 0 && establishes(entry)) cluster->established_by = index;
   }
   if (committed->term != entry->term || committed->hash != hash)

@@ -375,7 +375,8 @@ bool stream_is_ready(const struct world *w, const struct end *end) {
 }
 
 static void accept_at(struct world *w, struct end *end) {
-  struct node_stream *stream = node_accept(w->processes[end->owner].node, process_ms(w, end->owner));
+  struct node_stream *stream;
+  AS_NODE(w, end->owner, stream = node_accept(w->processes[end->owner].node, process_ms(w, end->owner)));
   if (stream == NULL) {
     end_is_over(w, end);
     return;

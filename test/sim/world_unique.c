@@ -107,6 +107,7 @@ static void move_cursor_to_existing_id(struct model *m) {
 
 void model_unique_apply(struct world *w, struct model *m, const struct command *c) {
   struct model_unique *u = &m->unique;
+  if (w->options.has_no_duplicates) return;
   if (c->type == COMMAND_FORGET) {
     move_cursor_to_existing_id(m);
     return;
