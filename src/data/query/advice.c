@@ -45,15 +45,15 @@ struct advisor {
   struct advice best;
 };
 
-bool scan_may_need_index(const struct scan *scan) {
+bool scan_may_need_index(const struct scan_report *scan) {
   if (scan->source == NULL || scan->source->type == SOURCE_ID_LIST || scan->collection.n == 0) return false;
   if (scan->selection->grouping != NULL || scan->selection->query.has_match) return true;
-  const uint64_t found = scan->given > scan->best.n ? scan->given : scan->best.n,
-                 needed = found - smaller_of(found, scan->plan.goal.offset);
+  const uint64_t found = scan->given > scan->kept_n ? scan->given : scan->kept_n,
+                 needed = found - smaller_of(found, scan->goal.offset);
   return scan_work_in_documents(scan) > GAIN_MIN * needed;
 }
 
-struct advisor *advisor_new(const struct scan *scan, const struct store *store,
+struct advisor *advisor_new(const struct scan_report *scan, const struct store *store,
                             const struct advisor_options *options) {
   const struct selection *s = scan->selection;
   struct advisor *a = memory_zalloc(sizeof *a);
@@ -64,9 +64,9 @@ struct advisor *advisor_new(const struct scan *scan, const struct store *store,
   a->selection.after_place = (struct place){0};
   a->selection.has_short_cursor = false;
   a->selection.statistics = (struct ranking_statistics){0};
-  a->goal = scan->plan.goal;
+  a->goal = scan->goal;
   a->goal.after = (struct slice){0};
-  a->goal.is_plain = false;
+  a->goal.disabled = 0;
   sample_open(&a->sample, scan, store, options->sample_documents_max, options->seed);
   proposals_begin(&a->proposals, scan, store);
   return a;
@@ -98,9 +98,8 @@ static void count_entries(struct advisor *a, struct tested_field *field, size_t 
                                 .on_elements = field->on_elements,
                                 .filter = field->filter,
                                 .is_caseless = field->index.is_caseless};
-    a->search = index_search_new(&a->found, &a->use, &a->selection.query);
   }
-  if (!index_search_step(a->search, budget)) return;
+  if (!index_search_step(&a->search, &a->found, &a->use, &a->selection.query, budget)) return;
   field->entries = a->found.candidates;
   end_search(a);
   sample_remove_index(&a->sample, name);
@@ -203,7 +202,7 @@ static void shrink_sample(struct advisor *a, size_t *budget) {
   a->best = (struct advice){0};
 }
 
-static void work(struct advisor *a, size_t *budget) {
+static void work(struct advisor *a, const struct store *store, size_t *budget) {
   struct proposals *p = &a->proposals;
   if (a->units > UNITS_MAX + LAST_TRIAL_UNITS) end_trials(a);
   if (a->stage != ADVISOR_FREES) {
@@ -211,7 +210,7 @@ static void work(struct advisor *a, size_t *budget) {
       shrink_sample(a, budget);
       return;
     }
-    if (!sample_prepare(&a->sample, budget)) return;
+    if (!sample_prepare(&a->sample, store, budget)) return;
     if (a->sample.n == 0) end_trials(a); /* no document fits */
   }
   switch (a->stage) {
@@ -245,27 +244,21 @@ static void work(struct advisor *a, size_t *budget) {
       end_stage(a);
     break;
   case ADVISOR_FREES:
-    if (!sample_close_step(&a->sample, budget)) break;
-    if (a->options.working_n != NULL) --*a->options.working_n;
-    end_stage(a);
+    if (sample_close_step(&a->sample, budget)) end_stage(a);
     break;
   case ADVISOR_IS_DONE:
     break;
   }
 }
 
-bool advisor_step(struct advisor *a, size_t *budget) {
+bool advisor_step(struct advisor *a, const struct store *store, size_t *budget) {
   enum { STAGE_UNITS = 256 };
   while (*budget > 0 && a->stage != ADVISOR_IS_DONE) {
     const size_t before = *budget;
-    work(a, budget);
+    work(a, store, budget);
     budget_spend(budget, STAGE_UNITS);
     a->units += before - *budget;
   }
-  return advisor_is_done(a);
-}
-
-bool advisor_is_done(const struct advisor *a) {
   return a->stage == ADVISOR_IS_DONE;
 }
 
@@ -273,7 +266,7 @@ struct advice advisor_result(const struct advisor *a, const struct store *store)
   const struct slice collection = a->sample.collection, name = slice_of(a->best.name);
   struct store_index declared;
   uint64_t bytes;
-  assert(advisor_is_done(a));
+  assert(a->stage == ADVISOR_IS_DONE);
   if (name.n == 0) return a->best;
   const bool is_declared = store_find_index(store, collection, name, &declared);
   if (is_declared ? declared.has_caseless_order || !a->best.is_caseless
@@ -291,7 +284,7 @@ size_t advisor_memory_bytes(const struct advisor *a) {
 void advisor_free(struct advisor *a) {
   size_t budget = SIZE_MAX;
   if (a == NULL) return;
-  if (a->options.working_n != NULL && !advisor_is_done(a)) --*a->options.working_n;
+  if (a->options.working_n != NULL) --*a->options.working_n;
   end_search(a);
   const bool is_closed = sample_close_step(&a->sample, &budget);
   assert(is_closed);

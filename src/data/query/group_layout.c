@@ -2,14 +2,6 @@
 
 #include "index/field_entries.h"
 
-enum {
-  DOCUMENT_COST = 3,     /* of reading a document through an index */
-  KEYS_PER_COST = 4,     /* so many keys are tested, or summed, at a cost of 1 */
-  KEYS_PER_RUN = 2,      /* finding a run and its group takes as long as so many keys */
-  NUMBERS_PER_COST = 48, /* so many numbers of documents are marked, or looked up, at a cost of 1 */
-  NUMBER_SET_COST = 32,  /* of making an empty set of numbers */
-};
-
 /* Returns fields_n if the index lacks the field, or `field` is NULL. */
 static size_t find_part(const struct json_path *fields, size_t fields_n, const struct json_path *field) {
   size_t part = 0;
@@ -85,22 +77,4 @@ bool group_layout_of_elements(struct group_layout *l, const struct grouping *g,
   const struct json_path rest = json_path_split(&array);
   return field_of_elements(fields, fields_n) == 0 && json_path_equal(&rest, &column->field.rest) &&
          json_path_equal(&array, &g->paths.paths[column->field.path]);
-}
-
-double group_walk_cost(const struct group_layout *l, const struct group_counts *counts) {
-  uint64_t documents = counts->documents;
-  if (l->totals == TOTALS_IN_DOCUMENTS)
-    documents += counts->matches;
-  else if (l->has_extremes)
-    documents += counts->runs;
-  const uint64_t keys =
-      counts->tested + KEYS_PER_RUN * counts->runs + (l->totals == TOTALS_IN_KEYS ? counts->matches : 0);
-  const double numbers =
-      counts->numbers > 0 ? NUMBER_SET_COST + (double)counts->numbers / NUMBERS_PER_COST : 0;
-  return DOCUMENT_COST * (double)documents + group_documents_cost(documents) + (double)keys / KEYS_PER_COST +
-         numbers;
-}
-
-double group_documents_cost(uint64_t documents) {
-  return (double)documents;
 }

@@ -1,7 +1,4 @@
-/* Says how the keys of an index can serve a grouping, and what a walk over them (query/group_walk.h) costs.
- * Both depend only on the index's fields and on counts, and need no tree.
- *
- * Costs are those of query/plan.h: 1 is the cost of reading one document during a full scan. */
+/* Says how the keys of an index can serve a grouping. That depends only on the index's fields. */
 #ifndef CORACLE_QUERY_GROUP_LAYOUT_H
 #define CORACLE_QUERY_GROUP_LAYOUT_H
 
@@ -40,17 +37,5 @@ bool group_layout_use_ends(struct group_layout *, const struct grouping *);
 /* The same for the index's tree of elements, which can count the groups of an array. */
 bool group_layout_of_elements(struct group_layout *, const struct grouping *, const struct json_path *fields,
                               size_t fields_n);
-
-struct group_counts {
-  uint64_t matches;   /* entries that are known to match without their documents */
-  uint64_t runs;      /* that have a match */
-  uint64_t tested;    /* entries whose keys are tested against the filters */
-  uint64_t numbers;   /* entries whose documents' numbers are put into a set of matches, or looked up in it */
-  uint64_t documents; /* entries whose documents must be read, to check the filters or for an array */
-};
-
-double group_walk_cost(const struct group_layout *, const struct group_counts *);
-/* Returns the cost of adding so many documents to their groups, once a source has read them. */
-double group_documents_cost(uint64_t documents);
 
 #endif

@@ -1,49 +1,21 @@
 #include "query/group_plan.h"
 
 #include <assert.h>
-#include <math.h>
 
 #include "query/key_filter.h"
 
 /* ---- What all indexes have in common ---- */
 
-static bool can_mark(const struct source *source) {
-  return source->ranges_n > 0 && !source->has_other_ranges &&
-         intersection_numbers_end(source) <= INTERSECTION_NUMBERS_MAX;
+static double cost_of_documents(double n) {
+  return n * (COST_DOCUMENT + COST_GROUPING);
 }
 
-static void add_marking(struct group_counts *counts, const struct source *source, bool is_first) {
-  counts->numbers += intersection_entries_to_read(source, is_first);
-  counts->tested += source->tests_keys ? source->candidates : 0;
-  counts->documents += source->undecided;
-}
+/* The walk cannot use an intersection that leaves a condition open, so each costs more than any plan. */
+static const double open_condition_cost = 1e13;
 
-/* Takes the source that decides further conditions most cheaply, until none is left. Returns false if some
- * condition needs the documents. */
-static bool choose_parts(struct group_plan *p, size_t *budget) {
-  enum { SOURCE_UNITS = 32 };
-  const struct plan *plan = p->plan;
-  struct intersection *x = &p->intersection;
-  for (uint64_t open = query_all_conditions(plan->query); open != 0; x->parts_n++) {
-    const struct source *best = NULL;
-    double least = INFINITY;
-    for (const struct source *source = plan->sources; source < plan->sources + plan->sources_n; source++) {
-      if ((source->decided & open) == 0 || !can_mark(source)) continue;
-      budget_spend(budget, SOURCE_UNITS);
-      struct group_counts counts = {0};
-      add_marking(&counts, source, x->parts_n == 0);
-      const double cost =
-          group_walk_cost(&(struct group_layout){0}, &counts) / __builtin_popcountll(source->decided & open);
-      if (cost >= least) continue;
-      least = cost;
-      best = source;
-    }
-    if (best == NULL || x->parts_n == INTERSECTION_PARTS_MAX) return false;
-    x->parts[x->parts_n] = best;
-    add_marking(&p->marking, best, x->parts_n == 0);
-    open &= ~best->decided;
-  }
-  return true;
+static double cost_of_doubts(const void *query, const struct forecast *f) {
+  return cost_of_documents(f->doubtful) +
+         open_condition_cost * __builtin_popcountll(query_all_conditions(query) & ~f->decided);
 }
 
 static uint64_t rank_of_first(const struct field_tree *tree, enum key_rank type) {
@@ -77,15 +49,16 @@ void group_plan_open(struct group_plan *p, const struct plan *plan, const struct
     p->index = plan->indexes_n; /* only the search knows its matches */
     return;
   }
-  p->marking.matches = UINT64_MAX;
-  for (const struct source *source = plan->sources; source < plan->sources + plan->sources_n; source++)
-    p->marking.matches =
-        smaller_of(p->marking.matches, (uint64_t)((1 - source->failed_share) * (double)source->candidates));
-  p->best.cost = estimate_source_cost(plan->page, plan->query, &plan->goal, 1) +
-                 group_documents_cost(p->marking.matches);
-  if (plan->goal.is_plain) return;
-  p->can_intersect = choose_parts(p, budget);
-  p->array_share = estimate_array_share(p, budget);
+  p->matches = (uint64_t)source_documents(plan_smallest_source(plan));
+  p->best.cost = estimate_source_cost(plan->choice.page, plan->query, &plan->goal, 1) +
+                 (double)p->matches * COST_GROUPING;
+  if (!(plan->goal.disabled & NO_ESTIMATES)) p->array_share = estimate_array_share(p, budget);
+  if (plan->goal.disabled & NO_INTERSECTION) return;
+  const struct forecast f =
+      choose_intersection(plan, open_condition_cost, cost_of_doubts, plan->query, budget);
+  p->intersection.parts = f.parts;
+  p->can_intersect = f.decided == query_all_conditions(plan->query);
+  p->marking_cost = f.parts.n > 0 ? f.cost : 0;
 }
 
 /* ---- The ways to use one index ---- */
@@ -135,19 +108,20 @@ static uint64_t estimate_runs(const struct group_source *way, const struct sourc
   return (uint64_t)(runs * (double)source->candidates / (double)samples);
 }
 
-static void set_cost(const struct group_plan *p, struct group_source *way, struct group_counts counts,
-                     size_t *budget) {
+/* Returns the cost of adding so many entries, which are known to match, to their groups. */
+static double cost_of_matches(const struct group_plan *p, const struct group_source *way, uint64_t matches,
+                              size_t *budget) {
+  enum { ENTRIES_PER_RUN = 2 }; /* finding a run and its group takes as long as summing so many */
+  if (way->method == GROUPS_BY_ELEMENTS) return 0;
   const struct group_layout *l = &way->layout;
   /* Whole groups that are counted by their ranks are as cheap as groups can be. */
   const bool is_ideal = way->method == GROUPS_BY_RANKS && l->is_consecutive && l->totals != TOTALS_IN_KEYS;
-  if (way->method != GROUPS_BY_ELEMENTS) {
-    const uint64_t arrays = (uint64_t)(p->array_share * (double)counts.matches);
-    counts.matches -= arrays;
-    counts.documents += arrays;
-    if (!is_ideal && !p->plan->goal.is_plain)
-      counts.runs = smaller_of(counts.matches, estimate_runs(way, &p->found, budget));
-  }
-  way->cost = group_walk_cost(l, &counts);
+  const uint64_t arrays = (uint64_t)(p->array_share * (double)matches), scalars = matches - arrays;
+  const bool ignores_runs = is_ideal || p->plan->goal.disabled & NO_ESTIMATES;
+  const uint64_t runs = ignores_runs ? 0 : smaller_of(scalars, estimate_runs(way, &p->found, budget));
+  const uint64_t read = l->totals == TOTALS_IN_DOCUMENTS ? matches : arrays + (l->has_extremes ? runs : 0);
+  const uint64_t entries = ENTRIES_PER_RUN * runs + (l->totals == TOTALS_IN_KEYS ? scalars : 0);
+  return cost_of_documents((double)read) + (double)entries * COST_ENTRY;
 }
 
 /* Each value of another field would have its own extremes to read. */
@@ -157,41 +131,42 @@ static bool has_extremes_at_ends(const struct group_layout *l, const struct sour
   return true;
 }
 
-/* A plain plan (see struct scan_goal) takes no totals from keys, and never has more candidates than the scan.
- */
+/* Without estimates, the walk is chosen exactly if it has no more candidates than the scan. */
 static bool try_ranks(const struct group_plan *p, struct group_source *way, size_t *budget) {
   const struct source *source = &p->found;
   struct group_layout *l = &way->layout, at_ends = *l;
-  const bool is_plain = p->plan->goal.is_plain;
+  const bool ignores_cost = p->plan->goal.disabled & NO_ESTIMATES;
   if (source->sure == 0) return false;
   if (group_layout_use_ends(&at_ends, p->grouping) && has_extremes_at_ends(&at_ends, source)) *l = at_ends;
-  if (is_plain && l->totals == TOTALS_IN_KEYS) l->totals = TOTALS_IN_DOCUMENTS;
+  if (p->plan->goal.disabled & NO_TOTALS_IN_KEYS && l->totals == TOTALS_IN_KEYS)
+    l->totals = TOTALS_IN_DOCUMENTS;
   if (!are_leading_parts_fixed(way, source, budget)) l->is_consecutive = false;
   /* Groups with totals are large. If they bypass the table, there may be any number of them. */
   const bool saves_memory = l->totals != TOTALS_NONE && l->grouped != 0 && l->is_consecutive && p->keeps_few;
-  way->is_required = (is_plain || saves_memory || l->totals == TOTALS_AT_ENDS) &&
-                     source->candidates <= p->plan->page->candidates;
+  way->is_required = (ignores_cost || saves_memory || l->totals == TOTALS_AT_ENDS) &&
+                     source->candidates <= p->plan->choice.page->candidates;
   if (l->totals == TOTALS_IN_DOCUMENTS && !(saves_memory && way->is_required)) return false;
-  set_cost(p, way,
-           (struct group_counts){.matches = source->sure, .documents = source->candidates - source->sure},
-           budget);
-  return way->is_required || !is_plain;
+  way->cost = cost_of_matches(p, way, source->sure, budget) +
+              cost_of_documents((double)(source->candidates - source->sure));
+  return way->is_required || !ignores_cost;
 }
 
-static uint64_t count_walked_numbers(const struct group_source *way, const struct source *source) {
-  enum { ELEMENT_PASSES = 3 };
-  if (way->method != GROUPS_BY_ELEMENTS) return source->candidates;
-  return source->candidates + ELEMENT_PASSES * field_tree_entry_count(way->index->elements);
+/* Returns the cost of looking up the walk's entries in the intersection. */
+static double cost_of_numbers(const struct group_source *way, const struct source *source) {
+  enum { ELEMENT_PASSES = 3, SETUP_SEARCHES = 8 };
+  const uint64_t elements =
+      way->method == GROUPS_BY_ELEMENTS ? field_tree_entry_count(way->index->elements) : 0;
+  return SETUP_SEARCHES * COST_RANGE + (double)(source->candidates + ELEMENT_PASSES * elements) * COST_BIT;
 }
 
 static bool try_numbers(const struct group_plan *p, struct group_source *way, size_t *budget) {
-  struct group_counts counts = p->marking;
-  if (!p->can_intersect || way->layout.totals == TOTALS_IN_DOCUMENTS || !can_mark(&p->found)) return false;
+  if (p->plan->goal.disabled & NO_TOTALS_IN_KEYS && way->layout.totals == TOTALS_IN_KEYS) return false;
+  if (!p->can_intersect || way->layout.totals == TOTALS_IN_DOCUMENTS || !intersection_accepts(&p->found))
+    return false;
   if (way->method == GROUPS_BY_NUMBERS && p->found.sure == p->found.candidates)
     return false; /* ranks suffice */
   if (!are_leading_parts_fixed(way, &p->found, budget)) way->layout.is_consecutive = false;
-  counts.numbers += count_walked_numbers(way, &p->found);
-  set_cost(p, way, counts, budget);
+  way->cost = p->marking_cost + cost_of_numbers(way, &p->found) + cost_of_matches(p, way, p->matches, budget);
   return true;
 }
 
@@ -224,13 +199,8 @@ bool group_plan_step(struct group_plan *p, size_t *budget) {
     struct group_source ways[3];
     const size_t ways_n = list_ways(p, &plan->indexes[p->index], ways);
     if (ways_n == 0) continue;
-    if (p->search == NULL) {
-      p->use = (struct index_use){.index = ways->index, .filter = plan->query->filter};
-      p->search = index_search_new(&p->found, &p->use, plan->query);
-    }
-    if (!index_search_step(p->search, budget)) return false;
-    index_search_free(p->search);
-    p->search = NULL;
+    p->use = (struct index_use){.index = ways->index, .filter = plan->query->filter};
+    if (!index_search_step(&p->search, &p->found, &p->use, plan->query, budget)) return false;
     p->found.used_indexes = 1U << p->index;
     for (struct group_source *way = ways; way < ways + ways_n; way++)
       if ((way->method == GROUPS_BY_RANKS ? try_ranks : try_numbers)(p, way, budget) &&
@@ -244,23 +214,23 @@ bool group_plan_step(struct group_plan *p, size_t *budget) {
     source_close(&p->found);
   }
   /* Without filters, the index's own entries are the matches. */
-  if (p->intersection.parts_n == 0) p->intersection.parts[p->intersection.parts_n++] = &p->source;
+  if (p->intersection.parts.n == 0)
+    p->intersection.parts = (struct intersection_parts){{&p->source}, 1, p->source.used_indexes};
   return true;
 }
 
-bool group_plan_prefers_walk(const struct group_plan *p, uint64_t members) {
-  const struct group_layout *layout = &p->best.layout;
-  return group_walk_cost(layout, &(struct group_counts){.documents = members}) >
-         group_walk_cost(layout,
-                         &(struct group_counts){.numbers = count_walked_numbers(&p->best, &p->source)});
+bool group_plan_prefers_walk(const struct group_plan *p) {
+  return cost_of_documents((double)p->intersection.members_n) > cost_of_numbers(&p->best, &p->source);
 }
 
 size_t group_plan_memory_bytes(const struct group_plan *p) {
-  return source_memory_bytes(&p->found) + source_memory_bytes(&p->source);
+  return source_memory_bytes(&p->found) + source_memory_bytes(&p->source) +
+         intersection_memory_bytes(&p->intersection);
 }
 
 void group_plan_close(struct group_plan *p) {
   index_search_free(p->search);
   source_close(&p->found);
   source_close(&p->source);
+  intersection_close(&p->intersection);
 }

@@ -26,14 +26,15 @@ struct group_plan {
   /* The result, once group_plan_step() has returned true. */
   struct group_source best;
   struct source source;             /* the ranges of the best index's values, ascending */
-  struct intersection intersection; /* only its parts; GROUPS_BY_RANKS needs none */
+  struct intersection intersection; /* the walk builds it; GROUPS_BY_RANKS needs none */
 
   /* The work in progress. */
   const struct plan *plan;         /* not owned */
   const struct grouping *grouping; /* not owned */
   bool keeps_few;                  /* see groups_keep_few() */
   bool can_intersect;              /* `intersection` decides all conditions */
-  struct group_counts marking;     /* the work of building it, and its members */
+  double marking_cost;             /* of building it, and of reading the documents that it leaves in doubt */
+  uint64_t matches;                /* an estimate */
   double array_share;              /* of the documents have a container in the grouped field */
   size_t index;                    /* the next one to try, in `plan` */
   struct index_use use;
@@ -46,8 +47,8 @@ void group_plan_open(struct group_plan *, const struct plan *, const struct grou
                      size_t *budget);
 /* Returns false if the budget ran out; then call it again. */
 bool group_plan_step(struct group_plan *, size_t *budget);
-/* Returns false if reading so many members of the intersection is cheaper than the walk. */
-bool group_plan_prefers_walk(const struct group_plan *, uint64_t members);
+/* Returns false if reading the members of the complete intersection is cheaper than the walk. */
+bool group_plan_prefers_walk(const struct group_plan *);
 /* These two also take a plan that is all zero. */
 size_t group_plan_memory_bytes(const struct group_plan *);
 void group_plan_close(struct group_plan *);

@@ -41,7 +41,6 @@ struct group_walk {
   enum walk_stage {
     WALK_OPENS,
     WALK_PLANS,
-    WALK_INTERSECTS,
     WALK_SCANS, /* adding the scan's matches: all, or those that the index leaves in doubt */
     /* The tree of elements takes three passes. A document that has been added leaves `members`. */
     WALK_READS_ARRAYS,   /* those with an element that its key does not tell */
@@ -56,8 +55,7 @@ struct group_walk {
   const struct group_layout *layout; /* of plan.best */
   struct source doubtful;            /* what is left to the scan; it owns only its ranges */
   ARRAY_OF(struct ranks) ranges;     /* those that the walk takes of the index's values, ascending */
-  uint64_t
-      *members; /* a bit for the number of each match, in the scan's intersection; NULL: all entries match */
+  uint64_t *members;                 /* the bitmap of plan.intersection; NULL: all entries match */
 
   /* The current pass over a tree. */
   size_t range;
@@ -91,12 +89,12 @@ static struct field_run take_numbers(struct group_walk *w, struct ranks *ranks) 
 }
 
 static void charge_numbers(struct group_walk *w, uint64_t n, size_t *budget) {
-  w->scan->keys_examined += n;
+  w->scan->report.keys_examined += n;
   budget_spend(budget, 1 + NUMBER_UNITS * (size_t)n);
 }
 
-/* Passes the first entries that do not match, within one leaf. Returns true if ranks->at is then a match. */
-static bool pass_to_match(struct group_walk *w, struct ranks *ranks, size_t *budget) {
+/* Skips the first entries that do not match, within one leaf. Returns true if ranks->at is then a match. */
+static bool skip_to_match(struct group_walk *w, struct ranks *ranks, size_t *budget) {
   if (w->members == NULL) return true;
   const struct field_run entries = take_numbers(w, ranks);
   size_t n = 0;
@@ -348,7 +346,7 @@ static bool note_extreme(struct group_walk *w, size_t total, bool is_max, const 
 static void add_entries(struct group_walk *w, size_t *budget) {
   const struct grouping *g = w->groups->grouping;
   struct value_key parts[INDEX_FIELDS_MAX];
-  if (!pass_to_match(w, &w->unadded, budget)) return;
+  if (!skip_to_match(w, &w->unadded, budget)) return;
   struct ranks ranks = w->unadded;
   if (w->layout->totals == TOTALS_IN_KEYS && !read_totalled_parts(w, &ranks, parts, budget)) {
     w->unadded.at += read_entries(w, ranks.at, ranks.end);
@@ -357,16 +355,21 @@ static void add_entries(struct group_walk *w, size_t *budget) {
   }
   const uint64_t count = count_matches(w, &ranks, budget);
   w->unadded.at = ranks.end;
-  w->scan->keys_examined += w->members == NULL;
+  w->scan->report.keys_examined += w->members == NULL;
   struct group *group = add_count(w, count, budget);
   bool ties = false;
   for (size_t column = g->fields_n + 1, total = 0; column < g->columns_n && group != NULL;
        column++, total++) {
     const struct value_key *part = &parts[w->layout->part_of[column]];
-    if (group_column_is_extreme(&g->columns[column]))
-      ties |= note_extreme(w, total, g->columns[column].kind == COLUMN_MAX, part, ranks);
-    else if (part->bytes[0] == KEY_NUMBER)
-      decimal_add_key(group_sum(group, total), number_of_part(part), (uint32_t)count);
+    const struct column_type *type = &column_types[g->columns[column].kind];
+    switch (type->accumulator) {
+    case KEEPS_EXTREME:
+      ties |= note_extreme(w, total, type->descends, part, ranks);
+      break;
+    case KEEPS_SUM:
+      if (part->bytes[0] == KEY_NUMBER)
+        decimal_add_key(group_sum(group, total), number_of_part(part), (uint32_t)count);
+    }
     budget_spend(budget, KEY_UNITS + part->n);
   }
   w->added_end = ranks.end;
@@ -440,7 +443,7 @@ static void add_next_run(struct group_walk *w, size_t *budget) {
   if (w->stage == WALK_REMOVES_ARRAYS) {
     remove_members(w, &run->ranks, budget);
     w->at = run->ranks.at;
-  } else if (!pass_to_match(w, &run->ranks, budget)) {
+  } else if (!skip_to_match(w, &run->ranks, budget)) {
     w->at = run->ranks.at;
   } else {
     find_run(w, run, budget);
@@ -450,7 +453,8 @@ static void add_next_run(struct group_walk *w, size_t *budget) {
       add_run_of_elements(w);
     else
       add_run_of_values(w, range, budget);
-    if (w->stage != WALK_CONTAINERS && !run->has_container && w->unread_n == 0) w->scan->counted_runs++;
+    if (w->stage != WALK_CONTAINERS && !run->has_container && w->unread_n == 0)
+      w->scan->report.counted_runs++;
     w->at = run->ranks.end;
   }
   if (w->at == range.end) w->range++;
@@ -472,7 +476,7 @@ static void leave_to_scan(struct group_walk *w, struct range range) {
 static void divide_ranges(struct group_walk *w, size_t *budget) {
   const struct source *source = &w->plan.source;
   const bool has_members = w->plan.best.method != GROUPS_BY_RANKS;
-  const bool walks = !has_members || group_plan_prefers_walk(&w->plan, w->scan->plan.intersection.members_n);
+  const bool walks = !has_members || group_plan_prefers_walk(&w->plan);
   begin_doubtful(w, source);
   for (const struct range *range = source->ranges; range < source->ranges + source->ranges_n; range++) {
     if (range->is_sure || has_members)
@@ -483,18 +487,20 @@ static void divide_ranges(struct group_walk *w, size_t *budget) {
   budget_spend(budget, source->ranges_n * RANGE_COPY_UNITS);
   if (has_members) {
     struct source members;
-    source_open_intersection(&members, &w->scan->plan.intersection, w->scan->plan.query);
+    source_open_intersection(&members, &w->plan.intersection, w->plan.plan->query);
     for (size_t i = 0; i < members.ranges_n; i++)
       if (!members.ranges[i].is_sure || !walks) leave_to_scan(w, members.ranges[i]);
     source_close(&members);
   }
   if (!walks) w->plan.best.index = NULL;
-  scan_use_group_source(w->scan, &w->doubtful, has_members);
+  scan_follow(w->scan, (struct plan_choice){.page = &w->doubtful,
+                                            .is_for_groups = true,
+                                            .intersection = has_members ? &w->plan.intersection : NULL});
 }
 
 /* The scan has added the doubtful members, as far as they match. */
 static void keep_sure_members(struct group_walk *w, size_t *budget) {
-  const struct intersection *x = &w->scan->plan.intersection;
+  const struct intersection *x = &w->plan.intersection;
   w->members = x->members;
   if (x->doubtful == NULL) return;
   for (size_t i = 0; i < x->words_n; i++) w->members[i] &= ~x->doubtful[i];
@@ -510,7 +516,7 @@ static bool wants_only_extreme_ids(const struct grouping *g) {
 /* If all ids are strings, the collection is in their order. So the scan needs only the ends of a sure range.
  */
 static void leave_ends_to_scan(struct group_walk *w, size_t *budget) {
-  const struct source *source = w->scan->plan.page;
+  const struct source *source = w->plan.plan->choice.page;
   uint64_t between = 0;
   begin_doubtful(w, source);
   for (size_t i = 0; i < source->ranges_n; i++) {
@@ -525,32 +531,28 @@ static void leave_ends_to_scan(struct group_walk *w, size_t *budget) {
   }
   budget_spend(budget, source->ranges_n * RANGE_COPY_UNITS);
   add_count(w, between, budget);
-  scan_use_group_source(w->scan, &w->doubtful, false);
+  scan_follow(w->scan, (struct plan_choice){.page = &w->doubtful, .is_for_groups = true});
 }
 
 /* Returns false if the budget ran out. */
 static bool prepare(struct group_walk *w, size_t *budget) {
-  struct plan *plan = &w->scan->plan;
+  const struct plan *plan = scan_prepare(w->scan, budget);
+  if (plan == NULL) return false;
+  const struct source *page = plan->choice.page; /* NULL for a search */
   const struct group_source *best = &w->plan.best;
   if (w->stage == WALK_OPENS) {
-    if (!scan_plan(w->scan, budget)) return false;
     group_plan_open(&w->plan, plan, w->groups->grouping, groups_keep_few(w->groups), budget);
     w->stage = WALK_PLANS;
   }
-  if (w->stage == WALK_PLANS) {
-    if (!group_plan_step(&w->plan, budget)) return false;
-    if (best->method != GROUPS_BY_RANKS) plan->intersection = w->plan.intersection;
-    w->stage = WALK_INTERSECTS;
-  }
+  if (!group_plan_step(&w->plan, budget)) return false;
   if (best->method != GROUPS_BY_RANKS &&
-      !intersection_step(&plan->intersection, &w->scan->keys_examined, budget))
+      !intersection_step(&w->plan.intersection, &w->scan->report.keys_examined, budget))
     return false;
   w->stage = WALK_SCANS;
   if (best->index != NULL)
     divide_ranges(w, budget);
-  else if (plan->has_text_ids && wants_only_extreme_ids(w->groups->grouping) &&
-           (plan->page->type == SOURCE_COLLECTION || plan->page->type == SOURCE_ID_RANGES) &&
-           plan->page->sure > 0)
+  else if (page != NULL && plan->has_text_ids && wants_only_extreme_ids(w->groups->grouping) &&
+           (page->type == SOURCE_COLLECTION || page->type == SOURCE_ID_RANGES) && page->sure > 0)
     leave_ends_to_scan(w, budget);
   return true;
 }
@@ -565,7 +567,7 @@ static void begin_document(struct group_walk *w, const struct store_record *reco
 static void begin_unread_document(struct group_walk *w, size_t *budget) {
   enum { PREFETCH_DISTANCE = 4 };
   struct ranks *unread = &w->unread[w->unread_n - 1];
-  if (!pass_to_match(w, unread, budget)) {
+  if (!skip_to_match(w, unread, budget)) {
     if (unread->at == unread->end) w->unread_n--;
     return;
   }
@@ -575,14 +577,14 @@ static void begin_unread_document(struct group_walk *w, size_t *budget) {
   if (ahead < w->cursor.n)
     __builtin_prefetch(field_cursor_document(&w->cursor, w->cursor.first + ahead)->data);
   if (++unread->at == unread->end) w->unread_n--;
-  w->scan->examined++;
-  w->scan->given++;
+  w->scan->report.examined++;
+  w->scan->report.given++;
   budget_spend(budget, DOCUMENT_UNITS);
 }
 
 static void add_next_match(struct group_walk *w, size_t *budget) {
   const enum scan_result result = scan_next(w->scan, budget);
-  if (result == SCAN_MATCH) begin_document(w, w->scan->record);
+  if (result == SCAN_MATCH) begin_document(w, w->scan->report.record);
   if (result != SCAN_END) return;
   if (w->plan.best.index == NULL) {
     w->stage = WALK_IS_OVER;

@@ -13,7 +13,7 @@
 #include "query/groups.h"
 #include "query/scan.h"
 
-/* The scan has just been opened. It and the groups must outlive the walk, and the scan's plan is valid only
+/* The scan has just been opened. It and the groups must outlive the walk, and the scan's report is valid only
  * as long as the walk is. */
 struct group_walk *group_walk_new(struct scan *, struct groups *);
 /* Returns true when all matches are added, or groups->error is set. Any budget but 0 makes progress. */

@@ -6,7 +6,14 @@
 #include "base/utf8.h"
 #include "filter/order.h"
 
-const char *const column_kind_names[COLUMN_KINDS] = {"group", "count", "sum", "min", "max", "avg"};
+const struct column_type column_types[COLUMN_KINDS] = {
+    [COLUMN_GROUP] = {.name = "group"},
+    [COLUMN_COUNT] = {.name = "count"},
+    [COLUMN_SUM] = {"sum", KEEPS_SUM, decimal_write_sum, .numbers_min = 0},
+    [COLUMN_MIN] = {"min", KEEPS_EXTREME, .descends = false},
+    [COLUMN_MAX] = {"max", KEEPS_EXTREME, .descends = true},
+    [COLUMN_AVG] = {"avg", KEEPS_SUM, decimal_write_average, .numbers_min = 1},
+};
 
 void grouping_close(struct grouping *g) {
   for (size_t i = 0; i < g->columns_n; i++) bytes_close(&g->columns[i].name);
@@ -38,7 +45,7 @@ bool grouping_has_indexable_totals(const struct grouping *g, const struct json_p
 }
 
 void group_column_label(const struct group_column *column, struct bytes *out) {
-  if (column->kind != COLUMN_GROUP) bytes_append_string(out, column_kind_names[column->kind]);
+  if (column->kind != COLUMN_GROUP) bytes_append_string(out, column_types[column->kind].name);
   if (column->kind > COLUMN_COUNT) bytes_append_string(out, ".");
   bytes_append_slice(out, slice_of_bytes(&column->name));
 }
@@ -70,7 +77,7 @@ static bool share_elements(const struct grouping *g, const struct group_column *
 }
 
 static bool add_column(struct grouping *g, enum column_kind kind, struct slice item, struct bytes *message) {
-  const char *parameter = column_kind_names[kind];
+  const char *parameter = column_types[kind].name;
   if (kind == COLUMN_GROUP ? g->fields_n == GROUP_FIELDS_MAX
                            : g->columns_n == g->fields_n + 1 + GROUP_TOTALS_MAX) {
     bytes_printf(message,
@@ -80,7 +87,7 @@ static bool add_column(struct grouping *g, enum column_kind kind, struct slice i
     return false;
   }
   uint64_t number;
-  if ((kind == COLUMN_MIN || kind == COLUMN_MAX) && slice_to_u64(item, &number)) {
+  if (column_types[kind].accumulator == KEEPS_EXTREME && slice_to_u64(item, &number)) {
     bytes_printf(
         message,
         "The parameter %s takes the name of a field, as in %s=price. For a range of values, write "

@@ -7,6 +7,7 @@
 
 #include "filter/query.h"
 #include "index/field_key.h"
+#include "query/decimal.h"
 
 enum {
   GROUP_FIELDS_MAX = 4,
@@ -23,8 +24,14 @@ enum {
 #define BUCKET_DAY_MARK " day"
 
 enum column_kind { COLUMN_GROUP, COLUMN_COUNT, COLUMN_SUM, COLUMN_MIN, COLUMN_MAX, COLUMN_AVG, COLUMN_KINDS };
-/* The name of each kind, as a query parameter and as a field of the response. */
-extern const char *const column_kind_names[COLUMN_KINDS];
+/* A new aggregate is a row of this table. If it needs a new accumulator, the compiler names each switch. */
+extern const struct column_type {
+  const char *name; /* of the query parameter, and of the field in the response */
+  enum { KEEPS_SUM = 1, KEEPS_EXTREME } accumulator; /* 0 for a grouped field and the count */
+  void (*write_sum)(struct decimal, char text[DECIMAL_TEXT_BYTES]);
+  uint64_t numbers_min; /* with fewer numbers in its sum, the result is null */
+  bool descends;        /* the extreme is the greatest value */
+} column_types[COLUMN_KINDS];
 
 /* One value that each group has. */
 struct group_column {
@@ -35,7 +42,7 @@ struct group_column {
 };
 
 static inline bool group_column_is_extreme(const struct group_column *column) {
-  return column->kind == COLUMN_MIN || column->kind == COLUMN_MAX;
+  return column_types[column->kind].accumulator == KEEPS_EXTREME;
 }
 
 struct grouping {

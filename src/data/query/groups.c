@@ -54,11 +54,12 @@ static size_t group_bytes(const struct groups *g, size_t key_bytes) {
 /* Turns the sums and averages of a complete group into text. */
 static void finish_totals(const struct groups *g, struct group *group, size_t *budget) {
   for (size_t i = 0; i < totals_n(g->grouping); i++) {
-    const enum column_kind kind = column_of_total(g->grouping, i)->kind;
+    const struct column_type *type = &column_types[column_of_total(g->grouping, i)->kind];
     union group_total *total = &group->totals[i];
-    if (kind == COLUMN_SUM) decimal_write_sum(total->sum, total->text);
-    /* Without numbers, an average stays all zero, which is an empty text. */
-    if (kind == COLUMN_AVG && total->sum.count > 0) decimal_write_average(total->sum, total->text);
+    if (type->write_sum != NULL && total->sum.count >= type->numbers_min)
+      type->write_sum(total->sum, total->text);
+    else if (type->write_sum != NULL)
+      total->text[0] = '\0';
     budget_spend(budget, DECIMAL_UNITS);
   }
 }
@@ -266,9 +267,9 @@ size_t groups_memory_bytes(const struct groups *g) {
 
 /* ---- The cache ----
  *
- * An entry has one place, so a collision only costs a lookup in the table. The hash needs no secret. */
+ * An entry has one slot, so a collision only costs a lookup in the table. The hash needs no secret. */
 
-static struct group_cache_entry *place_of_latest(const struct groups *g) {
+static struct group_cache_entry *slot_of_latest(const struct groups *g) {
   static const uint64_t multiplier = 0x9e3779b97f4a7c15;
   uint64_t hash = 0;
   for (size_t i = 0; i < sizeof g->latest.spellings / sizeof hash && g->latest.spellings[i] != 0; i++)
@@ -286,7 +287,7 @@ struct group *groups_recall(struct groups *g, const struct slice *spellings) {
   g->can_remember = true;
   if (memcmp(g->latest.spellings, wanted.spellings, sizeof wanted.spellings) == 0) return g->latest.group;
   g->latest = wanted;
-  const struct group_cache_entry *entry = g->cache != NULL ? place_of_latest(g) : &wanted;
+  const struct group_cache_entry *entry = g->cache != NULL ? slot_of_latest(g) : &wanted;
   if (memcmp(entry->spellings, wanted.spellings, sizeof wanted.spellings) == 0)
     g->latest.group = entry->group;
   return g->latest.group;
@@ -302,7 +303,7 @@ static void remember_group(struct groups *g, struct group *group, size_t *budget
     g->cache = memory_zalloc(sizeof *g->cache << CACHE_BITS);
     budget_spend(budget, CACHE_UNITS);
   }
-  *place_of_latest(g) = g->latest;
+  *slot_of_latest(g) = g->latest;
 }
 
 /* ---- Collecting the values of a document ---- */
@@ -310,7 +311,7 @@ static void remember_group(struct groups *g, struct group *group, size_t *budget
 /* Begins g->error with the current column and document. The caller appends what is wrong. */
 static struct bytes *begin_error(struct groups *g) {
   const struct group_column *column = &g->grouping->columns[g->column];
-  bytes_printf(&g->error, "%s=%.*s: the document \"%.*s\" has ", column_kind_names[column->kind],
+  bytes_printf(&g->error, "%s=%.*s: the document \"%.*s\" has ", column_types[column->kind].name,
                (int)column->name.n, column->name.data, (int)g->id.n, g->id.at);
   return &g->error;
 }
@@ -419,7 +420,7 @@ static void end_field(struct groups *g) {
 
 /* Of equal values, such as 1 and 1.0, the least text wins, so the order of the documents does not matter. */
 static void keep_extreme(const struct group_column *column, struct slice *extreme, struct slice value) {
-  const int difference = order_compare_values(value, *extreme, column->kind == COLUMN_MAX);
+  const int difference = order_compare_values(value, *extreme, column_types[column->kind].descends);
   if (difference < 0 || (difference == 0 && slice_compare(value, *extreme) < 0)) *extreme = value;
 }
 
@@ -437,9 +438,12 @@ static void collect_total_value(struct groups *g, union group_total *totals, str
   const struct group_column *column = &g->grouping->columns[g->column];
   union group_total *total = &totals[g->column - g->grouping->fields_n - 1];
   const enum json_type type = json_type(value);
-  if (!group_column_is_extreme(column)) {
+  switch (column_types[column->kind].accumulator) {
+  case KEEPS_SUM:
     if (type == JSON_NUMBER && !g->has_counted) add_number(g, &total->sum, value);
-  } else if (type == JSON_NUMBER || type == JSON_STRING) {
+    break;
+  case KEEPS_EXTREME:
+    if (type != JSON_NUMBER && type != JSON_STRING) break;
     if (is_too_long(g, value))
       reject_long_value(g);
     else
@@ -540,13 +544,15 @@ static void add_to_group(struct groups *g, struct group *group, size_t *budget) 
   group->last_document = g->documents;
   for (size_t i = 0; i < totals_n(g->grouping); i++) {
     const struct group_column *column = column_of_total(g->grouping, i);
-    if (group_column_is_extreme(column))
-      keep_extreme(column, &group->totals[i].extreme, g->totals[i].extreme);
-    else
+    budget_spend(budget, VALUE_UNITS);
+    switch (column_types[column->kind].accumulator) {
+    case KEEPS_SUM:
       decimal_add(&group->totals[i].sum, &g->totals[i].sum);
-    budget_spend(budget, VALUE_UNITS + (group_column_is_extreme(column)
-                                            ? g->totals[i].extreme.n + group->totals[i].extreme.n
-                                            : 0));
+      break;
+    case KEEPS_EXTREME:
+      keep_extreme(column, &group->totals[i].extreme, g->totals[i].extreme);
+      budget_spend(budget, g->totals[i].extreme.n + group->totals[i].extreme.n);
+    }
   }
 }
 

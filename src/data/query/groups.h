@@ -18,7 +18,6 @@
 #define CORACLE_QUERY_GROUPS_H
 
 #include "base/array.h"
-#include "query/decimal.h"
 #include "query/grouping.h"
 
 enum {
@@ -69,7 +68,7 @@ struct groups {
 
   /* Most values have come before. The cache saves their rewriting in one spelling, and the keyed hash. */
   struct group_cache_entry latest; /* of the last groups_recall(); its group may be `current` */
-  bool can_remember;               /* `latest` has room for the spellings */
+  bool can_remember;               /* `latest` has space for the spellings */
   struct group_cache_entry *cache; /* of groups in the table; owned; NULL until groups have come again */
   size_t repeats;                  /* number of times that a group of the table was found again */
 

@@ -8,7 +8,8 @@
 
 enum { MARK_UNITS = 3, WORDS_PER_UNIT = 2 };
 
-uint64_t intersection_numbers_end(const struct source *source) {
+/* Returns a number that is greater than those of all documents in the source's trees. */
+static uint64_t numbers_end(const struct source *source) {
   const struct number_table *table = source->ranges[0].tree->numbers;
   const struct number_page *page = table->root;
   uint64_t first = 0; /* of the last page */
@@ -20,13 +21,17 @@ uint64_t intersection_numbers_end(const struct source *source) {
   return first + NUMBER_PAGE_SLOTS;
 }
 
+bool intersection_accepts(const struct source *source) {
+  return source->ranges_n > 0 && !source->has_other_ranges && numbers_end(source) <= INTERSECTION_NUMBERS_MAX;
+}
+
 uint64_t intersection_entries_to_read(const struct source *part, bool is_first) {
   if (is_first || !part->is_of_values || part->tests_keys || part->undecided > 0) return part->candidates;
   return smaller_of(part->candidates, field_tree_entry_count(part->ranges[0].tree) - part->candidates);
 }
 
 static bool subtracts(const struct intersection *x) {
-  const struct source *part = x->parts[x->part];
+  const struct source *part = x->parts.at[x->part];
   return intersection_entries_to_read(part, x->part == 0) < part->candidates;
 }
 
@@ -90,7 +95,7 @@ static size_t read_run(struct intersection *x, const struct range *range, size_t
   if (x->subtracts) {
     unmark(x, numbers, n);
   } else {
-    if ((x->parts[x->part]->decided & ~met) != 0) doubt(x, numbers, n, budget);
+    if ((x->parts.at[x->part]->decided & ~met) != 0) doubt(x, numbers, n, budget);
     mark(x, numbers, n);
   }
   budget_spend(budget, n * MARK_UNITS);
@@ -106,24 +111,24 @@ static struct range gap_before(const struct source *source, size_t i) {
 }
 
 static void end_part(struct intersection *x) {
-  x->decided |= x->parts[x->part++]->decided;
+  x->decided |= x->parts.at[x->part++]->decided;
   x->range = 0;
   free(x->earlier);
   x->earlier = NULL;
-  x->subtracts = x->part < x->parts_n && subtracts(x);
-  if (x->part == x->parts_n || x->subtracts) return;
+  x->subtracts = x->part < x->parts.n && subtracts(x);
+  if (x->part == x->parts.n || x->subtracts) return;
   x->earlier = x->members;
   x->members = NULL;
 }
 
 bool intersection_step(struct intersection *x, uint64_t *keys_examined, size_t *budget) {
   if (x->tree == NULL) {
-    x->tree = x->parts[0]->ranges[0].tree;
-    x->words_n = (size_t)(intersection_numbers_end(x->parts[0]) / 64);
+    x->tree = x->parts.at[0]->ranges[0].tree;
+    x->words_n = (size_t)(numbers_end(x->parts.at[0]) / 64);
   }
-  while (x->part < x->parts_n) {
+  while (x->part < x->parts.n) {
     if (*budget == 0) return false;
-    const struct source *part = x->parts[x->part];
+    const struct source *part = x->parts.at[x->part];
     const struct range range = x->subtracts ? gap_before(part, x->range) : part->ranges[x->range];
     if (x->members == NULL) {
       x->members = new_bitmap(x, budget);
@@ -146,16 +151,17 @@ bool intersection_step(struct intersection *x, uint64_t *keys_examined, size_t *
 
 /* The source has a range for the members that are sure, and one for the others. */
 void source_open_intersection(struct source *source, struct intersection *x, const struct query *query) {
+  assert(x->part == x->parts.n);
   x->decides_all = x->decided == query_all_conditions(query);
   const struct range all = {.intersection = x, .end = 64 * (uint64_t)x->words_n};
   *source = (struct source){.type = SOURCE_INDEX,
-                            .index = x->parts[0]->index,
+                            .index = x->parts.at[0]->index,
+                            .used_indexes = x->parts.used_indexes,
                             .intersection = x,
                             .ranges = memory_alloc(2 * sizeof all),
                             .ranges_capacity = 2,
                             .candidates = x->members_n,
                             .sure = x->decides_all ? x->members_n - x->doubtful_members_n : 0};
-  for (size_t i = 0; i < x->parts_n; i++) source->used_indexes |= x->parts[i]->used_indexes;
   if (source->sure > 0) {
     source->ranges[source->ranges_n] = all;
     source->ranges[source->ranges_n++].is_sure = true;

@@ -3,7 +3,7 @@
  *
  * It has each document once, so it also unites the ranges of alternatives and of elements. If the sources and
  * their keys decide all conditions, its members are the matches, except for a few doubtful ones. Either way,
- * a reader of any other source can pass the documents that are not members. */
+ * a reader of any other source can skip the documents that are not members. */
 #ifndef CORACLE_QUERY_INTERSECTION_H
 #define CORACLE_QUERY_INTERSECTION_H
 
@@ -14,10 +14,14 @@ enum {
   INTERSECTION_NUMBERS_MAX = 1 << 25, /* limits a bitmap to 4 MiB, since clearing it cannot pause */
 };
 
-/* The caller zeroes it, and fills in `parts`. All their ranges must be in trees of indexes. */
+struct intersection_parts {
+  const struct source *at[INTERSECTION_PARTS_MAX]; /* not owned; intersection_accepts() each */
+  size_t n;
+  uint32_t used_indexes; /* of all parts */
+};
+
 struct intersection {
-  const struct source *parts[INTERSECTION_PARTS_MAX]; /* not owned */
-  size_t parts_n;
+  struct intersection_parts parts; /* the caller sets this, and zeroes the rest */
 
   /* The result, once intersection_step() has returned true. The bitmaps are owned. */
   const struct field_tree *tree; /* of a part. Its pointer to the numbers may change between two steps */
@@ -36,8 +40,8 @@ struct intersection {
   struct field_cursor cursor;
 };
 
-/* Returns a number that is greater than those of all documents in the source's trees, which it must have. */
-uint64_t intersection_numbers_end(const struct source *);
+/* Returns true if the source has only ranges of indexes, and a bitmap can hold its documents. */
+bool intersection_accepts(const struct source *);
 /* Returns the number of entries that it reads of a part. For a large part but the first, these are the
  * entries outside its ranges. */
 uint64_t intersection_entries_to_read(const struct source *, bool is_first);

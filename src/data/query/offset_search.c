@@ -7,7 +7,7 @@
 enum {
   TRIES_MAX = 48,
   TRIES_EXPECTED = 16,
-  DOCUMENTS_PER_RANGE = 3, /* finding a place in a range costs as much as reading so many documents */
+  DOCUMENTS_PER_RANGE = 3, /* finding a position in a range costs as much as reading so many documents */
   NEAR_ENOUGH = 16,        /* reading so many matches is cheaper than another try */
 };
 
@@ -61,7 +61,7 @@ static uint64_t width_of(const struct window *window) {
   return window->most > window->least ? window->most - window->least : 0;
 }
 
-/* Tries the middle of the widest window. The search ends if keys that are not exact hide its place. */
+/* Tries the middle of the widest window. The search ends if keys that are not exact hide its position. */
 static void choose_document(struct offset_search *s, size_t *budget) {
   size_t widest = 0;
   for (size_t i = 1; i < s->source->ranges_n; i++)
@@ -70,7 +70,8 @@ static void choose_document(struct offset_search *s, size_t *budget) {
   const struct window *window = &s->windows[widest];
   const uint64_t middle = window->least + width_of(window) / 2;
   s->stage = OFFSET_IS_OVER;
-  if (width_of(window) == 0 || s->offset - s->result.passed <= NEAR_ENOUGH || s->result.examined == TRIES_MAX)
+  if (width_of(window) == 0 || s->offset - s->result.skipped <= NEAR_ENOUGH ||
+      s->result.examined == TRIES_MAX)
     return;
   reader_open_ordered(&s->reader, s->view, s->collection, &s->source->ranges[widest], s->judge.query, NULL);
   if (reader_skip(&s->reader, middle) < middle || !s->reader.is_in_order) return;
@@ -82,15 +83,15 @@ static void choose_document(struct offset_search *s, size_t *budget) {
 }
 
 static void narrow_windows(struct offset_search *s) {
-  uint64_t passed = 0;
-  for (size_t i = 0; i < s->source->ranges_n; i++) passed += s->windows[i].tried;
+  uint64_t skipped = 0;
+  for (size_t i = 0; i < s->source->ranges_n; i++) skipped += s->windows[i].tried;
   for (struct window *w = s->windows; w < s->windows + s->source->ranges_n; w++) {
-    if (passed <= s->offset) w->least = w->tried;
+    if (skipped <= s->offset) w->least = w->tried;
     /* This also rules out the tried document itself, in whichever range it is. */
-    if (passed > s->offset && w->tried > 0) w->most = smaller_of(w->most, w->tried - 1);
+    if (skipped > s->offset && w->tried > 0) w->most = smaller_of(w->most, w->tried - 1);
   }
-  if (passed <= s->offset) {
-    s->result.passed = passed;
+  if (skipped <= s->offset) {
+    s->result.skipped = skipped;
     s->result.place = s->place;
   }
 }

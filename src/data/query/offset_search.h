@@ -8,14 +8,14 @@
 #include "query/reader.h"
 
 struct offset_result {
-  uint64_t passed;    /* number of matches up to `place` and with it; at most the offset, and may be 0 */
+  uint64_t skipped;   /* number of matches up to `place` and with it; at most the offset, and may be 0 */
   struct place place; /* it points into a document of the view */
   uint64_t examined;  /* number of documents that were read */
 };
 
 /* Returns true if the search is possible, and cheaper than reading the matches before the offset. */
 bool offset_search_helps(const struct source *, const struct query *, uint64_t offset);
-/* Returns about how many documents it would be as costly to read. */
+/* Returns the cost of the search, as a number of documents read. */
 uint64_t offset_search_cost(const struct source *);
 
 /* All arguments must outlive the search. */

@@ -10,17 +10,7 @@
 #include "query/key_filter.h"
 #include "query/offset_search.h"
 
-enum {
-  INDEX_WEIGHT = 3,    /* cost of reading one through an index: 1 to 2 in a range, and 3 on a walk in order */
-  MEMBER_WEIGHT = 2,   /* the same in the order of their numbers, which is mostly that of memory */
-  RANGE_WEIGHT = 4,    /* cost of starting to read a range */
-  ON_ELEMENTS_MAX = 4, /* number of conditions on elements that are considered for one index */
-  ENTRIES_PER_COST = 4,    /* so many entries are counted at a cost of 1, if their documents are not read */
-  KEYS_PER_COST = 3,       /* so many keys are tested */
-  MARKS_PER_COST = 16,     /* so many entries are added to an intersection, or looked up in it */
-  NUMBERS_PER_COST = 8192, /* a bitmap for so many numbers is cleared and read */
-  SKIP_WEIGHT = 24,        /* cost of skipping to one value of a field */
-};
+enum { ON_ELEMENTS_MAX = 4 }; /* number of conditions on elements that are considered for one index */
 
 bool source_needs_no_sorting(const struct source *source, const struct query *query) {
   const bool is_of_collection = source->type == SOURCE_COLLECTION || source->type == SOURCE_ID_RANGES;
@@ -33,12 +23,16 @@ static double lesser(double a, double b) {
 }
 
 static double cost_per_failure(const struct source *source) {
-  return 1.0 / (source->tests_keys || source->type != SOURCE_INDEX ? KEYS_PER_COST : MARKS_PER_COST);
+  return source->tests_keys || source->type != SOURCE_INDEX ? COST_KEY : COST_MARK;
 }
 
-static double cost_per_document(const struct source *source) {
-  if (source->intersection != NULL) return MEMBER_WEIGHT;
-  return source->type == SOURCE_INDEX || source->type == SOURCE_WORDS ? INDEX_WEIGHT : 1;
+uint32_t cost_per_document(const struct source *source) {
+  if (source->intersection != NULL) return COST_MEMBER;
+  return source->type == SOURCE_INDEX || source->type == SOURCE_WORDS ? COST_DOCUMENT : COST_SCANNED;
+}
+
+double cost_of_entries(const struct source *source, uint64_t n) {
+  return (double)n * (source->tests_keys ? COST_KEY : COST_MARK) + (double)source->ranges_n * COST_RANGE;
 }
 
 static double cost_per_candidate(const struct source *source) {
@@ -46,14 +40,10 @@ static double cost_per_candidate(const struct source *source) {
          (1 - source->failed_share) * cost_per_document(source);
 }
 
-static double expected_documents(const struct source *source) {
-  return (1 - source->failed_share) * (double)source->candidates;
-}
-
-double estimate_count_cost(const struct source *source) {
+static double estimate_count_cost(const struct source *source) {
   if (source->repeatable > PLAN_REPEATABLE_MAX) return INFINITY;
   const uint64_t read = source->candidates - source->sure - source->sure_repeatable;
-  return cost_per_candidate(source) * (double)read + (double)source->sure_repeatable / ENTRIES_PER_COST;
+  return cost_per_candidate(source) * (double)read + (double)source->sure_repeatable * COST_ENTRY;
 }
 
 double estimate_source_cost(const struct source *source, const struct query *query,
@@ -63,7 +53,7 @@ double estimate_source_cost(const struct source *source, const struct query *que
                               ? 1
                               : 1 + kept / PLAN_PASS_MAX;
   const double each_pass = cost_per_candidate(source) * (double)(source->candidates - source->ordered) +
-                           RANGE_WEIGHT * (double)source->ranges_n;
+                           COST_RANGE * (double)source->ranges_n;
   /* However small the share, the scan reads the first document of each range. */
   const double least = (double)smaller_of(source->ranges_n, source->ordered),
                expected = share * (double)source->ordered;
@@ -73,7 +63,7 @@ double estimate_source_cost(const struct source *source, const struct query *que
   /* Entries that tie are all read, unless they are in order too. `share` may lack a few of them. */
   const bool reads_ties =
       share < 1 && source->ordered > 0 && !source->ranges[source->ranges_n - 1].decides_order;
-  return (double)passes * each_pass + (reads_ties ? RANGE_WEIGHT : 0) +
+  return (double)passes * each_pass + (reads_ties ? COST_RANGE : 0) +
          cost_per_candidate(source) * (expected > least ? expected : least);
 }
 
@@ -194,6 +184,8 @@ void plan_open(struct plan *plan, const struct store_view *view, const struct st
                struct slice collection, const struct query *query, const struct scan_goal *goal,
                size_t *budget) {
   *plan = (struct plan){.query = query, .view = view, .collection = collection, .goal = *goal};
+  assert(goal->first > 0 && (goal->counts || !goal->only_counts));
+  plan->documents = (double)store_view_count(view, collection);
   if (add_lookup_task(plan, store, query->filter, budget)) return;
   plan->may_use_words = true;
   plan->has_text_ids = store_view_has_text_ids(view, collection);
@@ -245,7 +237,7 @@ static void add_key_filter(struct plan *plan, struct plan_task *task, size_t *bu
   enum { ALTERNATIVES_MAX = 16 }; /* each would compile the whole filter again */
   struct source *found = &plan->found;
   const bool is_of_alternative = task->use.filter != plan->query->filter;
-  if (plan->goal.is_plain || found->sure + found->sure_repeatable == found->candidates ||
+  if (plan->goal.disabled & NO_KEY_FILTER || found->sure + found->sure_repeatable == found->candidates ||
       (is_of_alternative && plan->query->alternatives_n > ALTERNATIVES_MAX))
     return;
   task->keys = key_filter_new(plan->query, &task->use, found->met, budget);
@@ -259,10 +251,7 @@ static bool run_task(struct plan *plan, struct plan_task *task, size_t *budget) 
   const struct filter *filter = task->use.filter;
   switch (task->type) {
   case TASK_SEARCH_INDEX:
-    if (plan->search == NULL) plan->search = index_search_new(&plan->found, &task->use, plan->query);
-    if (!index_search_step(plan->search, budget)) return false;
-    index_search_free(plan->search);
-    plan->search = NULL;
+    if (!index_search_step(&plan->search, &plan->found, &task->use, plan->query, budget)) return false;
     add_key_filter(plan, task, budget);
     plan->found.used_indexes = 1U << (task->use.index - plan->indexes);
     break;
@@ -290,8 +279,8 @@ bool plan_open_words(const struct plan *plan, struct word_reader *words) {
   const struct word_index *index = store_view_word_index(plan->view, plan->collection);
   if (index == NULL) return false;
   struct query query = *plan->query;
-  for (const struct condition *c = query_conditions(&query); c != NULL && !plan->goal.is_plain; c = c->next)
-    if (needs_text(c) && query.words_n < QUERY_WORDS_MAX)
+  for (const struct condition *c = query_conditions(&query); c != NULL; c = c->next)
+    if (!(plan->goal.disabled & NO_WORDS_FOR_CONTAINS) && needs_text(c) && query.words_n < QUERY_WORDS_MAX)
       query.words[query.words_n++] = slice_of_bytes(&c->operands[0].folded);
   return word_reader_open(words, index, &query);
 }
@@ -314,7 +303,7 @@ static void add_word_source(struct plan *plan, size_t *budget) {
 
 /* ---- Choosing among them ---- */
 
-/* Returns how many matches of the goal's offset the source can pass by their ranks. */
+/* Returns how many matches of the goal's offset the source can skip by their ranks. */
 static uint64_t count_skippable(const struct plan *plan, const struct source *source, size_t *budget) {
   if (plan->goal.offset == 0 || source->ranges_n != 1 || source->sure == 0 || source->ordered == 0) return 0;
   struct range_reader reader = {0};
@@ -324,21 +313,21 @@ static uint64_t count_skippable(const struct plan *plan, const struct source *so
   return n;
 }
 
-static double count_documents(const struct plan *plan) {
-  return (double)store_view_count(plan->view, plan->collection);
+const struct source *plan_smallest_source(const struct plan *plan) {
+  const struct source *smallest = plan->sources;
+  for (const struct source *source = plan->sources; source < plan->sources + plan->sources_n; source++)
+    if (source_documents(source) < source_documents(smallest)) smallest = source;
+  return smallest;
 }
 
 /* Takes the smallest source, and assumes that sources for other conditions are independent of it. */
 static double estimate_matches(const struct plan *plan) {
-  const struct source *smallest = plan->sources, *end = plan->sources + plan->sources_n;
-  for (const struct source *source = plan->sources; source < end; source++)
-    if (expected_documents(source) < expected_documents(smallest)) smallest = source;
-  double matches = expected_documents(smallest);
-  uint64_t met = smallest->decided;
-  for (const struct source *source = plan->sources; source < end && met != 0 && !plan->goal.is_plain;
-       source++) {
+  const struct source *smallest = plan_smallest_source(plan), *end = plan->sources + plan->sources_n;
+  double matches = source_documents(smallest);
+  uint64_t met = plan->goal.disabled & NO_ESTIMATES ? 0 : smallest->decided;
+  for (const struct source *source = plan->sources; source < end && met != 0; source++) {
     if (source->met == 0 || (source->met & met) != 0) continue;
-    matches *= lesser(1, (double)source->candidates / count_documents(plan));
+    matches *= lesser(1, (double)source->candidates / plan->documents);
     met |= source->met;
   }
   return matches;
@@ -352,7 +341,8 @@ static double share_of_page(const struct scan_goal *goal, double matches) {
 double estimate_walked_share(const struct plan *plan, const struct source *source, double share,
                              size_t *budget) {
   const struct range *largest = NULL;
-  if ((share >= 1 && plan->after == NULL) || source->ordered == 0 || plan->goal.is_plain) return share;
+  if ((share >= 1 && plan->after == NULL) || source->ordered == 0 || plan->goal.disabled & NO_ESTIMATES)
+    return share;
   for (const struct range *range = source->ranges; range < source->ranges + source->ranges_n; range++)
     if (range_is_ordered(range) && (largest == NULL || range->end - range->at > largest->end - largest->at))
       largest = range;
@@ -369,11 +359,12 @@ double estimate_walked_share(const struct plan *plan, const struct source *sourc
 }
 
 static bool searches_offset(const struct plan *plan, const struct source *source) {
-  return !plan->goal.is_plain && offset_search_helps(source, plan->query, plan->goal.offset);
+  return !(plan->goal.disabled & NO_OFFSET_SEARCH) &&
+         offset_search_helps(source, plan->query, plan->goal.offset);
 }
 
-/* Returns the expected cost of the choice. */
-static double choose_sources(struct plan *plan, bool counts, size_t *budget) {
+static struct plan_choice choose_sources(const struct plan *plan, bool counts, size_t *budget) {
+  struct plan_choice c = {0};
   const struct query *query = plan->query;
   const struct scan_goal *goal = &plan->goal;
   const double share = share_of_page(goal, estimate_matches(plan));
@@ -388,38 +379,34 @@ static double choose_sources(struct plan *plan, bool counts, size_t *budget) {
                         cost_per_candidate(source) * (double)smaller_of(unread, source->candidates),
                  whole = estimate_source_cost(source, query, goal, 1), count = estimate_count_cost(source);
     if (i == 0 || page < page_cost) {
-      plan->page = source;
-      plan->skipped = skipped;
+      c.page = source;
+      c.skipped = skipped;
       page_cost = page;
     }
     if (i == 0 || whole < whole_cost) {
-      plan->fallback = source;
+      c.fallback = source;
       whole_cost = whole;
     }
     if (counts && (i == 0 || count < count_cost)) {
-      plan->count = source;
+      c.count = source;
       count_cost = count;
     }
   }
-  if (counts && goal->only_counts) {
-    plan->page = plan->count;
-    plan->fallback = NULL;
-    return count_cost;
+  if (counts && goal->only_counts)
+    return (struct plan_choice){.page = c.count, .count = c.count, .cost = count_cost};
+  c.counts_with_page = counts && whole_cost < count_cost + page_cost;
+  if (c.counts_with_page) {
+    c.page = c.count = c.fallback;
+    c.skipped = 0;
   }
-  plan->counts_with_page = counts && whole_cost < count_cost + page_cost;
-  if (plan->counts_with_page) {
-    plan->page = plan->count = plan->fallback;
-    plan->skipped = 0;
-    page_cost = whole_cost;
-    count_cost = 0;
-  }
-  plan->searches_offset = !plan->counts_with_page && searches_offset(plan, plan->page);
-  plan->patience = (uint64_t)(whole_cost / cost_per_document(plan->page));
+  c.cost = c.counts_with_page ? whole_cost : page_cost + count_cost;
+  c.searches_offset = !c.counts_with_page && searches_offset(plan, c.page);
+  c.walk_budget = (uint64_t)whole_cost;
   /* Drop the fallback if, at the point of switching, finishing the first choice would cost no more. */
-  if (plan->page == plan->fallback || goal->is_unordered || plan->skipped > 0 ||
-      estimate_source_cost(plan->page, query, goal, 1) <= 2 * whole_cost)
-    plan->fallback = NULL;
-  return page_cost + count_cost;
+  if (c.page == c.fallback || goal->is_unordered || c.skipped > 0 ||
+      estimate_source_cost(c.page, query, goal, 1) <= 2 * whole_cost)
+    c.fallback = NULL;
+  return c;
 }
 
 /* ---- Skipping over a field ---- */
@@ -448,11 +435,11 @@ static bool is_worth_skipping(const struct plan *plan, const struct index_use *u
 
 /* Skipping takes many searches. So it is tried only for a costly plan, and for a part of its cost. */
 static void add_skipping_tasks(struct plan *plan, double cost, size_t *budget) {
-  enum { PART_OF_COST = 4, VALUES_MIN = 2, VALUES_MAX = 4096 };
+  enum { PART_OF_COST = 4, SEARCHES_PER_VALUE = 6, VALUES_MIN = 2, VALUES_MAX = 4096 };
   const size_t first = plan->tasks_n;
-  const double values = cost / (PART_OF_COST * SKIP_WEIGHT);
+  const double values = cost / (PART_OF_COST * SEARCHES_PER_VALUE * COST_RANGE);
   plan->has_skipping_tasks = true;
-  if (plan->goal.is_plain || values < VALUES_MIN) return;
+  if (plan->goal.disabled & NO_SKIP || values < VALUES_MIN) return;
   for (size_t i = 0; i < plan->indexes_n; i++) {
     const struct index_use use = {&plan->indexes[i], .filter = plan->query->filter,
                                   .has_text_ids = plan->has_text_ids};
@@ -466,136 +453,121 @@ static void add_skipping_tasks(struct plan *plan, double cost, size_t *budget) {
 
 /* ---- Intersecting sources ---- */
 
-/* The expected size and cost of an intersection of some sources. */
-struct forecast {
-  const struct source *parts[INTERSECTION_PARTS_MAX];
-  size_t parts_n;
-  double members, doubtful;
-  uint64_t decided;
-  double building_cost;
-  double cost; /* of the whole list, with the building */
-};
-
-/* The estimates that all forecasts for a list share. */
-struct assumptions {
-  double documents, matches;
-  double walk_cost; /* of passing all candidates of the best source in the list's order */
-};
-
-static bool can_be_intersected(const struct source *source) {
-  return source->decided != 0 && !source->has_other_ranges &&
-         intersection_numbers_end(source) <= INTERSECTION_NUMBERS_MAX;
-}
-
-/* Adds a source to the forecast, as if conditions were independent. */
-static struct forecast forecast_with(const struct plan *plan, const struct assumptions *a, struct forecast f,
+static struct forecast forecast_with(const struct plan *plan, struct forecast f,
                                      const struct source *source) {
-  const struct scan_goal *goal = &plan->goal;
-  const double share = lesser(1, expected_documents(source) / a->documents);
-  f.doubtful = f.doubtful * share + f.members * lesser(share, (double)source->undecided / a->documents);
+  const double share = lesser(1, source_documents(source) / plan->documents);
+  f.doubtful = f.doubtful * share + f.members * lesser(share, (double)source->undecided / plan->documents);
   f.members *= share;
   f.decided |= source->decided;
-  f.building_cost += cost_per_failure(source) * (double)intersection_entries_to_read(source, f.parts_n == 0) +
-                     RANGE_WEIGHT * (double)(1 + source->ranges_n) + a->documents / NUMBERS_PER_COST;
-  f.parts[f.parts_n++] = source;
-  const double unsure = f.decided == query_all_conditions(plan->query) ? f.doubtful : f.members;
-  const double whole = INDEX_WEIGHT * f.members,
-               walk = share_of_page(goal, lesser(f.members, a->matches)) * (whole + a->walk_cost);
-  f.cost = f.building_cost +
-           lesser(whole, (goal->counts ? INDEX_WEIGHT * unsure : 0) + (goal->only_counts ? 0 : walk));
+  f.building_cost += cost_of_entries(source, intersection_entries_to_read(source, f.parts.n == 0)) +
+                     COST_RANGE + plan->documents / NUMBERS_PER_COST;
+  f.parts.at[f.parts.n++] = source;
+  f.parts.used_indexes |= source->used_indexes;
   return f;
 }
 
-/* Adds the most useful source again and again, and keeps any forecast that beats *best. */
-static void forecast_greedily(const struct plan *plan, const struct assumptions *a, bool tests_keys,
-                              struct forecast *best, size_t *budget) {
+/* Adds the most useful source again and again. One source that tests its keys often beats any other single
+ * one, but not two of them together. So a second round leaves such sources out. */
+struct forecast choose_intersection(const struct plan *plan, double limit, leftover_cost *cost_of_leftover,
+                                    const void *argument, size_t *budget) {
   enum { FORECAST_UNITS = 32 };
-  for (struct forecast all = {.members = a->documents}; all.parts_n < INTERSECTION_PARTS_MAX;) {
-    struct forecast next = {.cost = INFINITY};
-    for (const struct source *source = plan->sources; source < plan->sources + plan->sources_n; source++) {
-      if ((source->decided & ~all.decided) == 0 || (source->tests_keys && !tests_keys) ||
-          !can_be_intersected(source))
-        continue;
-      const struct forecast f = forecast_with(plan, a, all, source);
-      if (f.cost < next.cost) next = f;
-      budget_spend(budget, FORECAST_UNITS);
+  struct forecast best = {.cost = limit};
+  for (int round = 0; round < 2 && !(plan->goal.disabled & NO_INTERSECTION); round++) {
+    for (struct forecast all = {.members = plan->documents}; all.parts.n < INTERSECTION_PARTS_MAX;) {
+      struct forecast next = {.cost = INFINITY};
+      for (const struct source *source = plan->sources; source < plan->sources + plan->sources_n; source++) {
+        if ((source->decided & ~all.decided) == 0 || (source->tests_keys && round > 0) ||
+            !intersection_accepts(source))
+          continue;
+        struct forecast f = forecast_with(plan, all, source);
+        f.cost = f.building_cost + cost_of_leftover(argument, &f);
+        if (f.cost < next.cost) next = f;
+        budget_spend(budget, FORECAST_UNITS);
+      }
+      if (next.parts.n == 0) break;
+      all = next;
+      if (all.cost < best.cost) best = all;
     }
-    if (next.parts_n == 0) return;
-    all = next;
-    if (all.cost < best->cost) *best = all;
   }
-}
-
-/* Returns a forecast without parts if no intersection would cost clearly less than `cost`. */
-static struct forecast forecast_intersection(const struct plan *plan, double cost, size_t *budget) {
-  enum { GAIN_MIN = 64 };
-  struct forecast best = {.cost = 0.8 * cost - GAIN_MIN};
-  if (best.cost <= 0 || plan->goal.is_plain || plan->skipped > 0 || plan->searches_offset) return best;
-  struct assumptions a = {count_documents(plan), estimate_matches(plan), INFINITY};
-  for (const struct source *source = plan->sources; source < plan->sources + plan->sources_n; source++)
-    if (source->ordered > source->candidates / 2)
-      a.walk_cost = lesser(a.walk_cost, cost_per_failure(source) * (double)source->candidates);
-  /* One source that tests its keys often beats any other single one, but not two of them together. */
-  forecast_greedily(plan, &a, true, &best, budget);
-  forecast_greedily(plan, &a, false, &best, budget);
   return best;
 }
 
-/* `forecast` beats the expected `cost`, or has no parts. But a walk may pass far more documents than
- * expected, or far fewer. So it goes first, unless the count needs the intersection or the gain is large. */
-static void plan_intersection(struct plan *plan, struct forecast forecast, double cost, size_t *budget) {
-  enum {
-    WASTED_MIN = 128, /* documents that a walk reads in vain, before it is worth starting again */
-    LARGE_GAIN = 1024,
-  };
-  const struct source *page = plan->page, *whole = plan->fallback != NULL ? plan->fallback : page;
-  const bool is_walk = !plan->goal.only_counts && !plan->counts_with_page && !plan->goal.is_unordered &&
-                       page->ordered > 0 && page->sure + page->sure_repeatable < page->candidates;
-  const bool is_needed =
-      forecast.parts_n > 0 && (2 * forecast.cost + LARGE_GAIN < cost ||
-                               (plan->count != NULL && plan->count->sure < plan->count->candidates));
-  if (is_walk && !is_needed) {
-    forecast = forecast_intersection(plan, estimate_source_cost(whole, plan->query, &plan->goal, 1), budget);
-    plan->intersects_after = WASTED_MIN + (uint64_t)(forecast.building_cost / cost_per_document(page));
-  }
-  memcpy(plan->intersection.parts, forecast.parts, sizeof forecast.parts);
-  plan->intersection.parts_n = forecast.parts_n;
+struct list_estimates {
+  const struct plan *plan;
+  double matches;
+  double walk_cost; /* of skipping all candidates of the best source in the list's order */
+};
+
+/* A list reads all members, or walks another source and reads only the members of its page. */
+static double cost_of_listing(const void *argument, const struct forecast *f) {
+  const struct list_estimates *e = argument;
+  const struct scan_goal *goal = &e->plan->goal;
+  const double unsure = f->decided == query_all_conditions(e->plan->query) ? f->doubtful : f->members;
+  const double whole = COST_DOCUMENT * f->members,
+               walk = share_of_page(goal, lesser(f->members, e->matches)) * (whole + e->walk_cost);
+  return lesser(whole, (goal->counts ? COST_DOCUMENT * unsure : 0) + (goal->only_counts ? 0 : walk));
 }
 
-void plan_use_intersection(struct plan *plan, bool has_total, size_t *budget) {
+/* Returns a forecast without parts if no intersection would cost clearly less than `cost`. */
+static struct forecast forecast_list(const struct plan *plan, const struct plan_choice *c, double cost,
+                                     size_t *budget) {
+  const double limit = 0.8 * cost - 16.0 * COST_RANGE;
+  if (limit <= 0 || c->skipped > 0 || c->searches_offset) return (struct forecast){0};
+  struct list_estimates e = {plan, estimate_matches(plan), INFINITY};
+  for (const struct source *source = plan->sources; source < plan->sources + plan->sources_n; source++)
+    if (source->ordered > source->candidates / 2)
+      e.walk_cost = lesser(e.walk_cost, cost_per_failure(source) * (double)source->candidates);
+  return choose_intersection(plan, limit, cost_of_listing, &e, budget);
+}
+
+/* `forecast` beats the cost of the choice, or has no parts. But a walk may read far more documents than
+ * expected, or far fewer. So it goes first, unless the count needs the intersection or the gain is large. */
+static void plan_intersection(struct plan *plan, struct plan_choice *c, struct forecast f, size_t *budget) {
+  const double large_gain = 256.0 * COST_RANGE;
+  const struct source *page = c->page, *whole = c->fallback != NULL ? c->fallback : page;
+  const bool is_walk = !plan->goal.only_counts && !c->counts_with_page && !plan->goal.is_unordered &&
+                       page->ordered > 0 && page->sure + page->sure_repeatable < page->candidates;
+  const bool count_reads = c->count != NULL && c->count->sure < c->count->candidates;
+  if (is_walk && !(f.parts.n > 0 && (2 * f.cost + large_gain < c->cost || count_reads))) {
+    f = forecast_list(plan, c, estimate_source_cost(whole, plan->query, &plan->goal, 1), budget);
+    c->intersects_after = WASTED_DOCUMENTS_MIN + (uint64_t)(f.building_cost / cost_per_document(page));
+  }
+  plan->intersection.parts = f.parts;
+  if (f.parts.n > 0) c->intersection = &plan->intersection;
+}
+
+struct plan_choice plan_use_intersection(struct plan *plan, bool has_total, size_t *budget) {
   const double members = (double)plan->intersection.members_n;
   for (struct source *source = plan->sources; source < plan->sources + plan->sources_n; source++)
-    if (source->ordered > 0 && members < expected_documents(source))
+    if (source->ordered > 0 && members < source_documents(source))
       source->failed_share = 1 - members / (double)source->candidates;
   plan->goal.offset = 0;                            /* the scan may have given matches already */
   assert(plan->sources_n < plan->sources_capacity); /* the scan points to sources */
   source_open_intersection(append_source(plan), &plan->intersection, plan->query);
-  choose_sources(plan, plan->goal.counts && !has_total, budget);
+  struct plan_choice c = choose_sources(plan, plan->goal.counts && !has_total, budget);
+  if (has_total) c.count = plan->choice.count;
+  c.intersection = &plan->intersection;
+  return c;
 }
 
-static bool run_tasks(struct plan *plan, size_t *budget) {
+bool plan_find_sources(struct plan *plan, size_t *budget) {
   for (; plan->done_n < plan->tasks_n; plan->done_n++)
     if (*budget == 0 || !run_task(plan, &plan->tasks[plan->done_n], budget)) return false;
   return true;
 }
 
 bool plan_step(struct plan *plan, size_t *budget) {
-  if (!run_tasks(plan, budget)) return false;
-  if (plan->query->has_match) { /* query/search_plan.h makes the choices */
-    struct source *search = append_source(plan);
-    *search = (struct source){.type = SOURCE_SEARCH};
-    plan->page = search;
-    return true;
-  }
+  assert(plan->choice.page == NULL && !plan->query->has_match);
+  if (!plan_find_sources(plan, budget)) return false;
   if (plan->may_use_words) add_word_source(plan, budget);
   plan->may_use_words = false;
   ARRAY_GROW(plan->sources, plan->sources_capacity, plan->sources_n + 1); /* for the intersection */
-  const double cost = choose_sources(plan, plan->goal.counts, budget);
-  const struct forecast forecast = forecast_intersection(plan, cost, budget);
-  if (!plan->has_skipping_tasks)
-    add_skipping_tasks(plan, forecast.parts_n > 0 ? forecast.cost : cost, budget);
+  struct plan_choice choice = choose_sources(plan, plan->goal.counts, budget);
+  const struct forecast f = forecast_list(plan, &choice, choice.cost, budget);
+  if (!plan->has_skipping_tasks) add_skipping_tasks(plan, f.parts.n > 0 ? f.cost : choice.cost, budget);
   if (plan->done_n < plan->tasks_n) return plan_step(plan, budget);
-  plan_intersection(plan, forecast, cost, budget);
+  plan_intersection(plan, &choice, f, budget);
+  plan->choice = choice;
   return true;
 }
 

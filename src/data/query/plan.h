@@ -15,11 +15,15 @@
  * ranges leave open (query/key_filter.h). If many documents would still be read in vain, the plan names
  * sources to intersect (query/intersection.h). The scan builds that intersection, and the plan then chooses
  * again with its exact size. For a walk, the scan waits until it has wasted as much as the intersection
- * costs. */
+ * costs.
+ *
+ * Searches (query/search_reader.h) and groups (query/group_plan.h) make their own choice from these sources.
+ */
 #ifndef CORACLE_QUERY_PLAN_H
 #define CORACLE_QUERY_PLAN_H
 
 #include "index/word_index.h"
+#include "query/costs.h"
 #include "query/intersection.h"
 
 /* A list in id order, even an export, must sort a source that is in another order. To bound the memory, it
@@ -36,10 +40,8 @@ struct scan_goal {
   bool counts;        /* the total number of matches is needed, including those before the cursor */
   struct slice after; /* if not empty, start after this id instead of the cursor; unsorted lists only */
   bool only_counts;   /* no match is needed; only with `counts` */
-  /* The plan has only ranges and lookups: no key filter, skipping, intersection or search for the offset, and
-   * no words for `contains`. Those rest on estimates, so they may examine more documents in rare cases. */
-  bool is_plain;
-  bool is_unordered; /* the matches may come in any order; only without sort keys and a cursor */
+  unsigned disabled;  /* a set of enum plan_switch, for a check's second try and for tests */
+  bool is_unordered;  /* the matches may come in any order; only without sort keys and a cursor */
 };
 
 /* One piece of the work of finding sources. */
@@ -50,20 +52,28 @@ struct plan_task {
   struct key_filter *keys; /* for TASK_SEARCH_INDEX; owned, or NULL */
 };
 
-struct plan {
-  /* The result, once plan_step() has returned true. */
-  struct source *sources; /* all sources that were considered; owned */
-  size_t sources_n, sources_capacity;
+/* Says which sources a scan reads. It owns nothing. */
+struct plan_choice {
   const struct source *page;     /* the source of the page's documents */
   const struct source *count;    /* the source for counting the matches; NULL if no count is needed */
   bool counts_with_page;         /* one full pass over `page` yields both the page and the count */
   const struct source *fallback; /* replaces `page` if that is too slow; may be NULL */
-  uint64_t patience;             /* switch to `fallback` after reading this many candidates of `page` */
-  uint64_t patience_per_match;   /* each match that fills a place of the page adds this */
-  uint64_t skipped;     /* so many matches of `page` are passed by their ranks; at most goal.offset */
-  bool searches_offset; /* query/offset_search.h can pass most of goal.offset in `page` */
-  struct intersection intersection; /* it has no parts if none is worth building */
-  uint64_t intersects_after;        /* build it after reading this many candidates of `page` in vain */
+  uint64_t walk_budget;          /* switch to `fallback` after spending this cost on `page` */
+  uint64_t budget_per_match;     /* each match adds this, until the page is full */
+  uint64_t skipped;     /* so many matches of `page` are skipped by their ranks; at most goal.offset */
+  bool searches_offset; /* query/offset_search.h can skip most of goal.offset in `page` */
+  bool is_for_groups;   /* `page` has only the documents that query/group_walk.h leaves to the scan */
+  struct intersection *intersection; /* NULL, or one that is complete or worth building */
+  uint64_t intersects_after;         /* build it after reading this many candidates of `page` in vain */
+  double cost;                       /* expected, for a list */
+};
+
+struct plan {
+  /* The result, once plan_step() has returned true. */
+  struct source *sources; /* all sources that were considered; owned */
+  size_t sources_n, sources_capacity;
+  struct plan_choice choice;
+  struct intersection intersection;
 
   /* The work in progress. */
   const struct query *query;     /* not owned */
@@ -71,6 +81,7 @@ struct plan {
   struct slice collection;       /* not owned */
   const struct place *after;     /* NULL, or where the page begins; the scan sets and owns it */
   struct scan_goal goal;
+  double documents;   /* of the collection */
   bool may_use_words; /* the word index is still to be considered */
   bool has_text_ids;  /* see store_view_has_text_ids() */
   struct field_index indexes[STORE_INDEXES_OF_ONE_MAX];
@@ -90,24 +101,37 @@ struct plan {
  * must stay valid. */
 void plan_open(struct plan *, const struct store_view *, const struct store *, struct slice collection,
                const struct query *, const struct scan_goal *, size_t *budget);
-/* Finds the sources, and then chooses among them. Returns false if the budget ran out; then call it again. */
+/* Both return false if the budget ran out; then call them again. The second also makes the choice for a list.
+ */
+bool plan_find_sources(struct plan *, size_t *budget);
 bool plan_step(struct plan *, size_t *budget);
-/* Makes a source of the complete plan->intersection, and chooses again. The plan keeps its `count` if the
- * scan has the total already. */
-void plan_use_intersection(struct plan *, bool has_total, size_t *budget);
+/* Makes a source of the complete plan->intersection, and returns a new choice. */
+struct plan_choice plan_use_intersection(struct plan *, bool has_total, size_t *budget);
 /* Returns false if the collection has no word index that can serve the query. */
 bool plan_open_words(const struct plan *, struct word_reader *);
 size_t plan_memory_bytes(const struct plan *);
 void plan_close(struct plan *);
 
-/* ---- Costs ----
- *
- * A cost of 1 is that of reading one document during a full scan of the collection. These functions read only
- * a source's type, its counters, `tests_keys`, `failed_share`, and `decides_order` of its last range. So they
- * also take a source that is made of estimates. */
+/* ---- Estimates, at the prices of query/costs.h ---- */
 
-/* Returns the cost of counting the matches. */
-double estimate_count_cost(const struct source *);
+/* The expected size and cost of an intersection, if the conditions are independent. */
+struct forecast {
+  struct intersection_parts parts;
+  double members, doubtful;
+  uint64_t decided;           /* the conditions that it decides */
+  double building_cost, cost; /* the second includes the first, and the work that is left over */
+};
+typedef double leftover_cost(const void *argument, const struct forecast *);
+/* Returns the cheapest intersection of the plan's sources. It has no parts if none costs less than `limit`.
+ */
+struct forecast choose_intersection(const struct plan *, double limit, leftover_cost *, const void *argument,
+                                    size_t *budget);
+
+/* Returns the source with the least source_documents(). */
+const struct source *plan_smallest_source(const struct plan *);
+uint32_t cost_per_document(const struct source *);
+/* Returns the cost of testing or marking so many of a source's entries. */
+double cost_of_entries(const struct source *, uint64_t n);
 /* Returns the cost of reading a source's unordered candidates and the fraction `share` of the others. */
 double estimate_source_cost(const struct source *, const struct query *, const struct scan_goal *,
                             double share);

@@ -110,7 +110,7 @@ static void add_filter_fields(struct proposals *p, const struct filter *filter) 
       add_filter_fields(p, f);
 }
 
-void proposals_begin(struct proposals *p, const struct scan *scan, const struct store *store) {
+void proposals_begin(struct proposals *p, const struct scan_report *scan, const struct store *store) {
   struct store_index index;
   p->selection = scan->selection;
   p->has_text_ids = store_view_has_text_ids(scan->view, scan->collection);

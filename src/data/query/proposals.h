@@ -46,7 +46,7 @@ struct proposals {
 };
 
 /* Fills `declared` and `tested` of a zeroed struct. */
-void proposals_begin(struct proposals *, const struct scan *, const struct store *);
+void proposals_begin(struct proposals *, const struct scan_report *, const struct store *);
 /* Fills `all`. `counts` says that the matches are counted. */
 void proposals_make(struct proposals *, uint64_t sample_documents, bool counts);
 /* Returns the declared index of that name, or NULL. */

@@ -80,13 +80,13 @@ static uint64_t advance_to_value(struct range_reader *r, uint64_t distance) {
     r->searches++;
     r->group_searches++;
   }
-  const uint64_t passed = descends ? level->end - end : at - level->at;
+  const uint64_t skipped = descends ? level->end - end : at - level->at;
   if (descends)
     level->end = at;
   else
     level->at = end;
   open_level_or_group(r, at, end, key.is_exact);
-  return passed;
+  return skipped;
 }
 
 uint64_t reader_skip(struct range_reader *r, uint64_t n) {
@@ -106,7 +106,7 @@ uint64_t reader_count_with_ties(struct range_reader *r, uint64_t n) {
   enum { LARGE_GROUP_PAGES = 8 };
   const uint64_t of_cursor = r->end - r->at;
   assert(n > 0);
-  /* The cursor's place within its group is unknown. Most pages end in the same group if that is large. */
+  /* The cursor's position within its group is unknown. Most pages end in the same group if that is large. */
   if (!r->is_in_order && of_cursor >= LARGE_GROUP_PAGES * n) return of_cursor;
   const uint64_t known = r->is_in_order ? of_cursor : 0;
   if (known >= n) return n;
@@ -233,13 +233,13 @@ void reader_open_ordered(struct range_reader *r, const struct store_view *view, 
 
 enum { MEMBER_UNITS = 2 }; /* for a look into the intersection */
 
-void reader_pass_failures(struct range_reader *r, const struct intersection *among) {
+void reader_skip_failures(struct range_reader *r, const struct intersection *among) {
   if (r->range->is_sure || r->range->intersection != NULL) return;
   r->keys = r->range->keys;
   r->among = among;
 }
 
-static bool passes_failures(const struct range_reader *r) {
+static bool skips_failures(const struct range_reader *r) {
   return r->keys != NULL || r->among != NULL;
 }
 
@@ -340,7 +340,7 @@ static void prefetch_next_groups(struct range_reader *r) {
 /* Puts the documents of n entries into the batch, except those that fail. Returns their number. */
 static size_t fetch_entries(struct range_reader *r, uint64_t first, size_t n) {
   if (r->range->tree != NULL) {
-    if (passes_failures(r)) return fetch_passing_entries(r, first, n);
+    if (skips_failures(r)) return fetch_passing_entries(r, first, n);
     field_cursor_documents(&r->cursor, first, n, r->batch);
   } else if (r->range->listed != NULL) {
     memcpy(r->batch, r->range->listed + first, n * sizeof *r->batch);
@@ -385,13 +385,13 @@ static void fill_batch(struct range_reader *r) {
   r->batch_n = n;
   if (r->only_counts) return;
   for (size_t i = 0; i < n && i < PREFETCHED_MAX; i++) reader_prefetch(r->batch[i]);
-  if (r->depth > 0 && !passes_failures(r)) prefetch_next_groups(r);
+  if (r->depth > 0 && !skips_failures(r)) prefetch_next_groups(r);
 }
 
 __attribute__((hot)) const struct store_record *reader_next(struct range_reader *r) {
   if (r->batch_at == r->batch_n) {
     while (r->at == r->end) {
-      if (r->depth == 0 || (passes_failures(r) && !drop_next_failures(r))) return NULL;
+      if (r->depth == 0 || (skips_failures(r) && !drop_next_failures(r))) return NULL;
       advance_to_value(r, 0);
     }
     fill_batch(r);

@@ -7,7 +7,7 @@
  * A descending sort cannot simply read the tree backwards: equal values must still come in id order,
  * documents without the field must still come last, and each field has its own direction.
  *
- * After reader_pass_failures(), it leaves out entries that their keys or an intersection rule out. */
+ * After reader_skip_failures(), it leaves out entries that their keys or an intersection rule out. */
 #ifndef CORACLE_QUERY_READER_H
 #define CORACLE_QUERY_READER_H
 
@@ -54,8 +54,8 @@ void reader_open_unordered(struct range_reader *, const struct store_view *, con
 /* Opens a reader that follows the sort order and skips the groups before the cursor `after` (may be NULL). */
 void reader_open_ordered(struct range_reader *, const struct store_view *, struct slice collection,
                          const struct range *, const struct query *, const struct place *after);
-/* Passes the first n entries of a reader that has just been opened, by their ranks, and returns their number.
- * It passes fewer if they end within a group that is not in order. */
+/* Skips the first n entries of a reader that has just been opened, by their ranks, and returns their number.
+ * It skips fewer if they end within a group that is not in order. */
 uint64_t reader_skip(struct range_reader *, uint64_t n);
 /* Returns how many entries a reader that has just been opened gives, until its first n are known. That
  * includes the rest of a group that is not in order. The reader is of no further use. */
@@ -63,8 +63,8 @@ uint64_t reader_count_with_ties(struct range_reader *, uint64_t n);
 /* Counts the entries of a reader that has just been opened. Returns false if some may precede its cursor. */
 bool reader_count_left(const struct range_reader *, uint64_t *n);
 /* Makes a reader that has just been opened use the range's key filter, and `among` unless that is NULL. */
-void reader_pass_failures(struct range_reader *, const struct intersection *among);
-/* Returns the next document, or NULL at the end. A reader that passes failures, or reads an intersection,
+void reader_skip_failures(struct range_reader *, const struct intersection *among);
+/* Returns the next document, or NULL at the end. A reader that skips failures, or reads an intersection,
  * also returns NULL when it has found nothing for a while. */
 const struct store_record *reader_next(struct range_reader *);
 static inline bool reader_is_at_end(const struct range_reader *r) {

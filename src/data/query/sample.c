@@ -46,15 +46,24 @@ static uint64_t measure_store(const struct sample *s) {
   return bytes;
 }
 
+/* Returns the document at a position below s->all_n, which is scaled if the collection has changed, or NULL.
+ */
+static const struct store_record *document_at(const struct sample *s, const struct store_view *view,
+                                              uint64_t at) {
+  const struct record_tree *documents = store_view_documents(view);
+  const uint64_t n = store_view_count(view, s->collection),
+                 first = record_tree_rank(documents, &(struct record_key){.collection = s->collection});
+  struct store_record *const *records;
+  return n > 0 && record_tree_run_at(documents, first + at * n / s->all_n, &records) > 0 ? records[0] : NULL;
+}
+
 /* Indexing takes time for each element of an array. Returns how many documents have a bearable number of
  * them. It counts the commas at the beginnings of a few documents. */
-static uint64_t most_documents_for_arrays(const struct sample *s) {
+static uint64_t most_documents_for_arrays(const struct sample *s, const struct store_view *view) {
   enum { PROBES = 8, PROBED_BYTES = 16 * 1024, ORDINARY_VALUES = 64, ELEMENTS_MAX = 32 * 1024 };
   uint64_t elements = 0;
   for (uint64_t i = 0; i < PROBES; i++) {
-    struct store_record *const *records;
-    record_tree_run_at(store_view_documents(s->view), s->first_rank + s->all_n * i / PROBES, &records);
-    const struct slice body = store_record_body(records[0]);
+    const struct slice body = store_record_body(document_at(s, view, s->all_n * i / PROBES));
     uint64_t commas = 0;
     for (size_t at = 0; at < body.n && at < PROBED_BYTES; at++) commas += body.at[at] == ',';
     elements += commas - smaller_of(commas, ORDINARY_VALUES);
@@ -62,19 +71,17 @@ static uint64_t most_documents_for_arrays(const struct sample *s) {
   return ELEMENTS_MAX / (elements / PROBES + 1);
 }
 
-void sample_open(struct sample *s, const struct scan *scan, const struct store *store, size_t documents_max,
-                 const uint8_t seed[JSON_SEED_BYTES]) {
+void sample_open(struct sample *s, const struct scan_report *scan, const struct store *store,
+                 size_t documents_max, const uint8_t seed[JSON_SEED_BYTES]) {
   _Static_assert((int)JSON_SEED_BYTES >= (int)STORE_HASH_KEY_BYTES, "the seed is the store's key");
-  const struct record_key start = {.collection = scan->collection};
   const uint64_t average_bytes =
       store_collection_bytes(store, scan->collection) / (store_count(store, scan->collection) + 1);
-  *s = (struct sample){.view = scan->view,
-                       .collection = scan->collection,
-                       .first_rank = record_tree_rank(store_view_documents(scan->view), &start),
+  *s = (struct sample){.collection = {s->name, scan->collection.n},
                        .all_n = store_view_count(scan->view, scan->collection)};
-  assert(s->all_n > 0);
+  assert(s->all_n > 0 && s->collection.n <= sizeof s->name);
+  memcpy(s->name, scan->collection.at, s->collection.n);
   s->parts_n = smaller_of(smaller_of(s->all_n, documents_max), 1 + SAMPLE_BYTES / (average_bytes + 1));
-  s->parts_n = smaller_of(s->parts_n, most_documents_for_arrays(s));
+  s->parts_n = smaller_of(s->parts_n, most_documents_for_arrays(s, scan->view));
   memcpy(s->seed, seed, sizeof s->seed);
   const struct store_record *search = store_search_declaration(store, scan->collection);
   if (scan->selection->query.has_match && search != NULL)
@@ -91,36 +98,36 @@ bool sample_shrink_step(struct sample *s, size_t *budget) {
 }
 
 /* The position within a part is random, since values may repeat with the ids. */
-static void copy_next_document(struct sample *s, size_t *budget) {
+static void copy_next_document(struct sample *s, const struct store_view *view, size_t *budget) {
   enum { COPIED_PER_UNIT = 4 };
   struct random random = {s->parts_done};
   const uint64_t at = s->parts_done * s->all_n / s->parts_n, end = ++s->parts_done * s->all_n / s->parts_n;
-  struct store_record *const *records;
-  record_tree_run_at(store_view_documents(s->view), s->first_rank + at + random_below(&random, end - at),
-                     &records);
-  const struct slice body = store_record_body(records[0]);
+  const struct store_record *record = document_at(s, view, at + random_below(&random, end - at));
   budget_spend(budget, TREE_SEARCH_UNITS);
+  if (record == NULL) return;
+  const struct slice body = store_record_body(record);
   if (s->bytes + body.n > 2 * (uint64_t)SAMPLE_BYTES) return;
-  apply(s, (struct command){.type = COMMAND_PUT, .id = store_record_id(records[0]), .body = body});
+  apply(s, (struct command){.type = COMMAND_PUT, .id = store_record_id(record), .body = body});
   if (body.n > SAMPLE_BYTES / 16) bytes_close(&s->command);
   s->n++;
   s->bytes += body.n;
   budget_spend(budget, OPERATION_UNITS + body.n / COPIED_PER_UNIT);
 }
 
-bool sample_prepare(struct sample *s, size_t *budget) {
+bool sample_prepare(struct sample *s, const struct store *store, size_t *budget) {
   enum { OPERATIONS = STEP_UNITS / OPERATION_UNITS };
-  while (*budget > 0) {
-    if (s->parts_done < s->parts_n)
-      copy_next_document(s, budget);
-    else if (store_has_index_work(s->store))
+  struct store_view *view = s->parts_done < s->parts_n ? store_view_take_records(store) : NULL;
+  while (*budget > 0 && s->parts_done < s->parts_n) copy_next_document(s, view, budget);
+  if (view != NULL) s->store_bytes = measure_store(s);
+  store_view_free(view);
+  while (*budget > 0 && !sample_is_too_large(s)) {
+    if (store_has_index_work(s->store))
       budget_spend(budget, 1 + OPERATION_UNITS * store_build_indexes_step(s->store, OPERATIONS));
     else if (store_has_search_work(s->store))
       budget_spend(budget, 1 + OPERATION_UNITS * store_search_step(s->store, OPERATIONS));
     else
       return true;
     s->store_bytes = measure_store(s);
-    if (sample_is_too_large(s)) break;
   }
   return false;
 }
@@ -141,8 +148,7 @@ static void open_scan(struct sample *s, const struct selection *selection, const
   struct sample_scan *c = &s->current;
   c->is_open = true;
   scan_open(&c->scan, s->store, s->collection, selection, goal);
-  s->results[s->run] = (struct run_result){.planning_units = c->scan.units};
-  c->scan.units = 0;
+  s->results[s->run] = (struct run_result){.planning_units = scan_take_opening_units(&c->scan)};
   if (selection->grouping == NULL) return;
   groups_open(&c->groups, selection->grouping, s->seed);
   if (selection->limit < UINT64_MAX - selection->offset)
@@ -158,7 +164,7 @@ static void close_scan(struct sample_scan *c) {
   }
   store_view_free(scan_close(&c->scan));
   c->walk = NULL;
-  c->is_open = false;
+  c->is_open = c->is_planned = false;
 }
 
 /* Returns true when the scan has ended. */
@@ -166,9 +172,9 @@ static bool continue_scan(struct sample_scan *c, struct run_result *result, size
   /* Arrays can give a few documents very many groups. Such a scan is cut short, to bound its memory. */
   size_t left = STEP_UNITS;
   bool has_ended = false;
-  const bool plans = c->scan.stage == SCAN_PLANS;
+  const bool plans = !c->is_planned;
   if (plans) {
-    scan_plan(&c->scan, &left);
+    c->is_planned = scan_prepare(&c->scan, &left) != NULL;
   } else if (c->walk != NULL) {
     has_ended = group_walk_step(c->walk, &left) || groups_memory_bytes(&c->groups) > SAMPLE_GROUPS_BYTES_MAX;
   } else {
@@ -194,12 +200,12 @@ enum {
  * in the sample has far more entries in the collection, and they share the searches for its ends. And a
  * document that an index names is seldom cached there, so it costs as much as three in a plain scan. That is
  * not added for groups: they often read one document each, and are no more in the collection. */
-static uint64_t units_in_collection(const struct sample *s, const struct scan *scan, uint64_t units) {
+static uint64_t units_in_collection(const struct sample *s, const struct scan_report *scan, uint64_t units) {
   enum { CACHE_MISS_UNITS = 128 };
   const double unsampled = 1 - 1 / sample_scale(s);
   const bool has_misses = scan->selection->grouping == NULL && scan->source != NULL &&
                           scan->source->type != SOURCE_COLLECTION && scan->source->type != SOURCE_ID_RANGES;
-  units -= (uint64_t)(unsampled * (double)smaller_of(units, scan->reader.group_searches * TREE_SEARCH_UNITS));
+  units -= (uint64_t)(unsampled * (double)smaller_of(units, scan->group_searches * TREE_SEARCH_UNITS));
   return has_misses ? units + (uint64_t)(unsampled * (double)(scan->examined * CACHE_MISS_UNITS)) : units;
 }
 
@@ -269,10 +275,11 @@ bool sample_estimate(struct sample *s, const struct selection *selection, const 
       if (*budget == 0) return false;
     } while (!continue_scan(c, &s->results[s->run], budget));
     struct run_result *result = &s->results[s->run];
-    result->units = units_in_collection(s, &c->scan, result->units);
-    result->matches = c->scan.given - smaller_of(c->scan.given, adapted.offset);
-    if (c->scan.source != NULL) result->indexes_n = (size_t)__builtin_popcount(c->scan.source->used_indexes);
-    if (s->all_n < TINY_DOCUMENTS) *result = (struct run_result){.units = c->scan.examined * OPERATION_UNITS};
+    const struct scan_report *scan = &c->scan.report;
+    result->units = units_in_collection(s, scan, result->units);
+    result->matches = scan->given - smaller_of(scan->given, adapted.offset);
+    if (scan->source != NULL) result->indexes_n = (size_t)__builtin_popcount(scan->source->used_indexes);
+    if (s->all_n < TINY_DOCUMENTS) *result = (struct run_result){.units = scan->examined * OPERATION_UNITS};
     close_scan(c);
   }
   s->run = 0;

@@ -18,7 +18,7 @@ enum {
 
 /* One scan of the sample. */
 struct sample_scan {
-  bool is_open;
+  bool is_open, is_planned;
   struct scan scan;
   struct groups groups;    /* only if the selection has a grouping */
   struct group_walk *walk; /* likewise; owned */
@@ -28,15 +28,15 @@ struct sample_scan {
 enum sample_run { RUN_FIRST_MATCH, RUN_MORE_MATCHES, RUN_WITH_COUNT, RUN_SCALED, SAMPLE_RUNS };
 
 struct sample {
-  struct store *store;           /* owned; NULL once it is freed */
-  const struct store_view *view; /* has the whole collection; not owned */
-  struct slice collection;       /* not owned */
-  uint64_t first_rank, all_n;    /* of the collection in the view */
-  uint64_t parts_n, parts_done;  /* the collection is cut into equal parts, and each gives one document */
-  uint64_t n, bytes;             /* of the documents that were copied */
-  uint64_t store_bytes;          /* the memory of `store`, after the last step of sample_prepare() */
-  struct bytes search;           /* the declaration of the search, if the scans need one; owned */
-  struct bytes command;          /* scratch space; owned */
+  struct store *store;     /* owned; NULL once it is freed */
+  struct slice collection; /* points to `name` */
+  char name[COLLECTION_BYTES_MAX];
+  uint64_t all_n;               /* documents of the collection, when the sample was begun */
+  uint64_t parts_n, parts_done; /* the collection is cut into equal parts, and each gives one document */
+  uint64_t n, bytes;            /* of the documents that were copied */
+  uint64_t store_bytes;         /* the memory of `store`, after the last step of sample_prepare() */
+  struct bytes search;          /* the declaration of the search, if the scans need one; owned */
+  struct bytes command;         /* scratch space; owned */
   uint8_t seed[JSON_SEED_BYTES];
 
   enum sample_run run; /* the current one */
@@ -50,11 +50,11 @@ struct sample {
 
 /* Begins a sample of the scan's collection, which must have documents. The struct must not move afterwards.
  * `seed` is secret and random. */
-void sample_open(struct sample *, const struct scan *, const struct store *, size_t documents_max,
+void sample_open(struct sample *, const struct scan_report *, const struct store *, size_t documents_max,
                  const uint8_t seed[JSON_SEED_BYTES]);
-/* Copies the documents, and builds what was declared. Returns false if the budget ran out, or if the
- * sample is too large. */
-bool sample_prepare(struct sample *, size_t *budget);
+/* Copies documents as they are now, and builds what was declared. Returns false if the budget ran out, or if
+ * the sample is too large. */
+bool sample_prepare(struct sample *, const struct store *, size_t *budget);
 static inline bool sample_is_too_large(const struct sample *s) {
   return s->store_bytes > SAMPLE_STORE_BYTES_MAX;
 }

@@ -1,7 +1,5 @@
 #include "query/scan.h"
 
-#include "query/advice.h"
-
 #include <assert.h>
 
 /* Fetching a candidate costs this many units of the work budget. Evaluating its filters costs extra. */
@@ -11,167 +9,51 @@ enum {
   RANGE_UNITS = 16, /* for opening a range */
 };
 
-/* The patience that it takes to pass an entry by its number, or in another way, and to read a document. */
-enum { NUMBER_PATIENCE = 1, KEY_PATIENCE = 5, DOCUMENT_PATIENCE = 48 };
-
-/* ---- Passes ---- */
-
-static void begin_pass(struct scan *scan, enum scan_stage stage, const struct source *source, bool counts) {
-  const struct query *query = &scan->selection->query;
-  const uint64_t left = scan->first - scan->given;
-  scan->stage = stage;
-  scan->source = source;
-  scan->is_counting = counts;
-  /* One pass makes the whole count. A pass that only counts does not read the sure ranges. */
-  assert(!counts || !scan->has_total);
-  if (counts) scan->total = stage == SCAN_COUNTS ? source->sure : 0;
-  scan->streams = scan->is_unordered || source_needs_no_sorting(source, query);
-  scan->next = scan->ahead_taken = scan->ahead_added = 0;
-  scan->is_reading = false;
-  record_map_clear(&scan->seen);
-  if (source->type == SOURCE_WORDS) plan_open_words(&scan->plan, &scan->words);
-  if (source->type == SOURCE_SEARCH) search_reader_rewind(&scan->search, stage == SCAN_COUNTS);
-  scan->best.n = 0;
-  scan->best.max = (size_t)(query->keys_n > 0 || left < PLAN_PASS_MAX ? left : PLAN_PASS_MAX);
-}
-
-void scan_open(struct scan *scan, const struct store *store, struct slice collection,
-               const struct selection *selection, const struct scan_goal *goal) {
-  scan_open_view(scan, store_view_take_documents(store), store, collection, selection, goal);
-}
-
-void scan_open_view(struct scan *scan, struct store_view *view, const struct store *store,
-                    struct slice collection, const struct selection *selection,
-                    const struct scan_goal *goal) {
-  const struct query *query = &selection->query;
-  *scan = (struct scan){.selection = selection,
-                        .view = view,
-                        .place = selection->after_place,
-                        .first = goal->first,
-                        .is_unordered = goal->is_unordered,
-                        .judge = {.query = query},
-                        .best = {.query = query}};
-  if (goal->after.n > 0) scan->place.id = goal->after;
-  scan->has_place = selection->after.n > 0 || goal->after.n > 0;
-  const struct store_record *any = store_view_after(scan->view, collection, (struct slice){0});
-  if (any != NULL) scan->collection = store_record_collection(any);
-  if (query->has_match) scan->search.pin = store_view_pin_search(view, store, collection);
-  scan->search.keys_examined = &scan->keys_examined;
-  size_t budget = SIZE_MAX;
-  plan_open(&scan->plan, scan->view, store, scan->collection, query, goal, &budget);
-  if (scan->has_place) scan->plan.goal.offset = 0; /* ranks count from the start of the list */
-  scan->units += SIZE_MAX - budget;
-  scan->stage = selection->has_short_cursor ? SCAN_RESUMES : SCAN_PLANS;
-  if (selection->has_short_cursor) scan->record = store_view_get(view, store, collection, scan->place.id);
-  if (scan->record != NULL)
-    json_finder_begin(&scan->judge.finder, &query->paths, store_record_body(scan->record));
-}
-
-/* Takes the sort values from the document that a short cursor names, if they are still the same. */
-static void resume_at_short_cursor(struct scan *scan, size_t *budget) {
-  struct bytes cursor = {0};
-  if (scan->record != NULL) {
-    if (!json_finder_step(&scan->judge.finder, budget)) return;
-    judge_place(&scan->judge, &scan->place);
-    selection_write_short_cursor(scan->selection, &scan->place, &cursor);
-  }
-  if (!slice_equal(slice_of_bytes(&cursor), slice_of_bytes(&scan->selection->after)))
-    scan->error = "The list cannot continue: the last document of the previous page was deleted or has other "
-                  "sort values now, and its values were too long for the Link header. Start again at the "
-                  "first page. To avoid this, sort by shorter values, or shorten the filters.";
-  scan->stage = scan->error != NULL ? SCAN_IS_OVER : SCAN_PLANS;
-  bytes_close(&cursor);
-}
-
-static void begin_page(struct scan *scan) {
-  begin_pass(scan, SCAN_LOOKS, scan->plan.page, scan->plan.counts_with_page);
-  if (scan->plan.searches_offset && !scan->has_place) scan->stage = SCAN_SEEKS;
-}
-
-/* Begins the first pass that the plan's choice needs. */
-static void follow_plan(struct scan *scan) {
-  const struct plan *plan = &scan->plan;
-  scan->patience = plan->fallback != NULL ? plan->patience * DOCUMENT_PATIENCE : UINT64_MAX;
-  if (plan->count != NULL && !plan->counts_with_page && !scan->has_total)
-    begin_pass(scan, SCAN_COUNTS, plan->count, true);
-  else
-    begin_page(scan);
-}
-
-bool scan_plan(struct scan *scan, size_t *budget) {
-  const struct plan *plan = &scan->plan;
-  if (scan->stage != SCAN_PLANS) return true;
-  scan->plan.after = scan->has_place ? &scan->place : NULL;
-  if (plan->query->has_match ? !search_reader_plan(&scan->search, scan->selection, &scan->plan, budget)
-                             : !plan_step(&scan->plan, budget))
-    return false;
-  scan->given = plan->skipped;
-  scan->intersects_after = plan->intersection.parts_n > 0 ? plan->intersects_after : UINT64_MAX;
-  follow_plan(scan);
-  if (scan->intersects_after == 0) scan->stage = SCAN_INTERSECTS;
-  return true;
-}
-
-static void intersect(struct scan *scan, size_t *budget) {
-  struct plan *plan = &scan->plan;
-  if (!intersection_step(&plan->intersection, &scan->keys_examined, budget)) return;
-  const struct source *tried = scan->examined > 0 ? scan->source : NULL;
-  scan->among = &plan->intersection;
-  scan->intersects_after = UINT64_MAX;
-  plan_use_intersection(plan, scan->has_total, budget);
-  if (tried != NULL && tried != plan->page) scan->abandoned = tried;
-  follow_plan(scan);
-}
-
-static void seek_offset(struct scan *scan, size_t *budget) {
-  const struct plan *plan = &scan->plan;
-  if (scan->offset_search == NULL)
-    scan->offset_search =
-        offset_search_new(scan->view, scan->collection, plan->page, plan->query, plan->goal.offset);
-  const struct offset_result *result = offset_search_step(scan->offset_search, budget);
-  if (result == NULL) return;
-  scan->examined += result->examined;
-  scan->given = result->passed;
-  scan->place = result->place;
-  scan->has_place = result->passed > 0;
-  begin_pass(scan, SCAN_LOOKS, plan->page, false);
-}
-
-void scan_use_group_source(struct scan *scan, const struct source *source, bool has_intersection) {
-  scan->has_group_source = true;
-  scan->intersects_after = UINT64_MAX;
-  if (has_intersection)
-    scan->among = &scan->plan.intersection;
-  else
-    scan->plan.intersection.parts_n = 0;
-  scan->plan.page = source;
-  begin_pass(scan, SCAN_LOOKS, source, false);
-}
+/* ---- Candidates ---- */
 
 /* Returns the scores with which a match can still get onto the page. */
 static struct score_range scores_of_page(const struct scan *scan) {
   struct score_range range = ALL_SCORES;
-  if (!query_is_ranked(&scan->selection->query)) return range;
+  if (!query_is_ranked(&scan->report.selection->query)) return range;
   if (scan->best.n == scan->best.max) range.least = best_last(&scan->best)->place.score;
-  if (scan->has_place) range.most = scan->place.score;
+  if (scan->has_place) range.most = scan->report.place.score;
   return range;
 }
 
-/* Most matches of a common word belong to other pages. They are passed without a look at their documents,
+/* Most matches of a common word belong to other pages. They are skipped without a look at their documents,
  * unless the count needs the filters or the phrases. */
 static const struct store_record *next_search_candidate(struct scan *scan, size_t *budget) {
   const struct score_range page = scores_of_page(scan), wanted = scan->is_counting ? ALL_SCORES : page;
   for (;;) {
     const struct store_record *record = search_reader_next(&scan->search, &scan->plan, wanted, budget);
-    scan->error = scan->search.error;
+    scan->report.texts_examined = search_reader_texts(&scan->search);
+    if (scan->search.has_narrowed)
+      scan->report.intersected_indexes = scan->search.filtered.parts.used_indexes;
     if (record == NULL) return NULL;
     const float score = scan->search.score;
     if (!scan->search.is_sure || (scan->stage != SCAN_COUNTS && score >= page.least && score <= page.most)) {
       budget_spend(budget, ENTRY_UNITS);
       return record;
     }
-    scan->total++;
+    scan->report.total++;
   }
+}
+
+static void open_search(struct scan *scan) {
+  search_reader_rewind(&scan->search, scan->stage == SCAN_COUNTS);
+}
+
+static bool is_search_at_end(const struct scan *scan) {
+  return search_reader_is_at_end(&scan->search);
+}
+
+static void open_words(struct scan *scan) {
+  scan->ahead_taken = scan->ahead_added = 0;
+  plan_open_words(&scan->plan, &scan->words);
+}
+
+static bool are_words_at_end(const struct scan *scan) {
+  return word_reader_is_at_end(&scan->words);
 }
 
 static const struct store_record *next_word_candidate(struct scan *scan, size_t *budget) {
@@ -194,30 +76,27 @@ static bool is_within_range(const struct scan *scan) {
   return scan->is_reading && !reader_is_at_end(&scan->reader);
 }
 
-static void spend_patience(struct scan *scan, uint64_t work) {
-  if (scan->stage == SCAN_LOOKS) scan->patience -= smaller_of(scan->patience, work);
+static void spend_on_walk(struct scan *scan, uint64_t cost) {
+  if (scan->stage == SCAN_LOOKS) scan->walk_budget -= smaller_of(scan->walk_budget, cost);
 }
 
 static void charge_reader(struct scan *scan, size_t *budget) {
   struct range_reader *reader = &scan->reader;
   if (reader->searches == 0 && reader->units == 0) return;
   budget_spend(budget, reader->searches * TREE_SEARCH_UNITS + reader->units);
-  scan->keys_examined += reader->tested_n;
+  scan->report.keys_examined += reader->tested_n;
   const bool has_only_numbers = reader->keys == NULL && reader->range->tree != NULL;
-  spend_patience(scan, reader->failed_n * (has_only_numbers ? NUMBER_PATIENCE : KEY_PATIENCE));
+  spend_on_walk(scan, reader->failed_n * (has_only_numbers ? COST_MARK : COST_KEY));
   reader->searches = reader->units = 0;
   reader->tested_n = reader->failed_n = 0;
 }
 
-/* Returns the next candidate. NULL means that the pass has ended, or has only spent some of the budget. A
- * call for each document would take a twentieth of a plain scan. */
-__attribute__((always_inline)) static inline const struct store_record *next_candidate(struct scan *scan,
+/* A call for each document would take a twentieth of a scan of the collection. */
+__attribute__((always_inline)) static inline const struct store_record *next_in_ranges(struct scan *scan,
                                                                                        size_t *budget) {
-  const struct source *source = scan->source;
-  const struct query *query = &scan->selection->query;
+  const struct source *source = scan->report.source;
+  const struct query *query = scan->plan.query;
   struct range_reader *reader = &scan->reader;
-  if (source->type == SOURCE_SEARCH) return next_search_candidate(scan, budget);
-  if (source->type == SOURCE_WORDS) return next_word_candidate(scan, budget);
   for (;;) {
     const struct store_record *record = scan->is_reading ? reader_next(reader) : NULL;
     charge_reader(scan, budget);
@@ -231,65 +110,215 @@ __attribute__((always_inline)) static inline const struct store_record *next_can
     scan->is_reading = scan->stage != SCAN_COUNTS || !range->is_sure || range->may_repeat;
     if (scan->next > 1 && range->alternative != range[-1].alternative) record_map_clear(&scan->seen);
     if (scan->is_counting)
-      reader_open_unordered(reader, scan->view, range, query);
+      reader_open_unordered(reader, scan->report.view, range, query);
     else
-      reader_open_ordered(reader, scan->view, scan->collection, range, query,
-                          scan->has_place ? &scan->place : NULL);
-    reader_pass_failures(reader, scan->among);
+      reader_open_ordered(reader, scan->report.view, scan->report.collection, range, query,
+                          scan->has_place ? &scan->report.place : NULL);
+    reader_skip_failures(reader, scan->among);
     reader->only_counts = scan->stage == SCAN_COUNTS && range->is_sure;
-    if (scan->plan.skipped > 0 && !scan->is_counting && !scan->has_place)
-      reader_skip(reader, scan->plan.skipped);
+    if (scan->report.choice.skipped > 0 && !scan->is_counting && !scan->has_place)
+      reader_skip(reader, scan->report.choice.skipped);
   }
 }
 
-/* Like next_candidate(), for a search that walks another source. */
+/* A search that walks ranges takes only their documents that match its words. */
 static const struct store_record *next_walked_match(struct scan *scan, size_t *budget) {
-  if (scan->search.checked == NULL) scan->search.checked = next_candidate(scan, budget);
+  if (scan->search.checked == NULL) scan->search.checked = next_in_ranges(scan, budget);
   const struct store_record *record = scan->search.checked;
   if (record == NULL) return NULL;
-  const uint64_t texts = search_reader_texts(&scan->search);
-  const enum match_verdict verdict = search_reader_check(&scan->search, budget);
-  const double reads = search_plan_cost_in_entries(&scan->search.plan, verdict == VERDICT_MATCHES,
-                                                   search_reader_texts(&scan->search) - texts);
-  spend_patience(scan, (uint64_t)(reads * DOCUMENT_PATIENCE));
-  if (verdict == VERDICT_UNKNOWN) scan->patience = 0;
-  if (verdict == VERDICT_FAILS) spend_patience(scan, DOCUMENT_PATIENCE);
-  scan->keys_examined += verdict == VERDICT_FAILS;
+  uint64_t cost;
+  const enum match_verdict verdict = search_reader_check(&scan->search, &cost, budget);
+  spend_on_walk(scan, verdict == VERDICT_UNKNOWN ? UINT64_MAX : cost);
+  scan->report.keys_examined += verdict == VERDICT_FAILS;
+  scan->report.texts_examined = search_reader_texts(&scan->search);
   return verdict == VERDICT_MATCHES ? record : NULL;
 }
 
-/* Tells why next_candidate() has returned NULL. */
-static bool is_source_at_end(const struct scan *scan) {
-  if (scan->search.checked != NULL) return false;
-  if (scan->source->type == SOURCE_WORDS) return word_reader_is_at_end(&scan->words);
-  if (scan->source->type == SOURCE_SEARCH) return search_reader_is_at_end(&scan->search);
-  return scan->next >= scan->source->ranges_n && !is_within_range(scan);
+static void open_ranges(struct scan *scan) {
+  scan->next = 0;
+  record_map_clear(&scan->seen);
+}
+
+static bool are_ranges_at_end(const struct scan *scan) {
+  return scan->next >= scan->report.source->ranges_n && !is_within_range(scan) &&
+         scan->search.checked == NULL;
+}
+
+/* One way to take candidates from a source. */
+struct access_method {
+  void (*open)(struct scan *);
+  /* NULL means that the pass has ended, or has only spent some of the budget. */
+  const struct store_record *(*next)(struct scan *, size_t *budget);
+  bool (*is_at_end)(const struct scan *);
+};
+static const struct access_method by_ranges = {open_ranges, next_in_ranges, are_ranges_at_end},
+                                  by_words = {open_words, next_word_candidate, are_words_at_end},
+                                  by_search = {open_search, next_search_candidate, is_search_at_end},
+                                  by_walked_search = {open_ranges, next_walked_match, are_ranges_at_end};
+
+/* ---- Passes ---- */
+
+static void begin_pass(struct scan *scan, enum scan_stage stage, const struct source *source, bool counts) {
+  const struct query *query = &scan->report.selection->query;
+  const uint64_t left = scan->report.goal.first - scan->report.given;
+  assert(!scan->is_judging && scan->report.given <= scan->report.goal.first);
+  scan->stage = stage;
+  scan->report.source = source;
+  scan->is_counting = counts;
+  /* One pass makes the whole count. A pass that only counts does not read the sure ranges. */
+  assert(!counts || !scan->has_total);
+  if (counts) scan->report.total = stage == SCAN_COUNTS ? source->sure : 0;
+  scan->streams = scan->report.goal.is_unordered || source_needs_no_sorting(source, query);
+  scan->is_reading = false;
+  scan->method = query->has_match ? &by_walked_search : &by_ranges;
+  if (source->type == SOURCE_WORDS) scan->method = &by_words;
+  if (source->type == SOURCE_SEARCH) scan->method = &by_search;
+  scan->method->open(scan);
+  scan->candidate_cost = query->has_match ? 0 : cost_per_document(source);
+  scan->best.n = scan->report.kept_n = 0;
+  scan->best.max = (size_t)(query->keys_n > 0 || left < PLAN_PASS_MAX ? left : PLAN_PASS_MAX);
+}
+
+void scan_open(struct scan *scan, const struct store *store, struct slice collection,
+               const struct selection *selection, const struct scan_goal *goal) {
+  scan_open_view(scan, store_view_take_documents(store), store, collection, selection, goal);
+}
+
+void scan_open_view(struct scan *scan, struct store_view *view, const struct store *store,
+                    struct slice collection, const struct selection *selection,
+                    const struct scan_goal *goal) {
+  const struct query *query = &selection->query;
+  *scan = (struct scan){.report = {selection, view, .goal = *goal, .place = selection->after_place,
+                                   .indexes = scan->plan.indexes},
+                        .judge = {.query = query},
+                        .best = {.query = query}};
+  if (goal->after.n > 0) scan->report.place.id = goal->after;
+  scan->has_place = selection->after.n > 0 || goal->after.n > 0;
+  const struct store_record *any = store_view_after(scan->report.view, collection, (struct slice){0});
+  if (any != NULL) scan->report.collection = store_record_collection(any);
+  if (query->has_match)
+    scan->report.search_pin = scan->search.pin = store_view_pin_search(view, store, collection);
+  scan->search.keys_examined = &scan->report.keys_examined;
+  size_t budget = SIZE_MAX;
+  if (scan->has_place) scan->report.goal.offset = 0; /* ranks count from the start of the list */
+  plan_open(&scan->plan, view, store, scan->report.collection, query, &scan->report.goal, &budget);
+  scan->plan.after = scan->has_place ? &scan->report.place : NULL;
+  scan->units += SIZE_MAX - budget;
+  scan->stage = selection->has_short_cursor ? SCAN_RESUMES : SCAN_PLANS;
+  if (selection->has_short_cursor)
+    scan->report.record = store_view_get(view, store, collection, scan->report.place.id);
+  if (scan->report.record != NULL)
+    json_finder_begin(&scan->judge.finder, &query->paths, store_record_body(scan->report.record));
+}
+
+/* Takes the sort values from the document that a short cursor names, if they are still the same. */
+static void resume_at_short_cursor(struct scan *scan, size_t *budget) {
+  struct bytes cursor = {0};
+  if (scan->report.record != NULL) {
+    if (!json_finder_step(&scan->judge.finder, budget)) return;
+    judge_place(&scan->judge, &scan->report.place);
+    selection_write_short_cursor(scan->report.selection, &scan->report.place, &cursor);
+  }
+  if (!slice_equal(slice_of_bytes(&cursor), slice_of_bytes(&scan->report.selection->after)))
+    scan->report.error =
+        "The list cannot continue: the last document of the previous page was deleted or has other "
+        "sort values now, and its values were too long for the Link header. Start again at the "
+        "first page. To avoid this, sort by shorter values, or shorten the filters.";
+  scan->stage = scan->report.error != NULL ? SCAN_IS_OVER : SCAN_PLANS;
+  bytes_close(&cursor);
+}
+
+static void begin_page(struct scan *scan) {
+  begin_pass(scan, SCAN_LOOKS, scan->report.choice.page, scan->report.choice.counts_with_page);
+  if (scan->report.choice.searches_offset && !scan->has_place) scan->stage = SCAN_SEEKS;
+}
+
+/* Begins the first pass that the choice needs. */
+static void follow(struct scan *scan, struct plan_choice c) {
+  assert(!c.counts_with_page || (c.count == c.page && c.fallback == NULL && c.skipped == 0));
+  /* A fallback continues after the latest match, so the matches need an order. */
+  assert(c.fallback == NULL || (!scan->report.goal.is_unordered && c.skipped == 0));
+  scan->report.choice = c;
+  scan->walk_budget = c.fallback != NULL ? c.walk_budget : UINT64_MAX;
+  scan->among = c.intersection != NULL && c.intersection->members != NULL ? c.intersection : NULL;
+  scan->intersects_after = c.intersection != scan->among ? c.intersects_after : UINT64_MAX;
+  if (scan->among != NULL) scan->report.intersected_indexes = scan->among->parts.used_indexes;
+  if (c.count != NULL && !c.counts_with_page && !scan->has_total)
+    begin_pass(scan, SCAN_COUNTS, c.count, true);
+  else
+    begin_page(scan);
+  if (scan->intersects_after == 0) scan->stage = SCAN_INTERSECTS;
+}
+
+void scan_follow(struct scan *scan, struct plan_choice choice) {
+  assert(scan->stage == SCAN_PLANS && choice.skipped <= scan->report.goal.offset);
+  scan->report.given = choice.skipped;
+  scan->report.ranking = scan->search.ranking;
+  scan->report.error = scan->search.error;
+  follow(scan, choice);
+}
+
+const struct plan *scan_prepare(struct scan *scan, size_t *budget) {
+  struct plan *plan = &scan->plan;
+  assert(scan->stage == SCAN_PLANS);
+  if (!plan->query->has_match) return plan->choice.page != NULL || plan_step(plan, budget) ? plan : NULL;
+  if (scan->search.choice.page != NULL) return plan;
+  return search_reader_plan(&scan->search, scan->report.selection, plan, budget) ? plan : NULL;
+}
+
+bool scan_plan(struct scan *scan, size_t *budget) {
+  if (scan->stage != SCAN_PLANS) return true;
+  if (scan_prepare(scan, budget) == NULL) return false;
+  scan_follow(scan, scan->plan.query->has_match ? scan->search.choice : scan->plan.choice);
+  return true;
+}
+
+static void intersect(struct scan *scan, size_t *budget) {
+  struct scan_report *report = &scan->report;
+  assert(report->choice.intersection == &scan->plan.intersection && scan->among == NULL);
+  if (!intersection_step(report->choice.intersection, &report->keys_examined, budget)) return;
+  const struct plan_choice choice = plan_use_intersection(&scan->plan, scan->has_total, budget);
+  if (report->examined > 0 && report->source != choice.page) report->abandoned = report->source;
+  follow(scan, choice);
+}
+
+static void seek_offset(struct scan *scan, size_t *budget) {
+  const struct plan *plan = &scan->plan;
+  if (scan->offset_search == NULL)
+    scan->offset_search =
+        offset_search_new(plan->view, plan->collection, scan->report.source, plan->query, plan->goal.offset);
+  const struct offset_result *result = offset_search_step(scan->offset_search, budget);
+  if (result == NULL) return;
+  scan->report.examined += result->examined;
+  scan->report.given = result->skipped;
+  scan->report.place = result->place;
+  scan->has_place = result->skipped > 0;
+  begin_pass(scan, SCAN_LOOKS, scan->report.source, false);
 }
 
 static void end_pass(struct scan *scan) {
-  if (scan->stage == SCAN_COUNTS && scan->total > 0 && !scan->plan.goal.only_counts) {
+  if (scan->stage == SCAN_COUNTS && scan->report.total > 0 && !scan->plan.goal.only_counts) {
     scan->has_total = true;
     begin_page(scan);
     return;
   }
   scan->stage = scan->best.n > 0 ? SCAN_SORTS : SCAN_IS_OVER;
-  scan->sorted_n = scan->best.n;
   scan->sorted_at = 0;
 }
 
 /* ---- Matches ---- */
 
 static enum scan_result return_match(struct scan *scan, const struct ranked *match) {
-  scan->record = match->document;
-  scan->place = match->place;
-  scan->has_place = !scan->is_unordered;
-  scan->given++;
+  scan->report.record = match->document;
+  scan->report.place = match->place;
+  scan->has_place = !scan->report.goal.is_unordered;
+  scan->report.given++;
   return SCAN_MATCH;
 }
 
 /* Returns true if the total was counted earlier and equals `matches`, so that no more can be found. */
 static bool found_all_matches(const struct scan *scan, uint64_t matches) {
-  return scan->plan.count != NULL && !scan->is_counting && matches == scan->total;
+  return scan->report.choice.count != NULL && !scan->is_counting && matches == scan->report.total;
 }
 
 /* The judge has not evaluated the filters for a sure range. */
@@ -297,26 +326,29 @@ static bool belongs_to_other_alternative(const struct range *range, const struct
   return !range->is_sure && range->alternative != NULL && !judge_chose(judge, range->alternative);
 }
 
-/* Handles the match in scan->record: counts it, returns it to the caller, or keeps it for sorting. */
+/* Handles the match in scan->report.record: counts it, returns it to the caller, or keeps it for sorting. */
 static enum scan_result handle_match(struct scan *scan, size_t *budget) {
-  const struct query *query = &scan->selection->query;
+  const struct query *query = scan->plan.query;
   struct best *best = &scan->best;
   if (scan->is_reading && belongs_to_other_alternative(scan->reader.range, &scan->judge)) return SCAN_MORE;
-  if (scan->is_counting) scan->total++;
-  if (scan->stage == SCAN_COUNTS || scan->given == scan->first) return SCAN_MORE;
-  struct ranked match = {.place.id = store_record_id(scan->record), .document = scan->record};
+  if (scan->is_counting) scan->report.total++;
+  if (scan->stage == SCAN_COUNTS || scan->report.given == scan->report.goal.first) return SCAN_MORE;
+  struct ranked match = {.place.id = store_record_id(scan->report.record), .document = scan->report.record};
   judge_place(&scan->judge, &match.place);
   match.place.score = scan->search.score;
-  if (scan->has_place && order_compare(query, &match.place, &scan->place) <= 0) return SCAN_MORE;
+  if (scan->has_place && order_compare(query, &match.place, &scan->report.place) <= 0) return SCAN_MORE;
   if (scan->streams) {
-    if (!scan->is_counting && (scan->given + 1 == scan->first || found_all_matches(scan, scan->given + 1)))
+    if (!scan->is_counting && (scan->report.given + 1 == scan->report.goal.first ||
+                               found_all_matches(scan, scan->report.given + 1)))
       scan->stage = SCAN_IS_OVER;
     return return_match(scan, &match);
   }
-  if (best->n < best->max && scan->abandoned == NULL)
-    scan->patience += scan->plan.patience_per_match * DOCUMENT_PATIENCE;
+  if (best->n < best->max && scan->report.choice.fallback != NULL && scan->report.abandoned == NULL)
+    scan->walk_budget += scan->report.choice.budget_per_match;
   best_add(best, &match, budget);
-  if (found_all_matches(scan, scan->given + best->n) && best->n < best->max) {
+  scan->report.kept_n = best->n;
+  scan->report.kept_capacity = best->capacity;
+  if (found_all_matches(scan, scan->report.given + best->n) && best->n < best->max) {
     end_pass(scan);
   } else if (best->n == best->max && scan->is_reading && !scan->is_counting &&
              range_is_ordered(scan->reader.range) &&
@@ -338,28 +370,29 @@ static enum scan_result examine_next_candidate(struct scan *scan, size_t *budget
       scan->stage = SCAN_INTERSECTS;
       return SCAN_MORE;
     }
-    if (scan->stage == SCAN_LOOKS && scan->patience == 0) {
-      scan->patience = UINT64_MAX;
-      scan->abandoned = scan->source;
-      begin_pass(scan, SCAN_LOOKS, scan->plan.fallback, false);
+    if (scan->stage == SCAN_LOOKS && scan->walk_budget == 0) {
+      scan->walk_budget = UINT64_MAX;
+      scan->report.abandoned = scan->report.source;
+      begin_pass(scan, SCAN_LOOKS, scan->report.choice.fallback, false);
     }
-    const bool walks = scan->search.pin != NULL && scan->source->type != SOURCE_SEARCH;
-    scan->record = walks ? next_walked_match(scan, budget) : next_candidate(scan, budget);
-    if (scan->record == NULL) {
-      if (is_source_at_end(scan)) end_pass(scan);
+    scan->report.record =
+        scan->method == &by_ranges ? next_in_ranges(scan, budget) : scan->method->next(scan, budget);
+    if (scan->report.record == NULL) {
+      if (scan->method->is_at_end(scan)) end_pass(scan);
       return SCAN_MORE;
     }
-    spend_patience(scan, DOCUMENT_PATIENCE);
-    if (scan->is_reading && scan->reader.range->may_repeat && !record_map_add(&scan->seen, scan->record))
+    spend_on_walk(scan, scan->candidate_cost);
+    if (scan->is_reading && scan->reader.range->may_repeat &&
+        !record_map_add(&scan->seen, scan->report.record))
       return SCAN_MORE;
-    bool is_sure = scan->is_reading && is_known_to_match(&scan->reader, scan->record);
-    if (scan->source->type == SOURCE_SEARCH) is_sure = scan->search.is_sure;
+    const bool is_sure =
+        scan->is_reading ? is_known_to_match(&scan->reader, scan->report.record) : scan->search.is_sure;
     if (is_sure && scan->stage == SCAN_COUNTS) return handle_match(scan, budget);
-    scan->examined++;
+    scan->report.examined++;
     if (!is_sure)
-      judge_begin(&scan->judge, store_record_body(scan->record));
-    else if (scan->selection->query.keys_n > 0)
-      judge_begin_match(&scan->judge, store_record_body(scan->record));
+      judge_begin(&scan->judge, store_record_body(scan->report.record));
+    else if (scan->report.selection->query.keys_n > 0)
+      judge_begin_match(&scan->judge, store_record_body(scan->report.record));
     else
       return handle_match(scan, budget);
   }
@@ -370,11 +403,15 @@ static enum scan_result examine_next_candidate(struct scan *scan, size_t *budget
   return handle_match(scan, budget);
 }
 
+size_t scan_take_opening_units(struct scan *scan) {
+  const size_t units = scan->units;
+  scan->units = 0;
+  return units;
+}
+
 __attribute__((hot)) enum scan_result scan_next(struct scan *scan, size_t *budget) {
   struct best *best = &scan->best;
-  budget_spend(budget, scan->units);
-  scan->units = 0;
-  if (scan->advisor != NULL && !advisor_step(scan->advisor, budget)) return SCAN_MORE;
+  budget_spend(budget, scan_take_opening_units(scan));
   while (*budget > 0) {
     switch (scan->stage) {
     case SCAN_RESUMES:
@@ -401,13 +438,17 @@ __attribute__((hot)) enum scan_result scan_next(struct scan *scan, size_t *budge
     }
     case SCAN_GIVES:
       budget_spend(budget, 1);
-      if (scan->sorted_at < scan->sorted_n) return return_match(scan, &best->ranked[scan->sorted_at++]);
-      if (scan->sorted_n == best->max && scan->given < scan->first)
-        begin_pass(scan, SCAN_LOOKS, scan->source, false);
+      if (scan->sorted_at < scan->report.kept_n) return return_match(scan, &best->ranked[scan->sorted_at++]);
+      if (scan->report.kept_n == best->max && scan->report.given < scan->report.goal.first)
+        begin_pass(scan, SCAN_LOOKS, scan->report.source, false);
       else
         scan->stage = SCAN_IS_OVER;
       break;
     case SCAN_IS_OVER:
+      best_close(best);
+      scan->report.kept_capacity = 0;
+      scan->report.group_searches = scan->reader.group_searches;
+      scan->report.has_ended = true;
       return SCAN_END;
     }
   }
@@ -415,29 +456,28 @@ __attribute__((hot)) enum scan_result scan_next(struct scan *scan, size_t *budge
 }
 
 void scan_want_more(struct scan *scan, uint64_t n) {
-  scan->first += n;
-  begin_pass(scan, SCAN_LOOKS, scan->source, false);
+  assert(scan->report.has_ended && scan->report.given == scan->report.goal.first);
+  scan->report.has_ended = false;
+  scan->report.goal.first += n;
+  begin_pass(scan, SCAN_LOOKS, scan->report.source, false);
 }
 
-uint64_t scan_work_in_documents(const struct scan *scan) {
-  enum { KEYS_PER_DOCUMENT = 16 };
-  return scan->examined + scan->keys_examined / KEYS_PER_DOCUMENT;
+uint64_t scan_work_in_documents(const struct scan_report *report) {
+  return report->examined + report->keys_examined / KEYS_PER_EXAMINED;
 }
 
 size_t scan_memory_bytes(const struct scan *scan) {
   return scan->best.capacity * sizeof(struct ranked) + record_map_bytes(&scan->seen) +
          search_reader_memory_bytes(&scan->search) + plan_memory_bytes(&scan->plan) +
-         offset_search_memory_bytes(scan->offset_search) + advisor_memory_bytes(scan->advisor);
+         offset_search_memory_bytes(scan->offset_search);
 }
 
 struct store_view *scan_close(struct scan *scan) {
-  advisor_free(scan->advisor);
-  scan->advisor = NULL;
   offset_search_free(scan->offset_search);
   plan_close(&scan->plan);
   best_close(&scan->best);
   record_map_clear(&scan->seen);
   judge_close(&scan->judge);
   search_reader_close(&scan->search);
-  return scan->view;
+  return scan->report.view;
 }

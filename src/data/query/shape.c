@@ -88,7 +88,7 @@ static void append_grouping(struct description *d, const struct grouping *groupi
     if (i > 0 && column[-1].kind == column->kind) {
       append(d, ",");
     } else {
-      begin_word(d, column_kind_names[column->kind]);
+      begin_word(d, column_types[column->kind].name);
       append(d, "=");
     }
     append_path(d, &grouping->paths.paths[column->field.path], false);

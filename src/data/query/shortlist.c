@@ -46,19 +46,18 @@ enum shortlist_result shortlist_next(struct shortlist *list, const struct store 
     begin_scan(list, store, selection, collection, after);
   }
   if (!scan_plan(list->scan, budget)) return SHORTLIST_MORE;
-  const struct plan *plan = &list->scan->plan;
-  list->is_useless =
-      plan->page->type == SOURCE_COLLECTION && plan->fallback == NULL && plan->intersection.parts_n == 0;
+  const struct plan_choice *c = &list->scan->report.choice;
+  list->is_useless = c->page->type == SOURCE_COLLECTION && c->fallback == NULL && c->intersection == NULL;
   enum scan_result result = SCAN_MATCH;
   while (!list->is_useless && result == SCAN_MATCH && list->ids.n < IDS_BYTES_MAX) {
     result = scan_next(list->scan, budget);
     if (result != SCAN_MATCH) break;
-    bytes_append_slice(&list->ids, store_record_id(list->scan->record));
+    bytes_append_slice(&list->ids, store_record_id(list->scan->report.record));
     bytes_append(&list->ids, "", 1);
   }
   if (list->on_scan_step != NULL) list->on_scan_step(list->argument, list->scan);
   if (result == SCAN_MORE) return SHORTLIST_MORE;
-  list->is_complete = result == SCAN_END && list->scan->given < IDS_MAX;
+  list->is_complete = result == SCAN_END && list->scan->report.given < IDS_MAX;
   *retired = end_scan(list);
   return list->is_useless                       ? SHORTLIST_USELESS
          : advance_to_id_after(list, after, id) ? SHORTLIST_NEXT

@@ -612,8 +612,8 @@ static void pass_span_on(struct index_search *s, struct search_level *level) {
     add_span_with_order(s, span, s->depth - 1, level->answered);
 }
 
-struct index_search *index_search_new(struct source *source, const struct index_use *use,
-                                      const struct query *query) {
+static struct index_search *index_search_new(struct source *source, const struct index_use *use,
+                                             const struct query *query) {
   struct index_search *s = memory_alloc(sizeof *s);
   const struct field_index *index = use->index;
   struct field_key empty;
@@ -650,7 +650,9 @@ struct index_search *index_search_new(struct source *source, const struct index_
   return s;
 }
 
-bool index_search_step(struct index_search *s, size_t *budget) {
+bool index_search_step(struct index_search **search, struct source *source, const struct index_use *use,
+                       const struct query *query, size_t *budget) {
+  struct index_search *s = *search != NULL ? *search : index_search_new(source, use, query);
   const size_t conditions_n = s->use->filter != NULL ? s->use->filter->conditions_n : 0;
   while (s->depth > 0 && *budget > 0) {
     struct search_level *level = &s->levels[s->depth - 1];
@@ -666,7 +668,9 @@ bool index_search_step(struct index_search *s, size_t *budget) {
       s->depth--;
     }
   }
-  return s->depth == 0;
+  *search = s->depth > 0 ? s : NULL;
+  if (*search == NULL) free(s);
+  return *search == NULL;
 }
 
 void index_search_free(struct index_search *s) {

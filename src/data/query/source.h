@@ -84,6 +84,10 @@ struct source {
   uint32_t used_indexes; /* the planner sets bit i if the source has searched plan.indexes[i] */
 };
 void source_close(struct source *);
+/* Estimates the candidates that neither their keys nor an intersection rule out. */
+static inline double source_documents(const struct source *source) {
+  return (1 - source->failed_share) * (double)source->candidates;
+}
 
 /* The sources below serve the query's own filter, which may be NULL, or one of its alternatives. */
 
@@ -115,11 +119,11 @@ struct index_use {
 };
 
 /* Finds the ranges of an index that can satisfy the query's filters. That takes steps, since a filter may
- * have thousands of values. The search fills the source, and both the source and the use must stay in place.
- */
-struct index_search *index_search_new(struct source *, const struct index_use *, const struct query *);
-/* Returns true when the source is complete. Any budget but 0 makes progress. */
-bool index_search_step(struct index_search *, size_t *budget);
+ * have thousands of values. *search is NULL before the first step and after the last, which returns true.
+ * The source and the use must stay in place until then. Any budget but 0 makes progress. */
+struct index_search;
+bool index_search_step(struct index_search **search, struct source *, const struct index_use *,
+                       const struct query *, size_t *budget);
 void index_search_free(struct index_search *); /* accepts NULL */
 
 /* Truncates a key to its first `parts` parts. */

@@ -91,27 +91,39 @@ static struct activity_row *add_row(struct activity *a, size_t first, uint64_t h
   return row;
 }
 
-static struct activity_row *row_of(struct activity *a, const struct api_call *call) {
+uint64_t activity_row_hash(const struct api_call *call) {
   const struct usage *usage = &call->usage;
   struct grant *grant = call->grant;
   if (grant->name_hash == 0) grant->name_hash = XXH3_64bits(grant->name, strlen(grant->name));
-  uint64_t hash = a->seed ^ grant->name_hash;
+  uint64_t hash = usage->api->activity->seed ^ grant->name_hash;
   if (call->route != NULL) hash += 1 + (uint64_t)(call->route - usage->api->routes->all);
   hash = XXH3_64bits_withSeed(usage->collection, usage->collection_bytes, hash);
   if (usage->list != NULL && usage->list->query[0] != '\0')
     hash = XXH3_64bits_withSeed(usage->list->query, strlen(usage->list->query), hash);
-  hash |= 1;
+  return hash | 1;
+}
+
+/* A missing row is added for `call`, unless that is NULL. */
+static struct activity_row *find_row(struct activity *a, uint64_t hash, const struct api_call *call) {
   const size_t first = hash % ACTIVITY_ROWS_MAX / SET_ROWS * SET_ROWS;
   for (size_t i = first; i < first + SET_ROWS; i++)
     if (a->hashes[i] == hash) return a->rows[i];
-  return add_row(a, first, hash, call);
+  return call != NULL ? add_row(a, first, hash, call) : NULL;
+}
+
+void activity_advise(struct activity *a, uint64_t row_hash, const char *index, bool needs_caseless_order) {
+  struct activity_row *row = index[0] != '\0' ? find_row(a, row_hash, NULL) : NULL;
+  if (row == NULL) return;
+  copy_text(row->index, slice_of(index));
+  row->needs_caseless_order = needs_caseless_order;
 }
 
 /* Moves the request's cost to its row, and returns the row's counts for the current period. */
 static struct activity_counts *charge(struct api_call *call) {
   struct usage *usage = &call->usage;
   struct activity *a = usage->api->activity;
-  struct activity_row *row = row_of(a, call);
+  const uint64_t hash = activity_row_hash(call);
+  struct activity_row *row = find_row(a, hash, call);
   struct activity_counts *counts = &row->periods[a->period];
   row->used_periods |= 1U << a->period;
   row->weight += usage->units;
@@ -123,10 +135,7 @@ static struct activity_counts *charge(struct api_call *call) {
   counts->waited_us += usage->waited_us;
   usage->units = usage->examined = usage->keys_examined = usage->texts_examined = usage->returned =
       usage->waited_us = 0;
-  if (usage->list != NULL && usage->list->index[0] != '\0') {
-    copy_text(row->index, slice_of(usage->list->index));
-    row->needs_caseless_order = usage->list->needs_caseless_order;
-  }
+  if (usage->list != NULL) activity_advise(a, hash, usage->list->index, usage->list->needs_caseless_order);
   return counts;
 }
 

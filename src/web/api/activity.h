@@ -85,6 +85,10 @@ static inline void activity_name_collection(struct api_call *call, struct slice 
 /* Gives the request the shape of another list, which the caller fills in. An empty `collection` keeps the
  * request's. If the previous list has a row already, the request counts as a call there too. */
 struct listed_shape *activity_change_list(struct api_call *, struct slice collection);
+/* Identifies the row of the request's current shape. */
+uint64_t activity_row_hash(const struct api_call *);
+/* Notes the index that would help a row's lists, if the row is still there. An empty name changes nothing. */
+void activity_advise(struct activity *, uint64_t row_hash, const char *index, bool needs_caseless_order);
 /* Adds the request's cost so far to the table. */
 void activity_flush(struct api_call *);
 static inline void activity_spend(struct api_call *call, size_t units) {

@@ -64,6 +64,8 @@ void api_free(struct api *); /* accepts NULL */
 void api_set_secrets(struct api *, const uint8_t *secret, const uint8_t *other);
 /* Replaces the option `data_bytes_max`. */
 void api_limit_data(struct api *, uint64_t bytes_max);
+/* For tests: reads are planned with these switches of query/costs.h. */
+void api_disable_plans(struct api *, unsigned switches);
 /* Returns true if requests without a token have less than full rights. */
 bool api_is_closed(const struct api *);
 bool api_has_tls(const struct api *);
@@ -222,6 +224,9 @@ void api_reject_malformed(struct api *, const struct api_view *, const struct ht
 void api_poll_leader(struct api *, const struct api_view *);
 /* Appends a warning for the log at the moment when other hosts gain full access without a token. */
 void api_look_at_openness(struct api *, const struct api_view *, const struct replica *, struct bytes *out);
+/* Does some of the work for which no request waits. */
+void api_step_background(struct api *, const struct replica *, size_t budget);
+bool api_has_background_work(const struct api *);
 /* Returns true if api_poll_watchers() has something to do. */
 bool api_watchers_are_due(const struct api *, const struct replica *, uint64_t now_ms);
 /* Wakes the sleeping requests whose collections have changed, or whose timers have expired. */

@@ -77,6 +77,9 @@ struct api {
   struct list loans;                        /* the views of requests (store/loans.h) */
   struct activity *activity;                /* the table of request shapes (api/activity.h); owned */
   struct state *states;                     /* the objects that api_endpoint_state() created; owned */
+  /* NULL, or a step of work for which no request waits. It returns true after the last. */
+  bool (*background)(struct api *, const struct store *, size_t *budget);
+  unsigned disabled_plans; /* see api_disable_plans() */
 };
 
 /* Describes state that an endpoint keeps between requests. Its address identifies that state. */

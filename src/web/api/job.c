@@ -212,6 +212,15 @@ void job_wake(struct api *api, struct job *job) {
   list_append(&api->woken, &job->woken);
 }
 
+void api_step_background(struct api *api, const struct replica *replica, size_t budget) {
+  if (api->background != NULL && api->background(api, replica_store(replica), &budget))
+    api->background = NULL;
+}
+
+bool api_has_background_work(const struct api *api) {
+  return api->background != NULL;
+}
+
 bool api_has_woken_jobs(const struct api *api) {
   return !list_is_empty(&api->woken);
 }

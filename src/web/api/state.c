@@ -75,6 +75,10 @@ void *api_endpoint_state(struct api *api, const struct endpoint_state_type *type
   return state->data;
 }
 
+void api_disable_plans(struct api *api, unsigned switches) {
+  api->disabled_plans = switches;
+}
+
 void api_free(struct api *api) {
   if (api == NULL) return;
   for (struct state *state; (state = api->states) != NULL; free(state)) {

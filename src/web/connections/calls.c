@@ -602,6 +602,8 @@ void connections_begin_turn(struct connections *c, const struct api_view *view) 
   api_poll_leader(c->api, view);
   log_openness(c);
   poll_activity(c);
+  if (api_has_background_work(c->api)) c->numbers.turn_units += SLICE_UNITS;
+  api_step_background(c->api, c->replica, SLICE_UNITS);
   admission_end_costly_views(c);
   continue_put_off(c, RANK_FIRST, NODE_TURN_UNITS);
   continue_put_off(c, RANK_UNAUTHENTICATED, UNAUTHENTICATED_UNITS);
@@ -695,7 +697,8 @@ bool connections_have_work(const struct connections *c) {
   for (size_t i = 0; i < RANKS_N; i++)
     if (!list_is_empty(&c->put_off[i])) return true;
   return c->may_resume || !list_is_empty(&c->runnable) || !list_is_empty(&c->newcomers) ||
-         api_has_woken_jobs(c->api) || api_watchers_are_due(c->api, c->replica, c->outbox->now_ms);
+         api_has_woken_jobs(c->api) || api_has_background_work(c->api) ||
+         api_watchers_are_due(c->api, c->replica, c->outbox->now_ms);
 }
 
 /* ---- The end ---- */

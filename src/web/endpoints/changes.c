@@ -277,7 +277,8 @@ static void skip_to_match(struct exchange *x, struct feed *f, size_t *budget) {
   const enum shortlist_result result =
       shortlist_next(&f->choice->shortlist, replica_store(x->replica), f->selection,
                      store_record_collection(f->record), store_record_id(f->record), budget, &id, &retired);
-  if (!had_view && f->choice->shortlist.scan != NULL) job_borrow_view(x, f->choice->shortlist.scan->view);
+  if (!had_view && f->choice->shortlist.scan != NULL)
+    job_borrow_view(x, f->choice->shortlist.scan->report.view);
   if (retired != NULL) job_free_store_view(x->replica, retired);
   f->may_skip = result == SHORTLIST_MORE;
   if (f->tail.walk == NULL) return; /* the tail was reset meanwhile */

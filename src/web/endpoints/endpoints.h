@@ -108,6 +108,7 @@ struct list_parameters {
   bool has_json_server_page; /* the request uses json-server's paging: _start, _end, _page or _limit */
   bool explains;             /* respond with the query plan instead of the documents */
   bool prefers_count;        /* the header Prefer says that the client needs no document */
+  bool is_shared; /* an advisor needs the selection too, so only the second release frees the struct */
 };
 
 /* Rejects conflicting list parameters, and stores the paging and sort order in the struct list_parameters. */

@@ -3,24 +3,24 @@
  *
  * ?explain=true and a check that is too costly always get their own. The log and the table of request shapes
  * get the last advice for the list's shape. That is renewed whenever the shape has examined enough documents,
- * by the list that reaches this number. So if a shape has both narrow and wide ranges, the advice is mostly
- * for the lists that cause its work.
+ * with the values of the list that reaches this number. So if a shape has both narrow and wide ranges, the
+ * advice is mostly for the lists that cause its work.
  *
- * An advisor counts as memory of its request. A list gets none if the node or the request lacks room for it.
- */
+ * The advisor for a shape works in the background, one at a time. Any other counts as memory of its request.
+ * None begins if the node or the request lacks the memory. */
 #ifndef CORACLE_ENDPOINTS_INDEX_ADVICE_H
 #define CORACLE_ENDPOINTS_INDEX_ADVICE_H
 
-#include "api/exchange.h"
-#include "query/advice.h"
+#include "endpoints/read/reading.h"
 
-/* Makes the advice for just this scan. Returns false if the budget ran out; then call it again. */
-bool index_advice_make(const struct exchange *, struct scan *, size_t *budget);
-/* Returns what index_advice_make() has made. */
-struct advice index_advice_of(const struct exchange *, const struct scan *);
+/* Sets reading->advice for just this scan. Returns false if the budget ran out; then call it again. */
+bool index_advice_make(const struct exchange *, struct reading *, const struct scan_report *, size_t *budget);
 
-/* Gives the request's list, which is that of the scan, the advice for its shape. If new advice is due, the
- * scan gets an advisor. One that has ended gets it only with `waits`, and the caller must then step it. */
-void index_advice_follow(const struct exchange *, struct scan *, bool waits);
+/* Gives the request's list, which is that of the scan, the advice for its shape, and begins new advice if
+ * that is due. The scan's selection is that of a struct list_parameters. */
+void index_advice_follow(const struct exchange *, struct scan_report *);
+/* If the request is slow enough for the log, completes the advice that is under way for its shape. Returns
+ * false if the budget ran out; then call it again. */
+bool index_advice_await_for_log(const struct exchange *, const struct scan_report *, size_t *budget);
 
 #endif

@@ -67,19 +67,17 @@ static void count_use(const struct exchange *x, struct slice collection, struct 
 }
 
 /* The plan's fallback counts too: it bounds the cost of the list, so the index must not be dropped. */
-static void count_indexes(const struct exchange *x, const struct scan *scan) {
-  const struct plan *plan = &scan->plan;
-  const struct source *const sources[] = {plan->page, plan->count, plan->fallback};
-  uint32_t used = 0;
+static void count_indexes(const struct exchange *x, const struct scan_report *scan) {
+  const struct plan_choice *choice = &scan->choice;
+  const struct source *const sources[] = {choice->page, choice->count, choice->fallback};
+  uint32_t used = choice->intersection != NULL ? choice->intersection->parts.used_indexes : 0;
   bool uses_words = false;
   for (size_t i = 0; i < sizeof sources / sizeof *sources; i++) {
     if (sources[i] == NULL) continue;
     used |= sources[i]->used_indexes;
     uses_words |= sources[i]->type == SOURCE_WORDS;
   }
-  for (size_t i = 0; i < plan->intersection.parts_n; i++) used |= plan->intersection.parts[i]->used_indexes;
-  for (size_t i = 0; i < plan->indexes_n; i++)
-    if (used >> i & 1) count_use(x, scan->collection, plan->indexes[i].name);
+  for (; used != 0; used &= used - 1) count_use(x, scan->collection, scan->indexes[__builtin_ctz(used)].name);
   if (uses_words) count_use(x, scan->collection, slice_of("*"));
   if (scan->selection->query.has_match) count_use(x, scan->collection, slice_of(""));
 }
@@ -96,39 +94,28 @@ void shape_name_list(const struct exchange *x, const struct selection *selection
   take_shape(x->call, (struct slice){0}, selection);
 }
 
-static void count_scan(const struct exchange *x, struct scan *scan, bool waits) {
+void shape_count_scan(const struct exchange *x, struct scan *scan) {
   enum { OWN_ROW_MIN = 1000 }; /* examined documents */
+  struct scan_report *report = &scan->report;
   struct usage *usage = &x->call->usage;
-  if (scan->selection == NULL) return; /* the list was refused */
-  if (scan->source != NULL && !scan->reported.has_plan) {
-    scan->reported.has_plan = true;
-    count_indexes(x, scan);
+  if (report->selection == NULL) return; /* the list was refused */
+  if (report->source != NULL && !report->accounted.has_plan) {
+    report->accounted.has_plan = true;
+    count_indexes(x, report);
   }
-  if (usage->list == NULL || (usage->list->selection != scan->selection &&
-                              scan->examined > smaller_of(usage->list->examined, OWN_ROW_MIN)))
-    take_shape(x->call, scan->collection, scan->selection);
-  const uint64_t before = scan->reported.examined;
-  scan->reported.examined = scan->examined;
-  usage->examined += scan->examined - before;
-  usage->keys_examined += scan->keys_examined - scan->reported.keys_examined;
-  scan->reported.keys_examined = scan->keys_examined;
-  usage->texts_examined += search_reader_texts(&scan->search) - scan->reported.texts_examined;
-  scan->reported.texts_examined = search_reader_texts(&scan->search);
+  if (usage->list == NULL || (usage->list->selection != report->selection &&
+                              report->examined > smaller_of(usage->list->examined, OWN_ROW_MIN)))
+    take_shape(x->call, report->collection, report->selection);
+  const uint64_t before = report->accounted.examined;
+  report->accounted.examined = report->examined;
+  usage->examined += report->examined - before;
+  usage->keys_examined += report->keys_examined - report->accounted.keys_examined;
+  report->accounted.keys_examined = report->keys_examined;
+  usage->texts_examined += report->texts_examined - report->accounted.texts_examined;
+  report->accounted.texts_examined = report->texts_examined;
 
   struct listed_shape *list = usage->list;
-  if (list->selection != scan->selection) return;
-  list->examined = scan->examined;
-  if (list->has_all_names) index_advice_follow(x, scan, waits);
-}
-
-void shape_count_scan(const struct exchange *x, struct scan *scan) {
-  count_scan(x, scan, false);
-}
-
-bool shape_end_scan(const struct exchange *x, struct scan *scan, size_t *budget) {
-  count_scan(x, scan, true);
-  if (scan->advisor == NULL) return true;
-  if (!advisor_step(scan->advisor, budget)) return false;
-  count_scan(x, scan, true);
-  return true;
+  if (list->selection != report->selection) return;
+  list->examined = report->examined;
+  index_advice_follow(x, report);
 }

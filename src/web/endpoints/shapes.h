@@ -14,9 +14,6 @@ void shape_name_list(const struct exchange *, const struct selection *);
 /* Reports what the scan has done since the last call. Call it after each step, since a job may be cancelled.
  */
 void shape_count_scan(const struct exchange *, struct scan *);
-/* The same after the last step. It also renews the advice for the list's shape, if that is due. Returns false
- * if the budget ran out; then call it again. */
-bool shape_end_scan(const struct exchange *, struct scan *, size_t *budget);
 /* Returns how many scans have used the index since this node started. */
 uint64_t shape_index_uses(struct api *, const struct store_index *);
 uint64_t shape_search_uses(struct api *, struct slice collection);

@@ -257,17 +257,17 @@ static void sort_step(struct csv_export *e, size_t *budget) {
   const struct selection *s = e->selection;
   struct scan *scan = &e->scans[0];
   const enum scan_result matching = scan_next(scan, budget);
-  if (scan->best.n > SELECTION_SORTED_MAX || scan->sorted_n > SELECTION_SORTED_MAX) {
+  if (scan->report.kept_n > SELECTION_SORTED_MAX) {
     e->error = "A sorted export can have at most 100000 documents, including those that offset skips. "
                "Leave out sort, or add filters or a limit.";
     return;
   }
-  e->error = scan->error;
+  e->error = scan->report.error;
   if (matching == SCAN_MORE || e->error != NULL) return;
   /* A scan with an order has found all its matches before it gives the first. */
-  if (e->sorted == NULL) e->sorted = memory_alloc((scan->sorted_n + 1) * sizeof(struct store_record *));
+  if (e->sorted == NULL) e->sorted = memory_alloc((scan->report.kept_n + 1) * sizeof(struct store_record *));
   if (matching == SCAN_MATCH)
-    e->sorted[e->sorted_n++] = scan->record;
+    e->sorted[e->sorted_n++] = scan->report.record;
   else
     e->stage = s->query.fields.n > 0 ? CSV_WRITES : CSV_COLLECTS;
 }
@@ -286,7 +286,7 @@ static void next_document(struct csv_export *e, size_t *budget) {
   if (matching != SCAN_MATCH) return;
   budget_spend(budget, STEP_UNITS);
   if (e->passed++ < s->offset) return;
-  e->record = e->sorted == NULL ? scan->record : e->sorted[e->passed - 1];
+  e->record = e->sorted == NULL ? scan->report.record : e->sorted[e->passed - 1];
   e->at = store_record_body(e->record).at + 1;
   if (s->query.fields.n > 0) json_finder_begin(&e->finder, &e->paths, store_record_body(e->record));
 }
@@ -389,6 +389,6 @@ enum api_action csv_export(struct exchange *x, const struct selection *s) {
   const struct scan_goal goal = {
       .first = is_sorted && wanted > SELECTION_SORTED_MAX ? SELECTION_SORTED_MAX + 1 : wanted};
   for (size_t i = 0; i < 2; i++) scan_open(&e->scans[i], replica_store(x->replica), x->collection, s, &goal);
-  job_borrow_view(x, e->scans[0].view); /* the other one keeps the same memory */
+  job_borrow_view(x, e->scans[0].report.view); /* the other one keeps the same memory */
   return job_begin(x, &e->job, &type);
 }

@@ -428,9 +428,9 @@ static bool fill_line(struct selected_export *e, uint64_t clock_ms, size_t *budg
     if (e->skipped == 0) break;
     e->skipped--;
   }
-  e->row.score = e->scan.place.score;
-  e->is_written = selected_row_write(&e->row, e->scan.selection, e->scan.record,
-                                     seconds_until_expiry(e->scan.record, clock_ms), &e->line, budget);
+  e->row.score = e->scan.report.place.score;
+  e->is_written = selected_row_write(&e->row, e->scan.report.selection, e->scan.report.record,
+                                     seconds_until_expiry(e->scan.report.record, clock_ms), &e->line, budget);
   if (!e->is_written) return false;
   replace_line_breaks(e->line.data, e->line.n);
   bytes_append_string(&e->line, "\n");
@@ -483,7 +483,7 @@ enum api_action export_selection_as_ndjson(struct exchange *x, const struct sele
   e->skipped = s->offset;
   e->left = s->limit;
   scan_open(&e->scan, replica_store(x->replica), x->collection, s, &goal);
-  job_borrow_view(x, e->scan.view);
+  job_borrow_view(x, e->scan.report.view);
   x->call->streams = true;
   return job_begin(x, &e->job, &type);
 }

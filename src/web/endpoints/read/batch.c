@@ -170,7 +170,7 @@ static bool parse_next_read(struct exchange *x, struct batch *b, size_t *budget)
 
 /* The header Server-Timing follows the last result. It names indexes only if the request has a single read.
  */
-static void add_to_timing(struct batch *b, const struct scan *scan) {
+static void add_to_timing(struct batch *b, const struct scan_report *scan) {
   b->examined += scan != NULL ? scan->examined : 1;
   if (b->reads_n == 1 && scan != NULL)
     explain_write_scan_timing(&b->head, scan);
@@ -208,7 +208,7 @@ static enum api_action batch_step(struct exchange *x, struct job *job, size_t *b
   b->awaits_search = false;
   while (b->stage != BATCH_SENDS && *budget > 0 && !b->awaits_search)
     if (!stages[b->stage](x, b, budget)) return API_RESPONDED;
-  job->bytes = sizeof *b + b->reads_max * sizeof *b->reads + b->reads_bytes + r->text.capacity;
+  job->bytes = sizeof *b + b->reads_max * sizeof *b->reads + b->reads_bytes + reading_memory_bytes(r);
   for (size_t i = b->done_n; i < b->reads_n; i++)
     if (b->results[i] != NULL) job->bytes += read_result_memory_bytes(b->results[i]);
   job->growth_bytes = reading_growth_bytes(r);
@@ -222,11 +222,9 @@ static enum api_action batch_step(struct exchange *x, struct job *job, size_t *b
 
 static void batch_release(struct job *job) {
   struct batch *b = CONTAINER_OF(job, struct batch, job);
-  for (size_t i = 0; i < b->reads_n; i++) {
-    read_result_free(b->results[i]);
-    named_read_close(&b->reads[i]);
-  }
+  for (size_t i = 0; i < b->reads_n; i++) read_result_free(b->results[i]);
   reading_close(&b->reading, job->replica);
+  for (size_t i = 0; i < b->reads_n; i++) named_read_close(&b->reads[i]);
   json_checker_free(b->checker);
   bytes_close(&b->head);
   free(b->reads);

@@ -31,8 +31,11 @@ static void append_declaration(struct bytes *out, struct slice prefix, struct sl
   if (is_caseless) bytes_append_string(out, "?collation=caseless");
 }
 
-bool explain_prepare(const struct exchange *x, struct scan *scan, bool explains, size_t *budget) {
-  return shape_end_scan(x, scan, budget) && (!explains || index_advice_make(x, scan, budget));
+bool explain_prepare(const struct exchange *x, struct reading *r, struct scan *scan, bool explains,
+                     size_t *budget) {
+  shape_count_scan(x, scan);
+  return explains ? index_advice_make(x, r, &scan->report, budget)
+                  : index_advice_await_for_log(x, &scan->report, budget);
 }
 
 /* ---- Server-Timing ---- */
@@ -62,18 +65,19 @@ void explain_write_plain_timing(struct bytes *out, uint64_t examined) {
   write_server_timing(out, examined, 0, (struct slice){0}, (struct slice){0});
 }
 
-void explain_write_scan_timing(struct bytes *out, const struct scan *scan) {
-  const struct source *count = scan->plan.count;
+void explain_write_scan_timing(struct bytes *out, const struct scan_report *scan) {
+  const struct source *count = scan->choice.count;
   write_server_timing(out, scan->examined, scan->keys_examined, scan->source->index,
                       count != NULL ? count->index : (struct slice){0});
 }
 
 /* ---- The plan ---- */
 
-static const char *access_method_name(const struct scan *scan, const struct source *source, bool counts) {
-  if (scan->has_group_source) return "groups";
+static const char *access_method_name(const struct scan_report *scan, const struct source *source,
+                                      bool counts) {
+  if (scan->choice.is_for_groups) return "groups";
   if (source->intersection != NULL) return "keys";
-  if (counts && !scan->plan.counts_with_page && source->sure == source->candidates &&
+  if (counts && !scan->choice.counts_with_page && source->sure == source->candidates &&
       source->type != SOURCE_SEARCH)
     return "ranks";
   switch (source->type) {
@@ -90,10 +94,10 @@ static const char *access_method_name(const struct scan *scan, const struct sour
     break;
   }
   if (source->index.n == 0) return "ids"; /* all alternatives are on the id */
-  return !counts && !scan->plan.counts_with_page && source->ordered > 0 ? "walk" : "index";
+  return !counts && !scan->choice.counts_with_page && source->ordered > 0 ? "walk" : "index";
 }
 
-static void append_source_field(struct bytes *out, const char *name, const struct scan *scan,
+static void append_source_field(struct bytes *out, const char *name, const struct scan_report *scan,
                                 const struct source *source, bool counts) {
   if (source == NULL) {
     field_null(out, name);
@@ -111,37 +115,30 @@ static void append_source_field(struct bytes *out, const char *name, const struc
   bytes_append_string(out, "}");
 }
 
-static void append_intersected_indexes(struct bytes *out, const struct plan *plan,
-                                       const struct intersection *x) {
-  uint32_t used = 0;
-  for (size_t i = 0; i < x->parts_n; i++) used |= x->parts[i]->used_indexes;
+static void append_intersected_indexes(struct bytes *out, const struct scan_report *scan) {
   field_open_nested(out, "intersected", "[");
-  for (size_t i = 0; i < plan->indexes_n; i++) {
-    if ((used >> i & 1) == 0) continue;
+  for (uint32_t left = scan->intersected_indexes; left != 0; left &= left - 1) {
     if (out->data[out->n - 1] != '[') bytes_append_string(out, ",");
-    json_append_string(out, plan->indexes[i].name);
+    json_append_string(out, scan->indexes[__builtin_ctz(left)].name);
   }
   bytes_append_string(out, "]");
 }
 
-size_t explain_write_plan(const struct exchange *x, const struct scan *scan, size_t returned,
-                          struct bytes *body) {
-  const struct advice index = index_advice_of(x, scan);
+size_t explain_write_plan(const struct exchange *x, const struct scan_report *scan,
+                          const struct advice *index, size_t returned, struct bytes *body) {
   struct bytes advice = {0};
   bytes_append_string(body, "{");
-  append_source_field(body, "page", scan, scan->source, scan->plan.goal.only_counts);
+  append_source_field(body, "page", scan, scan->source, scan->goal.only_counts);
   append_source_field(body, "abandoned", scan, scan->abandoned, false);
-  append_source_field(body, "count", scan, scan->plan.count, true);
-  if (scan->among != NULL) append_intersected_indexes(body, &scan->plan, scan->among);
-  if (scan->search.plan.filtered.members != NULL)
-    append_intersected_indexes(body, &scan->plan, &scan->search.plan.filtered);
+  append_source_field(body, "count", scan, scan->choice.count, true);
+  if (scan->intersected_indexes != 0) append_intersected_indexes(body, scan);
   field_u64(body, "examined", scan->examined);
   if (scan->keys_examined > 0) field_u64(body, "keys_examined", scan->keys_examined);
-  const uint64_t texts = search_reader_texts(&scan->search);
+  const uint64_t texts = scan->texts_examined;
   if (texts > 0) field_u64(body, "texts_examined", texts);
   field_u64(body, "returned", returned);
-  if (index.name[0] != '\0') {
-    append_declaration(&advice, x->response.prefix, scan->collection, index.name, index.is_caseless);
+  if (index->name[0] != '\0') {
+    append_declaration(&advice, x->response.prefix, scan->collection, index->name, index->is_caseless);
     field_string(body, "advice", slice_of_bytes(&advice));
   } else {
     field_null(body, "advice");
@@ -168,7 +165,7 @@ static struct slice log_advice_text(struct attachment *attachment) {
   return slice_of_bytes(&CONTAINER_OF(attachment, struct log_advice, attachment)->line);
 }
 
-void explain_save_log_advice(const struct exchange *x, const struct scan *scan) {
+void explain_save_log_advice(const struct exchange *x, const struct scan_report *scan) {
   enum { EXAMINED_MIN = 1000 }; /* below this, a missing index is not what makes a list slow */
   static const struct attachment_type type = {.release = log_advice_release, .explain_cost = log_advice_text};
   const bool searches = scan->selection->query.has_match;
@@ -180,7 +177,7 @@ void explain_save_log_advice(const struct exchange *x, const struct scan *scan) 
   if (scan->keys_examined > 0) bytes_printf(line, "and %" PRIu64 " keys ", scan->keys_examined);
   bytes_printf(line, "of %.*s ", (int)scan->collection.n, scan->collection.at);
   if (searches) {
-    const uint64_t texts = search_reader_texts(&scan->search);
+    const uint64_t texts = scan->texts_examined;
     bytes_append_string(line, "for a search, which also waits until earlier writes are indexed");
     if (texts > 0) bytes_printf(line, "; it searched %" PRIu64 " texts for phrases", texts);
     if (scan->source != NULL && scan->source->index.n > 0) {

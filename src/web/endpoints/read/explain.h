@@ -5,19 +5,19 @@
 #ifndef CORACLE_ENDPOINTS_EXPLAIN_H
 #define CORACLE_ENDPOINTS_EXPLAIN_H
 
-#include "api/exchange.h"
-#include "query/scan.h"
+#include "endpoints/read/reading.h"
 
 /* Writes the Server-Timing header for a page that needed no scan. */
 void explain_write_plain_timing(struct bytes *out, uint64_t examined);
 
 /* Makes the advice for a scan that has ended. Returns false if the budget ran out; then call it again. */
-bool explain_prepare(const struct exchange *, struct scan *, bool explains, size_t *budget);
+bool explain_prepare(const struct exchange *, struct reading *, struct scan *, bool explains, size_t *budget);
 /* Writes the Server-Timing header. This function and the next two come after explain_prepare(). */
-void explain_write_scan_timing(struct bytes *out, const struct scan *);
+void explain_write_scan_timing(struct bytes *out, const struct scan_report *);
 /* Writes the body of the response to ?explain=true, and returns the units of work. */
-size_t explain_write_plan(const struct exchange *, const struct scan *, size_t returned, struct bytes *body);
+size_t explain_write_plan(const struct exchange *, const struct scan_report *, const struct advice *,
+                          size_t returned, struct bytes *body);
 /* If the scan examined many documents, saves a note for the slow-request log that suggests an index. */
-void explain_save_log_advice(const struct exchange *, const struct scan *);
+void explain_save_log_advice(const struct exchange *, const struct scan_report *);
 
 #endif

@@ -17,6 +17,10 @@ enum { CURSOR_BYTES_USUAL = 1024 }; /* space that a link leaves for its paging p
 
 static void list_parameters_release(struct attachment *attachment) {
   struct list_parameters *listing = CONTAINER_OF(attachment, struct list_parameters, attachment);
+  if (listing->is_shared) {
+    listing->is_shared = false;
+    return;
+  }
   selection_close(&listing->selection);
   expansions_free(listing->expansions);
   bytes_close(&listing->link);
@@ -73,7 +77,7 @@ static bool is_json_server_request(const struct exchange *x) {
 /* Returns true for group, sum, min, max, avg and buckets. */
 static bool is_group_parameter(struct slice name) {
   for (size_t kind = 0; kind < COLUMN_KINDS; kind++)
-    if (kind != COLUMN_COUNT && slice_is(name, column_kind_names[kind])) return true;
+    if (kind != COLUMN_COUNT && slice_is(name, column_types[kind].name)) return true;
   return slice_is(name, "buckets");
 }
 
@@ -425,7 +429,7 @@ static bool read_grouping(const struct exchange *x, struct selection *s) {
     return reject_parameter(x,
                             "A request with group, sum, min, max or avg returns no documents, so it cannot "
                             "have fields, with or after. To page through groups, use limit and offset.");
-  for (size_t kind = 0; kind < COLUMN_KINDS; kind++) lists[kind] = parameter_text(x, column_kind_names[kind]);
+  for (size_t kind = 0; kind < COLUMN_KINDS; kind++) lists[kind] = parameter_text(x, column_types[kind].name);
   s->limit = parameter_number(x, "limit", UINT64_MAX);
   s->grouping = memory_zalloc(sizeof *s->grouping);
   s->grouping->is_caseless = s->query.is_caseless;

@@ -128,7 +128,7 @@ struct page_job {
 /* Appends the position of a page's last document. It gets the short form if the URL would be too long
  * otherwise. An offset is no way out, since a write between two pages would repeat or skip documents. */
 static void append_cursor(const struct exchange *x, const struct page *page, struct bytes *link) {
-  const struct selection *s = page->scan.selection;
+  const struct selection *s = page->scan.report.selection;
   const size_t before = link->n;
   struct bytes cursor = {0};
   page_write_cursor(x, page, &cursor);
@@ -167,18 +167,19 @@ static enum api_action page_job_step(struct exchange *x, struct job *job, size_t
   const struct list_parameters *listing = list_parameters_of(x);
   if (x->call->streams) return reading_send(r, x, budget);
   const bool is_done = page_find(page, r, budget) &&
-                       explain_prepare(x, &page->scan, listing->explains, budget) &&
+                       explain_prepare(x, r, &page->scan, listing->explains, budget) &&
                        (listing->explains || page_write(page, r, x, budget));
   shape_count_scan(x, &page->scan);
   if (r->has_failed) return respond_error(&x->response, &r->error);
-  job->bytes = sizeof *p + page_memory_bytes(page) + r->text.capacity;
+  job->bytes = sizeof *p + page_memory_bytes(page) + reading_memory_bytes(r);
   job->growth_bytes = page_growth_bytes(page) + reading_growth_bytes(r);
   if (!is_done) return API_WORKING;
   bytes_append_slice(out, slice_of_bytes(&p->head));
-  if (!listing->selection.is_uncounted) http_response_header_u64(out, "X-Total-Count", page->scan.total);
-  explain_write_scan_timing(out, &page->scan);
-  explain_save_log_advice(x, &page->scan);
-  if (listing->explains) explain_write_plan(x, &page->scan, page->rows_n, &r->text);
+  if (!listing->selection.is_uncounted)
+    http_response_header_u64(out, "X-Total-Count", page->scan.report.total);
+  explain_write_scan_timing(out, &page->scan.report);
+  explain_save_log_advice(x, &page->scan.report);
+  if (listing->explains) explain_write_plan(x, &page->scan.report, &r->advice, page->rows_n, &r->text);
   if (page_next_after(page) != NULL) write_selection_page_link(x, page, listing);
   return reading_send(r, x, budget);
 }
@@ -240,11 +241,11 @@ static void append_group_as_csv(const struct groups *groups, const struct group 
 /* Writes the headers that do not depend on the form of the body. */
 static void write_groups_head(struct exchange *x, struct groups_job *j) {
   const struct group_page *page = &j->page;
-  const struct selection *s = page->scan.selection;
+  const struct selection *s = page->scan.report.selection;
   bytes_append_slice(x->response.out, slice_of_bytes(&j->head));
   if (!s->is_uncounted) http_response_header_u64(x->response.out, "X-Total-Count", page->groups.n);
-  explain_write_scan_timing(x->response.out, &page->scan);
-  explain_save_log_advice(x, &page->scan);
+  explain_write_scan_timing(x->response.out, &page->scan.report);
+  explain_save_log_advice(x, &page->scan.report);
   if (page->end == page->groups.n || list_parameters_of(x)->explains) return;
   struct bytes link = {0};
   bytes_append_slice(&link, slice_of_bytes(&list_parameters_of(x)->link));
@@ -281,16 +282,18 @@ static enum api_action stream_groups(struct exchange *x, struct groups_job *j, s
 static enum api_action groups_job_step(struct exchange *x, struct job *job, size_t *budget) {
   struct groups_job *j = CONTAINER_OF(job, struct groups_job, job);
   if (x->call->streams) return stream_groups(x, j, budget);
-  const bool is_computed = group_page_find(&j->page, &j->reading, budget) &&
-                           explain_prepare(x, &j->page.scan, list_parameters_of(x)->explains, budget);
+  const bool is_computed =
+      group_page_find(&j->page, &j->reading, budget) &&
+      explain_prepare(x, &j->reading, &j->page.scan, list_parameters_of(x)->explains, budget);
   shape_count_scan(x, &j->page.scan);
-  job->bytes = sizeof *j + group_page_memory_bytes(&j->page);
+  job->bytes = sizeof *j + group_page_memory_bytes(&j->page) + reading_memory_bytes(&j->reading);
   if (j->reading.has_failed) return respond_error(&x->response, &j->reading.error);
   if (!is_computed) return API_WORKING;
   write_groups_head(x, j);
   if (!list_parameters_of(x)->explains) return stream_groups(x, j, budget);
   struct bytes plan = {0};
-  explain_write_plan(x, &j->page.scan, (size_t)(j->page.end - j->page.first), &plan);
+  explain_write_plan(x, &j->page.scan.report, &j->reading.advice, (size_t)(j->page.end - j->page.first),
+                     &plan);
   response_end_json(&x->response, &plan);
   return API_RESPONDED;
 }

@@ -35,14 +35,14 @@ static void allocate_rows(struct page *p) {
 }
 
 static void add_row(struct page *p) {
-  const size_t keys_n = p->scan.selection->query.keys_n;
-  for (size_t i = 0; i < keys_n; i++) p->values[p->rows_n * keys_n + i] = p->scan.place.values[i];
-  p->rows[p->rows_n++] = (struct page_row){p->scan.record, p->scan.place.score};
+  const size_t keys_n = p->scan.report.selection->query.keys_n;
+  for (size_t i = 0; i < keys_n; i++) p->values[p->rows_n * keys_n + i] = p->scan.report.place.values[i];
+  p->rows[p->rows_n++] = (struct page_row){p->scan.report.record, p->scan.report.place.score};
   if (p->rows_n % ROWS_AT_ONCE == 0) allocate_rows(p);
 }
 
 static struct place place_of_row(const struct page *p, size_t row) {
-  const size_t keys_n = p->scan.selection->query.keys_n;
+  const size_t keys_n = p->scan.report.selection->query.keys_n;
   struct place place = {.id = store_record_id(p->rows[row].document), .score = p->rows[row].score};
   for (size_t i = 0; i < keys_n; i++) place.values[i] = p->values[row * keys_n + i];
   return place;
@@ -52,7 +52,7 @@ static void open_scan(struct page *p, struct reading *r, const struct exchange *
                       const struct list_parameters *listing, struct scan_goal goal) {
   p->listing = listing;
   allocate_rows(p);
-  goal.is_plain = r->has_plain_plans;
+  goal.disabled = r->disabled_plans;
   scan_open_view(&p->scan, r->view, replica_store(x->replica), collection, &listing->selection, &goal);
   if (query_is_ranked(&listing->selection.query) && !ranked_cursor_fits(p, &r->error)) r->has_failed = true;
 }
@@ -78,8 +78,9 @@ void page_open_count(struct page *p, struct reading *r, const struct exchange *x
 /* A sorted list keeps the matches up to the end of the page, except those that its plan skips by their ranks.
  */
 static bool require_reachable_offset(const struct scan *scan, struct reading *r) {
-  const uint64_t end = scan->first - 1;
-  if (scan->selection->query.keys_n == 0 || end - scan->plan.skipped <= SELECTION_SORTED_MAX) return true;
+  const uint64_t end = scan->report.goal.first - 1;
+  if (scan->report.selection->query.keys_n == 0 || end - scan->report.choice.skipped <= SELECTION_SORTED_MAX)
+    return true;
   return reading_fail(
       r,
       "Paging by offset reaches only the first %d documents of a sorted list, but this page ends at "
@@ -91,22 +92,21 @@ static bool require_reachable_offset(const struct scan *scan, struct reading *r)
 bool page_find(struct page *p, struct reading *r, size_t *budget) {
   if (!search_check_scan(&p->scan, &r->error)) r->has_failed = true;
   if (r->has_failed || !scan_plan(&p->scan, budget) || !require_reachable_offset(&p->scan, r)) return false;
-  const struct selection *s = p->scan.selection;
+  const struct selection *s = p->scan.report.selection;
   while (!p->has_rows) {
     const enum scan_result matching = scan_next(&p->scan, budget);
     if (matching == SCAN_MORE) return false;
     p->has_rows = matching == SCAN_END;
-    if (matching != SCAN_MATCH || p->scan.given <= s->offset || p->rows_n == s->limit) continue;
+    if (matching != SCAN_MATCH || p->scan.report.given <= s->offset || p->rows_n == s->limit) continue;
     add_row(p);
   }
-  best_close(&p->scan.best); /* this makes room for the text */
-  return p->scan.error == NULL || reading_fail(r, "%s", p->scan.error);
+  return p->scan.report.error == NULL || reading_fail(r, "%s", p->scan.report.error);
 }
 
 /* Appends one row. Returns false if the budget ran out or the reading has failed. */
 static bool write_row(struct page *p, const struct store_record *record, struct reading *r,
                       const struct exchange *x, size_t *budget) {
-  const struct selection *s = p->scan.selection;
+  const struct selection *s = p->scan.report.selection;
   const struct expansions *expansions = p->listing->expansions;
   const bool is_wrapped = selection_wraps_documents(s);
   if (!p->is_expanding) {
@@ -146,12 +146,13 @@ bool page_write(struct page *p, struct reading *r, const struct exchange *x, siz
 }
 
 const struct place *page_next_after(const struct page *p) {
-  const bool has_more = p->written_n > 0 && p->scan.given > p->scan.selection->offset + p->written_n;
+  const bool has_more =
+      p->written_n > 0 && p->scan.report.given > p->scan.report.selection->offset + p->written_n;
   return has_more ? &p->last : NULL;
 }
 
 void page_write_cursor(const struct exchange *x, const struct page *p, struct bytes *out) {
-  const struct query *query = &p->scan.selection->query;
+  const struct query *query = &p->scan.report.selection->query;
   const struct place *last = page_next_after(p);
   if (query_is_ranked(query))
     ranked_cursor_write(x, p, out);
@@ -162,17 +163,17 @@ void page_write_cursor(const struct exchange *x, const struct page *p, struct by
 }
 
 size_t page_memory_bytes(const struct page *p) {
-  const struct selection *s = p->scan.selection;
+  const struct selection *s = p->scan.report.selection;
   return scan_memory_bytes(&p->scan) + rows_capacity(s, p->rows_n) * row_bytes(s);
 }
 
 /* The kept matches grow by half. Once they are sorted, one step can turn all of them into rows. */
 size_t page_growth_bytes(const struct page *p) {
-  const struct scan *scan = &p->scan;
+  const struct scan_report *report = &p->scan.report;
   const size_t kept_bytes =
-      scan->best.capacity < scan->best.max ? scan->best.capacity / 2 * sizeof(struct ranked) : 0;
-  const size_t rows_n = (size_t)smaller_of(scan->best.capacity, scan->selection->limit);
-  const size_t rows_bytes = (rows_n - smaller_of(rows_n, p->rows_n)) * row_bytes(scan->selection);
+      report->kept_capacity < report->goal.first ? report->kept_capacity / 2 * sizeof(struct ranked) : 0;
+  const size_t rows_n = (size_t)smaller_of(report->kept_capacity, report->selection->limit);
+  const size_t rows_bytes = (rows_n - smaller_of(rows_n, p->rows_n)) * row_bytes(report->selection);
   return kept_bytes > rows_bytes ? kept_bytes : rows_bytes;
 }
 
@@ -189,7 +190,7 @@ void group_page_open(struct group_page *p, struct reading *r, const struct excha
                      struct slice collection, const struct selection *s) {
   scan_open_view(
       &p->scan, r->view, replica_store(x->replica), collection, s,
-      &(struct scan_goal){.first = UINT64_MAX, .is_unordered = true, .is_plain = r->has_plain_plans});
+      &(struct scan_goal){.first = UINT64_MAX, .is_unordered = true, .disabled = r->disabled_plans});
   groups_open(&p->groups, s->grouping, x->api->secret);
   if (s->limit < UINT64_MAX - s->offset) {
     const struct measures *measures = x->view->measures;
@@ -200,7 +201,7 @@ void group_page_open(struct group_page *p, struct reading *r, const struct excha
 }
 
 bool group_page_find(struct group_page *p, struct reading *r, size_t *budget) {
-  const struct selection *s = p->scan.selection;
+  const struct selection *s = p->scan.report.selection;
   if (p->is_computed) return true;
   if (!search_check_scan(&p->scan, &r->error)) r->has_failed = true;
   if (r->has_failed || !group_walk_step(p->walk, budget)) return false;
@@ -231,7 +232,7 @@ void group_append_json(const struct groups *groups, const struct group *group, s
     }
     if (column->kind == COLUMN_GROUP && value.at == NULL) continue;
     if (i > 0 && column[-1].kind != column->kind)
-      field_open_nested(out, column_kind_names[column->kind], "{");
+      field_open_nested(out, column_types[column->kind].name, "{");
     if (out->data[out->n - 1] != '{') bytes_append_string(out, ",");
     name_quote(slice_of_bytes(&column->name), out);
     bytes_append_string(out, ":");

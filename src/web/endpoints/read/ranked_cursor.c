@@ -29,7 +29,7 @@ bool ranked_cursor_read(const struct exchange *x, struct list_parameters *listin
 }
 
 static uint64_t fingerprint_of(const struct page *p) {
-  return p->listing->search_hash ^ search_declaration_hash(search_pin_declaration(p->scan.search.pin));
+  return p->listing->search_hash ^ search_declaration_hash(search_pin_declaration(p->scan.report.search_pin));
 }
 
 bool ranked_cursor_fits(const struct page *p, struct error *error) {
@@ -42,7 +42,7 @@ bool ranked_cursor_fits(const struct page *p, struct error *error) {
 void ranked_cursor_write(const struct exchange *x, const struct page *p, struct bytes *out) {
   const struct place *last = page_next_after(p);
   const struct search_cursor cursor = {.fingerprint = fingerprint_of(p),
-                                       .statistics = *ranking_statistics_of(p->scan.search.ranking),
+                                       .statistics = *ranking_statistics_of(p->scan.report.ranking),
                                        .score = last->score,
                                        .id = last->id};
   search_cursor_write(&cursor, x->api->cursor_keys[0], out);

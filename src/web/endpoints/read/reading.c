@@ -8,12 +8,15 @@
 
 void reading_open(struct reading *r, const struct exchange *x) {
   r->view = store_view_take_documents(replica_store(x->replica));
+  r->disabled_plans = x->api->disabled_plans;
   job_borrow_view(x, r->view);
 }
 
 void reading_free_view(struct reading *r, struct replica *replica) {
   if (r->view != NULL) job_free_store_view(replica, r->view);
   r->view = NULL;
+  advisor_free(r->advisor);
+  r->advisor = NULL;
 }
 
 void reading_close(struct reading *r, struct replica *replica) {
@@ -38,6 +41,10 @@ bool reading_require_space(struct reading *r) {
              "The response would be larger than %d MiB. Ask for fewer documents or expansions in one "
              "request, or choose fields.",
              READING_BYTES_MAX / 1024 / 1024);
+}
+
+size_t reading_memory_bytes(const struct reading *r) {
+  return r->text.capacity + advisor_memory_bytes(r->advisor);
 }
 
 size_t reading_growth_bytes(const struct reading *r) {

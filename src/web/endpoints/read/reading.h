@@ -6,7 +6,7 @@
 #include <sodium.h>
 
 #include "api/exchange.h"
-#include "store/view.h"
+#include "query/advice.h"
 
 enum { READING_BYTES_MAX = 16 * 1024 * 1024, READING_LOOKUPS_MAX = 100000, READING_ETAG_DIGITS = 32 };
 
@@ -15,7 +15,9 @@ struct reading {
   struct bytes text;       /* the response's body; owned */
   size_t sent_bytes;       /* how much of `text` has been sent in chunks */
   size_t lookups;          /* number of ids that expansions have looked up */
-  bool has_plain_plans;    /* see scan_goal.is_plain */
+  unsigned disabled_plans; /* see scan_goal.disabled */
+  struct advisor *advisor; /* of index_advice_make(); owned, or NULL */
+  struct advice advice;    /* its result */
   bool has_failed;         /* `error` says why; only reading_close() may follow */
   struct error error;
   bool has_digest; /* `digest` is under way */
@@ -35,6 +37,7 @@ void reading_close(struct reading *, struct replica *);
 __attribute__((format(printf, 2, 3))) bool reading_fail(struct reading *, const char *detail, ...);
 /* Returns true if the text is within its limit, and otherwise ends the reading. */
 bool reading_require_space(struct reading *);
+size_t reading_memory_bytes(const struct reading *);
 /* Returns what the text may need next: it doubles when it is full, and is copied into the response. */
 size_t reading_growth_bytes(const struct reading *);
 

@@ -104,10 +104,10 @@ static void end_list(struct read_result *result, struct reading *r, uint64_t cou
   if (!has_more) bytes_append_string(&r->text, "null");
 }
 
-static bool write_plan(struct reading *r, const struct exchange *x, const struct scan *scan, size_t returned,
-                       size_t *budget) {
+static bool write_plan(struct reading *r, const struct exchange *x, const struct scan_report *scan,
+                       size_t returned, size_t *budget) {
   bytes_append_string(&r->text, "{\"status\":200,\"etag\":null,\"plan\":");
-  budget_spend(budget, explain_write_plan(x, scan, returned, &r->text));
+  budget_spend(budget, explain_write_plan(x, scan, &r->advice, returned, &r->text));
   return true;
 }
 
@@ -118,7 +118,7 @@ static void append_next_cursor(const struct exchange *x, const struct page *page
   page_write_cursor(x, page, &cursor);
   if (cursor.n > CURSOR_BYTES_MAX) {
     cursor.n = 0;
-    selection_write_short_cursor(page->scan.selection, page_next_after(page), &cursor);
+    selection_write_short_cursor(page->scan.report.selection, page_next_after(page), &cursor);
   }
   json_append_string(out, slice_of_bytes(&cursor));
   bytes_close(&cursor);
@@ -151,15 +151,15 @@ static bool write_page(struct read_result *result, struct reading *r, const stru
   const struct list_parameters *listing = result->read->listing;
   struct page *page = &result->page;
   if (!page_find(page, r, budget) || !guard_rows(result, r, budget)) return false;
-  if (!explain_prepare(x, &page->scan, listing->explains, budget)) return false;
+  if (!explain_prepare(x, r, &page->scan, listing->explains, budget)) return false;
   if (result->read->only_counts) page->rows_n = 0;
-  if (listing->explains) return write_plan(r, x, &page->scan, page->rows_n, budget);
+  if (listing->explains) return write_plan(r, x, &page->scan.report, page->rows_n, budget);
   begin_list(result, r);
   if (!page_write(page, r, x, budget)) return false;
   const struct place *last = page_next_after(page);
-  end_list(result, r, page->scan.total, last != NULL);
+  end_list(result, r, page->scan.report.total, last != NULL);
   if (last != NULL) append_next_cursor(x, page, &r->text);
-  explain_save_log_advice(x, &page->scan);
+  explain_save_log_advice(x, &page->scan.report);
   return true;
 }
 
@@ -167,10 +167,10 @@ static bool write_groups(struct read_result *result, struct reading *r, const st
                          size_t *budget) {
   struct group_page *page = &result->groups;
   if (!group_page_find(page, r, budget)) return false;
-  if (!explain_prepare(x, &page->scan, result->read->listing->explains, budget)) return false;
+  if (!explain_prepare(x, r, &page->scan, result->read->listing->explains, budget)) return false;
   if (result->read->only_counts) page->first = page->end = 0;
   if (result->read->listing->explains)
-    return write_plan(r, x, &page->scan, (size_t)(page->end - page->first), budget);
+    return write_plan(r, x, &page->scan.report, (size_t)(page->end - page->first), budget);
   begin_list(result, r);
   while (page->taken < page->end && r->text.n - result->text_from < PAGE_BYTES_MAX) {
     if (*budget == 0) return false;
@@ -187,7 +187,7 @@ static bool write_groups(struct read_result *result, struct reading *r, const st
   const bool has_more = !result->read->only_counts && page->taken < page->groups.n;
   end_list(result, r, page->groups.n, has_more);
   if (has_more) bytes_append_u64(&r->text, page->taken);
-  explain_save_log_advice(x, &page->scan);
+  explain_save_log_advice(x, &page->scan.report);
   return true;
 }
 
@@ -231,7 +231,7 @@ struct read_result *read_result_new(const struct named_read *read, struct readin
     result->document.record = store_view_get(r->view, replica_store(x->replica), read->collection, read->id);
   } else if (read->listing->selection.grouping == NULL) {
     result->kind = RESULT_PAGE;
-    if (read->only_counts && !r->has_plain_plans)
+    if (read->only_counts && !(r->disabled_plans & NO_ESTIMATES))
       page_open_count(&result->page, r, x, read->collection, read->listing);
     else
       page_open(&result->page, r, x, read->collection, read->listing);
@@ -241,10 +241,8 @@ struct read_result *read_result_new(const struct named_read *read, struct readin
     group_page_open(&result->groups, r, x, read->collection, &read->listing->selection);
     scan = &result->groups.scan;
   }
-  if (scan != NULL && !r->has_failed) {
-    budget_spend(budget, scan->units + read_result_memory_bytes(result) / CLEARED_PER_UNIT);
-    scan->units = 0;
-  }
+  if (scan != NULL && !r->has_failed)
+    budget_spend(budget, scan_take_opening_units(scan) + read_result_memory_bytes(result) / CLEARED_PER_UNIT);
   return result;
 }
 
@@ -267,9 +265,9 @@ bool read_result_step(struct read_result *result, struct reading *r, const struc
   return reading_require_space(r);
 }
 
-struct scan *read_result_scan(struct read_result *result) {
+const struct scan_report *read_result_scan(const struct read_result *result) {
   if (result->kind == RESULT_DOCUMENT) return NULL;
-  return result->kind == RESULT_PAGE ? &result->page.scan : &result->groups.scan;
+  return result->kind == RESULT_PAGE ? &result->page.scan.report : &result->groups.scan.report;
 }
 
 bool read_result_failed_guard(const struct read_result *result) {

@@ -56,7 +56,7 @@ enum api_action search_end_pause(struct exchange *x, struct job *job, struct rep
 }
 
 bool search_check_scan(const struct scan *scan, struct error *error) {
-  return scan->search.pin == NULL || !search_pin_is_lost(scan->search.pin) ||
+  return scan->report.search_pin == NULL || !search_pin_is_lost(scan->report.search_pin) ||
          error_set(error, PROBLEM_NOT_READY,
                    "This node has discarded the search index while this search waited for it: memory ran "
                    "out, or the collection or its search was replaced. Try again.");

@@ -168,7 +168,7 @@ void checks_append_result(const struct checks *k, size_t number, struct bytes *o
 
 size_t checks_memory_bytes(const struct checks *k) {
   if (k == NULL) return 0;
-  return sizeof *k + k->capacity * sizeof *k->all + k->reads_bytes + k->reading.text.capacity +
+  return sizeof *k + k->capacity * sizeof *k->all + k->reads_bytes + reading_memory_bytes(&k->reading) +
          footprint_memory_bytes(&k->footprint) +
          (k->result != NULL ? read_result_memory_bytes(k->result) : 0);
 }
@@ -248,15 +248,16 @@ static void begin_attempt(struct checks *k, const struct exchange *x, size_t *bu
   budget_spend(budget, k->n * CHECK_UNITS);
 }
 
-static bool is_too_costly(const struct checks *k, const struct scan *scan) {
+static bool is_too_costly(const struct checks *k, const struct scan_report *scan) {
   return scan != NULL &&
          k->examined + scan_work_in_documents(scan) + scan->counted_runs > CHECKS_EXAMINED_MAX;
 }
 
-static enum checks_verdict reject_as_too_costly(const struct exchange *x, struct scan *scan, size_t *budget,
+static enum checks_verdict reject_as_too_costly(const struct exchange *x, struct reading *r,
+                                                const struct scan_report *scan, size_t *budget,
                                                 struct error *error) {
-  if (!index_advice_make(x, scan, budget)) return CHECKS_EVALUATING;
-  const struct advice advice = index_advice_of(x, scan);
+  if (!index_advice_make(x, r, scan, budget)) return CHECKS_EVALUATING;
+  const struct advice advice = r->advice;
   const bool has_advice = advice.name[0] != '\0';
   error_set(
       error, PROBLEM_CHECK_TOO_COSTLY,
@@ -269,10 +270,10 @@ static enum checks_verdict reject_as_too_costly(const struct exchange *x, struct
 }
 
 /* A plan that rests on estimates may be unlucky. So the checks get a second chance in the same view. */
-static enum checks_verdict start_again_with_plain_plans(struct checks *k) {
+static enum checks_verdict start_again_with_only_ranges(struct checks *k) {
   read_result_free(k->result);
   k->result = NULL;
-  k->reading.has_plain_plans = true;
+  k->reading.disabled_plans |= ONLY_RANGES;
   k->passed_n = 0;
   k->examined = 0;
   return CHECKS_EVALUATING;
@@ -287,7 +288,7 @@ static enum checks_verdict evaluate_read(struct checks *k, const struct check *c
     r->etag[0] = '\0';
     k->result = read_result_new(&check->read, r, x, budget);
   }
-  struct scan *scan = read_result_scan(k->result);
+  const struct scan_report *scan = read_result_scan(k->result);
   const bool is_done = !r->has_failed && !is_too_costly(k, scan) && read_result_step(k->result, r, x, budget);
   if (r->has_failed) {
     /* The read has passed its guard, so a field has changed that the etag does not cover. */
@@ -296,8 +297,8 @@ static enum checks_verdict evaluate_read(struct checks *k, const struct check *c
     return CHECKS_REJECTED;
   }
   if (is_too_costly(k, scan)) {
-    if (!r->has_plain_plans) return start_again_with_plain_plans(k);
-    return k->lacks_index ? CHECKS_LACK_INDEX : reject_as_too_costly(x, scan, budget, error);
+    if ((r->disabled_plans & ONLY_RANGES) != ONLY_RANGES) return start_again_with_only_ranges(k);
+    return k->lacks_index ? CHECKS_LACK_INDEX : reject_as_too_costly(x, r, scan, budget, error);
   }
   if (!is_done) return CHECKS_EVALUATING;
 

@@ -165,9 +165,9 @@ static void close_scan(struct replica *replica, struct change *c) {
 
 /* Closes the scan, so that an unsorted one can continue on a new view. */
 static void suspend_scan(struct replica *replica, struct change *c) {
-  if (c->is_scanning && c->scan.given > 0 && c->selection->query.keys_n == 0) {
+  if (c->is_scanning && c->scan.report.given > 0 && c->selection->query.keys_n == 0) {
     c->after.n = 0;
-    bytes_append_slice(&c->after, c->scan.place.id);
+    bytes_append_slice(&c->after, c->scan.report.place.id);
   }
   close_scan(replica, c);
 }
@@ -484,7 +484,7 @@ static uint64_t matches_wanted(const struct exchange *x, const struct change *c)
   const uint64_t max = c->selection->query.keys_n > 0 ? SELECTION_SORTED_MAX : PLAN_PASS_MAX;
   uint64_t n = c->limit - c->progress->changed_n - c->writer.n;
   if (skips_pending_writes(c)) n += claim_permits_in_use(x->api, slice_of_bytes(&c->collection));
-  if (c->is_scanning && n < 2 * c->scan.given) n = 2 * c->scan.given;
+  if (c->is_scanning && n < 2 * c->scan.report.given) n = 2 * c->scan.report.given;
   return n < max ? n : max;
 }
 
@@ -517,23 +517,22 @@ static enum api_action find_candidate(struct exchange *x, struct change *c, size
   case SCAN_MORE:
     break;
   case SCAN_MATCH:
-    if (c->scan.given == 1 && c->scan.total > SELECTION_SORTED_MAX)
+    if (c->scan.report.given == 1 && c->scan.report.total > SELECTION_SORTED_MAX)
       return respond_problem(&x->response, PROBLEM_INVALID_PARAMETER,
                              "Nothing was changed: %" PRIu64
                              " documents match, and a sorted change can have at "
                              "most %d. Leave out sort, or use a lower limit.",
-                             c->scan.total, SELECTION_SORTED_MAX);
+                             c->scan.report.total, SELECTION_SORTED_MAX);
     writer_add(&c->writer, &(struct write){.kind = is_delete(c) ? WRITE_DELETE : WRITE_PATCH,
                                            .collection = slice_of_bytes(&c->collection),
-                                           .id = store_record_id(c->scan.record),
+                                           .id = store_record_id(c->scan.report.record),
                                            .text = slice_of_bytes(&c->patch),
                                            .lasts_ms = c->lasts_ms});
-    c->view_bytes += c->scan.record->body_bytes;
-    update_candidate(x, c, c->scan.record->revision, budget);
+    c->view_bytes += c->scan.report.record->body_bytes;
+    update_candidate(x, c, c->scan.report.record->revision, budget);
     break;
   case SCAN_END:
-    if (!shape_end_scan(x, &c->scan, budget)) break;
-    if (c->scan.given < c->scan.first)
+    if (c->scan.report.given < c->scan.report.goal.first)
       c->is_exhausted = true;
     else if (is_sorted)
       scan_want_more(&c->scan, matches_wanted(x, c));

@@ -123,29 +123,62 @@ static size_t list_with_logged_advice(const char *query, const char *index) {
   return c.slices;
 }
 
+/* Returns true if there was advice to complete. */
+static bool complete_advice(void) {
+  const bool had_work = api_has_background_work(c.api);
+  while (api_has_background_work(c.api)) api_step_background(c.api, c.replica, 1000);
+  return had_work;
+}
+
+ADVICE_TEST(an_ordinary_list_does_not_wait_for_its_advice) {
+  c.budget = NODE_TURN_UNITS / 4;
+  c.keeps_background = true;
+  ask(&c, "GET", ITEMS "?limit=10&to:eq=7", NULL, NULL);
+  const size_t slices = c.slices;
+  assert_true(complete_advice());
+  assert_in_range(slices, 1, 2 * list_with_logged_advice("to:eq=7", "to"));
+}
+
+static void let_a_second_pass(struct client *client) {
+  client->view.now_ms += 1000;
+}
+
+ADVICE_TEST(a_list_that_is_slow_enough_for_the_log_waits) {
+  c.between = let_a_second_pass;
+  list_with_logged_advice("to:eq=7", "to");
+}
+
+ADVICE_TEST(the_collection_may_be_deleted_while_it_is_sampled) {
+  c.keeps_background = true;
+  ask(&c, "GET", ITEMS "?to:eq=7", NULL, NULL);
+  api_step_background(c.api, c.replica, 10000);
+  ask(&c, "DELETE", ITEMS, NULL, NULL);
+  assert_int_equal(c.status / 100, 2);
+  assert_true(complete_advice());
+}
+
 ADVICE_TEST(a_shape_keeps_its_advice_until_other_values_cause_its_work) {
   static const char wide[] = "day:gte=10&sort=-sold&count=false",
                     narrow[] = "day:gte=598&sort=-sold&count=false";
   c.budget = NODE_TURN_UNITS / 4;
-  const size_t first = list_with_logged_advice(wide, "sold"), usual = list_with_logged_advice(wide, "sold");
-  assert_true(first > usual + 10);
+  ask(&c, "GET", ITEMS "?limit=10&day:gte=9&sort=-sold&count=false", NULL, NULL);
+  list_with_logged_advice(wide, "sold");
+  c.keeps_background = true;
   size_t renewals = 0;
-  for (int i = 0; i < 100; i++) renewals += list_with_logged_advice(narrow, NULL) > usual + 10;
+  for (int i = 0; i < 100; i++, renewals += complete_advice()) list_with_logged_advice(narrow, NULL);
   assert_int_equal(renewals, 1);
   list_with_logged_advice(narrow, "day");
 }
 
 ADVICE_TEST(ever_new_shapes_get_a_small_share_of_the_work) {
   size_t advised = 0;
+  c.keeps_background = true;
   c.budget = NODE_TURN_UNITS / 4;
   for (int i = 0; i < 100; i++) {
     char target[128];
     snprintf(target, sizeof target, ITEMS "?field%d:eq=1", i);
-    ask_begin(&c, "GET", target, NULL, (struct slice){0});
-    while (ask_on(&c)) continue;
-    const struct slice line = api_call_explain_cost(&c.call);
-    advised += memmem(line.at, line.n, "would help", strlen("would help")) != NULL;
-    ask_end(&c);
+    ask(&c, "GET", target, NULL, NULL);
+    advised += complete_advice();
   }
   assert_in_range(advised, 10, 40);
 }
@@ -159,5 +192,6 @@ ADVICE_TEST(a_request_may_end_at_any_step_of_its_advice) {
     for (size_t i = 0; i < steps && is_cut; i++) is_cut = ask_on(&c);
     ask_end(&c);
   }
+  ask(&c, "GET", ITEMS "?limit=10&to:eq=7", NULL, NULL);
   list_with_logged_advice("to:eq=7", "to"); /* no advisor is left at work */
 }

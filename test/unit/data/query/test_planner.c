@@ -560,6 +560,7 @@ TEST(explain_names_the_index_that_would_help) {
   struct pair *p = open_orders(1400);
   struct client *c = &p->indexed;
   assert_advice(c, "sort=-created&status:eq=open", "status,created");
+  ask(c, "GET", ORDERS "?sort=-created&status:eq=open&limit=5", NULL, NULL); /* its shape gets advice */
   ask_begin(c, "GET", ORDERS "?sort=-created&status:eq=open&limit=5", NULL, (struct slice){0});
   while (ask_on(c)) continue;
   struct bytes cost = {0};

@@ -139,7 +139,7 @@ static void draw_question(struct random *r, struct question *q) {
     q->selection.grouping = &q->grouping;
     q->selection.limit = UINT64_MAX;
     q->goal = (struct scan_goal){.first = UINT64_MAX, .is_unordered = true};
-    bytes_printf(&q->text, " group=%s %s", lists[COLUMN_GROUP].at, column_kind_names[total]);
+    bytes_printf(&q->text, " group=%s %s", lists[COLUMN_GROUP].at, column_types[total].name);
   } else {
     const char *order = random_below(r, 4) > 0 ? orders[random_below(r, 6)] : "";
     assert_true(order[0] == '\0' || query_set_order(query, slice_of(order), &fault));
@@ -172,13 +172,14 @@ static double ask(const struct store *store, struct question *q, struct advice *
   }
   while (walk == NULL && scan_next(&scan, &budget) != SCAN_END) continue;
   const size_t units = SIZE_MAX - budget;
-  q->documents = scan_work_in_documents(&scan);
-  q->last = scan.place;
+  q->documents = scan_work_in_documents(&scan.report);
+  q->last = scan.report.place;
   if (advice != NULL) *advice = (struct advice){0};
-  if (advice != NULL && scan_may_need_index(&scan)) {
-    scan.advisor = advisor_new(&scan, store, &options);
-    assert_true(advisor_step(scan.advisor, &budget));
-    *advice = advisor_result(scan.advisor, store);
+  if (advice != NULL && scan_may_need_index(&scan.report)) {
+    struct advisor *advisor = advisor_new(&scan.report, store, &options);
+    assert_true(advisor_step(advisor, store, &budget));
+    *advice = advisor_result(advisor, store);
+    advisor_free(advisor);
   }
   if (walk != NULL) {
     group_walk_free(walk);
@@ -243,9 +244,9 @@ TEST(following_the_advice_ends_soon_and_pays) {
 }
 
 /* Groups are measured in units, since the numbers that they pass cost far less than the keys of a list. */
-static double measure(const struct store *store, struct question *q, bool is_plain) {
+static double measure(const struct store *store, struct question *q, bool has_only_ranges) {
   enum { REQUEST_DOCUMENTS = 64 };
-  q->goal.is_plain = is_plain;
+  q->goal.disabled = has_only_ranges ? ONLY_RANGES : 0;
   const double units = ask(store, q, NULL);
   return q->selection.grouping != NULL ? units : (double)(REQUEST_DOCUMENTS + q->documents);
 }

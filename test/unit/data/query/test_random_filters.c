@@ -11,6 +11,7 @@
 #include "base/random.h"
 #include "churn.h"
 #include "http/response.h"
+#include "switches.h"
 #include "unit.h"
 
 #define PICK(from) (from)[below(w, sizeof(from) / sizeof *(from))]
@@ -289,6 +290,7 @@ static void write_document(struct world *w) {
 /* ---- Comparing ---- */
 
 static void ask_both(struct world *w, const char *target) {
+  assert_same_under_switches(&w->readers[INDEXED], "GET", target, NULL, NULL);
   for (size_t i = 0; i < NODES; i++) {
     struct client *c = &w->readers[i];
     c->budget = one_in(w, 3) ? 0 : one_in(w, 3) ? 1 : 1 + below(w, 300);
@@ -357,6 +359,7 @@ static void run_seed(uint64_t seed) {
   for (size_t i = 0; i < NODES; i++) {
     struct client *c = &w->readers[i];
     client_open(c, LEADER, API_REDIRECT);
+    api_disable_plans(c->api, NO_ADVICE);
     w->writers[i] = *c;
     w->writers[i].parser = http_parser_new(CLIENT_DOCUMENT_BYTES_MAX, API_STREAMED_TYPES);
   }

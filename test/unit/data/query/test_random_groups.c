@@ -10,6 +10,7 @@
 #include "base/protocol.h"
 #include "base/random.h"
 #include "churn.h"
+#include "switches.h"
 #include "unit.h"
 
 #define PICK(w, from) (from)[below(w, sizeof(from) / sizeof *(from))]
@@ -295,6 +296,10 @@ static void compare_read(struct world *w, size_t kind, bool has_limit) {
   if (has_limit) bytes_printf(&fields, ",'limit':%zu", 1 + below(w, below(w, 2) ? 5 : 60));
   if (below(w, 5) == 0) bytes_printf(&fields, ",'offset':%zu", below(w, 9));
 
+  struct bytes body = {0};
+  bytes_printf(&body, "{'reads':[{'path':'items',%s}]}", bytes_text(&fields));
+  assert_same_under_switches(c, "POST", "/v1/reads", JSON, as_json(&body));
+  bytes_close(&body);
   char *expected = strdup(read_groups(c, "plain", bytes_text(&fields), ""));
   c->budget = PICK(w, budgets);
   const bool churns = below(w, 3) == 0;

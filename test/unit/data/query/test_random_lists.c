@@ -12,6 +12,7 @@
 #include "base/protocol.h"
 #include "base/random.h"
 #include "churn.h"
+#include "switches.h"
 #include "unit.h"
 
 #define LINES "Accept: application/x-ndjson\r\n"
@@ -461,6 +462,7 @@ static void assert_same_documents(struct world *w, const char *target) {
 
 /* A list shows the moment of its first slice, so the writes after that slice must not show. */
 static void compare_answers(struct world *w, const char *target, const char *headers, size_t writes) {
+  assert_same_under_switches(&w->readers[INDEXED], "GET", target, headers, NULL);
   const size_t budget = one_in(w, 2) ? 1 + below(w, 600) : 0;
   for (size_t i = 0; i < NODES; i++) {
     struct client *c = &w->readers[i];
@@ -586,6 +588,7 @@ static void compare_etags(struct world *w) {
   bytes_printf(
       &body, ",{\"path\":\"items\",\"limit\":5,\"sort\":\"-a\",\"collation\":\"caseless\",\"offset\":%zu}]}",
       below(w, w->ids_n));
+  assert_same_under_switches(&w->readers[INDEXED], "POST", "/v1/reads", JSON, text_of(&body));
   for (size_t i = 0; i < NODES; i++) ask(&w->readers[i], "POST", "/v1/reads", JSON, text_of(&body));
   assert_same_documents(w, text_of(&body));
   assert_non_null(strstr(w->readers[INDEXED].body, "\"etag\""));
@@ -718,6 +721,7 @@ static void compare_counts(struct world *w) {
   struct bytes body = {0};
   bytes_printf(&body, "{\"reads\":[{\"path\":\"items\",\"limit\":0,\"filter\":{%s,\"b\":{\"%s\":%s}}}]}",
                PICK(w, choices), one_in(w, 2) ? "ne" : "gte", pick_number(w));
+  assert_same_under_switches(&w->readers[INDEXED], "POST", "/v1/reads", JSON, text_of(&body));
   for (size_t i = 0; i < NODES; i++) ask(&w->readers[i], "POST", "/v1/reads", JSON, text_of(&body));
   assert_same_documents(w, text_of(&body));
   bytes_close(&body);
@@ -781,6 +785,7 @@ static struct world *open_world(uint64_t seed) {
   w->variety = PICK(w, varieties);
   for (size_t i = 0; i < NODES; i++) {
     client_open(&w->readers[i], LEADER, API_REDIRECT);
+    api_disable_plans(w->readers[i].api, NO_ADVICE);
     replica_raise_protocol_version(w->readers[i].replica, PROTOCOL_CASELESS_ORDER);
     w->writers[i] = (struct client){.api = w->readers[i].api,
                                     .replica = w->readers[i].replica,

@@ -14,6 +14,7 @@
 #include "base/random.h"
 #include "churn.h"
 #include "store/search.h"
+#include "switches.h"
 
 #define DECLARATION "{\"fields\":{\"title\":3,\"notes\":1},\"language\":\"english\"}"
 #define PICK(w, from) (from)[below(w, sizeof(from) / sizeof *(from))]
@@ -199,6 +200,7 @@ static void assert_same_answers(struct world *w, const char *request) {
 
 /* The writes come after both nodes have taken their views, and the search index follows them. */
 static void compare_answers(struct world *w, const char *target, const char *headers) {
+  assert_same_under_switches(&w->readers[INDEXED], "GET", target, headers, NULL);
   w->readers[PLAIN].budget = w->readers[INDEXED].budget = one_in(w, 2) ? 1 + below(w, 2000) : 0;
   for (size_t i = 0; i < NODES; i++) {
     ask_begin(&w->readers[i], "GET", target, headers, (struct slice){0});
@@ -275,6 +277,7 @@ static void compare_etags(struct world *w) {
            "{\"path\":\"items\",\"match\":\"%s\",\"limit\":0,\"filter\":{\"owner\":%zu}},"
            "{\"path\":\"items\",\"match\":\"%s\",\"limit\":0,\"filter\":{\"n\":{\"gt\":%zu}}}]}",
            word, word, below(w, 150), word, below(w, 1000));
+  assert_same_under_switches(&w->readers[INDEXED], "POST", "/v1/reads", JSON, body);
   for (size_t i = 0; i < NODES; i++) ask(&w->readers[i], "POST", "/v1/reads", JSON, body);
   assert_same_answers(w, body);
   assert_non_null(strstr(w->readers[INDEXED].body, "\"etag\""));
@@ -317,6 +320,7 @@ static void compare_search(struct world *w) {
 static void open_world(struct world *w) {
   for (size_t i = 0; i < NODES; i++) {
     client_open(&w->readers[i], LEADER, API_REDIRECT);
+    api_disable_plans(w->readers[i].api, NO_ADVICE);
     replica_raise_protocol_version(w->readers[i].replica, PROTOCOL_SEARCH);
   }
   change_indexes(w, COMMAND_DECLARE_INDEX);

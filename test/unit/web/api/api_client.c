@@ -214,6 +214,7 @@ void ask_end(struct client *c) {
     c->parser = http_parser_new(CLIENT_DOCUMENT_BYTES_MAX, API_STREAMED_TYPES);
   }
   api_call_close(&c->call);
+  if (!c->keeps_background) api_step_background(c->api, c->replica, SIZE_MAX);
   read_answer(c);
 }
 

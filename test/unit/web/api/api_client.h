@@ -41,6 +41,7 @@ struct client {
   size_t budget;                     /* of each slice of a work; 0: a mebibyte */
   size_t piece_bytes;                /* a streamed body comes in pieces of so many; 0: as a whole */
   void (*between)(struct client *);  /* called before each slice of a work; NULL: nothing is */
+  bool keeps_background; /* the test calls api_step_background() itself */
   struct bytes sent;                 /* the last request's bytes */
   size_t taken;                      /* so many of them the parser has */
   struct http_request request;       /* the last one parsed */
