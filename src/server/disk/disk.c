@@ -310,7 +310,7 @@ static int install(struct disk *disk, const struct batch_step *step, struct disk
   bytes_close(&bytes);
   if (error != 0) return error;
   disk->removable = disk->snapshot = snapshot->index;
-  history_add_base(disk, snapshot->index);
+  history_add_base(disk, snapshot->index, step->keep_log);
   disk->trailing = step->own_image ? disk->options.trailing_bytes / disk->log->options.segment_bytes : 0;
   return 0;
 }

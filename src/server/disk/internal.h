@@ -397,6 +397,7 @@ struct history_base {
   uint64_t time_ms;       /* of a note that includes it, since 1970; 0: none yet */
   uint64_t age_ms;        /* for how long the node has run since */
   struct bulk_range bulk; /* among the entries up to the next base */
+  bool follows_log;       /* the log has led to it without a gap; a start cannot know that */
 };
 
 struct history_file {
@@ -442,8 +443,8 @@ void history_warn(struct disk *, const struct disk_fault *);
 struct bulk_range bulk_range_after(struct bulk_range, uint64_t index);
 /* The log has these drops or bulk changes. */
 void history_add_bulk(struct disk *, struct bulk_range);
-/* The node has a new snapshot. */
-void history_add_base(struct disk *, uint64_t index);
+/* The node has a new snapshot. `follows_log` is false if it has replaced the log. */
+void history_add_base(struct disk *, uint64_t index, bool follows_log);
 /* These two move a file that the node no longer needs to the history; false: it was not wanted, or could not
  * be moved. The caller removes the old name afterwards. All garbage must be deleted before, since it may have
  * the new name. */

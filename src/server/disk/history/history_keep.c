@@ -4,6 +4,9 @@
  * snapshot is the newest base. The history shrinks by discarding its oldest base, together with the segments
  * and notes that only this base needed. Their files become garbage, which disk.c deletes in steps.
  *
+ * A node with little memory writes snapshots often, and they would push the log out of a bounded history. So
+ * most snapshots stop being a base when the next one comes (is_worth_keeping()).
+ *
  * The node never depends on the history. So only the notes are synced, a start reads only headers and notes,
  * and an error costs a file and a line in the log.
  *
@@ -242,18 +245,50 @@ bool disk_maintain_history(struct disk *disk, const struct disk_sample *sample,
 
 /* ---- Adding files ---- */
 
-void history_add_base(struct disk *disk, uint64_t index) {
+/* Returns the bytes of the segments from `first` to before `end`, or UINT64_MAX if one of them is lost. */
+static uint64_t bytes_of_segments(const struct disk *disk, uint64_t first, uint64_t end) {
+  uint64_t bytes = 0, next = first;
+  for (size_t i = 0; i < disk->history.segments.n && next < end; i++) {
+    const struct history_file *kept = queue_at(&disk->history.segments, i);
+    if (kept->number == next) next++, bytes += kept->bytes;
+  }
+  for (size_t i = 0; i < disk->log->segments_n && next < end; i++)
+    if (disk->log->segments[i].number == next) next++, bytes += disk->log->options.segment_bytes;
+  return next == end ? bytes : UINT64_MAX;
+}
+
+/* Tells whether the newest base stays when the snapshot of that index replaces it. It must if no replay leads
+ * to it. Otherwise it only lets the history discard what came before. */
+static bool is_worth_keeping(const struct disk *disk, uint64_t index) {
+  const struct history_keeper *h = &disk->history;
+  const struct history_base *base = base_at(h, h->bases.n - 1);
+  if (h->bases.n == 1 || !base->follows_log) return true;
+  const struct history_base *before = base_at(h, h->bases.n - 2);
+  const uint64_t log_bytes = bytes_of_segments(disk, first_segment(disk, before), first_segment(disk, base));
+  /* Segments are deleted whole, so a second base in one segment would never let the history shrink. */
+  if (log_bytes == 0) return false;
+  if (before->index > 0 && before->bytes == 0) return true; /* its file has not reached the history */
+  if (before->age_ms >= base->age_ms + disk->options.history_ms / 4) return true;
+  /* If the bound is about to take the only other base, nothing would be left. */
+  const uint64_t coming_bytes = log_needless(disk->log, index) * disk->log->options.segment_bytes;
+  if (h->bases.n == 2 && before->bulk.first == 0 && h->bytes_max > 0 &&
+      h->bytes + coming_bytes > h->bytes_max)
+    return true;
+  char name[FILES_NAME_BYTES_MAX];
+  snapshot_name(base->index, name);
+  return log_bytes / 2 >= io_size_of(disk->files, name);
+}
+
+void history_add_base(struct disk *disk, uint64_t index, bool follows_log) {
   struct history_keeper *h = &disk->history;
   const size_t n = h->bases.n;
   if (n == 0 || base_at(h, n - 1)->index >= index) return;
   /* The log has gone on while the snapshot was written, so the bases share the marks anew. */
   const struct bulk_range bulk = base_at(h, n - 1)->bulk;
   base_at(h, n - 1)->bulk = (struct bulk_range){0};
-  /* Segments are deleted whole, so a second base in one segment would never let the history shrink. */
-  if (n > 1 && first_segment(disk, base_at(h, n - 1)) == first_segment(disk, base_at(h, n - 2)))
-    queue_pop_last(&h->bases);
-  *(struct history_base *)queue_push(&h->bases) =
-      (struct history_base){.index = index, .time_ms = h->last.index >= index ? h->last.time_ms : 0};
+  if (!is_worth_keeping(disk, index)) queue_pop_last(&h->bases);
+  *(struct history_base *)queue_push(&h->bases) = (struct history_base){
+      .index = index, .time_ms = h->last.index >= index ? h->last.time_ms : 0, .follows_log = follows_log};
   mark_bases(h, bulk);
 }
 

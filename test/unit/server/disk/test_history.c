@@ -11,8 +11,9 @@
 
 enum {
   SEGMENT_BYTES = 8192,
-  ENTRY_BYTES = 3000, /* two in a segment */
-  ROUND = 6,          /* entries between two snapshots */
+  ENTRY_BYTES = 3000,                    /* two in a segment */
+  ROUND = 6,                             /* entries between two snapshots */
+  LARGE_IMAGE_BYTES = 4 * SEGMENT_BYTES, /* three rounds write twice as much log */
   INDEX_MAX = 400,
   HOUR_MS = 3600 * 1000,
 };
@@ -27,6 +28,7 @@ static struct scene {
   struct disk_commit commit;
   struct history_measures measures;
   uint64_t sequence, term, last, now_ms, wall_ms;
+  size_t image_bytes;
   struct bulk_range bulk;    /* of the next batch */
   uint64_t terms[INDEX_MAX]; /* of the entries as last written */
 } s;
@@ -66,6 +68,7 @@ static int begin(void **state) {
                                  .trailing_bytes = SEGMENT_BYTES,
                                  .history_ms = HOUR_MS},
                      .commit.id = 1,
+                     .image_bytes = ENTRY_BYTES,
                      .now_ms = 1,
                      .wall_ms = 1000ull * HOUR_MS};
   s.files = *fake_files_table(s.fake);
@@ -116,19 +119,21 @@ static int tidy(void) {
 
 /* An own snapshot of the whole log, or the leader's of a later index. */
 static int snapshot(uint64_t index) {
-  static const uint8_t image[ENTRY_BYTES];
+  static const uint8_t image[LARGE_IMAGE_BYTES];
   const bool is_own = index == s.last;
   const struct coracle_raft_snapshot of = {.index = index,
                                            .term = s.term,
-                                           .bytes = sizeof image,
+                                           .bytes = s.image_bytes,
                                            .configuration_index = 1,
                                            .configuration = {1, {{.id = 1, .voter = true}}}};
   s.last = index;
   s.terms[index] = s.term;
-  return write_step(
-      &(struct coracle_raft_persist){
-          .chunk = {.snapshot = &of, .data = image, .n = sizeof image, .installs = true, .keep_log = is_own}},
-      is_own);
+  return write_step(&(struct coracle_raft_persist){.chunk = {.snapshot = &of,
+                                                             .data = image,
+                                                             .n = s.image_bytes,
+                                                             .installs = true,
+                                                             .keep_log = is_own}},
+                    is_own);
 }
 
 static int try_rounds(int n) {
@@ -419,6 +424,61 @@ TEST_WITH(snapshots_within_one_segment_are_not_kept, begin, end) {
   assert_true(contents().bytes < ENTRY_BYTES);
 }
 
+/* Returns the indexes of the snapshots in the history, each with a space before it. */
+static const char *kept_snapshots(void) {
+  static char text[256];
+  char name[FILES_NAME_BYTES_MAX];
+  text[0] = '\0';
+  for (int index = 1, n = 0; index <= (int)s.last; index++) {
+    history_name(HISTORY_SNAPSHOT, (uint64_t)index, name);
+    if (fake_files_exists(s.fake, name)) n += snprintf(text + n, sizeof text - (size_t)n, " %d", index);
+  }
+  return text;
+}
+
+TEST_WITH(a_snapshot_is_kept_after_twice_its_size_in_log, begin, end) {
+  s.image_bytes = LARGE_IMAGE_BYTES;
+  rounds(9);
+  assert_string_equal(kept_snapshots(), " 18 36");
+  assert_string_equal(ranges(), "0-54");
+}
+
+TEST_WITH(a_snapshot_is_kept_after_a_quarter_of_the_period, begin, end) {
+  s.image_bytes = LARGE_IMAGE_BYTES;
+  wait_for(0);
+  for (int i = 0; i < 13; i++) {
+    wait_for(HOUR_MS / 8);
+    rounds(1);
+  }
+  assert_string_equal(kept_snapshots(), " 24 36 48 60 72");
+  assert_string_equal(ranges(), "24-78");
+}
+
+TEST_WITH(a_snapshot_is_kept_after_a_gap, begin, end) {
+  for (int restarts = 0; restarts <= 1; restarts++) {
+    end(state);
+    begin(state);
+    s.image_bytes = LARGE_IMAGE_BYTES;
+    append_uncommitted(1); /* so the gap is within the first segment */
+    assert_int_equal(commit(), 0);
+    assert_int_equal(snapshot(10), 0);
+    if (restarts) start();
+    rounds(3);
+    assert_string_equal(kept_snapshots(), " 10");
+    assert_string_equal(ranges(), "0-1 10-28");
+  }
+}
+
+TEST_WITH(a_small_bound_leaves_the_last_snapshot_and_its_log, begin, end) {
+  s.image_bytes = LARGE_IMAGE_BYTES;
+  s.options.history_bytes = 9 * SEGMENT_BYTES;
+  start();
+  for (int i = 0; i < 10; i++) {
+    rounds(1);
+    assert_true(strtoull(ranges(), NULL, 10) <= s.last - ROUND);
+  }
+}
+
 TEST_WITH(a_margin_of_the_disk_stays_free, begin, end) {
   const uint64_t margin = UINT64_C(1) << 30;
   rounds(4);
@@ -587,6 +647,16 @@ TEST_WITH(a_folder_that_takes_no_files_has_no_reach, begin, end) {
   rounds(1);
   wait_for(0);
   assert_int_equal(s.measures.since_ms, s.wall_ms);
+}
+
+TEST_WITH(a_snapshot_is_kept_after_a_lost_segment, begin, end) {
+  s.image_bytes = LARGE_IMAGE_BYTES;
+  rounds(1);
+  s.files.rename = refusing_rename;
+  rounds(1);
+  s.files = *fake_files_table(s.fake);
+  rounds(2);
+  assert_non_null(strstr(ranges(), " 12-24"));
 }
 
 TEST_WITH(errors_in_the_folder_only_cause_a_warning, begin, end) {
