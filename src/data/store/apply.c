@@ -4,6 +4,7 @@
 
 #include "base/codec.h"
 #include "base/memory.h"
+#include "store/partial.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -76,16 +77,15 @@ static struct store_record *make_record(const struct store *store, const struct 
   else if (c->lasts_ms != 0 && c->lasts_ms != COMMAND_LASTS_AS_BEFORE)
     expires_ms = expiring_time(store_clock_ms(store), c->lasts_ms & ~COMMAND_LASTS_IF_NEW);
 
-  const size_t body_bytes = store_keeps_body(store, c->collection, c->id, revision) ? c->body.n : 0;
-  struct store_record *r = record_new(c->collection.n, c->id.n, body_bytes, expires_ms != 0);
+  struct store_record *r = record_new(c->collection.n, c->id.n, c->body.n, expires_ms != 0);
   r->revision = revision;
   r->is_new = step->current == NULL;
   memcpy(r->data, c->collection.at, c->collection.n);
   memcpy(r->data + c->collection.n, c->id.at, c->id.n);
-  memcpy(r->data + c->collection.n + c->id.n, c->body.at, body_bytes);
+  memcpy(r->data + c->collection.n + c->id.n, c->body.at, c->body.n);
   if (expires_ms != 0)
     write_uint((uint8_t *)r->data + record_bytes(r) - EXPIRY_BYTES, expires_ms, EXPIRY_BYTES);
-  return r;
+  return store->partial != NULL ? partial_reduce(store, r) : r;
 }
 
 static void make_changes(const struct store *store, const struct step *steps, size_t n, uint64_t revision,
@@ -393,6 +393,7 @@ int store_apply_in_steps(struct store *store, uint64_t index, const void *comman
     if (c.clock_ms != 0) r.clock_ms = store_clock_ms(store);
     /* BASE_MOVED is not final: the leader recomputes the patch and proposes it with the same key. */
     if (has_once && r.outcome != STORE_BASE_MOVED) keys_remember_result(store, &once, &r);
+    if (store->partial != NULL) partial_end_command(store, &c, &r);
   }
   store->revision = index;
   *result = r;

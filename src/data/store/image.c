@@ -6,6 +6,7 @@
 #include "base/codec.h"
 #include "base/memory.h"
 #include "store/internal.h"
+#include "store/partial.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -201,7 +202,7 @@ struct image_decoder {
   size_t head_bytes;
   struct store_record *record;     /* owned: the record whose data is coming; NULL: none is */
   size_t data_bytes;               /* of its data that came */
-  struct store_record *last;       /* borrowed from the store: the record before; NULL: none */
+  struct store_record *last;       /* a reference to the record before; NULL: none */
   uint64_t documents, bytes, keys; /* as the header announces */
   uint64_t last_key;               /* revision of the key before; 0: none came */
   size_t rest_bytes;               /* of the clock and the indexes, as the header announces */
@@ -223,6 +224,7 @@ struct store *image_decoder_abandon(struct image_decoder *d) {
   if (d == NULL) return NULL;
   struct store *store = d->store;
   store_record_unref(d->record);
+  store_record_unref(d->last);
   bytes_close(&d->rest);
   free(d);
   return store;
@@ -282,26 +284,22 @@ static int begin_record(struct image_decoder *d) {
   return 0;
 }
 
-/* Replaces the record that was read by one without a body. The expected totals change with it, so the state
- * hash still checks the bytes that are left out. */
-static void leave_out_body(struct image_decoder *d) {
+/* Replaces the record that was read by what a partial store holds of it, or by NULL. The expected totals
+ * change with it, so the state hash still checks the bytes that are left out. */
+static void reduce_record(struct image_decoder *d) {
   struct store_record *whole = d->record;
-  const size_t names_bytes = (size_t)whole->collection_bytes + whole->id_bytes;
-  d->record = record_new(whole->collection_bytes, whole->id_bytes, 0, whole->expires);
-  d->record->revision = whole->revision;
-  memcpy(d->record->data, whole->data, names_bytes);
-  memcpy(d->record->data + names_bytes, whole->data + names_bytes + whole->body_bytes,
-         whole->expires ? EXPIRY_BYTES : 0);
-  d->bytes -= whole->body_bytes;
-  state_hash_subtract(&d->state_hash, record_state_hash(whole));
-  state_hash_add(&d->state_hash, record_state_hash(d->record));
+  const bool is_omitted = partial_omit_document(d->store, whole, store_record_body(whole));
+  d->record = is_omitted ? NULL : partial_reduce(d->store, store_record_ref(whole));
+  if (d->record != whole) {
+    d->documents -= is_omitted;
+    d->bytes += (is_omitted ? 0 : record_bytes(d->record)) - record_bytes(whole);
+    state_hash_subtract(&d->state_hash, record_state_hash(whole));
+    if (!is_omitted) state_hash_add(&d->state_hash, record_state_hash(d->record));
+  }
   store_record_unref(whole);
 }
 
 static int end_record(struct image_decoder *d) {
-  if (!store_keeps_body(d->store, store_record_collection(d->record), store_record_id(d->record),
-                        d->record->revision))
-    leave_out_body(d);
   const struct slice collection = store_record_collection(d->record), id = store_record_id(d->record);
   const bool is_token = d->has_tokens && collection_is_tokens(collection);
   const bool is_setting =
@@ -315,6 +313,10 @@ static int end_record(struct image_decoder *d) {
     if (order > 0 || (order == 0 && slice_compare(store_record_id(d->last), id) >= 0))
       return CORACLE_EMALFORMED;
   }
+  store_record_unref(d->last);
+  d->last = store_record_ref(d->record); /* this also keeps the names valid */
+  if (d->store->partial != NULL) reduce_record(d);
+  if (d->record == NULL) return 0;
   const struct unique_change change = {table_hash(&d->store->table, collection, id), .record = d->record};
   struct store_operation violation;
   if (unique_indexes_apply(d->store, &change, 1, &violation) == 0) {
@@ -322,7 +324,6 @@ static int end_record(struct image_decoder *d) {
     return CORACLE_EMALFORMED;
   }
   store_insert(d->store, change.hash, d->record);
-  d->last = d->record;
   d->record = NULL;
   return 0;
 }
@@ -333,7 +334,10 @@ static int read_key(struct image_decoder *d) {
   if (!key_decode(d->head, &key)) return CORACLE_EMALFORMED;
   if (key.revision <= d->last_key || key.revision > d->store->revision) return CORACLE_EMALFORMED;
   if (store_find_idempotency_key(d->store, key.once.key, &known)) return CORACLE_EMALFORMED;
-  store_add_idempotency_key(d->store, d->head);
+  if (!store_add_idempotency_key(d->store, d->head)) {
+    d->keys--;
+    state_hash_subtract(&d->state_hash, state_hash_of(d->head, KEY_BYTES));
+  }
   d->last_key = key.revision;
   return 0;
 }

@@ -110,7 +110,7 @@ struct image_decoder;
 /* Builds a new store under `key` (see store_new()) while the bytes come in. Released with
  * image_decoder_free(). */
 struct image_decoder *image_decoder_new(const uint8_t key[STORE_HASH_KEY_BYTES]);
-/* Returns the unfinished store, borrowed: to measure it, or for store_filter_bodies(). It has its unique
+/* Returns the unfinished store, borrowed: to measure it, or for store_make_partial(). It has its unique
  * indexes before the first document comes. */
 struct store *image_decoder_store(const struct image_decoder *);
 /* Also frees the unfinished store. NULL is fine. */

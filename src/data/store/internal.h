@@ -21,6 +21,7 @@
  *   view.c          the whole store as of one revision
  *   loans.c         the memory that the views of requests keep
  *   defragment.c    moves records and nodes out of sparse slabs
+ *   partial.c       what a replay of the history can leave out
  *   image.c         the whole store as bytes, and back */
 #ifndef CORACLE_STORE_INTERNAL_H
 #define CORACLE_STORE_INTERNAL_H
@@ -462,8 +463,9 @@ MUST_CHECK bool keys_free_step(struct keys *, size_t chunks);
 
 /* False: no command can have left such a key, by its outcome. The caller checks the revision. */
 MUST_CHECK bool key_decode(const uint8_t bytes[KEY_BYTES], struct store_key *);
-/* Remembers a key that is not there yet, and forgets the oldest if that makes one too many. */
-void store_add_idempotency_key(struct store *, const uint8_t bytes[KEY_BYTES]);
+/* Remembers a key that is not there yet, and forgets the oldest if that makes one too many. Returns false if
+ * a partial store omits it. */
+bool store_add_idempotency_key(struct store *, const uint8_t bytes[KEY_BYTES]);
 void keys_remember_result(struct store *, const struct command_once *, const struct store_result *);
 /* Clears the notes that hold bytes of a claimed id. The keys and their outcomes stay. */
 void keys_erase_claimed_ids(struct store *);
@@ -561,10 +563,10 @@ struct store {
   uint64_t bytes;               /* of all documents */
   uint64_t outdated_bytes;      /* of all documents that were replaced or deleted */
   struct state_hash state_hash; /* of all documents, keys, declarations, the clock and the protocol version */
-  struct state_hash tokens_hash;        /* the part of the tokens in it */
-  bool has_had_schema;                  /* without one, a write need not look for its schema */
-  struct deletions deletions;           /* this node's own */
-  struct store_body_filter body_filter; /* all zero in a node, which keeps all bodies */
+  struct state_hash tokens_hash; /* the part of the tokens in it */
+  bool has_had_schema;           /* without one, a write need not look for its schema */
+  struct deletions deletions;    /* this node's own */
+  struct partial *partial;       /* borrowed; NULL in a node, which holds everything */
   struct defragment_cursor defragmented;
   struct view_generation *new_views, *marked_views; /* references */
   struct list *loans; /* of struct store_view, oldest first; owned, and changed also by readers */
@@ -589,12 +591,6 @@ struct store_view {
  */
 static inline bool store_view_is_current(const struct store_view *view, const struct store *store) {
   return view->index.root == store->index.root;
-}
-
-static inline bool store_keeps_body(const struct store *store, struct slice collection, struct slice id,
-                                    uint64_t revision) {
-  const struct store_body_filter *filter = &store->body_filter;
-  return filter->keeps == NULL || filter->keeps(filter->argument, collection, id, revision);
 }
 
 /* As store_get(). Here and below, `hash` is table_hash() of the collection and id. */

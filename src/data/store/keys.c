@@ -4,6 +4,7 @@
 
 #include "base/codec.h"
 #include "base/memory.h"
+#include "store/partial.h"
 
 #include <assert.h>
 #include <sodium.h>
@@ -136,12 +137,16 @@ static void forget_oldest_key(struct keys *keys) {
   if (keys->first % KEYS_PER_CHUNK == 0) chunk_unref(keys->table->chunks[slot / KEYS_PER_CHUNK]);
 }
 
-void store_add_idempotency_key(struct store *store, const uint8_t bytes[KEY_BYTES]) {
+bool store_add_idempotency_key(struct store *store, const uint8_t bytes[KEY_BYTES]) {
   struct keys *keys = &store->keys;
-  if (store_idempotency_key_count(store) == STORE_KEYS_MAX) {
+  struct store_key key;
+  bool evicts = store_idempotency_key_count(store) == STORE_KEYS_MAX, is_held = true;
+  if (store->partial != NULL && key_decode(bytes, &key)) is_held = partial_add_key(store, &key, &evicts);
+  if (evicts) {
     state_hash_subtract(&store->state_hash, state_hash_of(entry_at(keys, keys->first)->bytes, KEY_BYTES));
     forget_oldest_key(keys);
   }
+  if (!is_held) return false;
   state_hash_add(&store->state_hash, state_hash_of(bytes, KEY_BYTES));
 
   const uint32_t slot = (uint32_t)(keys->end % SLOTS);
@@ -160,6 +165,7 @@ void store_add_idempotency_key(struct store *store, const uint8_t bytes[KEY_BYTE
   entry->next = *bucket;
   *bucket = slot + 1;
   keys->end++;
+  return true;
 }
 
 /* Sets [*from, *to) to the sequence numbers of the chunks that are allocated. */

@@ -58,10 +58,6 @@ void store_free(struct store *store) {
   assert(done);
 }
 
-void store_filter_bodies(struct store *store, struct store_body_filter filter) {
-  store->body_filter = filter;
-}
-
 /* ---- Records ---- */
 
 /* One log entry may remove hundreds of documents, and must not read all their bytes again. So a long record

@@ -39,16 +39,6 @@ void store_free(struct store *); /* NULL is fine */
  * store no longer exists then. After the first call the store must not be used for anything else. */
 MUST_CHECK bool store_free_step(struct store *, size_t records);
 
-/* Tells whether a store keeps the body of that version of a document. */
-struct store_body_filter {
-  bool (*keeps)(void *argument, struct slice collection, struct slice id, uint64_t revision);
-  void *argument;
-};
-/* Makes the store give other documents an empty body from now on, to save memory in a replay of the log. All
- * outcomes stay the same, provided that the filter keeps every body of a collection with a unique index. The
- * state hash does not stay the same, and no image may be made of such a store. */
-void store_filter_bodies(struct store *, struct store_body_filter);
-
 /* ---- Applying commands ---- */
 
 /* These numbers are part of the snapshot format and of the state hash: the store keeps each idempotency key

@@ -4,6 +4,7 @@
 #include "base/array.h"
 #include "base/memory.h"
 #include "base/slab.h"
+#include "store/partial.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -60,8 +61,16 @@ static bool is_unchecked(const struct unique_index *u, const struct store_record
          slice_compare(store_record_id(document), slice_of_bytes(&u->cursor)) > 0;
 }
 
-static size_t cost_of_parsing(const struct store_record *document) {
-  return document->body_bytes / BYTES_LIKE_ONE_DOCUMENT;
+static size_t cost_of_parsing(const struct store *store, const struct store_record *document) {
+  const size_t bytes = store->partial != NULL ? partial_body_bytes(store, document) : document->body_bytes;
+  return bytes / BYTES_LIKE_ONE_DOCUMENT;
+}
+
+static bool find_values(const struct store *store, const struct unique_index *u,
+                        const struct store_record *document, struct unique_values *values) {
+  if (store->partial != NULL) return partial_unique_values(store, document, u->declaration, u->kind, values);
+  return unique_values_find(values, u->declaration, u->kind, store->table.hash_key,
+                            store_record_body(document));
 }
 
 /* ---- Claims ---- */
@@ -128,8 +137,7 @@ static bool claim_values(struct store *store, struct unique_index *u, uint64_t h
   *claimed = NULL;
   table_prefetch(u->table, hash);
   store->indexes.work += document->body_bytes / WALKED_BYTES_PER_OPERATION;
-  if (!unique_values_find(&values, u->declaration, u->kind, store->table.hash_key,
-                          store_record_body(document))) {
+  if (!find_values(store, u, document, &values)) {
     *violation =
         (struct store_operation){STORE_TOO_MANY_VALUES, violation_new(u, document, (struct slice){0})};
     return false;
@@ -473,7 +481,7 @@ static void check_documents(struct store *store, struct unique_index *u, size_t 
       if (document->revision > u->since) continue; /* its write has entered it */
       const uint64_t hash = table_hash(&store->table, collection, store_record_id(document));
       u->unchecked--;
-      done += cost_of_parsing(document);
+      done += cost_of_parsing(store, document);
       if (claim_values(store, u, hash, document, &claim, &violation)) {
         done += claim != NULL ? claim->n : 0;
         continue;

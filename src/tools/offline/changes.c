@@ -2,9 +2,10 @@
 #include "offline/internal.h"
 
 uint64_t subject_count_documents(const struct past_subject *subject, const struct store *store) {
-  if (subject->collection.n == 0) return store_client_documents(store);
-  if (subject->id.n == 0) return store_count(store, subject->collection);
-  return store_get(store, subject->collection, subject->id) != NULL;
+  const struct slice collection = subject->collection;
+  if (subject->id.n > 0) return store_get(store, collection, subject->id) != NULL;
+  return store_count_omitted(store, collection) +
+         (collection.n > 0 ? store_count(store, collection) : store_client_documents(store));
 }
 
 static void classify_by_origin(struct past_change *change) {

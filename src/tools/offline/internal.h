@@ -12,6 +12,7 @@
 #include "offline/offline.h"
 #include "offline/past.h"
 #include "store/image.h"
+#include "store/partial.h"
 
 /* ---- state.c ---- */
 
@@ -40,6 +41,8 @@ struct past {
   bool awaits_note; /* the notes must be read again */
 };
 
+/* Makes the next read look at the directory again. */
+void past_close_files(struct past *);
 /* Makes past->history cover the revisions from `from` on, as far as the directory has them. */
 MUST_CHECK int past_read_files(struct past *, uint64_t from, struct disk_fault *);
 /* Does history_seek() in past->history, and tries again if the node has deleted a file meanwhile. */
@@ -67,7 +70,7 @@ static inline bool outcome_is_written(enum store_outcome outcome) {
 
 /* ---- origins.c ---- */
 
-bool collections_have(const struct past_collections *, struct slice collection);
+bool selection_has(const struct past_selection *, struct slice collection, struct slice id);
 /* Returns true for a client's transaction that writes both inside and outside the subject. */
 bool subject_splits_transaction(const struct past_subject *, struct entry_writes);
 

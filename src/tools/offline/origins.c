@@ -17,19 +17,6 @@ static uint64_t add_to_hash(uint64_t hash, struct slice text) {
   return hash;
 }
 
-static size_t position_in(const struct past_collections *set, struct slice collection) {
-  return add_to_hash(0, collection) % sizeof set->has;
-}
-
-bool collections_have(const struct past_collections *set, struct slice collection) {
-  return set->has[position_in(set, collection)];
-}
-
-static void add_collections(struct past_collections *set, struct entry_writes writes) {
-  for (struct command write; entry_writes_next(&writes, &write);)
-    set->has[position_in(set, write.collection)] = true;
-}
-
 bool subject_splits_transaction(const struct past_subject *subject, struct entry_writes writes) {
   const enum origin_kind kind = writes.command.origin.kind;
   if (writes.command.type != COMMAND_TRANSACTION || (kind != ORIGIN_NONE && !past_is_atomic(kind)))
@@ -82,7 +69,6 @@ static void read_given_entry(void *argument, uint64_t revision, struct entry_wri
   request->origin = command->origin;
   request->origin.token.at = request->token;
   if (token.n > 0) memcpy(request->token, token.at, token.n);
-  add_collections(&request->collections, writes);
   if (!command_takes_origin(command) || collection_is_hidden(command->collection))
     search->obstacle = "wrote no document. 'coracle history' shows the revision of each change";
   else if (command->origin.kind == ORIGIN_EXPIRY)
@@ -108,7 +94,6 @@ static void match_entry(void *argument, uint64_t revision, struct entry_writes w
     request->may_have_more = origin->since < search->unknown;
   }
   if (revision > request->last) request->last = revision;
-  add_collections(&request->collections, writes);
 }
 
 int past_find_request(struct past *past, uint64_t revision, struct past_request *request,
@@ -163,13 +148,74 @@ uint64_t past_last_undo(const struct past_undos *undos, struct slice collection,
 
 /* ---- A range ---- */
 
-static void survey_entry(void *argument, uint64_t revision, struct entry_writes writes) {
-  struct past_survey *survey = argument;
-  if (survey->token != NULL && slice_is(past_token_of(&writes.command.origin), survey->token))
-    add_collections(&survey->collections, writes);
-  if (subject_splits_transaction(survey->subject, writes)) survey->partial_revision = revision;
+struct selected_name {
+  uint32_t hash;
+};
+#define SELECTED_NAME HASH_LAYOUT(struct selected_name)
+
+/* No id has a control character, so these can stand for all documents of a collection, and for some. */
+#define ALL_IDS slice_of("\1")
+#define SOME_IDS slice_of("\2")
+
+static uint64_t hash_in(const struct past_selection *selection, struct slice collection, struct slice id) {
+  return add_to_hash(add_to_hash(selection->seed, collection), id) * UINT64_C(0x9e3779b97f4a7c15) >> 32;
 }
 
-void past_survey(struct past *past, uint64_t since, uint64_t until, struct past_survey *survey) {
-  visit_entries(past, since, until, survey_entry, survey);
+static bool has_name(const struct past_selection *selection, struct slice collection, struct slice id) {
+  return hash_table_find(&selection->names, hash_in(selection, collection, id), SELECTED_NAME) != NULL;
+}
+
+static void add_name(struct past_selection *selection, struct slice collection, struct slice id) {
+  hash_table_find_or_add(&selection->names, hash_in(selection, collection, id), SELECTED_NAME);
+}
+
+bool selection_has(const struct past_selection *selection, struct slice collection, struct slice id) {
+  return has_name(selection, collection, ALL_IDS) || has_name(selection, collection, id);
+}
+
+bool past_selects_origin(const struct command_origin *change, const char *token,
+                         const struct command_origin *origin) {
+  if (change != NULL) return origin_is_same_change(origin, change);
+  return token == NULL || slice_is(past_token_of(origin), token);
+}
+
+static void select_entry(void *argument, uint64_t revision, struct entry_writes writes) {
+  struct past_selection *selection = argument;
+  const struct command_origin *origin = &writes.command.origin;
+  const bool is_chosen =
+      revision <= selection->until && past_selects_origin(selection->change, selection->token, origin);
+  if (revision == selection->read_until + 1) selection->read_until++;
+  for (struct command write; entry_writes_next(&writes, &write);) {
+    if (!subject_is_target(selection->subject, &write)) continue;
+    if (write.type == COMMAND_DROP) {
+      if (is_chosen || has_name(selection, write.collection, SOME_IDS))
+        add_name(selection, write.collection, ALL_IDS);
+    } else if (is_chosen) {
+      add_name(selection, write.collection, SOME_IDS);
+      add_name(selection, write.collection, write.id);
+    }
+  }
+}
+
+void past_select(struct past *past, struct past_selection *selection) {
+  memcpy(&selection->seed, past->options.key, sizeof selection->seed);
+  selection->read_until = selection->since;
+  visit_entries(past, selection->since, past->newest, select_entry, selection);
+}
+
+struct split_search {
+  const struct past_subject *subject;
+  uint64_t revision;
+};
+
+static void note_split(void *argument, uint64_t revision, struct entry_writes writes) {
+  struct split_search *search = argument;
+  if (subject_splits_transaction(search->subject, writes)) search->revision = revision;
+}
+
+uint64_t past_find_split_transaction(struct past *past, const struct past_subject *subject, uint64_t since,
+                                     uint64_t until) {
+  struct split_search search = {.subject = subject};
+  visit_entries(past, since, until, note_split, &search);
+  return search.revision;
 }

@@ -10,14 +10,14 @@
 
 /* ---- Revisions ---- */
 
-static void close_history(struct past *past) {
+void past_close_files(struct past *past) {
   history_free(past->history);
   past->history = NULL;
 }
 
 int past_read_files(struct past *past, uint64_t from, struct disk_fault *fault) {
   if (past->history != NULL && past->history_from <= from) return 0;
-  close_history(past);
+  past_close_files(past);
   const int error = history_open(past->files, from, &past->history, fault);
   if (error != 0) return error;
   /* It has read the whole range that contains `from`. */
@@ -29,7 +29,7 @@ int past_read_files(struct past *past, uint64_t from, struct disk_fault *fault) 
 }
 
 static int find_newest(struct past *past, struct disk_fault *fault) {
-  close_history(past);
+  past_close_files(past);
   const int error = past_read_files(past, UINT64_MAX, fault);
   if (error != 0) return error;
   const struct history_contents *contents = history_contents(past->history);
@@ -113,7 +113,7 @@ int past_seek(struct past *past, uint64_t revision, struct snapshot_reader **ima
     error = past_read_files(past, revision, fault);
     if (error == 0) error = history_seek(past->history, revision, image, fault);
     if (error != CORACLE_EDAMAGED && error != CORACLE_EIO) break;
-    close_history(past);
+    past_close_files(past);
   }
   return error;
 }

@@ -6,8 +6,8 @@
  *     past_compare(past, &subject, revision, &then, &now, &fault);
  *
  * Only store_apply() knows whether an entry took effect, and that can depend on any other document. So a
- * replay runs a whole store, from the newest snapshot that it can use. To save memory, that store keeps only
- * the bodies that are asked for, and those that unique indexes read. Only committed entries are applied.
+ * replay applies every committed entry, from the newest snapshot that it can use. To save memory, it reads
+ * the entries ahead, and its store holds only what they and the caller need (store/partial.h).
  *
  * Errors: CORACLE_ENOTFOUND if the directory does not have that revision or time, CORACLE_ELIMIT if the
  * replay needs more memory than it may take, CORACLE_EDAMAGED and CORACLE_EIO. The message says which
@@ -15,6 +15,7 @@
 #ifndef CORACLE_OFFLINE_PAST_H
 #define CORACLE_OFFLINE_PAST_H
 
+#include "base/hash_table.h"
 #include "disk/files.h"
 #include "offline/moment.h"
 #include "store/store.h"
@@ -119,12 +120,18 @@ struct past_change {
   const char *setting;           /* PAST_SETTING: what has happened, such as "removed the unique index" */
   struct store_record *record;   /* the version from now on, if versions are reported; or NULL */
   struct store_record *previous; /* likewise the version before the entry */
-  const struct store *store;     /* after the entry; NULL for PAST_UNKNOWN */
+  const struct store *store;     /* a partial one, after the entry; NULL for PAST_UNKNOWN */
 };
 
-/* A set of collections, by the hashes of their names. It may hold more than were added. */
-struct past_collections {
-  bool has[4096];
+/* The documents that some entries write. The caller sets the first five fields, and calls past_select(). */
+struct past_selection {
+  const struct past_subject *subject;
+  uint64_t since, until;               /* the revision before the entries, and that of the last */
+  const struct command_origin *change; /* if not NULL, only the entries with its change id count */
+  const char *token;                   /* otherwise, if not NULL, only those of this token */
+  uint64_t read_until;                 /* less than `until` if the history lacks the next entry */
+  uint64_t seed;
+  struct hash_table names; /* of 32-bit hashes, so a few other documents pass too; the caller closes it */
 };
 
 struct past_visitor {
@@ -133,8 +140,8 @@ struct past_visitor {
   /* Versions are reported for a whole collection too, and a drop first reports the deletion of each document.
    */
   bool wants_versions;
-  const struct past_collections
-      *bodies;         /* if not NULL, versions of other collections may lack their bodies */
+  /* If not NULL, the versions of other documents may be stubs, and a drop may not report their deletion. */
+  const struct past_selection *selection;
   uint64_t held_bytes; /* the visitor's own memory, which counts towards the limit */
 };
 
@@ -177,7 +184,6 @@ struct past_request {
   struct command_origin origin;
   char token[ORIGIN_TOKEN_BYTES_MAX]; /* the storage of origin.token */
   uint64_t first, last;               /* revisions */
-  struct past_collections collections;
   bool may_have_more; /* the history lacks entries or origins where the request may have written too */
 };
 
@@ -185,13 +191,14 @@ struct past_request {
 MUST_CHECK int past_find_request(struct past *, uint64_t revision, struct past_request *,
                                  struct disk_fault *);
 
-/* A survey sums up a range's entries for a subject. The caller sets the first two fields. */
-struct past_survey {
-  const struct past_subject *subject;
-  const char *token;                   /* may be NULL */
-  struct past_collections collections; /* in which that token writes */
-  uint64_t partial_revision;           /* a transaction that also writes outside the subject, or 0 */
-};
-void past_survey(struct past *, uint64_t since, uint64_t until, struct past_survey *);
+/* Tells whether an entry counts; `change` and `token` are as in struct past_selection. */
+bool past_selects_origin(const struct command_origin *change, const char *token,
+                         const struct command_origin *);
+/* A collection in which the entries write is selected as a whole if they or a later entry drop it. */
+void past_select(struct past *, struct past_selection *);
+
+/* Returns the revision of the range's last transaction that writes both in and outside the subject, or 0. */
+uint64_t past_find_split_transaction(struct past *, const struct past_subject *, uint64_t since,
+                                     uint64_t until);
 
 #endif

@@ -1,5 +1,4 @@
-/* Replays a node's history into a store that keeps few bodies, to rebuild documents and to report their
- * changes. */
+/* Replays a node's history into a partial store, to rebuild documents and to report their changes. */
 #include "offline/internal.h"
 
 #include "base/memory.h"
@@ -11,74 +10,45 @@
 
 struct replay {
   struct past *past;
-  const struct past_subject *subject; /* NULL keeps all bodies */
-  uint64_t bodies_after;              /* the subject's bodies are kept from the next revision on */
+  const struct past_subject *subject; /* NULL for a whole store */
+  uint64_t bodies_after;              /* without a visitor, versions up to this revision are stubs */
   uint64_t other_bytes;               /* memory that the caller holds, which counts towards the limit */
   struct change_reporter reporter;    /* it has no visitor if nobody wants the changes */
 
-  struct bytes unique_collections; /* sorted names of NAME_BYTES each: unique indexes read their bodies */
-  struct image_decoder *decoder;   /* borrowed while the snapshot's unique indexes are yet to be noted */
-  struct store *store;             /* owned */
-  uint64_t origin;                 /* the revision at which the replay was started */
-  uint64_t applied;                /* the index of the last entry in the store */
-  uint64_t reported;               /* the visitor knows the changes up to this revision */
+  struct store *store;     /* owned */
+  struct partial *partial; /* of that store; owned, or NULL */
+  uint64_t unreadable;     /* the entry at which reading ahead has failed, or 0 */
+  int unreadable_error;    /* the reason */
+  struct disk_fault unreadable_fault;
+  uint64_t applied;  /* the index of the last entry in the store */
+  uint64_t reported; /* the visitor knows the changes up to this revision */
 };
 
-static void replay_close(struct replay *replay) {
+static void free_store(struct replay *replay) {
   store_free(replay->store);
-  bytes_close(&replay->unique_collections);
+  partial_free(replay->partial);
+  replay->store = NULL;
+  replay->partial = NULL;
+  replay->unreadable = 0;
+}
+
+static void replay_close(struct replay *replay) {
+  free_store(replay);
   shapes_close(&replay->reporter.shapes);
 }
 
-/* ---- The bodies that are kept ---- */
+/* ---- What the store holds ---- */
 
-enum { NAME_BYTES = COLLECTION_BYTES_MAX + 1 };
-
-static int compare_with_name(const void *collection, const void *name) {
-  return slice_compare(*(const struct slice *)collection, slice_of(name));
-}
-
-static bool has_unique_index(const struct replay *replay, struct slice collection) {
-  const struct bytes *names = &replay->unique_collections;
-  return names->n > 0 &&
-         bsearch(&collection, names->data, names->n / NAME_BYTES, NAME_BYTES, compare_with_name) != NULL;
-}
-
-/* Returns false if that was known already. */
-static bool note_unique_index(struct replay *replay, struct slice collection) {
-  struct bytes *names = &replay->unique_collections;
-  if (has_unique_index(replay, collection)) return false;
-  uint8_t *at = bytes_reserve(names, NAME_BYTES);
-  names->n += NAME_BYTES;
-  for (; at > names->data && compare_with_name(&collection, at - NAME_BYTES) < 0; at -= NAME_BYTES)
-    memcpy(at, at - NAME_BYTES, NAME_BYTES);
-  snprintf((char *)at, NAME_BYTES, "%.*s", (int)collection.n, collection.at);
-  return true;
-}
-
-static void note_unique_indexes_of(struct replay *replay, const struct store *store) {
-  struct store_index index;
-  for (size_t i = 0; store_index_at(store, i, &index); i++)
-    if (state_index_is_unique(store, index.collection, index.member))
-      note_unique_index(replay, index.collection);
-}
-
-static bool keeps_body(void *argument, struct slice collection, struct slice id, uint64_t revision) {
-  struct replay *replay = argument;
-  if (replay->decoder != NULL) note_unique_indexes_of(replay, image_decoder_store(replay->decoder));
-  replay->decoder = NULL;
+static enum partial_hold wants(void *argument, struct slice collection, struct slice id, uint64_t revision) {
+  const struct replay *replay = argument;
   const struct command write = {.type = COMMAND_PUT, .collection = collection, .id = id};
   const struct past_visitor *visitor = replay->reporter.visitor;
-  const bool is_wanted =
-      visitor == NULL || visitor->bodies == NULL || collections_have(visitor->bodies, collection);
-  return (is_wanted && revision > replay->bodies_after && subject_is_target(replay->subject, &write)) ||
-         has_unique_index(replay, collection);
-}
-
-static void configure_store(struct replay *replay, struct store *store) {
-  store_set_account(store, memory_account_of(0, 0, UINT64_MAX));
-  store_limit_deletions(store, 1);
-  if (replay->subject != NULL) store_filter_bodies(store, (struct store_body_filter){keeps_body, replay});
+  if (!subject_is_target(replay->subject, &write)) return HOLD_NOTHING;
+  if (visitor == NULL) return revision > replay->bodies_after ? HOLD_BODY : HOLD_STUB;
+  if (replay->subject->id.n > 0) return HOLD_BODY;
+  if (!visitor->wants_versions) return HOLD_NOTHING;
+  return visitor->selection == NULL || selection_has(visitor->selection, collection, id) ? HOLD_BODY
+                                                                                         : HOLD_NOTHING;
 }
 
 static uint64_t memory_for_store(const struct replay *replay) {
@@ -98,65 +68,78 @@ static int fail_for_memory(const struct replay *replay, struct disk_fault *fault
 
 /* ---- Replaying ---- */
 
-/* Makes a new store from the newest snapshot at or before the origin. */
-static int load_snapshot(struct replay *replay, struct disk_fault *fault) {
-  char name[FILES_NAME_BYTES_MAX];
-  struct snapshot_reader *image;
-  store_free(replay->store);
-  replay->store = NULL;
-  int error = past_seek(replay->past, replay->origin, &image, fault);
-  if (error == CORACLE_ENOTFOUND)
-    return past_refuse(replay->past, fault, "revision %" PRIu64 " is not in this node's history",
-                       replay->origin);
-  if (error != 0) return error;
-  replay->applied = image != NULL ? snapshot_reader_of(image)->index : 0;
-  if (image == NULL) {
-    replay->store = store_new(replay->past->options.key);
-    configure_store(replay, replay->store);
-    return 0;
-  }
-
-  snprintf(name, sizeof name, "the snapshot of revision %" PRIu64, replay->applied);
-  struct image_decoder *decoder = replay->decoder = image_decoder_new(replay->past->options.key);
-  configure_store(replay, image_decoder_store(decoder));
-  error = state_decode_image(image, name, decoder, memory_for_store(replay), &replay->store, fault);
-  replay->decoder = NULL;
+/* Makes replay->partial for the entries from the snapshot up to `until`, and goes back to the first of them.
+ */
+static int read_ahead(struct replay *replay, struct snapshot_reader *image, const char *name, uint64_t until,
+                      struct disk_fault *fault) {
+  struct history *history = replay->past->history;
+  struct image_decoder *decoder = image_decoder_new(replay->past->options.key);
+  struct store *empty = NULL;
+  /* With no memory, the decoder stops at the first documents. It has the unique indexes by then. */
+  int error = image != NULL ? state_decode_image(image, name, decoder, 0, &empty, fault) : 0;
+  if (error == CORACLE_EFULL) error = 0;
+  if (error == 0)
+    replay->partial = partial_new(&(struct partial_options){wants, replay, memory_for_store(replay) / 2},
+                                  empty != NULL ? empty : image_decoder_store(decoder));
+  store_free(empty);
   image_decoder_free(decoder);
-  snapshot_reader_free(image);
-  if (error == 0) note_unique_indexes_of(replay, replay->store); /* the snapshot may have had no document */
-  return error == CORACLE_EFULL ? fail_for_memory(replay, fault) : error;
+  if (error != 0) return error;
+
+  struct log_record entry;
+  for (uint64_t index = replay->applied + 1; index <= until; index++) {
+    replay->unreadable_error = history_next(history, &entry, &replay->unreadable_fault);
+    if (replay->unreadable_error != 0) replay->unreadable = index;
+    if (replay->unreadable_error != 0 || entry.index == 0) break;
+    if (entry.entry_type == CORACLE_RAFT_COMMAND)
+      partial_foresee(replay->partial, index, entry.data.at, entry.data.n);
+  }
+  struct snapshot_reader *same_image;
+  error = history_seek(history, replay->applied, &same_image, fault);
+  snapshot_reader_free(same_image);
+  return error;
 }
 
-/* A unique index is declared on documents whose bodies were left out, so the replay must start again. This
- * first looks for more declarations, so that once is enough. */
-static int restart_with_more_bodies(struct replay *replay, uint64_t until, struct disk_fault *fault) {
-  struct log_record entry;
-  while (history_next(replay->past->history, &entry, fault) == 0 && entry.index != 0 &&
-         entry.index <= until) {
-    const struct command command = entry_writes_of(&entry).command;
-    if (command.type == COMMAND_DECLARE_UNIQUE) note_unique_index(replay, command.collection);
-  }
-  return load_snapshot(replay, fault);
+/* Makes a new store from the newest snapshot at or before the revision. It can be replayed up to `until`. */
+static int load_snapshot(struct replay *replay, uint64_t revision, uint64_t until, struct disk_fault *fault) {
+  char name[FILES_NAME_BYTES_MAX];
+  struct snapshot_reader *image;
+  free_store(replay);
+  int error = past_seek(replay->past, revision, &image, fault);
+  if (error == CORACLE_ENOTFOUND)
+    return past_refuse(replay->past, fault, "revision %" PRIu64 " is not in this node's history", revision);
+  if (error != 0) return error;
+  replay->applied = image != NULL ? snapshot_reader_of(image)->index : 0;
+  snprintf(name, sizeof name, "the snapshot of revision %" PRIu64, replay->applied);
+  if (replay->subject != NULL) error = read_ahead(replay, image, name, until, fault);
+
+  struct image_decoder *decoder = image != NULL ? image_decoder_new(replay->past->options.key) : NULL;
+  if (image == NULL) replay->store = store_new(replay->past->options.key);
+  struct store *store = image != NULL ? image_decoder_store(decoder) : replay->store;
+  store_set_account(store, memory_account_of(0, 0, UINT64_MAX));
+  store_limit_deletions(store, 1);
+  if (replay->partial != NULL) store_make_partial(store, replay->partial);
+  if (error == 0 && image != NULL)
+    error = state_decode_image(image, name, decoder, memory_for_store(replay), &replay->store, fault);
+  image_decoder_free(decoder);
+  snapshot_reader_free(image);
+  return error == CORACLE_EFULL ? fail_for_memory(replay, fault) : error;
 }
 
 static int replay_until(struct replay *replay, uint64_t until, struct disk_fault *fault) {
   int error = 0;
-  while (error == 0 && replay->applied < until) {
+  while (replay->applied < until) {
     struct log_record entry;
     struct store_result result;
+    if (replay->applied + 1 ==
+        replay->unreadable) { /* it may be readable now, but the store is not prepared */
+      *fault = replay->unreadable_fault;
+      return replay->unreadable_error;
+    }
     error = history_next(replay->past->history, &entry, fault);
     if (error != 0) return error;
     if (entry.index == 0)
       return past_refuse(replay->past, fault, "this node's history lacks the entries after revision %" PRIu64,
                          replay->applied);
-    const struct entry_writes writes = entry_writes_of(&entry);
-    const struct command *command = &writes.command;
-    if (command->type == COMMAND_DECLARE_UNIQUE && replay->subject != NULL &&
-        note_unique_index(replay, command->collection) &&
-        store_count(replay->store, command->collection) > 0) {
-      error = restart_with_more_bodies(replay, until, fault);
-      continue;
-    }
     if (replay->reporter.visitor != NULL) {
       error = changes_apply(&replay->reporter, replay->store, &entry, entry.index > replay->reported, fault);
     } else {
@@ -171,10 +154,15 @@ static int replay_until(struct replay *replay, uint64_t until, struct disk_fault
   return error;
 }
 
-/* Builds the store as of a revision. */
-static int replay_start(struct replay *replay, uint64_t revision, struct disk_fault *fault) {
-  replay->origin = replay->reported = revision;
-  const int error = load_snapshot(replay, fault);
+/* Builds the store as of a revision, from which it can be replayed up to `until`. */
+static int replay_start(struct replay *replay, uint64_t revision, uint64_t until, struct disk_fault *fault) {
+  replay->reported = revision;
+  int error = load_snapshot(replay, revision, until, fault);
+  /* The node may have replaced its snapshot meanwhile. An older one in the history then serves. */
+  if (error == CORACLE_EDAMAGED || error == CORACLE_EIO) {
+    past_close_files(replay->past);
+    error = load_snapshot(replay, revision, until, fault);
+  }
   return error != 0 ? error : replay_until(replay, revision, fault);
 }
 
@@ -182,7 +170,7 @@ static int replay_start(struct replay *replay, uint64_t revision, struct disk_fa
 
 int past_build_store(struct past *past, uint64_t revision, struct store **store, struct disk_fault *fault) {
   struct replay replay = {.past = past};
-  const int error = replay_start(&replay, revision, fault);
+  const int error = replay_start(&replay, revision, revision, fault);
   if (error == 0) {
     *store = replay.store;
     replay.store = NULL;
@@ -201,7 +189,7 @@ void past_documents_close(struct past_documents *documents) {
 static int rebuild_documents(struct replay *replay, uint64_t revision, struct past_documents *documents,
                              struct disk_fault *fault) {
   const struct past_subject *subject = replay->subject;
-  const int error = replay_start(replay, revision, fault);
+  const int error = replay_start(replay, revision, revision, fault);
   if (error == 0) {
     const size_t n = (size_t)subject_count_documents(subject, replay->store);
     struct slice after = {0};
@@ -259,14 +247,11 @@ int past_compare(struct past *past, const struct past_subject *subject, uint64_t
 
 int past_visit_changes(struct past *past, const struct past_subject *subject, uint64_t since, uint64_t until,
                        const struct past_visitor *visitor, struct disk_fault *fault) {
-  struct replay replay = {.past = past,
-                          .subject = subject,
-                          .reporter = {subject, visitor},
-                          .bodies_after = subject->id.n > 0 || visitor->wants_versions ? 0 : UINT64_MAX};
+  struct replay replay = {.past = past, .subject = subject, .reporter = {subject, visitor}};
   struct disk_fault damage = {0};
   int error = 0;
   for (bool is_lost = false, continues = false; since <= until;) {
-    error = replay_start(&replay, since, fault);
+    error = replay_start(&replay, since, until, fault);
     if (error == 0 && !continues) {
       struct past_change start = {.kind = PAST_EXISTED,
                                   .revision = since,

@@ -17,7 +17,7 @@ uint64_t state_memory_bytes(const struct store *store) {
   enum { DOCUMENT_BYTES = 56, EXPIRING_BYTES = 96, IDEMPOTENCY_KEY_BYTES = 72 };
   return store_bytes(store) + store_bytes(store) / 16 + store_documents(store) * DOCUMENT_BYTES +
          store_expiring(store) * EXPIRING_BYTES + store_idempotency_key_count(store) * IDEMPOTENCY_KEY_BYTES +
-         store_unique_memory_bytes(store);
+         store_unique_memory_bytes(store) + store_partial_memory_bytes(store);
 }
 
 int state_decode_image(struct snapshot_reader *reader, const char *name, struct image_decoder *decoder,

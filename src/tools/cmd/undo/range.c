@@ -450,8 +450,11 @@ static bool is_in_range(const struct undo_range *range, const struct past_change
 }
 
 static bool has_chosen_origin(const struct undo_range *range, const struct command_origin *origin) {
-  if (range->change != NULL) return origin_is_same_change(origin, range->change);
-  return range->rules->token == NULL || slice_is(past_token_of(origin), range->rules->token);
+  return past_selects_origin(range->change, range->rules->token, origin);
+}
+
+static void count_unnamed(struct undo_range *range, const struct past_change *change) {
+  if (is_in_range(range, change) && change->origin.kind == ORIGIN_NONE) range->unnamed_n += change->documents;
 }
 
 static void visit_write(struct undo_range *range, const struct past_change *change) {
@@ -464,7 +467,8 @@ static void visit_write(struct undo_range *range, const struct past_change *chan
   const bool is_chosen = is_in_range(range, change) && has_chosen_origin(range, &change->origin);
   range->bulk_n += is_chosen && is_bulk;
   range->others_n += is_chosen && !is_bulk;
-  range->unnamed_n += is_in_range(range, change) && change->origin.kind == ORIGIN_NONE;
+  /* A drop may not report all its deletions, so it counts as a whole. */
+  if (change->form != PAST_DROP) count_unnamed(range, change);
 
   const struct document key = {.name = {change->collection, change->id}};
   struct document *const *found = tfind(&key, &range->tree, compare_documents);
@@ -505,6 +509,7 @@ static void visit_change(void *argument, const struct past_change *change) {
     range->clock_ms = store_clock_ms(change->store);
   }
   if (change->kind <= PAST_EXPIRED && !collection_is_hidden(change->collection)) visit_write(range, change);
+  if (change->kind == PAST_DROPPED) count_unnamed(range, change);
   if (change->kind == PAST_DROPPED &&
       !(is_in_range(range, change) && has_chosen_origin(range, &change->origin)))
     add_drop(range, change);
@@ -515,10 +520,20 @@ static void visit_change(void *argument, const struct past_change *change) {
 
 int undo_range_follow(struct undo_range *range, struct past *past, const struct past_subject *subject,
                       struct disk_fault *fault) {
+  range->selection = (struct past_selection){.subject = subject,
+                                             .since = range->to,
+                                             .until = range->until,
+                                             .change = range->change,
+                                             .token = range->rules->token};
+  past_select(past, &range->selection);
+  if (range->selection.read_until < range->until) {
+    range->missing_revision = range->selection.read_until + 1;
+    return 0;
+  }
   if (range->rules->only_bulk) {
     struct bulk_search search = {.range = range};
     const struct past_visitor visitor = {
-        .change = search_bulk, .argument = &search, .wants_versions = true, .bodies = range->collections};
+        .change = search_bulk, .argument = &search, .wants_versions = true, .selection = &range->selection};
     const int error = past_visit_changes(past, subject, range->to, range->until, &visitor, fault);
     if (error != 0) return error;
     range->bulk_end = best_end(&search).revision;
@@ -532,8 +547,9 @@ const struct past_visitor *undo_range_visitor(struct undo_range *range) {
   range->visitor = (struct past_visitor){.change = visit_change,
                                          .argument = range,
                                          .wants_versions = true,
-                                         .bodies = range->collections,
-                                         .held_bytes = range->undos.capacity * sizeof *range->undos.writes};
+                                         .selection = &range->selection,
+                                         .held_bytes = range->undos.capacity * sizeof *range->undos.writes +
+                                                       range->selection.names.capacity * sizeof(uint32_t)};
   range->transactions = QUEUE_OF(struct transaction);
   range->drops = QUEUE_OF(struct drop);
   return &range->visitor;
@@ -641,6 +657,7 @@ void undo_range_close(struct undo_range *range) {
     undo_timeline_close(&((struct drop *)queue_at(&range->drops, i))->timeline);
   queue_close(&range->drops);
   store_record_unref(range->last_deleted);
+  hash_table_close(&range->selection.names);
   free(range->undos.writes);
   *range = (struct undo_range){0};
 }

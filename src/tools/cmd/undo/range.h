@@ -16,12 +16,11 @@
 
 #include "cmd/undo/timeline.h"
 
-/* The caller sets the first five fields. */
+/* The caller sets the first four fields. */
 struct undo_range {
   uint64_t to, until; /* the revision before the mistake, and its last one */
   const struct undo_rules *rules;
   const struct command_origin *change; /* if not NULL, only entries with its change id are the mistake */
-  const struct past_collections *collections; /* if not NULL, the mistake has written no others */
 
   uint64_t bulk_end;         /* the small entry that ends the range's last bulk change, or 0 */
   bool keeps_transactions;   /* the range's first bulk change is of another form, so large ones are not it */
@@ -29,6 +28,7 @@ struct undo_range {
                               */
   bool has_patched_fields;
   struct past_visitor visitor;
+  struct past_selection selection;   /* the documents whose versions the replay holds */
   void *tree;                        /* of the documents, for tsearch() */
   struct bytes documents;            /* pointers to them; owned */
   struct queue transactions;         /* of the mistake, in order */

@@ -247,8 +247,8 @@ static enum outcome compare_states(struct undo *undo, struct past *past) {
   if (undo->then.n + undo->now.n == 0 && !undo->rules.delete_new) return fail_for_subject(undo);
   correct_cluster_clock(undo, past, undo->to, undo->then.clock_ms);
   undo_plan_make(&undo->plan, &undo->then, &undo->now, &undo->rules, undo_target_clock_ms(&undo->target));
-  past_survey(past, undo->to, undo->until, &undo->survey);
-  if (undo->plan.writes_n > 0) undo->plan.split_revision = undo->survey.partial_revision;
+  if (undo->plan.writes_n > 0)
+    undo->plan.split_revision = past_find_split_transaction(past, &undo->subject, undo->to, undo->until);
   return OUTCOME_DONE;
 }
 
@@ -263,12 +263,7 @@ static enum outcome follow_range(struct undo *undo, struct past *past) {
     return OUTCOME_INVALID;
   }
   *range = (struct undo_range){.to = undo->to, .until = undo->until, .rules = &undo->rules};
-  if (undo->options->change != 0) range->collections = &undo->request.collections;
   if (undo->request.origin.change != 0) range->change = &undo->request.origin;
-  if (undo->rules.token != NULL) {
-    past_survey(past, undo->to, undo->until, &undo->survey);
-    range->collections = &undo->survey.collections;
-  }
   if (undo_range_follow(range, past, &undo->subject, &fault) != 0) return fail(undo, fault.text);
   if (range->missing_revision != 0) {
     client_fail(&undo->client,
@@ -314,7 +309,6 @@ static enum outcome count_documents(struct undo *undo, uint64_t copy_revision) {
   undo->client.error[0] = '\0';
   const int error = find_revisions(undo, node.past, &fault);
   undo->from = past_newest(node.past);
-  undo->survey = (struct past_survey){.subject = &undo->subject, .token = undo->rules.token};
   if (error != 0)
     outcome = fail(undo, fault.text);
   else if (keeps_other_writes(undo->options))

@@ -30,7 +30,6 @@ struct undo {
   struct past_documents then, now; /* unless keeps_other_writes() */
   struct undo_range range;         /* otherwise */
   struct past_request request;     /* with --change */
-  struct past_survey survey;       /* without it */
   size_t in_parts_n;               /* writes of transactions that are too large for one request */
   struct undo_plan plan;
   struct undo_report report;

@@ -309,6 +309,41 @@ TEST(test_changes_are_those_that_took_effect) {
   close_node(&node);
 }
 
+static void append_change(void *text, const struct past_change *change) {
+  bytes_printf(text, " %c%d", "CRDEXSUT"[change->kind], (int)change -> documents);
+  if (change->previous != NULL) bytes_printf(text, ":%d", (int)change->previous->body_bytes);
+}
+
+TEST(test_a_selection_holds_its_documents_and_the_others_are_counted) {
+  const struct past_subject all = subject_of("", "");
+  char body[2001], id[8];
+  struct bytes text = {0};
+  struct node node;
+  open_node(&node);
+  snprintf(body, sizeof body, "\"%01998d\"", 0);
+  for (int i = 0; i < 60; i++) {
+    snprintf(id, sizeof id, "%d", i);
+    commit(&node, put_command(i < 2 ? "few" : i % 2 == 0 ? "even" : "odd", id, body));
+    if (i == 30) take_snapshot(&node);
+  }
+  commit(&node, delete_command("even", "2"));
+  commit(&node, delete_command("few", "0"));
+  commit(&node, delete_command("even", "4")); /* after the selected entries */
+  commit(&node, drop_command("odd"));
+  commit(&node, drop_command("few"));
+  struct past *past = open_past(&node, 20000, true);
+  struct past_selection selection = {.subject = &all, .since = 60, .until = 62};
+  const struct past_visitor visitor = {
+      .change = append_change, .argument = &text, .wants_versions = true, .selection = &selection};
+  past_select(past, &selection);
+  assert_int_equal(past_visit_changes(past, &all, 60, node.last, &visitor, &node.fault), 0);
+  assert_string_equal(bytes_text(&text), " S60 D1:2000 D1:2000 D1:0 X29 D1:2000 X1");
+  hash_table_close(&selection.names);
+  bytes_close(&text);
+  past_free(past);
+  close_node(&node);
+}
+
 static void append_size(void *sizes, const struct past_change *change) {
   if (change->kind == PAST_REPLACED)
     bytes_append_string(sizes, change->is_bulk ? "B" : change->continues_bulk ? "c" : ".");
