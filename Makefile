@@ -9,7 +9,7 @@ NAME =
 MODULE = $(ROOM)
 
 TORTURES = processes once sale bookings unique schemas search limits fill locks desk holders calls undo moments power sim
-PYTHON_BENCHES = abuse change contention groups history_cost index_build lists overload postgres previous reads restart rolling sdk search standby streams tls undo year
+PYTHON_BENCHES = abuse change contention groups history_cost index_build lists overload postgres previous reads restart rolling sdk search small_host standby streams tls undo year
 BENCHES = $(sort backup busy checks compare distance export failover page schemas static turns unique validator $(PYTHON_BENCHES))
 
 CORACLE = $(BUILD)/release/coracle

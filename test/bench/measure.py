@@ -76,14 +76,19 @@ def check_export(node, imported):
 
 
 def run_command(node, *arguments):
-    """Runs a subcommand at that node, and returns a text with its peak of memory and its processor time."""
-    words = [node.binary, *map(str, arguments), "--node", node.address]
+    """Runs a subcommand at that node, as run_measured() does."""
+    return run_measured(node.binary, *arguments, "--node", node.address)
+
+
+def run_measured(*arguments: object) -> str:
+    """Runs a program, and returns a text with its peak of memory and its processor time."""
+    words = list(map(str, arguments))
     command = subprocess.Popen(words, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
     output = command.stdout.read()
     _, status, usage = os.wait4(command.pid, 0)
     command.returncode = os.waitstatus_to_exitcode(status)
     if command.returncode != 0:
-        raise Failure(f"{arguments[0]}: {output.decode()}")
+        raise Failure(f"{' '.join(words)}: {output.decode()}")
     return f"{usage.ru_maxrss / 1024:6.0f} MiB{usage.ru_utime + usage.ru_stime:6.2f} s of CPU"
 
 
