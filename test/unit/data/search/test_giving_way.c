@@ -251,3 +251,94 @@ TEST(a_writer_waits_only_for_the_indexing_that_it_causes) {
   assert_in_range(status_of(store).documents, 45, 55);
   store_free(store);
 }
+
+static void offer(struct store *store, uint64_t build_bytes) {
+  store_set_account(store, memory_account_of(build_bytes, UINT32_MAX, UINT64_MAX));
+}
+
+/* Evicts the next contents, and frees them. Nothing can be built afterwards. */
+static void evict(struct store *store) {
+  assert_true(store_give_way(store));
+  offer(store, 0);
+  finish(store);
+  offer(store, 0);
+}
+
+TEST(all_builds_go_at_once_and_then_the_largest_of_each_kind) {
+  struct store *store = store_new(test_hash_key);
+  for (size_t i = 0; i < 3000; i++) write_random(store, i % 4, i % 4 == 1 ? 20 : 2, 8);
+  for (size_t i = 0; i < 3; i++) declare_search_at(store, i);
+  declare_index(store, "A");
+  declare_index(store, "a");
+  declare_index(store, "n");
+  finish(store);
+  declare_search_at(store, 3);
+  declare_index(store, "t");
+  while (index_of(store, "t").memory_bytes == 0) store_build_indexes_step(store, 8);
+  while (search_at(store, 3).memory_bytes == 0) store_search_step(store, 8);
+  assert_true(store_give_way(store));
+  assert_int_equal(index_of(store, "t").memory_bytes + search_at(store, 3).memory_bytes, 0);
+  offer(store, 0);
+  finish(store);
+  assert_true(index_of(store, "a").is_ready);
+  evict(store);
+  assert_true(index_of(store, "A").is_ready && !index_of(store, "a").is_ready &&
+              index_of(store, "n").is_ready);
+  for (int i = 0; i < 3; i++) evict(store);
+  for (size_t i = 0; i < 3; i++) assert_int_equal(search_at(store, i).state == SEARCH_READY, i != 1);
+  store_free(store);
+}
+
+/* Returns the number of measurements after which an evicted index is built with a quarter more than it had.
+ */
+static size_t measurements_until_retry(struct store *store) {
+  const uint64_t bytes = index_of(store, "t").memory_bytes;
+  size_t n = 2;
+  for (evict(store); index_of(store, "t").lacks_memory && n < 5000; n++) offer(store, bytes + bytes / 4);
+  run_within(store, UINT32_MAX, 1);
+  return n;
+}
+
+TEST(the_wait_doubles_with_each_failure_until_an_index_has_lasted) {
+  struct store *store = store_new(test_hash_key);
+  for (size_t i = 0; i < 600; i++) write_random(store, 0, 20, 0);
+  declare_index(store, "t");
+  finish(store);
+  for (size_t n = 64; n <= 4096; n *= 2)
+    assert_int_equal(measurements_until_retry(store), smaller_of(n, 2048));
+  run_within(store, UINT32_MAX, 2049);
+  assert_int_equal(measurements_until_retry(store), 64);
+  store_free(store);
+}
+
+TEST(writes_wait_while_an_overdraft_is_being_freed) {
+  struct store *store = store_with_everything();
+  write_command(store, (struct command){.type = COMMAND_REMOVE_SEARCH, .collection = slice_of("c")});
+  declare_index(store, "t");
+  finish(store);
+  store_set_account(store, memory_account_of(1, 0, UINT64_MAX));
+  size_t n = 0;
+  for (; !store_writes_must_wait(store) && n < 10000; n++) write_random(store, 0, 20, 0);
+  assert_in_range(n, 1000, 9999);
+  assert_true(index_of(store, "a").skips_long_arrays && index_of(store, "t").is_ready);
+  finish(store);
+  assert_false(store_writes_must_wait(store));
+  store_free(store);
+}
+
+TEST(a_search_may_overdraw_a_little_after_each_measurement_with_free_memory) {
+  struct store *store = store_with_search(DECLARATION);
+  while (used_bytes(store) < 3 * (uint64_t)MIB / 2) {
+    store_set_account(store, memory_account_of(0, 1, UINT64_MAX));
+    for (int i = 0; i < 10; i++) write_random(store, 0, 400, 0);
+    finish(store);
+    assert_int_equal(status_of(store).state, SEARCH_READY);
+  }
+  while (status_of(store).state == SEARCH_READY) {
+    store_set_account(store, memory_account_of(0, 0, UINT64_MAX));
+    write_random(store, 0, 400, 0);
+    finish(store);
+    assert_true(used_bytes(store) < 3 * (uint64_t)MIB);
+  }
+  store_free(store);
+}

@@ -364,3 +364,75 @@ TEST(a_majority_must_hold_the_copies) {
   assert_large_write(w, 80, "HTTP/1.1 200");
   world_free(w);
 }
+
+/* ---- The account ---- */
+
+static void assert_account(struct world *w, int left_mib, int builds_mib, int indexes_mib) {
+  measure(w, 0, LIMIT, (uint64_t)left_mib * MIB);
+  const struct store *store = replica_store(replica_of(w, 0));
+  assert_int_equal(store_account_left_bytes(store, MEMORY_FOR_BUILDS), builds_mib * MIB);
+  assert_int_equal(store_account_left_bytes(store, MEMORY_FOR_INDEXES), indexes_mib * MIB);
+  assert_int_equal(store_account_left_bytes(store, MEMORY_FOR_ENTRIES), left_mib * MIB - MIB / 2);
+}
+
+TEST(each_use_leaves_its_reserve) {
+  struct world *w = formed(1, 1);
+  assert_account(w, 20, 13, 18);
+  assert_int_equal(node_view(world_node(w, 0))->unique_free_bytes, 17 * MIB);
+  assert_int_equal(node_view(world_node(w, 0))->copies_free_bytes, 17 * MIB + 3 * MIB / 2);
+  assert_account(w, 1, 0, 0);
+  measure(w, 0, LIMIT, 5 * MIB / 2); /* indexes do not grow until replacements are accepted again */
+  assert_int_equal(replica_memory_left(replica_of(w, 0), MEMORY_FOR_INDEXES), 0);
+  assert_account(w, 3, 0, 1);
+  assert_false(replica_announce_frame(replica_of(w, 0), MIB, 0));
+  assert_account(w, 20, 10, 15); /* only committed entries come before a waiting frame */
+  world_free(w);
+}
+
+TEST(the_best_follower_in_contact_sets_the_limit) {
+  struct world *w = with_unique_index(3);
+  const int leader = world_leader(w);
+  struct node *node = world_node(w, leader);
+  measure(w, leader, LIMIT, 28 * MIB);
+  assert_int_equal(node_view(node)->copies_free_bytes, 25 * MIB + 3 * MIB / 2); /* no limits are known */
+  for (int i = 1; i < 3; i++) measure(w, (leader + i) % 3, LIMIT, LIMIT);
+  for (int i = 1; i < 3; i++) world_cut(w, leader, (leader + i) % 3);
+  world_run(w, ELECTION_TIMEOUT_MS);
+  for (int i = 1; i < 3; i++) {
+    name_limit(w, (leader + i) % 3, LIMIT / 2);
+    name_limit(w, (leader + 3 - i) % 3, LIMIT / 4);
+    assert_int_equal(node_view(node)->unique_free_bytes, 29 * MIB / 2 - 4 * MIB);
+    assert_int_equal(node_view(node)->copies_free_bytes, 29 * MIB / 2 - 4 * MIB + 3 * MIB / 4);
+  }
+  measure(w, leader, LIMIT, 8 * MIB);
+  assert_int_equal(node_view(node)->unique_free_bytes, 5 * MIB);
+  world_kill(w, (leader + 2) % 3);
+  world_run(w, ELECTION_TIMEOUT_MS);
+  measure(w, (leader + 1) % 3, LIMIT / 4, 0);
+  world_run(w, NEWS_MS);
+  assert_int_equal(node_view(node)->unique_free_bytes, 0);
+  world_free(w);
+}
+
+/* A follower that still acknowledges entries gets only one empty entry, which tests that. */
+static void shrink_beside_full_follower(uint64_t left_bytes, bool stops) {
+  struct world *w = with_unique_index(3);
+  const int leader = world_leader(w), follower = (leader + 1) % 3;
+  struct replica *replica = replica_of(w, leader);
+  assert_transaction(w, 0, 10, 16, 200, NULL);
+  assert_answer(w, leader, "DELETE", COLLECTION, NULL, 204, NULL);
+  const uint64_t applied = replica_applied(replica);
+  world_run(w, LONG_MS / 2);
+  keep_measuring(w, follower, left_bytes);
+  world_run(w, 4000);
+  assert_int_equal(replica_applied(replica), applied);
+  world_run(w, LONG_MS / 2);
+  assert_int_equal(replica_applied(replica), applied + 1 + stops);
+  assert_int_equal(replica_discarded_index(replica) > 0, stops);
+  world_free(w);
+}
+
+TEST(the_log_is_discarded_only_for_a_follower_that_has_stopped) {
+  shrink_beside_full_follower(3 * MIB / 2, false);
+  shrink_beside_full_follower(0, true);
+}
