@@ -25,12 +25,13 @@ static bool must_wait(const struct replica *r) {
 size_t defragment_step(struct replica *r, size_t operations) {
   struct defragmenter *d = &r->defragmenter;
   const uint64_t reserve_bytes =
-      smaller_of(RESERVE_BYTES_MIN + r->account.left[MEMORY_FOR_BUILDS] / RESERVE_SHARE, RESERVE_BYTES_MAX);
+      smaller_of(RESERVE_BYTES_MIN + store_account(r->store)->left[MEMORY_FOR_BUILDS] / RESERVE_SHARE,
+                 RESERVE_BYTES_MAX);
   if (!d->is_running && r->now_ms >= d->next_look_ms) {
     *d = (struct defragmenter){.next_look_ms = r->now_ms + LOOK_MS};
     /* Entries do not move, but newer ones soon replace them. */
-    slab_drain_sparse(SLAB_LOG, reserve_bytes, r->is_short_of_memory);
-    d->is_running = !must_wait(r) && slab_drain_sparse(SLAB_DOCUMENTS, reserve_bytes, r->is_short_of_memory);
+    slab_drain_sparse(SLAB_LOG, reserve_bytes, r->limits.is_short);
+    d->is_running = !must_wait(r) && slab_drain_sparse(SLAB_DOCUMENTS, reserve_bytes, r->limits.is_short);
   }
   d->has_work = d->is_running && !must_wait(r);
   if (!d->has_work) return 0;

@@ -72,7 +72,7 @@ uint64_t log_memory_bytes(const struct coracle_raft_status *status, uint64_t byt
   return bytes + bytes / SLOT_SHARE + AROUND_BYTES * (status->last_index + 1 - status->first_index);
 }
 
-uint64_t replica_evicted_bytes(const struct replica *r) {
+uint64_t evicted_bytes(const struct replica *r) {
   struct coracle_raft_status status;
   const uint64_t bytes = coracle_raft_evicted_bytes(r->raft);
   if (bytes == 0) return 0;

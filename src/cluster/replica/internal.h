@@ -100,18 +100,14 @@ struct snapshots {
   enum own_image own;
   struct coracle_raft_snapshot own_snapshot; /* TO_STORE; index 0: not described yet */
   uint64_t own_written;                      /* TO_STORE: bytes given to storage */
-  bool own_shortens_log;                     /* short_log_bytes was set when the image was taken */
-  uint64_t short_log_bytes;                  /* see replica_shorten_log() */
+  bool own_shortens_log;                     /* memory was short when the image was taken */
   bool frees_disk;                           /* see replica_compact_for_disk() */
   uint64_t refused_log_bytes; /* length of the log when there was no room for an image; 0: there is room */
   uint64_t refused_ms;        /* when that was */
-  uint64_t memory_bytes;     /* limit of what a snapshot would take out of the log, and of what images keep */
-  uint64_t left_bytes;       /* of memory, for an image that comes in */
-  uint64_t unique_bytes_max; /* the tables of unique indexes may grow to this size */
-  uint64_t peak_bytes;       /* the largest size of the store since the start or replica_discard_log() */
-  uint64_t emptied_commit;   /* the commit index when the store was dropped for an image */
-  uint64_t discard_index;    /* the log is to be dropped up to this index; 0: it never was */
-  uint64_t trailing_bytes;   /* of the log that stay in it at a snapshot */
+  uint64_t peak_bytes;        /* the largest size of the store since the start or replica_discard_log() */
+  uint64_t emptied_commit;    /* the commit index when the store was dropped for an image */
+  uint64_t discard_index;     /* the log is to be dropped up to this index; 0: it never was */
+  uint64_t trailing_bytes;    /* of the log that stay in it at a snapshot */
   bool wanted;  /* a peer has asked for an image that is gone, or storage has one without members */
   bool is_owed; /* an image was taken because it was wanted, and none has reached the core since */
   uint64_t in_demand_until_ms;    /* a peer has asked for a chunk lately, and may ask again until then */
@@ -132,6 +128,7 @@ void snapshots_close(struct replica *);
 /* Whether the store should become an image, so that the log can be compacted. */
 bool snapshots_are_due(const struct replica *);
 void snapshots_take(struct replica *);
+uint64_t snapshots_droppable_bytes(const struct replica *); /* see struct replica_demand */
 /* Takes in a chunk. With the last one it returns the store that replaces the one that serves; else NULL. Ends
  * the process over an image that this version cannot read. */
 struct store *snapshots_receive(struct replica *, const struct coracle_raft_persist *);
@@ -146,8 +143,8 @@ struct store *snapshots_restore(struct replica *, const struct coracle_raft_snap
                                 const struct replica_image *);
 /* The store equals the core's newest snapshot, so it is an image that others may need. */
 void snapshots_keep(struct replica *, const struct coracle_raft_snapshot *);
-/* Takes over a store that is no longer needed. */
-void snapshots_retire_store(struct replica *, struct store *);
+/* Puts a store in the place of the one that serves, and passes the account on to it. */
+void snapshots_replace_store(struct replica *, struct store *);
 /* Drops images that nobody needs any more, and releases some of what was dropped. */
 void snapshots_tidy(struct replica *);
 
@@ -178,6 +175,7 @@ struct evicted {
 
 /* Returns the memory that a start would need for so many bytes of the log. */
 uint64_t log_memory_bytes(const struct coracle_raft_status *, uint64_t bytes);
+uint64_t evicted_bytes(const struct replica *); /* the same for the evicted entries */
 void evicted_init(struct replica *, const struct replica_options *);
 void evicted_close(struct replica *);
 /* Evicts what was applied in earlier turns, and releases loads that nobody uses. */
@@ -285,10 +283,11 @@ struct entry_memory {
   bool is_admitted;             /* it has had that turn */
   bool adds_values;             /* to the unique tables */
   enum shortage shortage;
-  size_t yields_n;      /* so many indexes give way next */
-  uint64_t chunk_bytes; /* a chunk that did not fit would add so much to the unique tables; or 0 */
-  uint64_t chunk_index; /* of its image */
-  uint64_t frame_bytes; /* a large frame of entries that did not fit needs so much; or 0 */
+  size_t yields_n;           /* so many indexes give way next */
+  uint64_t chunk_bytes;      /* a chunk that did not fit would add so much to the unique tables; or 0 */
+  uint64_t unique_bytes_max; /* chunks may let those tables grow to this size */
+  uint64_t chunk_index;      /* of the image of that chunk */
+  uint64_t frame_bytes;      /* a large frame of entries that did not fit needs so much; or 0 */
 };
 
 /* The growth of the unique tables that a leader expects from its unapplied entries. */
@@ -302,7 +301,7 @@ struct pending_growth {
 
 /* Returns false if the next entry has to wait for memory. */
 bool entry_memory_admit(struct replica *, const struct coracle_raft_entry *);
-/* To be called when the store was replaced. */
+/* To be called when an image was installed. */
 void entry_memory_reset(struct replica *);
 void pending_growth_note_proposal(struct replica *, const struct coracle_raft_entry *);
 
@@ -324,10 +323,9 @@ struct replica {
   struct coracle_raft_effects effects; /* of the last step */
   uint64_t applied, committed;         /* indexes */
   size_t operations_per_turn, deletions_max;
-  bool is_short_of_memory; /* see replica_save_memory() */
   void (*on_applied)(void *argument, const struct coracle_raft_entry *, const struct store_result *);
   void *on_applied_argument;
-  struct memory_account account;      /* as it was last given */
+  struct replica_limits limits;
   size_t work_left, bytes_left;       /* that may be applied in this turn */
   size_t work_done;                   /* operations of this turn; an entry may take more than were left */
   uint64_t established_by;            /* index of the last entry that establishes the cluster; 0: none does */

@@ -15,7 +15,7 @@
 #include "store/unique.h"
 
 enum {
-  DOCUMENT_OVERHEAD_BYTES = 56, /* its head, and its places in the table and the tree */
+  DOCUMENT_OVERHEAD_BYTES = 56, /* its head, and its slots in the table and the tree */
   KEY_BYTES = 68,
   /* Small entries may take so much of the node's last reserve, so that deletions get past them. */
   OVERDRAFT_BYTES = 512 * 1024,
@@ -26,10 +26,6 @@ static bool decode(const struct coracle_raft_entry *entry, struct command *comma
   bool has_once;
   return entry != NULL && entry->type == CORACLE_RAFT_COMMAND &&
          command_decode(entry->data, entry->bytes, command, &once, &has_once) == 0;
-}
-
-static uint64_t beyond(uint64_t bytes, uint64_t mark) {
-  return bytes - smaller_of(bytes, mark);
 }
 
 /* ---- The account ---- */
@@ -51,17 +47,32 @@ static uint64_t drawing_bytes(const struct replica *r) {
 }
 
 uint64_t replica_memory_left(const struct replica *r, enum memory_use use) {
-  return beyond(r->account.left[use], beyond(drawing_bytes(r), r->memory.measured_bytes));
+  return beyond(store_account(r->store)->left[use], beyond(drawing_bytes(r), r->memory.measured_bytes));
 }
 
 void entry_memory_reset(struct replica *r) {
-  r->memory = (struct entry_memory){.measured_bytes = drawing_bytes(r)};
+  r->memory = (struct entry_memory){.measured_bytes = drawing_bytes(r),
+                                    .unique_bytes_max = r->memory.unique_bytes_max};
 }
 
-void replica_save_memory(struct replica *r, bool is_short, uint64_t max_bytes) {
-  enum { DELETIONS_SHARE = 128 };
-  r->is_short_of_memory = is_short;
-  if (is_short) store_trim_deletions(r->store, max_bytes / DELETIONS_SHARE);
+struct replica_demand replica_demand(const struct replica *r) {
+  const uint64_t snapshot_bytes = coracle_raft_snapshot(r->raft)->bytes, image_bytes = replica_image_bytes(r);
+  return (struct replica_demand){/* No start loads both this log and a snapshot that is to replace it. */
+                                 .evicted_bytes = r->is_emptied && !replica_is_lost(r) ? 0 : evicted_bytes(r),
+                                 /* In memory, small documents take half as much again as in an image. */
+                                 .shrunk_bytes =
+                                     r->snapshots.durable ? beyond(snapshot_bytes, image_bytes) / 2 * 3 : 0,
+                                 .grown_bytes = beyond(image_bytes, snapshot_bytes),
+                                 .droppable_bytes = snapshots_droppable_bytes(r),
+                                 .chunk_bytes = r->memory.chunk_bytes,
+                                 .frame_bytes = r->memory.frame_bytes,
+                                 .is_storing_snapshot = replica_is_storing_snapshot(r),
+                                 .is_waiting = replica_missing_bytes(r) > 0};
+}
+
+void replica_limit_memory(struct replica *r, struct replica_limits limits) {
+  r->limits = limits;
+  if (limits.is_short) store_trim_deletions(r->store, limits.deletions_bytes);
 }
 
 /* ---- Incoming images ---- */
@@ -71,7 +82,7 @@ static uint64_t unique_bytes(const struct replica *r) {
 }
 
 static uint64_t left_for_chunks(const struct replica *r) {
-  return beyond(r->snapshots.unique_bytes_max, unique_bytes(r));
+  return beyond(r->memory.unique_bytes_max, unique_bytes(r));
 }
 
 void replica_announce_chunk(struct replica *r, const struct coracle_raft_message *message) {
@@ -92,12 +103,8 @@ void replica_announce_chunk(struct replica *r, const struct coracle_raft_message
 bool replica_lacks_memory(const struct replica *r) {
   if (r->memory.shortage != SHORTAGE_NONE && !r->is_emptied) return true;
   /* The store cannot make room for an image until its own log is applied, which needs memory too. */
-  if (replica_is_behind(r) && replica_incoming_rest_bytes(r) > r->snapshots.left_bytes) return true;
+  if (replica_is_behind(r) && replica_incoming_rest_bytes(r) > r->limits.image_bytes) return true;
   return r->memory.frame_bytes > 0 || r->memory.chunk_bytes > left_for_chunks(r);
-}
-
-uint64_t replica_next_chunk_bytes(const struct replica *r) {
-  return r->memory.chunk_bytes;
 }
 
 /* ---- Incoming entries ---- */
@@ -108,14 +115,10 @@ static uint64_t left_for_copies(const struct replica *r) {
 
 bool replica_announce_frame(struct replica *r, uint64_t frame_bytes, uint64_t buffer_bytes) {
   const uint64_t bytes = beyond(replica_copies_bytes(frame_bytes), smaller_of(buffer_bytes, frame_bytes));
-  const bool fits = bytes == 0 || bytes <= left_for_copies(r);
+  const bool fits = bytes <= left_for_copies(r);
   if (!fits && r->memory.frame_bytes == 0) r->memory.yields_n = 1;
   r->memory.frame_bytes = fits ? 0 : bytes;
   return fits;
-}
-
-uint64_t replica_next_frame_bytes(const struct replica *r) {
-  return r->memory.frame_bytes;
 }
 
 /* This function and the next leave out the store's copy, which counts when the entry is applied. */
@@ -173,7 +176,7 @@ static void measure_entry(struct entry_memory *m, const struct store *store,
   m->is_admitted = false;
 }
 
-/* The cluster can do without a follower, so that keeps its reserve from the unique tables. */
+/* A follower does not overdraw for unique values, since the cluster can continue without it. */
 static uint64_t left_for_entries(const struct replica *r) {
   const uint64_t left_bytes = replica_memory_left(r, MEMORY_FOR_ENTRIES);
   const uint64_t overdraft_bytes = beyond(OVERDRAFT_BYTES, r->memory.overdrawn_bytes);
@@ -205,12 +208,11 @@ bool entry_memory_admit(struct replica *r, const struct coracle_raft_entry *entr
   return true;
 }
 
-static bool is_freeing(const struct replica *r) {
-  return replica_is_releasing(r) || store_has_index_work(r->store) || store_has_search_work(r->store);
-}
-
-static bool frees_log(const struct replica *r) {
-  return replica_is_storing_snapshot(r) || snapshots_are_due(r);
+/* Returns true if memory is about to be freed anyway. A snapshot frees the log only for a while, so it counts
+ * only if the need is brief too. */
+static bool is_freeing(const struct replica *r, bool is_brief) {
+  return replica_is_releasing(r) || store_has_index_work(r->store) || store_has_search_work(r->store) ||
+         (is_brief && (replica_is_storing_snapshot(r) || snapshots_are_due(r)));
 }
 
 /* Gives up more indexes and searches than the last call, since measurements may be half a second apart, and a
@@ -224,44 +226,34 @@ static bool give_way(struct replica *r) {
   return n > 0;
 }
 
-/* Takes the next step for an entry that did not fit. Only a new measurement shows what the last has freed. */
-static void relieve_shortage(struct replica *r) {
+/* Takes one step for the chunk, entry or frame that waits. Only a new measurement shows what it has freed. */
+static void free_memory(struct replica *r) {
   struct entry_memory *m = &r->memory;
-  if (remaining_growth(r) <= left_for_entries(r)) {
-    m->shortage = SHORTAGE_NONE;
-    return;
-  }
-  const bool only_replaces = m->records_bytes > m->growth_bytes;
-  if (m->shortage == SHORTAGE_FREEING && (is_freeing(r) || (only_replaces && frees_log(r)))) return;
-  if (!give_way(r)) m->shortage = SHORTAGE_WAITING;
-  if (m->shortage == SHORTAGE_WAITING) replica_lose_waiting(r);
-}
+  if (m->chunk_bytes > 0 && store_account(r->store)->left[MEMORY_FOR_INDEXES] == 0)
+    snapshots_drop_store_for(r, m->chunk_index);
 
-/* A frame that does not fit may be the next that a majority needs. So indexes give way for it, unless a
- * snapshot is about to free the log. */
-static void relieve_frame(struct replica *r) {
-  if (r->memory.frame_bytes <= replica_memory_left(r, MEMORY_FOR_ENTRIES))
-    r->memory.frame_bytes = 0;
-  else if (!is_freeing(r) && !frees_log(r))
-    give_way(r);
+  if (remaining_growth(r) <= left_for_entries(r)) m->shortage = SHORTAGE_NONE;
+  const bool only_replaces = m->records_bytes > m->growth_bytes;
+  if (m->shortage == SHORTAGE_WAITING || (m->shortage == SHORTAGE_FREEING && !is_freeing(r, only_replaces)))
+    if (!give_way(r)) m->shortage = SHORTAGE_WAITING;
+  if (m->shortage == SHORTAGE_WAITING) replica_lose_waiting(r);
+
+  /* A frame is not committed yet, but it may be the next that a majority needs. */
+  if (m->frame_bytes <= replica_memory_left(r, MEMORY_FOR_ENTRIES)) m->frame_bytes = 0;
+  if (m->frame_bytes > 0 && !is_freeing(r, true)) give_way(r);
 }
 
 void replica_set_account(struct replica *r, struct memory_account account) {
-  const uint64_t left_bytes = account.left[MEMORY_FOR_ENTRIES];
-  r->account = account;
-  r->memory.measured_bytes = drawing_bytes(r);
-  r->memory.copied_bytes = 0;
-  if (left_bytes >= OVERDRAFT_BYTES) r->memory.overdrawn_bytes = 0;
-  r->snapshots.unique_bytes_max = left_bytes == UINT64_MAX ? UINT64_MAX : unique_bytes(r) + left_bytes;
+  struct entry_memory *m = &r->memory;
+  const uint64_t left_bytes = smaller_of(account.left[MEMORY_FOR_ENTRIES], INT64_MAX);
+  m->measured_bytes = drawing_bytes(r);
+  m->copied_bytes = 0;
+  if (left_bytes >= OVERDRAFT_BYTES) m->overdrawn_bytes = 0;
   /* The account is what is left after the chunk that waits. */
-  if (left_bytes > 0 && left_bytes < UINT64_MAX) r->snapshots.unique_bytes_max += r->memory.chunk_bytes;
-  /* No build may take what the next entry needs. */
-  account.left[MEMORY_FOR_BUILDS] = beyond(account.left[MEMORY_FOR_BUILDS], remaining_growth(r));
+  m->unique_bytes_max = unique_bytes(r) + (left_bytes > 0 ? left_bytes + m->chunk_bytes : 0);
+  account.promised_bytes = remaining_growth(r);
   store_set_account(r->store, account);
-  if (r->memory.chunk_bytes > 0 && account_is_used_up(&account))
-    snapshots_drop_store_for(r, r->memory.chunk_index);
-  if (r->memory.shortage != SHORTAGE_NONE) relieve_shortage(r);
-  if (r->memory.frame_bytes > 0) relieve_frame(r);
+  free_memory(r);
 }
 
 uint64_t replica_missing_bytes(const struct replica *r) {

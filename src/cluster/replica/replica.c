@@ -37,7 +37,7 @@ struct replica *replica_new(const struct replica_options *options) {
   r->deletions_max = options->deletions_max;
   r->on_applied = options->on_applied;
   r->on_applied_argument = options->on_applied_argument;
-  r->account = memory_account_of(UINT64_MAX, UINT64_MAX, UINT64_MAX);
+  r->limits.log_bytes = r->limits.image_bytes = r->memory.unique_bytes_max = UINT64_MAX;
   r->store = store_new(options->store_key);
   store_limit_deletions(r->store, r->deletions_max);
   r->operations_per_turn =
@@ -373,10 +373,8 @@ static void lose_uncommitted(struct replica *r) {
 static void replace_store(struct replica *r, struct store *store) {
   const struct coracle_raft_snapshot *snapshot = coracle_raft_snapshot(r->raft);
   assert(snapshot->index > r->applied);
-  snapshots_retire_store(r, r->store);
-  r->store = store;
+  snapshots_replace_store(r, store);
   store_limit_deletions(store, r->deletions_max);
-  store_set_account(store, r->account);
   entry_memory_reset(r);
   r->is_emptied = false;
   r->applied = snapshot->index;
@@ -495,7 +493,7 @@ static bool may_have_snapshot(const struct replica *r) {
  * come. They get all of it when no memory is left. */
 static void free_dropped(struct replica *r) {
   if (!store_is_busy(r->store)) return;
-  const size_t documents = r->snapshots.left_bytes == 0 ? r->work_left : (r->work_left + 1) / 2;
+  const size_t documents = r->limits.image_bytes == 0 ? r->work_left : (r->work_left + 1) / 2;
   store_step(r->store, documents);
   spend_work(r, documents);
 }

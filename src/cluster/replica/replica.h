@@ -104,14 +104,32 @@ bool replica_snapshot_covers_forget(const struct replica *);
 bool replica_forget_lacks_space(const struct replica *);
 /* Whether a snapshot of this node is on its way to storage. The log before it is dropped afterwards. */
 bool replica_is_storing_snapshot(const struct replica *);
-/* `log_bytes` of memory are for entries that a snapshot would take out of the log, and for outdated documents
- * that only an image has. Beyond that a snapshot is taken, or the image dropped. `left_bytes` are left: if an
- * image from a leader needs more, the documents of this node are dropped before it is complete. UINT64_MAX,
- * as at the start: enough. */
-void replica_limit_memory(struct replica *, uint64_t log_bytes, uint64_t left_bytes);
-/* While memory is short, the replica frees what a restart would free: outdated documents of its newest image,
- * sparse slabs, and the history of deletions beyond a small part of `max_bytes`. */
-void replica_save_memory(struct replica *, bool is_short, uint64_t max_bytes);
+
+/* ---- Memory ---- */
+
+/* What the replica needs beyond the measured memory, and what it could free. */
+struct replica_demand {
+  uint64_t evicted_bytes;   /* a start would need so much for log entries that are on the disk alone */
+  uint64_t shrunk_bytes;    /* and so much for documents that only the snapshot on the disk still has */
+  uint64_t grown_bytes;     /* an image of the store would be so much longer than the last snapshot */
+  uint64_t droppable_bytes; /* of the log, evicted or not, that a snapshot would free; 0: none can be taken */
+  uint64_t chunk_bytes;     /* for a chunk that waits; the next account must count them as used */
+  uint64_t frame_bytes;     /* the same for a frame, but committed entries come first */
+  bool is_storing_snapshot, is_waiting; /* see replica_missing_bytes() for the latter */
+};
+struct replica_demand replica_demand(const struct replica *);
+
+struct replica_limits {
+  uint64_t log_bytes;   /* for entries that a snapshot would drop, and for documents that only an image has */
+  uint64_t image_bytes; /* if the rest of a leader's image needs more, this node drops its documents first */
+  /* The replica frees what a restart would: outdated documents of its newest image, and sparse slabs.
+   * Snapshots keep only the entries that connected followers lack. The next two fields apply only then. */
+  bool is_short;
+  uint64_t log_drop_bytes;  /* a snapshot is taken whenever it would free so much */
+  uint64_t deletions_bytes; /* for the history of deletions */
+};
+/* A new replica has no limits. */
+void replica_limit_memory(struct replica *, struct replica_limits);
 /* As store_set_account(), also for the stores that replace this one. */
 void replica_set_account(struct replica *, struct memory_account);
 /* A follower names its memory limit in this header when it accepts a replication stream. */
@@ -144,10 +162,6 @@ bool replica_wants_measurement(const struct replica *);
 /* Returns the memory that the next entry still lacks after all indexes have given way, or 0. The requests
  * that waited for this entry or a later one have then ended with REPLICA_UNKNOWN. */
 uint64_t replica_missing_bytes(const struct replica *);
-/* Returns the memory for which that chunk waits, or 0. The next account must count it as used. */
-uint64_t replica_next_chunk_bytes(const struct replica *);
-/* The same for that frame. It does not count against committed entries, which come first. */
-uint64_t replica_next_frame_bytes(const struct replica *);
 /* Whether the store is clearly smaller than it has been since the start, or since replica_discard_log(). */
 bool replica_has_shrunk(const struct replica *);
 /* Takes a snapshot, and keeps none of the log before it. If the last snapshot has all that is applied, this
@@ -155,17 +169,6 @@ bool replica_has_shrunk(const struct replica *);
  * 0. */
 void replica_discard_log(struct replica *);
 uint64_t replica_discarded_index(const struct replica *);
-/* The memory that a start would need for log entries that are on the disk alone. */
-uint64_t replica_evicted_bytes(const struct replica *);
-/* The same for documents that the snapshot on the disk has beyond those of the store. */
-uint64_t replica_shrunk_bytes(const struct replica *);
-/* Returns by how much an image of the store would be longer than the last snapshot. */
-uint64_t replica_grown_bytes(const struct replica *);
-/* Makes snapshots keep only the entries that connected followers lack, and takes one whenever it would free
- * so many bytes. UINT64_MAX, as at the start, ends that. */
-void replica_shorten_log(struct replica *, uint64_t bytes);
-/* Estimates the memory that such a snapshot would free, with the evicted entries. 0: none can be taken. */
-uint64_t replica_droppable_bytes(const struct replica *);
 /* Returns how many records and tree nodes were moved to give memory back. */
 uint64_t replica_moved_count(const struct replica *);
 /* Whether the documents were dropped to make room for an image that is not installed yet. replica_store() is

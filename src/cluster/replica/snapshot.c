@@ -27,19 +27,10 @@ void snapshots_init(struct replica *r, const struct replica_options *options) {
   r->snapshots =
       (struct snapshots){.compact_bytes = compact_bytes != 0 ? compact_bytes : COMPACT_BYTES_DEFAULT,
                          .durable = options->durable,
-                         .memory_bytes = UINT64_MAX,
-                         .short_log_bytes = UINT64_MAX,
-                         .left_bytes = UINT64_MAX,
-                         .unique_bytes_max = UINT64_MAX,
                          .requests = QUEUE_OF(struct coracle_raft_chunk_request),
                          .retired_views = QUEUE_OF(struct store_view *),
                          .retired_stores = QUEUE_OF(struct store *)};
   memcpy(r->snapshots.store_key, options->store_key, sizeof r->snapshots.store_key);
-}
-
-void replica_limit_memory(struct replica *r, uint64_t log_bytes, uint64_t left_bytes) {
-  r->snapshots.memory_bytes = log_bytes;
-  r->snapshots.left_bytes = left_bytes;
 }
 
 /* ---- Releasing ---- */
@@ -48,8 +39,12 @@ void replica_retire_view(struct replica *r, struct store_view *view) {
   *(struct store_view **)queue_push(&r->snapshots.retired_views) = view;
 }
 
-void snapshots_retire_store(struct replica *r, struct store *store) {
-  *(struct store **)queue_push(&r->snapshots.retired_stores) = store;
+void snapshots_replace_store(struct replica *r, struct store *store) {
+  struct memory_account account = *store_account(r->store);
+  account.promised_bytes = 0; /* an image stands for the next entry too */
+  store_set_account(store, account);
+  *(struct store **)queue_push(&r->snapshots.retired_stores) = r->store;
+  r->store = store;
 }
 
 static bool has_retired(const struct snapshots *s) {
@@ -81,7 +76,7 @@ static void drop_newest(struct replica *r) {
 
 static void drop_incoming(struct replica *r) {
   struct store *store = image_decoder_abandon(r->snapshots.incoming);
-  if (store != NULL) snapshots_retire_store(r, store);
+  if (store != NULL) *(struct store **)queue_push(&r->snapshots.retired_stores) = store;
   r->snapshots.incoming = NULL;
 }
 
@@ -125,12 +120,6 @@ uint64_t replica_image_bytes(const struct replica *r) {
   return image_bytes(r->store);
 }
 
-uint64_t replica_shrunk_bytes(const struct replica *r) {
-  const uint64_t before = coracle_raft_snapshot(r->raft)->bytes, now = image_bytes(r->store);
-  /* In memory, small documents take half as much again as in an image. */
-  return r->snapshots.durable && before > now ? (before - now) / 2 * 3 : 0;
-}
-
 static uint64_t state_bytes(const struct store *store) {
   return image_bytes(store) + store_unique_memory_bytes(store);
 }
@@ -155,16 +144,17 @@ uint64_t replica_discarded_index(const struct replica *r) {
 static bool newest_is_a_burden(const struct replica *r) {
   enum { SHRUNK_BYTES_MIN = 2 * 1024 * 1024 };
   const struct snapshots *s = &r->snapshots;
-  if (s->images_n == 0 || s->own != OWN_NONE || is_sent(r, &s->images[s->images_n - 1], s->memory_bytes))
+  if (s->images_n == 0 || s->own != OWN_NONE || is_sent(r, &s->images[s->images_n - 1], r->limits.log_bytes))
     return false;
   const struct image *image = &s->images[s->images_n - 1];
   const uint64_t kept = kept_bytes(r, image), bytes = store_bytes(r->store);
-  if (kept > s->memory_bytes || (kept > s->compact_bytes && kept > image_bytes(r->store) / 2)) return true;
+  if (kept > r->limits.log_bytes || (kept > s->compact_bytes && kept > image_bytes(r->store) / 2))
+    return true;
   /* Giving memory back can wait for a peer that may resume, and for a disk without room for another image. */
   if (r->now_ms < s->in_demand_until_ms || s->refused_log_bytes > 0) return false;
   const bool has_shrunk = store_view_numbers(image->view)->bytes > bytes + bytes / 8 + SHRUNK_BYTES_MIN;
   /* `kept` leaves out the heads of documents and the nodes of trees, which outweigh small documents. */
-  return has_shrunk || (r->is_short_of_memory && kept > 0) || defragment_is_hindered_by_views(r);
+  return has_shrunk || (r->limits.is_short && kept > 0) || defragment_is_hindered_by_views(r);
 }
 
 bool replica_snapshot_covers_forget(const struct replica *r) {
@@ -184,7 +174,8 @@ void snapshots_tidy(struct replica *r) {
   const uint64_t sent_from = replica_snapshot_covers_forget(r) ? store_forget_revision(r->store) : 0;
   for (size_t i = 0; i + 1 < s->images_n;)
     if (coracle_raft_snapshot(r->raft)->index == s->images[i].index ||
-        (s->images[i].index >= sent_from && is_sent(r, &s->images[i], r->account.left[MEMORY_FOR_BUILDS])))
+        (s->images[i].index >= sent_from &&
+         is_sent(r, &s->images[i], store_account(r->store)->left[MEMORY_FOR_BUILDS])))
       i++;
     else
       drop_image(r, i);
@@ -211,11 +202,7 @@ static bool knows_members(const struct replica *r) {
   return coracle_raft_describe_snapshot(r->raft, r->applied, &described) != CORACLE_RAFT_EINVALID;
 }
 
-void replica_shorten_log(struct replica *r, uint64_t bytes) {
-  r->snapshots.short_log_bytes = bytes;
-}
-
-uint64_t replica_droppable_bytes(const struct replica *r) {
+uint64_t snapshots_droppable_bytes(const struct replica *r) {
   const struct snapshots *s = &r->snapshots;
   const uint64_t snapshot_index = coracle_raft_snapshot(r->raft)->index;
   struct coracle_raft_status status;
@@ -226,11 +213,6 @@ uint64_t replica_droppable_bytes(const struct replica *r) {
   /* A follower that is behind the last snapshot may keep all trailing entries. Small ones count double. */
   const bool is_held = first_needed_index(r, &status) <= snapshot_index;
   return bytes - smaller_of(bytes, is_held ? 2 * s->trailing_bytes : 0);
-}
-
-uint64_t replica_grown_bytes(const struct replica *r) {
-  const uint64_t now = image_bytes(r->store);
-  return now - smaller_of(now, coracle_raft_snapshot(r->raft)->bytes);
 }
 
 /* A follower asks only once for an image that is gone, and then waits for the next snapshot. */
@@ -265,12 +247,12 @@ bool snapshots_are_due(const struct replica *r) {
     coracle_raft_status(r->raft, 0, &status);
     if (s->refused_log_bytes > 0 && status.log_bytes <= s->refused_log_bytes + s->compact_bytes) return false;
     const bool is_short =
-        status.log_bytes > s->trailing_bytes && status.log_bytes - s->trailing_bytes > s->memory_bytes;
+        status.log_bytes > s->trailing_bytes && status.log_bytes - s->trailing_bytes > r->limits.log_bytes;
     const bool is_long = status.log_bytes > s->compact_bytes && status.log_bytes > image_bytes(r->store);
     /* A start applies its log first, or the snapshot would drop only a part of it. */
-    const bool must_shrink = s->short_log_bytes != UINT64_MAX &&
+    const bool must_shrink = r->limits.is_short &&
                              (r->applied >= r->restored_index || !replica_is_behind(r)) &&
-                             replica_droppable_bytes(r) >= s->short_log_bytes;
+                             snapshots_droppable_bytes(r) >= r->limits.log_drop_bytes;
     if (!is_short && !is_long && !must_shrink) return false;
   }
   return knows_members(r);
@@ -292,7 +274,7 @@ void snapshots_take(struct replica *r) {
   s->own = s->durable ? OWN_TO_STORE : OWN_STORED;
   s->own_snapshot.index = 0;
   s->own_written = 0;
-  s->own_shortens_log = s->short_log_bytes != UINT64_MAX;
+  s->own_shortens_log = r->limits.is_short;
   s->is_owed = s->is_owed || s->wanted;
   s->wanted = false;
 }
@@ -366,7 +348,7 @@ static uint64_t first_trailing_index(const struct replica *r) {
   const uint64_t forget_index = store_forget_revision(r->store);
   const uint64_t first = forget_index > s->discard_index ? forget_index : s->discard_index + 1;
   struct coracle_raft_status status;
-  if (!s->own_shortens_log && s->short_log_bytes == UINT64_MAX) return first;
+  if (!s->own_shortens_log && !r->limits.is_short) return first;
   coracle_raft_status(r->raft, 0, &status);
   const uint64_t needed = first_needed_index(r, &status);
   return needed > first ? needed : first;
@@ -476,8 +458,7 @@ static void drop_store(struct replica *r) {
   struct snapshots *s = &r->snapshots;
   if (s->own != OWN_NONE) drop_newest(r);
   while (s->images_n > 0) drop_image(r, 0);
-  snapshots_retire_store(r, r->store);
-  r->store = store_new(s->store_key);
+  snapshots_replace_store(r, store_new(s->store_key));
   r->is_emptied = true;
   s->emptied_commit = r->committed;
   reads_store_emptied(r);
@@ -492,7 +473,7 @@ void snapshots_drop_store_for(struct replica *r, uint64_t index) {
 
 /* A node without any memory takes no chunk, so it has to make room before the first. */
 void snapshots_heed_offer(struct replica *r, const struct coracle_raft_message *offer) {
-  if (r->snapshots.left_bytes > 0) return;
+  if (r->limits.image_bytes > 0) return;
   for (size_t i = 0; i < r->effects.messages_n; i++) {
     const struct coracle_raft_message *reply = &r->effects.messages[i];
     const bool is_accepted = reply->type == CORACLE_RAFT_SNAPSHOT_REPLY && reply->term == offer->term;
@@ -515,7 +496,7 @@ uint64_t replica_incoming_rest_bytes(const struct replica *r) {
 
 void snapshots_make_room(struct replica *r) {
   if (r->is_emptied || replica_is_behind(r)) return;
-  if (replica_incoming_rest_bytes(r) > r->snapshots.left_bytes) drop_store(r);
+  if (replica_incoming_rest_bytes(r) > r->limits.image_bytes) drop_store(r);
 }
 
 bool replica_is_emptied(const struct replica *r) {

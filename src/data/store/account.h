@@ -1,7 +1,8 @@
 /* The account of a node's free memory. Indexes, searches, unique tables and staged copies all draw on it.
  *
- * The node measures its free memory every few milliseconds, and sets the account. In between, the store takes
- * off what it allocates. Each use must leave more memory free than the next one, which is more important. */
+ * The node measures its free memory every few milliseconds, and sets the account, which the store keeps. Each
+ * use must leave more memory free than the next one, which is more important. Until the next measurement,
+ * indexes count what any index has taken. Entries count only what cannot be evicted (replica/memory.c). */
 #ifndef CORACLE_STORE_ACCOUNT_H
 #define CORACLE_STORE_ACCOUNT_H
 
@@ -15,7 +16,8 @@ enum memory_use {
 };
 
 struct memory_account {
-  uint64_t left[MEMORY_USES]; /* bytes that each use may still take */
+  uint64_t left[MEMORY_USES]; /* bytes that each use may take */
+  uint64_t promised_bytes;    /* builds must leave so much of theirs to the next entry */
   bool is_rebuilding;         /* the node has restarted, and builds may take more than usual */
 };
 
@@ -23,26 +25,13 @@ static inline struct memory_account memory_account_of(uint64_t builds, uint64_t 
   return (struct memory_account){.left = {builds, indexes, entries}};
 }
 
-/* Returns true if an index that is ready must free its entries, rather than take one more. */
-static inline bool account_is_used_up(const struct memory_account *account) {
-  return account->left[MEMORY_FOR_INDEXES] == 0;
-}
-
-/* Notes memory that is taken in any case. */
-static inline void account_charge(struct memory_account *account, uint64_t bytes) {
-  for (size_t use = 0; use < MEMORY_USES; use++) account->left[use] -= smaller_of(account->left[use], bytes);
-}
-
-/* Takes the bytes off the account, if so many are left for this use. */
-MUST_CHECK static inline bool account_draw(struct memory_account *account, enum memory_use use,
-                                           uint64_t bytes) {
-  if (bytes > account->left[use]) return false;
-  account_charge(account, bytes);
-  return true;
+static inline uint64_t beyond(uint64_t bytes, uint64_t mark) {
+  return bytes - smaller_of(bytes, mark);
 }
 
 /* A new store has no limit. */
 void store_set_account(struct store *, struct memory_account);
+const struct memory_account *store_account(const struct store *); /* as measured */
 uint64_t store_account_left_bytes(const struct store *, enum memory_use);
 /* Gives up the next of the indexes and searches, in the order of memory.c. While the last one is not freed
  * yet, it frees a part of that instead. Returns false if nothing is left to give up or to free. */

@@ -37,7 +37,7 @@ static uint64_t estimate_unbuilt_bytes(const struct declared_index *index,
   size_t work = 0;
   const uint64_t entry_bytes =
       index->entry_bytes != 0 ? index->entry_bytes : estimate_mean_document_bytes(index, documents, &work);
-  return (n - smaller_of(n, index->documents)) * entry_bytes;
+  return beyond(n, index->documents) * entry_bytes;
 }
 
 /* Estimates by how much the table of numbers must grow for an index to be built. */
@@ -47,7 +47,7 @@ static uint64_t estimate_numbering_bytes(const struct declared_indexes *m, const
   const struct slice collection = declaration_collection(index->declaration);
   const struct number_table *table = declared_indexes_numbers(m, collection);
   const uint64_t n = record_tree_count(documents, collection);
-  return number_table_estimate_bytes(table != NULL ? n - smaller_of(n, table->documents) : n);
+  return number_table_estimate_bytes(table != NULL ? beyond(n, table->documents) : n);
 }
 
 /* ---- Building ---- */
@@ -69,7 +69,7 @@ static struct build_size size_of_build(const struct store *store, const struct d
 static bool lacks_memory(const struct store *store, const struct declared_index *index) {
   const struct declared_indexes *m = &store->indexes;
   return size_of_build(store, index).least_bytes + estimate_numbering_bytes(m, index, &store->index) >
-         m->account.left[MEMORY_FOR_BUILDS];
+         left_for_builds(store);
 }
 
 static void begin_build(struct store *store, struct declared_index *index, uint64_t bytes,
@@ -98,7 +98,7 @@ static bool begin_builds(struct store *store, struct declared_index *indexes, si
     if (!is_building(index)) continue;
     uint64_t bytes = size_of_build(store, index).expected_bytes;
     if (!has_counted_numbers) bytes += estimate_numbering_bytes(m, index, &store->index);
-    if (*promised_bytes + bytes > m->account.left[MEMORY_FOR_BUILDS]) {
+    if (*promised_bytes + bytes > left_for_builds(store)) {
       index->lacks_memory = lacks_memory(store, index);
       if (waiting == NULL && !index->lacks_memory) waiting = index;
       continue;
@@ -109,7 +109,7 @@ static bool begin_builds(struct store *store, struct declared_index *indexes, si
   }
   if (has_begun || waiting == NULL) return true;
   if (*promised_bytes > 0) return false;
-  begin_build(store, waiting, m->account.left[MEMORY_FOR_BUILDS], promised_bytes);
+  begin_build(store, waiting, left_for_builds(store), promised_bytes);
   return true;
 }
 
@@ -149,9 +149,9 @@ static bool continue_builds(struct store *store, size_t first, size_t operations
 }
 
 /* Deferred arrays wait while memory is used up. Lists examine their documents meanwhile. */
-static bool has_arrays_to_add(const struct declared_indexes *m, const struct declared_index *index) {
+static bool has_arrays_to_add(const struct store *store, const struct declared_index *index) {
   const struct field_entries *entries = &index->contents.entries;
-  return entries->deferred_n > 0 && !entries->defers_all && !account_is_used_up(&m->account);
+  return entries->deferred_n > 0 && !entries->defers_all && left_for_indexes(store) > 0;
 }
 
 /* Signs pending words, and adds deferred arrays. While an entry is scanned, some are deferred for it. */
@@ -159,7 +159,7 @@ static void do_deferred_work(struct store *store, struct declared_index *index, 
   struct declared_indexes *m = &store->indexes;
   while (m->work < until) {
     const bool has_words = word_index_has_pending(&index->contents.words);
-    if (!has_words && (m->scans.n > 0 || !has_arrays_to_add(m, index))) return;
+    if (!has_words && (m->scans.n > 0 || !has_arrays_to_add(store, index))) return;
     const uint64_t bytes_before = index_contents_bytes(&index->contents);
     if (memory_is_overdrawn(&store->memory)) {
       declared_index_give_up(store, index);
@@ -202,7 +202,7 @@ bool store_index_work_is_done(const struct store *store) {
   for (size_t i = 0; store->indexes.may_have_work && i < store->indexes.n; i++) {
     const struct declared_index *index = &store->indexes.all[i];
     if (is_building(index) || is_shrinking(index) || word_index_has_pending(&index->contents.words) ||
-        has_arrays_to_add(&store->indexes, index))
+        has_arrays_to_add(store, index))
       return false;
   }
   return store->indexes.removed_n == 0 && store->old_indexes.n == 0;
@@ -261,12 +261,13 @@ bool store_is_restoring_indexes(const struct store *store) {
 static void resume_long_arrays(struct store *store, struct declared_index *index) {
   struct field_entries *entries = &index->contents.entries;
   if (!index->is_ready || !entries->defers_all || store->memory.is_unmeasured) return;
-  /* The node cannot have held all its indexes, so a part of them is not worth rejecting writes for. */
-  if (store->indexes.account.is_rebuilding && !store->memory.restores_all) return;
-  /* No attempt may fail here, since growth does not stop where builds do. So all arrays must fit. */
+  /* After a restart, builds may take the memory that writes need, to restore what the node had before. If not
+   * all indexes fit, the node cannot have had them all. Long arrays then wait for the usual account. */
+  if (store->memory.account.is_rebuilding && !store->memory.restores_all) return;
+  /* Arrays are added as growth of a ready index, which may make the node reject writes. So all must fit. */
   uint64_t bytes = missing_array_bytes(index);
   if (memory_needs_margin(store, &index->array_need)) bytes += bytes / 2 * index->array_need.failures;
-  if (bytes >= store->indexes.account.left[MEMORY_FOR_BUILDS]) return;
+  if (bytes >= left_for_builds(store)) return;
   if (!store_index_work_is_done(store) || store_count_search_builds(store) > 0) return;
   entries->defers_all = false;
   store->indexes.may_have_work = true;
@@ -276,11 +277,11 @@ void declared_indexes_resume(struct store *store) {
   struct declared_indexes *m = &store->indexes;
   declared_indexes_unshare(m);
   store->memory.restores_all =
-      m->account.is_rebuilding && missing_bytes(m) < m->account.left[MEMORY_FOR_BUILDS];
+      store->memory.account.is_rebuilding && missing_bytes(m) < left_for_builds(store);
   for (size_t i = 0; i < m->n; i++) {
     struct declared_index *index = &m->all[i];
     if (index->lacks_memory) index->lacks_memory = lacks_memory(store, index);
-    if (is_building(index) || is_shrinking(index) || has_arrays_to_add(m, index)) m->may_have_work = true;
+    if (is_building(index) || is_shrinking(index) || has_arrays_to_add(store, index)) m->may_have_work = true;
   }
   for (size_t i = 0; i < m->n; i++) resume_long_arrays(store, &m->all[i]);
 }
@@ -307,7 +308,7 @@ static bool fits_in_memory(const struct store *store, struct slice collection, s
     if (table_bytes == 0 || !slice_equal(name, collection))
       all_bytes += estimate_numbering_bytes(m, other, &store->index);
   }
-  return all_bytes <= m->account.left[MEMORY_FOR_BUILDS];
+  return all_bytes <= left_for_builds(store);
 }
 
 bool store_index_fits_in_memory(const struct store *store, struct slice collection, struct slice member,

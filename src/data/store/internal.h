@@ -242,7 +242,6 @@ struct declared_indexes {
   uint64_t copied_word_bytes;     /* the sum of all growth of word_index.copied_bytes in writes */
   struct index_contents *removed; /* owned: the contents of former indexes, which are being released */
   size_t removed_n, removed_capacity;
-  struct memory_account account; /* of the whole store; views do not use it */
   size_t work;        /* done since store_take_index_work_count(), in operations that would take as long */
   struct queue scans; /* of struct document_scan: documents that the next entry removes or replaces */
   size_t scanned_operations;      /* of that entry, so many have been looked at */

@@ -19,12 +19,11 @@ enum {
 };
 
 bool store_limits_copies(const struct store *store) {
-  const uint64_t *left = store->indexes.account.left;
-  return left[MEMORY_FOR_BUILDS] <= left[MEMORY_FOR_INDEXES] / 8;
+  return left_for_builds(store) <= left_for_indexes(store) / 8;
 }
 
 uint64_t copies_allowance_bytes(const struct store *store) {
-  return store_limits_copies(store) ? store->indexes.account.left[MEMORY_FOR_INDEXES] / 2 : UINT64_MAX;
+  return store_limits_copies(store) ? left_for_indexes(store) / 2 : UINT64_MAX;
 }
 
 /* ---- Documents ---- */
@@ -145,7 +144,7 @@ bool store_has_room_for_view(const struct store *store, struct slice collection,
   uint64_t bytes = document_bytes;
   for (size_t i = 0; store_collection_index_at(store, collection, i, &index); i++)
     bytes += index.memory_bytes;
-  return bytes <= store->indexes.account.left[MEMORY_FOR_BUILDS];
+  return bytes <= left_for_builds(store);
 }
 
 struct costly_loan store_find_costly_loan(const struct store *store, const struct list *loans) {

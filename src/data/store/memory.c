@@ -1,9 +1,5 @@
-/* Decides what gives way when memory runs short, in this order:
- *
- * 1. Builds end. They hold old versions of documents, and nothing depends on them yet.
- * 2. Indexes on long arrays fall back to arrays of SHORT_ARRAY_ELEMENTS_MAX elements, the largest first.
- * 3. Indexes on fields and words are freed, the largest first. A scan replaces them.
- * 4. Searches are freed, the largest first. Nothing replaces them.
+/* Keeps the account, and evicts what can be rebuilt when memory runs short: all builds, or else the largest
+ * of the first kind in enum rebuildable.
  *
  * Builds end when they have no memory left. The others give way when they grow beyond the account, or for
  * store_give_way(). The next one waits until the last one is freed.
@@ -17,30 +13,30 @@ enum {
   FAILURES_MAX = 6,
 };
 
-static uint64_t left_for_builds(const struct store *store) {
-  return store->indexes.account.left[MEMORY_FOR_BUILDS];
-}
-
 /* ---- Drawing on the account ---- */
 
+const struct memory_account *store_account(const struct store *store) {
+  return &store->memory.account;
+}
+
 uint64_t store_account_left_bytes(const struct store *store, enum memory_use use) {
-  return store->indexes.account.left[use];
+  const uint64_t promised_bytes = use == MEMORY_FOR_BUILDS ? store->memory.account.promised_bytes : 0;
+  return beyond(store->memory.account.left[use], store->memory.charged_bytes + promised_bytes);
+}
+
+bool memory_draw(struct store *store, enum memory_use use, uint64_t bytes) {
+  if (bytes > store_account_left_bytes(store, use)) return false;
+  store->memory.charged_bytes += bytes;
+  return true;
 }
 
 bool memory_resize(struct store *store, enum memory_use use, uint64_t before_bytes, uint64_t bytes) {
   struct store_memory *memory = &store->memory;
-  struct memory_account *account = &store->indexes.account;
-  const uint64_t own_bytes = before_bytes + memory->spare_bytes;
-  if (bytes <= own_bytes) {
-    memory->spare_bytes = own_bytes - bytes;
-    return true;
-  }
-  const uint64_t growth = bytes - own_bytes;
-  memory->spare_bytes = 0;
-  if (account_draw(account, use, growth)) return true;
-  if (use == MEMORY_FOR_BUILDS) return false;
-  memory->overdraft_bytes += (int64_t)(growth - account->left[use]);
-  account_charge(account, growth);
+  const uint64_t own_bytes = before_bytes + memory->spare_bytes, growth = beyond(bytes, own_bytes);
+  memory->spare_bytes = beyond(own_bytes, bytes);
+  if (use == MEMORY_FOR_BUILDS) return memory_draw(store, use, growth);
+  memory->overdraft_bytes += (int64_t)beyond(growth, left_for_indexes(store));
+  memory->charged_bytes += growth;
   return true;
 }
 
@@ -75,52 +71,56 @@ struct build_size memory_for_build(const struct store *store, const struct memor
   return size;
 }
 
-/* Builds of indexes do not count during a staged transaction, because they wait for its end. */
-uint64_t memory_promised_bytes(const struct store *store) {
-  uint64_t bytes = searches_promised_bytes(store);
-  for (size_t i = 0; store->staged == NULL && store->indexes.may_have_work && i < store->indexes.n; i++) {
-    const struct declared_index *index = &store->indexes.all[i];
-    if (index->contents.build != NULL)
-      bytes += 1 + index->promised_bytes - smaller_of(index->promised_bytes, index->charged_bytes);
-  }
+/* ---- Eviction ---- */
+
+/* Position i counts the searches, and then the indexes. Returns 0 unless it has memory of that kind. For a
+ * build, it returns 1 more than the build is still expected to take. */
+static uint64_t rebuildable_bytes(const struct store *store, size_t i, enum rebuildable kind) {
+  if (i < store->searches.n) return search_rebuildable_bytes(store, i, kind);
+  const struct declared_index *index = &store->indexes.all[i - store->searches.n];
+  if (kind == REBUILDABLE_BUILD && index->contents.build != NULL)
+    return 1 + beyond(index->promised_bytes, index->charged_bytes);
+  if (kind == REBUILDABLE_ARRAYS && index->is_ready) return declared_index_array_bytes(index);
+  return kind == REBUILDABLE_INDEX ? declared_index_bytes(store, index) : 0;
+}
+
+static uint64_t total_bytes(const struct store *store, enum rebuildable kind, size_t indexes_n) {
+  uint64_t bytes = 0;
+  for (size_t i = 0; i < store->searches.n + indexes_n; i++) bytes += rebuildable_bytes(store, i, kind);
   return bytes;
 }
 
-/* ---- The order ---- */
-
-static bool give_up_builds(struct store *store) {
-  bool has_any = searches_give_up_builds(store);
-  for (size_t i = 0; i < store->indexes.n; i++) {
-    if (store->indexes.all[i].contents.build == NULL) continue;
-    declared_indexes_unshare(&store->indexes);
-    declared_index_give_up(store, &store->indexes.all[i]);
-    has_any = true;
-  }
-  return has_any;
+/* Builds of indexes do not count during a staged transaction, because they wait for its end. */
+uint64_t memory_promised_bytes(const struct store *store) {
+  const bool builds_indexes = store->staged == NULL && store->indexes.may_have_work;
+  return total_bytes(store, REBUILDABLE_BUILD, builds_indexes ? store->indexes.n : 0);
 }
 
-/* Takes step 2 or 3 of the order. Returns false if no index has memory. */
-static bool shrink_indexes(struct store *store, bool may_fall_back) {
-  struct declared_indexes *m = &store->indexes;
-  struct declared_index *largest = NULL, *with_arrays = NULL;
-  uint64_t largest_bytes = 0, array_bytes = 0;
-  declared_indexes_unshare(m);
-  for (size_t i = 0; i < m->n; i++) {
-    struct declared_index *index = &m->all[i];
-    if (may_fall_back && index->is_ready && declared_index_array_bytes(index) > array_bytes) {
-      with_arrays = index;
-      array_bytes = declared_index_array_bytes(index);
+static void evict_at(struct store *store, size_t i, enum rebuildable kind) {
+  declared_indexes_unshare(&store->indexes);
+  if (i < store->searches.n)
+    search_evict(store, i);
+  else if (kind == REBUILDABLE_ARRAYS)
+    declared_index_fall_back(store, &store->indexes.all[i - store->searches.n]);
+  else
+    declared_index_give_up(store, &store->indexes.all[i - store->searches.n]);
+}
+
+/* Takes the next step in the order of eviction, between two kinds. Returns false if these have no memory. */
+static bool evict(struct store *store, enum rebuildable first, enum rebuildable last) {
+  uint64_t largest_bytes = 0;
+  for (enum rebuildable kind = first; kind <= last && largest_bytes == 0; kind++) {
+    size_t largest = 0;
+    for (size_t i = 0; i < store->searches.n + store->indexes.n; i++) {
+      const uint64_t bytes = rebuildable_bytes(store, i, kind);
+      if (kind == REBUILDABLE_BUILD && bytes > 0) evict_at(store, i, kind);
+      if (bytes <= largest_bytes) continue;
+      largest = i;
+      largest_bytes = bytes;
     }
-    const uint64_t bytes = declared_index_bytes(store, index);
-    if (bytes <= largest_bytes) continue;
-    largest = index;
-    largest_bytes = bytes;
+    if (kind != REBUILDABLE_BUILD && largest_bytes > 0) evict_at(store, largest, kind);
   }
-  if (with_arrays != NULL)
-    declared_index_fall_back(store, with_arrays);
-  else if (largest != NULL)
-    declared_index_give_up(store, largest);
-  return largest != NULL;
+  return largest_bytes > 0;
 }
 
 static bool has_contents_to_release(const struct store *store) {
@@ -139,18 +139,17 @@ void memory_settle(struct store *store) {
   while (!is_freeing(store)) {
     memory->overdraft_bytes -= (int64_t)memory->given_bytes;
     memory->given_bytes = 0;
-    if (memory->overdraft_bytes <= 0) return;
-    if (give_up_builds(store) || shrink_indexes(store, true)) continue;
-    if (!memory_is_overdrawn(memory) || !searches_give_up_largest(store)) return;
+    const enum rebuildable last = memory_is_overdrawn(memory) ? REBUILDABLE_SEARCH : REBUILDABLE_INDEX;
+    if (memory->overdraft_bytes <= 0 || !evict(store, REBUILDABLE_BUILD, last)) return;
   }
 }
 
 bool store_give_way(struct store *store) {
   enum { OPERATIONS = 256 };
   if (staged_give_up_copy(store)) return true; /* it would keep whatever gives way */
-  if (!has_contents_to_release(store))
-    return give_up_builds(store) || shrink_indexes(store, store->staged == NULL) ||
-           searches_give_up_largest(store);
+  if (!has_contents_to_release(store)) /* the entries of arrays cannot be removed in a staged transaction */
+    return evict(store, REBUILDABLE_BUILD, store->staged == NULL ? REBUILDABLE_ARRAYS : REBUILDABLE_BUILD) ||
+           evict(store, REBUILDABLE_INDEX, REBUILDABLE_SEARCH);
   declared_indexes_release(store, OPERATIONS);
   searches_release(store, OPERATIONS);
   return true;
@@ -164,42 +163,37 @@ bool store_writes_must_wait(const struct store *store) {
 
 /* ---- A new account ---- */
 
-static uint64_t bytes_of_indexes(const struct store *store) {
-  uint64_t bytes = 0;
-  for (size_t i = 0; i < store->indexes.n; i++) bytes += declared_index_bytes(store, &store->indexes.all[i]);
-  return bytes;
-}
-
 /* A leader that is low on memory rejects writes, so no growth would make it give up an index. Memory is often
  * low only until the next snapshot, so indexes stay unless they are larger than the documents. */
 static void shrink_oversized_indexes(struct store *store) {
   if (store_has_copies(store)) return; /* they will be freed, and would keep the index anyway */
-  if (bytes_of_indexes(store) > store_bytes(store) + OVERDRAFT_BYTES_MAX) shrink_indexes(store, true);
+  if (total_bytes(store, REBUILDABLE_INDEX, store->indexes.n) > store_bytes(store) + OVERDRAFT_BYTES_MAX)
+    evict(store, REBUILDABLE_ARRAYS, REBUILDABLE_INDEX);
 }
 
 /* Indexes may have come back first, and taken the memory that a search waits for. */
 static void make_room_for_search(struct store *store) {
   if (store_count_searches_in_state(store, SEARCH_LACKS_MEMORY) == 0 || store_count_index_builds(store) > 0)
     return;
-  const uint64_t bytes = searches_claim_memory(store, bytes_of_indexes(store));
-  while (store->memory.given_bytes < bytes && shrink_indexes(store, true)) continue;
+  const uint64_t bytes =
+      searches_claim_memory(store, total_bytes(store, REBUILDABLE_INDEX, store->indexes.n));
+  while (store->memory.given_bytes < bytes && evict(store, REBUILDABLE_ARRAYS, REBUILDABLE_INDEX)) continue;
 }
 
 void store_set_account(struct store *store, struct memory_account account) {
   struct store_memory *memory = &store->memory;
   /* A measurement cannot show the new values that will follow the released ones. */
-  account.left[MEMORY_FOR_BUILDS] -=
-      smaller_of(account.left[MEMORY_FOR_BUILDS], unique_update_promised_bytes(store));
-  store->indexes.account = account;
+  account.promised_bytes += unique_update_promised_bytes(store);
+  memory->account = account;
   memory->measurements++;
-  memory->spare_bytes = 0;
-  if (!account_is_used_up(&account)) memory->overdraft_bytes = 0;
+  memory->charged_bytes = memory->spare_bytes = 0;
+  if (left_for_indexes(store) > 0) memory->overdraft_bytes = 0;
   memory_settle(store);
   if (!is_freeing(store)) {
     if (memory->overdraft_bytes < 0) memory->overdraft_bytes = 0; /* the account shows what was freed */
     memory->is_unmeasured = false;
   }
-  if (left_for_builds(store) == 0) give_up_builds(store);
+  if (left_for_builds(store) == 0) evict(store, REBUILDABLE_BUILD, REBUILDABLE_BUILD);
   if (!memory->is_unmeasured && store->indexes.removed_n == 0) {
     if (left_for_builds(store) == 0)
       shrink_oversized_indexes(store);

@@ -8,6 +8,8 @@
 enum { OVERDRAFT_BYTES_MAX = 1024 * 1024 };
 
 struct store_memory {
+  struct memory_account account;
+  uint64_t charged_bytes;  /* taken off the account since it was set */
   uint64_t measurements;   /* calls of store_set_account(); the store has no other clock of its own */
   uint64_t spare_bytes;    /* by which indexes and searches have shrunk since the last measurement */
   int64_t overdraft_bytes; /* their growth beyond the account, less what has given way and is freed */
@@ -30,8 +32,24 @@ struct memory_need {
   unsigned failures; /* in short succession */
 };
 
+/* What a node can free and build again, in the order of eviction. */
+enum rebuildable {
+  REBUILDABLE_BUILD,  /* holds old versions of documents, and nothing depends on it yet */
+  REBUILDABLE_ARRAYS, /* an index falls back to arrays of SHORT_ARRAY_ELEMENTS_MAX elements */
+  REBUILDABLE_INDEX,  /* on fields or words; a scan replaces it */
+  REBUILDABLE_SEARCH, /* nothing replaces it */
+};
+
 /* ---- memory.c ---- */
 
+static inline uint64_t left_for_builds(const struct store *store) {
+  return store_account_left_bytes(store, MEMORY_FOR_BUILDS);
+}
+static inline uint64_t left_for_indexes(const struct store *store) {
+  return store_account_left_bytes(store, MEMORY_FOR_INDEXES);
+}
+/* Takes the bytes off the account, if so many are left for this use. */
+MUST_CHECK bool memory_draw(struct store *, enum memory_use, uint64_t bytes);
 /* Notes that an index or a search has changed its size. A build that does not fit gets false, and must give
  * way. For one that is ready, memory_settle() must follow. */
 bool memory_resize(struct store *, enum memory_use, uint64_t before_bytes, uint64_t bytes);
@@ -70,14 +88,12 @@ void declared_indexes_resume(struct store *);
 
 /* ---- search.c ---- */
 
-/* Gives up all builds, or else the largest search. Both return false if there is none. */
-bool searches_give_up_builds(struct store *);
-bool searches_give_up_largest(struct store *);
+/* As rebuildable_bytes() in memory.c, for the search at that position. */
+uint64_t search_rebuildable_bytes(const struct store *, size_t position, enum rebuildable);
+void search_evict(struct store *, size_t position);
 /* Frees former indexes for about so many operations. */
 void searches_release(struct store *, size_t operations);
-/* Adds up what the builds still need that are running, or that only wait for their turn. The latter sum ends
- * once it exceeds the memory for builds. */
-uint64_t searches_promised_bytes(const struct store *);
+/* Adds up what the builds need that only wait for their turn, until that exceeds the memory for builds. */
 uint64_t searches_queued_bytes(const struct store *);
 /* Finds a search that has given way, and would fit with up to `offered_bytes` more. Returns how many it
  * lacks, or 0. A search is found only once, until it has been ready again. */

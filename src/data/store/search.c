@@ -62,8 +62,8 @@ static void set_backlog(struct declared_searches *searches, struct declared_sear
 /* store_search_step() frees the index later, and builds a new one. */
 static void discard_index(struct store *store, struct declared_search *search) {
   if (search->queue != NULL) {
-    const uint64_t left_bytes = store->indexes.account.left[MEMORY_FOR_INDEXES];
-    search->queue->bytes_max = search->charged_bytes + smaller_of(left_bytes, OVERDRAFT_BYTES_MAX);
+    search->queue->bytes_max =
+        search->charged_bytes + smaller_of(left_for_indexes(store), OVERDRAFT_BYTES_MAX);
     set_backlog(&store->searches, search, 0);
     *(struct search_queue **)queue_push(&store->searches.discarded) = search->queue;
   }
@@ -112,14 +112,10 @@ static uint64_t collection_bytes(const struct store *store, const struct declare
   return store_collection_bytes(store, slice_of_bytes(&search->collection));
 }
 
-static bool is_running_build(const struct declared_search *search) {
-  return search->phase == PHASE_LISTING || search->phase == PHASE_INDEXING;
-}
-
 /* The buffers of all searches together may take so much, and so may the documents in their queues. */
 static uint64_t allowance_bytes(const struct store *store) {
   enum { SHARE = 8 };
-  return OVERDRAFT_BYTES_MAX / 2 + store->indexes.account.left[MEMORY_FOR_INDEXES] / SHARE;
+  return OVERDRAFT_BYTES_MAX / 2 + left_for_indexes(store) / SHARE;
 }
 
 static struct build_size size_of_build(const struct store *store, const struct declared_search *search) {
@@ -130,14 +126,14 @@ static struct build_size size_of_build(const struct store *store, const struct d
 }
 
 static bool lacks_memory(const struct store *store, const struct declared_search *search) {
-  const uint64_t left_bytes = store->indexes.account.left[MEMORY_FOR_BUILDS];
   if (search->phase != PHASE_WAITING) return false;
   /* A first build has no least size. Each turn asks this of all searches, so it must not look that up. */
-  if (search->need.failures == 0 && !store->memory.is_unmeasured) return left_bytes == 0;
-  return size_of_build(store, search).least_bytes >= left_bytes;
+  if (search->need.failures == 0 && !store->memory.is_unmeasured) return left_for_builds(store) == 0;
+  return size_of_build(store, search).least_bytes >= left_for_builds(store);
 }
 
-static void give_up(struct store *store, struct declared_search *search) {
+void search_evict(struct store *store, size_t position) {
+  struct declared_search *search = &store->searches.all[position];
   const struct inverted_index *index = search->queue->index;
   const uint64_t bytes = search_queue_bytes(search->queue), indexed_n = inverted_index_documents(index);
   const uint64_t n = store_count(store, slice_of_bytes(&search->collection));
@@ -160,7 +156,7 @@ static void limit_buffers(const struct store *store, const struct declared_searc
   enum { BUFFERED_BYTES_MIN = 32 * 1024 }; /* smaller segments would waste more than they save */
   struct inverted_index *index = search->queue->index;
   const uint64_t extra_bytes = search->phase == PHASE_READY ? OVERDRAFT_BYTES_MAX / 2 : BUFFERED_BYTES_MIN;
-  const uint64_t bytes_max = store->indexes.account.left[use_of(search)] / 2 + extra_bytes;
+  const uint64_t bytes_max = store_account_left_bytes(store, use_of(search)) / 2 + extra_bytes;
   inverted_index_limit_merges(index, bytes_max);
   if (inverted_index_is_idle(index) && search->buffered_bytes > bytes_max) inverted_index_flush(index);
 }
@@ -169,7 +165,7 @@ static void limit_buffers(const struct store *store, const struct declared_searc
 static void charge_growth(struct store *store, struct declared_search *search) {
   const uint64_t bytes = search_queue_bytes(search->queue);
   if (!memory_resize(store, use_of(search), search->charged_bytes, bytes)) {
-    give_up(store, search);
+    search_evict(store, (size_t)(search - store->searches.all));
     return;
   }
   search->charged_bytes = bytes;
@@ -180,40 +176,16 @@ static void charge_growth(struct store *store, struct declared_search *search) {
   search->is_idle = !search_queue_has_work(search->queue);
 }
 
-bool searches_give_up_builds(struct store *store) {
-  bool has_any = false;
-  for (size_t i = 0; i < store->searches.n; i++) {
-    if (!is_running_build(&store->searches.all[i])) continue;
-    give_up(store, &store->searches.all[i]);
-    has_any = true;
-  }
-  return has_any;
-}
-
-bool searches_give_up_largest(struct store *store) {
-  struct declared_search *largest = NULL;
-  for (size_t i = 0; i < store->searches.n; i++) {
-    struct declared_search *search = &store->searches.all[i];
-    if (search->queue != NULL && (largest == NULL || search->charged_bytes > largest->charged_bytes))
-      largest = search;
-  }
-  if (largest != NULL) give_up(store, largest);
-  return largest != NULL;
-}
-
-uint64_t searches_promised_bytes(const struct store *store) {
-  uint64_t bytes = 0;
-  for (size_t i = 0; i < store->searches.n; i++) {
-    const struct declared_search *search = &store->searches.all[i];
-    if (is_running_build(search))
-      bytes += 1 + search->promised_bytes - smaller_of(search->promised_bytes, search->charged_bytes);
-  }
-  return bytes;
+uint64_t search_rebuildable_bytes(const struct store *store, size_t position, enum rebuildable kind) {
+  const struct declared_search *search = &store->searches.all[position];
+  if (search->phase == PHASE_READY) return kind == REBUILDABLE_SEARCH ? 1 + search->charged_bytes : 0;
+  if (search->queue == NULL || kind != REBUILDABLE_BUILD) return 0;
+  return 1 + beyond(search->promised_bytes, search->charged_bytes);
 }
 
 uint64_t searches_queued_bytes(const struct store *store) {
   uint64_t bytes = 0;
-  for (size_t i = 0; i < store->searches.n && bytes <= store->indexes.account.left[MEMORY_FOR_BUILDS]; i++) {
+  for (size_t i = 0; i < store->searches.n && bytes <= left_for_builds(store); i++) {
     const struct declared_search *search = &store->searches.all[i];
     if (search->phase == PHASE_WAITING && !lacks_memory(store, search))
       bytes += size_of_build(store, search).expected_bytes;
@@ -225,8 +197,7 @@ uint64_t searches_claim_memory(struct store *store, uint64_t offered_bytes) {
   for (size_t i = 0; i < store->searches.n; i++) {
     struct declared_search *search = &store->searches.all[i];
     if (search->has_claimed || !lacks_memory(store, search)) continue;
-    const uint64_t bytes =
-        1 + size_of_build(store, search).expected_bytes - store->indexes.account.left[MEMORY_FOR_BUILDS];
+    const uint64_t bytes = 1 + size_of_build(store, search).expected_bytes - left_for_builds(store);
     search->has_claimed = bytes <= offered_bytes;
     if (search->has_claimed) return bytes;
   }
@@ -285,10 +256,9 @@ static bool has_work(const struct store *store, const struct declared_search *se
 static bool begin_build(const struct store *store, struct declared_search *search, uint64_t *promised_bytes,
                         size_t *budget) {
   enum { BEGIN_UNITS = 16 * 1024 };
-  const uint64_t left_bytes = store->indexes.account.left[MEMORY_FOR_BUILDS];
-  if (*promised_bytes > left_bytes) return false;
+  if (*promised_bytes > left_for_builds(store)) return false;
   const uint64_t bytes = size_of_build(store, search).expected_bytes;
-  if (*promised_bytes > 0 && *promised_bytes + bytes > left_bytes) {
+  if (*promised_bytes > 0 && *promised_bytes + bytes > left_for_builds(store)) {
     *promised_bytes += bytes;
     return false;
   }

@@ -75,8 +75,7 @@ static bool keep_copy(struct store *store, uint64_t bytes) {
   struct staged_transaction *s = store->staged;
   if (!s->has_copy) return true;
   s->copied_bytes += bytes;
-  if (account_draw(&store->indexes.account, MEMORY_FOR_INDEXES, bytes) &&
-      s->copied_bytes < copies_allowance_bytes(store))
+  if (memory_draw(store, MEMORY_FOR_INDEXES, bytes) && s->copied_bytes < copies_allowance_bytes(store))
     return true;
   return !staged_give_up_copy(store);
 }

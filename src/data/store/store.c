@@ -13,7 +13,7 @@ struct store *store_new(const uint8_t key[STORE_HASH_KEY_BYTES]) {
   struct store *store = memory_zalloc(sizeof *store);
   table_init(&store->table, key);
   memcpy(store->keys.hash_key, key, STORE_HASH_KEY_BYTES);
-  store->indexes.account = memory_account_of(UINT64_MAX, UINT64_MAX, UINT64_MAX);
+  store->memory.account = memory_account_of(UINT64_MAX, UINT64_MAX, UINT64_MAX);
   store->indexes.references = reference_count_new();
   store->indexes.scans = QUEUE_OF(struct document_scan);
   store->dropped = QUEUE_OF(struct record_tree);

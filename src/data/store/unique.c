@@ -184,9 +184,8 @@ static bool keep_for_lookups(struct store *store, struct unique_index *u, struct
   if (store->staged == NULL || u->kind != UNIQUE_CASELESS || u->lacks_released) return false;
   /* Ready indexes must not lose their memory to this, so it counts as a build. After a restart, the real
    * builds need all that is left. */
-  struct memory_account *account = &store->indexes.account;
-  u->lacks_released =
-      account->is_rebuilding || !account_draw(account, MEMORY_FOR_BUILDS, memory_for_values(claim->n));
+  u->lacks_released = store->memory.account.is_rebuilding ||
+                      !memory_draw(store, MEMORY_FOR_BUILDS, memory_for_values(claim->n));
   if (u->lacks_released) return false;
   if (u->released == NULL) u->released = memory_zalloc(sizeof *u->released);
   for (size_t i = 0; i < claim->n; i++) table_insert(u->released, claim->values[i].low, claim);
@@ -259,8 +258,7 @@ static void undo_newest_change(struct store *store) {
 }
 
 static void charge_growth(struct store *store, uint64_t bytes_before) {
-  const uint64_t bytes = store->unique.bytes;
-  if (bytes > bytes_before) account_charge(&store->indexes.account, bytes - bytes_before);
+  store->memory.charged_bytes += beyond(store->unique.bytes, bytes_before);
 }
 
 static bool update_tables(struct store *store, struct unique_update *update, size_t work_max) {
@@ -645,7 +643,7 @@ bool store_unique_fits_in_memory(const struct store *store, struct slice collect
   uint64_t all_bytes = *bytes;
   for (size_t i = 0; i < store->unique.n; i++)
     all_bytes += store->unique.all[i].unchecked * memory_for_values(1);
-  return plain_fits && all_bytes <= store->indexes.account.left[MEMORY_FOR_BUILDS];
+  return plain_fits && all_bytes <= left_for_builds(store);
 }
 
 size_t store_count_unique_indexes(const struct store *store) {

@@ -263,7 +263,7 @@ void consensus_restore(struct node *node, const struct node_restored *restored) 
   const struct replica_image image = {.next = restored->next_image,
                                       .context = restored->image,
                                       .lacks_members = restored->image_lacks_members};
-  node->rebuilds_indexes = true;
+  node->measured.is_rebuilding = true;
   /* A process whose memory is measured adds nothing to its store, and begins no build, before the first
    * measurement. */
   if (node->options.measures != NULL) replica_set_account(node->replica, memory_account_of(0, 0, 0));
@@ -634,7 +634,7 @@ bool consensus_settle(struct node *node) {
   }
   while (tend_snapshots(node)) any = true;
   connections_await_snapshot(node->connections,
-                             node->memory_is_nearly_short && replica_is_storing_snapshot(node->replica));
+                             node->memory.is_nearly_short && replica_is_storing_snapshot(node->replica));
   events_log_protocol_version(node);
   any = forget_step(node) || any;
   any = resources_report_to_leader(node) || any;

@@ -22,10 +22,6 @@ enum {
   DELETE_LOG_BYTES = 96, /* a delete by filter logs about so much for a document with long names */
 };
 
-static uint64_t minus(uint64_t a, uint64_t b) {
-  return a - smaller_of(a, b);
-}
-
 static uint64_t mib_of(uint64_t bytes) {
   return (bytes + MIB - 1) / MIB;
 }
@@ -53,9 +49,9 @@ static bool make_forecast(const struct node *node, struct forecast *f) {
   const bool spare_comes_first = !space->has_spare && !node->storage.full;
   f->needed_bytes = image_bytes + (image_bytes + space->segment_bytes) / OVERHEAD_PART;
   f->available_bytes =
-      minus(space->free_bytes + space->disposable_bytes, spare_comes_first ? space->segment_bytes : 0);
+      beyond(space->free_bytes + space->disposable_bytes, spare_comes_first ? space->segment_bytes : 0);
   f->replaced_bytes = last->bytes + space->closed_bytes;
-  f->gained_bytes = minus(f->replaced_bytes, f->needed_bytes);
+  f->gained_bytes = beyond(f->replaced_bytes, f->needed_bytes);
   return true;
 }
 
@@ -87,7 +83,7 @@ bool disk_space_wants_snapshot(const struct node *node) {
 /* ---- The reserve ---- */
 
 static uint64_t own_reserve_bytes(const struct node *node) {
-  return minus(node->disk_space.unwritten_bytes, node->storage.unstored_bytes);
+  return beyond(node->disk_space.unwritten_bytes, node->storage.unstored_bytes);
 }
 
 /* A follower reports only that it is full. Since then its log has grown like the leader's. */
@@ -103,8 +99,8 @@ static uint64_t follower_reserve_bytes(struct node *node, const struct coracle_r
   if (full->id != peer->id || full->term != status->term)
     *full = (struct full_follower){peer->id, status->term, space->appended_bytes};
   if (!peer->link || peer->match < status->commit_index) return 0;
-  return minus(space->segment_bytes - space->segment_bytes / UNREPORTED_PART,
-               minus(space->appended_bytes, full->appended_bytes) + node->storage.unstored_bytes);
+  return beyond(space->segment_bytes - space->segment_bytes / UNREPORTED_PART,
+                beyond(space->appended_bytes, full->appended_bytes) + node->storage.unstored_bytes);
 }
 
 /* An entry that no majority can store would end the leadership, and reads with it. */
@@ -133,7 +129,7 @@ static uint64_t bytes_to_add(const struct node *node, const struct forecast *f) 
   const uint64_t log_bytes = space->segment_bytes + (node->storage.full ? space->segment_bytes : 0) +
                              (space->is_blocked ? space->segment_bytes + node->storage.unstored_bytes : 0);
   const uint64_t grown_bytes = f->needed_bytes + f->needed_bytes / GROWTH_PART;
-  return minus(grown_bytes + minus(grown_bytes, f->replaced_bytes) + log_bytes, f->available_bytes);
+  return beyond(grown_bytes + beyond(grown_bytes, f->replaced_bytes) + log_bytes, f->available_bytes);
 }
 
 /* Returns 0 if deleting cannot help. *needs_drop: the log has no space for so many deletes. */
@@ -142,12 +138,12 @@ static uint64_t bytes_to_delete(const struct node *node, const struct forecast *
   const uint64_t segment_bytes = node->disk_space.segment_bytes, reserve_bytes = own_reserve_bytes(node);
   const bool is_full = node->storage.full;
   const uint64_t two_snapshots_bytes =
-      minus(f->available_bytes + f->replaced_bytes, (is_full ? 2 : 1) * segment_bytes);
+      beyond(f->available_bytes + f->replaced_bytes, (is_full ? 2 : 1) * segment_bytes);
   const uint64_t fitting_bytes = smaller_of(f->available_bytes, two_snapshots_bytes / 2);
-  uint64_t bytes = minus(f->needed_bytes, fitting_bytes - fitting_bytes / GROWTH_PART);
+  uint64_t bytes = beyond(f->needed_bytes, fitting_bytes - fitting_bytes / GROWTH_PART);
   const uint64_t document_bytes = store_bytes(store) / (store_documents(store) + 1) + 1;
   *needs_drop = (bytes / document_bytes + 1) * DELETE_LOG_BYTES >
-                minus(reserve_bytes, is_full ? segment_bytes / DELETES_LEAVE_PART : 0);
+                beyond(reserve_bytes, is_full ? segment_bytes / DELETES_LEAVE_PART : 0);
   if (*needs_drop && !is_full && document_bytes >= 2 * DELETE_LOG_BYTES) {
     /* More documents must go, to pay for the segments that the deletes begin. */
     bytes = (bytes + segment_bytes) * document_bytes / (document_bytes - DELETE_LOG_BYTES);

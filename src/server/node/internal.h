@@ -7,6 +7,7 @@
  *   standbys.c     members that never vote: the protocol version that they need, and their lag
  *   view.c         the node as the HTTP endpoints see it, with the reasons why it takes no writes
  *   resources.c    shortages of memory, disk space and processor time
+ *   memory_policy.c  the thresholds of free memory
  *   capacity.c     how far unique indexes may grow, and the wait for memory
  *   disk_space.c   early snapshots on a tight disk, and the reserve of a full one
  *   integrity.c    stops a node whose data differs from the leader's, or is gone
@@ -23,6 +24,7 @@
 #include "base/log_limit.h"
 #include "base/random.h"
 #include "connections/connections.h"
+#include "node/memory_policy.h"
 #include "node/node.h"
 #include "outbox/outbox.h"
 #include "peers/peers.h"
@@ -238,10 +240,9 @@ struct fencing {
 };
 
 struct capacity {
-  uint64_t max_bytes, used_bytes; /* of memory, as last measured; 0: never */
-  uint64_t missing_bytes;         /* the node waits for so much more; or 0 */
-  uint64_t next_log_ms;           /* earliest time of the next log line about that */
-  char waiting[STAYS_BYTES_MAX];  /* the same as a sentence */
+  uint64_t missing_bytes;        /* the node waits for so much more; or 0 */
+  uint64_t next_log_ms;          /* earliest time of the next log line about that */
+  char waiting[STAYS_BYTES_MAX]; /* the same as a sentence */
 };
 
 struct node {
@@ -302,14 +303,10 @@ struct node {
     uint64_t applied;  /* store_unique_steps() when the last step was due */
     uint64_t retry_ms; /* when another is due, even if that number is the same */
   } unique_steps;
-  enum storage_condition memory;   /* FINE, or one of the shortages of memory */
-  bool memory_is_nearly_short;     /* a few large writes would cause a shortage, or a worse one */
-  bool rebuilds_indexes;           /* it has restarted, and the first builds of its indexes have not ended */
-  uint64_t next_memory_warning_ms; /* earliest time of the next low-memory warning */
+  struct memory_facts measured;      /* max_bytes 0: never */
+  struct memory_policy memory;       /* decided from that */
+  uint64_t next_memory_warning_ms;   /* earliest time of the next low-memory warning */
   uint64_t next_snapshot_warning_ms; /* the same for a snapshot that does not fit */
-  bool drops_log;                    /* memory is short only until a snapshot has replaced the log */
-  uint64_t memory_used_bytes;        /* without the log that a snapshot would drop */
-  uint64_t memory_accepted_bytes;    /* documents may not grow beyond this use; 0: not measured yet */
   bool directory_is_gone;            /* the data directory was deleted, moved or unmounted */
   uint64_t next_directory_log_ms;    /* earliest time of the next log line about that */
 
@@ -427,7 +424,7 @@ enum storage_condition shortage_of_storage(const struct node *);
 void index_shortages_log(struct node *);
 
 /* resources.c */
-/* Handles NODE_MEMORY. Paused streams may continue afterwards. */
+/* Handles NODE_MEMORY. Measurements enter the node only here. */
 void resources_update_memory(struct node *, uint64_t max_bytes, uint64_t left_bytes);
 /* Logs a change of the disk's condition, and reports disk and memory to the leader. False: nothing is new. */
 bool resources_report_to_leader(struct node *);
@@ -436,15 +433,10 @@ void resources_detect_pause(struct node *);
 /* On the leader, gets a follower going again that has stopped for lack of memory. */
 void resources_watch_follower(struct node *, const struct coracle_raft_status *,
                               const struct coracle_raft_peer_status *, struct voter_progress *);
-/* Returns the memory condition that follows `before` when `left_bytes` of `max_bytes` are free. */
-enum storage_condition classify_free_memory(enum storage_condition before, uint64_t max_bytes,
-                                            uint64_t left_bytes);
-/* Returns how many bytes the log may grow by before the next snapshot. */
-uint64_t log_memory_budget_bytes(uint64_t max_bytes, uint64_t left_bytes);
 
 /* capacity.c */
-/* Handles NODE_MEMORY, after the replica has got its account. */
-void capacity_update(struct node *, uint64_t max_bytes, uint64_t left_bytes);
+/* To be called when the replica has got a new account. */
+void capacity_update(struct node *, uint64_t former_max_bytes);
 /* Completes a leader's view that has its members, and its other reasons to stop writes. */
 void capacity_fill_view(struct node *, struct api_view *);
 

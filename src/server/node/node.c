@@ -446,12 +446,7 @@ void node_step(struct node *node, const struct node_event *event) {
     break;
   case NODE_MEMORY:
     if (event->data_bytes_max != 0) api_limit_data(node->api, event->data_bytes_max);
-    connections_limit_memory(node->connections, event->max_bytes, event->left_bytes);
     resources_update_memory(node, event->max_bytes, event->left_bytes);
-    consensus_heed_paused(node);
-    capacity_update(node, event->max_bytes, event->left_bytes);
-    index_shortages_log(node);
-    handover_consider(node);
     break;
   case NODE_SECRETS:
     peers_set_secrets(node->peers, event->data, event->data + NODE_SECRET_BYTES);

@@ -130,7 +130,7 @@ static const char *shortage_of_disks(struct node *node, const struct coracle_raf
 }
 
 static enum storage_condition memory_of(const struct node *node, uint64_t id) {
-  if (id == join_id(node->join)) return node->memory;
+  if (id == join_id(node->join)) return node->memory.condition;
   const enum storage_condition told = peers_storage_of(node->peers, id);
   return told == STORAGE_MEMORY_SHORT || told == STORAGE_MEMORY_FULL ? told : STORAGE_FINE;
 }
@@ -147,7 +147,7 @@ static bool writes_meet(const struct node *node, const struct coracle_raft_statu
     full += is_full;
     roomy += !is_full && !is_away(node, status, &status->peers[i]);
   }
-  return node->memory >= memory || (full > 0 && roomy <= voters / 2);
+  return node->memory.condition >= memory || (full > 0 && roomy <= voters / 2);
 }
 
 /* The condition that writes meet. If it is not fine, a sentence for clients is in node->memory_short. */
@@ -164,7 +164,7 @@ static enum storage_condition shortage_of_memory(struct node *node,
                           node->texts[i].name);
   }
   /* Voters out of contact could take the place of those without memory. */
-  for (size_t i = 0; i < status->peers_n && node->memory == STORAGE_FINE; i++) {
+  for (size_t i = 0; i < status->peers_n && node->memory.condition == STORAGE_FINE; i++) {
     if (!status->peers[i].voter || !is_away(node, status, &status->peers[i])) continue;
     n += (size_t)snprintf(text + n, size - n, ", %s is out of contact", node->texts[i].name);
     away++;
@@ -195,7 +195,7 @@ static void fill_refusals(struct node *node, struct api_view *view, const struct
                       view->writes_stopped == NULL && view->committed_own_term;
   view->memory_short = memory >= STORAGE_MEMORY_SHORT ? node->memory_short : NULL;
   view->memory_full = memory >= STORAGE_MEMORY_FULL;
-  view->memory_out = node->memory == STORAGE_MEMORY_OUT;
+  view->memory_out = node->memory.condition == STORAGE_MEMORY_OUT;
 }
 
 const struct api_view *node_view(struct node *node) {
@@ -229,7 +229,7 @@ const struct api_view *node_view(struct node *node) {
                         .report.is_temporary = node->options.settings.is_temporary,
                         .report.no_vote_reason = join_voteless_reason(node->join),
                         .storage = node->options.durable ? shortage_of_storage(node) : STORAGE_IN_MEMORY,
-                        .memory_limit_bytes = node->capacity.max_bytes,
+                        .memory_limit_bytes = node->measured.max_bytes,
                         .missing_memory_bytes = node->capacity.missing_bytes,
                         .measures = node->options.measures,
                         .report.progress = &node->progress.shown,
@@ -248,9 +248,10 @@ const struct api_view *node_view(struct node *node) {
   memcpy(view->cluster, cluster, sizeof view->cluster);
   view->report.stopped_copy = alarm_text(node, &node->copies.asked);
   view->report.running_copy = alarm_text(node, &node->copies.doubled);
-  view->drops_log = node->drops_log;
-  view->report.memory_used_bytes = node->memory_used_bytes;
-  view->report.memory_accepted_bytes = node->memory_accepted_bytes;
+  view->drops_log = node->memory.drops_log;
+  view->report.memory_used_bytes = node->memory.used_bytes;
+  view->report.memory_accepted_bytes =
+      view->memory_limit_bytes - memory_parts(view->memory_limit_bytes, SHORT_PARTS);
   view->forgotten_revision = node->forget.done;
   view->forget_lacks_space = replica_forget_lacks_space(node->replica);
   view->forget_keeps_history = forget_obstacle(node) == FORGET_REMAINDER_HISTORY;

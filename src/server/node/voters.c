@@ -198,7 +198,7 @@ enum api_voter_state voters_judge(const struct node *node, const struct coracle_
   default: /* with STORAGE_MEMORY_SHORT it still takes new entries */
     break;
   }
-  if (self) return node->memory >= STORAGE_MEMORY_FULL ? API_VOTER_MEMORY_SHORT : API_VOTER_COUNTS;
+  if (self) return node->memory.condition >= STORAGE_MEMORY_FULL ? API_VOTER_MEMORY_SHORT : API_VOTER_COUNTS;
   const bool is_watched = node->voters.term == status->term;
   const struct voter_progress *before = find_progress(&node->voters, peer->id);
   const bool stands_still =

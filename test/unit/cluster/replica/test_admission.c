@@ -289,8 +289,8 @@ TEST(a_chunk_waits_until_its_unique_values_fit) {
   struct scene *s = needing_a_snapshot(false);
   struct replica *r = s->replicas[2];
   leave(r, 4 * KIB);
-  for (; next_chunk_fits(s); advance(s)) assert_int_equal(replica_next_chunk_bytes(r), 0);
-  assert_in_range(replica_memory_left(r, MEMORY_FOR_ENTRIES), 1, replica_next_chunk_bytes(r) - 1);
+  for (; next_chunk_fits(s); advance(s)) assert_int_equal(replica_demand(r).chunk_bytes, 0);
+  assert_in_range(replica_memory_left(r, MEMORY_FOR_ENTRIES), 1, replica_demand(r).chunk_bytes - 1);
   leave(r, 0);
   assert_true(replica_lacks_memory(r));
   leave(r, 1); /* a measurement counts the waiting chunk as used */
@@ -309,7 +309,7 @@ TEST(a_chunk_waits_until_its_unique_values_fit) {
 }
 
 static void leave_for_snapshot(struct replica *r, uint64_t bytes) {
-  replica_limit_memory(r, UINT64_MAX, bytes);
+  replica_limit_memory(r, (struct replica_limits){.log_bytes = UINT64_MAX, .image_bytes = bytes});
 }
 
 TEST(a_snapshot_that_does_not_fit_waits_until_the_log_is_applied) {

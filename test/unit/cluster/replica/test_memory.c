@@ -10,7 +10,7 @@
 /* Else it is kept until it is larger than the image. */
 TEST(little_memory_makes_an_early_snapshot) {
   struct scene *s = scene_new();
-  replica_limit_memory(s->replicas[1], 2000, UINT64_MAX);
+  replica_limit_memory(s->replicas[1], (struct replica_limits){.log_bytes = 2000, .image_bytes = UINT64_MAX});
   write_many(s, 200, UINT64_MAX);
   assert_true(status_of(s, 1).log_bytes < COMPACT_BYTES / 4 + 2000 + 400);
   assert_true(snapshot_index(s, 1) > 180);
@@ -97,7 +97,7 @@ TEST(old_documents_make_room_for_an_image) {
   uint64_t until;
   fall_behind(s);
   assert_int_equal(store_documents(replica_store(s->replicas[2])), 40);
-  replica_limit_memory(s->replicas[2], 2000, 1000);
+  replica_limit_memory(s->replicas[2], (struct replica_limits){.log_bytes = 2000, .image_bytes = 1000});
   s->chunks = 0;
   link_up(s, 1, 2, true);
   while (s->chunks < 5) run(s, 1);
@@ -120,7 +120,7 @@ TEST(no_read_is_readable_while_the_store_is_emptied) {
                                   {.waiter = &reads[1], .deadline_ms = UINT64_MAX}};
   struct replica_result result;
   fall_behind(s);
-  replica_limit_memory(s->replicas[2], 2000, 1000);
+  replica_limit_memory(s->replicas[2], (struct replica_limits){.log_bytes = 2000, .image_bytes = 1000});
   replica_read(s->replicas[2], &reads[0]);
   link_up(s, 1, 2, true);
   while (!replica_is_emptied(s->replicas[2])) run(s, 1);
@@ -139,7 +139,7 @@ TEST(no_read_is_readable_while_the_store_is_emptied) {
 TEST(documents_that_went_in_vain_are_missed) {
   struct scene *s = scene_new();
   fall_behind(s);
-  replica_limit_memory(s->replicas[2], 2000, 1000);
+  replica_limit_memory(s->replicas[2], (struct replica_limits){.log_bytes = 2000, .image_bytes = 1000});
   s->chunks = 0;
   link_up(s, 1, 2, true);
   while (s->chunks < 5) run(s, 1);

@@ -154,7 +154,8 @@ static int count_rebuilt(uint64_t eighths) {
   while (store_is_restoring_indexes(store)) {
     finish(store);
     const uint64_t left_bytes = limit_bytes - smaller_of(limit_bytes, used_bytes(store));
-    store_set_account(store, (struct memory_account){{left_bytes, UINT64_MAX, UINT64_MAX}, true});
+    store_set_account(store,
+                      (struct memory_account){{left_bytes, UINT64_MAX, UINT64_MAX}, .is_rebuilding = true});
   }
   const int n = !index_of(store, "a").skips_long_arrays + !index_of(store, "a,n").skips_long_arrays;
   store_free(store);

@@ -879,7 +879,7 @@ TEST(the_table_of_numbers_counts_once_and_goes_with_the_last_index) {
   const struct field_entries *entries = &store->indexes.all->contents.entries;
   const uint64_t table_bytes = entries->numbers->bytes, tree_bytes = entries->trees[TREE_VALUES].bytes;
   assert_in_range(table_bytes, 8 * MANY, 10 * MANY);
-  assert_true(MANY_BYTES - store->indexes.account.left[MEMORY_FOR_BUILDS] >= table_bytes + tree_bytes);
+  assert_true(MANY_BYTES - left_for_builds(store) >= table_bytes + tree_bytes);
 
   store_index_fits_in_memory(store, slice_of("items"), slice_of("c"), &second_bytes);
   assert_int_equal(first_bytes - second_bytes, number_table_estimate_bytes(MANY));

@@ -46,7 +46,7 @@ static void set_left_of_all(struct world *w, enum left left) {
 /* ---- Marks ---- */
 
 TEST(it_ends_above_where_it_begins) {
-  enum storage_condition now = STORAGE_FINE;
+  struct memory_policy now = {0};
   static const struct {
     uint64_t left;
     enum storage_condition is;
@@ -56,9 +56,14 @@ TEST(it_ends_above_where_it_begins) {
                {2500, STORAGE_MEMORY_SHORT}, {0, STORAGE_MEMORY_OUT},     {1999, STORAGE_MEMORY_OUT},
                {2000, STORAGE_MEMORY_FULL},  {32000, STORAGE_FINE}};
   for (size_t i = 0; i < sizeof steps / sizeof steps[0]; i++) {
-    now = classify_free_memory(now, MAX_BYTES, steps[i].left);
-    assert_int_equal(now, steps[i].is);
+    now = memory_decide(&now, &(struct memory_facts){.max_bytes = MAX_BYTES, .left_bytes = steps[i].left});
+    assert_int_equal(now.condition, steps[i].is);
   }
+}
+
+static uint64_t log_memory_budget_bytes(uint64_t max_bytes, uint64_t left_bytes) {
+  const struct memory_facts facts = {.max_bytes = max_bytes, .left_bytes = left_bytes};
+  return memory_decide(&(struct memory_policy){0}, &facts).limits.log_bytes;
 }
 
 TEST(the_log_gets_less_as_less_is_left) {
