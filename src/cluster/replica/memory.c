@@ -16,7 +16,6 @@
 
 enum {
   DOCUMENT_OVERHEAD_BYTES = 56, /* its head, and its slots in the table and the tree */
-  KEY_BYTES = 68,
   /* Small entries may take so much of the node's last reserve, so that deletions get past them. */
   OVERDRAFT_BYTES = 512 * 1024,
 };
@@ -33,7 +32,7 @@ static bool decode(const struct coracle_raft_entry *entry, struct command *comma
 uint64_t replica_essential_bytes(const struct replica *r) {
   const uint64_t bytes = store_bytes(r->store);
   return bytes + bytes / 16 + DOCUMENT_OVERHEAD_BYTES * store_documents(r->store) +
-         KEY_BYTES * store_idempotency_key_count(r->store) + store_unique_memory_bytes(r->store);
+         store_idempotency_key_bytes(r->store) + store_unique_memory_bytes(r->store);
 }
 
 static uint64_t incoming_unique_bytes(const struct replica *r) {

@@ -29,6 +29,10 @@ static inline uint64_t beyond(uint64_t bytes, uint64_t mark) {
   return bytes - smaller_of(bytes, mark);
 }
 
+static inline uint64_t store_idempotency_key_bytes(const struct store *store) {
+  return 68 * store_idempotency_key_count(store); /* an entry and a bucket of keys.c */
+}
+
 /* A new store has no limit. */
 void store_set_account(struct store *, struct memory_account);
 const struct memory_account *store_account(const struct store *); /* as measured */

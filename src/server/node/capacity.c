@@ -89,3 +89,41 @@ void capacity_fill_view(struct node *node, struct api_view *view) {
       view->unique_free_bytes + memory_parts(limit_bytes, RESERVED_PARTS) / COPIES_SHARE;
   view->pauses_unique_check = unique_steps_growth_bytes(node) > view->unique_free_bytes;
 }
+
+/* Beyond the end of the shortage, the advice leaves one part for the log of the deletions, and one for sparse
+ * slabs. It does not count on indexes to shrink. A follower is assumed to use as much as its leader. */
+const char *capacity_advise(struct node *node, const struct api_view *view) {
+  enum { USED_PARTS = MEMORY_PARTS - ADVISED_PARTS - 2 };
+  const bool is_own = node->storage.memory_short;
+  const char *name = is_own ? node->name : NULL;
+  uint64_t limit_bytes = is_own ? node->measured.max_bytes : 0;
+  for (size_t i = 0; !is_own && view->memory_short != NULL && i < view->members_n; i++) {
+    const struct api_member *member = &view->members[i];
+    const uint64_t bytes = peers_memory_limit_of(node->peers, member->id);
+    const enum storage_condition told = peers_storage_of(node->peers, member->id);
+    if (!member->voter || (told != STORAGE_MEMORY_SHORT && told != STORAGE_MEMORY_FULL) ||
+        bytes <= limit_bytes)
+      continue;
+    name = member->name;
+    limit_bytes = bytes;
+  }
+  if (name == NULL || view->missing_memory_bytes > 0 || view->incomplete) return NULL;
+
+  const struct store *store = replica_store(node->replica);
+  const uint64_t free_bytes =
+      smaller_of(beyond(limit_bytes, node->memory.used_bytes), memory_parts(limit_bytes, SHORT_PARTS));
+  const uint64_t excess_bytes = limit_bytes - free_bytes - memory_parts(limit_bytes, USED_PARTS);
+  const uint64_t deletable_bytes =
+      replica_essential_bytes(node->replica) - store_idempotency_key_bytes(store);
+  const uint64_t percent = 100 * excess_bytes / (deletable_bytes + 1) + 1;
+  char deletion[128] = "; deleting documents may not free enough";
+  if (percent < 100)
+    snprintf(deletion, sizeof deletion,
+             ", or delete %" PRIu64 " %% of the documents (%" PRIu64
+             " MiB), by filter or with their collection",
+             percent, store_bytes(store) / 100 * percent / MIB + 1);
+  snprintf(node->capacity.advice, sizeof node->capacity.advice,
+           "Give node %s about %" PRIu64 " MiB more memory%s.", name,
+           excess_bytes / USED_PARTS * MEMORY_PARTS / MIB + 1, deletion);
+  return node->capacity.advice;
+}

@@ -242,7 +242,8 @@ struct fencing {
 struct capacity {
   uint64_t missing_bytes;        /* the node waits for so much more; or 0 */
   uint64_t next_log_ms;          /* earliest time of the next log line about that */
-  char waiting[STAYS_BYTES_MAX]; /* the same as a sentence */
+  char advice[STAYS_BYTES_MAX];  /* see capacity_advise() */
+  char waiting[STAYS_BYTES_MAX]; /* missing_bytes as a sentence */
 };
 
 struct node {
@@ -307,6 +308,7 @@ struct node {
   struct memory_policy memory;       /* decided from that */
   uint64_t next_memory_warning_ms;   /* earliest time of the next low-memory warning */
   uint64_t next_snapshot_warning_ms; /* the same for a snapshot that does not fit */
+  uint64_t snapshot_missing_bytes;   /* that snapshot needs so much more; or 0 */
   bool directory_is_gone;            /* the data directory was deleted, moved or unmounted */
   uint64_t next_directory_log_ms;    /* earliest time of the next log line about that */
 
@@ -439,6 +441,8 @@ void resources_watch_follower(struct node *, const struct coracle_raft_status *,
 void capacity_update(struct node *, uint64_t former_max_bytes);
 /* Completes a leader's view that has its members, and its other reasons to stop writes. */
 void capacity_fill_view(struct node *, struct api_view *);
+/* Returns the `memory_advice` for a view that has its refusals. */
+const char *capacity_advise(struct node *, const struct api_view *);
 
 /* integrity.c */
 /* Sends new store hashes and returns whether it did. Ends the process if this node's hash was wrong. */

@@ -20,23 +20,25 @@ static bool has_rebuilt_indexes(const struct node *node) {
          store_count_index_builds(store) == 0 && !store_is_restoring_indexes(store);
 }
 
-/* Logs how much memory is missing, if a snapshot from the leader has stopped with nothing left to free. */
-static void log_stopped_snapshot(struct node *node, uint64_t max_bytes) {
+/* Notes how much memory is missing, if a snapshot from the leader has stopped with nothing left to free. */
+static void note_stopped_snapshot(struct node *node, uint64_t max_bytes) {
   const struct replica *replica = node->replica;
   uint64_t received;
   const uint64_t bytes = replica_incoming_image(replica, &received);
+  node->snapshot_missing_bytes = 0;
   if (bytes == 0 || !replica_is_emptied(replica) || replica_is_releasing(replica)) return;
   if (node->memory.condition != STORAGE_MEMORY_OUT && !replica_lacks_memory(replica)) return;
-  if (node->outbox.now_ms < node->next_snapshot_warning_ms) return;
-  node->next_snapshot_warning_ms = node->outbox.now_ms + MEMORY_WARNING_INTERVAL_MS;
   const uint64_t used_bytes =
       beyond(max_bytes, node->memory.free_bytes) + replica_incoming_rest_bytes(replica);
   const uint64_t needed_bytes = used_bytes / (MEMORY_PARTS - SHORT_PARTS - 1) * MEMORY_PARTS;
+  node->snapshot_missing_bytes = 1 + beyond(needed_bytes, max_bytes);
+  if (node->outbox.now_ms < node->next_snapshot_warning_ms) return;
+  node->next_snapshot_warning_ms = node->outbox.now_ms + MEMORY_WARNING_INTERVAL_MS;
   outbox_log(&node->outbox, NODE_LOG_WARN,
              "the leader's snapshot does not fit into memory: it has stopped at %" PRIu64 " of %" PRIu64
              " bytes. Give this process about %" PRIu64
              " MiB more, plus memory for indexes, or delete documents",
-             received, bytes, beyond(needed_bytes, max_bytes) / MIB + 1);
+             received, bytes, node->snapshot_missing_bytes / MIB + 1);
 }
 
 static void log_condition(struct node *node, uint64_t max_bytes) {
@@ -76,7 +78,7 @@ void resources_update_memory(struct node *node, uint64_t max_bytes, uint64_t lef
     node->memory = memory_decide(&before, facts);
     replica_set_account(node->replica, policy->account);
   }
-  log_stopped_snapshot(node, max_bytes);
+  note_stopped_snapshot(node, max_bytes);
   if (policy->condition != before.condition || policy->awaits_log_drop != before.awaits_log_drop)
     log_condition(node, max_bytes);
   consensus_heed_paused(node);

@@ -230,7 +230,8 @@ const struct api_view *node_view(struct node *node) {
                         .report.no_vote_reason = join_voteless_reason(node->join),
                         .storage = node->options.durable ? shortage_of_storage(node) : STORAGE_IN_MEMORY,
                         .memory_limit_bytes = node->measured.max_bytes,
-                        .missing_memory_bytes = node->capacity.missing_bytes,
+                        .missing_memory_bytes = node->capacity.missing_bytes + node->snapshot_missing_bytes,
+                        .snapshot_lacks_memory = node->snapshot_missing_bytes > 0,
                         .measures = node->options.measures,
                         .report.progress = &node->progress.shown,
                         .report.events = &node->events.shown,
@@ -296,6 +297,7 @@ const struct api_view *node_view(struct node *node) {
     view->no_leader_reason = node->stopping
                                  ? "this node is shutting down; send the request to another node"
                                  : join_no_leader_reason(node->join, &situation, node->outbox.now_ms);
+  view->memory_advice = capacity_advise(node, view);
   forks_fill_view(node, view);
   return view;
 }

@@ -405,8 +405,11 @@ enum access access_evaluate(struct exchange *x) {
       x->call->give_up_ms = x->view->tokens_known_by_ms;
       return ACCESS_RETRY_LATER;
     }
-    respond_problem(&x->response, PROBLEM_NOT_READY,
-                    "This node has not received the cluster's tokens yet. Try again, or use another node.");
+    respond_problem(
+        &x->response, PROBLEM_NOT_READY, "%s",
+        x->view->snapshot_lacks_memory
+            ? SNAPSHOT_MEMORY_DETAIL
+            : "This node has not received the cluster's tokens yet. Try again, or use another node.");
     return ACCESS_DENIED;
   }
   if (status != TOKEN_VALID && api_is_closed(x->api))

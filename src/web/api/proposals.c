@@ -60,6 +60,7 @@ static bool sees_total_size(const struct exchange *x) {
 }
 
 void write_explain_no_space(const struct exchange *x, uint64_t growth_bytes, struct error *error) {
+  const bool has_advice = x->view->memory_advice != NULL && sees_total_size(x);
   if (is_stopped_by_disk(x) && x->view->disk_advice != NULL && sees_total_size(x))
     error_set(error, PROBLEM_DISK_FULL, "%s %s", x->view->disk_full, x->view->disk_advice);
   else if (is_stopped_by_disk(x))
@@ -70,9 +71,9 @@ void write_explain_no_space(const struct exchange *x, uint64_t growth_bytes, str
   else if (x->view->memory_short != NULL && x->view->drops_log)
     error_set(error, PROBLEM_BUSY, "%s", LOG_DROP_DETAIL);
   else if (x->view->memory_short != NULL)
-    error_set(error,
-              x->view->memory_full && growth_bytes <= REPLACEMENT_GROWTH ? PROBLEM_BUSY : PROBLEM_STORE_FULL,
-              "%s", x->view->memory_short);
+    error_set(
+        error, x->view->memory_full && growth_bytes <= REPLACEMENT_GROWTH ? PROBLEM_BUSY : PROBLEM_STORE_FULL,
+        "%s%s%s", x->view->memory_short, has_advice ? " " : "", has_advice ? x->view->memory_advice : "");
   else if (!sees_total_size(x))
     error_set(error, PROBLEM_STORE_FULL,
               "The database has reached its size limit (--max-data-bytes); delete some documents, or ask "

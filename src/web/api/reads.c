@@ -35,6 +35,7 @@ enum api_action respond_not_ready(const struct response *r, const char *detail) 
 enum api_action respond_catching_up(const struct response *r, uint64_t until) {
   const struct api_view *view = r->view;
   char detail[200];
+  if (view->snapshot_lacks_memory) return respond_not_ready(r, SNAPSHOT_MEMORY_DETAIL);
   if (view->snapshot_bytes > 0)
     snprintf(detail, sizeof detail,
              "This node is receiving a snapshot of all documents; it has %s of %s bytes.",

@@ -140,6 +140,7 @@ struct api_view {
   uint64_t commit, applied;                   /* the Raft commit index, and the last applied log index */
   uint64_t leader_commit;                     /* on a follower, the leader's last known commit index */
   uint64_t snapshot_bytes, snapshot_received; /* size and progress of an incoming snapshot, or 0 */
+  bool snapshot_lacks_memory;                 /* it has stopped, and nothing is left to free */
   bool incomplete;                            /* the store was emptied, or is loading after a start */
   uint64_t complete_at;                       /* the log index that completes that loading; 0 if unknown */
   bool freshness_known;                       /* the node has learned the commit index at least once */
@@ -153,6 +154,7 @@ struct api_view {
   bool forget_keeps_history;   /* the disk could not delete all of the history */
   bool forget_finds_hidden;    /* the data directory has hidden files that may be deleted ones */
 
+  const char *memory_advice; /* how much to add or delete, if memory is short here or stops writes; or NULL */
   const char *snapshot_advice; /* how much to add or delete, if this node cannot compact its log; or NULL */
 
   /* These fields say whether the leader accepts writes. Each string is an error message, or else NULL. */
@@ -192,6 +194,11 @@ static inline bool disk_is_nearly_full(uint64_t free_bytes, uint64_t size_bytes)
 
 /* The message for a write that is rejected while `drops_log` is set. */
 #define LOG_DROP_DETAIL "Memory is short until a snapshot has replaced the log; try again."
+
+/* The message for a request while `snapshot_lacks_memory` is set. Clients without a token get it too. */
+#define SNAPSHOT_MEMORY_DETAIL                                                                               \
+  "The leader's snapshot does not fit into this node's memory; ask another node. Give the process the "      \
+  "memory that its log names, or delete documents."
 
 /* Returns true if this node is in a cluster, and has finished loading its store after a join or a restart. */
 static inline bool store_has_finished_loading(const struct api_view *view) {

@@ -211,6 +211,7 @@ struct health_report_inputs health_gather_inputs(const struct exchange *x, bool 
       .writes_refused = x->view->role == CORACLE_RAFT_LEADER ? writes_refused_reason(x, error) : NULL,
       .data_bytes = sees_all ? store_bytes(store) : 0,
       .data_bytes_max = x->api->data_bytes_max,
+      .key_bytes = store_idempotency_key_bytes(store),
       .token_expiry_s = next_token_expiry_s(x),
       .backup_age_s = backup_age_s(x, backup_time_ms(x)),
       .copy_age_s =

@@ -231,11 +231,20 @@ static void add_capacity_findings(struct finding_list *out, const struct api_vie
         out, "no_space_for_snapshot", WARNING, view->name,
         "Node %s lacks the disk space to replace its log with a snapshot, so the log fills the disk. %s",
         view->name, view->snapshot_advice);
-  if (facts->sees_memory && memory_percent >= NEARLY_FULL_PERCENT)
+  if (facts->sees_memory && memory_percent >= NEARLY_FULL_PERCENT) {
+    char keys[128] = "";
+    if (facts->key_bytes >> 20 > 0)
+      snprintf(keys, sizeof keys,
+               " Idempotency keys take %" PRIu64 " MiB, can grow to 65 MiB, and cannot be deleted.",
+               facts->key_bytes >> 20);
     add_finding(out, "memory_nearly_full", WARNING, view->name,
                 "Node %s uses %" PRIu64 " %% of the %" PRIu64 " MiB of memory at which it rejects new "
-                "documents. Give the process more memory, or delete documents or indexes.",
-                view->name, memory_percent, view->report.memory_accepted_bytes >> 20);
+                "documents.%s %s",
+                view->name, memory_percent, view->report.memory_accepted_bytes >> 20, keys,
+                view->memory_advice != NULL
+                    ? view->memory_advice
+                    : "Give the process more memory, or delete documents or indexes.");
+  }
   /* Check --max-data-bytes only on a follower. A leader over its limit already reports writes_refused. */
   if (view->role != CORACLE_RAFT_LEADER && facts->data_bytes_max > 0 &&
       facts->data_bytes > facts->data_bytes_max)

@@ -320,6 +320,10 @@ static void append_document_metrics(const struct exchange *x, struct bytes *out)
                store_client_documents(store));
   append_gauge(out, "coracle_documents_bytes",
                "Total size of all documents, including their ids and collection names.", store_bytes(store));
+  append_gauge(out, "coracle_idempotency_keys", "Number of idempotency keys that this node remembers.",
+               store_idempotency_key_count(store));
+  append_gauge(out, "coracle_idempotency_key_memory_bytes", "Memory that idempotency keys take on this node.",
+               store_idempotency_key_bytes(store));
   append_counter(out, "coracle_memory_moves_total",
                  "Number of records and tree nodes that were moved to give memory back.",
                  replica_moved_count(x->replica));

@@ -61,7 +61,7 @@ def used_share(client):
     def share(node):
         def awaits_snapshot(answer):
             """A follower discards the tokens with its documents, and admits nobody until a snapshot fits."""
-            return b"not received the cluster's tokens" in answer.body and node.logged("snapshot does not fit")
+            return b"snapshot does not fit" in answer.body
 
         answer = client.insist("GET", "/v1/cluster", node=node, is_final=awaits_snapshot)
         return 1.0 if answer.status == 503 else answer.json()["memory_bytes"] / answer.json()["memory_bytes_max"]

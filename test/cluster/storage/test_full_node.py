@@ -7,7 +7,7 @@ import resource
 import pytest
 from client import wait_until
 from cluster import STEADY
-from full_nodes import MIB, cap, check_indexes, count, declare, fill
+from full_nodes import ARTICLES, MIB, article, cap, check_indexes, count, declare, fill, findings
 from lines import check_created, import_lines, make_lines, wait_settled
 from process import is_sanitized, run
 
@@ -90,7 +90,42 @@ def test_followers_drop_their_logs_before_they_cause_507(make_cluster):
     assert fill(leader) < stored * 1.05
 
 
-def fall_behind(make_cluster, mebibytes, documents):
+def tiny(number):
+    return {"id": f"a{number}"}
+
+
+@pytest.mark.long
+@pytest.mark.parametrize(
+    "size, make, deletes", [(1, article, True), (1, tiny, True), (3, article, True), (1, article, False)]
+)
+def test_the_advice_of_a_full_node_works(make_cluster, size, make, deletes):
+    """Method: the deleted documents are spread over all slabs. Of three nodes, only the followers are full."""
+    cluster = make_cluster(size, STEADY)
+    leader, *followers = cluster.nodes
+    for node in followers or [leader]:
+        cap(node, 32)
+    cluster.wait_leader([leader.start()])
+    for node in followers:
+        node.start()
+    assert cluster.wait_formed()[0] is leader
+    if make is article:
+        declare(leader)
+
+    def refusal():
+        fill(leader, make=lambda number: make(number) | {"p": number % 100})
+        return re.search(rb"about (\d+) MiB more memory, or delete (\d+) %", leader.request("POST", ARTICLES, "{}").body)
+
+    mebibytes, percent = map(int, wait_until("it is full", refusal, 200).groups())
+    assert mebibytes < 12 and percent < 60
+    kept = count(leader) * (100 - percent) // 100
+    while deletes and count(leader) > kept + 100:
+        assert leader.request("DELETE", f"{ARTICLES}?p:lt={percent}&limit=1000&fields=id").status in (200, 503)
+    if not deletes:
+        raise_cap(leader, 32 + mebibytes)
+    wait_until("writes are accepted", lambda: leader.request("POST", ARTICLES, "{}").status == 201)
+
+
+def fall_behind(make_cluster, mebibytes, documents, has_tokens=False):
     """Returns a capped follower with 14 MB in its log, which needs a snapshot of so many documents of 10 KB."""
     cluster = make_cluster(3)
     leader, other, follower = cluster.nodes
@@ -100,6 +135,8 @@ def fall_behind(make_cluster, mebibytes, documents):
     other.start()
     follower.start()
     assert cluster.wait_formed()[0] is leader
+    if has_tokens:
+        assert leader.request("PUT", "/v1/tokens/anyone", '{"may":"manage"}').status in (200, 201)
     check_created(import_lines(leader, "articles", make_lines(1400, filling=10_000)), 1400)
     wait_settled(cluster.nodes)
     assert follower.stop() == 0
@@ -116,9 +153,13 @@ def test_the_old_log_does_not_count_against_a_snapshot(make_cluster):
 
 
 @pytest.mark.long
-def test_a_follower_says_how_much_memory_a_snapshot_needs(make_cluster):
-    follower = fall_behind(make_cluster, 64, 7000)
+@pytest.mark.parametrize("has_tokens", [False, True])
+def test_a_follower_says_how_much_memory_a_snapshot_needs(make_cluster, has_tokens):
+    follower = fall_behind(make_cluster, 64, 7000, has_tokens)
     follower.wait_logged("snapshot does not fit into memory")
+    path = "/metrics" if has_tokens else f"{ARTICLES}?consistency=stale"
+    wait_until("it tells clients", lambda: b"snapshot does not fit" in follower.get(path).body)
+    wait_until("it has a finding", lambda: has_tokens or "waits_for_memory" in findings(follower))
     raise_cap(follower, 64 + int(re.search(r"about (\d+) MiB more, plus", follower.log()).group(1)))
     follower.wait_logged("installed the leader's snapshot")
     assert count(follower) == 7000

@@ -28,7 +28,7 @@ enum mark_flag {
   MARK_READ = 1 << 3,     /* a document whose version matters */
   MARK_EXISTS = 1 << 4,   /* a document whose existence matters */
   MARK_WRITTEN = 1 << 5,  /* a document of an expected collection that may have changed since the view */
-  MARK_CONTENT = 1 << 6,  /* a document that is a list of one */
+  MARK_CONTENT = 1 << 6,  /* a document read with a content ETag; it is checked as lists are */
 };
 
 struct mark {
