@@ -26,7 +26,7 @@ FIXED_ADDRESSES = $$(setarch -R true 2>/dev/null && echo setarch -R)
 .DEFAULT_GOAL := help
 .PHONY: help setup setup-all setup-program setup-ci demo build install uninstall package everything check test test-medium test-all \
   test-release test-rest test-asan build-tsan test-tsan test-clients lint asan tsan jitter coverage mutants model fuzz torture bench pictures format clean \
-  test-surroundings test-pydantic test-old-toolchain screenshots dist test-dist $(TORTURES:%=torture-%) $(BENCHES:%=bench-%)
+  test-surroundings test-pydantic test-random-models test-old-toolchain screenshots dist test-dist $(TORTURES:%=torture-%) $(BENCHES:%=bench-%)
 
 help:
 	@echo 'make demo          runs three nodes on this machine and shows them at work; without a terminal it exits after the tour'
@@ -42,6 +42,7 @@ help:
 	@echo 'make test-clients  tests with third-party clients, test suites, proxies and Chromium'
 	@echo 'make test-surroundings  tests the clients in Next.js, Jest and FastAPI, and behind HAProxy and Varnish'
 	@echo "make test-pydantic tests Python's models with pydantic 2.13; needs micromamba"
+	@echo "make test-random-models  tries MODELS=2000 generated models with Debian's pydantic and with 2.13"
 	@echo 'make test-old-toolchain runs `make demo` and `make test` with the versions of Ubuntu 22.04; needs micromamba'
 	@echo 'make test-dist     runs the tests of `make dist` again'
 	@echo 'make lint          runs clang-tidy, shellcheck, flake8 and mypy, except on the files in test/lint/older_files.txt'
@@ -112,11 +113,18 @@ package: build
 
 # Some faults show only with a newer pydantic than Debian's.
 PYDANTIC = $(abspath $(BUILD))/pydantic-2.13
-test-pydantic: build
-	test -x $(PYDANTIC)/bin/pytest || micromamba create --yes --quiet --override-channels -c conda-forge -p $(PYDANTIC) \
+$(PYDANTIC)/bin/pytest:
+	micromamba create --yes --quiet --override-channels -c conda-forge -p $(PYDANTIC) \
 	  python=3.13 pydantic=2.13 pytest cryptography
+
+test-pydantic: build $(PYDANTIC)/bin/pytest
 	CORACLE_BIN=$(abspath $(CORACLE)) CORACLE_PYDANTIC=2 $(PYDANTIC)/bin/python3 -B -m pytest -q -p no:cacheprovider \
 	  test/clients/sdk/test_*model*.py
+
+MODELS = 2000
+test-random-models: build $(PYDANTIC)/bin/pytest | setup
+	for python in /usr/bin/python3 $(PYDANTIC)/bin/python3; do CORACLE_BIN=$(abspath $(CORACLE)) CORACLE_MODELS=$(MODELS) \
+	  $$python -B -m pytest -q -s -p no:cacheprovider test/clients/sdk/test_random_models.py || exit; done
 
 test-old-toolchain:
 	test/debian/old_toolchain.sh $(BUILD)/old-toolchain

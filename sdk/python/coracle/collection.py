@@ -32,7 +32,7 @@ from .loading import _load_document
 from .matches import _changes_query, _collection_path, _send_change, _too_old
 from .messages import Reply
 from .models import _dump_model, _is_model
-from .names import _listed_paths, _patch_paths, _UnstoredName, _unstored_names
+from .names import _listed_paths, _patch_paths, _UnstoredName, _unstored_names, _warn_of_hidden_changes
 from .patches import Patch, _EncodedPatch, _pointer
 from .queries import (
     Collation, CursorPage, Expand, Page, Row, Scored, T, Words, _count_query, _document_path, _first_query,
@@ -46,7 +46,9 @@ from .turns import _Turn
 
 
 def _encode_patch(db: _Cluster, collection: object, changes: object) -> _EncodedPatch:
-    return _EncodedPatch(_dump_in_patch(db, _model_of(collection), changes))
+    if model := _model_of(collection):
+        _warn_of_hidden_changes(model, changes)
+    return _EncodedPatch(_dump_in_patch(db, model, changes))
 
 
 def _aliased_names(collection: object, changes: object) -> list[_UnstoredName]:

@@ -4,7 +4,6 @@ A stored document may have more than its model knows. An update and a patch keep
 
 from __future__ import annotations
 
-import copy
 import dataclasses
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import suppress
@@ -13,53 +12,101 @@ from typing import Any
 from .arguments import _name, _wrong
 from .clock import _new_id
 from .cluster import _Cluster
-from .errors import Document
+from .derived import _derived_values, _with_values
+from .errors import Document, _is_from_signal
 from .layouts import _ABSENT, _NO_LAYOUT, _Field, _Layout, _layout_of, _value_at, _with_value
 from .loading import _has_id_alias, _load_document
 from .models import _SCALARS, _dump_model, _is_model, _Path, _pydantic_dumps, _with_own_forms
 from .patches import _has_change
-from .round_trips import _checked_dump, _dump_and_misreads, _fields_of, _Judge, _Misread, _report, _ThroughJson
-from .values import _THROUGH_JSON, _Change
+from .round_trips import _checked_dump, _dump_and_misreads, _Facts, _fields_of, _Judge, _Misread, _report, _ThroughJson
+from .values import _THROUGH_JSON, _Change, _stringify
 
 
-def _document(db: _Cluster, model: Any, document: object, id: object = None) -> Mapping[str, Any]:
+def _document(
+    db: _Cluster, model: Any, document: object, id: object = None, is_merged: bool = False
+) -> Mapping[str, Any]:
     """Returns the body that stores a document in a collection with this model, or none. A new document has no `id`."""
     if isinstance(document, (dict, Mapping)):
         return document
-    fields, misreads = _dump_document(db, model, document, id)
-    _report(misreads, type(document) is model)
-    return fields
+    is_own = type(document) is model
+    fields, misreads = _dump_document(db, document, id, is_own and is_merged)
+    _report(misreads, is_own)
+    if not is_own or (is_merged and "id" in fields):  # _Merge reads the result of the merge.
+        return fields
+    return _read_back(db, document, fields, id)
 
 
-def _dump_document(db: _Cluster, model: Any, document: object, id: object) -> tuple[Document, list[_Misread]]:
-    cls = type(document)
-    fields, misreads = _dump_and_misreads(document, _THROUGH_JSON[db._time_format]) if _is_model(cls) else (None, [])
+def _dump_document(db: _Cluster, document: object, id: object, checks: bool) -> tuple[Document, list[_Misread]]:
+    cls, through_json = type(document), _THROUGH_JSON[db._time_format]
+    fields, misreads = _dump_and_misreads(document, through_json, checks) if _is_model(cls) else (None, [])
     if not isinstance(fields, dict):
         advice = ". add_all() stores several" if cls is list else ""
         raise _wrong("The document", document, f"a dict, or an instance of a dataclass or a pydantic model{advice}")
-    if id is None and _has_id_alias(cls):
+    if id is None and "_id" in fields and _has_id_alias(cls):
         with suppress(TypeError):
             _name(fields.get("_id"))
             fields["id"] = fields["_id"]
     if fields.get("id", _ABSENT) is None:
         del fields["id"]
-        if cls is model:
-            _check_id(db, model, fields, id)
     return fields, misreads
 
 
-def _check_id(db: _Cluster, model: Any, fields: Document, id: object) -> None:
-    """A document whose id does not fit its model would make every list of the collection fail."""
-    stored = _THROUGH_JSON[db._time_format](fields)
+def _try_read(db: _Cluster, model: Any, document: Mapping[str, Any]) -> Any:
+    """Returns the instance that a read would give, or its error."""
+    stored = db._parse(_stringify(document, db._time_format).encode())
     try:
-        _load_document(model, {**copy.deepcopy(stored), "id": _new_id() if id is None else _name(id)})
-    except (TypeError, ValueError) as error:
-        try:
-            _load_document(model, stored)
-        except (TypeError, ValueError):
-            return
-        which = "A generated id is a string, which" if id is None else f'The id "{_name(id)}"'
-        raise ValueError(f"{which} does not fit {model.__name__}. Nothing was written. Give another id.") from error
+        return _load_document(model, stored)
+    except Exception as error:  # A validator may raise anything.
+        if _is_from_signal(error):
+            raise
+        return error
+
+
+def _refuse_unreadable(found: object) -> None:
+    """A document that does not fit its model would make every list of the collection fail. The error stays the model's
+    own, since programs catch pydantic's ValidationError."""
+    if isinstance(found, (TypeError, ValueError)):
+        if hasattr(found, "add_note"):  # since Python 3.11
+            found.add_note("The collection's model could not read this instance back, so nothing was written.")
+        raise found
+
+
+def _read_back(db: _Cluster, instance: object, fields: Document, id: object) -> Document:
+    """Returns the fields with their derived values renewed. Most instances need only one read."""
+    model, through_json = type(instance), _THROUGH_JSON[db._time_format]
+    layout, has_new_id = _layout_of(model), id is None and "id" not in fields
+    known_id = {} if id is None else {"id": _name(id)}
+
+    def read(document: Document) -> Any:
+        return _try_read(db, model, {**known_id, **document})
+
+    with_id = {"id": _new_id(), **fields} if has_new_id else {**known_id, **fields}
+    is_simple = not layout.is_ambiguous and "validator" not in layout.deep_traits
+    if is_simple and layout.kind != "dataclass":
+        with suppress(TypeError, ValueError):  # pydantic's own rules take times and numbers as they are, without JSON.
+            _load_document(model, with_id)
+            return fields
+    found = read(with_id)
+    if isinstance(found, Exception):
+        _checked_dump(instance, through_json, True)  # It explains an error that the client's own forms have caused.
+        is_refused = isinstance(found, (TypeError, ValueError))
+        if is_refused and "id" not in fields and isinstance(_try_read(db, model, fields), model):
+            which = "A generated id is a string, which" if id is None else f'The id "{_name(id)}"'
+            raise ValueError(f"{which} does not fit {model.__name__}. Nothing was written. Give another id.") from found
+        _refuse_unreadable(found)
+        return fields
+    if is_simple:
+        return fields
+    judge = _Judge(instance, through_json, lambda: instance)
+    any_id: _Facts = {("id",): None}
+    if judge.facts(lambda: found) | any_id == judge.given | any_id:
+        return fields
+    if has_new_id and (layout.reads("id") or _has_id_alias(model) or "raw validator" in layout.deep_traits):
+        found = read(fields)  # The cluster will generate another id, so nothing may be derived from this one.
+    derived = _derived_values(judge.given, fields, fields, found, read, through_json)
+    if derived or layout.is_ambiguous or "unstored input" in layout.deep_traits:
+        _checked_dump(instance, through_json, True)  # The difference may come from the client's own forms.
+    return _with_values(fields, derived)
 
 
 # ---- update()
@@ -68,7 +115,7 @@ def _check_id(db: _Cluster, model: Any, fields: Document, id: object) -> None:
 def _updated(db: _Cluster, model: Any, stored: Document, before: Any, new: object) -> Document:
     """Returns a document that reads as `new`, and keeps as much of the stored one as it can."""
     through_json = _THROUGH_JSON[db._time_format]
-    after, misreads = (new, []) if isinstance(new, Mapping) else _dump_document(db, model, new, stored["id"])
+    after, misreads = (new, []) if isinstance(new, Mapping) else _dump_document(db, new, stored["id"], True)
 
     def read(document: Document) -> Any:
         return _load_document(model, through_json({"id": stored["id"], **document}))
@@ -90,9 +137,19 @@ def _edited(
     layout: _Layout, through_json: _ThroughJson, read: Callable[[Document], Any], stored: Document, before: Any,
     after: Document, new: object,
 ) -> Document:
+    def renewed(document: Document, found: object) -> Document:
+        if type(found) is not type(new):
+            return document
+        derived = _derived_values(judge.given, after, document, found, read, through_json)
+        document = _with_values(document, derived)
+        if derived and has_computed:
+            document = _with_computed(layout, document, [stored], _dump_with_computed(found))
+        return document
+
     merged: Document = _merge_edits(layout, stored, before, after)
     computed = {field.stored for field in layout.deep_fields if not field.inputs}
-    if computed and not computed.isdisjoint(_names_within(stored)):
+    has_computed = bool(computed) and not computed.isdisjoint(_names_within(stored))
+    if has_computed:
         full = _dump_with_computed(new if _is_model(type(new)) else read(after))
         merged = _with_computed(layout, merged, [stored], full)
     judge = _Judge(new, through_json, lambda: read(kept))
@@ -101,13 +158,12 @@ def _edited(
     # The model may need a stored field that it does not write.
     kept: Document = after if judge.facts(lambda: read(after)) else {**merged, **after}
     if not judge.wrong_paths(lambda: read(merged)):
-        read(merged)  # An invalid result must fail before it is stored.
-        return merged
+        return renewed(merged, read(merged))  # An invalid result must fail before it is stored.
     # A validator converts old documents, and takes something that was kept for a sign of one.
     for path, value in _differences(after, merged):
         if not judge.wrong_paths(lambda: read(_with_value(kept, path, value))):
             kept = _with_value(kept, path, value)
-    return kept
+    return renewed(kept, read(kept))
 
 
 def _merge_edits(layout: _Layout, stored: Any, before: Any, after: Any) -> Any:

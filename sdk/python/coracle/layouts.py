@@ -9,11 +9,15 @@ import dataclasses
 import functools
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import suppress
-from typing import Any, NamedTuple, get_args, get_origin, get_type_hints
+from typing import Any, Literal, NamedTuple, get_args, get_origin, get_type_hints
 
 from .models import _is_model, _Path
 
 _ABSENT: Any = object()
+
+# What can make a read differ from the instance. A "raw validator" is a validator that gets the JSON before it is
+# converted. An "unstored input" is an excluded field or an InitVar.
+_Trait = Literal["validator", "raw validator", "serializer", "union", "unstored input"]
 
 
 class _Field(NamedTuple):
@@ -21,6 +25,7 @@ class _Field(NamedTuple):
     stored: str
     inputs: list[_Path]  # The model reads the first of these that a document has. A computed field has none.
     layout: _Layout
+    defaults_to_none: bool = True
     tags: list[Any] | None = None  # the values of a Literal
 
     @property
@@ -40,8 +45,14 @@ class _Layout:
         self.options, self.elements = list(options), elements
         self.fields: list[_Field] = []
         self.kind: str | None = None  # its type in a core schema of pydantic 2
-        self.ignores_extra, self.has_serializer = True, False
+        self.extra = "ignore"  # or "allow" or "forbid"
+        self.traits: set[_Trait] = set()
         self._children: dict[object, _Layout] = {}
+
+    def add_validator(self, is_raw: bool) -> None:
+        self.traits.add("validator")
+        if is_raw:
+            self.traits.add("raw validator")
 
     def _reach(self, is_deep: bool) -> Iterator[_Layout]:
         found, seen = [self], {self}
@@ -67,13 +78,30 @@ class _Layout:
         return [field for layout in self._reach(True) for field in layout.fields]
 
     @functools.cached_property
+    def deep_traits(self) -> set[_Trait]:
+        return {trait for layout in self._reach(True) for trait in layout.traits}
+
+    @functools.cached_property
+    def is_ambiguous(self) -> bool:
+        """Tells whether a document can be misread even without validators. Only pydantic drops the fields of a
+        subclass on purpose, so any class within a dataclass counts."""
+        has_class = any(field.layout.deep_fields for field in self.fields) and self.kind == "dataclass"
+        return has_class or self.has_renamed or not self.deep_traits.isdisjoint(("union", "serializer"))
+
+    @functools.cached_property
+    def counts_extra(self) -> bool:
+        """Tells whether a spare field would favour a member of this union, and no validator can be looking for it."""
+        has_validator = any("raw validator" in each.traits for each in self._reach(False))
+        return not has_validator and any(each.extra == "allow" for each in self.choices)
+
+    @functools.cached_property
     def has_renamed(self) -> bool:
         return any(field.is_renamed for field in self.deep_fields)
 
     @functools.cached_property
     def serializes_renamed(self) -> bool:
         renamed = [field.layout for field in self.deep_fields if field.is_renamed]
-        return any(each.has_serializer for each in _Layout(renamed)._reach(True))
+        return "serializer" in _Layout(renamed).deep_traits
 
     @functools.cached_property
     def has_unstored_names(self) -> bool:
@@ -106,6 +134,11 @@ class _Layout:
 
     def reads(self, name: str) -> bool:
         return any(field.stored == name or (name,) in field.inputs for field in self.own_fields)
+
+    def hides(self, name: str) -> bool:
+        """Tells whether no instance would show a stored field of this name."""
+        takes_any = self.named("__root__") or any(each.elements or each.extra == "allow" for each in self.choices)
+        return not takes_any and all(path[0] != name for field in self.own_fields for path in field.inputs)
 
     def child(self, step: object) -> _Layout:
         step = step if self.named(step) else None
@@ -152,21 +185,45 @@ def _layout_of_hint(hint: Any, known: dict[Any, _Layout]) -> _Layout:
         by_name = cls.__config__.allow_population_by_field_name
         for name, field in cls.__fields__.items():
             inputs: list[_Path] = [(field.alias,), (name,)] if by_name else [(field.alias,)]
-            layout.fields.append(_Field(name, field.alias, inputs, _layout_of_old_field(field, known)))
+            is_none = not field.required and field.default is None and not field.default_factory
+            layout.fields.append(_Field(name, field.alias, inputs, _layout_of_old_field(field, known), is_none))
+        layout.extra = cls.__config__.extra
+        has_init = any("__init__" in vars(each) for each in cls.__mro__[:-1] if not _is_of_pydantic(each))
+        if has_init or cls.__pre_root_validators__ or cls.__post_root_validators__:
+            layout.add_validator(has_init or bool(cls.__pre_root_validators__))
+        if cls.__exclude_fields__:
+            layout.traits.add("unstored input")
     else:
         hints = {}
         with suppress(NameError):  # A class that is only written needs no hints.
             hints = get_type_hints(cls)
-        for name in (field.name for field in dataclasses.fields(cls)):
-            layout.fields.append(_Field(name, name, [(name,)], _layout_of_hint(hints.get(name), known)))
+        for name, is_none in ((field.name, field.default is None) for field in dataclasses.fields(cls)):
+            layout.fields.append(_Field(name, name, [(name,)], _layout_of_hint(hints.get(name), known), is_none))
+        layout.kind = "dataclass"
+        is_validated = hasattr(cls, "__pydantic_validator__") or hasattr(cls, "__pydantic_model__")
+        if is_validated or hasattr(cls, "__post_init__"):
+            layout.add_validator(is_validated)
+        if any(each is dataclasses.InitVar or isinstance(each, dataclasses.InitVar) for each in hints.values()):
+            layout.traits.add("unstored input")
     return layout
+
+
+def _is_of_pydantic(cls: type) -> bool:
+    return cls.__module__.startswith("pydantic.")
 
 
 def _layout_of_old_field(field: Any, known: dict[Any, _Layout]) -> _Layout:
     """Takes a field of pydantic 1. Its shape is 1 unless it is a container."""
     inner = _Layout(_layout_of_old_field(each, known) for each in field.sub_fields or ())
     inner = inner if field.sub_fields else _layout_of_hint(field.type_, known)
-    return inner if field.shape == 1 else _Layout(elements=inner)
+    layout = _Layout([inner]) if field.shape == 1 else _Layout(elements=inner)
+    if field.sub_fields and field.shape == 1:
+        layout.traits.add("union")
+    for validator in field.class_validators.values():
+        layout.add_validator(validator.pre)
+    if hasattr(field.type_, "__get_validators__") and not (_is_model(field.type_) or _is_of_pydantic(field.type_)):
+        layout.add_validator(True)
+    return layout
 
 
 class _CoreSchema:
@@ -178,7 +235,14 @@ class _CoreSchema:
     def layout(self, schema: Any, config: Any) -> _Layout:
         kind, cls, config = schema.get("type"), schema.get("cls"), schema.get("config", config)
         layout = self._definition(schema["ref"]) if "ref" in schema else _Layout()
-        layout.kind, layout.has_serializer = kind, "serialization" in schema
+        layout.kind = kind
+        is_raw = kind in ("function-before", "function-wrap", "function-plain") or bool(schema.get("custom_init"))
+        if is_raw or kind == "function-after" or schema.get("post_init"):
+            layout.add_validator(is_raw)
+        if "serialization" in schema:
+            layout.traits.add("serializer")
+        if kind in ("union", "tagged-union", "json-or-python"):
+            layout.traits.add("union")
         self._inner(schema, config, "definitions")
         if kind == "definition-ref":
             layout.options = [self._definition(schema["schema_ref"])]
@@ -191,8 +255,9 @@ class _CoreSchema:
             for field in schema.get("computed_fields") or ():
                 name = field["property_name"]
                 layout.fields.append(_Field(name, field.get("alias") or name, [], _Layout()))
-            extra = schema.get("extra_behavior") or config.get("extra_fields_behavior")
-            layout.ignores_extra = extra in (None, "ignore")
+            layout.extra = schema.get("extra_behavior") or config.get("extra_fields_behavior") or "ignore"
+            if any(field.get("serialization_exclude") or field.get("init_only") for field in fields.values()):
+                layout.traits.add("unstored input")
         elif kind in ("dict", "arguments") or "items_schema" in schema:
             layout.elements = _Layout(self._inner(schema, config, "values_schema", "items_schema", "arguments_schema"))
         elif kind != "json":  # Its value is stored as text.
@@ -220,7 +285,8 @@ class _CoreSchema:
         schema = field["schema"]["schema"] if field["schema"]["type"] == "default" else field["schema"]
         tags = [getattr(tag, "value", tag) for tag in schema["expected"]] if schema["type"] == "literal" else None
         stored = field.get("serialization_alias") or name
-        return _Field(name, stored, [tuple(path) for path in paths], self.layout(field["schema"], config), tags)
+        is_none = field["schema"].get("default", _ABSENT) is None or field.get("required") is False
+        return _Field(name, stored, list(map(tuple, paths)), self.layout(field["schema"], config), is_none, tags)
 
 
 def _value_at(value: Any, path: _Path) -> Any:
@@ -252,12 +318,13 @@ def _as_input(layout: _Layout, value: Any) -> Any:
     if isinstance(value, list):
         elements = layout.child("*")
         return [_as_input(elements, each) for each in value]
-    layout = layout.choice_for(value)
+    counts_extra, layout = layout.counts_extra, layout.choice_for(value)
     value = {name: _as_input(layout.child(name), inner) for name, inner in value.items()}
     renamed = [field for field in layout.fields if field.is_renamed and field.stored in value]
     taken = {field.stored for field in layout.fields if field.inputs and not field.is_renamed}
     rest = {name: inner for name, inner in value.items() if name in taken or all(name != f.stored for f in renamed)}
-    result = value if layout.ignores_extra else rest  # A validator of the model may look for the stored name.
+    # A validator of the model may look for the stored name.
+    result = value if layout.extra == "ignore" and not counts_extra else rest
     for field in renamed:
         free = [path for path in field.inputs if path[0] not in taken]
         if free and all(_value_at(rest, path) is _ABSENT for path in field.inputs):

@@ -29,7 +29,7 @@ _ARRAYS: dict[Any, type] = {
 def _has_id_alias(model: type) -> bool:
     """Models that were written for MongoDB call their id "_id"."""
     layout = _layout_of(model)
-    return any(field.stored == "_id" != field.name for field in layout.own_fields) and all(
+    return any(field.stored == "_id" != field.name for field in layout.named("_id")) and all(
         field.stored != "id" for field in layout.own_fields
     )
 
@@ -50,8 +50,8 @@ def _load_document(model: Any, document: Any) -> Any:
         document = {name: value for name, value in document.items() if name != "id"}
     if has_id_alias and document.get("_id") is None:
         with suppress(TypeError, ValueError):  # The field may have another type than the id.
-            return _load_value(model, {**document, "_id": id})
-    return _load_value(model, document)
+            return _load_pydantic(model, {**document, "_id": id})
+    return _load_pydantic(model, document)
 
 
 def _load_pydantic(model: Any, value: Any, is_lenient: bool = True) -> Any:

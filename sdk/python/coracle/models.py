@@ -82,10 +82,11 @@ def _with_own_forms(dumped: Any, native: Any, choose: _ChooseForm | None = None,
     if type(native) in (str, int):
         return dumped
     if isinstance(dumped, dict) and isinstance(native, dict) and len(dumped) == len(native):
-        return {
-            name: _with_own_forms(dumped[name], native.get(name, at), choose, (*path, name))
-            for name, at in zip(dumped, native.values())
-        }
+        form = dict(dumped)
+        for name, at in zip(dumped, native.values()):
+            if type(inner := native.get(name, at)) not in (str, int):
+                form[name] = _with_own_forms(dumped[name], inner, choose, (*path, name))
+        return form
     if isinstance(dumped, list) and isinstance(native, (list, tuple, set, frozenset)) and len(dumped) == len(native):
         if isinstance(native, (list, tuple)) or all(isinstance(each, (datetime, Decimal)) for each in native):
             return [_with_own_forms(each, at, choose, (*path, "*")) for each, at in zip(dumped, native)]

@@ -1,6 +1,7 @@
 """Finds the names in a call that its model knows, but does not store: a field that has an alias, or a computed field.
 
-Such a name is never translated, since documents that were made with model_dump() do have it."""
+Such a name is never translated, since documents that were made with model_dump() do have it. A patch may also
+have names that its model does not know at all."""
 
 from __future__ import annotations
 
@@ -12,13 +13,15 @@ from typing import Any, NamedTuple
 
 from .arguments import _query, _segment
 from .cluster import _Cluster
-from .errors import _warn_once
+from .errors import _given_warnings, _warn_once
 from .filters import Filter, _encode_filter
-from .layouts import _layout_of
+from .layouts import _Layout, _layout_of
 from .patches import _pointer
+from .values import _kind_of
 
 _Steps = tuple[str, ...]
 
+_WARNINGS_MAX = 1000  # The names in a patch may come from a user.
 _find_names = re.compile(r'"(?:[^"\\]|\\.)*"|[^,]+').findall
 
 
@@ -95,6 +98,41 @@ def _patch_paths(changes: object, parents: _Steps = ()) -> Iterator[_Steps]:
     elif isinstance(changes, (list, tuple)) and not parents:
         pointers = [each.get(key) for each in changes if isinstance(each, Mapping) for key in ("path", "from")]
         yield from (_steps(pointer) for pointer in pointers if isinstance(pointer, str))
+
+
+def _warn_of_hidden_changes(model: Any, changes: object) -> None:
+    """Warns where a read with the model will not show what a patch stores. The values may be secret."""
+    def warn(message: str, layout: _Layout, name: str) -> None:
+        if len(_given_warnings) < _WARNINGS_MAX:
+            _warn_once(message, json.dumps(name[:100]), model.__name__, key=(layout, name[:100]))
+
+    def visit(layout: _Layout, value: Any, is_merged: bool) -> None:
+        if not layout.deep_fields:
+            return
+        if _kind_of(value) == "change" and value.operation["op"] in ("add", "include"):
+            visit(layout if value.operation["op"] == "add" else layout.child("*"), value.operation["value"], False)
+        for each in value if isinstance(value, (list, tuple)) else ():
+            visit(layout.child("*"), each, False)
+        for key, inner in value.items() if isinstance(value, Mapping) else ():
+            fields = layout.named(name := str.__str__(key) if isinstance(key, str) else str(key))
+            if inner is not None and not fields and layout.hides(name) and (layout is not root or name != "id"):
+                warn("A patch stores the field %s, which %s lacks. Leave it out, or add it to the model.", layout, name)
+            elif inner is None and is_merged and any(f.stored == name and not f.defaults_to_none for f in fields):
+                warn(
+                    "None in a patch removes the field %s, so %s reads its default or fails. Leave it out to keep the "
+                    "value, or write set_to(None).", layout, name,
+                )
+            visit(layout.child(name), inner, is_merged)
+
+    root = _layout_of(model)
+    if isinstance(changes, Mapping):
+        visit(root, changes, True)
+    for operation in changes if isinstance(changes, (list, tuple)) else ():
+        if isinstance(operation, Mapping) and operation.get("op") in ("add", "replace"):
+            value = operation.get("value")
+            for step in reversed(_steps(str(operation["path"])) if operation.get("path") else ()):
+                value = {step: value}
+            visit(root, value, False)
 
 
 def _unstored_names(model: Any, *parts: Iterable[_Steps]) -> list[_UnstoredName]:

@@ -114,7 +114,7 @@ class _Misread(NamedTuple):
     model: type
     path: _Path
     advice: str
-    is_minor: bool = False  # Its only cause is that a time or a number is rounded, or that a value becomes its text.
+    is_minor: bool = False  # Its only cause is that a time or a number is rounded, or that a value stays JSON.
 
 
 def _report(misreads: list[_Misread], is_required: bool) -> None:
@@ -128,26 +128,27 @@ def _report(misreads: list[_Misread], is_required: bool) -> None:
 
 
 def _checked_dump(instance: Any, through_json: _ThroughJson, is_required: bool = False) -> Any:
-    form, misreads = _dump_and_misreads(instance, through_json)
+    form, misreads = _dump_and_misreads(instance, through_json, is_required)
     _report(misreads, is_required)
     return form
 
 
-def _dump_and_misreads(instance: Any, through_json: _ThroughJson) -> tuple[Any, list[_Misread]]:
-    """Like _dump_model(), but chooses the forms that read back best."""
+def _dump_and_misreads(instance: Any, through_json: _ThroughJson, checks: bool = False) -> tuple[Any, list[_Misread]]:
+    """Like _dump_model(), but chooses the forms that read back best. Validators may be slow or have effects, so without
+    `checks` it reads only the models that have a choice of forms."""
     misreads: list[_Misread] = []
 
     def dump_pydantic(value: Any) -> Any:
-        form, wrong, is_minor = _best_form(value, through_json)
+        form, wrong, is_minor = _best_form(value, through_json, checks)
         advice = (
             "Check its aliases, unions and validators: they get a time in UTC and to milliseconds, a Decimal as a "
-            "number, and a UUID as text."
+            "number, and a UUID as text. In a union with a dict, put the model first, with union_mode='left_to_right'."
         )
         misreads.extend(_Misread(type(value), path, advice, is_minor) for path in wrong)
         return form
 
     form, model = _dump_model(instance, dump_pydantic), type(instance)
-    if dataclasses.is_dataclass(instance) and _has_nested_model(_layout_of(model)):
+    if checks and dataclasses.is_dataclass(instance) and _layout_of(model).is_ambiguous:
         # Other differences come from __post_init__(), or from a value that has another type than its hint.
         judge = _Judge(instance, through_json, lambda: instance)
         for path, found in judge.facts(lambda: _load_value(model, through_json(form))).items():
@@ -158,15 +159,33 @@ def _dump_and_misreads(instance: Any, through_json: _ThroughJson) -> tuple[Any, 
     return form, misreads
 
 
-def _has_nested_model(layout: _Layout) -> bool:
-    return any(field.layout.deep_fields for field in layout.own_fields)
+def _form_matters(layout: _Layout, written: Any, value: Any) -> bool:
+    """Tells whether a model may read a time or a number differently in the client's form than as pydantic writes it."""
+    if layout.deep_traits.isdisjoint(("raw validator", "union")):
+        # pydantic 1 writes a Decimal as a float.
+        return _is_serialized(written, value) and not (isinstance(value, Decimal) and written == float(value))
+    has_offset = isinstance(value, datetime) and bool(value.utcoffset())
+    return has_offset or _is_serialized(written, value) or _with_fraction(value) is not value
 
 
-def _best_form(instance: Any, through_json: _ThroughJson) -> tuple[Any, list[_Path], bool]:
+def _is_serialized(written: Any, value: Any) -> bool:
+    return not (_is_iso_text(written, value) or written == str(value) or written == value)
+
+
+def _best_form(instance: Any, through_json: _ThroughJson, checks: bool) -> tuple[Any, list[_Path], bool]:
     """Returns the form in which to store a model of pydantic, the paths that still read back wrong, and whether they
     are minor."""
     model, (dumped, native) = type(instance), _pydantic_dumps(instance)
-    layout, own = _layout_of(model), _with_own_forms(dumped, native)
+    layout = _layout_of(model)
+
+    def own_form(_: _Path, written: Any, value: Any) -> Any:
+        nonlocal checks
+        checks = checks or _form_matters(layout, written, value)
+        return value
+
+    own = _with_own_forms(dumped, native, own_form)
+    if not checks:
+        return own, [], False
 
     def read_json(form: object) -> object:
         if not hasattr(model, "model_validate"):
@@ -193,7 +212,7 @@ def _best_form(instance: Any, through_json: _ThroughJson) -> tuple[Any, list[_Pa
     except (TypeError, ValueError):  # The caller meets the same error, unless the value is a change within a patch.
         return own, [], False
     judge = _Judge(instance, through_json, read_own_json)
-    if judge.facts(lambda: _load_pydantic(model, stored, is_lenient=False)) == judge.given:
+    if (found := judge.facts(lambda: _load_pydantic(model, stored, is_lenient=False))) == judge.given:
         return own, [], False
     if not (wrong := wrong_paths(judge, own)):
         return own, [], False
@@ -202,6 +221,10 @@ def _best_form(instance: Any, through_json: _ThroughJson) -> tuple[Any, list[_Pa
 
     read_rounded = functools.partial(read_json, _with_own_forms(dumped, native, rounded))
     lenient = _Judge(instance, through_json, read_rounded, as_text=True)
+    # A document does not tell a model from a dict with the same fields, and as a dict it loses none of them.
+    dicts = [path for path in wrong if found.get(path) is dict and _is_model(judge.given.get(path))]
+    if all(any(path[:len(each)] == each for each in dicts) for path in wrong):
+        return own, dicts, True
     if not lenient.facts(read_rounded) or judge.wrong_paths(lambda: read_json(dumped)):
         return own, wrong, False
     if not wrong_paths(lenient, own):
@@ -217,7 +240,7 @@ def _form_with_serializers(layout: _Layout, dumped: Any, native: Any, wrong_path
 
     def choose(path: _Path, written: Any, value: Any) -> Any:
         path = _without_keys(layout, path)
-        if written not in (value, str(value)) and not _is_iso_text(written, value):
+        if _is_serialized(written, value):
             ways.setdefault(path, None)
         way = ways.get(path, _with_fraction)
         paths[path] = None

@@ -15,6 +15,7 @@ from decimal import Decimal
 
 import pydantic
 import pytest
+from client import request
 from conftest import ROOT
 
 sys.path.append(str(ROOT / "sdk/python"))
@@ -24,7 +25,7 @@ from random_models import IS_NEW, program, run  # noqa: E402
 
 CHOSEN = os.environ.get("CORACLE_MODELS", "60")
 SEEDS = [int(seed) for seed in CHOSEN.split(",") if seed] if "," in CHOSEN else range(int(CHOSEN))
-RELEASE = "fbb55ecb0a5851a8408a01134e5578232893d89c"  # 0.4.0
+RELEASES = {"0_4_0": "fbb55ecb0a5851a8408a01134e5578232893d89c", "0_5_0": "bbb03b63718f0c196da976ac9de6c83c7e1bce0f"}
 
 
 def comparable(value):
@@ -53,11 +54,11 @@ def pydantic_reads_back(generated):
     return False
 
 
-def each_program(check):
+def each_program(check, seeds=SEEDS):
     """Runs the check for each program that pydantic reads back, and counts the results. pydantic 2 cannot read a field
     that it writes under another alias. The client must, so such a program is judged without its aliases."""
     results, failures = Counter(), []
-    for seed in SEEDS:
+    for seed in seeds:
         source = program(seed)
         try:
             is_judged = IS_NEW and pydantic_reads_back(run(program(seed, has_aliases=False)))
@@ -186,16 +187,20 @@ def test_a_merging_import_is_read_back(db):
     assert each_program(check)["merged"] >= len(SEEDS) // 4
 
 
-@pytest.fixture
-def released(node, tmp_path):
-    archive = subprocess.run(["git", "archive", f"{RELEASE}:sdk/python"], cwd=ROOT, capture_output=True)
+def client_of(release, tmp_path):
+    archive = subprocess.run(["git", "archive", f"{RELEASES[release]}:sdk/python"], cwd=ROOT, capture_output=True)
     if archive.returncode != 0:
         pytest.skip("the repository's history is missing")
     subprocess.run(["tar", "-x"], input=archive.stdout, cwd=tmp_path, check=True)
-    spec = importlib.util.spec_from_file_location("released", tmp_path / "coracle/__init__.py")
-    module = sys.modules["released"] = importlib.util.module_from_spec(spec)
+    spec = importlib.util.spec_from_file_location(f"coracle_{release}", tmp_path / "coracle/__init__.py")
+    module = sys.modules[spec.name] = importlib.util.module_from_spec(spec)
     spec.loader.exec_module(module)
-    with module.Coracle(node.url) as db:
+    return module
+
+
+@pytest.fixture
+def released(node, tmp_path):
+    with client_of("0_4_0", tmp_path).Coracle(node.url) as db:
         yield db
 
 
@@ -229,3 +234,32 @@ def test_the_forms_of_0_4_0_stay(db, released):
         return result
 
     assert each_program(check)["same"] >= len(SEEDS) // 5
+
+
+def test_the_bytes_of_0_5_0_stay(node, db, tmp_path):
+    """Each kind of write stores the same text with both clients, until the older one refuses an instance."""
+    def texts(client, generated, name):
+        first, second = generated.first, with_unset_defaults(generated.second)
+        models, holders = (client.collection(name, model=each) for each in (generated.Model, generated.Holder))
+        for write in (
+            lambda: models.put("a", first), lambda: models.update("a", lambda _: second),
+            lambda: client[name].put("a", second), lambda: client[name].put("a", {"within": [first]}),
+            lambda: holders.patch("a", {"inner": second}), lambda: models.add_all([first], existing="replace"),
+            lambda: models.add_all([second], existing="merge"),
+        ):
+            write()
+            yield request(node.port, "GET", f"/v1/collections/{name}/a").body
+
+    def check(generated, name):
+        wanted, result = [], "refused in 0.5.0"
+        with suppress(TypeError, ValueError):
+            wanted.extend(texts(old, generated, name))
+            result = "same"
+        for number, (expected, found) in enumerate(zip(wanted, texts(db, generated, name))):
+            assert found == expected, f"write {number}: {found}, but was {expected}"
+        db[name].drop()
+        return result
+
+    seeds = SEEDS if "CORACLE_MODELS" in os.environ else SEEDS[:24]
+    with client_of("0_5_0", tmp_path).Coracle(node.url) as old:
+        assert each_program(check, seeds)["same"] >= len(seeds) // 2

@@ -1,0 +1,214 @@
+"""Goal: a write runs a model's validators only where it must, stores what they derive, and stores nothing that they
+refuse. A patch or a merge warns of what the model would hide."""
+
+from dataclasses import InitVar, dataclass
+from datetime import date, datetime, timezone
+from decimal import Decimal
+from typing import Optional, Union
+
+import pydantic
+import pytest
+from pydantic import BaseModel, Field
+from test_model_faults import IS_NEW, Customer, changed, db, needs_pydantic_2, of, plain
+
+from coracle import include, increment, set_to
+
+# flake8 takes the imported fixtures for names that the tests redefine.
+# flake8: noqa: F401, F811
+
+WRITES = {
+    "add": lambda db, models, new: models.add(changed_id(new, "b")),
+    "put": lambda db, models, new: models.put("a", new),
+    "update": lambda db, models, new: models.update("a", lambda _: new),
+    "replace": lambda db, models, new: models.add_all([new], existing="replace"),
+    "merge": lambda db, models, new: models.add_all([new], existing="merge"),
+    "transaction": lambda db, models, new: db.transaction(lambda tx: tx.put(models, "a", new)),
+}
+
+
+def changed_id(instance, id):
+    instance.id = id
+    return instance
+
+
+def derives(name, compute):
+    """Returns a validator that sets a field from the dict of all fields."""
+    if IS_NEW:
+        return pydantic.model_validator(mode="after")(lambda self: setattr(self, name, compute(vars(self))) or self)
+    validator = pydantic.root_validator(skip_on_failure=True, allow_reuse=True)
+    return validator(lambda cls, values: {**values, name: compute(values)})
+
+
+class Line(BaseModel):
+    n: int = Field(ge=0)
+    price: Decimal = Decimal(0)
+    multiply = derives("price", lambda line: line["n"] * Decimal("2.5"))
+
+
+class Order(BaseModel):
+    id: str
+    lines: list[Line]
+    total: Decimal = Decimal(0)
+    add_up = derives("total", lambda order: Decimal(sum(line.price for line in order["lines"])))
+
+
+@dataclass
+class Cart:
+    id: str
+    lines: list[Line]
+    total: Decimal = Decimal(0)
+
+    def __post_init__(self):
+        self.total = sum(line.price for line in self.lines)
+
+
+@pytest.mark.parametrize("write", WRITES)
+@pytest.mark.parametrize("model", [Order, Cart])
+def test_a_changed_instance_is_validated(db, of, plain, model, write, caplog):
+    order = of(model).add(model(id="a", lines=[Line(n=1)]))
+    before = list(plain.list())
+    order.lines[0].n = -1
+    with pytest.raises(pydantic.ValidationError if model is Order else ValueError):
+        WRITES[write](db, of(model), order)
+    assert list(plain.list()) == before
+    order.lines[0].n = 4
+    WRITES[write](db, of(model), order)
+    assert plain.get(order.id) == {"id": order.id, "lines": [{"n": 4, "price": 10}], "total": 10}
+    assert not caplog.messages
+
+
+def test_only_whole_instances_of_the_own_model_are_refused(of, plain):
+    class Stock(BaseModel):
+        left: int = Field(0, ge=0)
+
+    with pytest.raises(pydantic.ValidationError):
+        of(Stock).add(changed(Stock(), left=-1))
+    assert plain.count() == 0 and plain.put("a", changed(Stock(), left=-1))["left"] == -1
+    plain.put("a", {"lines": []})
+    of(Order).add_all([(Order.model_construct if IS_NEW else Order.construct)(id="a")], existing="merge")
+    assert plain.get("a") == {"id": "a", "lines": [], "total": 0}
+
+
+def test_validators_run_only_for_the_own_model(db, of, plain):
+    runs = []
+
+    class Invoice(BaseModel):
+        id: Optional[str] = None
+        at: datetime = datetime.now(timezone.utc)
+        prices: list[Decimal] = [Decimal(20), Decimal("19.99")]
+        number: int = 0
+        count = derives("number", lambda _: runs.append(1) or 7)
+
+    invoice = Invoice()
+    plain.put("a", invoice)
+    plain.patch("a", {"last": invoice, "all": [invoice]})
+    plain.add_all([invoice])
+    assert len(runs) == 1
+    of(Invoice).add_all([invoice])
+    assert len(runs) == 2
+
+
+@pytest.mark.parametrize("write", WRITES)
+def test_no_password_is_hashed_twice(db, of, plain, write):
+    class Login(BaseModel):
+        password: str
+        hashed = derives("password", lambda login: f"hash({login['password']})")
+
+    class User(Order):
+        login: Login
+
+    plain.put("a", {"lines": [], "login": {"password": "old"}})
+    user = User(id="a", lines=[Line(n=2)], login={"password": "x"})
+    user.lines.append(Line(n=2))
+    WRITES[write](db, of(User), user)
+    assert (plain.get(user.id)["login"], plain.get(user.id)["total"]) == ({"password": "hash(x)"}, 10)
+
+
+def test_a_value_from_an_input_that_is_not_stored_stays(of, plain, caplog):
+    class User(BaseModel):
+        password: str = Field("", exclude=True)
+        hash: str = ""
+        hashed = derives("hash", lambda user: f"hash({user['password']})")
+
+    @dataclass
+    class Guest:
+        password: InitVar[str] = ""
+        hash: str = ""
+
+        def __post_init__(self, password):
+            self.hash = f"hash({password})"
+
+    for model in (User, Guest):
+        of(model).put("a", model(password="x"))
+        assert plain.get("a")["hash"] == "hash(x)" and f'{model.__name__} reads another "hash"' in caplog.text
+
+
+def test_nothing_is_derived_from_an_id_that_is_not_the_real_one(of, plain):
+    class Post(BaseModel):
+        id: Optional[str] = None
+        slug: Optional[str] = None
+        name = derives("slug", lambda post: post["slug"] or post["id"])
+
+    post = of(Post).add(Post())
+    assert post.slug == post.id and plain.get(post.id)["slug"] is None
+
+
+@pytest.mark.parametrize("patch, warning", [
+    ({"password": "secret"}, 'stores the field "password"'),
+    ({"address": set_to({"password": "secret"})}, 'stores the field "password"'),
+    ([{"op": "add", "path": "/address/password", "value": "secret"}], 'stores the field "password"'),
+    ({"address": {"floor": None}}, 'removes the field "floor"'),
+    ({"id": "a", "stray": None, "credit": increment(), "tags": include("new")}, None),
+    ({"address": {"note": None, "floor": set_to(None), "rooms": {"any": 1, "other": None}}}, None),
+])
+def test_a_patch_warns_of_what_a_read_hides(db, patch, warning, caplog):
+    customers = db.collection("patched", model=Customer)
+    customers.put("a", Customer(id="a"))
+    customers.patch("a", patch)
+    db.transaction(lambda tx: tx.patch(customers, "a", patch))
+    assert [warning in each for each in caplog.messages] == [True] * bool(warning) and "secret" not in caplog.text
+
+
+def test_a_merge_warns_if_it_keeps_another_value_than_the_default(of, plain, caplog):
+    given = Customer(id="a")
+    for credit, warnings in ((0, 0), (5, 1), (6, 1)):
+        plain.put("a", {"credit": credit, "tags": []})
+        of(Customer).add_all([given], existing="merge")
+        assert caplog.text.count('keeps the stored "credit"') == len(caplog.messages) == warnings
+    of(Customer).add_all([(given.model_dump if IS_NEW else given.dict)(by_alias=True)], existing="merge")
+    assert plain.get("a")["credit"] == 0
+
+
+@needs_pydantic_2
+def test_a_union_with_a_model_that_allows_any_field(of):
+    class Other(BaseModel, extra="allow"):
+        cents: int = 0
+
+    class Card(BaseModel):
+        cents: int = Field(validation_alias="amount")
+        charge: str
+
+    class Bill(BaseModel):
+        payment: Union[Card, Other]
+
+    for payment in (Card(amount=9, charge="ch_1"), Other(cents=9, note="x")):
+        assert of(Bill).put("a", Bill(payment=payment)).payment == payment
+
+
+@needs_pydantic_2
+def test_a_union_of_a_model_and_a_dict(of, caplog):
+    class Cash(BaseModel):
+        day: date
+
+    class Bill(BaseModel):
+        payment: Union[Cash, dict]
+
+    class Ordered(BaseModel):
+        payment: Union[Cash, dict] = Field(union_mode="left_to_right")
+
+    cash, as_dict = Cash(day="2026-06-01"), {"day": "2026-06-01"}
+    assert of(Ordered).put("a", Ordered(payment=cash)).payment == cash
+    bill = Bill(payment=as_dict)
+    assert of(Bill).put("a", bill) == bill and not caplog.messages
+    assert of(Bill).put("a", Bill(payment=cash)) == bill
+    assert ("left_to_right" in caplog.text) == (bill.payment == as_dict)  # That depends on pydantic's version.
