@@ -17,7 +17,7 @@ from typing import Any, Final, Literal, TypeVar, Union, get_args, get_origin, ge
 
 from .errors import Document, _warn_once
 from .layouts import _as_input, _layout_of
-from .models import _dump_model, _is_model, _key_text
+from .models import _dump_model, _is_model, _key_text, _pydantic_dumps, _with_own_forms
 
 _UNIONS = (Union, getattr(types, "UnionType", Union))  # Python 3.9 has no `int | None`.
 _ARRAYS: dict[Any, type] = {
@@ -81,15 +81,17 @@ def _load_pydantic(model: Any, value: Any, is_lenient: bool = True) -> Any:
 def _load_mixed_unions(model: Any, value: Any, renamed: Any) -> Any:
     """From a dict, newer versions of pydantic take a union's model even if another class has more of the fields. From
     JSON they do not, but they settle ties differently. So the result from JSON counts only if it loses less."""
-    def lost(instance: object) -> int:
-        return _count_changes(known, _dump_model(instance))[0]
+    def lost(instance: object) -> tuple[int, int]:
+        """A stored value has the client's form, or else that of its serializer."""
+        dumped, native = _pydantic_dumps(instance)
+        return _count_changes(known, _with_own_forms(dumped, native))[0], _count_changes(known, dumped)[0]
 
     layout, known = _layout_of(model), value
     if isinstance(value, dict) and layout.own_fields:  # An id that the model lacks is no reason for a second read.
         known = {name: inner for name, inner in value.items() if layout.named(name)}
     from_dict = model.model_validate(copy.deepcopy(renamed), strict=False)  # A validator may change its input.
     with suppress(TypeError, ValueError):
-        if lost(from_dict):
+        if lost(from_dict)[0]:
             return min(from_dict, model.model_validate_json(json.dumps(renamed, default=str)), key=lost)
     return from_dict
 

@@ -25,6 +25,8 @@ from random_models import IS_NEW, program, run  # noqa: E402
 
 CHOSEN = os.environ.get("CORACLE_MODELS", "60")
 SEEDS = [int(seed) for seed in CHOSEN.split(",") if seed] if "," in CHOSEN else range(int(CHOSEN))
+if "CORACLE_MODELS" not in os.environ:
+    SEEDS = [89, 973, 1715, *SEEDS]  # These have unions that are hard to read with pydantic 2.13.
 RELEASES = {"0_4_0": "fbb55ecb0a5851a8408a01134e5578232893d89c", "0_5_0": "bbb03b63718f0c196da976ac9de6c83c7e1bce0f"}
 
 
