@@ -75,9 +75,35 @@ static bool is_natural(struct slice number) {
   return all == DIGIT_BITS;
 }
 
+/* Returns the length of a number before its point, or 0 if it has an exponent. */
+static size_t length_before_point(struct slice number) {
+  size_t length = number.n;
+  for (size_t i = 0; i < number.n; i++) {
+    if (number.at[i] > '9') return 0;
+    length = number.at[i] == '.' ? i : length;
+  }
+  return length;
+}
+
+/* Compares two short numbers by their characters. Returns 0 if these do not decide. */
+static int compare_as_written(struct slice a, struct slice b) {
+  enum { BYTES_MAX = 64 };
+  const bool is_negative = a.at[0] == '-';
+  const int sign = is_negative ? -1 : 1;
+  if (is_negative != (b.at[0] == '-'))
+    return a.at[is_negative] != '0' || b.at[!is_negative] != '0' ? sign : 0;
+  if (a.n + b.n > BYTES_MAX) return 0;
+  const size_t x = length_before_point(a), y = length_before_point(b);
+  if (x == 0 || y == 0) return 0;
+  if (x != y) return x > y ? sign : -sign;
+  return sign * memcmp(a.at, b.at, a.n < b.n ? a.n : b.n);
+}
+
 int json_numbers_compare(struct slice a, struct slice b) {
   /* Most numbers are natural numbers. JSON allows no leading zeros, so the longer one is greater. */
   if (is_natural(a) && is_natural(b)) return a.n != b.n ? (a.n > b.n) - (a.n < b.n) : memcmp(a.at, b.at, a.n);
+  const int difference = compare_as_written(a, b);
+  if (difference != 0) return difference;
 
   const struct number x = take_apart(a), y = take_apart(b);
   const int sign = sign_of(&x);

@@ -76,6 +76,10 @@ void json_finder_begin(struct json_finder *, const struct json_paths *, struct s
 /* True: the walk is over, and `found` has the values. Any budget but 0 makes progress; the units are those of
  * json_checker_step(). */
 bool json_finder_step(struct json_finder *, size_t *budget);
+/* Ends the walk, for a caller that sets `found` itself. */
+static inline void json_finder_end(struct json_finder *f) {
+  f->missing = 0;
+}
 /* Use this instead of json_finder_step() to append a copy of the object that has only the values of the
  * paths and what is around them, in the text's own bytes and order. Here a step * leads to every element
  * of an array. Each call may have another `out`. */

@@ -9,6 +9,9 @@
 
 enum { CHARACTER_BYTES_MAX = 4 }; /* A character takes at most this many bytes in UTF-8. */
 
+/* Among the characters of a number, only digits have the first bit, and only e and E the second. */
+enum { DIGIT_BIT = 0x10, EXPONENT_BIT = 0x40 };
+
 /* RFC 8259, section 2. */
 static inline bool scan_is_white(char c) {
   return c == ' ' || c == '\n' || c == '\r' || c == '\t';
