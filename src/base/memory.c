@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/mman.h>
 #include <sys/resource.h>
 #include <unistd.h>
 
@@ -36,6 +37,24 @@ char *memory_strndup(const char *s, size_t n) {
   memcpy(copy, s, n);
   copy[n] = '\0';
   return copy;
+}
+
+static uint64_t cache_bytes;
+
+void *memory_map_cache(size_t bytes) {
+  void *at = mmap(NULL, bytes, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS | MAP_POPULATE, -1, 0);
+  if (at == MAP_FAILED) return NULL;
+  cache_bytes += bytes;
+  return at;
+}
+
+void memory_unmap_cache(void *at, size_t bytes) {
+  if (munmap(at, bytes) != 0) madvise(at, bytes, MADV_DONTNEED); /* too many mappings */
+  cache_bytes -= bytes;
+}
+
+uint64_t memory_cache_bytes(void) {
+  return cache_bytes;
 }
 
 void memory_detect_limits(void) {

@@ -20,6 +20,11 @@ __attribute__((returns_nonnull)) void *memory_realloc(void *old, size_t bytes);
 /* Copies n bytes and appends a NUL. */
 __attribute__((malloc, returns_nonnull)) char *memory_strndup(const char *s, size_t n);
 
+/* Maps resident memory for a cache, or returns NULL. Such memory counts as free. */
+void *memory_map_cache(size_t bytes);
+void memory_unmap_cache(void *, size_t bytes);
+uint64_t memory_cache_bytes(void);
+
 /* Checks for a low RLIMIT_DATA or RLIMIT_AS. These limits count all mapped memory, even if it is unused.
  * Under such a limit the process maps memory in small steps and unmaps what it frees. Call this before
  * any document is allocated, since it decides how a large one is freed. */

@@ -10,6 +10,7 @@
  * the entry, and a follower before it reads the frame. */
 #include "replica/internal.h"
 
+#include "store/column_cache.h"
 #include "store/field_index.h"
 #include "store/search.h"
 #include "store/unique.h"
@@ -71,7 +72,15 @@ struct replica_demand replica_demand(const struct replica *r) {
 
 void replica_limit_memory(struct replica *r, struct replica_limits limits) {
   r->limits = limits;
+  store_limit_column_cache(r->store, limits.cache_bytes);
   if (limits.is_short) store_trim_deletions(r->store, limits.deletions_bytes);
+}
+
+/* The account includes the cache of scans. A need that reaches into it cannot wait for a measurement. */
+static void evict_cache_for(struct replica *r, uint64_t bytes) {
+  if (bytes + r->memory.copied_bytes + store_column_cache_bytes(r->store) >
+      replica_memory_left(r, MEMORY_FOR_ENTRIES))
+    store_limit_column_cache(r->store, 0);
 }
 
 /* ---- Incoming images ---- */
@@ -90,6 +99,7 @@ void replica_announce_chunk(struct replica *r, const struct coracle_raft_message
   r->memory.chunk_bytes = 0;
   if (message == NULL) return;
   const uint64_t offset = message->snapshot.offset, n = message->snapshot.n;
+  evict_cache_for(r, n * GROWTH_FACTOR_MAX);
   const bool continues = s->incoming != NULL && offset > 0 && offset == s->incoming_received;
   if ((offset > 0 && !continues) || n * GROWTH_FACTOR_MAX + DOCUMENT_BYTES_MAX <= left_for_chunks(r)) return;
   const uint64_t bytes =
@@ -115,6 +125,7 @@ static uint64_t left_for_copies(const struct replica *r) {
 bool replica_announce_frame(struct replica *r, uint64_t frame_bytes, uint64_t buffer_bytes) {
   const uint64_t bytes = beyond(replica_copies_bytes(frame_bytes), smaller_of(buffer_bytes, frame_bytes));
   const bool fits = bytes <= left_for_copies(r);
+  if (bytes > 0) evict_cache_for(r, bytes);
   if (!fits && r->memory.frame_bytes == 0) r->memory.yields_n = 1;
   r->memory.frame_bytes = fits ? 0 : bytes;
   return fits;
@@ -134,6 +145,7 @@ bool replica_draw_copies(struct replica *r, uint64_t entry_bytes) {
   if (replica_last_proposal(r) == r->applied) r->memory.copied_bytes = 0;
   if (entry_bytes + bytes > left_for_copies(r)) return false;
   r->memory.copied_bytes += bytes;
+  evict_cache_for(r, entry_bytes);
   return true;
 }
 
@@ -194,9 +206,11 @@ static uint64_t remaining_growth(const struct replica *r) {
 bool entry_memory_admit(struct replica *r, const struct coracle_raft_entry *entry) {
   struct entry_memory *m = &r->memory;
   const uint64_t left_bytes = replica_memory_left(r, MEMORY_FOR_ENTRIES);
-  if (m->index != entry->index) measure_entry(m, r->store, entry, left_bytes);
+  if (m->index != entry->index)
+    measure_entry(m, r->store, entry, beyond(left_bytes, store_column_cache_bytes(r->store)));
   if (m->growth_bytes + m->records_bytes == 0 || (m->is_admitted && remaining_growth(r) <= OVERDRAFT_BYTES))
     return true;
+  evict_cache_for(r, remaining_growth(r));
   if (remaining_growth(r) > left_for_entries(r)) {
     m->shortage = SHORTAGE_FREEING;
     m->yields_n = 1;

@@ -122,6 +122,7 @@ struct replica_demand replica_demand(const struct replica *);
 struct replica_limits {
   uint64_t log_bytes;   /* for entries that a snapshot would drop, and for documents that only an image has */
   uint64_t image_bytes; /* if the rest of a leader's image needs more, this node drops its documents first */
+  uint64_t cache_bytes; /* for the cache of scans; a new replica has none */
   /* The replica frees what a restart would: outdated documents of its newest image, and sparse slabs.
    * Snapshots keep only the entries that connected followers lack. The next two fields apply only then. */
   bool is_short;

@@ -567,6 +567,7 @@ struct store {
   struct deletions deletions;    /* this node's own */
   struct partial *partial;       /* borrowed; NULL in a node, which holds everything */
   struct defragment_cursor defragmented;
+  struct column_cache *column_cache;                /* a reference */
   struct view_generation *new_views, *marked_views; /* references */
   struct list *loans; /* of struct store_view, oldest first; owned, and changed also by readers */
 };
@@ -574,6 +575,7 @@ struct store {
 struct store_view {
   struct record_tree index; /* shared with the store and with other views, as far as they still agree */
   struct view_generation *generation; /* a reference */
+  struct column_cache *column_cache;  /* a reference */
   struct keys_view keys;
   struct declared_indexes indexes;
   bool has_index_contents;

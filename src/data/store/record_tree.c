@@ -8,6 +8,7 @@
 
 #include "base/simulated.h"
 #include "base/slab.h"
+#include "store/column_cache.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -22,13 +23,17 @@ struct record_child {
 
 struct record_node {
   uint32_t references; /* from parents and roots; only a node that has one may change */
-  uint16_t n;          /* entries */
-  uint16_t height;     /* 0: a leaf, which owns a reference to each of its records */
+  uint8_t n;           /* entries */
+  uint8_t height;      /* 0: a leaf, which owns a reference to each of its records */
+  struct leaf_link link; /* scans change it even in a shared leaf; all zero in an inner node */
   struct store_record *first[ENTRIES_MAX];
   struct record_child children[]; /* ENTRIES_MAX in an inner node; a leaf is allocated without them */
 };
 
-static size_t node_bytes(uint16_t height) {
+_Static_assert(sizeof(struct record_node) <= 544, "the link needs no larger slot than the entries alone");
+_Static_assert((int)ENTRIES_MAX <= (int)COLUMN_ROWS_MAX, "a column has a row for each record of a leaf");
+
+static size_t node_bytes(uint8_t height) {
   return sizeof(struct record_node) + (height > 0 ? ENTRIES_MAX * sizeof(struct record_child) : 0);
 }
 
@@ -37,11 +42,12 @@ static void free_node(struct record_node *node) {
 }
 
 /* Nodes lie with the documents: they share their huge pages, and go back to the system as they do. */
-static struct record_node *new_node(uint16_t height) {
+static struct record_node *new_node(uint8_t height) {
   struct record_node *node = slab_alloc(SLAB_DOCUMENTS, node_bytes(height));
   node->references = 1;
   node->n = 0;
   node->height = height;
+  node->link = (struct leaf_link){0};
   return node;
 }
 
@@ -56,6 +62,7 @@ static struct record_node *node_ref(struct record_node *node) {
 static struct record_node *copy_of(const struct record_node *node) {
   struct record_node *copy = new_node(node->height);
   copy->n = node->n;
+  copy->link = node->link;
   memcpy(copy->first, node->first, node->n * sizeof node->first[0]);
   if (node->height > 0) {
     memcpy(copy->children, node->children, node->n * sizeof node->children[0]);
@@ -235,17 +242,28 @@ uint64_t record_tree_records(const struct record_tree *index) {
   return index->root != NULL ? records_in(index->root) : 0;
 }
 
-size_t record_tree_run_at(const struct record_tree *index, uint64_t place,
-                          struct store_record *const **records) {
-  const struct record_node *node = index->root;
-  if (place >= record_tree_records(index)) return 0;
+struct record_leaf record_tree_leaf_at(const struct record_tree *index, uint64_t place) {
+  struct record_node *node = index->root;
+  uint64_t left = place;
   while (node->height > 0) {
     size_t i = 0;
-    while (place >= node->children[i].records) place -= node->children[i++].records;
+    while (left >= node->children[i].records) left -= node->children[i++].records;
+    assert(i < node->n);
+    /* Scans continue with a neighbour. */
+    __builtin_prefetch(node->children[i - (i > 0)].node);
+    __builtin_prefetch(node->children[i + (i + 1 < node->n)].node);
     node = node->children[i].node;
   }
-  *records = node->first + place;
-  return node->n - (size_t)place;
+  return (struct record_leaf){
+      .records = node->first, .n = node->n, .first = place - left, .link = &node->link};
+}
+
+size_t record_tree_run_at(const struct record_tree *index, uint64_t place,
+                          struct store_record *const **records) {
+  if (place >= record_tree_records(index)) return 0;
+  const struct record_leaf leaf = record_tree_leaf_at(index, place);
+  *records = leaf.records + (place - leaf.first);
+  return leaf.n - (size_t)(place - leaf.first);
 }
 
 /* ---- Changing one node ---- */
@@ -268,20 +286,23 @@ static struct record_node *open_entry(struct record_node **node, size_t *at, boo
     size_t keep = last && *at == FULL_NODE_ENTRIES ? *at : FULL_NODE_ENTRIES / 2;
     RARE_IF((*node)->height > 0, "an inner node is split");
     right = new_node((*node)->height);
-    right->n = (uint16_t)(FULL_NODE_ENTRIES - keep);
+    right->n = (uint8_t)(FULL_NODE_ENTRIES - keep);
     move_entries(right, 0, *node, keep, right->n);
-    (*node)->n = (uint16_t)keep;
+    leaf_link_remove(&(*node)->link, keep, right->n);
+    (*node)->n = (uint8_t)keep;
     if (*at > keep || keep == FULL_NODE_ENTRIES) {
       *node = right;
       *at -= keep;
     }
   }
   move_entries(*node, *at + 1, *node, *at, (*node)->n - *at);
+  leaf_link_insert(&(*node)->link, *at, 1);
   (*node)->n++;
   return right;
 }
 
 static void close_entry(struct record_node *node, size_t at) {
+  leaf_link_remove(&node->link, at, 1);
   node->n--;
   move_entries(node, at, node, at + 1, node->n - at);
 }
@@ -333,7 +354,7 @@ void record_tree_insert(struct record_tree *index, struct store_record *record) 
   if (index->root == NULL) index->root = new_node(0);
   struct record_node *left = own(&index->root), *right = insert(left, record, &key, true);
   if (right != NULL) {
-    index->root = new_node((uint16_t)(left->height + 1));
+    index->root = new_node((uint8_t)(left->height + 1));
     index->root->n = 2;
     set_child(index->root, 0, left);
     set_child(index->root, 1, right);
@@ -350,6 +371,8 @@ void record_tree_replace(struct record_tree *index, struct store_record *old, st
     size_t i = entry_of(node, old, &key);
     if (node->first[i] == old) node->first[i] = record;
     if (node->height == 0) {
+      leaf_link_remove(&node->link, i, 1);
+      leaf_link_insert(&node->link, i, 1);
       store_record_unref(old);
       return;
     }
@@ -374,7 +397,8 @@ static void merge(struct record_node *node, size_t i) {
 
   struct record_node *left = own(&node->children[i].node), *right = own(&node->children[i + 1].node);
   move_entries(left, left->n, right, 0, right->n);
-  left->n = (uint16_t)(left->n + right->n);
+  leaf_link_insert(&left->link, left->n, right->n);
+  left->n = (uint8_t)(left->n + right->n);
   free_node(right);
   close_entry(node, i + 1);
   set_child(node, i, left);
@@ -440,6 +464,7 @@ static struct record_node *cut(struct record_node *node, uint64_t from, uint64_t
     end += node->height > 0 ? node->children[i].records : 1;
     if (from <= begin && end <= to) {
       move_entries(taken, taken->n++, node, i, 1);
+      leaf_link_remove(&node->link, kept, 1);
       continue;
     }
     if (from < end && begin < to) {
@@ -450,7 +475,7 @@ static struct record_node *cut(struct record_node *node, uint64_t from, uint64_t
     if (begin < from) seam = kept;
     move_entries(node, kept++, node, i, 1);
   }
-  node->n = (uint16_t)kept;
+  node->n = (uint8_t)kept;
   if (node->height == 0) return taken;
   merge(node, seam + 1);
   merge(node, seam);

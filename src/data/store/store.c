@@ -4,6 +4,7 @@
 #include "base/codec.h"
 #include "base/memory.h"
 #include "base/slab.h"
+#include "store/column_cache.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -19,6 +20,7 @@ struct store *store_new(const uint8_t key[STORE_HASH_KEY_BYTES]) {
   store->dropped = QUEUE_OF(struct record_tree);
   store->unique.discarded = QUEUE_OF(struct table *);
   store->searches.discarded = QUEUE_OF(struct search_queue *);
+  store->column_cache = column_cache_new(key);
   store->new_views = view_generation_new();
   store->marked_views = view_generation_new();
   store->loans = memory_alloc(sizeof *store->loans);
@@ -28,6 +30,7 @@ struct store *store_new(const uint8_t key[STORE_HASH_KEY_BYTES]) {
 
 bool store_free_step(struct store *store, size_t records) {
   loans_outlive_store(store);
+  if (!column_cache_close_step(store->column_cache, records)) return false;
   if (!keys_free_step(&store->keys, records / RECORDS_PER_KEYS_CHUNK + 1)) return false;
   if (!staged_free_step(store, records)) return false;
   if (!unique_indexes_free_step(store, records)) return false;
@@ -47,6 +50,7 @@ bool store_free_step(struct store *store, size_t records) {
   bytes_close(&store->defragmented.id);
   view_generation_unref(store->new_views);
   view_generation_unref(store->marked_views);
+  column_cache_unref(store->column_cache);
   free(store->loans);
   free(store);
   return true;

@@ -2,6 +2,7 @@
 #include "store/internal.h"
 
 #include "base/memory.h"
+#include "store/column_cache.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -37,6 +38,7 @@ static struct store_view *take(const struct store *store, bool with_index_conten
   struct store_view *view = memory_alloc(sizeof *view);
   *view = (struct store_view){.index = record_tree_share(&store->index),
                               .generation = store->new_views,
+                              .column_cache = column_cache_ref(store->column_cache),
                               .indexes = declared_indexes_share(indexes, with_index_contents),
                               .has_index_contents = with_index_contents,
                               .numbers = {.revision = store->revision,
@@ -75,6 +77,7 @@ bool store_view_free_step(struct store_view *view, size_t records) {
   if (list_is_linked(&view->loan.of_store)) list_remove(&view->loan.of_store);
   bytes_close(&view->unique);
   view_generation_unref(view->generation);
+  column_cache_unref(view->column_cache);
   free(view);
   return true;
 }

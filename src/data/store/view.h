@@ -97,4 +97,13 @@ uint64_t record_tree_records(const struct record_tree *); /* their number */
  * Returns their number, 0 at the end. The array is valid until the index is changed or closed. */
 size_t record_tree_run_at(const struct record_tree *, uint64_t place, struct store_record *const **records);
 
+struct record_leaf {
+  struct store_record *const *records;
+  size_t n;
+  uint64_t first;         /* the place of records[0] */
+  struct leaf_link *link; /* see store/column_cache.h */
+};
+/* Returns the whole leaf around a place, at which there must be a record. */
+struct record_leaf record_tree_leaf_at(const struct record_tree *, uint64_t place);
+
 #endif

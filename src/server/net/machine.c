@@ -233,13 +233,14 @@ bool memory_watch_look(struct memory_watch *w, uint64_t now_ms) {
 
   const uint64_t page_bytes = (uint64_t)sysconf(_SC_PAGESIZE);
   unsigned long long size, resident, shared;
-  uint64_t own = 0; /* without memory shared with files; 0: the system does not say */
+  uint64_t own = 0; /* without caches and memory shared with files; 0: the system does not say */
   FILE *file = fopen("/proc/self/statm", "re");
   if (file != NULL) {
     if (fscanf(file, "%llu %llu %llu", &size, &resident, &shared) == 3 && resident >= shared) {
       w->virtual_bytes = size * page_bytes;
       w->resident_bytes = resident * page_bytes;
       own = (resident - shared) * page_bytes;
+      own -= smaller_of(own, memory_cache_bytes());
     }
     fclose(file);
   }
@@ -250,7 +251,7 @@ bool memory_watch_look(struct memory_watch *w, uint64_t now_ms) {
     return false;
 
   const struct memory_groups memory = read_memory();
-  const uint64_t left = memory.left;
+  const uint64_t left = memory.left + memory_cache_bytes();
   w->limit_bytes = memory.limit;
   w->looked_ms = now_ms;
   w->own_bytes = own;

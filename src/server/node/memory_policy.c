@@ -29,7 +29,12 @@ static uint64_t log_drop_bytes_min(const struct memory_facts *f) {
 }
 
 struct memory_policy memory_decide(const struct memory_policy *before, const struct memory_facts *f) {
-  enum { LOG_DROP_MARGIN_PARTS = 2, DELETIONS_SHARE = 128, LARGE_WRITES_BYTES_MAX = 64 * 1024 * 1024 };
+  enum {
+    LOG_DROP_MARGIN_PARTS = 2,
+    CACHE_PARTS = 2,
+    DELETIONS_SHARE = 128,
+    LARGE_WRITES_BYTES_MAX = 64 * 1024 * 1024
+  };
   const struct replica_demand *r = &f->replica;
   const uint64_t max = f->max_bytes, part = memory_parts(max, 1);
   const uint64_t for_entries = beyond(f->left_bytes, r->evicted_bytes + r->chunk_bytes);
@@ -53,6 +58,8 @@ struct memory_policy memory_decide(const struct memory_policy *before, const str
 
   p.limits.log_bytes = log_budget_bytes(f, p.free_bytes);
   p.limits.image_bytes = p.condition == STORAGE_MEMORY_OUT ? 0 : f->left_bytes;
+  /* The cache counts as free memory, and is gone before any write would be rejected. */
+  p.limits.cache_bytes = smaller_of(part * CACHE_PARTS, beyond(for_writes, part * SHORT_PARTS));
   p.limits.is_short = is_short;
   p.limits.log_drop_bytes = p.drops_log ? log_drop_bytes_min(f) : p.limits.log_bytes;
   p.limits.deletions_bytes = max / DELETIONS_SHARE;

@@ -10,6 +10,7 @@
 #include "endpoints/endpoints.h"
 #include "endpoints/search.h"
 #include "endpoints/write/index.h"
+#include "store/column_cache.h"
 #include "store/unique.h"
 
 /* ---- The text format ----
@@ -324,6 +325,8 @@ static void append_document_metrics(const struct exchange *x, struct bytes *out)
                store_idempotency_key_count(store));
   append_gauge(out, "coracle_idempotency_key_memory_bytes", "Memory that idempotency keys take on this node.",
                store_idempotency_key_bytes(store));
+  append_gauge(out, "coracle_scan_cache_bytes", "Memory of the cache of scans, which counts as free.",
+               store_column_cache_bytes(store));
   append_counter(out, "coracle_memory_moves_total",
                  "Number of records and tree nodes that were moved to give memory back.",
                  replica_moved_count(x->replica));

@@ -3,6 +3,7 @@
  * same. */
 #include "replica_scene.h"
 
+#include "store/column_cache.h"
 #include "unit.h"
 
 /* ---- The log, and images ---- */
@@ -165,5 +166,36 @@ TEST(documents_that_went_in_vain_are_missed) {
   assert_true(replica_is_lost(s->replicas[2]));
   assert_int_equal(replica_applied(s->replicas[2]), last);
   coracle_raft_entry_unref(entry);
+  scene_free(s);
+}
+
+/* ---- The cache of scans ---- */
+
+static void fill_cache(struct replica *r, uint64_t left_bytes) {
+  replica_limit_memory(r, (struct replica_limits){
+                              .log_bytes = UINT64_MAX, .image_bytes = UINT64_MAX, .cache_bytes = UINT64_MAX});
+  replica_set_account(r, memory_account_of(0, 0, left_bytes));
+  struct store_view *view = store_view_take_records(replica_store(r));
+  const struct record_leaf leaf = record_tree_leaf_at(store_view_documents(view), 0);
+  assert_non_null(column_cache_open(store_view_column_cache(view), &leaf, &(size_t){0}));
+  store_view_free(view);
+}
+
+TEST(a_need_that_reaches_into_the_cache_evicts_it) {
+  static const uint64_t MIB = 1 << 20;
+  struct scene *s = scene_new();
+  struct replica *r = s->replicas[1];
+  write_many(s, 1, 1);
+  for (uint64_t spare = 0; spare <= MIB; spare += MIB) {
+    fill_cache(r, 3 * MIB + spare);
+    assert_true(replica_announce_frame(r, MIB, 0));
+    assert_int_equal(store_column_cache_bytes(replica_store(r)) > 0, spare > 0);
+    fill_cache(r, 4 * MIB + spare);
+    assert_true(replica_draw_copies(r, MIB));
+    assert_int_equal(store_column_cache_bytes(replica_store(r)) > 0, spare > 0);
+    fill_cache(r, 10000 + spare);
+    write_many(s, 1, UINT64_MAX);
+    assert_int_equal(store_column_cache_bytes(replica_store(r)) > 0, spare > 0);
+  }
   scene_free(s);
 }

@@ -45,6 +45,15 @@ static void set_left_of_all(struct world *w, enum left left) {
 
 /* ---- Marks ---- */
 
+TEST(the_cache_is_gone_before_writes_are_rejected) {
+  static const uint64_t left_and_cache[][2] = {{32000, 2000}, {8000, 2000}, {6500, 500}, {6000, 0}, {0, 0}};
+  for (size_t i = 0; i < sizeof left_and_cache / sizeof *left_and_cache; i++) {
+    const struct memory_facts facts = {.max_bytes = MAX_BYTES, .left_bytes = left_and_cache[i][0]};
+    assert_int_equal(memory_decide(&(struct memory_policy){0}, &facts).limits.cache_bytes,
+                     left_and_cache[i][1]);
+  }
+}
+
 TEST(it_ends_above_where_it_begins) {
   struct memory_policy now = {0};
   static const struct {
