@@ -85,7 +85,11 @@ void operator_suggest(struct slice given, bool is_in_json, struct bytes *fault);
 /* Adds a path, or explains what is wrong with it. `parameter` begins that sentence. */
 bool query_add_path(struct json_paths *, const char *parameter, struct slice field, struct bytes *fault);
 
-/* ---- Folding for searches: judge.c ---- */
+/* ---- judge.c ---- */
+
+/* Tests the positive form of a condition, between two documents. `value` is at the condition's path, up to
+ * its first *. JUDGEMENT_MORE means that the test was given up. */
+enum judgement judge_field(struct judge *, const struct condition *, struct slice value, size_t *budget);
 
 /* Makes ASCII letters lower case. */
 void search_lower(uint8_t *text, size_t n);
@@ -93,6 +97,12 @@ void search_lower(uint8_t *text, size_t n);
 /* ---- Looking at bytes: sieve.c ---- */
 
 enum { SIEVE_BYTES_MIN = 16 }; /* of a text */
+
+/* Returns true if every match has the text of the first operand. A number does not count: 10 equals 1e1. */
+static inline bool needs_text(const struct condition *c) {
+  return operator_has(c->row, OP_TEXT) && c->operands_n == 1 &&
+         (c->row->form == TAKES_STRING || c->operands[0].type == JSON_STRING);
+}
 
 /* Returns true if the text has no escapes and, with `is_ascii`, nothing but ASCII. */
 bool sieve_needs_no_decoding(struct slice text, bool is_ascii);

@@ -421,12 +421,6 @@ static bool lacks_value(struct slice document, const struct json_path *path, con
   return true;
 }
 
-/* Returns true if every match has the text of the first operand. A number does not count: 10 equals 1e1. */
-static bool needs_text(const struct condition *c) {
-  return operator_has(c->row, OP_TEXT) && c->operands_n == 1 &&
-         (c->row->form == TAKES_STRING || c->operands[0].type == JSON_STRING);
-}
-
 static inline bool field_fails_by_bytes(const struct condition *c, struct slice document, bool is_far,
                                         size_t *budget) {
   if (c->is_negated) return false;
@@ -465,8 +459,10 @@ static bool sift(struct judge *j, size_t *budget) {
   enum { PASSED_MAX = 8, PAUSE = 56 };
   const bool is_far =
       j->finder.walked_bytes > SIFTED_FIELD_BYTES_MAX; /* in the last document that had a walk */
+  j->sifted_n++;
   if (j->passed < PASSED_MAX && fails_by_bytes(j->query, j->document, is_far, budget)) {
     j->passed = 0;
+    j->rejected_n++;
     return false;
   }
   j->passed = (j->passed + 1) % (PASSED_MAX + PAUSE);
@@ -666,6 +662,18 @@ static enum judgement judge_condition(struct judge *j, const struct condition *c
   return judgement_of((positive == JUDGEMENT_HOLDS) != c->is_negated);
 }
 
+enum judgement judge_field(struct judge *j, const struct condition *c, struct slice value, size_t *budget) {
+  if (value.n > SIFTED_BYTES_MAX) return JUDGEMENT_MORE;
+  if (needs_text(c) && lacks_text(value, slice_of_bytes(&c->operands[0].folded), budget))
+    return JUDGEMENT_FAILS;
+  if (c->rest.n > 1 && value.at[0] == '[' && !takes_steps(c) && lacks_value(value, &c->field, c, budget))
+    return JUDGEMENT_FAILS;
+  judge_begin(j, (struct slice){0});
+  j->finder.found[c->path] = value;
+  budget_spend(budget, 1);
+  return c->rest.n > 0 ? judge_any_value(j, c, budget) : judge_value(j, c, value, budget);
+}
+
 static void begin_filter(struct judge *j, const struct filter *filter) {
   j->filter = filter;
   j->condition = filter != NULL ? filter->conditions : NULL;
@@ -769,6 +777,12 @@ void judge_begin_match(struct judge *j, struct slice document) {
   j->condition = NULL;
   j->word = j->query->words_n;
   json_finder_begin(&j->finder, &j->query->paths, document);
+}
+
+void judge_begin_with_fields(struct judge *j, struct slice document) {
+  judge_begin(j, document);
+  j->is_sifted = true;
+  begin_filter(j, j->query->filter);
 }
 
 /* Begins or continues the strict evaluation of a match. */

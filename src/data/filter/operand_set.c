@@ -8,13 +8,22 @@
 
 _Static_assert((int)JSON_SEED_BYTES == (int)crypto_shorthash_KEYBYTES, "the seed is the key of SipHash-2-4");
 
+enum { SUMMARY_BITS = 512 };
+
 struct operand_set {
   uint8_t seed[JSON_SEED_BYTES];
-  const struct operand *operands; /* not owned */
-  unsigned types;                 /* a bit for each enum json_type that an operand has */
-  size_t mask;                    /* the number of slots of each table, less one */
+  const struct operand *operands;      /* not owned */
+  unsigned types;                      /* a bit for each enum json_type that an operand has */
+  uint64_t summary[SUMMARY_BITS / 64]; /* of the texts; it rules out most others without the slow hash */
+  size_t mask;                         /* the number of slots of each table, less one */
   uint32_t slots[]; /* the table of texts, then that of numbers; an operand's position + 1, or 0 */
 };
+
+static size_t bit_in_summary(struct slice text) {
+  const uint8_t *at = (const uint8_t *)text.at;
+  return text.n > 0 ? (((text.n * 31 + at[0]) * 31 + at[text.n / 2]) * 31 + at[text.n - 1]) % SUMMARY_BITS
+                    : 0;
+}
 
 static uint64_t hash_text(const struct operand_set *set, struct slice text) {
   uint64_t hash;
@@ -63,12 +72,15 @@ struct operand_set *operand_set_new(const struct operand *operands, size_t n,
     if (o->is_text) set->slots[find_slot(set, slice_of_bytes(&o->text), false)] = i + 1;
     if (o->type == JSON_NUMBER) set->slots[find_slot(set, o->scalar, true)] = i + 1;
     set->types |= 1U << o->type;
+    const size_t bit = bit_in_summary(slice_of_bytes(&o->text));
+    set->summary[bit / 64] |= UINT64_C(1) << bit % 64;
   }
   return set;
 }
 
 bool operand_set_has_text(const struct operand_set *set, struct slice text) {
-  return set->slots[find_slot(set, text, false)] != 0;
+  const size_t bit = bit_in_summary(text);
+  return (set->summary[bit / 64] >> bit % 64 & 1) != 0 && set->slots[find_slot(set, text, false)] != 0;
 }
 
 bool operand_set_has_scalar(const struct operand_set *set, struct slice value) {

@@ -300,6 +300,7 @@ struct judge {
   struct slice rest;                              /* ... and a string from here on may have it */
   bool is_sifted;                                 /* the document has passed the look at its bytes */
   uint32_t passed;                                /* number of documents in a row that have passed it */
+  uint64_t sifted_n, rejected_n; /* numbers of documents that were to be sifted, and that failed there */
 
   bool checks_doubts;
   const struct condition *doubt; /* after JUDGEMENT_HOLDS: a condition that was met by accident, or NULL */
@@ -311,6 +312,8 @@ void judge_begin(struct judge *, struct slice document);
 /* Begins with a document that is known to match, so that judge_step() only finds its fields. judge_chose()
  * does not work for it. */
 void judge_begin_match(struct judge *, struct slice document);
+/* Begins with a document whose fields the finder has already. judge_chose() does not work for it either. */
+void judge_begin_with_fields(struct judge *, struct slice document);
 /* Any budget but 0 makes progress. The finder has the fields only after JUDGEMENT_HOLDS. */
 enum judgement judge_step(struct judge *, size_t *budget);
 /* After JUDGEMENT_HOLDS: returns true if the filter is the first alternative of its choice that holds, and so

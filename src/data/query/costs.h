@@ -41,7 +41,8 @@ enum plan_switch {
   NO_TOTALS_IN_KEYS = 1 << 5,
   NO_ESTIMATES = 1 << 6,      /* of ties, runs and independent conditions */
   ONLY_RANGES = (1 << 7) - 1, /* all of the above */
-  NO_ADVICE = 1 << 7,         /* only for tests; it stays the last */
+  NO_COLUMNS = 1 << 7,        /* see query/leaf_scan.h; this one changes only the time */
+  NO_ADVICE = 1 << 8,         /* only for tests; it stays the last */
 };
 
 #endif

@@ -2,11 +2,13 @@
 
 #include <assert.h>
 
-#include "json/text.h"
+#include "json/column.h"
+#include "json/scan.h"
 
 enum {
   LIMB_DIGITS = 9,
   LIMB_BASE = 1000000000,
+  UNITS_LIMB = DECIMAL_DIGITS_MAX / LIMB_DIGITS,
   CARRY_BITS = 30,                                /* 2^30 numbers, and 2^32 more, cannot overflow a limb */
   SUM_DIGITS = (DECIMAL_LIMBS + 1) * LIMB_DIGITS, /* the last limb takes all carries, and has 18 digits */
   POINT = SUM_DIGITS - DECIMAL_DIGITS_MAX,        /* digits before the decimal point */
@@ -59,7 +61,6 @@ static size_t take_digits(const char **at, const char *end, int64_t *value) {
 
 /* Most numbers have no exponent, and fit the limbs on both sides of the point. Returns false for others. */
 static bool add_short_number(struct decimal *d, struct slice text) {
-  enum { UNITS_LIMB = DECIMAL_DIGITS_MAX / LIMB_DIGITS };
   const int64_t sign = text.at[0] == '-' ? -1 : 1;
   const char *at = text.at + (sign < 0), *end = text.at + text.n;
   int64_t units = 0, fraction = 0;
@@ -87,6 +88,32 @@ bool decimal_add_number(struct decimal *d, struct slice text) {
   }
   count_numbers(d, 1);
   return true;
+}
+
+/* Returns the value of eight digits, of which the first is the lowest byte. Each step joins neighbours. */
+static inline int64_t join_digits(uint64_t word) {
+  word &= SCAN_ONES * 0xf;
+  word = (word * 10 + (word >> 8)) & 0x00ff00ff00ff00ff;
+  word = (word * 100 + (word >> 16)) & 0x0000ffff0000ffff;
+  return (uint32_t)(word * 10000 + (word >> 32));
+}
+
+/* A loop over the digits would end where the processor does not expect it. */
+void decimal_add_from_column(struct decimal *d, struct slice number) {
+  const size_t minus = number.at[0] == '-', n = number.n - minus;
+  const uint64_t word = column_read_word(number.at + minus, n), others = ~word & SCAN_ONES * DIGIT_BIT;
+  const size_t integers = lowest_bit(others | bit_at(63)) / 8,
+               fraction_at = (size_t)smaller_of(integers + 1, n);
+  if (others == 0 || n - fraction_at > 8) {
+    decimal_add_number(d, number);
+    return;
+  }
+  const int64_t sign = 1 - 2 * (int64_t)minus;
+  assert(integers > 0);
+  d->limbs[UNITS_LIMB] += sign * join_digits(word << (64 - 8 * integers));
+  d->limbs[UNITS_LIMB - 1] +=
+      sign * 10 * join_digits(column_read_word(number.at + minus + fraction_at, n - fraction_at));
+  count_numbers(d, 1);
 }
 
 /* A key has the sign, the power of ten, and then pairs of digits; see json_number_key(). Zero has only its

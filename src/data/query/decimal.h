@@ -23,6 +23,8 @@ bool decimal_holds_exactly(struct slice number);
 /* Rounds each number by itself, half away from zero, so the sum does not depend on their order. Returns
  * false, and adds nothing, if the number has too many digits before the decimal point. */
 bool decimal_add_number(struct decimal *, struct slice number);
+/* The same for a short number of a column (json/column.h), which always fits. */
+void decimal_add_from_column(struct decimal *, struct slice number);
 /* The same for a number's key from json_number_key(), which must be exact. The key must be one that a sum
  * takes. */
 void decimal_add_key(struct decimal *, struct slice key, uint32_t times);

@@ -583,8 +583,8 @@ static void begin_unread_document(struct group_walk *w, size_t *budget) {
 }
 
 static void add_next_match(struct group_walk *w, size_t *budget) {
-  const enum scan_result result = scan_next(w->scan, budget);
-  if (result == SCAN_MATCH) begin_document(w, w->scan->report.record);
+  const enum scan_result result = scan_next_for_groups(w->scan, w->groups, budget);
+  w->is_adding = result == SCAN_MATCH;
   if (result != SCAN_END) return;
   if (w->plan.best.index == NULL) {
     w->stage = WALK_IS_OVER;

@@ -295,6 +295,19 @@ size_t grouping_count_edges(const struct grouping *g, struct slice value, size_t
   return n + (n < g->edges_n && slice_equal(read_edge(g, n, &edge), value_key_slice(&key)));
 }
 
+struct compared_rows grouping_compare_with_edge(const struct grouping *g, size_t edge,
+                                                const struct json_column *column, const void *bases,
+                                                uint64_t rows) {
+  struct value_key key;
+  if (json_type(g->edges[edge]) == JSON_NUMBER)
+    return column_compare_numbers(column, bases, rows, g->edges[edge]);
+  const struct slice date = read_edge(g, edge, &key), text = {(const char *)key.bytes + 1, key.n - 1U};
+  if (date.n > 0)
+    rows &=
+        ~column_compare_texts(column, bases, rows, (struct slice){date.at + 1, date.n - 1}, SIZE_MAX).equal;
+  return column_compare_texts(column, bases, rows, text, SIZE_MAX);
+}
+
 bool grouping_find_end_of_bucket(const struct grouping *g, struct slice key, struct value_key *end,
                                  size_t *budget) {
   const size_t next = count_edges_as_text(g, key, budget);

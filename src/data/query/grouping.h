@@ -8,6 +8,7 @@
 #include "filter/query.h"
 #include "index/field_key.h"
 #include "query/decimal.h"
+#include "json/column.h"
 
 enum {
   GROUP_FIELDS_MAX = 4,
@@ -75,6 +76,9 @@ size_t grouping_memory_bytes(const struct grouping *);
 
 /* Returns how many edges are at or before a value. With none or all of them, the value is in no bucket. */
 size_t grouping_count_edges(const struct grouping *, struct slice value, size_t *budget);
+/* Compares a column's rows with an edge. `less` are before its bucket. Unusual values are in no set. */
+struct compared_rows grouping_compare_with_edge(const struct grouping *, size_t edge,
+                                                const struct json_column *, const void *bases, uint64_t rows);
 /* Sets *end to the first key after `key` that may be in another bucket. Returns false for the plain date of a
  * marked edge, since the keys right after it are in another bucket. */
 bool grouping_find_end_of_bucket(const struct grouping *, struct slice key, struct value_key *end,

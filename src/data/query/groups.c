@@ -179,10 +179,13 @@ static void *allocate_in_block(struct groups *g, size_t bytes) {
   return g->block->bytes + g->block->used_bytes - bytes;
 }
 
+static bool has_space(const struct groups *g, size_t n, size_t bytes_of_each) {
+  return g->bytes + n * bytes_of_each <= g->bytes_max && (g->wanted != UINT64_MAX || g->n + n <= GROUPS_MAX);
+}
+
 static bool require_space(struct groups *g, size_t bytes) {
-  const bool wants_all = g->wanted == UINT64_MAX;
-  if (g->bytes + bytes <= g->bytes_max && (!wants_all || g->n < GROUPS_MAX)) return true;
-  if (wants_all)
+  if (has_space(g, 1, bytes)) return true;
+  if (g->wanted == UINT64_MAX)
     bytes_printf(&g->error,
                  "The result has more than %s groups, or needs more than %d MiB. Add a limit or filters",
                  GROUPED(GROUPS_MAX), GROUPS_BYTES_MAX / 1024 / 1024);
@@ -253,13 +256,15 @@ void groups_close(struct groups *g) {
   for (size_t i = 0; i < g->kept.n; i++) free(g->kept.at[i]);
   free(g->current);
   free(g->cache);
+  free((void *)g->by_key);
   free(g->kept.at);
   free(g->chains.at);
   free(g->all.at);
 }
 
 size_t groups_memory_bytes(const struct groups *g) {
-  const size_t pointers = g->chains.capacity + g->all.capacity + 2 * g->kept.capacity;
+  const size_t pointers =
+      g->chains.capacity + g->all.capacity + 2 * g->kept.capacity + bit_at(g->by_key_bits);
   size_t bytes = g->bytes + sizeof *g->block + pointers * sizeof(struct group *);
   for (size_t i = 0; i < GROUP_FIELDS_MAX; i++) bytes += g->texts[i].capacity;
   return bytes + g->scratch.capacity + (g->cache != NULL ? sizeof *g->cache << CACHE_BITS : 0);
@@ -269,12 +274,17 @@ size_t groups_memory_bytes(const struct groups *g) {
  *
  * An entry has one slot, so a collision only costs a lookup in the table. The hash needs no secret. */
 
-static struct group_cache_entry *slot_of_latest(const struct groups *g) {
+/* Only its highest bits are well mixed. */
+static inline uint64_t quick_hash(const uint64_t words[], size_t n) {
   static const uint64_t multiplier = 0x9e3779b97f4a7c15;
   uint64_t hash = 0;
-  for (size_t i = 0; i < sizeof g->latest.spellings / sizeof hash && g->latest.spellings[i] != 0; i++)
-    hash = (hash ^ hash >> 32 ^ g->latest.spellings[i]) * multiplier;
-  return &g->cache[(hash ^ hash >> 32) * multiplier >> (64 - CACHE_BITS)];
+  for (size_t i = 0; i < n && words[i] != 0; i++) hash = (hash ^ hash >> 32 ^ words[i]) * multiplier;
+  return (hash ^ hash >> 32) * multiplier;
+}
+
+static struct group_cache_entry *slot_of_latest(const struct groups *g) {
+  return &g->cache[quick_hash(g->latest.spellings, sizeof g->latest.spellings / sizeof(uint64_t)) >>
+                   (64 - CACHE_BITS)];
 }
 
 struct group *groups_recall(struct groups *g, const struct slice *spellings) {
@@ -374,13 +384,8 @@ static void append_string(struct groups *g, struct slice string, size_t characte
 }
 
 /* Adds a value to the current field's texts. Equal values get the same text, whatever their spelling. */
-static void collect_field_value(struct groups *g, struct slice value, size_t *budget) {
+static void collect_field_text(struct groups *g, struct slice value, size_t *budget) {
   struct bytes *out = &g->texts[g->column];
-  if (g->column == 0 && g->grouping->edges_n > 0) {
-    const size_t edges = grouping_count_edges(g->grouping, value, budget);
-    if (edges == 0 || edges == g->grouping->edges_n) return;
-    value = g->grouping->edges[edges - 1];
-  }
   const enum json_type type = json_type(value);
   if (type == JSON_STRING) {
     append_string(g, value, g->grouping->columns[g->column].characters, out);
@@ -409,6 +414,15 @@ static void collect_field_value(struct groups *g, struct slice value, size_t *bu
         "more than %s elements, or combinations of elements, in its arrays. Group by other fields, or "
         "leave the document out with a filter.",
         GROUPED(GROUPS_OF_DOCUMENT_MAX));
+}
+
+static void collect_field_value(struct groups *g, struct slice value, size_t *budget) {
+  if (g->column == 0 && g->grouping->edges_n > 0) {
+    const size_t edges = grouping_count_edges(g->grouping, value, budget);
+    if (edges == 0 || edges == g->grouping->edges_n) return;
+    value = g->grouping->edges[edges - 1];
+  }
+  collect_field_text(g, value, budget);
 }
 
 /* A field without values gets an empty text. */
@@ -611,6 +625,178 @@ bool groups_skip(struct groups *g, uint64_t count, bool is_greatest) {
   }
   g->n += is_after;
   return is_after;
+}
+
+/* ---- Adding the rows of columns ----
+ *
+ * Most values are already spelled as in a group's key. Each loop does one thing for all rows. */
+
+enum { ROW_KEY_WORDS = 16, ROW_KEY_BYTES = 8 * ROW_KEY_WORDS };
+
+struct row_keys {
+  size_t bytes[COLUMN_ROWS_MAX];
+  uint64_t words[COLUMN_ROWS_MAX][ROW_KEY_WORDS + 1]; /* zeros fill the last word, as in a group */
+};
+
+/* Returns the rows in which each column has no value, or one that is no array and cannot cause an error. */
+static uint64_t find_simple_rows(const struct grouping *grouping, struct json_columns columns,
+                                 uint64_t rows) {
+  _Static_assert((int)COLUMN_WIDTH_MAX <= (int)DECIMAL_DIGITS_MAX, "a sum takes any short number");
+  for (size_t c = 0; c < grouping->columns_n; c++) {
+    if (c == grouping->fields_n) continue;
+    if (grouping->columns[c].field.rest.n > 0) return 0;
+    const struct json_column *column = columns.by_path[grouping->columns[c].field.path];
+    FOR_EACH_BIT (i, rows & column->rows[ROWS_TEXTS] & ~column->rows[ROWS_COPIED])
+      if (column->positions[i].bytes > ROW_KEY_BYTES) rows &= ~bit_at(i);
+    rows &= ~column->rows[ROWS_PRESENT] | column->rows[ROWS_TEXTS] | column_numbers(column) |
+            column->rows[ROWS_WORDS];
+  }
+  return rows;
+}
+
+/* Drops the zeros at the end of a fraction, and then a point without digits. */
+static struct slice trim_fraction(struct slice decimal) {
+  while (decimal.at[decimal.n - 1] == '0') decimal.n--;
+  decimal.n -= decimal.at[decimal.n - 1] == '.';
+  return decimal;
+}
+
+/* Appends a field to the keys. Returns the rows for which that was possible. */
+static uint64_t append_to_keys(struct row_keys *keys, const struct group_column *field,
+                               struct json_columns columns, uint64_t rows) {
+  const struct json_column *column = columns.by_path[field->field.path];
+  FOR_EACH_BIT (i, rows) {
+    struct slice value = column_value(column, columns.bases, i);
+    if ((column->rows[ROWS_DECIMALS] >> i & 1) != 0) value = trim_fraction(value);
+    const bool is_cut = field->characters > 0 && value.n > field->characters + 2 && value.at[0] == '"';
+    const size_t n = is_cut ? field->characters + 2 : value.n;
+    const uint64_t first_word = column_read_word(value.at, n);
+    if (keys->bytes[i] + n >= ROW_KEY_BYTES || first_word == ('-' | '0' << 8) ||
+        (is_cut && spelling_of(value, field->characters).n >= n)) {
+      rows &= ~bit_at(i);
+      continue;
+    }
+    char *to = (char *)keys->words[i] + keys->bytes[i];
+    memcpy(to, &(uint64_t){htole64(first_word)}, 8);
+    for (size_t at = 8; at < n; at += 8)
+      memcpy(to + at, &(uint64_t){htole64(column_read_word(value.at + at, n - at))}, 8);
+    if (is_cut) to[n - 1] = '"';
+    memset(to + n, 0, 8);
+    keys->bytes[i] += n + 1;
+  }
+  return rows;
+}
+
+/* Begins the keys with the buckets of the rows, which have from `low` to `high` edges at or before them.
+ * Returns the rows for which that was possible. */
+static uint64_t begin_keys_with_buckets(struct groups *g, struct row_keys *keys, struct json_columns columns,
+                                        uint64_t rows, size_t low, size_t high, size_t *budget) {
+  const struct grouping *grouping = g->grouping;
+  if (rows == 0) return 0;
+  budget_spend(budget, 2 * (VALUE_UNITS + bits_count(rows)));
+  if (low < high) {
+    const size_t middle = (low + high) / 2;
+    const struct compared_rows c = grouping_compare_with_edge(
+        grouping, middle, columns.by_path[grouping->columns[0].field.path], columns.bases, rows);
+    rows = begin_keys_with_buckets(g, keys, columns, c.less, low, middle, budget);
+    return rows | begin_keys_with_buckets(g, keys, columns, c.equal | c.greater, middle + 1, high, budget);
+  }
+  clear_values(g);
+  g->column = 0;
+  if (low > 0 && low < grouping->edges_n) collect_field_text(g, grouping->edges[low - 1], budget);
+  end_field(g);
+  if (g->texts[0].n > ROW_KEY_BYTES) return 0;
+  FOR_EACH_BIT (i, rows) {
+    keys->bytes[i] = g->texts[0].n;
+    keys->words[i][keys->bytes[i] / 8] = 0;
+    memcpy(keys->words[i], g->texts[0].data, keys->bytes[i]);
+  }
+  return rows;
+}
+
+static bool has_key(const struct groups *g, const struct group *group, const uint64_t words[], size_t bytes) {
+  if (group == NULL || group->key_bytes != bytes) return false;
+  for (size_t at = 0; at < bytes; at += 8)
+    if (memcmp(key_of(g, group).at + at, &words[at / 8], 8) != 0) return false;
+  return true;
+}
+
+/* A key has two slots in g->by_key, so a collision only costs a lookup in the table. */
+static void find_groups_of_rows(struct groups *g, const struct row_keys *keys, uint64_t rows,
+                                struct group *found[], size_t *budget) {
+  enum { BITS_MIN = 9, BITS_MAX = 17, SLOTS_PER_GROUP = 4 };
+  if (g->by_key == NULL || (g->by_key_bits < BITS_MAX && SLOTS_PER_GROUP * g->n > bit_at(g->by_key_bits))) {
+    free((void *)g->by_key);
+    g->by_key_bits = g->by_key_bits > 0 ? g->by_key_bits + 2 : BITS_MIN;
+    g->by_key = (struct group **)memory_zalloc(sizeof(struct group *) << g->by_key_bits);
+    budget_spend(budget, bit_at(g->by_key_bits));
+  }
+  struct group **slots[COLUMN_ROWS_MAX];
+  FOR_EACH_BIT (i, rows) {
+    slots[i] =
+        &g->by_key[2 * (quick_hash(keys->words[i], (keys->bytes[i] + 7) / 8) >> (65 - g->by_key_bits))];
+    __builtin_prefetch(slots[i][0]);
+  }
+  FOR_EACH_BIT (i, rows) {
+    found[i] = slots[i][0];
+    if (has_key(g, found[i], keys->words[i], keys->bytes[i])) continue;
+    found[i] = slots[i][1];
+    if (!has_key(g, found[i], keys->words[i], keys->bytes[i]))
+      found[i] = find_or_add_group(g, (struct slice){(const char *)keys->words[i], keys->bytes[i]}, budget);
+    assert(found[i] != NULL);
+    slots[i][1] = slots[i][0];
+    slots[i][0] = found[i];
+  }
+}
+
+static void add_total_of_rows(struct groups *g, size_t total, struct json_columns columns, uint64_t rows,
+                              struct group *const groups[], size_t *budget) {
+  const struct group_column *of = column_of_total(g->grouping, total);
+  const struct json_column *column = columns.by_path[of->field.path];
+  switch (column_types[of->kind].accumulator) {
+  case KEEPS_SUM:
+    FOR_EACH_BIT (i, rows & column_numbers(column))
+      decimal_add_from_column(&groups[i]->totals[total].sum, column_value(column, columns.bases, i));
+    break;
+  case KEEPS_EXTREME:
+    FOR_EACH_BIT (i, rows & (column_numbers(column) | column->rows[ROWS_TEXTS])) {
+      struct slice *extreme = &groups[i]->totals[total].extreme;
+      const struct slice value = column_value(column, columns.bases, i);
+      budget_spend(budget, VALUE_UNITS + extreme->n / 4);
+      keep_extreme(of, extreme, value);
+      if (extreme->at == value.at)
+        *extreme = value_at_position(column_base(columns.bases, i),
+                                     column->positions[i]); /* a copy may be evicted */
+    }
+  }
+}
+
+uint64_t groups_add_rows(struct groups *g, struct json_columns columns, uint64_t rows, size_t *budget) {
+  enum { ROW_UNITS = 3 };
+  const struct grouping *grouping = g->grouping;
+  assert(!g->are_consecutive && !g->has_counted);
+  if (rows == 0 || !has_space(g, COLUMN_ROWS_MAX, group_bytes(g, ROW_KEY_BYTES))) return 0;
+  rows = find_simple_rows(grouping, columns, rows);
+  for (size_t i = 0; i < grouping->paths.n; i++)
+    column_prefetch(columns.by_path[i], columns.bases, rows, budget);
+  budget_spend(budget, bits_count(rows) * grouping->columns_n * ROW_UNITS);
+
+  struct group *groups[COLUMN_ROWS_MAX];
+  if (grouping->fields_n == 0) {
+    for (size_t i = 0; i < COLUMN_ROWS_MAX; i++) groups[i] = g->all.at[0];
+    groups[0]->count += bits_count(rows);
+  } else {
+    struct row_keys keys;
+    memset(keys.bytes, 0, sizeof keys.bytes);
+    if (grouping->edges_n > 0)
+      rows = begin_keys_with_buckets(g, &keys, columns, rows, 0, grouping->edges_n, budget);
+    for (size_t i = grouping->edges_n > 0; i < grouping->fields_n; i++)
+      rows = append_to_keys(&keys, &grouping->columns[i], columns, rows);
+    find_groups_of_rows(g, &keys, rows, groups, budget);
+    FOR_EACH_BIT (i, rows) groups[i]->count++;
+  }
+  for (size_t i = 0; i < totals_n(grouping); i++) add_total_of_rows(g, i, columns, rows, groups, budget);
+  return rows;
 }
 
 /* ---- The result ---- */

@@ -71,6 +71,8 @@ struct groups {
   bool can_remember;               /* `latest` has space for the spellings */
   struct group_cache_entry *cache; /* of groups in the table; owned; NULL until groups have come again */
   size_t repeats;                  /* number of times that a group of the table was found again */
+  struct group **by_key;           /* the same for groups_add_rows(); owned, or NULL */
+  unsigned by_key_bits;            /* it has 2^by_key_bits slots */
 
   /* The current document. Its values and totals are collected first, and then added to each of its groups. */
   struct slice id;
@@ -102,6 +104,9 @@ void groups_begin_document(struct groups *, struct slice id, struct slice docume
 /* Both return false if the budget ran out; then call them again. */
 bool groups_add_document(struct groups *, size_t *budget);
 bool groups_sort(struct groups *, size_t *budget);
+
+/* Adds the documents of those rows whose values are simple, and returns these rows. It sets no error. */
+uint64_t groups_add_rows(struct groups *, struct json_columns, uint64_t rows, size_t *budget);
 
 /* For documents that are known only by their keys. A spelling is any text without NUL that determines a
  * field's value, and is no other value's JSON. Returns the group that groups_find() has given for them, or

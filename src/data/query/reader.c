@@ -95,10 +95,7 @@ uint64_t reader_skip(struct range_reader *r, uint64_t n) {
   while (r->at == r->end && r->depth > 0) skipped += advance_to_value(r, n - skipped);
   if (!r->is_in_order) return skipped;
   const uint64_t in_group = smaller_of(n - skipped, r->end - r->at);
-  if (r->range->ids_descend)
-    r->end -= in_group;
-  else
-    r->at += in_group;
+  reader_advance(r, in_group);
   return skipped + in_group;
 }
 
@@ -356,17 +353,14 @@ static size_t fetch_entries(struct range_reader *r, uint64_t first, size_t n) {
 
 static size_t take_entries(struct range_reader *r) {
   const size_t entries = (size_t)smaller_of(r->end - r->at, READER_BATCH_MAX);
-  const bool is_backwards = r->is_in_order ? r->range->ids_descend : r->is_backwards;
+  const bool is_backwards = reader_goes_backwards(r);
   const size_t n = fetch_entries(r, is_backwards ? r->end - entries : r->at, entries);
   for (size_t i = 0; is_backwards && i < n / 2; i++) {
     const struct store_record *swapped = r->batch[i];
     r->batch[i] = r->batch[n - 1 - i];
     r->batch[n - 1 - i] = swapped;
   }
-  if (is_backwards)
-    r->end -= entries;
-  else
-    r->at += entries;
+  reader_advance(r, entries);
   return n;
 }
 

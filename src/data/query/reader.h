@@ -70,6 +70,21 @@ const struct store_record *reader_next(struct range_reader *);
 static inline bool reader_is_at_end(const struct range_reader *r) {
   return r->batch_at == r->batch_n && r->at == r->end && r->depth == 0;
 }
+/* Returns true if the next documents are just those of the places [at, end) in the tree of documents. The
+ * caller may then read some of them itself, and move the reader past them. */
+static inline bool reader_is_in_leaves(const struct range_reader *r) {
+  return r->batch_at == r->batch_n && r->at < r->end && r->among == NULL && r->range->tree == NULL &&
+         r->range->listed == NULL && r->range->intersection == NULL;
+}
+static inline bool reader_goes_backwards(const struct range_reader *r) {
+  return r->is_in_order ? r->range->ids_descend : r->is_backwards;
+}
+static inline void reader_advance(struct range_reader *r, uint64_t n) {
+  if (reader_goes_backwards(r))
+    r->end -= n;
+  else
+    r->at += n;
+}
 /* Stops the reader early: at once if the current group is in order, and otherwise after that group. */
 void reader_stop_early(struct range_reader *);
 

@@ -268,6 +268,7 @@ bool sample_estimate(struct sample *s, const struct selection *selection, const 
   for (; s->run < SAMPLE_RUNS; s->run++) {
     struct sample_scan *c = &s->current;
     struct scan_goal adapted = *goal;
+    adapted.disabled |= NO_COLUMNS; /* the advice must hold for a node that has no memory for a cache */
     if (!c->is_open) s->results[s->run] = (struct run_result){0};
     if (!can_run || !adapt_goal(s, &adapted)) continue;
     if (!c->is_open) open_scan(s, selection, &adapted);

@@ -169,7 +169,7 @@ static void begin_pass(struct scan *scan, enum scan_stage stage, const struct so
   assert(!counts || !scan->has_total);
   if (counts) scan->report.total = stage == SCAN_COUNTS ? source->sure : 0;
   scan->streams = scan->report.goal.is_unordered || source_needs_no_sorting(source, query);
-  scan->is_reading = false;
+  scan->is_reading = scan->has_batch = false;
   scan->method = query->has_match ? &by_walked_search : &by_ranges;
   if (source->type == SOURCE_WORDS) scan->method = &by_words;
   if (source->type == SOURCE_SEARCH) scan->method = &by_search;
@@ -353,6 +353,7 @@ static enum scan_result handle_match(struct scan *scan, size_t *budget) {
   } else if (best->n == best->max && scan->is_reading && !scan->is_counting &&
              range_is_ordered(scan->reader.range) &&
              order_compare(query, &match.place, &best_last(best)->place) >= 0) {
+    scan->has_batch = scan->has_batch && !scan->reader.is_in_order;
     reader_stop_early(&scan->reader); /* the rest of this range sorts after all the kept matches */
   }
   return SCAN_MORE;
@@ -364,8 +365,50 @@ static bool is_known_to_match(const struct range_reader *reader, const struct st
                                     intersection_proves_match(reader->among, record));
 }
 
+/* A reader fetches its first documents as it opens, so short scans never get here, and fill no cache. */
+static bool can_use_columns(const struct scan *scan) {
+  if (!scan->is_reading || !reader_is_in_leaves(&scan->reader)) return false;
+  const struct range *range = scan->reader.range;
+  const struct query *query = scan->plan.query;
+  const struct plan_choice *choice = &scan->report.choice;
+  const bool may_change_source =
+      choice->intersection != NULL || (choice->fallback != NULL && choice->fallback != scan->report.source);
+  const bool needs_fields = !range->is_sure || scan->groups != NULL || !range_is_ordered(range);
+  return (scan->report.goal.disabled & NO_COLUMNS) == 0 && !may_change_source && needs_fields &&
+         range->alternative == NULL && !range->may_repeat && leaf_scan_suits(query, scan->groups);
+}
+
+static bool take_batch(struct scan *scan, size_t *budget) {
+  const struct scan_report *report = &scan->report;
+  struct batch_goal goal = {.counts = scan->is_counting,
+                            .only_counts = scan->stage == SCAN_COUNTS || report->given == report->goal.first};
+  /* In an ordered range, the first match after the page ends the reading, so it must not be skipped. */
+  if (scan->is_counting || !range_is_ordered(scan->reader.range)) {
+    if (scan->has_place) goal.after = &report->place;
+    if (scan->best.n > 0 && scan->best.n == scan->best.max) goal.last = &best_last(&scan->best)->place;
+  }
+  if (scan->leaves == NULL)
+    scan->leaves = leaf_scan_new(report->view, report->collection, &scan->judge, scan->groups);
+  return leaf_scan_take_batch(scan->leaves, &scan->reader, &goal, budget);
+}
+
+static enum scan_result examine_batch(struct scan *scan, size_t *budget) {
+  const struct batch_step step = leaf_scan_next(scan->leaves);
+  scan->has_batch = step.record != NULL;
+  scan->report.examined += step.skipped + scan->has_batch;
+  if (scan->is_counting) scan->report.total += step.skipped_matches;
+  if (scan->groups != NULL) scan->report.given += step.skipped_matches;
+  if (step.record == NULL) return SCAN_MORE;
+  budget_spend(budget, WALK_UNITS);
+  scan->report.record = step.record;
+  scan->is_judging = !step.is_match;
+  return step.is_match ? handle_match(scan, budget) : SCAN_MORE;
+}
+
 static enum scan_result examine_next_candidate(struct scan *scan, size_t *budget) {
   if (!scan->is_judging) {
+    if (scan->has_batch || (can_use_columns(scan) && take_batch(scan, budget)))
+      return examine_batch(scan, budget);
     if (scan->stage == SCAN_LOOKS && scan->intersects_after == 0) {
       scan->stage = SCAN_INTERSECTS;
       return SCAN_MORE;
@@ -455,6 +498,17 @@ __attribute__((hot)) enum scan_result scan_next(struct scan *scan, size_t *budge
   return SCAN_MORE;
 }
 
+enum scan_result scan_next_for_groups(struct scan *scan, struct groups *groups, size_t *budget) {
+  assert(scan->report.goal.is_unordered && scan->report.goal.first == UINT64_MAX &&
+         !scan->report.goal.counts);
+  scan->groups = groups;
+  const enum scan_result result = scan_next(scan, budget);
+  if (result != SCAN_MATCH) return result;
+  groups_begin_document(groups, store_record_id(scan->report.record), store_record_body(scan->report.record));
+  if (scan->has_batch) leaf_scan_give_fields(scan->leaves);
+  return result;
+}
+
 void scan_want_more(struct scan *scan, uint64_t n) {
   assert(scan->report.has_ended && scan->report.given == scan->report.goal.first);
   scan->report.has_ended = false;
@@ -469,10 +523,12 @@ uint64_t scan_work_in_documents(const struct scan_report *report) {
 size_t scan_memory_bytes(const struct scan *scan) {
   return scan->best.capacity * sizeof(struct ranked) + record_map_bytes(&scan->seen) +
          search_reader_memory_bytes(&scan->search) + plan_memory_bytes(&scan->plan) +
-         offset_search_memory_bytes(scan->offset_search);
+         offset_search_memory_bytes(scan->offset_search) + leaf_scan_memory_bytes(scan->leaves);
 }
 
 struct store_view *scan_close(struct scan *scan) {
+  leaf_scan_free(scan->leaves);
+  scan->leaves = NULL;
   offset_search_free(scan->offset_search);
   plan_close(&scan->plan);
   best_close(&scan->best);

@@ -9,6 +9,7 @@
 #ifndef CORACLE_QUERY_SCAN_H
 #define CORACLE_QUERY_SCAN_H
 
+#include "query/leaf_scan.h"
 #include "query/offset_search.h"
 #include "query/search_reader.h"
 #include "search/record_map.h"
@@ -82,6 +83,9 @@ struct scan {
   struct offset_search *offset_search; /* owned, or NULL */
   size_t units;                        /* work of scan_open() that is not yet charged to the budget */
   struct range_reader reader;
+  struct leaf_scan *leaves; /* owned, or NULL */
+  bool has_batch;           /* its documents come before those of `reader` */
+  struct groups *groups;    /* see scan_next_for_groups(); NULL for a list */
   struct word_reader words;
   /* The next candidates of `words`, whose documents are being prefetched. */
   const struct store_record *ahead[SCAN_AHEAD_MAX];
@@ -120,6 +124,9 @@ enum scan_result {
   SCAN_END,
 };
 enum scan_result scan_next(struct scan *, size_t *budget);
+/* Replaces scan_next() for a scan whose matches all go into these groups. It adds many matches itself. For
+ * each of the others, it calls groups_begin_document() and returns SCAN_MATCH. */
+enum scan_result scan_next_for_groups(struct scan *, struct groups *, size_t *budget);
 /* Continues a scan that has ended after goal->first matches, with up to `n` more from the same view. */
 void scan_want_more(struct scan *, uint64_t n);
 /* Returns about how many documents could have been read with the scan's work on documents and keys. */

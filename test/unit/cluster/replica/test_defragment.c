@@ -87,7 +87,7 @@ TEST(a_replica_that_is_short_of_memory_keeps_no_outdated_image) {
   struct replica *r = s->replicas[1];
   write_note(s, 0, 0);
   replica_discard_log(r);
-  replica_limit_memory(r, (struct replica_limits){UINT64_MAX, UINT64_MAX, true, UINT64_MAX, MIB / 128});
+  replica_limit_memory(r, (struct replica_limits){UINT64_MAX, UINT64_MAX, 0, true, UINT64_MAX, MIB / 128});
   for (int i = 0; i < 10; i++) settle(s);
   assert_int_equal(r->snapshots.images_n, 1);
   delete_note(s, 0);
@@ -142,7 +142,7 @@ TEST(a_replica_that_is_short_of_memory_frees_what_a_restart_would) {
   assert_int_equal(r->snapshots.images_n, 1);
   const uint64_t resident = slab_used_bytes() + slab_resident_free_bytes(), moved = replica_moved_count(r);
 
-  replica_limit_memory(r, (struct replica_limits){UINT64_MAX, UINT64_MAX, true, UINT64_MAX, MIB / 128});
+  replica_limit_memory(r, (struct replica_limits){UINT64_MAX, UINT64_MAX, 0, true, UINT64_MAX, MIB / 128});
   const struct deletions *deletions = store_deletions(replica_store(r));
   assert_in_range(deletions->end - deletions->first, 1, 1000);
   for (int turns = 0; slab_used_bytes() + slab_resident_free_bytes() > resident - MIB / 2; turns++) {

@@ -1,0 +1,194 @@
+#include "filter/columns.h"
+
+#include "filter/internal.h"
+
+enum {
+  ROW_UNITS = 1, /* for comparing a row with eight bytes */
+  COMPARED_BYTES_MAX = 256,
+};
+
+static void charge_comparison(uint64_t rows, size_t bytes, size_t *budget) {
+  budget_spend(budget, 1 + bits_count(rows) * ROW_UNITS * (1 + bytes / 8));
+}
+
+/* ---- Filters ---- */
+
+/* Returns the rows that meet a comparison with one operand. They have no escapes, exponents or brackets. */
+static uint64_t compare_with_operand(enum query_operator op, const struct operand *o,
+                                     const struct json_column *column, const void *bases, uint64_t rows) {
+  const struct slice text = slice_of_bytes(&o->text);
+  if (op == OPERATOR_PREFIX) return column_compare_texts(column, bases, rows, text, text.n).equal;
+  struct compared_rows texts = {0}, others = {0};
+  if (o->is_text) texts = column_compare_texts(column, bases, rows, text, SIZE_MAX);
+  if (o->type == JSON_NUMBER) others = column_compare_numbers(column, bases, rows, o->scalar);
+  if (o->type < JSON_NUMBER && op == OPERATOR_EQ)
+    others.equal = column_find_word(column, bases, rows, o->type);
+  uint64_t met = op == OPERATOR_LT || op == OPERATOR_GT ? 0 : texts.equal | others.equal;
+  if (op == OPERATOR_LT || op == OPERATOR_LTE) met |= texts.less | others.less;
+  if (op == OPERATOR_GT || op == OPERATOR_GTE) met |= texts.greater | others.greater;
+  return met;
+}
+
+static struct filtered_rows look_up_texts(const struct condition *c, const struct json_column *column,
+                                          const void *bases, uint64_t rows, size_t *budget) {
+  uint64_t met = 0;
+  rows &= column->rows[ROWS_TEXTS] & column->rows[ROWS_COPIED];
+  charge_comparison(rows, COLUMN_WIDTH_MAX, budget);
+  FOR_EACH_BIT (i, rows) {
+    const struct slice string = column_value(column, bases, i);
+    met |= (uint64_t)operand_set_has_text(c->set, (struct slice){string.at + 1, string.n - 2}) << i;
+  }
+  return (struct filtered_rows){met, rows & ~met};
+}
+
+/* Decides the positive form of a condition for those rows with a value that need no judge. */
+static struct filtered_rows test_whole_column(const struct condition *c, const struct json_column *column,
+                                              const void *bases, uint64_t rows, size_t *budget) {
+  enum { OPERANDS_MAX = 16 }; /* a hash table finds a number among more of them sooner */
+  uint64_t met = 0;
+  switch (c->op) {
+  case OPERATOR_EXISTS:
+    met = rows;
+    break;
+  case OPERATOR_NOT_NULL:
+    met = rows & ~column_find_word(column, bases, rows, JSON_NULL);
+    charge_comparison(rows, 0, budget);
+    break;
+  case OPERATOR_EQ:
+  case OPERATOR_LT:
+  case OPERATOR_LTE:
+  case OPERATOR_GT:
+  case OPERATOR_GTE:
+  case OPERATOR_PREFIX:
+    if (c->set != NULL && (c->operands_n > OPERANDS_MAX || (rows & column_numbers(column)) == 0))
+      return look_up_texts(c, column, bases, rows, budget);
+    if (c->operands_n * c->text_bytes_max > COMPARED_BYTES_MAX) rows = 0;
+    rows &= column->rows[ROWS_TEXTS] | column_numbers(column) | column->rows[ROWS_WORDS];
+    for (size_t i = 0; i < c->operands_n && met != rows; i++) {
+      charge_comparison(rows & ~met, c->operands[i].text.n, budget);
+      met |= compare_with_operand(c->op, &c->operands[i], column, bases, rows & ~met);
+    }
+    break;
+  case OPERATOR_CONTAINS:
+  case OPERATOR_STARTS_WITH:
+  case OPERATOR_ENDS_WITH:
+  case OPERATOR_EQ_CASELESS:
+  case OPERATOR_EQ_CONTAINER:
+  case OPERATOR_ANY:
+  case OPERATOR_OR:
+    rows = 0;
+    break;
+  }
+  return (struct filtered_rows){met, rows & ~met};
+}
+
+/* Returns rows that lack a folded text. One search runs through all copies. */
+static uint64_t sift_copies(const struct json_column *column, uint64_t rows, struct slice wanted,
+                            size_t *budget) {
+  const struct slice copies = column_copies(column);
+  size_t tries = (size_t)2 * COLUMN_ROWS_MAX;
+  rows &= column->rows[ROWS_ASCII];
+  if (rows == 0 || wanted.n == 0 || wanted.n + SIEVE_BYTES_MIN > copies.n) return 0;
+  budget_spend(budget, copies.n / 16);
+  for (uint64_t left = rows; left != 0;) {
+    const char *found =
+        sieve_find_candidate(copies, copies.at + lowest_bit(left) * column->width, wanted, &tries);
+    if (found == NULL) break;
+    const size_t row = (size_t)(found - copies.at) / column->width;
+    rows &= ~bit_at(row);
+    left &= ~bits_below(row + 1);
+  }
+  return rows;
+}
+
+static struct filtered_rows test_condition(struct judge *j, const struct condition *c,
+                                           struct json_columns columns, uint64_t rows, size_t *budget) {
+  const struct json_column *column = columns.by_path[c->path];
+  const uint64_t present = rows & column->rows[ROWS_PRESENT];
+  struct filtered_rows result = {0};
+  if (*budget == 0) return result;
+  budget_spend(budget, ROW_UNITS);
+  if (c->op != OPERATOR_EXISTS) column_prefetch(column, columns.bases, present, budget);
+  if (c->rest.n == 0) result = test_whole_column(c, column, columns.bases, present, budget);
+  result.failures |= rows & ~present;
+  if (needs_text(c))
+    result.failures |= sift_copies(column, rows & ~(result.matches | result.failures),
+                                   slice_of_bytes(&c->operands[0].folded), budget);
+  FOR_EACH_BIT (i, rows & ~(result.matches | result.failures)) {
+    if (*budget == 0) break;
+    const enum judgement judgement = judge_field(j, c, column_value(column, columns.bases, i), budget);
+    result.matches |= (uint64_t)(judgement == JUDGEMENT_HOLDS) << i;
+    result.failures |= (uint64_t)(judgement == JUDGEMENT_FAILS) << i;
+  }
+  return c->is_negated ? (struct filtered_rows){result.failures, result.matches} : result;
+}
+
+static struct filtered_rows test_conditions(struct judge *j, const struct condition *c,
+                                            struct json_columns columns, uint64_t rows, size_t *budget) {
+  struct filtered_rows all = {.matches = rows};
+  for (; c != NULL && all.failures != rows; c = c->next) {
+    const uint64_t left = rows & ~all.failures;
+    struct filtered_rows one = {.failures = left};
+    if (c->op != OPERATOR_OR) one = test_condition(j, c, columns, left, budget);
+    for (const struct filter *f = c->op == OPERATOR_OR ? c->filters : NULL; f != NULL; f = f->next) {
+      const struct filtered_rows alternative =
+          test_conditions(j, f->conditions, columns, left & ~one.matches, budget);
+      one.matches |= alternative.matches;
+      one.failures &= alternative.failures;
+    }
+    all.matches &= one.matches;
+    all.failures |= one.failures;
+  }
+  return all;
+}
+
+struct filtered_rows columns_filter(struct judge *j, struct json_columns columns, uint64_t rows,
+                                    size_t *budget) {
+  return test_conditions(j, query_conditions(j->query), columns, rows, budget);
+}
+
+/* ---- Orders ---- */
+
+static struct compared_rows compare_by_key(const struct query *q, const struct query_key *key,
+                                           struct json_columns columns, uint64_t rows, struct slice bound,
+                                           size_t *budget) {
+  enum { VALUE_UNITS = 8 };
+  const struct json_column *column = columns.by_path[key->path];
+  const uint64_t present = rows & column->rows[ROWS_PRESENT];
+  if (bound.at == NULL) return (struct compared_rows){.less = present, .equal = rows & ~present};
+  struct compared_rows result = {0};
+  if (bound.n > COMPARED_BYTES_MAX) return result;
+  column_prefetch(column, columns.bases, present, budget);
+  charge_comparison(present, bound.n, budget);
+  const enum json_type type = json_type(bound);
+  if (type == JSON_NUMBER) result = column_compare_numbers(column, columns.bases, present, bound);
+  if (type == JSON_STRING && !q->is_caseless && memchr(bound.at, '\\', bound.n) == NULL)
+    result = column_compare_texts(column, columns.bases, present, (struct slice){bound.at + 1, bound.n - 2},
+                                  SIZE_MAX);
+  FOR_EACH_BIT (i, present & ~(result.less | result.equal | result.greater)) {
+    const struct slice value = column_value(column, columns.bases, i);
+    if (*budget == 0 || value.n > COMPARED_BYTES_MAX) continue;
+    const int difference =
+        (q->is_caseless ? order_compare_caseless : order_compare_values)(value, bound, false);
+    *(difference < 0 ? &result.less : difference > 0 ? &result.greater : &result.equal) |= bit_at(i);
+    budget_spend(budget,
+                 VALUE_UNITS + (q->is_caseless ? order_caseless_units(value) + order_caseless_units(bound)
+                                               : value.n / 8));
+  }
+  if (key->descends) result = (struct compared_rows){result.greater, result.equal, result.less};
+  result.greater |= rows & ~present; /* they are last in both directions */
+  return result;
+}
+
+_Static_assert((int)COMPARED_BYTES_MAX < (int)ORDER_STRING_BYTES_MAX, "all of a bound counts in the order");
+
+struct compared_rows columns_compare(const struct query *q, struct json_columns columns, uint64_t rows,
+                                     const struct place *place, size_t *budget) {
+  struct compared_rows all = {.equal = rows};
+  for (size_t i = 0; i < q->keys_n && all.equal != 0; i++) {
+    const struct compared_rows one =
+        compare_by_key(q, &q->keys[i], columns, all.equal, place->values[i], budget);
+    all = (struct compared_rows){all.less | one.less, one.equal, all.greater | one.greater};
+  }
+  return all;
+}

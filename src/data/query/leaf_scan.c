@@ -1,0 +1,293 @@
+#include "query/leaf_scan.h"
+
+#include <assert.h>
+
+#include "base/memory.h"
+#include "base/simulated.h"
+#include "filter/columns.h"
+#include "store/column_cache.h"
+#include "json/field_set.h"
+
+enum {
+  COLUMNS_MAX = 32,
+  COLUMN_UNITS = 32,   /* for finding a column of a leaf */
+  DOCUMENT_UNITS = 16, /* for parsing a document, apart from its fields and bytes */
+  FIELD_UNITS = 8,
+  PARSED_BYTES_PER_UNIT = 8,
+};
+/* A batch cannot pause, so parsing it and testing it each get this much. */
+TUNABLE(BATCH_UNITS, 8192, 64, 8192);
+/* The end of a record with such a body has an offset of 16 bits. */
+TUNABLE(PARSED_BYTES_MAX, 60000, 100, 60000);
+
+struct leaf_scan {
+  struct column_cache *cache;
+  struct judge *judge;
+  struct groups *groups;
+  struct field_set fields;                               /* a path for each column */
+  uint64_t keys[COLUMNS_MAX];                            /* of these paths in the cache */
+  uint8_t of_query[COLUMNS_MAX], of_groups[COLUMNS_MAX]; /* the column of each of their paths */
+  bool has_new_path;                                     /* no scan has lately wanted one of them */
+  bool are_matches_rare;                                 /* among the latest documents */
+  size_t replaced, replaced_max;                         /* see choose_direction() */
+  size_t usual_bytes;                                    /* that the parser passes in a document */
+  size_t rows_max;                                       /* of a batch; fewer while tests take long */
+  bool is_costly; /* even one row took too long, so the filter is left to the judge */
+
+  /* The batch. */
+  struct store_record *const *records;
+  bool is_backwards;
+  uint64_t left, decided, matches, too_long; /* sets of rows */
+  size_t row;                                /* the latest that went to the scan */
+  /* These columns have the positions of the rows that are not decided. They also stand in for columns that
+   * the cache refuses. */
+  struct json_column *own[COLUMNS_MAX];
+};
+
+bool leaf_scan_suits(const struct query *query, const struct groups *groups) {
+  const size_t paths_n = query->paths.n + (groups != NULL ? groups->grouping->paths.n : 0);
+  return paths_n > 0 && paths_n <= COLUMNS_MAX && query->words_n == 0 && !query->has_match;
+}
+
+struct leaf_scan *leaf_scan_new(const struct store_view *view, struct slice collection, struct judge *judge,
+                                struct groups *groups) {
+  assert(leaf_scan_suits(judge->query, groups));
+  struct leaf_scan *l = memory_zalloc(sizeof *l);
+  l->cache = store_view_column_cache(view);
+  l->judge = judge;
+  l->groups = groups;
+  l->rows_max = COLUMN_ROWS_MAX;
+  field_set_init(&l->fields);
+  for (size_t i = 0; i < judge->query->paths.n; i++)
+    l->of_query[i] = (uint8_t)field_set_add(&l->fields, &judge->query->paths.paths[i]);
+  for (size_t i = 0; groups != NULL && i < groups->grouping->paths.n; i++)
+    l->of_groups[i] = (uint8_t)field_set_add(&l->fields, &groups->grouping->paths.paths[i]);
+  for (size_t c = 0; c < l->fields.paths.n; c++) {
+    l->keys[c] = column_cache_key(l->cache, &l->fields.paths.paths[c]);
+    if (!column_cache_note_use(l->cache, collection, l->keys[c])) l->has_new_path = true;
+    l->own[c] = memory_alloc(column_bytes(COLUMN_ROWS_MAX, 0));
+  }
+  return l;
+}
+
+void leaf_scan_free(struct leaf_scan *l) {
+  for (size_t c = 0; l != NULL && c < l->fields.paths.n; c++) free(l->own[c]);
+  free(l);
+}
+
+size_t leaf_scan_memory_bytes(const struct leaf_scan *l) {
+  return l != NULL ? sizeof *l + l->fields.paths.n * column_bytes(COLUMN_ROWS_MAX, 0) : 0;
+}
+
+static size_t take_first_row(const struct leaf_scan *l, uint64_t *rows) {
+  const size_t row = l->is_backwards ? highest_bit(*rows) : lowest_bit(*rows);
+  *rows &= ~bit_at(row);
+  return row;
+}
+
+/* Returns the rows of the batch that come before all of these. */
+static uint64_t rows_before(const struct leaf_scan *l, uint64_t rows) {
+  if (rows == 0) return l->left;
+  return l->left & (l->is_backwards ? ~bits_below(highest_bit(rows) + 1) : bits_below(lowest_bit(rows)));
+}
+
+/* ---- Filling columns ---- */
+
+/* Finds the positions of all paths in these rows. The batch ends early if that takes long. */
+static void parse_rows(struct leaf_scan *l, uint64_t rows, size_t *budget) {
+  enum { AHEAD = 6, LINE_BYTES = 64, PREFETCHED_BYTES_MAX = 1024, HEADER_BYTES = 96 };
+  const size_t prefetched_bytes = HEADER_BYTES + (size_t)smaller_of(l->usual_bytes, PREFETCHED_BYTES_MAX);
+  const size_t columns_n = l->fields.paths.n;
+  uint64_t unfetched = rows;
+  size_t units = 0;
+  for (size_t step = 0; rows != 0 && units < BATCH_UNITS; step++) {
+    const char *ahead = unfetched != 0 ? (const char *)l->records[take_first_row(l, &unfetched)] : NULL;
+    for (size_t at = 0; ahead != NULL && at < prefetched_bytes; at += LINE_BYTES)
+      __builtin_prefetch(ahead + at);
+    if (step < AHEAD) continue;
+    const size_t row = take_first_row(l, &rows);
+    const struct store_record *record = l->records[row];
+    if (record->body_bytes > PARSED_BYTES_MAX) {
+      l->too_long |= bit_at(row);
+      continue;
+    }
+    const size_t bytes = field_set_find(&l->fields, store_record_body(record));
+    for (size_t c = 0; c < columns_n; c++)
+      l->own[c]->positions[row] = position_of_value(record, l->fields.finder.found[c]);
+    l->usual_bytes = (7 * l->usual_bytes + bytes) / 8;
+    units += DOCUMENT_UNITS + columns_n * FIELD_UNITS + bytes * (1 + columns_n / 4) / PARSED_BYTES_PER_UNIT;
+  }
+  RARE_IF(rows != 0, "parsing ends a batch within its leaf");
+  l->left = rows_before(l, rows);
+  budget_spend(budget, units);
+}
+
+/* The judge's sieve rejects a document sooner than it can be parsed. So while matches are rare, parsing pays
+ * only if the columns are kept and will be read again. */
+static bool is_worth_parsing(struct leaf_scan *l) {
+  struct judge *j = l->judge;
+  if (j->sifted_n >= READER_BATCH_MAX) {
+    l->are_matches_rare = j->rejected_n >= j->sifted_n / 3 * 2;
+    j->sifted_n = j->rejected_n = 0;
+  }
+  return !l->are_matches_rare || (column_cache_offers_space(l->cache) && !l->has_new_path);
+}
+
+/* Sets columns that know all rows of the batch. Returns false if that is not worth the time. */
+static bool load_columns(struct leaf_scan *l, const struct record_leaf *leaf, struct json_column *columns[],
+                         size_t *budget) {
+  struct cached_leaf *cached = column_cache_open(l->cache, leaf, budget);
+  uint64_t known = UINT64_MAX;
+  bool lacks_column = false;
+  l->too_long = 0;
+  for (size_t c = 0; c < l->fields.paths.n; c++) {
+    columns[c] = column_cache_find(cached, l->keys[c]);
+    lacks_column |= columns[c] == NULL;
+    known &= columns[c] != NULL ? columns[c]->rows[ROWS_KNOWN] : 0;
+    if (columns[c] != NULL) l->too_long |= columns[c]->rows[ROWS_TOO_LONG];
+    budget_spend(budget, COLUMN_UNITS);
+  }
+  RARE_IF((l->left & ~known) == 0, "the cache has a whole batch");
+  if ((l->left & ~known) == 0) return true;
+  if (lacks_column && !is_worth_parsing(l)) return false;
+  parse_rows(l, l->left & ~known, budget);
+  for (size_t c = 0; c < l->fields.paths.n; c++) {
+    const struct value_position *positions = l->own[c]->positions;
+    if (columns[c] == NULL)
+      columns[c] = column_cache_add(l->cache, cached, l->keys[c],
+                                    column_choose_width(positions, l->left & ~l->too_long));
+    if (columns[c] == NULL) {
+      RARE("the cache refuses a column");
+      columns[c] = l->own[c];
+      *columns[c] = (struct json_column){.capacity = COLUMN_ROWS_MAX};
+    }
+    columns[c]->rows[ROWS_TOO_LONG] |= l->too_long;
+    columns[c]->rows[ROWS_KNOWN] |= l->too_long;
+    column_fill(columns[c], (const void *)l->records, positions, l->left & ~columns[c]->rows[ROWS_KNOWN]);
+  }
+  return true;
+}
+
+/* ---- Deciding a batch ---- */
+
+/* Returns rows that cannot be on the page. Among equal values the ids decide, and a leaf is in their order.
+ */
+static uint64_t rows_outside_page(const struct leaf_scan *l, struct json_columns columns, uint64_t rows,
+                                  const struct batch_goal *goal, size_t *budget) {
+  uint64_t outside = 0;
+  if (goal->last != NULL) {
+    const struct compared_rows c = columns_compare(l->judge->query, columns, rows, goal->last, budget);
+    const bool ties_follow =
+        c.equal != 0 && slice_compare(store_record_id(l->records[lowest_bit(c.equal)]), goal->last->id) > 0;
+    outside = c.greater | (ties_follow ? c.equal : 0);
+  }
+  if (goal->after != NULL) {
+    const struct compared_rows c =
+        columns_compare(l->judge->query, columns, rows & ~outside, goal->after, budget);
+    const bool ties_precede = c.equal != 0 && slice_compare(store_record_id(l->records[highest_bit(c.equal)]),
+                                                            goal->after->id) <= 0;
+    outside |= c.less | (ties_precede ? c.equal : 0);
+  }
+  return outside;
+}
+
+static void decide_rows(struct leaf_scan *l, struct json_column *const all[], bool is_sure,
+                        const struct batch_goal *goal, size_t *budget) {
+  const struct json_column *by_path[COLUMNS_MAX];
+  const struct json_columns columns = {by_path, (const void *)l->records};
+  const uint64_t rows = l->left & ~l->too_long;
+  size_t units = BATCH_UNITS;
+  for (size_t i = 0; i < l->judge->query->paths.n; i++) by_path[i] = all[l->of_query[i]];
+  l->decided = goal->counts ? 0 : rows_outside_page(l, columns, rows, goal, &units);
+  struct filtered_rows filtered = {.matches = l->left};
+  if (!is_sure) filtered = columns_filter(l->judge, columns, l->is_costly ? 0 : rows & ~l->decided, &units);
+  l->matches = filtered.matches;
+  if (filtered.failures != 0)
+    l->are_matches_rare = bits_count(filtered.failures) >= bits_count(rows & ~l->decided) / 4 * 3;
+  l->decided |= filtered.failures;
+  if (goal->counts)
+    l->decided |=
+        goal->only_counts ? l->matches : rows_outside_page(l, columns, l->matches & rows, goal, &units);
+  /* The tests of rows that stay open were in vain. */
+  RARE_IF(units == 0, "the tests of a batch take too long");
+  if (units == 0 && l->rows_max == 1) l->is_costly = true;
+  if (units == 0) l->rows_max = (l->rows_max + 1) / 2;
+  if (units > BATCH_UNITS / 4 * 3) l->rows_max = (size_t)smaller_of(2 * l->rows_max, COLUMN_ROWS_MAX);
+  budget_spend(budget, BATCH_UNITS - units);
+  if (l->groups == NULL) return;
+  for (size_t i = 0; i < l->groups->grouping->paths.n; i++) by_path[i] = all[l->of_groups[i]];
+  l->decided |= groups_add_rows(l->groups, columns, l->matches & rows, budget);
+}
+
+/* A range without an order may be read from either end. If documents keep replacing those on the page, the
+ * best ones are probably at the other end. */
+static void choose_direction(struct leaf_scan *l, struct range_reader *r) {
+  enum { REPLACED_MIN = 256 };
+  l->replaced += bits_count(l->left & ~l->decided);
+  if (l->replaced < REPLACED_MIN + l->replaced_max) return;
+  r->is_backwards = !r->is_backwards;
+  l->replaced_max = 2 * l->replaced;
+}
+
+bool leaf_scan_take_batch(struct leaf_scan *l, struct range_reader *r, const struct batch_goal *goal,
+                          size_t *budget) {
+  struct json_column *columns[COLUMNS_MAX];
+  assert(reader_is_in_leaves(r) &&
+         (l->groups == NULL || (!goal->counts && goal->after == NULL && goal->last == NULL)));
+  l->is_backwards = reader_goes_backwards(r);
+  const uint64_t next = l->is_backwards ? r->end - 1 : r->at;
+  const struct record_leaf leaf = record_tree_leaf_at(r->documents, next);
+  const size_t row = (size_t)(next - leaf.first), rest_of_leaf = l->is_backwards ? row + 1 : leaf.n - row;
+  const size_t n = (size_t)smaller_of(smaller_of(rest_of_leaf, r->end - r->at), l->rows_max);
+  l->records = leaf.records;
+  l->left = bits_below(n) << (l->is_backwards ? row + 1 - n : row);
+  if (!load_columns(l, &leaf, columns, budget)) return false;
+  reader_advance(r, bits_count(l->left));
+  decide_rows(l, columns, r->range->is_sure, goal, budget);
+  if (goal->last != NULL) choose_direction(l, r);
+
+  FOR_EACH_BIT (i, l->left & ~l->decided & ~l->too_long) {
+    __builtin_prefetch(l->records[i]);
+    for (size_t c = 0; c < l->fields.paths.n; c++) {
+      l->own[c]->positions[i] = columns[c]->positions[i];
+      __builtin_prefetch((const char *)l->records[i] + columns[c]->positions[i].offset);
+    }
+  }
+  return true;
+}
+
+/* ---- Single documents ---- */
+
+static void give_fields(const struct leaf_scan *l, const uint8_t columns[], size_t n,
+                        struct json_finder *finder) {
+  for (size_t i = 0; i < n; i++)
+    finder->found[i] = value_at_position(l->records[l->row], l->own[columns[i]]->positions[l->row]);
+  json_finder_end(finder);
+}
+
+struct batch_step leaf_scan_next(struct leaf_scan *l) {
+  const uint64_t skipped = rows_before(l, l->left & ~l->decided);
+  struct batch_step step = {0};
+  if (skipped != 0)
+    step = (struct batch_step){.skipped = bits_count(skipped),
+                               .skipped_matches = bits_count(skipped & l->matches)};
+  l->left &= ~skipped;
+  if (l->left == 0) return step;
+  l->row = take_first_row(l, &l->left);
+  step.record = l->records[l->row];
+  if ((l->too_long >> l->row & 1) != 0) {
+    RARE("a document is too long for columns");
+    ((l->matches >> l->row & 1) != 0 ? judge_begin_match : judge_begin)(l->judge,
+                                                                        store_record_body(step.record));
+    return step;
+  }
+  give_fields(l, l->of_query, l->judge->query->paths.n, &l->judge->finder);
+  step.is_match = l->matches >> l->row & 1;
+  if (!step.is_match) judge_begin_with_fields(l->judge, store_record_body(step.record));
+  return step;
+}
+
+void leaf_scan_give_fields(const struct leaf_scan *l) {
+  if ((l->too_long >> l->row & 1) == 0)
+    give_fields(l, l->of_groups, l->groups->grouping->paths.n, &l->groups->finder);
+}

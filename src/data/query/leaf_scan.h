@@ -1,0 +1,46 @@
+/* Reads a range of the collection a leaf at a time, by the columns of the cache (store/column_cache.h).
+ *
+ * A *batch* is the documents of one leaf, or as many of them as can be parsed in one step. The columns decide
+ * most of a batch at once: documents that fail, and matches that need only be counted or grouped. The others
+ * go to the scan one by one, with their fields already found. So the scan examines the same documents, and
+ * finds the same matches in the same order, whatever the cache has. Between two calls, nothing points into
+ * the cache. */
+#ifndef CORACLE_QUERY_LEAF_SCAN_H
+#define CORACLE_QUERY_LEAF_SCAN_H
+
+#include "query/groups.h"
+#include "query/reader.h"
+
+struct leaf_scan;
+
+/* Says what the scan does with the matches of a batch. */
+struct batch_goal {
+  bool counts, only_counts;
+  const struct place *after,
+      *last; /* it ignores matches up to the first, and after the second; may be NULL */
+};
+
+/* Returns true if columns can serve the query. `groups` is NULL, or takes all its matches. */
+bool leaf_scan_suits(const struct query *, const struct groups *);
+/* The view, the judge and the groups must outlive the result. */
+struct leaf_scan *leaf_scan_new(const struct store_view *, struct slice collection, struct judge *,
+                                struct groups *);
+/* These two accept NULL. */
+void leaf_scan_free(struct leaf_scan *);
+size_t leaf_scan_memory_bytes(const struct leaf_scan *);
+
+/* Takes the next batch from a reader for which reader_is_in_leaves(). It replaces the rest of the last one.
+ * Returns false, and takes nothing, if the judge would be faster. */
+bool leaf_scan_take_batch(struct leaf_scan *, struct range_reader *, const struct batch_goal *,
+                          size_t *budget);
+
+struct batch_step {
+  size_t skipped, skipped_matches;   /* numbers of documents that the columns have decided */
+  const struct store_record *record; /* the document after them; NULL at the end of the batch */
+  bool is_match;                     /* if false, the judge has begun with it; else judge_place() works */
+};
+struct batch_step leaf_scan_next(struct leaf_scan *);
+/* Gives the groups the fields of that document, after groups_begin_document(). */
+void leaf_scan_give_fields(const struct leaf_scan *);
+
+#endif
