@@ -304,10 +304,15 @@ static void follow_proposals(struct replica *r, enum unique_estimate bound) {
   }
 }
 
+bool replica_awaits_unique_index(const struct replica *r) {
+  const uint64_t index = r->pending_growth.declared_index;
+  return r->applied < index && index <= replica_last_proposal(r);
+}
+
 enum unique_verdict replica_admit_unique(struct replica *r, const struct command *command,
                                          uint64_t free_bytes, uint64_t *needed_bytes) {
   struct pending_growth *p = &r->pending_growth;
-  const bool awaits_index = r->applied < p->declared_index && p->declared_index <= replica_last_proposal(r);
+  const bool awaits_index = replica_awaits_unique_index(r);
   const enum unique_estimate bound = awaits_index ? UNIQUE_BOUND_FOR_ANY_INDEXES : UNIQUE_BOUND;
   if (!awaits_index && store_count_unique_indexes(r->store) == 0) return UNIQUE_FITS;
   const uint64_t bytes_max = store_unique_growth_bytes(r->store, command, bound);

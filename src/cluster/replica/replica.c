@@ -272,6 +272,13 @@ static void spend_work(struct replica *r, size_t operations) {
   budget_spend(&r->work_left, operations);
 }
 
+/* The entries of a bulk write are committed together, but each is made to fill a turn. Only a node that falls
+ * behind applies more than one of them. */
+static bool fills_turn(const struct replica *r, size_t entry_work) {
+  enum { BACKLOG_ENTRIES_MAX = 32 };
+  return entry_work >= COMMAND_BATCH_MAX / 2 && r->committed - r->applied <= BACKLOG_ENTRIES_MAX;
+}
+
 /* When all nodes were restarted, a log of a million entries may become committed at once. Applied in one go,
  * it would keep this node from answering for seconds. So a turn applies only a part. */
 static void apply_committed(struct replica *r) {
@@ -302,7 +309,9 @@ static void apply_committed(struct replica *r) {
         _exit(1);
       }
       const size_t more = result.store.operations_n > 1 ? result.store.operations_n - 1 : 0;
-      spend_work(r, more + store_take_index_work_count(r->store));
+      const size_t work = more + store_take_index_work_count(r->store);
+      spend_work(r, work);
+      if (more > 0 && fills_turn(r, work)) r->bytes_left = 0;
       if (result.store.clock_ms != 0) expiry_follow(r, entry->index, entry->term);
       note_tokens(r);
       if (r->on_applied != NULL) r->on_applied(r->on_applied_argument, entry, &result.store);

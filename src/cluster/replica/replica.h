@@ -290,6 +290,8 @@ struct coracle_raft_entry *replica_entry_or_proposal(const struct replica *, uin
 uint64_t replica_proposal_order(const struct replica *);
 /* The growth of all proposals that are not applied yet. */
 uint64_t replica_pending_bytes(const struct replica *);
+/* Returns true if this node has proposed a unique index, on any collection, and has not applied that yet. */
+bool replica_awaits_unique_index(const struct replica *);
 /* When to call replica_flush(); UINT64_MAX: it has nothing to do. A small batch waits a moment for the commit
  * of the one before it, and grows meanwhile. It would wait for the disks in any case, and each batch costs
  * every node messages and a sync. */

@@ -156,6 +156,7 @@ struct api_call {
   uint64_t forwarding_group;
   bool streams;          /* the response may be sent in parts, before it is complete */
   bool is_watching;      /* the request waits for changes, and may never end by itself */
+  bool ends_turn;        /* after this step of the job, the caller runs no job until the next turn */
   int blocks_others;     /* counts what the job holds and others wait for; the caller must not hold it back */
   size_t reserved_bytes; /* the working memory that the job has reserved (job_reserve()) */
   size_t wanted_bytes;   /* a reservation that was not granted; the next step needs it */
@@ -207,7 +208,8 @@ enum api_action api_step_job(struct api *, const struct api_view *, struct repli
 /* Cancels a request whose client has disconnected. Returns false if the request has a write in the log: its
  * result must then still be passed to api_complete(). */
 bool api_cancel(struct replica *, struct api_call *);
-/* Returns true if some of the request's writes have taken effect, so that it must not be restarted. */
+/* Returns true if the request must not be restarted: some of its writes have taken effect, or several await
+ * their results. */
 bool api_call_is_partly_done(const struct api_call *);
 /* Writes the error response for a request that was cancelled because this node discarded its state. */
 void api_abandoned(struct api *, const struct api_view *, const struct api_call *, struct bytes *out);

@@ -61,7 +61,7 @@ static struct attachment *find_partly_done(const struct api_call *call) {
 }
 
 bool api_call_is_partly_done(const struct api_call *call) {
-  return find_partly_done(call) != NULL;
+  return find_partly_done(call) != NULL || (call->job != NULL && call->job->proposals_n > 1);
 }
 
 bool respond_if_partly_done(const struct response *r, const struct api_call *call, const char *detail) {

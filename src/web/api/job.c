@@ -184,6 +184,7 @@ enum api_action api_step_job(struct api *api, const struct api_view *view, struc
                              struct api_call *call, void *waiter, size_t *budget, struct bytes *out) {
   struct exchange x = exchange_new(api, view, replica, call, waiter, out);
   struct job *job = call->job;
+  call->ends_turn = false;
   if (job->is_denied || !access_is_still_valid(&x))
     return close_job_if_responded(&x, end_unauthorized_job(&x, job));
   if (write_has_lost_store(&x)) return close_job_if_responded(&x, end_write_without_store(&x, job));

@@ -596,7 +596,7 @@ static void continue_put_off(struct connections *c, enum rank rank, size_t units
 void connections_begin_turn(struct connections *c, const struct api_view *view) {
   c->view = view;
   c->numbers.turn_units = 0;
-  c->turn_worked = c->turn_worked_long = false;
+  c->turn_worked = c->turn_worked_long = c->turn_has_ended = false;
   log_slow_rest(c);
   log_tokenless(c);
   api_poll_leader(c->api, view);
@@ -621,6 +621,7 @@ static bool gives_way(const struct connections *c, const struct call *call) {
 /* Returns the call to work at next in this turn, or NULL. Calls that are passed over keep their place. */
 static struct call *next_runnable(const struct connections *c) {
   enum { PASSED_MAX = JOB_KINDS_N * JOBS_OF_A_KIND_MAX }; /* more than one token's jobs with a slot */
+  if (c->turn_has_ended) return NULL;
   if ((c->numbers.turn_units >= NODE_TURN_UNITS || c->slice_units > 0) && c->turn_worked) return NULL;
   struct list_link *at = list_first(&c->runnable);
   for (size_t i = 0; at != NULL && i < PASSED_MAX; i++, at = list_next(&c->runnable, at)) {
@@ -639,6 +640,7 @@ static size_t slice_units(const struct connections *c, const struct call *call) 
 
 static void count_slice(struct connections *c, struct call *call, size_t units) {
   c->turn_worked = true;
+  c->turn_has_ended = call->api.ends_turn;
   if (call->worked_units < SLICE_UNITS) {
     call->worked_units += units;
   } else {

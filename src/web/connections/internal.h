@@ -305,6 +305,7 @@ struct connections {
   size_t slice_units;           /* as in connections_options */
   bool turn_worked;             /* some of the turn's units were taken by api_step_job() */
   bool turn_worked_long;        /* some were taken for a long request */
+  bool turn_has_ended;          /* for jobs; see api_call.ends_turn */
   size_t yielding_units;        /* long requests give way until they have done so much more work */
   struct list runnable;         /* of struct call, in the order in which they are worked at */
   struct list put_off[RANKS_N]; /* of struct client: the next request or answer waits for a turn with room */

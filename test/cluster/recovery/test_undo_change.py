@@ -65,6 +65,21 @@ def test_each_route_names_its_request_and_token(make_cluster):
     assert [(row["token"], row["request"]) for row in changes(node, "items")[1:]] == [(name, r[0]) for r in requests]
 
 
+@pytest.mark.parametrize("method", ["POST", "PATCH", "DELETE"])
+def test_a_change_whose_batches_have_several_entries(node, method):
+    for field in "nopqrst":
+        ok(node.request("PUT", f"{ITEMS}/indexes/{field}"))
+    names = [f"i{n}" for n in range(300)]
+    before, original = fill(node, dict.fromkeys(names, 0)), export_lines(node, "items")
+    if method == "POST":
+        lines = "".join(json.dumps({"id": name}) + "\n" for name in names)
+        ok(node.request(method, ITEMS + "?existing=replace", lines, {"Content-Type": NDJSON}))
+    else:
+        ok(node.request(method, ITEMS + "?n:eq=0&limit=all", '{"n":1}' if method == "PATCH" else None))
+    assert undo(node, "--change", before + 3)["written"] == len(names)
+    assert export_lines(node, "items") == original
+
+
 def test_a_closed_cluster(make_cluster):
     """Goal: a token that may write only one collection takes back no half. The cluster's secret has a name too."""
     cluster = make_cluster(1).start()

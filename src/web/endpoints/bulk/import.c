@@ -160,21 +160,22 @@ static void begin_response(struct exchange *x, struct import *i) {
   response_begin_stream(&x->response, media_name(MEDIA_NDJSON));
 }
 
-/* Answers the lines of the batch. `result` has an operation for each write; if it is NULL, `all` says why
- * none was done. */
+/* Answers the lines of the batch. `result` has the operations of its first writes, and `rest` says why the
+ * others were not done. */
 static void respond_batch(struct exchange *x, struct import *i, const struct store_result *result,
-                          const struct error *all) {
+                          const struct error *rest) {
   struct bulk_writer *w = &i->writer;
   struct bytes text = {0};
-  assert(result == NULL || result->operations_n == w->ready_n);
+  assert(rest != NULL || result->operations_n == w->ready_n);
   for (size_t n = 0; n < w->ready_n; n++) {
     struct write *write = &w->writes[n];
-    if (result != NULL && write_count_lost_race(write, result->operations[n].outcome)) continue;
+    const bool is_applied = n < result->operations_n;
+    if (is_applied && write_count_lost_race(write, result->operations[n].outcome)) continue;
     take_failures_before(i, write->line, &text);
-    if (result != NULL)
+    if (is_applied)
       append_outcome(i, write, &result->operations[n], x->call->minimal, &text);
     else
-      add_failure(i, write->line, write->id, all);
+      add_failure(i, write->line, write->id, rest);
     writer_finish(w, write);
   }
   take_failures_before(i, w->ready_n < w->n ? writer_next(w)->line : UINT64_MAX, &text);
@@ -263,24 +264,26 @@ static void take_line(struct exchange *x, struct import *i, enum import_found fo
 
 static enum api_action propose(struct exchange *x, struct import *i, size_t *budget) {
   struct error error;
-  if (i->writer.ready_n > 0) {
+  if (i->writer.ready_n > 0 && may_continue(x, i, &error)) {
     const enum writer_status status = writer_propose(&i->writer, x, COMMAND_BATCH, &error);
     if (status == WRITER_READY) return API_WAITING;
     if (status == WRITER_MORE) return API_WORKING;
     if (x->view->role != CORACLE_RAFT_LEADER) i->is_over = true;
     *budget = 0; /* the leader would refuse a further batch in this step too */
   }
-  respond_batch(x, i, NULL, &error);
+  respond_batch(x, i, &(struct store_result){0}, &error);
   return API_WORKING;
 }
 
 static enum api_action result(struct exchange *x, struct job *job, struct replica_result *of) {
   struct import *i = CONTAINER_OF(job, struct import, job);
   struct error error;
-  switch (of->verdict) {
-  case REPLICA_APPLIED:
+  if (!writer_gather_result(&i->writer, job, of)) return API_WAITING;
+  if (of->store.operations_n > 0)
     audit_bulk_entry(x, slice_of_bytes(&i->collection), "by an import", of->index, of->store.operations,
                      of->store.operations_n);
+  switch (of->verdict) {
+  case REPLICA_APPLIED:
     respond_batch(x, i, &of->store, NULL);
     return API_WORKING;
   case REPLICA_READABLE:
@@ -305,7 +308,7 @@ static enum api_action result(struct exchange *x, struct job *job, struct replic
       error_set(&error, PROBLEM_BUSY,
                 "Too many writes are waiting to be committed, so the line was not stored; send it again.");
   }
-  respond_batch(x, i, NULL, &error);
+  respond_batch(x, i, &of->store, &error);
   return API_WORKING;
 }
 
@@ -361,8 +364,9 @@ static enum api_action read_line(struct exchange *x, struct import *i, size_t *b
                                       : import_reader_next(&i->reader, x->call, bytes_max, budget, &text);
   if (found == IMPORT_MORE) return API_WORKING;
   const bool is_text = found == IMPORT_DOCUMENT || found == IMPORT_LONG;
-  if (lines_n > 0 && (!is_text || lines_n == COMMAND_BATCH_MAX || writer_is_full(&i->writer, text.n)))
-    return propose(x, i, budget);
+  const bool is_full =
+      writer_is_full(&i->writer, text.n) || (i->failures.n > 0 && lines_n >= COMMAND_BATCH_MAX);
+  if (lines_n > 0 && (!is_text || is_full)) return propose(x, i, budget);
   if (found == IMPORT_UTF_16) {
     x->call->keep_alive = x->response.keep_alive = false; /* the rest of the body is not waited for */
     return respond_problem(
@@ -433,7 +437,7 @@ static enum api_action step(struct exchange *x, struct job *job, size_t *budget)
     /* A client that reads no results must not stop in the middle of a patch, for which others wait. */
     const size_t output_max = x->response.out->n + (i->kind == WRITE_PATCH ? 0 : API_STREAM_BYTES);
     action = API_WORKING;
-    while (action == API_WORKING && *budget > 0 && x->response.out->n <= output_max)
+    while (action == API_WORKING && *budget > 0 && !x->call->ends_turn && x->response.out->n <= output_max)
       action = write_lines(x, i, budget);
   }
   if (i->table == NULL) import_reader_make_room(&i->reader, x->call, action == API_NEEDS_BODY);
@@ -481,6 +485,7 @@ enum api_action collection_import(struct exchange *x) {
   i->kind = parameter_equals(x, "existing", "replace") ? WRITE_REPLACE : WRITE_CREATE;
   if (parameter_equals(x, "existing", "merge")) i->kind = WRITE_PATCH;
   i->writer.patch_kind = JSON_MERGE_PATCH;
+  i->writer.spans_entries = true;
   i->failures = QUEUE_OF(struct failure);
   i->summarizes = parameter_equals(x, "summary", "true");
   i->lasts_ms = parameter_ttl_ms(x);

@@ -352,11 +352,12 @@ static enum api_action propose(struct exchange *x, struct change *c) {
   return API_WAITING;
 }
 
-/* Counts the documents that were written at `revision`. The others stay in the batch, and are tried again. */
-static enum api_action handle_outcomes(struct exchange *x, struct change *c, uint64_t revision,
-                                       const struct store_operation *operations, size_t operations_n) {
+/* Counts the documents that were written from `revision` on. The others stay in the batch, and are tried
+ * again. Returns the document at which the change must stop, or NULL. */
+static const struct store_record *count_outcomes(struct exchange *x, struct change *c, uint64_t revision,
+                                                 const struct store_operation *operations,
+                                                 size_t operations_n, struct error *error) {
   const struct store_record *failed = NULL;
-  struct error error;
   assert(operations_n <= c->writer.ready_n);
   if (!is_claim(c))
     audit_bulk_entry(x, slice_of_bytes(&c->collection), "by filter", revision, operations, operations_n);
@@ -371,9 +372,16 @@ static enum api_action handle_outcomes(struct exchange *x, struct change *c, uin
       writer_finish(&c->writer, write);
     } else if (failed == NULL && !write_count_lost_race(write, outcome)) {
       failed = write->base;
-      outcome_to_error(has_lost_race(outcome) ? STORE_BASE_MOVED : outcome, operations[i].record, &error);
+      outcome_to_error(has_lost_race(outcome) ? STORE_BASE_MOVED : outcome, operations[i].record, error);
     }
   }
+  return failed;
+}
+
+static enum api_action handle_outcomes(struct exchange *x, struct change *c, uint64_t revision,
+                                       const struct store_operation *operations, size_t operations_n) {
+  struct error error;
+  const struct store_record *failed = count_outcomes(x, c, revision, operations, operations_n, &error);
   c->cut_n = 0;
   c->give_up_ms = x->view->now_ms + WAIT_DEFAULT_MS;
   writer_restart(&c->writer);
@@ -402,6 +410,9 @@ static enum api_action result(struct exchange *x, struct job *job, struct replic
   if (c->awaited == AWAITED_READ) c->is_current = true;
   if (c->awaited != AWAITED_OUTCOME) return is_claim(c) ? begin_claim_attempt(x, c) : API_WORKING;
 
+  if (!writer_gather_result(&c->writer, job, reply)) return API_WAITING;
+  if (reply->verdict != REPLICA_APPLIED && stored->operations_n > 0)
+    count_outcomes(x, c, stored->revision, stored->operations, stored->operations_n, &error);
   if (reply->verdict == REPLICA_UNKNOWN && !is_claim(c))
     return respond_interrupted(&c->progress->attachment, &x->response, NULL);
   if (reply->verdict != REPLICA_APPLIED) {
@@ -594,7 +605,7 @@ static enum api_action change_documents(struct exchange *x, struct change *c, si
 static enum api_action step(struct exchange *x, struct job *job, size_t *budget) {
   struct change *c = CONTAINER_OF(job, struct change, job);
   enum api_action action = API_WORKING;
-  while (action == API_WORKING && *budget > 0 && c->phase != PHASE_RESPONDING)
+  while (action == API_WORKING && *budget > 0 && !x->call->ends_turn && c->phase != PHASE_RESPONDING)
     action =
         c->phase == PHASE_CHANGING ? change_documents(x, c, budget) : find_claimed_document(x, c, budget);
   if (action == API_WORKING && c->phase == PHASE_RESPONDING) action = write_response(x, c, budget);
@@ -659,6 +670,7 @@ enum api_action filtered_write(struct exchange *x) {
   bytes_append_slice(&c->patch, patch);
   c->writer.patch_kind = kind;
   c->writer.is_plain = is_plain;
+  c->writer.spans_entries = true;
   if (!is_delete(c)) c->lasts_ms = parameter_ttl_ms(x);
   c->limit = limit;
   c->stops_at_doubt = !is_claim(c);

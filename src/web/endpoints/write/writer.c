@@ -6,20 +6,73 @@
 #include "api/leader.h"
 #include "api/proposals.h"
 #include "base/array.h"
+#include "base/memory.h"
 #include "endpoints/write/document.h"
 #include "store/unique.h"
 
 enum { RACES_BEFORE_LATCH = 2, SMALL_COPIES_BYTES = 64 * 1024 };
 
+/* ---- The entries of a batch ---- */
+
+/* Returns true if no outcome of the batch's first entry can be a reason to hold the next one back. */
+static bool may_have_several_entries(const struct bulk_writer *w, const struct exchange *x) {
+  enum { FREE_BYTES_MIN = 16 * 1024 * 1024 };
+  const struct api_view *view = x->view;
+  /* Writes that have lost a race come first, and may fail for good. */
+  if (!w->spans_entries || w->writes[0].lost_races > 0) return false;
+  /* Without origins, an undo recognises a repeated write only in the very next entry. */
+  if (replica_protocol_version(x->replica) < PROTOCOL_ORIGINS) return false;
+  /* The growth of indexes shows only when an entry is applied. */
+  if (view->memory_short != NULL || view->disk_full != NULL) return false;
+  if (view->unique_limited_by != NULL && view->unique_free_bytes < FREE_BYTES_MIN) return false;
+  if (!store_has_unique_index(replica_store(x->replica), w->writes[0].collection) &&
+      !replica_awaits_unique_index(x->replica))
+    return true;
+  /* A duplicate stops a change by filter, and a patch that is repeated may find its value taken. */
+  for (size_t i = 0; i < w->ready_n; i++)
+    if (w->writes[i].kind == WRITE_PATCH) return false;
+  return true;
+}
+
+/* A batch grows to about the size that one entry has without indexes. */
+static bool has_room_for_entry(const struct bulk_writer *w) {
+  return w->ends_n + 1 < WRITER_ENTRIES_MAX && w->ready_n < COMMAND_BATCH_MAX &&
+         w->bytes < WRITER_BATCH_BYTES / 2;
+}
+
+static struct entry_end start_of_entry(const struct bulk_writer *w, size_t entry) {
+  return entry > 0 ? w->ends[entry - 1] : (struct entry_end){0};
+}
+
+static void end_entry(struct bulk_writer *w) {
+  assert(w->ends_n < WRITER_ENTRIES_MAX);
+  w->ends[w->ends_n++] = (struct entry_end){w->ready_n, w->growth_bytes};
+  w->cost = 0;
+}
+
+static void stop_preparing(struct bulk_writer *w) {
+  patcher_close(&w->patcher);
+  conformance_close(&w->conformance);
+  w->stage = STAGE_NEW;
+}
+
+/* Leaves the writes behind the first n entries for the next batch. */
+static void keep_entries(struct bulk_writer *w, size_t n) {
+  assert(n > 0 && n <= w->ends_n);
+  stop_preparing(w);
+  w->ends_n = n;
+  w->ready_n = w->ends[n - 1].writes_n;
+  w->growth_bytes = w->ends[n - 1].growth_bytes;
+}
+
 /* ---- Adding writes ---- */
 
-/* Every node applies a log entry in one go, so a batch that changes many indexes has to be shorter. */
 bool writer_is_full(const struct bulk_writer *w, size_t document_bytes) {
   return w->cost >= COMMAND_BATCH_MAX || (w->ready_n > 0 && w->bytes + document_bytes > WRITER_BATCH_BYTES);
 }
 
 void writer_add(struct bulk_writer *w, const struct write *write) {
-  assert(w->ready_n == w->n && w->n < COMMAND_BATCH_MAX && !latches_are_requested(&w->latches));
+  assert(w->ready_n == w->n && !latches_are_requested(&w->latches));
   *ARRAY_APPEND(w->writes, w->n, w->capacity) = *write;
 }
 
@@ -128,6 +181,10 @@ static enum writer_status check_write(struct bulk_writer *w, struct exchange *x,
   w->bytes += write->copied_bytes + write->patched.n;
   w->cost += 1 + count_index_updates(replica_store(x->replica), write);
   w->ready_n++;
+  if (w->cost >= COMMAND_BATCH_MAX && has_room_for_entry(w) && may_have_several_entries(w, x)) {
+    end_entry(w);
+    x->call->ends_turn = true;
+  }
   w->stage = STAGE_NEW;
   return WRITER_MORE;
 }
@@ -145,16 +202,15 @@ enum writer_status writer_prepare(struct bulk_writer *w, struct exchange *x, siz
     if (w->ready_n == 1) return WRITER_FULL;
   }
   if (w->ready_n == w->n) return WRITER_READY;
+  if (w->spans_entries && w->cost >= COMMAND_BATCH_MAX) return WRITER_FULL;
   if (needs_base(writer_next(w)) && w->stage < STAGE_HAS_BASE) return WRITER_NEEDS_BASE;
-  if (writer_next(w)->kind == WRITE_PATCH && w->stage < STAGE_PATCHED)
-    return apply_patch(w, x, budget, error);
-  return check_write(w, x, budget, error);
-}
-
-static void stop_preparing(struct bulk_writer *w) {
-  patcher_close(&w->patcher);
-  conformance_close(&w->conformance);
-  w->stage = STAGE_NEW;
+  const enum writer_status status = writer_next(w)->kind == WRITE_PATCH && w->stage < STAGE_PATCHED
+                                        ? apply_patch(w, x, budget, error)
+                                        : check_write(w, x, budget, error);
+  if (w->ends_n == 0 || (status != WRITER_BAD_PATCH && status != WRITER_REFUSED)) return status;
+  /* The failure must not affect the full entries, and those may take less space than they have reserved. */
+  keep_entries(w, w->ends_n);
+  return WRITER_FULL;
 }
 
 void writer_drop_next(struct bulk_writer *w) {
@@ -166,27 +222,63 @@ void writer_drop_next(struct bulk_writer *w) {
 
 /* ---- The batch ---- */
 
+static bool propose_entry(const struct bulk_writer *w, struct exchange *x, enum command_type type,
+                          size_t entry, struct error *error) {
+  const struct entry_end start = start_of_entry(w, entry), end = w->ends[entry];
+  const bool is_single = type != COMMAND_BATCH && type != COMMAND_TRANSACTION;
+  struct command commands[COMMAND_BATCH_MAX];
+  size_t n = end.writes_n - start.writes_n;
+  assert(n > 0 && n <= (is_single ? 1 : COMMAND_BATCH_MAX));
+  if (type == COMMAND_TRANSACTION) n = smaller_of(n, COMMAND_SMALL_TRANSACTION_MAX);
+  for (size_t i = 0; i < n; i++) make_command(&w->writes[start.writes_n + i], &commands[i]);
+  const struct command batch = {.type = type, .operations = commands, .operations_n = n};
+  return write_is_accepted(x, error) && job_try_propose(x, x->call->job, is_single ? commands : &batch,
+                                                        end.growth_bytes - start.growth_bytes, error);
+}
+
 enum writer_status writer_propose(struct bulk_writer *w, struct exchange *x, enum command_type type,
                                   struct error *error) {
-  struct command commands[COMMAND_BATCH_MAX];
-  struct command batch = {.type = type, .operations = commands, .operations_n = w->ready_n};
-  const bool is_single = type != COMMAND_BATCH && type != COMMAND_TRANSACTION;
-  assert(w->ready_n > 0 && w->ready_n <= w->n && (!is_single || w->ready_n == 1));
+  assert(w->ready_n > 0 && w->ready_n <= w->n);
   assert(!patcher_is_open(&w->patcher)); /* other patches would wait for the commit */
-  if (type == COMMAND_TRANSACTION) batch.operations_n = smaller_of(w->ready_n, COMMAND_SMALL_TRANSACTION_MAX);
-  for (size_t i = 0; i < batch.operations_n; i++) {
+  for (size_t i = 0; i < w->ready_n; i++) {
     const struct write *write = &w->writes[i];
-    make_command(write, &commands[i]);
     if (i > 0 && write->stamp == write[-1].stamp && slice_equal(write->collection, write[-1].collection))
       continue;
     if (write->kind == WRITE_DELETE || conformance_is_current(x, write->collection, write->stamp)) continue;
     writer_restart(w);
     return WRITER_MORE;
   }
-  if (!write_is_accepted(x, error) ||
-      !job_try_propose(x, x->call->job, is_single ? commands : &batch, w->growth_bytes, error))
-    return WRITER_REFUSED;
-  return WRITER_READY;
+  if (w->ready_n > start_of_entry(w, w->ends_n).writes_n) end_entry(w);
+  const size_t entries_n = w->ends_n > 1 && may_have_several_entries(w, x) ? w->ends_n : 1;
+  assert(entries_n == 1 || type == COMMAND_BATCH);
+  size_t proposed_n = 0;
+  while (proposed_n < entries_n && propose_entry(w, x, type, proposed_n, error)) proposed_n++;
+  keep_entries(w, proposed_n > 0 ? proposed_n : 1);
+  return proposed_n > 0 ? WRITER_READY : WRITER_REFUSED;
+}
+
+/* A deposed leader reports its lost entries before it has applied the committed ones. But the applied entries
+ * are always the first of the batch, and their results come in order. */
+bool writer_gather_result(struct bulk_writer *w, const struct job *job, struct replica_result *result) {
+  struct replica_result *all = &w->gathered;
+  struct store_result *part = &result->store;
+  if (all->store.operations == NULL) {
+    if (job->proposals_n == 0) return true;
+    *all = (struct replica_result){.waiter = result->waiter, .verdict = REPLICA_APPLIED};
+    all->store.outcome = STORE_DONE;
+    all->store.operations = memory_alloc(w->ready_n * sizeof *part->operations);
+  }
+  if (result->verdict != REPLICA_APPLIED) all->verdict = result->verdict;
+  if (all->index == 0) all->index = all->store.revision = result->index;
+  assert(all->store.operations_n + part->operations_n <= w->ready_n);
+  for (size_t i = 0; i < part->operations_n; i++)
+    all->store.operations[all->store.operations_n++] = part->operations[i];
+  part->operations_n = 0; /* their references have moved */
+  store_result_close(part);
+  if (job->proposals_n > 0) return false;
+  *result = *all;
+  *all = (struct replica_result){0};
+  return true;
 }
 
 bool write_count_lost_race(struct write *write, enum store_outcome outcome) {
@@ -214,7 +306,7 @@ void writer_restart(struct bulk_writer *w) {
     w->writes[kept_n++] = w->writes[i];
   }
   w->n = kept_n;
-  w->growth_bytes = w->ready_n = w->bytes = w->cost = 0;
+  w->growth_bytes = w->ready_n = w->bytes = w->cost = w->ends_n = 0;
 }
 
 size_t writer_memory_bytes(const struct bulk_writer *w) {
@@ -228,7 +320,9 @@ void writer_clear(struct bulk_writer *w) {
   stop_preparing(w);
   for (size_t i = 0; i < w->n; i++) writer_finish(w, &w->writes[i]);
   free(w->writes);
+  store_result_close(&w->gathered.store);
   bytes_close(&w->small_copies);
   bytes_close(&w->latched_id);
-  *w = (struct bulk_writer){.patch_kind = w->patch_kind, .is_plain = w->is_plain};
+  *w = (struct bulk_writer){
+      .patch_kind = w->patch_kind, .is_plain = w->is_plain, .spans_entries = w->spans_entries};
 }

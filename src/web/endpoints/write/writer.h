@@ -6,6 +6,12 @@
  * 2. Call writer_propose(). Operation i of the job's result belongs to writes[i].
  * 3. Call writer_finish() for each write unless write_count_lost_race() keeps it, and then writer_restart().
  *
+ * Every node applies a log entry in one turn, so an entry that changes many indexes has few writes. With
+ * `spans_entries`, a batch may have several such entries, which share one sync and one round trip. They are
+ * proposed in one step, so no other entry comes between them, and none is applied without those before it.
+ * Each is prepared in a turn of its own, so the caller ends its step when call->ends_turn is set. It passes
+ * each result to writer_gather_result().
+ *
  * No function here responds: a failure fills in *error. */
 #ifndef CORACLE_ENDPOINTS_WRITE_WRITER_H
 #define CORACLE_ENDPOINTS_WRITE_WRITER_H
@@ -15,6 +21,7 @@
 #include "endpoints/write/patch.h"
 
 enum { WRITER_BATCH_BYTES = 256 * 1024 }; /* a larger document gets a batch of its own */
+enum { WRITER_ENTRIES_MAX = 16 };         /* of a batch */
 
 enum write_kind { WRITE_FINISHED, WRITE_CREATE, WRITE_REPLACE, WRITE_PATCH, WRITE_DELETE };
 
@@ -33,20 +40,32 @@ struct write {
 /* How far the next write is. The caller takes a patch or deletion through the first two stages. */
 enum write_stage { STAGE_NEW, STAGE_MATCHING, STAGE_HAS_BASE, STAGE_PATCHED };
 
+/* The end of one of a batch's log entries. Both numbers count from the start of the batch. */
+struct entry_end {
+  size_t writes_n;
+  uint64_t growth_bytes;
+};
+
 /* An all-zero struct is an empty writer. */
 struct bulk_writer {
   enum json_patch_kind patch_kind; /* set by the caller, as is `is_plain`; see struct patch_input */
   bool is_plain;
+  bool spans_entries;          /* set by the caller */
   struct write *writes;        /* owned */
   size_t ready_n, n, capacity; /* the first ready_n are the batch; the next one is being prepared */
   enum write_stage stage;
-  size_t bytes, cost;        /* of the batch; a write costs 1, and 1 for each index that it may change */
+  size_t bytes;              /* of the batch */
+  size_t cost;               /* of its last entry; a write costs 1, and 1 for each index that it may change */
   uint64_t growth_bytes;     /* how much the batch enlarges the store */
   struct bytes small_copies; /* saves an allocation for each short document; it never moves; owned */
   struct patcher patcher;
   struct conformance conformance;
   struct latches latches;  /* the latch of writes[0], if its document is busy */
   struct bytes latched_id; /* owned */
+
+  struct entry_end ends[WRITER_ENTRIES_MAX]; /* of the entries that take no further write */
+  size_t ends_n;
+  struct replica_result gathered; /* the results that have come for those entries; owned */
 };
 
 enum writer_status {
@@ -75,8 +94,11 @@ void writer_drop_next(struct bulk_writer *);
 
 /* Proposes the batch as a COMMAND_BATCH or COMMAND_TRANSACTION, or with any other type its only write.
  * Returns WRITER_READY, WRITER_REFUSED, or WRITER_MORE if a schema has changed and the writes are prepared
- * again. */
+ * again. It may shorten the batch, and leave the other writes for the next one. */
 enum writer_status writer_propose(struct bulk_writer *, struct exchange *, enum command_type, struct error *);
+/* Returns false while further results are to come. Otherwise it turns *result into that of the whole batch.
+ * If its verdict is not REPLICA_APPLIED, it still has the operations of the entries that were applied. */
+bool writer_gather_result(struct bulk_writer *, const struct job *, struct replica_result *result);
 /* Returns true if the outcome says that the write's base has changed, and the write is to be tried again. */
 bool write_count_lost_race(struct write *, enum store_outcome);
 void writer_finish(struct bulk_writer *, struct write *);

@@ -265,6 +265,14 @@ size_t replica_pending_schemas(const struct replica *replica) {
   return n;
 }
 
+bool replica_awaits_unique_index(const struct replica *replica) {
+  for (size_t i = 0; i < replica->proposals_n; i++) {
+    const uint8_t *data = replica->proposals[i].entry->data;
+    if (data[data[0] == COMMAND_MORE_INDEXES] == COMMAND_DECLARE_UNIQUE) return true;
+  }
+  return false;
+}
+
 uint64_t replica_protocol_version(const struct replica *replica) {
   return replica->protocol;
 }
