@@ -1,8 +1,8 @@
 // Fills the servers with Debian's package index, and measures the queries of postgres_rows.mjs at the client.
 
 import assert from 'node:assert/strict';
-import { execFileSync } from 'node:child_process';
 import { setTimeout } from 'node:timers/promises';
+import { readPackageIndex } from './data/documents.mjs';
 import { rowsWith } from './postgres_rows.mjs';
 import {
   connectToPostgres, db, exitIfNone, isChosen, loadDocuments, printRow, printTitles, settings,
@@ -20,27 +20,6 @@ const SEARCH_TOLERANCE = 0.05; // of the matches, since the two servers have dif
 const CELL_WIDTH = 22;
 
 // ---- Documents
-
-/** @param {string} paragraph of a Packages file */
-function packageOf(paragraph) {
-  const fields = {};
-  for (const [, name, value] of paragraph.replaceAll('\n ', ' ').matchAll(/^([\w-]+): (.*)/gm)) {
-    fields[name.toLowerCase().replaceAll('-', '_')] = value;
-  }
-  const items = (text = '') => text.match(/[^, ][^,]*/g) ?? [];
-  const depends = items(fields.depends).map((item) => ({
-    name: /^[^ :]+/.exec(item)[0],
-    version: /\(([^)]+)/.exec(item)?.[1] ?? null,
-  }));
-  return { ...fields, size: Number(fields.size ?? 0), tag: items(fields.tag), depends };
-}
-
-function readPackageIndex() {
-  const text = execFileSync('apt-cache', ['dumpavail'], { encoding: 'utf8', maxBuffer: Infinity }).trim();
-  assert(text, "Debian's package index is empty. Run apt-get update.");
-  const all = text.split('\n\n').filter((_, i) => i % settings.every === 0).map(packageOf);
-  return [...new Map(all.map((each) => [each.package, each])).values()]; // one architecture of each
-}
 
 /** @param {any[]} packages @param {number} copies */
 function* copiesOf(packages, copies) {
@@ -260,4 +239,4 @@ async function compareSizes(index) {
 }
 
 exitIfNone(chooseRows(0));
-await (settings.growth ? compareSizes : compareWithPostgres)(readPackageIndex());
+await (settings.growth ? compareSizes : compareWithPostgres)(readPackageIndex(settings.every));

@@ -1,8 +1,8 @@
 #!/usr/bin/env python3
 """Queries from Node.js on Debian's package index, flights and WordNet, beside PostgreSQL's jsonb and typed columns.
 
-This file starts the servers. postgres.mjs fills and measures them with the package index, and postgres_shapes.mjs with
-the other data. docs/internals/benchmarks.md describes the method."""
+This file starts the servers. postgres.mjs fills and measures them with the package index, postgres_shapes.mjs with the
+other data, and postgres_scans.mjs without indexes. docs/internals/benchmarks.md describes the method."""
 
 import argparse
 import contextlib
@@ -91,17 +91,17 @@ def run_script(name: str, make_cluster: ClusterMaker, options: argparse.Namespac
 
 
 def measure(make_cluster: ClusterMaker, options: argparse.Namespace) -> None:
-    scripts = ["postgres.mjs"] if options.growth else ["postgres.mjs", "postgres_shapes.mjs"]
+    scripts = ["postgres.mjs"] if options.growth else ["postgres.mjs", "postgres_shapes.mjs", "postgres_scans.mjs"]
     statuses = {run_script(name, make_cluster, options) for name in scripts} - {NO_ROWS_STATUS}
     if not statuses:
-        raise Failure("--only matches no row. postgres_rows.mjs and postgres_shapes_rows.mjs have their names.")
+        raise Failure("--only matches no row. The files postgres*_rows.mjs have their names.")
     if statuses != {0}:
         raise Failure("see the messages above")
 
 
 if __name__ == "__main__":
     parser = parser_of(__doc__, rounds=7, seconds=0.1)
-    parser.add_argument("--only", default="", help="a regular expression for rows, such as ^flights: or a row's name")
+    parser.add_argument("--only", default="", help="a regular expression for rows, such as ^scans: or a row's name")
     parser.add_argument("--every", type=int, default=1, metavar="N", help="take only every Nth document")
     size = parser.add_mutually_exclusive_group()
     size.add_argument("--copies", type=int, default=4, help="of the package index (4)")

@@ -2,13 +2,12 @@
 // indexes, with those that `explain` advises, and with those that PostgreSQL has.
 // docs/internals/benchmarks.md has the method.
 
-import assert from 'node:assert/strict';
-import { readFileSync, readdirSync } from 'node:fs';
 import { setTimeout } from 'node:timers/promises';
 import { isDeepStrictEqual } from 'node:util';
 import {
-  connectToPostgres, db, exitIfNone, isChosen, loadDocuments, printRow, printTitles, settings,
-} from './postgres_servers.mjs';
+  askCoracle, askPostgres, backend, eachOf, geometricMean, isWrite, loadPostgres, processorMs, sql, waitUntilIdle,
+} from './postgres_calls.mjs';
+import { db, exitIfNone, isChosen, printRow, printTitles, settings } from './postgres_servers.mjs';
 import { DATA_SETS } from './postgres_shapes_rows.mjs';
 import { PAGE_LIMIT, Table } from './postgres_tables.mjs';
 
@@ -34,50 +33,12 @@ const CELL_WIDTH = 8;
 const chosenSets = Object.entries(DATA_SETS).filter(([name, set]) => rowsOf(name, set, []).length > 0);
 exitIfNone(chosenSets);
 
-// One process does all of PostgreSQL's work, so its time is the server's. The driver drops the number 0.
-const session = { max_parallel_workers_per_gather: '0', max_parallel_maintenance_workers: '0', TimeZone: 'UTC' };
-const sql = connectToPostgres({ max: 1, max_lifetime: null, connection: session });
-const [{ backend }] = await sql`SELECT pg_backend_pid() AS backend`;
-for (const [name, value] of Object.entries(session)) {
-  const [{ actual }] = await sql`SELECT current_setting(${name}) AS actual`;
-  if (actual !== value) throw new Error(`PostgreSQL has ${name} = ${actual} instead of ${value}.`);
-}
 let differences = 0;
 
 /** @param {string} setName @param {DataSet} set @param {object[]} documents @returns {Row[]} */
 function rowsOf(setName, set, documents) {
   const queries = Object.entries(set.queries(documents)).filter(([name]) => isChosen(setName, name));
   return queries.map(([name, query]) => ({ name, query, ms: {}, advice: [] }));
-}
-
-/** @param {Row} row */
-const isWrite = ({ query: [call] }) => call === 'patchAll' || call === 'deleteAll';
-
-// ---- The servers
-
-/** @param {number} pid */
-function processorMs(pid) {
-  const folder = `/proc/${pid}/task`;
-  const threads = readdirSync(folder).map((id) => readFileSync(`${folder}/${id}/schedstat`, 'utf8'));
-  return threads.reduce((sum, figures) => sum + parseInt(figures, 10) / 1e6, 0);
-}
-
-/** Waits until the node has built its indexes, and has ended other work that would count for the next call. */
-async function waitUntilIdle() {
-  await db.request('GET', '/readyz?indexes=true');
-  for (const deadline = Date.now() + 120_000; ; ) {
-    const before = processorMs(settings.pid);
-    await setTimeout(60);
-    if (processorMs(settings.pid) - before < 2) return;
-    assert(Date.now() < deadline, 'The node does not become idle.');
-  }
-}
-
-/** @param {Table[]} tables @param {object[]} documents */
-async function loadPostgres(tables, documents) {
-  await loadDocuments(sql, 'loaded', documents);
-  for (const statement of tables.flatMap((table) => table.definition())) await sql.unsafe(statement);
-  await sql`DROP TABLE loaded`;
 }
 
 /** @param {Collection<any>} collection @param {DataSet} set */
@@ -87,68 +48,6 @@ async function declareSameIndexes(collection, { columns, indexes, caseless, subs
   if (substrings) await collection.index('*');
   if (columns.id === 'int') await collection.index('id'); // PostgreSQL has its primary key
   await waitUntilIdle();
-}
-
-// ---- Asking. Both servers' answers get the same form.
-
-/** The servers give averages with different numbers of digits, and times in different types. @param {any} figure */
-function comparable(figure = null) {
-  if (figure instanceof Date) return figure.toISOString();
-  return figure === null || Number.isNaN(Number(figure)) ? figure : Number(Number(figure).toPrecision(12));
-}
-
-/** The servers rank differently, so of a ranked page only the length counts.
- *  @param {any[]} documents @param {Record<string, any>} options */
-const idsOf = (documents, { match, sort }) =>
-  match && !sort ? documents.length : Array.from(documents, ({ id }) => id);
-
-/** @param {Record<string, any>} filter with one `in` @returns {Record<string, string>[]} a filter for each value */
-function eachOf(filter) {
-  const [[name, { in: values }]] = Object.entries(filter);
-  return values.map((/** @type {string} */ value) => ({ [name]: value }));
-}
-
-/** @param {Collection<any>} collection @param {Row} row */
-async function askCoracle(collection, { query: [call, filter, options = {}], position }) {
-  const short = { ...options, limit: PAGE_LIMIT };
-  switch (call) {
-    case 'list':
-    case 'all':
-      return idsOf(await collection.list(filter, call === 'all' ? options : short).toArray(), options);
-    case 'page': {
-      const { documents, total } = await collection.page(filter, short);
-      return [idsOf(documents, options), total];
-    }
-    case 'next':
-      return idsOf((await collection.paginate(filter, { ...short, cursor: position?.cursor })).documents, options);
-    case 'each': {
-      const first = { ...options, limit: 1 };
-      const pages = await db.read((view) => eachOf(filter).map((each) => view.page(collection, each, first)));
-      return idsOf(pages.flatMap(({ documents }) => documents), options);
-    }
-    case 'groups':
-      return (await collection.groups(filter, options)).map(({ group, count, sum, avg, max }) => {
-        const [[value = null], [figure]] = [Object.values(group), Object.values(sum ?? avg ?? max ?? {})];
-        return [value, count, comparable(figure)];
-      });
-    default:
-      return collection[call](filter, options);
-  }
-}
-
-/** @param {Table} table @param {Row} row @param {string} statement */
-async function askPostgres(table, row, statement) {
-  const [call, , options = {}] = row.query;
-  // Statements keep their plans, except for a feed, whose values an application would change.
-  const found = await sql.unsafe(statement, [], { prepare: !statement.includes('= ANY('), simple: false });
-  if (isWrite(row)) {
-    await sql.unsafe(`VACUUM (INDEX_CLEANUP ON) ${table.name}`); // a node does this work at once
-    return found.count;
-  }
-  const total = Number(found[0]?.total ?? 0);
-  if (call === 'count') return total;
-  if (call === 'groups') return Array.from(found, (each) => [each.value, Number(each.total), comparable(each.figure)]);
-  return call === 'page' ? [idsOf(found, options), total] : idsOf(found, options);
 }
 
 /** @param {Collection<any>} collection @param {Query} query */
@@ -245,7 +144,7 @@ function printResult(row) {
 function printMean(all, ours, theirs) {
   const rows = all.filter(({ ms }) => ours in ms);
   if (rows.length === 0) return;
-  const mean = Math.exp(rows.reduce((sum, { ms }) => sum + Math.log(ms[ours] / ms[theirs]), 0) / rows.length);
+  const mean = geometricMean(rows.map(({ ms }) => ms[ours] / ms[theirs]));
   const slower = rows.filter((row) => isMuchSlower(row, ours, theirs)).length;
   const faster = rows.filter((row) => isMuchSlower(row, theirs, ours)).length;
   console.log(

@@ -14,14 +14,16 @@ import { readFlights, readMeanings } from './data/documents.mjs';
  *  @typedef {[call: Call, filter: Record<string, any>, options?: Record<string, any>,
  *             condition?: (field: (name: string) => string) => string]} Query */
 
-/** @typedef {object} DataSet
+/** @typedef {object} Layout
  *  @property {() => any[] | Promise<any[]>} read
  *  @property {Record<string, string>} columns the type in SQL of each field
  *  @property {string[]} indexes that both servers get
  *  @property {string} [caseless] a field with an index that ignores case
  *  @property {string} [search] a field with a ranked search
  *  @property {string} [substrings] a field with an index for parts of strings
- *  @property {(documents: any[]) => Record<string, Query>} queries */
+ *  @property {boolean} [keepsDocument] the columns lack some fields, so a further one has the whole document */
+
+/** @typedef {Layout & {queries: (documents: any[]) => Record<string, Query>}} DataSet */
 
 /** Returns up to `count` different values of a field, evenly spread over their order.
  *  @param {any[]} documents @param {string} field @param {number} count */

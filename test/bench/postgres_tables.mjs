@@ -1,6 +1,7 @@
-// Translates the data sets and queries of postgres_shapes_rows.mjs into SQL. It knows only the forms that they use.
+// Translates the data sets and queries of postgres_shapes_rows.mjs and postgres_scans_rows.mjs into SQL. It knows
+// only the forms that they use.
 
-/** @import { DataSet, Query } from './postgres_shapes_rows.mjs' */
+/** @import { Layout, Query } from './postgres_shapes_rows.mjs' */
 
 export const PAGE_LIMIT = 20;
 /** @type {Record<string, string>} */
@@ -23,7 +24,7 @@ export class Table {
   #set;
   #isJson;
 
-  /** @param {'jsonb' | 'columns'} name @param {DataSet} set */
+  /** @param {'jsonb' | 'columns'} name @param {Layout} set */
   constructor(name, set) {
     this.name = name;
     this.#set = set;
@@ -52,21 +53,27 @@ export class Table {
 
   // ---- Loading
 
-  /** Returns the statements that fill and index the table from the table `loaded`, whose documents are in `doc`. */
-  definition() {
-    const { columns, search } = this.#set;
+  /** Returns the query that makes this table's rows from the table `loaded`, whose documents are in `doc`. */
+  selectLoaded() {
+    const { columns, search, keepsDocument } = this.#set;
     const source = new Table('jsonb', this.#set);
     const typed = Object.entries(columns).filter(([name]) => name !== 'id').map(([name, type]) => {
       const value = source.#field(name);
       return `${type === 'text[]' ? `ARRAY(SELECT jsonb_array_elements_text(${value}))` : value}::${type} AS "${name}"`;
     });
     const values = [`id::${columns.id}`, ...(this.#isJson ? ['doc'] : typed)];
+    if (keepsDocument && !this.#isJson) values.push('doc');
     if (search) {
       // PostgreSQL's parser would keep "a/b" as one word.
       values.push(`to_tsvector('simple', regexp_replace(${source.#field(search)}, '\\W|_', ' ', 'g')) AS lexemes`);
     }
+    return `SELECT ${values} FROM loaded`;
+  }
+
+  /** Returns the statements that fill and index the table. */
+  definition() {
     return [
-      `CREATE TABLE ${this.name} WITH (autovacuum_enabled = false) AS SELECT ${values} FROM loaded`,
+      `CREATE TABLE ${this.name} WITH (autovacuum_enabled = false) AS ${this.selectLoaded()}`,
       `ALTER TABLE ${this.name} ADD PRIMARY KEY (id)`,
       ...this.#indexes().map((index) => `CREATE INDEX ON ${this.name} ${index}`),
       `VACUUM ANALYZE ${this.name}`,
@@ -152,23 +159,29 @@ export class Table {
     }
   }
 
-  /** Selects each group's `value`, its `total`, and its sum, average or maximum as `figure`.
+  /** Selects each group's values, its `total`, and its sum, average or maximum as `figure`.
    *  @param {Record<string, any>} options @param {string} where */
   #groups(options, where) {
     const aggregate = ['sum', 'avg', 'max'].find((name) => options[name]);
     const figure = aggregate ? `${aggregate}(${this.#field(options[aggregate])})` : 'NULL';
     const figures = `count(*) AS total, ${figure} AS figure`;
-    if (!options.by) return `SELECT NULL AS value, ${figures} FROM ${this.name} ${where}`;
-    const [name, dayLength] = options.by.split(':');
-    let [key, from] = [this.#field(name), String(this.name)];
-    if (this.#isArray(name)) {
-      from += ` LEFT JOIN ${this.#isJson ? 'jsonb_array_elements_text' : 'unnest'}(${key}) AS element ON true`;
-      key = 'element';
-    } else if (dayLength) {
-      key = this.#isJson ? `left(${key}, ${dayLength})` : `${key}::date`;
+    if (!options.by) return `SELECT ${figures} FROM ${this.name} ${where}`;
+    let from = String(this.name);
+    const [keys, values] = /** @type {string[][]} */ ([[], []]);
+    for (const part of options.by.split(',')) {
+      const [name, dayLength] = part.split(':');
+      let key = this.#field(name);
+      if (this.#isArray(name)) {
+        from += ` LEFT JOIN ${this.#isJson ? 'jsonb_array_elements_text' : 'unnest'}(${key}) AS element ON true`;
+        key = 'element';
+      } else if (dayLength) {
+        key = this.#isJson ? `left(${key}, ${dayLength})` : `${key}::date`;
+      }
+      keys.push(key);
+      values.push(`${key}${dayLength ? '::text' : ''} AS value${keys.length}`);
     }
-    return `SELECT ${key}${dayLength ? '::text' : ''} AS value, ${figures} FROM ${from} ${where} GROUP BY ${key}
-            ORDER BY ${options.sort === '-count' ? 'total DESC,' : ''} ${key} LIMIT ${options.limit ?? 'ALL'}`;
+    return `SELECT ${values}, ${figures} FROM ${from} ${where} GROUP BY ${keys}
+            ORDER BY ${options.sort === '-count' ? 'total DESC,' : ''} ${keys} LIMIT ${options.limit ?? 'ALL'}`;
   }
 
   /** @param {Record<string, any>} options */
@@ -182,7 +195,8 @@ export class Table {
 
   /** @param {Query} query @param {string} where @param {any} last */
   #documents([call, filter, options = {}], where, last) {
-    const all = this.#isJson ? 'id, doc' : Object.keys(this.#set.columns).map((name) => this.#field(name));
+    const hasDocument = this.#isJson || this.#set.keepsDocument;
+    const all = hasDocument ? 'id, doc' : Object.keys(this.#set.columns).map((name) => this.#field(name));
     const [columns, order] = [options.fields ?? all, this.#order(options)];
     if (call === 'each') {
       const [[name, { in: values }]] = Object.entries(filter);

@@ -118,13 +118,14 @@ def measure_time(row: Row, clusters: list[Nodes], first: int, options: argparse.
     rounds = options.rounds if row.requests else min(options.rounds, BULK_ROUNDS_MAX)
     samples: dict[Nodes, list[Sample]] = {nodes: [] for nodes in clusters}
     for turn in range(1 + rounds):
+        prepared = at_both(clusters, row.between) if row.between else [None]
         before = {nodes: nodes.processor_s() for nodes in clusters}
         numbers = range(first + turn * count, first + (turn + 1) * count)
         outcomes = at_both(clusters[::-1] if turn % 2 else clusters, lambda nodes: row.work(nodes, numbers))
         for nodes in clusters:
             us = {pid: (s - before[nodes].get(pid, 0)) * 1e6 / count for pid, s in nodes.processor_s().items()}
             samples[nodes].append({"all nodes": sum(us.values()), "leader": us[nodes.leader.pid]})
-        if outcomes[0] != outcomes[-1]:
+        if outcomes[0] != outcomes[-1] or prepared[0] != prepared[-1]:
             raise Failure("the two programs give different responses")
     return [each[1:] for each in samples.values()]
 

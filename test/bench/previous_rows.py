@@ -23,6 +23,8 @@ from orders import FIRST_CREATED, ORDERS, USERS
 OPTIONS = ["--heartbeat-ms", "500", "--election-timeout-ms", "60000", "--follower-writes", "forward"]
 INDEXES = ["user,created", "status", "created", "tags", "total", orders.WORDS]
 POSTS, TEXTS = "/v1/collections/posts", "/v1/collections/texts"
+READINGS = "/v1/collections/readings"
+SENSORS = 50  # fields of a reading
 LIKES = 800  # of a post
 VOCABULARY = 5000  # words
 STEADY_S = 0.7  # a node looks for memory to give back with each heartbeat
@@ -114,6 +116,12 @@ def text(seed: int) -> str:
 
 def write_texts(path: Path, texts: int) -> None:
     path.write_text("".join(json.dumps({"id": n, "text": text(n)}) + "\n" for n in range(texts)))
+
+
+def write_readings(path: Path, readings: int) -> None:
+    dice = random.Random(1)
+    lines = ({"id": n} | {f"s{k}": dice.randrange(1000) for k in range(SENSORS)} for n in range(readings))
+    path.write_text("".join(json.dumps(line) + "\n" for line in lines))
 
 
 def orders_with(*indexes: str) -> Data:
@@ -243,6 +251,22 @@ def large_transaction(n: int, _: int) -> Request:
     return transaction(*({"method": "put", "path": f"orders/l{k}", "body": body} for k, body in bodies.items()))
 
 
+def scan_fields(nodes: Nodes) -> object:
+    """Makes each node read five fields of all orders, twice. Each filter matches some, whatever was written."""
+    filters = ["total:gte=500", f"created:gt={FIRST_CREATED}", "user:gte=u5", "note:lt=P"]
+    targets = [f"{ORDERS}?{each}&group=status&sum=total" for each in filters]
+    return [ask(node, "GET", target) for node in nodes.cluster.nodes for target in 2 * targets]
+
+
+def scan_sensor(n: int, _: int) -> Request:
+    return Request("GET", f"{READINGS}?s{n % SENSORS}:gte=500&sort=s{n % SENSORS}&limit={orders.PAGE}")
+
+
+def insert(n: int, order: int) -> Request:
+    """Adds an order whose id lies among those of the others."""
+    return put(n, order)._replace(target=f"{ORDERS}/o{order:07}-{n}")
+
+
 def export(nodes: Nodes, _: range) -> object:
     answer = nodes.leader.get(ORDERS, headers={"Accept": NDJSON})
     if answer.status != 200 or answer.body.count(b"\n") != nodes.documents:
@@ -289,11 +313,13 @@ class Row(NamedTuple):
     work: Work | None = None  # None: the row measures memory
     requests: int = 0  # of a round, which should take about 20 ms; 0: a round handles each document once
     prepare: Callable[[Nodes], None] = lambda _: None  # runs once, before the rounds
+    between: Callable[[Nodes], object] | None = None  # runs before each round, unmeasured; as Work, it is compared
 
 
 PLAIN, INDEXED, THINNED = orders_with(), orders_with(*INDEXES), orders_with(*INDEXES, "id?unique=true")
 UNIQUE, QUEUE = orders_with("created?unique=true"), orders_with("status,created")
 LIKED, SEARCHED = Data(load_posts), Data(load_texts, since=(0, 4))
+SCANNED, WIDE = orders_with(), Data(lambda nodes: nodes.load("readings", write_readings, nodes.documents))
 
 ROWS = [
     Row("memory of documents", PLAIN),
@@ -313,6 +339,10 @@ ROWS = [
     Row("patch", PLAIN, send(count_view), 500),
     Row("transaction of two writes", PLAIN, send(sale), 300),
     Row("import and drop", PLAIN, import_and_drop),
+    Row("write between scans", SCANNED, send(put), 500, between=scan_fields),
+    Row("patch between scans", SCANNED, send(count_view), 500, between=scan_fields),
+    Row("insert between scans", SCANNED, send(insert), 500, between=scan_fields),
+    Row("scan of 50 fields in turn", WIDE, send(scan_sensor, at_once=1), SENSORS),
     Row("memory with indexes", INDEXED),
     Row("page of a compound index", INDEXED, page(lambda n: f"user:eq=u{n % USERS}&sort=-created"), 500),
     Row("page of two indexes", INDEXED, page(lambda n: f"status:eq={orders.STATUSES[n % 7]}&sort=-created"), 300),
