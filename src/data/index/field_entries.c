@@ -361,8 +361,8 @@ static struct slice take_different_key(struct difference *d, struct field_key *k
 
 /* Returns the units that finding the keys has taken. */
 static size_t close_difference(struct difference *d) {
-  bytes_close(&d->old.elements);
-  bytes_close(&d->now.elements);
+  if (d->old.elements.data != NULL) bytes_close(&d->old.elements);
+  if (d->now.elements.data != NULL) bytes_close(&d->now.elements);
   return d->old.units + d->now.units;
 }
 
@@ -412,6 +412,16 @@ static void count_array(struct field_entries *entries, const struct key_set *key
   entries->long_entries += keys->n;
 }
 
+/* Returns true if there is no document, or if its fields are known to hold no array or object. */
+static bool has_only_scalars(const struct field_values *values, struct field_span fields) {
+  if (!values->exists) return true;
+  if (!are_field_values_known(values, fields)) return false;
+  for (size_t i = fields.first; i < fields.first + fields.n; i++)
+    if (values->found[i].at != NULL && (*values->found[i].at == '[' || *values->found[i].at == '{'))
+      return false;
+  return true;
+}
+
 size_t field_entries_update(struct field_entries *entries, struct field_span fields,
                             const struct field_values *before, const struct field_values *after,
                             struct field_batch *batch, bool defers) {
@@ -419,6 +429,8 @@ size_t field_entries_update(struct field_entries *entries, struct field_span fie
   size_t changes = 0, units = 0;
   assert(old == NULL || record == NULL || old->number == record->number);
   if (old != record && field_values_are_same(before, after, fields)) return 0;
+  if (has_only_scalars(before, fields) && has_only_scalars(after, fields))
+    fields.trees &= 1 << TREE_VALUES | TREES_CASELESS;
   for (enum index_tree t = 0; t < INDEX_TREES; t++) {
     if ((fields.trees >> t & 1) == 0) continue;
     struct field_tree *tree = &entries->trees[t];

@@ -4,10 +4,23 @@
 
 enum { PART_END = 0, ESCAPE = 1 }; /* inside a part, such a byte b is written as ESCAPE, b + 1 */
 
+/* Returns true if any of the eight bytes is at most ESCAPE. */
+static bool needs_escape(uint64_t word) {
+  const uint64_t ones = UINT64_MAX / UINT8_MAX;
+  return ((word - ones * (ESCAPE + 1)) & ~word & ones << 7) != 0;
+}
+
 void field_key_append(struct field_key *key, const struct value_key *part) {
   if (!key->is_exact) return;
   uint8_t *to = key->bytes + key->n;
-  for (size_t i = 0; i < part->n; i++) {
+  const size_t n = part->n;
+  size_t i = 0;
+  for (uint64_t word; i + sizeof word <= n; i += sizeof word, to += sizeof word) {
+    memcpy(&word, part->bytes + i, sizeof word);
+    if (needs_escape(word)) break;
+    memcpy(to, &word, sizeof word);
+  }
+  for (; i < n; i++) {
     const uint8_t byte = part->bytes[i];
     if (byte <= ESCAPE) *to++ = ESCAPE;
     *to++ = byte <= ESCAPE ? (uint8_t)(byte + 1) : byte;

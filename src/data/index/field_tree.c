@@ -91,37 +91,41 @@ static struct inner *as_inner(struct field_node *node) {
 
 /* ---- Comparing ---- */
 
-static uint64_t read_big_endian_u64(const uint8_t *b) {
+static inline uint64_t read_big_endian_u64(const void *bytes) {
+  const uint8_t *b = bytes;
   return (uint64_t)b[0] << 56 | (uint64_t)b[1] << 48 | (uint64_t)b[2] << 40 | (uint64_t)b[3] << 32 |
          (uint64_t)b[4] << 24 | (uint64_t)b[5] << 16 | (uint64_t)b[6] << 8 | b[7];
 }
 
 static struct probe probe_of(const struct field_tree *tree, struct slice key, struct slice id, bool is_past) {
   uint8_t bytes[sizeof(struct head)];
-  const size_t key_n = key.n < sizeof bytes ? key.n : sizeof bytes;
-  const size_t id_n = id.n < sizeof bytes - key_n ? id.n : sizeof bytes - key_n;
   memset(bytes, is_past ? UINT8_MAX : 0, sizeof bytes);
-  if (key_n > 0) memcpy(bytes, key.at, key_n);
-  if (id_n > 0) memcpy(bytes + key_n, id.at, id_n);
+  const uint8_t *head = key.n < sizeof bytes ? bytes : (const uint8_t *)key.at;
+  if (head == bytes && key.n > 0) memcpy(bytes, key.at, key.n);
+  if (head == bytes && id.n > 0) memcpy(bytes + key.n, id.at, smaller_of(id.n, sizeof bytes - key.n));
   struct probe probe = {.key = key,
                         .id = id,
                         .is_past = is_past,
                         .numbers = tree->numbers,
-                        .head = {read_big_endian_u64(bytes), read_big_endian_u64(bytes + sizeof(uint64_t))}};
+                        .head = {read_big_endian_u64(head), read_big_endian_u64(head + sizeof(uint64_t))}};
   memset(probe.guesses, UINT8_MAX, sizeof probe.guesses);
   return probe;
 }
 
 /* Keys are short and mostly differ early, so a loop is faster than memcmp(). */
-static size_t common_prefix_bytes(struct slice a, struct slice b) {
+static inline size_t common_prefix_bytes(struct slice a, struct slice b) {
   const size_t n = a.n < b.n ? a.n : b.n;
   size_t i = 0;
+  for (; i + sizeof(uint64_t) <= n; i += sizeof(uint64_t)) {
+    const uint64_t bits = read_big_endian_u64(a.at + i) ^ read_big_endian_u64(b.at + i);
+    if (bits != 0) return i + (size_t)__builtin_clzll(bits) / 8;
+  }
   while (i < n && a.at[i] == b.at[i]) i++;
   return i;
 }
 
 /* Compares an entry's key with a probe's key. The caller may strip a common prefix from both. */
-static int compare_key(struct slice key, struct slice wanted, bool is_past) {
+static inline int compare_key(struct slice key, struct slice wanted, bool is_past) {
   const size_t n = common_prefix_bytes(key, wanted);
   if (n == wanted.n) return is_past ? -1 : n < key.n;
   return n == key.n ? -1 : (uint8_t)key.at[n] - (uint8_t)wanted.at[n];
