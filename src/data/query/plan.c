@@ -433,8 +433,7 @@ static bool is_worth_skipping(const struct plan *plan, const struct index_use *u
   return narrows || orders;
 }
 
-/* Skipping takes many searches. So it is tried only for a costly plan, and for a part of its cost. */
-static void add_skipping_tasks(struct plan *plan, double cost, size_t *budget) {
+void plan_add_skipping(struct plan *plan, double cost, size_t *budget) {
   enum { PART_OF_COST = 4, SEARCHES_PER_VALUE = 6, VALUES_MIN = 2, VALUES_MAX = 4096 };
   const size_t first = plan->tasks_n;
   const double values = cost / (PART_OF_COST * SEARCHES_PER_VALUE * COST_RANGE);
@@ -564,7 +563,7 @@ bool plan_step(struct plan *plan, size_t *budget) {
   ARRAY_GROW(plan->sources, plan->sources_capacity, plan->sources_n + 1); /* for the intersection */
   struct plan_choice choice = choose_sources(plan, plan->goal.counts, budget);
   const struct forecast f = forecast_list(plan, &choice, choice.cost, budget);
-  if (!plan->has_skipping_tasks) add_skipping_tasks(plan, f.parts.n > 0 ? f.cost : choice.cost, budget);
+  if (!plan->has_skipping_tasks) plan_add_skipping(plan, f.parts.n > 0 ? f.cost : choice.cost, budget);
   if (plan->done_n < plan->tasks_n) return plan_step(plan, budget);
   plan_intersection(plan, &choice, f, budget);
   plan->choice = choice;

@@ -105,6 +105,10 @@ void plan_open(struct plan *, const struct store_view *, const struct store *, s
  */
 bool plan_find_sources(struct plan *, size_t *budget);
 bool plan_step(struct plan *, size_t *budget);
+/* Has plan_find_sources() look for sources that skip over a field too. That takes many searches, so it spends
+ * only a part of `cost`, which is that of the best plan without them. Call it once, before anything points to
+ * a source. */
+void plan_add_skipping(struct plan *, double cost, size_t *budget);
 /* Makes a source of the complete plan->intersection, and returns a new choice. */
 struct plan_choice plan_use_intersection(struct plan *, bool has_total, size_t *budget);
 /* Returns false if the collection has no word index that can serve the query. */

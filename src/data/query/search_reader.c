@@ -79,25 +79,31 @@ static const struct source *choose_walk(const struct search_reader *r, const str
   return best;
 }
 
-/* Makes the choices that are possible after ranking_count_words(). */
-static void begin_choice(struct search_reader *r, const struct plan *plan, const struct selection *s,
-                         const struct index_version *version, size_t *budget) {
+static void note_needs(struct search_reader *r, const struct plan *plan, const struct selection *s,
+                       const struct index_version *version) {
   struct query filters = s->query;
   filters.has_match = false;
   r->conditions = query_all_conditions(&filters);
   r->reads_matches = !plan->goal.only_counts && (s->query.keys_n > 0 || plan->goal.is_unordered);
+  r->waits_to_narrow = !r->reads_matches && !plan->goal.counts;
   r->is_unscored = plan->goal.only_counts || (r->reads_matches && !s->with_score);
   if (s->match->in_phrases != 0) {
     uint64_t words = 0;
     for (size_t field = 0; field < version->declaration->paths.n; field++) words += version->words[field];
     r->text_cost = COST_CANDIDATE + COST_WORD * (double)words / (double)(version->documents + 1);
   }
-  choose_located(r, plan);
-  r->narrows_first = r->narrowing_cost <= (double)ranking_counts(r->ranking).unread * COST_POSTING;
-  budget_spend(budget, TREE_SEARCH_UNITS * plan->sources_n);
 }
 
-/* Makes the others after ranking_find_candidates(). */
+/* Returns the cost with the sources so far, once the words are counted. */
+static double estimate_cost(const struct search_reader *r, const struct plan *plan, size_t *budget) {
+  const double candidates = (double)ranking_estimate_candidates(r->ranking);
+  if (candidates == 0 || r->waits_to_narrow) return candidates * COST_SCORE;
+  const struct search_estimates e = {r, candidates / plan->documents};
+  const double reading = e.share * source_documents(plan_smallest_source(plan)) * COST_CANDIDATE;
+  return r->reads_matches ? reading : choose_intersection(plan, reading, cost_of_candidates, &e, budget).cost;
+}
+
+/* Completes the choice after ranking_find_candidates(). */
 static struct plan_choice finish_choice(struct search_reader *r, const struct plan *plan,
                                         const struct selection *s, size_t *budget) {
   const struct ranking_counts counts = ranking_counts(r->ranking);
@@ -113,7 +119,6 @@ static struct plan_choice finish_choice(struct search_reader *r, const struct pl
   const bool is_counted = !has_phrases && (r->conditions == 0 || (r->narrows_first && r->is_decided));
   r->source.candidates = counts.candidates;
   r->source.sure = is_counted ? counts.candidates : 0;
-  r->waits_to_narrow = !r->reads_matches && !goal->counts;
 
   /* The cost of reading all matches, and of only counting them. */
   const double unnarrowed = candidates * each, narrowed = r->narrowing_cost + matches * each;
@@ -209,12 +214,16 @@ bool search_reader_plan(struct search_reader *r, const struct selection *s, stru
     return true;
   }
   if (r->stage == SEARCH_COUNTS_WORDS) {
-    if (!ranking_count_words(r->ranking, budget)) return false;
-    r->stage = SEARCH_FINDS_SOURCES;
+    if (!ranking_count_words(r->ranking, budget) || !plan_find_sources(plan, budget)) return false;
+    note_needs(r, plan, s, version);
+    plan_add_skipping(plan, estimate_cost(r, plan, budget), budget);
+    r->stage = SEARCH_SKIPS;
   }
-  if (r->stage == SEARCH_FINDS_SOURCES) {
+  if (r->stage == SEARCH_SKIPS) {
     if (!plan_find_sources(plan, budget)) return false;
-    begin_choice(r, plan, s, version, budget);
+    choose_located(r, plan);
+    r->narrows_first = r->narrowing_cost <= (double)ranking_counts(r->ranking).unread * COST_POSTING;
+    budget_spend(budget, TREE_SEARCH_UNITS * plan->sources_n);
     r->stage = SEARCH_FINDS_CANDIDATES;
   }
   if ((r->narrows_first && !narrow(r, plan, budget)) || !ranking_find_candidates(r->ranking, budget))

@@ -26,7 +26,7 @@ struct search_reader {
   const char *error;       /* if not NULL, why the reader has ended without results; static */
   const struct store_record *checked; /* NULL, or the document that search_reader_check() is testing */
 
-  enum { SEARCH_OPENS, SEARCH_COUNTS_WORDS, SEARCH_FINDS_SOURCES, SEARCH_FINDS_CANDIDATES } stage;
+  enum { SEARCH_OPENS, SEARCH_COUNTS_WORDS, SEARCH_SKIPS, SEARCH_FINDS_CANDIDATES } stage;
   struct plan_choice choice;       /* once search_reader_plan() has returned true */
   struct source source;            /* of type SOURCE_SEARCH */
   const struct source *located;    /* NULL, or the source whose documents are worth locating */

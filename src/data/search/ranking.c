@@ -268,6 +268,16 @@ struct ranking_counts ranking_counts(const struct ranking *r) {
   return (struct ranking_counts){r->candidates.unread_n, r->candidates.n, r->phrases.texts_n};
 }
 
+uint64_t ranking_estimate_candidates(const struct ranking *r) {
+  uint64_t least = UINT64_MAX, most = 0;
+  for (size_t word = 0; word < r->query->words_n; word++) {
+    const uint64_t n = r->candidates.documents_with[word];
+    if (!match_query_only_scores(r->query, word)) least = smaller_of(least, n);
+    if (n > most) most = n;
+  }
+  return r->query->mode == MATCH_ANY ? most : smaller_of(least, most);
+}
+
 void ranking_allow_only(struct ranking *r, const struct document_set *allowed) {
   r->candidates.allowed = allowed;
 }

@@ -52,6 +52,10 @@ struct ranking_counts {
 };
 struct ranking_counts ranking_counts(const struct ranking *);
 
+/* After the first pass: the documents of the rarest word that is needed, or with MATCH_ANY of the commonest.
+ */
+uint64_t ranking_estimate_candidates(const struct ranking *);
+
 /* From now on, leaves out all other documents. The set is complete, and must outlive the ranking. */
 struct document_set;
 void ranking_allow_only(struct ranking *, const struct document_set *);

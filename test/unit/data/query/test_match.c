@@ -261,3 +261,30 @@ TEST_WITH(refusals_name_their_cause, set_up, tear_down) {
   }
   assert_list(ITEMS, "abcde", "5");
 }
+
+TEST_WITH(a_search_skips_over_the_first_field_of_an_index, set_up, tear_down) {
+  static const char *const lists[] = {"price:lt=5", "price:lt=5&count=false", "sort=price",
+                                      "price:gt=990&sort=-price", "price:lt=5&group=shop"};
+  enum { LISTS = sizeof lists / sizeof *lists };
+  struct bytes text = {0};
+  for (int i = 0; i < 3000; i++)
+    bytes_printf(&text, "{\"id\":%d,\"title\":\"mast\",\"shop\":%d,\"price\":%d}\n", i + 1, i % 3,
+                 i * 7919 % 997);
+  c.budget = 1000;
+  ask(&c, "POST", ITEMS, "Content-Type: application/x-ndjson\r\n", bytes_text(&text));
+  char *expected[LISTS];
+  for (size_t i = 0; i < 2 * LISTS; i++) {
+    if (i == LISTS) ask(&c, "PUT", ITEMS "/indexes/shop,price", NULL, NULL);
+    text.n = 0;
+    bytes_printf(&text, ITEMS "?match=mast&limit=5&%s", lists[i % LISTS]);
+    ask(&c, "GET", bytes_text(&text), NULL, NULL);
+    if (i < LISTS) {
+      expected[i] = strdup(c.body);
+      continue;
+    }
+    assert_string_equal(c.body, expected[i - LISTS]);
+    assert_in_range(strtoul(header(&c, "Server-Timing") + strlen("examined;desc="), NULL, 10), 1, 40);
+    free(expected[i - LISTS]);
+  }
+  bytes_close(&text);
+}
