@@ -74,10 +74,22 @@ static bool count_word(struct candidates *c, const struct segment *segment, stru
     if (decides) own->unread_words |= UINT64_C(1) << c->word;
   } else {
     c->documents_with[c->word] += bitmap_count(&c->marked);
-    if (decides) apply_word(c, &own->documents);
+    if (decides && (own->joined_words >> c->word & 1) == 0) apply_word(c, &own->documents);
   }
   end_word(c, budget);
   return true;
+}
+
+static uint64_t find_joined_words(struct candidates *c, const struct segment *segment, size_t *budget) {
+  const struct match_query *q = c->terms->query;
+  uint64_t words = 0;
+  for (size_t i = 0; i < q->joined_n; i++) {
+    /* The compound that was typed is such a term too, so this may name words in vain. */
+    if (word_cursor_list(&c->cursor, c->terms, match_query_scored_n(q) + i, segment, budget) != NULL)
+      words |= q->joined[i];
+    word_cursor_rewind(&c->cursor);
+  }
+  return words & ~q->optional;
 }
 
 bool candidates_count_words(struct candidates *c, size_t *budget) {
@@ -88,6 +100,7 @@ bool candidates_count_words(struct candidates *c, size_t *budget) {
     if (!c->is_in_segment) {
       find_live_documents(c, segment, budget);
       *own = (struct segment_candidates){0};
+      own->unread_words = own->joined_words = find_joined_words(c, segment, budget);
       if (needs_all_words(c)) own->documents = c->live;
       c->word = 0;
       c->is_in_segment = true;
@@ -105,6 +118,23 @@ static size_t rarest_word(const struct candidates *c, uint64_t words) {
   for (size_t word = rarest; word < c->terms->query->words_n; word++)
     if ((words >> word & 1) != 0 && c->documents_with[word] < c->documents_with[rarest]) rarest = word;
   return rarest;
+}
+
+/* Marks the wanted documents that have the word, or a joined word with it. Returns false if the budget ran
+ * out. */
+static bool mark_spellings(struct candidates *c, size_t word, const struct segment *segment,
+                           const struct bitmap *wanted, size_t *budget) {
+  const struct match_query *q = c->terms->query;
+  const uint64_t bit = c->segments[c->found_n].joined_words & UINT64_C(1) << word;
+  for (; c->spelling <= q->joined_n; c->spelling++, word_cursor_rewind(&c->cursor)) {
+    if (c->spelling > 0 && (q->joined[c->spelling - 1] & bit) == 0) continue;
+    const size_t number = c->spelling > 0 ? match_query_scored_n(q) + c->spelling - 1 : word;
+    for (struct posting_cursor *list;
+         (list = word_cursor_list(&c->cursor, c->terms, number, segment, budget)) != NULL;)
+      if (!mark_list(c, list, wanted, budget)) return false;
+  }
+  c->spelling = 0;
+  return true;
 }
 
 bool candidates_find(struct candidates *c, size_t *budget) {
@@ -125,9 +155,7 @@ bool candidates_find(struct candidates *c, size_t *budget) {
     const struct bitmap *wanted = needs_all_words(c) ? &own->documents : &c->live;
     while (own->unread_words != 0 && bitmap_next(wanted, 0) < SEGMENT_DOCUMENTS_MAX) {
       const size_t word = rarest_word(c, own->unread_words);
-      for (struct posting_cursor *list;
-           (list = word_cursor_list(&c->cursor, c->terms, word, segment, budget)) != NULL;)
-        if (!mark_list(c, list, wanted, budget)) return false;
+      if (!mark_spellings(c, word, segment, wanted, budget)) return false;
       bitmap_intersect(&c->marked, wanted);
       apply_word(c, &own->documents);
       end_word(c, budget);

@@ -14,6 +14,7 @@
 struct segment_candidates {
   struct bitmap documents;
   uint64_t unread_words; /* those that are left for the second pass */
+  uint64_t joined_words; /* those that the segment also has as a part of one word; they are left too */
 };
 
 struct candidates {
@@ -29,7 +30,8 @@ struct candidates {
 
   size_t counted_n, found_n; /* each pass has finished so many segments */
   bool is_in_segment;
-  size_t word; /* of the first pass */
+  size_t word;     /* of the first pass */
+  size_t spelling; /* of a word in the second pass: 0 for itself, and then 1 + the number of a joined word */
   struct word_cursor cursor;
   struct posting_cursor long_list; /* the word's first list if that is long, and otherwise all zero */
   bool has_read_list;              /* the word has another list */

@@ -20,16 +20,53 @@ static uint64_t word_bit(size_t number) {
   return UINT64_C(1) << number;
 }
 
+static size_t count_bytes_among(const struct word *word, const char *wanted) {
+  size_t n = 0;
+  for (size_t i = 0; i < word->n; i++) n += strchr(wanted, word->text[i]) != NULL;
+  return n;
+}
+
+/* Without their punctuation, 199.99, 1/2, 10:30 and Objective-C++ would mean something else. */
+static bool needs_punctuation(const struct word *compound) {
+  enum { CODE_BYTES_MIN = 5 };
+  const size_t marks = count_bytes_among(compound, "-._@'&~/,:"); /* it has them only between digits */
+  return count_bytes_among(compound, "+#") > 0 || (marks > 0 && compound->n - marks < CODE_BYTES_MIN) ||
+         (marks == 1 && count_bytes_among(compound, ".,") == 1);
+}
+
+/* Lets the words from `first` on match as one word too. */
+static void join_words(struct match_query *q, size_t first) {
+  uint64_t words = 0;
+  size_t bytes = 0;
+  for (size_t i = first; i < q->words_n; bytes += q->words[i++].n) words |= word_bit(i);
+  if (first + 1 < q->words_n && bytes <= SEARCH_WORD_BYTES_MAX && q->joined_n < MATCH_COMPOUNDS_MAX)
+    q->joined[q->joined_n++] = words;
+}
+
+/* Returns true if the words from `first` on are the groups of a long number, such as (202) 555 0147. */
+static bool is_long_number(const struct match_query *q, size_t first) {
+  enum { DIGITS_MIN = 7 };
+  size_t digits = 0;
+  for (size_t i = first; i < q->words_n; digits += q->words[i++].n)
+    if (count_bytes_among(&q->words[i], "0123456789") < q->words[i].n) return false;
+  return digits >= DIGITS_MIN;
+}
+
 /* Adds the words of a text without quotes. Returns false if there are too many. */
 static bool add_words(struct match_query *q, struct slice text, bool is_quoted) {
   struct tokenizer tokenizer = {0};
   tokenizer_begin(&tokenizer, text, false);
   const size_t first = q->words_n;
+  size_t compound_at = first; /* the first word of the next compound */
+  size_t pieces = 0;          /* compounds, and words outside of them */
   for (size_t budget = SIZE_MAX; tokenizer_next(&tokenizer, &budget) == TOKEN_WORD;) {
     const struct word *word = &tokenizer.word;
     q->length++;
+    pieces += tokenizer.compound.n == 0;
     if (word->kind == WORD_COMPOUND) {
       if (q->compounds_n < MATCH_COMPOUNDS_MAX) q->compounds[q->compounds_n++] = *word;
+      if (!is_quoted && !needs_punctuation(word)) join_words(q, compound_at);
+      compound_at = q->words_n;
       continue;
     }
     /* The pair before it has this character too. Only a phrase needs it, to continue after it. */
@@ -38,7 +75,9 @@ static bool add_words(struct match_query *q, struct slice text, bool is_quoted) 
     if (word->kind == WORD_LAST || word->kind == WORD_SINGLE) q->beginnings |= word_bit(q->words_n);
     if (word->is_clitic && !is_quoted && q->mode != MATCH_ANY) q->optional |= word_bit(q->words_n);
     q->words[q->words_n++] = *word;
+    if (tokenizer.compound.n == 0) compound_at = q->words_n;
   }
+  if (!is_quoted && pieces > 1 && is_long_number(q, first)) join_words(q, first);
   if (!is_quoted || q->words_n < first + 2) return true;
   q->phrase_starts |= word_bit(first);
   q->phrase_ends |= word_bit(q->words_n - 1);
@@ -61,5 +100,7 @@ bool match_query_parse(struct match_query *q, struct slice text, enum match_mode
     is_open = !is_open && !follows_digit;
   }
   q->beginnings |= q->unfinished;
+  /* Only the text would tell whether such a match ranks last, and it is read after the scoring. */
+  if (mode == MATCH_ANY && q->in_phrases != 0) q->joined_n = 0;
   return true;
 }

@@ -24,9 +24,14 @@ struct match_query {
   size_t words_n, compounds_n;
   struct word words[MATCH_WORDS_MAX];
   struct word compounds[MATCH_COMPOUNDS_MAX]; /* the first ones; they only add to the score of a match */
+  /* Sets of words that a document may have as one word instead, such as AB1234 for AB-1234. A match that
+   * needs this ranks last. */
+  uint64_t joined[MATCH_COMPOUNDS_MAX];
+  size_t joined_n;
 };
 
-/* Words and compounds are scored alike. The compounds are numbered after the words. */
+/* Words and compounds are scored alike. The compounds are numbered after the words, and the joined words
+ * after them. */
 enum { MATCH_SCORED_MAX = MATCH_WORDS_MAX + MATCH_COMPOUNDS_MAX };
 static inline size_t match_query_scored_n(const struct match_query *q) {
   return q->words_n + q->compounds_n;

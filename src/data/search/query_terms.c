@@ -9,12 +9,12 @@ void query_terms_open(struct query_terms *t, const struct match_query *query,
   t->query = query;
   t->stemmer.language = declaration->language;
   if (query->words_n > 0) t->words = memory_alloc(query_terms_memory_bytes(t));
-  for (size_t i = 0; i < match_query_scored_n(query); i++)
+  for (size_t i = 0; i < match_query_scored_n(query) + query->joined_n; i++)
     wanted_terms_find(&t->words[i], query, i, &t->stemmer, budget);
 }
 
 size_t query_terms_memory_bytes(const struct query_terms *t) {
-  return match_query_scored_n(t->query) * sizeof *t->words;
+  return (match_query_scored_n(t->query) + t->query->joined_n) * sizeof *t->words;
 }
 
 void query_terms_close(struct query_terms *t) {

@@ -8,7 +8,7 @@
 struct query_terms {
   const struct match_query *query; /* not owned */
   struct stemmer stemmer;
-  struct wanted_terms *words; /* with the compounds; owned */
+  struct wanted_terms *words; /* with the compounds and joined words; owned */
 };
 
 /* The struct must be all zero. */

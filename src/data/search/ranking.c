@@ -13,6 +13,8 @@
 #define TYPED_SHARE_ANY 0.15F
 /* For a field that is just the search's text. A larger factor would outdo the weights of other fields. */
 #define WHOLE_FIELD_FACTOR 1.5F
+/* For a match that needs a joined word. No other score is as small, even in the largest collection. */
+#define JOINED_FACTOR 0x1p-80F
 
 /* The results so far for one document of the current segment. */
 struct accumulator {
@@ -119,6 +121,17 @@ static float saturate(float frequency) {
   return frequency / (frequency + BM25_K1);
 }
 
+static void rank_joined_matches_last(struct ranking *r, size_t *budget) {
+  const struct match_query *q = r->query;
+  const uint64_t needed = UINT64_MAX >> (64 - q->words_n) & ~q->optional;
+  for (size_t i = 0; i < r->listed_n; i++) {
+    struct accumulator *a = &r->accumulators[r->listed[i]];
+    if (q->mode == MATCH_ANY ? a->words == 0 : (needed & ~a->words) != 0)
+      a->score = (1 + a->score) * JOINED_FACTOR;
+  }
+  budget_spend(budget, r->listed_n);
+}
+
 /* Scores the segment's candidates that have the current word, and goes to the next word. */
 static void read_word(struct ranking *r, const struct segment *segment, size_t *budget) {
   enum { FOUND_UNITS = 2 };
@@ -140,7 +153,9 @@ static void read_word(struct ranking *r, const struct segment *segment, size_t *
   budget_spend(budget, FOUND_UNITS * r->found_n);
   word_cursor_rewind(&r->cursor);
   r->found_n = 0;
-  if (++r->word == scored_n) r->stage = STAGE_LISTING;
+  if (++r->word < scored_n) return;
+  if (r->candidates.segments[r->segment].joined_words != 0) rank_joined_matches_last(r, budget);
+  r->stage = STAGE_LISTING;
 }
 
 /* ---- Reading the matches ---- */

@@ -125,17 +125,32 @@ static void add_korean_completions(struct wanted_terms *w) {
 
 /* ---- All terms of a word ---- */
 
+static struct word concatenate(const struct match_query *q, uint64_t parts) {
+  struct word word = q->words[__builtin_ctzll(parts)];
+  while ((parts &= parts - 1) != 0) {
+    const struct word *part = &q->words[__builtin_ctzll(parts)];
+    assert(word.n + part->n <= SEARCH_WORD_BYTES_MAX);
+    memcpy(word.text + word.n, part->text, part->n);
+    word.n += part->n;
+  }
+  return word;
+}
+
 void wanted_terms_find(struct wanted_terms *w, const struct match_query *q, size_t number, struct stemmer *s,
                        size_t *budget) {
-  const bool is_compound = number >= q->words_n;
-  const struct word *word = is_compound ? &q->compounds[number - q->words_n] : &q->words[number];
+  const size_t scored_n = match_query_scored_n(q);
+  const bool is_compound = number >= q->words_n && number < scored_n;
+  const uint64_t parts = is_compound           ? 0
+                         : number < q->words_n ? UINT64_C(1) << number
+                                               : q->joined[number - scored_n];
+  const struct word word = is_compound ? q->compounds[number - q->words_n] : concatenate(q, parts);
   struct word_terms terms;
-  stemmer_find_terms(s, word, &terms, budget);
-  w->kind = word->kind;
+  stemmer_find_terms(s, &word, &terms, budget);
+  w->kind = word.kind;
   w->typed = terms.all[0];
   w->ranges_n = 0;
   for (size_t i = 1; i < terms.n; i++) add_whole(w, term_letters(&terms.all[i]));
-  if (is_compound || (q->beginnings >> number & 1) != 0)
+  if (is_compound || (q->beginnings & parts) != 0)
     add_beginning(w, term_letters(&w->typed));
   else
     add_whole(w, term_text(&w->typed));
@@ -144,7 +159,7 @@ void wanted_terms_find(struct wanted_terms *w, const struct match_query *q, size
     add_english_plural_compound(w);
   else if (w->kind == WORD_PLAIN && s->language != NULL)
     add_other_number(w, s->language);
-  if (w->kind != WORD_PLAIN && (q->unfinished >> number & 1) != 0) add_korean_completions(w);
+  if (w->kind != WORD_PLAIN && (q->unfinished & parts) != 0) add_korean_completions(w);
 }
 
 bool wanted_terms_match(const struct wanted_terms *w, const struct word_terms *terms) {

@@ -16,7 +16,7 @@ struct wanted_terms {
   size_t ranges_n;
 };
 
-/* `number` counts the query's words, and then its compounds. */
+/* `number` counts the query's words, then its compounds, and then its joined words. */
 void wanted_terms_find(struct wanted_terms *, const struct match_query *, size_t number, struct stemmer *,
                        size_t *budget);
 

@@ -288,3 +288,17 @@ TEST_WITH(a_search_skips_over_the_first_field_of_an_index, set_up, tear_down) {
   }
   bytes_close(&text);
 }
+
+TEST_WITH(a_match_without_separators_ranks_last, set_up, tear_down) {
+  put_item("f", "Oar", "AB1234 of wood", "x");
+  put_item("g", "AB1234", "AB1234", "x");
+  put_item("h", "Oar", "1234 of them are sold by AB in Sweden", "y");
+  assert_list(ITEMS "?match=AB-1234", "hgf", "3");
+  assert_list(ITEMS "?match=AB-1234&words=any&count=false", "hgf", NULL);
+  assert_list(ITEMS "?match=AB-1234&sort=id", "fgh", "3");
+  assert_list(ITEMS "?match=AB-1234&limit=2", "hg", "3");
+  const char *link = header(&c, "Link");
+  char *next = strndup(link + 1, strcspn(link, ">") - 1);
+  assert_list(next, "f", "3");
+  free(next);
+}

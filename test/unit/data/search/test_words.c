@@ -71,7 +71,23 @@ TEST(a_compound_is_found_as_one_word) {
   MISSES("none", "1.5 kg", "15");
   MISSES("none", "wi - fi, wi/fi, wi--fi", "wifi");
   assert_true(finds("none", "\"Wi-Fi\"", "wif", MATCH_TYPING));
-  assert_false(finds("none", "\"email\"", "e-mail", MATCH_ANY));
+}
+
+TEST(a_code_is_found_without_its_separators) {
+  FINDS("none", "2025550147", "202-555-0147");
+  FINDS("none", "2025550147", "202.555.0147");
+  FINDS("none", "2025550147", "(202) 555-0147");
+  FINDS("none", "ISBN 9780000000019", "isbn 978-0-00-000001-9");
+  FINDS("english", "red boat AB1234, KT1020, Wi-Fi and email", "\"red boat\" AB-1234 KT-10-20 wi-fi e-mails");
+  assert_true(finds("none", "\"email\"", "oar e-mail", MATCH_ANY));
+  assert_true(finds("none", "\"AB1234\"", "AB-12", MATCH_TYPING));
+  MISSES("none", "AB1234", "AB-12");
+  MISSES("none", "AB1234", "\"AB-1234\"");
+  MISSES("none", "AB1234", "AB-1234 ab");
+  MISSES("none", "1234567", "12345.67");
+  MISSES("none", "1030", "10:30");
+  MISSES("none", "1030", "10 30");
+  MISSES("none", "objectivec", "Objective-C++");
 }
 
 TEST(an_english_word_finds_the_plural_of_a_compound) {
