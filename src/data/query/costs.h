@@ -24,6 +24,7 @@ TUNABLE(COST_WALKED, 96, 1, 256); /* the same, after taking it from a source in 
 TUNABLE(COST_WORD, 32, 1, 64);    /* reading a word of a text for phrases */
 
 TUNABLE(WASTED_DOCUMENTS_MIN, 128, 1, 128); /* a walk reads so many in vain before it starts again */
+TUNABLE(SKIPPED_PERCENT, 11, 1, 100);       /* a walk counts a failed key as this part of a document */
 
 enum {
   NUMBERS_PER_COST = 170, /* clearing and reading a bitmap for so many documents costs 1 */

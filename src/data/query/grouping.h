@@ -25,7 +25,7 @@ enum {
 #define BUCKET_DAY_MARK " day"
 
 enum column_kind { COLUMN_GROUP, COLUMN_COUNT, COLUMN_SUM, COLUMN_MIN, COLUMN_MAX, COLUMN_AVG, COLUMN_KINDS };
-/* A new aggregate is a row of this table. If it needs a new accumulator, the compiler names each switch. */
+/* The aggregates. No switch over `accumulator` has a default, so the compiler reports a missing one. */
 extern const struct column_type {
   const char *name; /* of the query parameter, and of the field in the response */
   enum { KEEPS_SUM = 1, KEEPS_EXTREME } accumulator; /* 0 for a grouped field and the count */

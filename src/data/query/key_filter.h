@@ -16,7 +16,7 @@
 /* Returns the set that a match must meet. It has a bit that nothing sets if the query has words, a ranked
  * search, or too many conditions for a set. */
 uint64_t query_all_conditions(const struct query *);
-/* Returns 0 for a condition of an alternative, and for one that no set has room for. */
+/* Returns 0 for a condition of an alternative, and for one that no set has a bit for. */
 uint64_t query_condition_bit(const struct query *, const struct condition *);
 
 /* One range of keys that has values which meet a condition's operator. */

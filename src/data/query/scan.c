@@ -86,7 +86,9 @@ static void charge_reader(struct scan *scan, size_t *budget) {
   budget_spend(budget, reader->searches * TREE_SEARCH_UNITS + reader->units);
   scan->report.keys_examined += reader->tested_n;
   const bool has_only_numbers = reader->keys == NULL && reader->range->tree != NULL;
-  spend_on_walk(scan, reader->failed_n * (has_only_numbers ? COST_MARK : COST_KEY));
+  const uint32_t each =
+      has_only_numbers ? COST_MARK : cost_per_document(scan->report.source) * SKIPPED_PERCENT / 100;
+  spend_on_walk(scan, reader->failed_n * each);
   reader->searches = reader->units = 0;
   reader->tested_n = reader->failed_n = 0;
 }

@@ -46,6 +46,7 @@ def test_the_first_row_names_token_collection_and_cure(trio):
     assert follower.get("/v1/collections/guessed", headers=bearer("x" * 40)).status == 401
 
     wait_until("all nodes have built the index", lambda: re.search(r"UNUSED INDEX .*\nnote +orders ", top(follower)))
+    wait_until("the advice is made", lambda: first_row(top(follower, "--all"))["MISSING INDEX"] != "-")
     page = top(follower, "--all", "--rows", "100")
     expected = {"TOKEN": "reports", "COLLECTION": "orders", "MISSING INDEX": "status,total", "CALLS": "30"}
     assert first_row(page).items() >= (expected | {"EXAMINED": "60,000", "RETURNED": "150"}).items(), page
