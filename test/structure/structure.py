@@ -11,6 +11,7 @@ SOURCE is the project's folder, BUILD a folder in which everything is built. The
 - A third-party library is used only by the modules that LIBRARIES names for it.
 - Every source file is built, with asserts. No file names a path on one person's machine.
 - No file is too long.
+- The endpoints read only the report of a scan.
 
 Exit status: 0 if all rules hold, 1 if there are violations.
 """
@@ -219,6 +220,13 @@ def check_lengths(source: Path) -> Violations:
                 yield f"{path.relative_to(source)}:{FILE_LINES_MAX + 1}: {lines} lines, at most {FILE_LINES_MAX}"
 
 
+def check_scan_reports(source: Path) -> Violations:
+    for path in sorted((source / "src/web").rglob("*.c")):
+        for number, line in enumerate(path.read_text().splitlines(), 1):
+            if re.search(r"\bscans?(\[\w+\])?(->|\.)(plan|stage|method|reader|search|judge|best|among|units)\b", line):
+                yield f"{path.relative_to(source)}:{number}: reads a scan's state; add it to struct scan_report"
+
+
 def untracked_files(source: Path) -> set[Path]:
     """Returns the files that git does not know, such as a log of the demo. Outside a clone there are none."""
     if not (source / ".git").exists():
@@ -245,6 +253,7 @@ def check(source: Path, build: Path) -> Violations:
     yield from check_file_order(calls)
     yield from check_all_is_built(source, build)
     yield from check_lengths(source)
+    yield from check_scan_reports(source)
     yield from check_no_personal_paths(source)
 
 
