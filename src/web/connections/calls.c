@@ -602,8 +602,8 @@ void connections_begin_turn(struct connections *c, const struct api_view *view) 
   api_poll_leader(c->api, view);
   log_openness(c);
   poll_activity(c);
-  if (api_has_background_work(c->api)) c->numbers.turn_units += SLICE_UNITS;
-  api_step_background(c->api, c->replica, SLICE_UNITS);
+  if (api_has_background_work(c->api)) c->numbers.turn_units += YIELDING_SLICE_UNITS;
+  api_step_background(c->api, c->replica, YIELDING_SLICE_UNITS);
   admission_end_costly_views(c);
   continue_put_off(c, RANK_FIRST, NODE_TURN_UNITS);
   continue_put_off(c, RANK_UNAUTHENTICATED, UNAUTHENTICATED_UNITS);
