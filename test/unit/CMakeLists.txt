@@ -21,7 +21,8 @@ set(medium_groups
   json_merge_patch json_patch json_patch_units json_text net_stream node_activity node_capacity node_claims node_cluster
   node_forward node_import node_indexes node_peers node_random node_reads node_ready node_silence node_size node_standby node_work
   query_columns query_groups query_planner query_random_advice query_random_groups query_random_lists query_random_searches raft_random
-  replica_defragment store_drop store_field_index store_index_build store_keys store_partial store_record_tree tls_connection)
+  replica_defragment search_giving_way store_drop store_field_index store_index_build store_keys store_partial store_record_tree
+  tls_connection)
 
 # The tests' own code compiles in half the time this way. The preset "debug" has all that a debugger needs.
 add_compile_options("$<$<CONFIG:RelWithDebInfo>:-O1;-g1>")

@@ -113,7 +113,8 @@ def test_the_advice_of_a_full_node_works(make_cluster, size, make, deletes):
 
     def refusal():
         fill(leader, make=lambda number: make(number) | {"p": number % 100})
-        return re.search(rb"about (\d+) MiB more memory, or delete (\d+) %", leader.request("POST", ARTICLES, "{}").body)
+        answer = leader.request("POST", ARTICLES, "{}")
+        return re.search(rb"about (\d+) MiB more memory, or delete (\d+) %", answer.body)
 
     mebibytes, percent = map(int, wait_until("it is full", refusal, 200).groups())
     assert mebibytes < 12 and percent < 60

@@ -149,6 +149,7 @@ TEST(each_measurement_evicts_twice_as_many_indexes_and_then_the_entry_waits) {
   for (size_t i = 0; i < 3; i++) {
     leave(r, KIB);
     assert_int_equal(ready_indexes(r), ready[i]);
+    assert_true(replica_announce_frame(r, 100, 0)); /* it does not restart the doubling */
     assert_true(replica_wants_measurement(r));
     assert_int_equal(replica_missing_bytes(r) + take_results(s), 0);
   }

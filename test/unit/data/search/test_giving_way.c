@@ -2,7 +2,7 @@
  * flapping. Method: a store whose account is set from a limit, less the sizes that it reports. */
 #include "base/random.h"
 #include "search_case.h"
-#include "store/account.h"
+#include "store/internal.h"
 
 #define DECLARATION "{\"fields\":{\"t\":1}}"
 enum { KIB = 1024, MIB = 1024 * KIB, STEP_OPERATIONS = 256, NAME_BYTES = 24, SEARCHES = 24 };
@@ -341,5 +341,46 @@ TEST(a_search_may_overdraw_a_little_after_each_measurement_with_free_memory) {
     finish(store);
     assert_true(used_bytes(store) < 3 * (uint64_t)MIB);
   }
+  store_free(store);
+}
+
+TEST(a_build_of_an_index_waits_only_for_searches_that_are_not_ready) {
+  struct store *store = store_new(test_hash_key);
+  for (size_t i = 0; i < 300; i++) write_random(store, 0, 20, 0);
+  declare_search_at(store, 0);
+  declare_index(store, "n");
+  for (int is_ready = 0; is_ready < 2; is_ready++) {
+    offer(store, 100 * (uint64_t)KIB);
+    for (int i = 0; i < 100; i++) store_build_indexes_step(store, STEP_OPERATIONS);
+    assert_int_equal(index_of(store, "n").is_ready, is_ready);
+    offer(store, UINT32_MAX);
+    while (store_has_search_work(store)) store_search_step(store, STEP_OPERATIONS);
+  }
+  store_free(store);
+}
+
+TEST(freed_memory_does_not_count_again_after_a_measurement) {
+  struct store *store = store_new(test_hash_key);
+  for (size_t i = 0; i < 600; i++) write_random(store, 0, 20, 0);
+  declare_index(store, "n");
+  declare_index(store, "t");
+  finish(store);
+  assert_true(store_give_way(store));
+  finish(store);
+  store_set_account(store, memory_account_of(0, 0, UINT64_MAX));
+  assert_true(index_of(store, "n").is_ready);
+  for (size_t i = 0; i < 300; i++) write_random(store, 0, 0, 0);
+  assert_false(index_of(store, "n").is_ready);
+  store_free(store);
+}
+
+TEST(arrays_that_are_deferred_for_lack_of_time_are_not_being_restored) {
+  struct store *store = store_new(test_hash_key);
+  declare_index(store, "a");
+  finish(store);
+  store->indexes.work = UINT16_MAX; /* the turn is over */
+  write_random(store, 0, 0, 400);
+  assert_true(has_work(store));
+  assert_false(store_is_restoring_indexes(store));
   store_free(store);
 }

@@ -161,3 +161,19 @@ TEST(a_snapshot_can_be_taken_or_replace_the_store_in_between) {
     store_free(store);
   }
 }
+
+TEST(the_copy_is_evicted_first_and_freed_while_the_transaction_waits) {
+  struct store *store = filled_store();
+  const struct command shift = shift_values(1);
+  const size_t bytes = command_size(&shift);
+  struct bytes entry = {0};
+  struct store_result result;
+  command_encode(&shift, bytes_reserve(&entry, bytes));
+  for (int i = 0; i < 8; i++, store_take_index_work_count(store))
+    assert_int_equal(store_apply_in_steps(store, SHIFTED, entry.data, bytes, WORK, &result), CORACLE_EBUSY);
+  assert_false(store_has_index_work(store));
+  assert_true(store_give_way(store) && store_hides_indexes(store));
+  assert_true(store_has_index_work(store));
+  bytes_close(&entry);
+  store_free(store);
+}

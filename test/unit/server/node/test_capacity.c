@@ -228,6 +228,9 @@ TEST(a_node_gives_up_its_indexes_and_then_waits) {
   assert_answer(w, 0, "GET", COLLECTION "/indexes/owner,slots?consistency=stale", NULL, 200, "memory_short");
   assert_answer(w, 0, "GET", "/v1/cluster", NULL, 200, "waits_for_memory");
   assert_answer(w, 0, "DELETE", COLLECTION "/1000", NULL, 503, "needs 10 MiB more memory");
+  struct api_view stopped = {.writes_stopped = "another cause"};
+  capacity_fill_view(world_node(w, 0), &stopped);
+  assert_string_equal(stopped.writes_stopped, "another cause");
   assert_answer(w, 0, "GET", "/readyz", NULL, 503, "waits for memory");
   assert_answer(w, 0, "GET", COLLECTION "/1000?wait_ms=100", NULL, 504, "waits for memory");
   keep_measuring(w, 0, LIMIT / 2);
@@ -435,4 +438,26 @@ static void shrink_beside_full_follower(uint64_t left_bytes, bool stops) {
 TEST(the_log_is_discarded_only_for_a_follower_that_has_stopped) {
   shrink_beside_full_follower(3 * MIB / 2, false);
   shrink_beside_full_follower(0, true);
+}
+
+TEST(followers_are_assumed_to_use_as_much_as_their_leader) {
+  struct world *w = with_large_documents();
+  const int leader = world_leader(w), first = (leader + 1) % 3, second = (leader + 2) % 3;
+  assert_answer(w, leader, "POST", "/v1/cluster/forget", NULL, 202, NULL); /* leaves no log to drop */
+  world_run(w, ELECTION_TIMEOUT_MS);
+  for (int i = 0; i < 3; i++) measure(w, i, LIMIT, 28 * MIB);
+  for (int i = 1; i < 3; i++) world_cut(w, leader, (leader + i) % 3);
+  world_run(w, ELECTION_TIMEOUT_MS);
+  assert_int_equal(node_view(world_node(w, leader))->unique_free_bytes, 25 * MIB);
+  keep_measuring(w, first, 5 * MIB);
+  assert_null(node_view(world_node(w, leader))->memory_advice);
+  assert_answer(w, first, "GET", "/v1/cluster", NULL, 200,
+                "6 MiB more memory, or delete 99 % of the documents (4 MiB)");
+  keep_measuring(w, second, 5 * MIB);
+  assert_answer(w, leader, "POST", COLLECTION, "{}", 507,
+                "5 MiB more memory, or delete 74 % of the documents (3 MiB)");
+  keep_measuring(w, leader, 3 * MIB);
+  assert_answer(w, leader, "POST", COLLECTION, "{}", 507,
+                "9 MiB more memory; deleting documents may not free enough");
+  world_free(w);
 }

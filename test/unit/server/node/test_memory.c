@@ -284,12 +284,12 @@ TEST(an_index_needs_memory) {
 }
 
 /* The node has become short of memory with its index in place. A later index must leave room for writes. */
-TEST(a_restart_rebuilds_the_indexes_of_a_full_node) {
+static void restart_full_node(bool has_snapshot) {
   struct world *w = formed_with_document(5);
   const int leader = world_leader(w), follower = (leader + 1) % 3;
   import(w, 5000, 20); /* a build then takes several turns */
   assert_answer(w, leader, "PUT", COLLECTION "/indexes/n", NULL, 201, NULL);
-  assert_answer(w, leader, "POST", "/v1/cluster/forget", NULL, 202, NULL); /* a start then loads a snapshot */
+  if (has_snapshot) assert_answer(w, leader, "POST", "/v1/cluster/forget", NULL, 202, NULL);
   world_run(w, FORM_MS);
   world_kill(w, follower);
   world_limit_memory(w, follower, 5);
@@ -300,6 +300,11 @@ TEST(a_restart_rebuilds_the_indexes_of_a_full_node) {
   assert_answer(w, leader, "PUT", COLLECTION "/indexes/m", NULL, 201, NULL);
   assert_answer(w, follower, "GET", COLLECTION "/indexes/m", NULL, 200, "\"memory_short\"");
   world_free(w);
+}
+
+TEST(a_restart_rebuilds_the_indexes_of_a_full_node) {
+  restart_full_node(true);
+  restart_full_node(false);
 }
 
 /* ---- Memory for the next start ---- */

@@ -133,6 +133,29 @@ TEST(a_node_warns_from_four_fifths_of_what_it_accepts) {
   client_close(&c);
 }
 
+TEST(idempotency_keys_are_named_and_the_advice_needs_all_collections) {
+  struct client c;
+  client_open(&c, LEADER, API_REDIRECT);
+  for (uint32_t i = 0; i < 16000; i++) {
+    struct command_once once = {0};
+    memcpy(once.key, &i, sizeof i);
+    fake_replica_write(c.replica,
+                       &(struct command){.type = COMMAND_DROP, .collection = slice_of("c"), .once = &once});
+  }
+  ask(&c, "GET", "/metrics", NULL, NULL);
+  assert_non_null(strstr(c.body, "\ncoracle_idempotency_keys 16000\n"));
+  assert_non_null(strstr(c.body, "\ncoracle_idempotency_key_memory_bytes 1088000\n"));
+  c.view.report.memory_accepted_bytes = c.view.report.memory_used_bytes = 100;
+  c.view.memory_advice = "Delete half.";
+  ask(&c, "GET", "/v1/cluster", NULL, NULL);
+  assert_non_null(strstr(c.body, "keys take 1 MiB, can grow to 65 MiB, and cannot be deleted. Delete half."));
+  limit_to_news(&c);
+  c.view.memory_short = "Memory is low.";
+  ask(&c, "GET", "/v1/cluster", NULL, NULL);
+  assert_true(strstr(c.body, "Memory is low.") != NULL && strstr(c.body, "Delete half") == NULL);
+  client_close(&c);
+}
+
 TEST(indexes_without_memory_are_named_to_clients_that_see_them) {
   static const char *const collections[] = {"accounts", "news"};
   struct client c;
