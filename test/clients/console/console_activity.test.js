@@ -17,7 +17,7 @@ test('the first entry names the token and the cure', { timeout: LIMIT_MS }, asyn
   const headers = { authorization: `Bearer ${token}` };
   for (const node of [leader, ...followers]) {
     await ask(node, 'GET', '/readyz'); // the node knows the token then
-    for (let n = 0; n < 10; n++) await ask(node, 'GET', `/v1/collections/orders?status:eq=s${n}&sort=-total`, { headers });
+    for (let n = 0; n < 100; n++) await ask(node, 'GET', `/v1/collections/orders?status:eq=s${n}&sort=-total`, { headers });
   }
 
   const page = await open(t, followers[0].url, { viewport: { width: 360, height: 640 } });
@@ -25,7 +25,7 @@ test('the first entry names the token and the cure', { timeout: LIMIT_MS }, asyn
   await page.getByLabel('Time span').selectOption('Since the nodes started');
   await see(page, 'orders: the index on note');
   const first = page.locator('.activity li').first();
-  const expected = /orders status:eq sort=-total.*token reports.*on status,total.*30 calls.*30,000 examined, 300 returned/;
+  const expected = /orders status:eq sort=-total.*token reports.*on status,total.*300 calls.*300,000 examined, 3,000 returned/;
   assert.match(await first.textContent(), expected);
   assert.equal(await page.locator('html').evaluate((html) => html.scrollWidth), 360);
   await examine(page, 'the activity');

@@ -42,14 +42,15 @@ def test_the_first_row_names_token_collection_and_cure(trio):
     for i, node in enumerate(trio.nodes * 10):
         assert node.put(f"cart{i}", "{}", "carts", headers=bearer(shop)).status == 201
         assert node.get(f"/v1/collections/carts/cart{i}", headers=bearer(shop)).status == 200
-        assert node.get(f"{ORDERS}?status:eq=s{i}&sort=-total&limit=5", headers=bearer(reports)).status == 200
+        for _ in range(10):  # together they must be more work than the import
+            assert node.get(f"{ORDERS}?status:eq=s{i}&sort=-total&limit=5", headers=bearer(reports)).status == 200
     assert follower.get("/v1/collections/guessed", headers=bearer("x" * 40)).status == 401
 
     wait_until("all nodes have built the index", lambda: re.search(r"UNUSED INDEX .*\nnote +orders ", top(follower)))
     wait_until("the advice is made", lambda: first_row(top(follower, "--all"))["MISSING INDEX"] != "-")
     page = top(follower, "--all", "--rows", "100")
-    expected = {"TOKEN": "reports", "COLLECTION": "orders", "MISSING INDEX": "status,total", "CALLS": "30"}
-    assert first_row(page).items() >= (expected | {"EXAMINED": "60,000", "RETURNED": "150"}).items(), page
+    expected = {"TOKEN": "reports", "COLLECTION": "orders", "MISSING INDEX": "status,total", "CALLS": "300"}
+    assert first_row(page).items() >= (expected | {"EXAMINED": "600,000", "RETURNED": "1,500"}).items(), page
     assert re.search(r"shop +carts +- +PUT /{id} +30 ", page) and re.search(r"\norders +2,000 +\S+ KiB", page), page
     assert "guessed" not in page and "cart1" not in page
     run(leader.folder, *re.search("coracle (index add .*)", page)[1].split(), *options(leader), status=0)
@@ -63,7 +64,7 @@ def test_the_first_row_names_token_collection_and_cure(trio):
     other.kill()
     report = json.loads(top(follower, "--all", "--output", "json"))
     assert [node["name"] for node in report["nodes"] if "fault" in node] == [other.name]
-    assert report["shapes"][0]["calls"] == 20
+    assert report["shapes"][0]["calls"] == 200
     assert [index["unused"] for index in report["indexes"]] == [False, False]
     terminal.wait(f"Node {other.name} is left out")
     terminal.end(b"q")
