@@ -1,4 +1,5 @@
-/* Counts the bytes that each node allocates. The linker sends the allocators' calls here (--wrap).
+/* Counts the bytes that each node allocates, and fails at the allocation that exceeds its limit.
+ * The linker sends the allocators' calls here (--wrap).
  *
  * A block belongs to the node that was acting when it was allocated. It counts with the size that was asked
  * for, so a seed runs alike with any allocator and under sanitizers. For the same reason this file answers
@@ -70,8 +71,9 @@ static void *count(void *at, size_t bytes) {
   heap.is_nested = false;
   *block = (struct block){block->hash, heap.allocations++, (uint32_t)bytes, heap.world->acting};
   memory->allocated_bytes += bytes;
-  if (memory->allocated_bytes > memory->peak_bytes) memory->peak_bytes = memory->allocated_bytes;
-  return at;
+  if (memory->allocated_bytes + memory->other_bytes <= memory->limit_bytes) return at;
+  heap.world->acting = OWNER_TEST;
+  world_fail(heap.world, "%c is out of memory: %zu more bytes exceed its limit", 'a' + block->node, bytes);
 }
 
 static void uncount(struct block *block) {

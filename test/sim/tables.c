@@ -22,6 +22,7 @@ enum {
   TRANSACTION_ROWS_MAX = 500,
   PROCESS_BYTES = 4 * MIB,    /* of code, stacks and libraries */
   LOW_LIMIT_BYTES = 24 * MIB, /* in the workload "memory" */
+  MIDDLE_LIMIT_BYTES = 100 * MIB,
   HIGH_LIMIT_BYTES = 512 * MIB,
 };
 
@@ -39,10 +40,11 @@ struct table_clients {
   struct sim *sim;
   struct table table;
   struct table_call calls[CALLS_MAX];
-  int node;                            /* gets the next request */
-  bool is_calm;                        /* there are no faults, so every read must succeed */
-  struct bytes target, body;           /* of the next request */
-  unsigned fillers;                    /* documents that only take memory */
+  int node;                  /* gets the next request */
+  bool is_calm;              /* there are no faults, so every read must succeed */
+  struct bytes target, body; /* of the next request */
+  bool has_low_limit;        /* it is too low for the eight copies of a forwarded document of a mebibyte */
+  unsigned fillers;          /* documents that only take memory */
   uint64_t relief_ms[WORLD_NODES_MAX]; /* when the node's shortage of memory ends; 0: it has none */
 };
 
@@ -100,7 +102,8 @@ static void send_transaction(struct table_clients *c, unsigned first, unsigned n
   const unsigned deleted_percent = happens(c->sim, 15) ? 95 : 5,
                  patched_percent = happens(c->sim, 50) ? 100 : 30;
   struct bytes body = {0};
-  for (unsigned row = 0, written = 0; row < t->rows_n && written < TRANSACTION_ROWS_MAX; row++) {
+  for (unsigned row = 0, written = 0;
+       row < t->rows_n && written < TRANSACTION_ROWS_MAX && c->body.n < MIB / 2; row++) {
     const bool differs = table_row_differs(t, row, UINT64_MAX);
     const struct slice old = table_text_at(t, TABLE, row, UINT64_MAX);
     if (!differs && (row < first || row >= first + n)) continue;
@@ -118,6 +121,11 @@ static void send_transaction(struct table_clients *c, unsigned first, unsigned n
       table_draw_row(t, row, &body);
       add_operations(c, "put", row, &body);
     }
+  }
+  if (happens(c->sim, 10)) {
+    table_draw_filter(t, &body);
+    bytes_printf(&c->body, ",{\"method\":\"check\",\"path\":\"table\",\"if_match\":\"*\",\"filter\":%s}",
+                 bytes_text(&body));
   }
   bytes_append_string(&c->body, "]}");
   bytes_append_string(&c->target, "/v1/transactions");
@@ -186,13 +194,14 @@ static void send_declaration(struct table_clients *c, unsigned i, bool removes) 
 /* Adds or replaces a large document beside the table, or drops all of those. */
 static void send_filler(struct table_clients *c) {
   bytes_append_string(&c->target, COLLECTIONS "filler");
-  if (c->fillers > below(c, 12)) {
+  if (c->fillers > below(c, 8)) {
     c->fillers = 0;
     send_call(c, CALL_WRITE, "DELETE", "");
     return;
   }
   bytes_printf(&c->target, "/%u", happens(c->sim, 70) ? c->fillers++ : 0);
-  bytes_printf(&c->body, "{\"text\":\"%*s\"}", (int)below(c, MIB - 100), "");
+  bytes_printf(&c->body, "{\"text\":\"%*s\"}",
+               (int)(MIB - 100 - below(c, MIB / 2)) / (c->has_low_limit ? 4 : 1), "");
   send_call(c, CALL_WRITE, "PUT", "");
 }
 
@@ -384,8 +393,10 @@ static void squeeze(struct table_clients *c, int node, unsigned free_64ths) {
   struct world *w = c->sim->world;
   if (!world_is_running(w, node)) return;
   const uint64_t allocated_bytes = w->processes[node].memory.allocated_bytes;
-  const uint64_t extra_bytes = below(c, c->table.is_heavy ? 2 * MIB : MIB / 2);
-  uint64_t limit_bytes = c->table.is_heavy && free_64ths >= 12 ? LOW_LIMIT_BYTES : HIGH_LIMIT_BYTES;
+  const uint64_t extra_bytes = below(c, c->table.is_heavy && free_64ths > 2 ? 2 * MIB : MIB / 4);
+  uint64_t limit_bytes = HIGH_LIMIT_BYTES;
+  if (c->table.is_heavy && free_64ths > 1)
+    limit_bytes = c->has_low_limit && free_64ths >= 12 ? LOW_LIMIT_BYTES : MIDDLE_LIMIT_BYTES;
   while (limit_bytes / 64 * (64 - free_64ths) < allocated_bytes + extra_bytes + PROCESS_BYTES)
     limit_bytes += MIB;
   world_set_memory(w, node, limit_bytes,
@@ -395,7 +406,7 @@ static void squeeze(struct table_clients *c, int node, unsigned free_64ths) {
 }
 
 static void change_memory(struct table_clients *c) {
-  static const unsigned thresholds[] = {1, 2, 4, 4, 6, 12, 14, 14, 16, 18};
+  static const unsigned thresholds[] = {1, 2, 2, 4, 6, 12, 14, 14, 16, 18};
   const unsigned free_64ths = thresholds[below(c, sizeof thresholds / sizeof *thresholds)];
   const bool hits_all = happens(c->sim, c->table.is_heavy ? 10 : 1);
   for (int i = 0; i < c->sim->plan.nodes; i++) {
@@ -404,6 +415,29 @@ static void change_memory(struct table_clients *c) {
     else if (c->relief_ms[i] != 0 && c->relief_ms[i] <= world_now_ms(c->sim->world))
       relieve(c, i);
   }
+}
+
+static bool has_entry_to_apply(struct world *w, int node) {
+  if (!world_is_running(w, node)) return false;
+  struct join_situation situation;
+  node_situation(world_node(w, node), &situation);
+  return situation.raft.last_index > replica_applied(node_replica(world_node(w, node)));
+}
+
+/* A node takes the next write into its log, and then loses its memory or its process. */
+static void harm_during_write(struct table_clients *c, int node) {
+  struct world *w = c->sim->world;
+  const uint64_t end_ms = world_now_ms(w) + HEARTBEAT_MS;
+  while (!has_entry_to_apply(w, node))
+    if (!world_step(w, end_ms)) return;
+  if (happens(c->sim, 85)) {
+    squeeze(c, node, 1);
+    return;
+  }
+  world_run(w, 1);
+  if (!may_end(c->sim, node)) return;
+  world_kill(w, node);
+  c->sim->restart_ms[node] = end_ms;
 }
 
 /* ---- A seed ---- */
@@ -425,6 +459,8 @@ static void send_burst(struct table_clients *c) {
     c->node = node;
     if (happens(s, c->table.is_heavy ? 55 : 22)) {
       send_write(c);
+      if (!c->is_calm && happens(s, c->table.is_heavy ? 15 : 2))
+        harm_during_write(c, (int)below(c, (uint64_t)s->plan.nodes));
     } else if (happens(s, c->table.is_heavy ? 15 : 2)) {
       send_export(c);
     } else {
@@ -453,6 +489,7 @@ void tables_run(struct sim *s) {
   struct world *w = s->world;
   struct table_clients clients = {.sim = s, .is_calm = true}, *c = &clients;
   table_draw(&c->table, s);
+  c->has_low_limit = s->plan.seed % 3 != 1;
   w->observe = table_observe;
   w->observer = &c->table;
   heap_begin(w);

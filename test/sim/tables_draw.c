@@ -341,6 +341,7 @@ static void draw_groups(struct table *t, const unsigned *columns, unsigned n, st
   if (by_n == 0 || happens(s, 60)) {
     enum column of = by_n < n ? columns[by_n] : happens(s, 50) ? columns[0] : below(t, COLUMNS);
     if (of >= TAGS && of < ID && (has_lines || by_n > 0)) of = PRICE;
+    if (by_n == 0 && happens(s, 20)) of = ID;
     const char *total =
         is_numeric(of) ? ONE_OF(s, "sum", "sum", "avg", "min", "max") : ONE_OF(s, "min", "max");
     bytes_printf(out, ",\"%s\":\"%s\"", total, paths[of]);
@@ -369,14 +370,15 @@ void table_draw_read(struct table *t, struct bytes *out) {
   if (happens(s, 20)) draw_columns(t, &index, 1 + below(t, 3));
   /* The first columns are mostly fixed. The rest may have conditions too, and gives the order or the groups.
    */
-  const unsigned fixed_n = below(t, index.n), rest_n = index.n - fixed_n;
+  const bool is_exact = happens(s, 20); /* the index has just the matches, so ranks can find an offset */
+  const unsigned fixed_n = is_exact ? index.n / 2 : below(t, index.n), rest_n = index.n - fixed_n;
   bytes_append_string(out, "\"filter\":{\"$and\":[");
   for (unsigned i = 0; i < index.n; i++) {
-    if (!happens(s, i < fixed_n ? 75 : 25)) continue;
+    if (is_exact ? i >= fixed_n : !happens(s, i < fixed_n ? 75 : 25)) continue;
     separate(out);
     draw_condition(t, index.columns[i], i < fixed_n, out);
   }
-  for (unsigned n = skewed_below(t, 4); n > 0; n--) {
+  for (unsigned n = is_exact ? 0 : skewed_below(t, 5); n > 0; n--) {
     separate(out);
     table_draw_filter(t, out);
   }
@@ -385,7 +387,7 @@ void table_draw_read(struct table *t, struct bytes *out) {
     bytes_printf(out, ",\"where\":[\"%s:", paths[draw_column(t)]);
     bytes_printf(out, "%s\"]", ONE_OF(s, "eq=1", "lt=5", "gte=2", "ne=1", "in=1,val1,null", "contains=4"));
   }
-  if (happens(s, 20)) draw_search(t, out);
+  if (!is_exact && happens(s, 25)) draw_search(t, out);
   if (happens(s, 35)) {
     draw_groups(t, index.columns + fixed_n, rest_n, out);
   } else {
@@ -398,5 +400,6 @@ void table_draw_read(struct table *t, struct bytes *out) {
   const unsigned limit = happens(s, 10) ? 0 : 1 + skewed_below(t, happens(s, 90) ? 30 : t->rows_n);
   bytes_printf(out, ",\"limit\":%u", limit);
   if (limit > 0 && happens(s, 25)) bytes_append_string(out, ",\"count\":false");
-  if (limit > 0 && happens(s, 25)) bytes_printf(out, ",\"offset\":%u", skewed_below(t, t->rows_n / 2));
+  if (limit > 0 && happens(s, is_exact ? 60 : 15))
+    bytes_printf(out, ",\"offset\":%u", skewed_below(t, t->rows_n / 2));
 }

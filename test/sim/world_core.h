@@ -202,7 +202,6 @@ struct checked {
 struct process_memory {
   uint64_t limit_bytes, other_bytes; /* see world_set_memory(); 0: the node measures nothing */
   uint64_t allocated_bytes;
-  uint64_t peak_bytes;                  /* allocated, since the end of its last turn */
   uint64_t measured_ms, measured_bytes; /* at its last measurement; 0 ms: the next one is due */
 };
 
@@ -391,9 +390,8 @@ void stream_free(struct world *);
 /* world_room.c */
 /* Tells a process how much memory it has left; false: that is nothing new. */
 bool room_feed(struct world *, int node);
-/* For a node with a limit in bytes: before the effects of its turn, and after them. */
+/* For a node with a limit in bytes: before the effects of its turn. */
 void room_measure(struct world *, int node);
-void room_check_limit(struct world *, int node);
 /* Its leader hands over by itself. */
 void room_count_handover(struct world *, int node);
 

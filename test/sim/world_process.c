@@ -250,7 +250,6 @@ static void finish_turn(struct world *w, int node) {
     carry_out_all(w, node);
   }
   if (w->options.moves_records) move_records(p->node);
-  room_check_limit(w, node);
   check_process(w, node);
   if (!p->exited) {
     if (directory_note_commit(w, node) == DIRECTORY_FAILED) process_disk_failed(w, node);

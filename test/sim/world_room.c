@@ -29,7 +29,7 @@ void world_set_memory(struct world *w, int node, uint64_t limit_bytes, uint64_t 
               m->allocated_bytes / 1024, (limit_bytes - other_bytes) / 1024, limit_bytes / 1024);
   m->limit_bytes = limit_bytes;
   m->other_bytes = other_bytes;
-  m->peak_bytes = m->measured_ms = 0;
+  m->measured_ms = 0;
 }
 
 /* As memory_watch_look() in net/machine.c does. Turns take no time here, so each may notice growth. */
@@ -50,14 +50,6 @@ void room_measure(struct world *w, int node) {
   process_step(
       w, node,
       (struct node_event){.type = NODE_MEMORY, .max_bytes = m->limit_bytes, .left_bytes = left_bytes});
-}
-
-void room_check_limit(struct world *w, int node) {
-  struct process_memory *m = &w->processes[node].memory;
-  if (m->peak_bytes + m->other_bytes > m->limit_bytes)
-    world_fail(w, "%c is out of memory: it has exceeded its limit of %" PRIu64 " KiB by %" PRIu64 " bytes",
-               'a' + node, m->limit_bytes / 1024, m->peak_bytes + m->other_bytes - m->limit_bytes);
-  m->peak_bytes = 0;
 }
 
 /* However many of them there are, this one leaves ten election timeouts between two. */
