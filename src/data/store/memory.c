@@ -123,6 +123,10 @@ static bool evict(struct store *store, enum rebuildable first, enum rebuildable 
   return largest_bytes > 0;
 }
 
+void memory_evict_index(struct store *store) {
+  evict(store, REBUILDABLE_INDEX, REBUILDABLE_INDEX);
+}
+
 static bool has_contents_to_release(const struct store *store) {
   return store->indexes.removed_n > 0 || store->searches.discarded.n > 0 ||
          (store->staged == NULL && declared_indexes_are_shrinking(store));

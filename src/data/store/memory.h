@@ -58,6 +58,7 @@ void memory_note_loss(struct store *, struct memory_need *, struct build_size, u
                       uint64_t freed_bytes);
 /* Lets indexes and searches give way, as far as their growth has overdrawn the account. */
 void memory_settle(struct store *);
+void memory_evict_index(struct store *); /* the largest one, if there is any */
 static inline bool memory_is_overdrawn(const struct store_memory *memory) {
   return memory->overdraft_bytes > OVERDRAFT_BYTES_MAX;
 }

@@ -16,8 +16,9 @@
 struct staged_transaction {
   uint64_t revision;
   struct declared_indexes indexes_before;
-  bool has_copy;         /* indexes_before has its contents */
-  uint64_t copied_bytes; /* that the updates have allocated so far */
+  bool has_copy;            /* indexes_before has its contents */
+  uint64_t copied_bytes;    /* that the updates have allocated so far */
+  uint64_t overdrawn_bytes; /* of leaves that only views keep, since the account has run out */
   struct unique_update unique;
   size_t indexed_n;               /* changes that the other indexes have got */
   struct unique_change changes[]; /* unique.n of them; their new records are owned */
@@ -80,6 +81,16 @@ static bool keep_copy(struct store *store, uint64_t bytes) {
   return !staged_give_up_copy(store);
 }
 
+/* Views keep changed leaves too, and the node cannot end that of a change by filter. So if these leaves do
+ * not fit, indexes are evicted until the updates copy no more. */
+static void draw_for_views(struct store *store, uint64_t bytes) {
+  enum { OVERDRAWN_BYTES_MAX = 64 * 1024 }; /* fewer may only be the unused ends of slots */
+  struct staged_transaction *s = store->staged;
+  if (bytes == 0) return;
+  s->overdrawn_bytes = memory_draw(store, MEMORY_FOR_INDEXES, bytes) ? 0 : s->overdrawn_bytes + bytes;
+  if (s->overdrawn_bytes > OVERDRAWN_BYTES_MAX) memory_evict_index(store);
+}
+
 /* Returns false if the step must end. */
 static bool update_next_change(struct store *store, size_t work_max) {
   struct staged_transaction *s = store->staged;
@@ -106,9 +117,12 @@ bool staged_step(struct store *store, uint64_t revision, size_t work_max) {
   while (s->unique.violation.record == NULL && s->indexed_n < s->unique.n) {
     if (indexes->work > work_max) return false;
     const uint64_t before = allocated_bytes(store);
+    const uint64_t charged = store->memory.charged_bytes, spare = store->memory.spare_bytes;
     const bool continues = update_next_change(store, work_max);
-    const uint64_t after = allocated_bytes(store);
-    if (!keep_copy(store, after - smaller_of(after, before)) || !continues) return false;
+    const uint64_t bytes = beyond(allocated_bytes(store), before);
+    const uint64_t growth = beyond(store->memory.charged_bytes + spare, charged + store->memory.spare_bytes);
+    if (!s->has_copy) draw_for_views(store, beyond(bytes, growth));
+    if (!keep_copy(store, bytes) || !continues) return false;
   }
   return indexes->work <= work_max;
 }
