@@ -25,7 +25,7 @@ FIXED_ADDRESSES = $$(setarch -R true 2>/dev/null && echo setarch -R)
 
 .DEFAULT_GOAL := help
 .PHONY: help setup setup-all setup-program setup-ci demo build install uninstall package everything check test test-medium test-all \
-  test-release test-rest test-asan build-tsan test-tsan test-clients lint asan tsan jitter coverage mutants model fuzz torture bench pictures format clean \
+  test-release test-rest test-asan build-tsan test-tsan test-clients lint asan tsan jitter coverage coverage-sim mutants model fuzz torture bench pictures format clean \
   test-surroundings test-pydantic test-random-models test-old-toolchain screenshots dist test-dist $(TORTURES:%=torture-%) $(BENCHES:%=bench-%)
 
 help:
@@ -50,6 +50,7 @@ help:
 	@echo 'make tsan          runs the tests with processes and threads under ThreadSanitizer'
 	@echo 'make jitter        runs the tests with processes, with random pauses; ARGS go to ctest'
 	@echo 'make coverage      measures the line coverage of src/cluster/raft/ and src/cluster/join/'
+	@echo 'make coverage-sim  measures how many lines of the indexes, queries and memory rules the simulator reaches'
 	@echo 'make mutants       puts known bugs back in, and checks that the tests find them; ARGS="--sample 6" tries six'
 	@echo 'make model         checks every state of the Spin models of founding, joining and membership'
 	@echo 'make fuzz          runs each fuzz target for MINUTES=10; needs clang'
@@ -244,6 +245,15 @@ coverage: $(BUILD)/coverage/CTestTestfile.cmake | setup-all
 	find $(BUILD)/coverage -name '*.gcda' -delete
 	$(CTEST) --test-dir $(BUILD)/coverage -L 'unit|scenario|sim'
 	gcovr --root . $(COVERED) --exclude-throw-branches --fail-under-line 95 $(BUILD)/coverage
+
+MEMORY_RULES = replica/memory|node/(memory_policy|resources|capacity|index_shortages)|store/(memory|index_upkeep|search|loans|staged)
+coverage-sim: $(BUILD)/coverage/CTestTestfile.cmake | setup-all
+	cmake --build $(BUILD)/coverage --target coracle-sim
+	find $(BUILD)/coverage -name '*.gcda' -delete
+	$(BUILD)/coverage/coracle-sim --workload tables,memory --first 24 --jobs $(JOBS)
+	for files in data/index/ data/query/ '.*/($(MEMORY_RULES))\.c'; do \
+	  gcovr --root . --filter "src/$$files" --fail-under-line 85 $(addprefix $(BUILD)/coverage/src/,data cluster/replica server/node) || exit; \
+	done
 
 # Known bugs put back in, each of which some test must find.
 mutants: everything

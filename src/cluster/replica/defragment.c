@@ -4,6 +4,7 @@
  * until the views of that moment are freed. It ignores later views, so steady lists only slow it down. */
 #include "replica/internal.h"
 
+#include "base/simulated.h"
 #include "store/field_index.h"
 
 enum {
@@ -41,6 +42,7 @@ size_t defragment_step(struct replica *r, size_t operations) {
   const struct defragment_result step = store_defragment_step(r->store, &d->mover, operations, left_bytes);
   r->moved_n += d->mover.moved - moved_before;
   d->has_work = step.work > 0;
+  RARE_IF(step.kept_bytes > 0, "a view keeps records that have moved");
   d->kept_bytes += step.kept_bytes;
   if (step.ends_pass || d->kept_bytes >= reserve_bytes) {
     store_mark_views(r->store);

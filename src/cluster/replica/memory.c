@@ -10,6 +10,7 @@
  * the entry, and a follower before it reads the frame. */
 #include "replica/internal.h"
 
+#include "base/simulated.h"
 #include "store/column_cache.h"
 #include "store/field_index.h"
 #include "store/search.h"
@@ -105,6 +106,7 @@ void replica_announce_chunk(struct replica *r, const struct coracle_raft_message
   const uint64_t bytes =
       image_decoder_unique_growth_bytes(continues ? s->incoming : NULL, message->snapshot.data, n);
   if (bytes <= left_for_chunks(r)) return;
+  RARE("a chunk of a snapshot does not fit");
   r->memory.chunk_bytes = bytes;
   r->memory.chunk_index = message->snapshot.snapshot->index;
 }
@@ -127,6 +129,7 @@ bool replica_announce_frame(struct replica *r, uint64_t frame_bytes, uint64_t bu
   const bool fits = bytes <= left_for_copies(r);
   if (bytes > 0) evict_cache_for(r, bytes);
   if (!fits && r->memory.frame_bytes == 0) r->memory.yields_n = 1;
+  RARE_IF(!fits, "a frame does not fit");
   r->memory.frame_bytes = fits ? 0 : bytes;
   return fits;
 }
@@ -212,6 +215,7 @@ bool entry_memory_admit(struct replica *r, const struct coracle_raft_entry *entr
     return true;
   evict_cache_for(r, remaining_growth(r));
   if (remaining_growth(r) > left_for_entries(r)) {
+    RARE("a committed entry does not fit");
     m->shortage = SHORTAGE_FREEING;
     m->yields_n = 1;
     return false;
@@ -249,6 +253,7 @@ static void free_memory(struct replica *r) {
   const bool only_replaces = m->records_bytes > m->growth_bytes;
   if (m->shortage == SHORTAGE_WAITING || (m->shortage == SHORTAGE_FREEING && !is_freeing(r, only_replaces)))
     if (!give_way(r)) m->shortage = SHORTAGE_WAITING;
+  RARE_IF(m->shortage == SHORTAGE_WAITING, "a node waits for memory");
   if (m->shortage == SHORTAGE_WAITING) replica_lose_waiting(r);
 
   /* A frame is not committed yet, but it may be the next that a majority needs. */
@@ -329,6 +334,7 @@ enum unique_verdict replica_admit_unique(struct replica *r, const struct command
     *pending = unique_growth_at(r, p->after + p->counted_n + 1, UNIQUE_COUNTED);
     p->bytes += *pending;
   }
+  RARE("the unique values of a proposal are counted");
   *needed_bytes = bytes;
   return p->bytes + bytes <= free_bytes ? UNIQUE_FITS : UNIQUE_TOO_LARGE;
 }

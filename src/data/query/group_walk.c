@@ -5,6 +5,7 @@
 
 #include "base/array.h"
 #include "base/memory.h"
+#include "base/simulated.h"
 #include "query/group_plan.h"
 
 enum {
@@ -392,6 +393,8 @@ static void add_run_of_values(struct group_walk *w, struct ranks range, size_t *
   groups->are_consecutive = is_one_group && bypasses_table(w);
   if (groups->are_consecutive && is_whole && groups_skip(groups, count, l->ascends)) return;
 
+  RARE_IF(w->members != NULL, "groups come from an intersection");
+  RARE_IF(groups->are_consecutive, "groups bypass the table");
   if (!is_one_group || l->totals == TOTALS_IN_DOCUMENTS) {
     read_entries(w, run->ranks.at, run->ranks.end);
   } else if (l->totals == TOTALS_IN_KEYS || w->members != NULL) {
@@ -441,6 +444,7 @@ static void add_next_run(struct group_walk *w, size_t *budget) {
       is_at_elements(w) ? (struct ranks){0, field_tree_entry_count(w->cursor.tree)} : w->ranges.at[w->range];
   run->ranks = (struct ranks){w->at > range.at ? w->at : range.at, range.end};
   if (w->stage == WALK_REMOVES_ARRAYS) {
+    RARE("groups come from the elements of arrays");
     remove_members(w, &run->ranks, budget);
     w->at = run->ranks.at;
   } else if (!skip_to_match(w, &run->ranks, budget)) {

@@ -1,5 +1,7 @@
 #include "query/scan.h"
 
+#include "base/simulated.h"
+
 #include <assert.h>
 
 /* Fetching a candidate costs this many units of the work budget. Evaluating its filters costs extra. */
@@ -27,6 +29,7 @@ static const struct store_record *next_search_candidate(struct scan *scan, size_
   for (;;) {
     const struct store_record *record = search_reader_next(&scan->search, &scan->plan, wanted, budget);
     scan->report.texts_examined = search_reader_texts(&scan->search);
+    RARE_IF(scan->search.has_narrowed, "an intersection narrows a search");
     if (scan->search.has_narrowed)
       scan->report.intersected_indexes = scan->search.filtered.parts.used_indexes;
     if (record == NULL) return NULL;
@@ -49,6 +52,7 @@ static bool is_search_at_end(const struct scan *scan) {
 
 static void open_words(struct scan *scan) {
   scan->ahead_taken = scan->ahead_added = 0;
+  RARE("a list reads the index of words");
   plan_open_words(&scan->plan, &scan->words);
 }
 
@@ -131,6 +135,7 @@ static const struct store_record *next_walked_match(struct scan *scan, size_t *b
   uint64_t cost;
   const enum match_verdict verdict = search_reader_check(&scan->search, &cost, budget);
   spend_on_walk(scan, verdict == VERDICT_UNKNOWN ? UINT64_MAX : cost);
+  RARE("a search walks an index or the collection");
   scan->report.keys_examined += verdict == VERDICT_FAILS;
   scan->report.texts_examined = search_reader_texts(&scan->search);
   return verdict == VERDICT_MATCHES ? record : NULL;
@@ -254,6 +259,7 @@ static void follow(struct scan *scan, struct plan_choice c) {
 
 void scan_follow(struct scan *scan, struct plan_choice choice) {
   assert(scan->stage == SCAN_PLANS && choice.skipped <= scan->report.goal.offset);
+  RARE_IF(choice.skipped > 0, "ranks give an offset");
   scan->report.given = choice.skipped;
   scan->report.ranking = scan->search.ranking;
   scan->report.error = scan->search.error;
@@ -280,6 +286,8 @@ static void intersect(struct scan *scan, size_t *budget) {
   assert(report->choice.intersection == &scan->plan.intersection && scan->among == NULL);
   if (!intersection_step(report->choice.intersection, &report->keys_examined, budget)) return;
   const struct plan_choice choice = plan_use_intersection(&scan->plan, scan->has_total, budget);
+  RARE_IF(report->examined > 0, "an intersection interrupts a walk");
+  RARE_IF(choice.counts_with_page && report->total > 0, "an intersection counts again, with its page");
   if (report->examined > 0 && report->source != choice.page) report->abandoned = report->source;
   follow(scan, choice);
 }
@@ -291,6 +299,7 @@ static void seek_offset(struct scan *scan, size_t *budget) {
         offset_search_new(plan->view, plan->collection, scan->report.source, plan->query, plan->goal.offset);
   const struct offset_result *result = offset_search_step(scan->offset_search, budget);
   if (result == NULL) return;
+  RARE("an offset is found among several ranges");
   scan->report.examined += result->examined;
   scan->report.given = result->skipped;
   scan->report.place = result->place;
@@ -417,6 +426,7 @@ static enum scan_result examine_next_candidate(struct scan *scan, size_t *budget
     }
     if (scan->stage == SCAN_LOOKS && scan->walk_budget == 0) {
       scan->walk_budget = UINT64_MAX;
+      RARE("a walk changes over to its fallback");
       scan->report.abandoned = scan->report.source;
       begin_pass(scan, SCAN_LOOKS, scan->report.choice.fallback, false);
     }

@@ -8,6 +8,7 @@
  */
 #include "store/loans.h"
 
+#include "base/simulated.h"
 #include "store/index_build.h"
 #include "store/search_queue.h"
 
@@ -40,6 +41,7 @@ void loans_count_outdated(struct store *store, const struct store_record *old) {
   bool is_oldest = true;
   LIST_FOR_EACH (struct store_view, view, store->loans, loan.of_store) {
     if (view->numbers.revision < old->revision || !list_is_linked(&view->loan.of_lender)) continue;
+    RARE("a write overtakes a reader");
     view->loan.kept_bytes += bytes;
     if (is_oldest) view->loan.own_bytes += bytes;
     is_oldest = false;
@@ -163,5 +165,6 @@ struct costly_loan store_find_costly_loan(const struct store *store, const struc
   }
   const bool fits =
       most.bytes <= HARMLESS_BYTES || (most.bytes <= allowance_bytes && all_bytes <= allowance_bytes);
+  RARE_IF(!fits, "a reader keeps too much memory");
   return fits ? (struct costly_loan){0} : most;
 }

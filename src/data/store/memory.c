@@ -8,6 +8,8 @@
  * wait. Both grow with each failure, so that nothing is built and discarded over and over. */
 #include "store/internal.h"
 
+#include "base/simulated.h"
+
 enum {
   RETRY_MEASUREMENTS = 32, /* doubled by each failure; an idle node measures twice a second */
   FAILURES_MAX = 6,
@@ -63,6 +65,7 @@ struct build_size memory_for_build(const struct store *store, const struct memor
                                    struct build_size estimate) {
   struct build_size size = estimate;
   if (need->failures > 0) {
+    RARE("an evicted index or search may come back");
     const double growth = (double)(scale + 1) / (double)(need->scale + 1);
     size.expected_bytes = (uint64_t)((double)need->size.expected_bytes * growth * (1 + need->failures / 2.0));
     size.least_bytes = (uint64_t)((double)need->size.least_bytes * (growth < 1 ? growth : 1));
@@ -97,6 +100,10 @@ uint64_t memory_promised_bytes(const struct store *store) {
 }
 
 static void evict_at(struct store *store, size_t i, enum rebuildable kind) {
+  RARE_IF(kind == REBUILDABLE_BUILD, "a build is evicted");
+  RARE_IF(kind == REBUILDABLE_ARRAYS, "long arrays are evicted");
+  RARE_IF(kind == REBUILDABLE_INDEX, "an index is evicted");
+  RARE_IF(kind == REBUILDABLE_SEARCH, "a search is evicted");
   declared_indexes_unshare(&store->indexes);
   if (i < store->searches.n)
     search_evict(store, i);

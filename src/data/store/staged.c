@@ -9,6 +9,7 @@
 #include "store/internal.h"
 
 #include "base/memory.h"
+#include "base/simulated.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -58,6 +59,7 @@ bool staged_free_old_indexes(struct store *store, size_t operations) {
 bool staged_give_up_copy(struct store *store) {
   struct staged_transaction *s = store->staged;
   if (s == NULL || !s->has_copy || store->old_indexes.n > 0) return false;
+  RARE("a staged transaction gives up its copy");
   store->old_indexes = s->indexes_before;
   s->indexes_before = declared_indexes_share(&store->old_indexes, false);
   s->has_copy = false;
@@ -155,6 +157,7 @@ bool staged_free_step(struct store *store, size_t records) {
   struct staged_transaction *s = store->staged;
   if (!declared_indexes_free_step(&store->old_indexes, records)) return false;
   if (s == NULL) return true;
+  RARE("a store is freed during a staged transaction");
   for (size_t i = 0; i < s->unique.n; i++) store_record_unref(s->changes[i].record);
   store_record_unref(s->unique.violation.record);
   end_staging(store);

@@ -6,6 +6,7 @@
 #include "api/call.h"
 #include "api/job.h"
 #include "base/hash_table.h"
+#include "base/simulated.h"
 #include "endpoints/endpoints.h"
 #include "query/sample.h"
 #include "store/account.h"
@@ -21,9 +22,9 @@ enum {
   /* Ever new shapes must not keep a node busy with advice. Each sampled document is a debt that so many
    * examined ones pay back. */
   DEBT_PER_SAMPLED = 512,
-  DEBT_MAX = 32 * SAMPLE_DOCUMENTS_MAX * DEBT_PER_SAMPLED,
   SHAPES_MAX = 512, /* then all are forgotten */
 };
+TUNABLE(ADVICE_DEBT_MAX, 32 * SAMPLE_DOCUMENTS_MAX * DEBT_PER_SAMPLED, 0, 1024 * 1024);
 
 struct advised_shape {
   uint64_t hash;     /* from key_of_shape() */
@@ -178,7 +179,7 @@ void index_advice_follow(const struct exchange *x, struct scan_report *scan) {
 
   const uint64_t due = shape->renewal != 0 ? shape->renewal : smaller_of(documents, FIRST_ADVICE);
   if ((shape->examined < due && all < SLOW_LIST) || scan->accounted.has_advisor) return;
-  if (shapes->working_n > 0 || shapes->debt > DEBT_MAX) return;
+  if (shapes->working_n > 0 || shapes->debt > ADVICE_DEBT_MAX) return;
   assert(shapes->advisor == NULL && !listing->is_shared);
   shapes->advisor = begin_advisor(x, scan);
   if (shapes->advisor == NULL) return;
