@@ -13,7 +13,7 @@ enum {
   MIB = 1024 * 1024,
   CALLS_MAX = 16,
   BURSTS = 30,
-  HEAVY_BURSTS = 15,
+  HEAVY_BURSTS = 10,
   CALM_BURSTS = 3, /* after the faults */
   BURST_EVERY_MS = 250,
   PATIENCE_MS = 8000,
@@ -425,12 +425,12 @@ static bool has_entry_to_apply(struct world *w, int node) {
 }
 
 /* A node takes the next write into its log, and then loses its memory or its process. */
-static void harm_during_write(struct table_clients *c, int node) {
+static void harm_during_write(struct table_clients *c, int node, bool kills) {
   struct world *w = c->sim->world;
   const uint64_t end_ms = world_now_ms(w) + HEARTBEAT_MS;
   while (!has_entry_to_apply(w, node))
     if (!world_step(w, end_ms)) return;
-  if (happens(c->sim, 85)) {
+  if (!kills) {
     squeeze(c, node, 1);
     return;
   }
@@ -459,8 +459,10 @@ static void send_burst(struct table_clients *c) {
     c->node = node;
     if (happens(s, c->table.is_heavy ? 55 : 22)) {
       send_write(c);
-      if (!c->is_calm && happens(s, c->table.is_heavy ? 15 : 2))
-        harm_during_write(c, (int)below(c, (uint64_t)s->plan.nodes));
+      if (!c->is_calm && happens(s, c->table.is_heavy ? 15 : 2)) {
+        const int victim = (int)below(c, (uint64_t)s->plan.nodes);
+        harm_during_write(c, victim, happens(s, 25));
+      }
     } else if (happens(s, c->table.is_heavy ? 15 : 2)) {
       send_export(c);
     } else {
@@ -485,6 +487,31 @@ static void fill(struct table_clients *c) {
   await_responses(c);
 }
 
+/* Chance seldom joins a large write with the shortage that makes it hard, so each seed of "memory" does. */
+static void write_into_shortages(struct table_clients *c) {
+  struct world *w = c->sim->world;
+  const int n = c->sim->plan.nodes, victim = (c->node + 1) % n;
+  WORLD_UNTIL(w, lists_have_indexes(c->sim, victim), STEP_MS);
+  squeeze(c, victim, 16);
+  send_transaction(c, 0, STAGED_ROWS_MIN);
+  await_responses(c);
+  world_run(w, HEARTBEAT_MS);
+  relieve(c, victim);
+
+  if (n > 1) squeeze(c, (c->node + 2) % n, 2); /* too little for the frame */
+  bytes_append_string(&c->target, COLLECTIONS "filler/0");
+  bytes_printf(&c->body, "{\"text\":\"%*s\"}", MIB / 4 * 3, "");
+  send_call(c, CALL_WRITE, "PUT", "");
+  harm_during_write(c, victim, false);
+  world_run(w, 2 * ELECTION_TIMEOUT_MS);
+  relieve(c, victim);
+  world_run(w, 1);
+  squeeze(c, victim, 6); /* its builds have begun */
+  world_run(w, 1);
+  for (int i = 0; i < n; i++) relieve(c, i);
+  world_run(w, 2 * HEARTBEAT_MS);
+}
+
 void tables_run(struct sim *s) {
   struct world *w = s->world;
   struct table_clients clients = {.sim = s, .is_calm = true}, *c = &clients;
@@ -501,6 +528,7 @@ void tables_run(struct sim *s) {
   fill(c);
 
   c->is_calm = false;
+  if (c->table.is_heavy) write_into_shortages(c);
   s->written = true;
   faults_begin(s);
   memset(s->restart_ms, 0, sizeof s->restart_ms); /* the nodes run already */

@@ -364,9 +364,36 @@ static void draw_search(struct table *t, struct bytes *out) {
   if (is_ranked) bytes_printf(out, ",\"words\":\"%s\"", ONE_OF(t->sim, "all", "any", "typing"));
 }
 
+/* Alternatives with the same matches, so that the planner expects too many, and then changes its plan. */
+static void draw_overlap(struct table *t, struct bytes *out) {
+  struct bytes condition = {0};
+  draw_condition(t, draw_column(t), true, &condition);
+  const char *text = bytes_text(&condition);
+  bytes_printf(out, "\"filter\":{\"$or\":[%s,%s,%s]},\"fields\":\"id,w\",\"limit\":%u", text, text, text,
+               1 + skewed_below(t, 80));
+  bytes_close(&condition);
+}
+
+/* A late page of two ranges of an index. */
+static void draw_merge(struct table *t, const struct table_index *index, struct bytes *out) {
+  bytes_printf(out, "\"filter\":{\"%s\":{\"in\":[", paths[index->columns[0]]);
+  for (unsigned k = 0; k <= 2; k += 2) {
+    separate(out);
+    write_value(t, index->columns[0], k, out);
+  }
+  bytes_printf(out, "]}},\"fields\":\"id,w\",\"limit\":3,\"offset\":%u", below(t, t->rows_n * 2 / 3));
+  if (index->n > 1) draw_order(t, index->columns + 1, index->n - 1, out);
+}
+
 void table_draw_read(struct table *t, struct bytes *out) {
   struct sim *s = t->sim;
   struct table_index index = t->indexes[below(t, TABLE_INDEXES)];
+  const unsigned kind = below(t, 100);
+  if (kind < 8)
+    draw_overlap(t, out);
+  else if (kind < 16)
+    draw_merge(t, &index, out);
+  if (kind < 16) return;
   if (happens(s, 20)) draw_columns(t, &index, 1 + below(t, 3));
   /* The first columns are mostly fixed. The rest may have conditions too, and gives the order or the groups.
    */

@@ -30,6 +30,10 @@ void world_set_memory(struct world *w, int node, uint64_t limit_bytes, uint64_t 
   m->limit_bytes = limit_bytes;
   m->other_bytes = other_bytes;
   m->measured_ms = 0;
+  if (!world_is_running(w, node) || world_is_paused(w, node)) return;
+  room_measure(w, node);
+  w->processes[node].wake_ms = 0; /* for the rest of that turn */
+  process_poke(w, node);
 }
 
 /* As memory_watch_look() in net/machine.c does. Turns take no time here, so each may notice growth. */

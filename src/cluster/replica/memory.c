@@ -106,7 +106,6 @@ void replica_announce_chunk(struct replica *r, const struct coracle_raft_message
   const uint64_t bytes =
       image_decoder_unique_growth_bytes(continues ? s->incoming : NULL, message->snapshot.data, n);
   if (bytes <= left_for_chunks(r)) return;
-  RARE("a chunk of a snapshot does not fit");
   r->memory.chunk_bytes = bytes;
   r->memory.chunk_index = message->snapshot.snapshot->index;
 }
@@ -334,7 +333,6 @@ enum unique_verdict replica_admit_unique(struct replica *r, const struct command
     *pending = unique_growth_at(r, p->after + p->counted_n + 1, UNIQUE_COUNTED);
     p->bytes += *pending;
   }
-  RARE("the unique values of a proposal are counted");
   *needed_bytes = bytes;
   return p->bytes + bytes <= free_bytes ? UNIQUE_FITS : UNIQUE_TOO_LARGE;
 }

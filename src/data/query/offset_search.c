@@ -3,13 +3,14 @@
 #include <stdlib.h>
 
 #include "base/memory.h"
+#include "base/simulated.h"
 
 enum {
   TRIES_MAX = 48,
-  TRIES_EXPECTED = 16,
   DOCUMENTS_PER_RANGE = 3, /* finding a position in a range costs as much as reading so many documents */
   NEAR_ENOUGH = 16,        /* reading so many matches is cheaper than another try */
 };
+TUNABLE(TRIES_EXPECTED, 16, 1, 16);
 
 /* Positions in one range, counted in the list's order. The offset lies between `least` and `most`. */
 struct window {

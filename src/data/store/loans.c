@@ -165,6 +165,5 @@ struct costly_loan store_find_costly_loan(const struct store *store, const struc
   }
   const bool fits =
       most.bytes <= HARMLESS_BYTES || (most.bytes <= allowance_bytes && all_bytes <= allowance_bytes);
-  RARE_IF(!fits, "a reader keeps too much memory");
   return fits ? (struct costly_loan){0} : most;
 }

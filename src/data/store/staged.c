@@ -157,7 +157,6 @@ bool staged_free_step(struct store *store, size_t records) {
   struct staged_transaction *s = store->staged;
   if (!declared_indexes_free_step(&store->old_indexes, records)) return false;
   if (s == NULL) return true;
-  RARE("a store is freed during a staged transaction");
   for (size_t i = 0; i < s->unique.n; i++) store_record_unref(s->changes[i].record);
   store_record_unref(s->unique.violation.record);
   end_staging(store);
