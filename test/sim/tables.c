@@ -417,27 +417,29 @@ static void change_memory(struct table_clients *c) {
   }
 }
 
-static bool has_entry_to_apply(struct world *w, int node) {
-  if (!world_is_running(w, node)) return false;
-  struct join_situation situation;
-  node_situation(world_node(w, node), &situation);
-  return situation.raft.last_index > replica_applied(node_replica(world_node(w, node)));
+/* Returns false if the node gets no entry soon. */
+static bool await_unapplied_entry(struct world *w, int node) {
+  for (const uint64_t end_ms = world_now_ms(w) + HEARTBEAT_MS; world_is_running(w, node);) {
+    struct join_situation situation;
+    node_situation(world_node(w, node), &situation);
+    if (situation.raft.last_index > replica_applied(node_replica(world_node(w, node)))) return true;
+    if (!world_step(w, end_ms)) break;
+  }
+  return false;
 }
 
 /* A node takes the next write into its log, and then loses its memory or its process. */
-static void harm_during_write(struct table_clients *c, int node, bool kills) {
+static void harm_during_write(struct table_clients *c, int node) {
   struct world *w = c->sim->world;
-  const uint64_t end_ms = world_now_ms(w) + HEARTBEAT_MS;
-  while (!has_entry_to_apply(w, node))
-    if (!world_step(w, end_ms)) return;
-  if (!kills) {
+  if (!await_unapplied_entry(w, node)) return;
+  if (happens(c->sim, 75)) {
     squeeze(c, node, 1);
     return;
   }
   world_run(w, 1);
   if (!may_end(c->sim, node)) return;
   world_kill(w, node);
-  c->sim->restart_ms[node] = end_ms;
+  c->sim->restart_ms[node] = world_now_ms(w) + HEARTBEAT_MS;
 }
 
 /* ---- A seed ---- */
@@ -461,7 +463,7 @@ static void send_burst(struct table_clients *c) {
       send_write(c);
       if (!c->is_calm && happens(s, c->table.is_heavy ? 15 : 2)) {
         const int victim = (int)below(c, (uint64_t)s->plan.nodes);
-        harm_during_write(c, victim, happens(s, 25));
+        harm_during_write(c, victim);
       }
     } else if (happens(s, c->table.is_heavy ? 15 : 2)) {
       send_export(c);
@@ -498,11 +500,15 @@ static void write_into_shortages(struct table_clients *c) {
   world_run(w, HEARTBEAT_MS);
   relieve(c, victim);
 
-  if (n > 1) squeeze(c, (c->node + 2) % n, 2); /* too little for the frame */
   bytes_append_string(&c->target, COLLECTIONS "filler/0");
-  bytes_printf(&c->body, "{\"text\":\"%*s\"}", MIB / 4 * 3, "");
+  bytes_printf(&c->body, "{\"text\":\"%*s\"}", MIB - 100, "");
   send_call(c, CALL_WRITE, "PUT", "");
-  harm_during_write(c, victim, false);
+  if (n > 1 && await_unapplied_entry(w, c->node))
+    squeeze(c, (c->node + 2) % n, 2); /* too little for the frame */
+  await_unapplied_entry(w, victim);
+  /* The node's last reserve is now larger than its whole share, so no eviction makes the entry fit. */
+  const uint64_t share_bytes = w->processes[victim].memory.allocated_bytes + 8 * MIB;
+  world_set_memory(w, victim, 64 * share_bytes, 63 * share_bytes);
   world_run(w, 2 * ELECTION_TIMEOUT_MS);
   relieve(c, victim);
   world_run(w, 1);

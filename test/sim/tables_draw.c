@@ -367,7 +367,13 @@ static void draw_search(struct table *t, struct bytes *out) {
 /* Alternatives with the same matches, so that the planner expects too many, and then changes its plan. */
 static void draw_overlap(struct table *t, struct bytes *out) {
   struct bytes condition = {0};
-  draw_condition(t, draw_column(t), true, &condition);
+  const enum column column = draw_column(t);
+  const unsigned values = t->columns[column].values, k = values / 4 + below(t, values / 2);
+  bytes_printf(&condition, "{\"%s\":{\"gte\":", paths[column]);
+  write_value(t, column, k, &condition);
+  bytes_append_string(&condition, ",\"lt\":");
+  write_value(t, column, k + 1 + values / 10, &condition);
+  bytes_append_string(&condition, "}}");
   const char *text = bytes_text(&condition);
   bytes_printf(out, "\"filter\":{\"$or\":[%s,%s,%s]},\"fields\":\"id,w\",\"limit\":%u", text, text, text,
                1 + skewed_below(t, 80));
@@ -389,7 +395,7 @@ void table_draw_read(struct table *t, struct bytes *out) {
   struct sim *s = t->sim;
   struct table_index index = t->indexes[below(t, TABLE_INDEXES)];
   const unsigned kind = below(t, 100);
-  if (kind < 8)
+  if (kind < 10)
     draw_overlap(t, out);
   else if (kind < 16)
     draw_merge(t, &index, out);
@@ -414,7 +420,7 @@ void table_draw_read(struct table *t, struct bytes *out) {
     bytes_printf(out, ",\"where\":[\"%s:", paths[draw_column(t)]);
     bytes_printf(out, "%s\"]", ONE_OF(s, "eq=1", "lt=5", "gte=2", "ne=1", "in=1,val1,null", "contains=4"));
   }
-  if (!is_exact && happens(s, 25)) draw_search(t, out);
+  if (happens(s, 25)) draw_search(t, out);
   if (happens(s, 35)) {
     draw_groups(t, index.columns + fixed_n, rest_n, out);
   } else {
