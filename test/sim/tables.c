@@ -20,9 +20,8 @@ enum {
   STEP_MS = 30000,
   STAGED_ROWS_MIN = 65, /* a transaction on so many takes several turns */
   TRANSACTION_ROWS_MAX = 500,
-  PROCESS_BYTES = 4 * MIB,    /* of code, stacks and libraries */
-  LOW_LIMIT_BYTES = 24 * MIB, /* in the workload "memory" */
-  MIDDLE_LIMIT_BYTES = 100 * MIB,
+  PROCESS_BYTES = 4 * MIB,     /* of code, stacks and libraries */
+  LOW_LIMIT_BYTES = 100 * MIB, /* in the workload "memory" */
   HIGH_LIMIT_BYTES = 512 * MIB,
 };
 
@@ -40,11 +39,10 @@ struct table_clients {
   struct sim *sim;
   struct table table;
   struct table_call calls[CALLS_MAX];
-  int node;                  /* gets the next request */
-  bool is_calm;              /* there are no faults, so every read must succeed */
-  struct bytes target, body; /* of the next request */
-  bool has_low_limit;        /* it is too low for the eight copies of a forwarded document of a mebibyte */
-  unsigned fillers;          /* documents that only take memory */
+  int node;                            /* gets the next request */
+  bool is_calm;                        /* there are no faults, so every read must succeed */
+  struct bytes target, body;           /* of the next request */
+  unsigned fillers;                    /* documents that only take memory */
   uint64_t relief_ms[WORLD_NODES_MAX]; /* when the node's shortage of memory ends; 0: it has none */
 };
 
@@ -200,8 +198,7 @@ static void send_filler(struct table_clients *c) {
     return;
   }
   bytes_printf(&c->target, "/%u", happens(c->sim, 70) ? c->fillers++ : 0);
-  bytes_printf(&c->body, "{\"text\":\"%*s\"}",
-               (int)(MIB - 100 - below(c, MIB / 2)) / (c->has_low_limit ? 4 : 1), "");
+  bytes_printf(&c->body, "{\"text\":\"%*s\"}", (int)(MIB - 100 - below(c, MIB / 2)), "");
   send_call(c, CALL_WRITE, "PUT", "");
 }
 
@@ -395,8 +392,7 @@ static void squeeze(struct table_clients *c, int node, unsigned free_64ths) {
   const uint64_t allocated_bytes = w->processes[node].memory.allocated_bytes;
   const uint64_t extra_bytes = below(c, c->table.is_heavy && free_64ths > 2 ? 2 * MIB : MIB / 4);
   uint64_t limit_bytes = HIGH_LIMIT_BYTES;
-  if (c->table.is_heavy && free_64ths > 1)
-    limit_bytes = c->has_low_limit && free_64ths >= 12 ? LOW_LIMIT_BYTES : MIDDLE_LIMIT_BYTES;
+  if (c->table.is_heavy && free_64ths > 1) limit_bytes = LOW_LIMIT_BYTES;
   while (limit_bytes / 64 * (64 - free_64ths) < allocated_bytes + extra_bytes + PROCESS_BYTES)
     limit_bytes += MIB;
   world_set_memory(w, node, limit_bytes,
@@ -494,7 +490,12 @@ static void write_into_shortages(struct table_clients *c) {
   struct world *w = c->sim->world;
   const int n = c->sim->plan.nodes, victim = (c->node + 1) % n;
   WORLD_UNTIL(w, lists_have_indexes(c->sim, victim), STEP_MS);
-  squeeze(c, victim, 16);
+  /* The node still takes writes, but a copy of its indexes does not fit. Such a limit is too low for the
+   * fixed buffers of snapshots and large documents, so it lasts only for this transaction. */
+  const uint64_t used_bytes = w->processes[victim].memory.allocated_bytes + 6 * MIB;
+  const uint64_t other_bytes = 24 * MIB - smaller_of(used_bytes, 24 * MIB);
+  world_set_memory(w, victim, used_bytes + other_bytes, other_bytes);
+  if (happens(c->sim, 50)) send_change_by_filter(c, 4);
   send_transaction(c, 0, STAGED_ROWS_MIN);
   await_responses(c);
   world_run(w, HEARTBEAT_MS);
@@ -522,7 +523,6 @@ void tables_run(struct sim *s) {
   struct world *w = s->world;
   struct table_clients clients = {.sim = s, .is_calm = true}, *c = &clients;
   table_draw(&c->table, s);
-  c->has_low_limit = s->plan.seed % 3 != 1;
   w->observe = table_observe;
   w->observer = &c->table;
   heap_begin(w);

@@ -104,7 +104,7 @@ static void write_value(struct table *t, enum column column, unsigned k, struct 
   else if (column == ID)
     bytes_printf(out, has_numeric_id(t, k) ? "%u" : "\"r%04u\"", k);
   else
-    bytes_printf(out, column == TAGS && k % 5 == 4 ? "%u" : column == CODE ? "\"Code%u\"" : "\"val%u\"", k);
+    bytes_printf(out, column == TAGS && k % 5 == 4 ? "%u" : column == CODE ? "\"Code%04u\"" : "\"val%u\"", k);
 }
 
 static void draw_odd_scalar(struct table *t, enum column column, struct bytes *out) {
@@ -164,7 +164,7 @@ static void draw_field(struct table *t, enum column column, unsigned row, struct
 
 /* No two rows have the same code. */
 static void draw_codes(struct table *t, unsigned row, struct bytes *out) {
-  bytes_printf(out, t->unique_values_max > 0 ? ",\"code\":[\"Code%u\"" : ",\"code\":\"Code%u\"", row);
+  bytes_printf(out, t->unique_values_max > 0 ? ",\"code\":[\"Code%04u\"" : ",\"code\":\"Code%04u\"", row);
   if (t->unique_values_max == 0) return;
   for (uint64_t n = below(t, t->unique_values_max); n > 0; n--) {
     separate(out);
@@ -364,20 +364,15 @@ static void draw_search(struct table *t, struct bytes *out) {
   if (is_ranked) bytes_printf(out, ",\"words\":\"%s\"", ONE_OF(t->sim, "all", "any", "typing"));
 }
 
-/* Alternatives with the same matches, so that the planner expects too many, and then changes its plan. */
+/* Alternatives with nearly the same matches. The planner expects too many, and then changes its plan. */
 static void draw_overlap(struct table *t, struct bytes *out) {
-  struct bytes condition = {0};
-  const enum column column = draw_column(t);
-  const unsigned values = t->columns[column].values, k = values / 4 + below(t, values / 2);
-  bytes_printf(&condition, "{\"%s\":{\"gte\":", paths[column]);
-  write_value(t, column, k, &condition);
-  bytes_append_string(&condition, ",\"lt\":");
-  write_value(t, column, k + 1 + values / 10, &condition);
-  bytes_append_string(&condition, "}}");
-  const char *text = bytes_text(&condition);
-  bytes_printf(out, "\"filter\":{\"$or\":[%s,%s,%s]},\"fields\":\"id,w\",\"limit\":%u", text, text, text,
-               1 + skewed_below(t, 80));
-  bytes_close(&condition);
+  const unsigned n = 3 + below(t, 5), width = t->rows_n / n / (3 + below(t, 4)), first = below(t, t->rows_n);
+  bytes_append_string(out, "\"filter\":{\"$or\":[");
+  for (unsigned i = 0; i < n; i++) {
+    separate(out);
+    bytes_printf(out, "{\"code\":{\"gte\":\"Code%04u\",\"lte\":\"Code%04u\"}}", first, first + width + i % 2);
+  }
+  bytes_printf(out, "]},\"fields\":\"id,w\",\"limit\":%u", 1 + below(t, width));
 }
 
 /* A late page of two ranges of an index. */
@@ -395,7 +390,7 @@ void table_draw_read(struct table *t, struct bytes *out) {
   struct sim *s = t->sim;
   struct table_index index = t->indexes[below(t, TABLE_INDEXES)];
   const unsigned kind = below(t, 100);
-  if (kind < 10)
+  if (kind < 7)
     draw_overlap(t, out);
   else if (kind < 16)
     draw_merge(t, &index, out);
