@@ -104,7 +104,11 @@ static void write_value(struct table *t, enum column column, unsigned k, struct 
   else if (column == ID)
     bytes_printf(out, has_numeric_id(t, k) ? "%u" : "\"r%04u\"", k);
   else
-    bytes_printf(out, column == TAGS && k % 5 == 4 ? "%u" : column == CODE ? "\"Code%04u\"" : "\"val%u\"", k);
+    bytes_printf(out,
+                 column == TAGS && k % 5 == 4 ? "%u"
+                 : column == CODE             ? "\"C%04uberth\""
+                                              : "\"val%u\"",
+                 k);
 }
 
 static void draw_odd_scalar(struct table *t, enum column column, struct bytes *out) {
@@ -164,7 +168,7 @@ static void draw_field(struct table *t, enum column column, unsigned row, struct
 
 /* No two rows have the same code. */
 static void draw_codes(struct table *t, unsigned row, struct bytes *out) {
-  bytes_printf(out, t->unique_values_max > 0 ? ",\"code\":[\"Code%04u\"" : ",\"code\":\"Code%04u\"", row);
+  bytes_printf(out, t->unique_values_max > 0 ? ",\"code\":[\"C%04uberth\"" : ",\"code\":\"C%04uberth\"", row);
   if (t->unique_values_max == 0) return;
   for (uint64_t n = below(t, t->unique_values_max); n > 0; n--) {
     separate(out);
@@ -370,8 +374,12 @@ static void draw_overlap(struct table *t, struct bytes *out) {
   bytes_append_string(out, "\"filter\":{\"$or\":[");
   for (unsigned i = 0; i < n; i++) {
     separate(out);
-    bytes_printf(out, "{\"code\":{\"gte\":\"Code%04u\",\"lte\":\"Code%04u\"}}", first, first + width + i % 2);
+    bytes_printf(out, "{\"code\":{\"gte\":\"C%04uberth\",\"lte\":\"C%04uberth\"}}", first,
+                 first + width + i % 2);
   }
+  /* An index knows only the first letters in any case, so this match stays doubtful. */
+  bytes_printf(out, ",{\"$and\":[{\"code\":{\"startsWith\":\"c%04uberth\"}},{\"w\":{\"gt\":1}}]}",
+               below(t, first + 1));
   bytes_printf(out, "]},\"fields\":\"id,w\",\"limit\":%u", 1 + below(t, width));
 }
 
