@@ -257,6 +257,9 @@ def test_the_bytes_of_0_5_0_stay(node, db, tmp_path):
         with suppress(TypeError, ValueError):
             wanted.extend(texts(old, generated, name))
             result = "same"
+        if name == "m1798" and IS_NEW:  # 0.5.0 reads the result of its merge as another member of the union.
+            assert comparable(old.collection(name, model=generated.Model).get("a")) != comparable(generated.second)
+            wanted.pop()
         for number, (expected, found) in enumerate(zip(wanted, texts(db, generated, name))):
             assert found == expected, f"write {number}: {found}, but was {expected}"
         db[name].drop()
