@@ -191,8 +191,9 @@ test-rest: everything | setup-all
 WITH_JOBS = '^test_(api|connections|endpoints|filter|query)_'
 test-asan: $(BUILD)/asan/CTestTestfile.cmake | setup-all
 	cmake --build $(BUILD)/asan --target unit_tests
-	$(CTEST) --test-dir $(BUILD)/asan -L unit -R $(WITH_JOBS); status=$$?; \
-	  ASAN_OPTIONS=detect_stack_use_after_return=0 $(CTEST) --test-dir $(BUILD)/asan -L unit -E $(WITH_JOBS) && exit $$status
+	$(CTEST) --test-dir $(BUILD)/asan -L unit -R $(WITH_JOBS) $(WITHOUT); status=$$?; \
+	  ASAN_OPTIONS=detect_stack_use_after_return=0 $(CTEST) --test-dir $(BUILD)/asan -L unit \
+	  -E $(WITH_JOBS)'|^($(or $(LEFT_OUT),none))$$' && exit $$status
 
 build-tsan: $(BUILD)/tsan/CTestTestfile.cmake | setup-all
 	cmake --build $(BUILD)/tsan --target thread_tests
