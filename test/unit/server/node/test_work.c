@@ -337,19 +337,19 @@ TEST(a_node_that_starts_afresh_ends_them) {
   world_free(w);
 }
 
-/* The scan uses whole turns again when no more short requests come. */
+/* The scan uses whole turns again when no more short requests come. Its q keeps it from the cache. */
 TEST(a_scan_gives_way_after_a_short_request) {
   struct world *w = formed(1, 1);
   struct talk t;
   import(w, 3000, 2000);
   /* The first list of a shape begins the advice, which works beside the next. */
-  assert_int_equal(world_status(w, 0, "GET", "/v1/collections/c?y:exists=false&limit=1", NULL), 200);
+  assert_int_equal(world_status(w, 0, "GET", "/v1/collections/c?y:exists=false&q=d&limit=1", NULL), 200);
   talk_open(&t, w, 0);
   assert_int_equal(world_status(w, 0, "GET", "/v1/collections/c/d000001", NULL), 200);
-  say(&t, "GET /v1/collections/c?y:exists=false&limit=1 HTTP/1.1\r\nHost: x\r\n\r\n");
+  say(&t, "GET /v1/collections/c?y:exists=false&q=d&limit=1 HTTP/1.1\r\nHost: x\r\n\r\n");
   assert_in_range(answer_all(w, &t, 1, 1), SLICE_UNITS, 3 * SLICE_UNITS);
   talk_open(&t, w, 0);
-  say(&t, "GET /v1/collections/c?y:exists=false&limit=1 HTTP/1.1\r\nHost: x\r\n\r\n");
+  say(&t, "GET /v1/collections/c?y:exists=false&q=d&limit=1 HTTP/1.1\r\nHost: x\r\n\r\n");
   assert_true(answer_all(w, &t, 1, 1) >= NODE_TURN_UNITS);
   world_free(w);
 }
