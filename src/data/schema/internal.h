@@ -5,6 +5,7 @@
 #define CORACLE_SCHEMA_INTERNAL_H
 
 #include "schema/arithmetic.h"
+#include "schema/outline.h"
 #include "schema/pattern.h"
 #include "schema/tape.h"
 
@@ -136,6 +137,11 @@ struct meaning {
   } ignored; /* This name of a subschema checks nothing, for that reason. */
 };
 
+struct outline_edge {
+  uint16_t name;    /* the token of a field's name, or 0 */
+  uint16_t outline; /* The edge leads here. */
+};
+
 struct warning {
   uint32_t name;             /* of the ignored keyword, or 0 */
   struct bytes path, detail; /* owned */
@@ -165,6 +171,10 @@ struct schema {
   } * slots;
   uint32_t slot_mask;
   uint64_t hash_key;
+
+  bool is_strict;
+  ARRAY_OF(struct outline) outlines;
+  ARRAY_OF(struct outline_edge) edges;
 
   struct trail refused;
   const char *refused_rule;
@@ -212,6 +222,35 @@ static inline uint32_t schema_find(const struct schema *schema, uint32_t contain
   return text.n < schema->text.n ? schema_slot(schema, container, text)->token : 0;
 }
 
+/* ---- Outlines: outliner.c and outline.c ---- */
+
+enum { OUTLINE_NOTHING, OUTLINE_FREE, OUTLINE_ID, OUTLINE_DOCUMENT }; /* the first of schema.outlines */
+enum last_edge { EDGE_LATER_ELEMENTS, EDGE_ANY_ELEMENT, EDGE_OTHER_FIELDS, LAST_EDGES };
+
+/* An outline's fields are in this order. */
+static inline int outline_compare_names(struct slice a, struct slice b) {
+  return a.n != b.n ? (a.n > b.n) - (a.n < b.n) : slice_compare(a, b);
+}
+
+/* The schema's nodes and rules are complete. A step returns SCHEMA_INVALID if the outline exceeds a limit. */
+struct outliner *outliner_new(struct schema *);
+enum schema_result outliner_step(struct outliner *, uint64_t *work);
+size_t outliner_memory(const struct outliner *); /* These two accept NULL. */
+void outliner_free(struct outliner *);
+
+/* A walk over a tape begins with its outline, and token and depth 0. It is over at the end of the tape. */
+struct outline_walk {
+  const struct outline *outline; /* of the last value */
+  uint32_t token, depth;
+  struct outline_level {
+    const struct outline *outline;
+    uint32_t container, index;
+  } levels[JSON_DEPTH_MAX];
+};
+
+/* Checks the next value, without its parts. If it does not fit, this returns false and stays at its token. */
+bool outline_walk_step(struct outline_walk *, const struct schema *, const struct tape *, uint64_t *work);
+
 /* ---- Warnings: warnings.c ---- */
 
 /* Adds a warning if the token is an ignored keyword, and the first with its name. */
@@ -224,6 +263,7 @@ struct violation {
   enum __attribute__((packed)) violation_kind {
     VIOLATION_RULE,
     VIOLATION_FORBIDDEN, /* The keyword has applied the schema `false`. */
+    VIOLATION_OUTLINE,   /* `numbers` has the outlines of the value, and of its object if it is a field. */
     VIOLATION_NUMBER_LIMIT,
     VIOLATION_WORK_LIMIT,
   } kind;

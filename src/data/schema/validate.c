@@ -48,7 +48,7 @@ struct frame {
 
 struct schema_validator {
   const struct schema *schema;
-  enum { PHASE_READ, PHASE_CHECK, PHASE_EXPLAIN } phase;
+  enum { PHASE_READ, PHASE_OUTLINE, PHASE_CHECK, PHASE_EXPLAIN } phase;
   enum schema_result result;
   uint64_t work, pause, work_max; /* Rules return AGAIN once `work` has reached `pause`. */
   struct tape tape;
@@ -74,6 +74,9 @@ struct schema_validator {
   uint64_t search;
   uint32_t search_item;
   struct digester digester;
+
+  struct outline_walk walk; /* It has no outline unless the schema is strict. */
+  bool skips_rules;
 
   struct trail trail;
   struct bytes detail;
@@ -684,13 +687,30 @@ static enum outcome run_frames(struct schema_validator *v) {
   return HOLDS;
 }
 
+static enum outcome violate_outline(struct schema_validator *v) {
+  const struct outline_walk *walk = &v->walk;
+  const struct outline_level *level = walk->depth > 0 ? &walk->levels[walk->depth - 1] : NULL;
+  v->violation = (struct violation){.kind = VIOLATION_OUTLINE, .value = walk->token};
+  v->violation.numbers[0] = (uint32_t)(walk->outline - v->schema->outlines.at);
+  if (level != NULL && tape_type(&v->tape, level->container) == JSON_OBJECT)
+    v->violation.numbers[1] = (uint32_t)(level->outline - v->schema->outlines.at);
+  return BROKEN;
+}
+
+/* The outline comes first, since it has the better advice for a misspelt name or a time. */
 static enum outcome run(struct schema_validator *v) {
   while (v->phase == PHASE_READ) {
     if (is_paused(v)) return AGAIN;
     v->work += tape_step(&v->tape);
-    if (!tape_is_complete(&v->tape)) continue;
+    if (tape_is_complete(&v->tape)) v->phase = PHASE_OUTLINE;
+  }
+  if (v->phase == PHASE_OUTLINE) {
+    while (v->walk.outline != NULL && v->walk.token < v->tape.tokens.n) {
+      if (is_paused(v)) return AGAIN;
+      if (!outline_walk_step(&v->walk, v->schema, &v->tape, &v->work)) return violate_outline(v);
+    }
     v->phase = PHASE_CHECK;
-    if (apply(v, 0, 0, KEYWORD_NOT) == BROKEN) return BROKEN;
+    if (!v->skips_rules && apply(v, 0, 0, KEYWORD_NOT) == BROKEN) return BROKEN;
   }
   return run_frames(v);
 }
@@ -738,7 +758,18 @@ void schema_validator_begin(struct schema_validator *v, const struct schema *sch
   v->failure.node = NULL;
   v->matcher.is_running = false;
   v->digester.tape = NULL;
+  v->walk.outline = schema->is_strict ? schema_outline(schema) : NULL;
+  v->walk.token = v->walk.depth = 0;
+  v->skips_rules = false;
   tape_begin(&v->tape, document, !schema->names_id);
+}
+
+void schema_validator_begin_outline(struct schema_validator *v, const struct schema *schema,
+                                    const struct outline *outline, struct slice value) {
+  schema_validator_begin(v, schema, value);
+  v->walk.outline = outline;
+  v->skips_rules = true;
+  tape_begin(&v->tape, value, false);
 }
 
 enum schema_result schema_validator_step(struct schema_validator *v, size_t *budget) {

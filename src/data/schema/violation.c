@@ -1,8 +1,10 @@
 /* Puts a violation into words. A sentence quotes the schema and the names of fields, but no value of the
- * document: the result of a patch may hold values that the client has no right to read. */
+ * document: the result of a patch may hold values that the client has no right to read. Only a time is
+ * shown, in the form that a strict schema wants. */
 #include "schema/internal.h"
+#include "schema/times.h"
 
-enum { SHOWN_BYTES = 200 };
+enum { SHOWN_BYTES = 200, TYPE_TIME = 2 * KIND_TIME, TYPE_DATE = 2 * KIND_DATE };
 
 static void append_quoted(struct bytes *out, struct slice text) {
   struct bytes cut = {0};
@@ -17,13 +19,18 @@ static void append_types(struct bytes *out, unsigned types) {
     const char *words;
   } names[] = {{TYPE_STRING, "a string"},   {TYPE_NUMBER, "a number"}, {TYPE_INTEGER, "an integer"},
                {TYPE_BOOLEAN, "a boolean"}, {TYPE_ARRAY, "an array"},  {TYPE_OBJECT, "an object"},
-               {TYPE_NULL, "null"}};
+               {TYPE_TIME, "a time"},       {TYPE_DATE, "a date"},     {TYPE_NULL, "null"}};
   if ((types & TYPE_NUMBER) != 0) types &= ~(unsigned)TYPE_INTEGER;
   for (size_t i = 0, shown = 0; types != 0; i++) {
     if ((types & names[i].bits) == 0) continue;
     types &= ~names[i].bits;
     bytes_printf(out, "%s%s", shown++ == 0 ? "" : types == 0 ? " or " : ", ", names[i].words);
   }
+}
+
+void kinds_append(unsigned kinds, struct bytes *out) {
+  append_types(out, (kinds & TYPE_ANY) | (kinds & KIND_TIME ? TYPE_TIME : 0) |
+                        (kinds & KIND_DATE ? TYPE_DATE : 0));
 }
 
 static void append_constant(struct bytes *out, const struct tape *tape, uint32_t token) {
@@ -149,19 +156,57 @@ static void append_rule(struct bytes *out, const struct violation *v, const stru
   }
 }
 
+/* Returns the name of the rule. */
+static const char *append_misfit(struct bytes *out, const struct violation *v, const struct schema *schema,
+                                 const struct tape *document) {
+  const unsigned kinds = schema->outlines.at[v->numbers[0]].kinds;
+  const enum json_type type = tape_type(document, v->value);
+  if (kinds == 0) {
+    bytes_append_string(out, "is not in the strict schema.");
+    if (v->numbers[1] == OUTLINE_NOTHING) return keyword_name(v->value != 0 ? KEYWORD_ITEMS : KEYWORD_TYPE);
+    const struct slice nearest =
+        outline_nearest_field(schema, &schema->outlines.at[v->numbers[1]], tape_text(document, v->value - 1));
+    if (nearest.n > 0)
+      bytes_printf(out, " Did you mean \"%.*s\"?", (int)nearest.n, nearest.at);
+    else
+      bytes_append_string(out, " Leave it out, or add it to the schema.");
+    return keyword_name(KEYWORD_ADDITIONAL_PROPERTIES);
+  }
+  if (type != JSON_STRING || (kinds & KIND_STRING) == 0) {
+    bytes_append_string(out, "must be ");
+    kinds_append(kinds, out);
+    bytes_append_string(out, ", but is ");
+    append_types(out, 1U << type);
+    bytes_append_string(out, ".");
+    return keyword_name(KEYWORD_TYPE);
+  }
+  char time[TIME_BYTES + 1];
+  if ((kinds & KIND_DATE) != 0)
+    bytes_append_string(out, "must be a date, such as \"" DATE_EXAMPLE "\".");
+  else if (tape_size(document, v->value) < SHOWN_BYTES &&
+           time_convert(tape_text(document, v->value), time) > 0)
+    bytes_printf(out, "must be a time in UTC with milliseconds. Write \"%.*s\".", TIME_BYTES, time);
+  else
+    bytes_append_string(out, "must be a time in UTC with milliseconds, such as \"" TIME_EXAMPLE "\".");
+  return "format";
+}
+
 const char *violation_describe(const struct violation *v, const struct schema *schema,
                                const struct tape *document, struct trail *trail, struct bytes *out) {
   const bool is_rule = v->kind == VIOLATION_RULE;
   if (is_rule && (v->keyword == KEYWORD_REQUIRED || v->keyword == KEYWORD_DEPENDENT_REQUIRED))
     trail_append(trail, tape_text(&schema->tape, v->operand));
   if (trail->pointer.n == 0) {
-    bytes_append_string(out, "The document ");
+    const bool is_part = v->kind == VIOLATION_OUTLINE && v->numbers[0] != OUTLINE_DOCUMENT;
+    bytes_append_string(out, is_part ? "The value " : "The document ");
   } else {
     bytes_append_string(out, trail->ends_at_name ? "The name of the field " : "The field ");
     append_quoted(out, slice_of_bytes(&trail->dotted));
     bytes_append_string(out, " ");
   }
   switch (v->kind) {
+  case VIOLATION_OUTLINE:
+    return append_misfit(out, v, schema, document);
   case VIOLATION_WORK_LIMIT:
     bytes_append_string(
         out,

@@ -1,0 +1,60 @@
+/* The outline of a strict schema says which paths its documents can have, and with which types. It is a
+ * graph: each *outline* describes the values at some paths, and leads to the outlines of their fields and
+ * elements.
+ *
+ *     const struct outline *lines = outline_of_field(schema, schema_outline(schema), slice_of("lines"));
+ *     if (outline_of_element(schema, lines, OUTLINE_ANY_ELEMENT)->kinds & KIND_OBJECT) ...
+ *
+ * A path is allowed if any branch of the schema allows it. Documents and requests are checked with the same
+ * graph, so no stored document has a path that a request may not name. docs/internals/schemas.md explains how
+ * it is built. */
+#ifndef CORACLE_SCHEMA_OUTLINE_H
+#define CORACLE_SCHEMA_OUTLINE_H
+
+#include "schema/schema.h"
+#include "json/paths.h"
+
+/* A set of kinds has the bit 1 << json_type for each type, except that there are three kinds of strings. */
+enum {
+  KIND_NULL = 1 << JSON_NULL,
+  KIND_BOOLEAN = 1 << JSON_FALSE | 1 << JSON_TRUE,
+  KIND_NUMBER = 1 << JSON_NUMBER,
+  KIND_TEXT = 1 << JSON_STRING,
+  KIND_ARRAY = 1 << JSON_ARRAY,
+  KIND_OBJECT = 1 << JSON_OBJECT,
+  KIND_TIME = 2 * KIND_OBJECT,
+  KIND_DATE = 2 * KIND_TIME,
+  KIND_STRING = KIND_TEXT | KIND_TIME | KIND_DATE,
+  KIND_ANY = 2 * KIND_DATE - 1,
+};
+
+#define OUTLINE_ANY_ELEMENT SIZE_MAX
+
+struct outline {
+  unsigned kinds; /* none if the schema does not allow the path; at most one kind of string */
+  /* Its edges lead to the named fields, the leading elements, and then those of enum last_edge. */
+  uint32_t first_edge, n_fields, n_leading;
+};
+
+/* These take a strict schema that has compiled, and never return NULL. Outlines live as long as the schema.
+ */
+const struct outline *schema_outline(const struct schema *);
+const struct outline *outline_of_field(const struct schema *, const struct outline *, struct slice name);
+const struct outline *outline_of_element(const struct schema *, const struct outline *, size_t index);
+/* Follows a step of a path, which may name both a field and an element. With `takes_star`, * is any element.
+ */
+const struct outline *outline_of_step(const struct schema *, const struct outline *, const struct json_step *,
+                                      bool takes_star);
+
+/* Returns the field that an unknown name is likely a misspelling of, or an empty slice. */
+struct slice outline_nearest_field(const struct schema *, const struct outline *, struct slice unknown);
+/* Appends the names of the first fields, with commas. */
+void outline_append_fields(const struct schema *, const struct outline *, struct bytes *out);
+/* Appends words such as "a number or null". */
+void kinds_append(unsigned kinds, struct bytes *out);
+
+/* Like schema_validator_begin(), but checks only the names, types and times of any value. */
+void schema_validator_begin_outline(struct schema_validator *, const struct schema *, const struct outline *,
+                                    struct slice value);
+
+#endif

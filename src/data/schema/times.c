@@ -1,0 +1,103 @@
+/* Every write and each of a filter's thousands of values passes here, so this does without the C library's
+ * calendar. An offset moves a time by at most one day. */
+#include "schema/times.h"
+
+enum part { YEAR, MONTH, DAY, HOUR, MINUTE, SECOND, MILLISECOND, PARTS };
+enum { HOUR_MINUTES = 60, DAY_MINUTES = 24 * HOUR_MINUTES };
+
+static const struct {
+  int digits, min, max;
+  char after;
+} parts[PARTS] = {{4, 0, 9999, '-'}, {2, 1, 12, '-'}, {2, 1, 31, 'T'}, {2, 0, 23, ':'},
+                  {2, 0, 59, ':'},   {2, 0, 59, '.'}, {3, 0, 999, 'Z'}};
+
+static int highest(const int *time, enum part part) {
+  static const int days[] = {31, 28, 31, 30, 31, 30, 31, 31, 30, 31, 30, 31};
+  if (part != DAY) return parts[part].max;
+  const bool is_leap = time[YEAR] % 4 == 0 && (time[YEAR] % 100 != 0 || time[YEAR] % 400 == 0);
+  return days[time[MONTH] - 1] + (time[MONTH] == 2 && is_leap);
+}
+
+static bool take(struct slice *rest, char c) {
+  if (rest->n == 0 || rest->at[0] != c) return false;
+  *rest = (struct slice){rest->at + 1, rest->n - 1};
+  return true;
+}
+
+static bool take_digit(struct slice *rest, int *digit) {
+  *digit = rest->n > 0 ? rest->at[0] - '0' : -1;
+  return *digit >= 0 && *digit <= 9 && take(rest, rest->at[0]);
+}
+
+/* time[part] is 0 before. */
+static bool take_part(struct slice *rest, int *time, enum part part) {
+  for (int i = 0, digit; i < parts[part].digits; i++) {
+    if (!take_digit(rest, &digit)) return false;
+    time[part] = 10 * time[part] + digit;
+  }
+  return time[part] >= parts[part].min && time[part] <= highest(time, part);
+}
+
+bool time_has_stored_form(struct slice text) {
+  int time[PARTS] = {0};
+  for (enum part part = YEAR; part < PARTS; part++) {
+    if (!take_part(&text, time, part)) return false;
+    if (text.n == 0) return true;
+    if (!take(&text, parts[part].after)) return false;
+  }
+  return text.n == 0;
+}
+
+/* Reads Z, +03, +0300 or +03:00. */
+static bool read_offset(struct slice text, int *minutes) {
+  int offset[PARTS] = {0};
+  *minutes = 0;
+  if (slice_is_caseless(text, "z")) return true;
+  const bool is_west = take(&text, '-');
+  if (!(is_west || take(&text, '+')) || !take_part(&text, offset, HOUR)) return false;
+  if ((take(&text, ':') || text.n > 0) && !take_part(&text, offset, MINUTE)) return false;
+  *minutes = (is_west ? -1 : 1) * (offset[HOUR] * HOUR_MINUTES + offset[MINUTE]);
+  return text.n == 0;
+}
+
+/* Adds -1, 0 or 1 to a part of the date. Returns false if that leaves the years with four digits. */
+static bool move_date(int *time, enum part part, int by) {
+  time[part] += by;
+  if (time[part] >= parts[part].min && time[part] <= highest(time, part)) return true;
+  if (part == YEAR || !move_date(time, part - 1, by)) return false;
+  time[part] = by > 0 ? parts[part].min : highest(time, part);
+  return true;
+}
+
+size_t time_convert(struct slice text, char converted[TIME_BYTES + 1]) {
+  int time[PARTS] = {0}, offset, digit;
+  bool is_between = false;
+  for (enum part part = YEAR; part < MINUTE; part++) {
+    if (!take_part(&text, time, part)) return 0;
+    if (!take(&text, parts[part].after) && !(part == DAY && (take(&text, 't') || take(&text, ' ')))) return 0;
+  }
+  if (!take_part(&text, time, MINUTE)) return 0;
+  const bool has_seconds = take(&text, ':');
+  if (has_seconds && !take_part(&text, time, SECOND)) return 0;
+  if (has_seconds && take(&text, '.')) {
+    const size_t before = text.n;
+    for (int unit = 100; take_digit(&text, &digit); unit /= 10) {
+      time[MILLISECOND] += unit * digit;
+      is_between |= unit == 0 && digit != 0;
+    }
+    if (text.n == before) return 0;
+  }
+  if (!read_offset(text, &offset)) return 0;
+
+  const int minutes = time[HOUR] * HOUR_MINUTES + time[MINUTE] - offset + DAY_MINUTES;
+  if (!move_date(time, DAY, minutes / DAY_MINUTES - 1)) return 0;
+  time[HOUR] = minutes % DAY_MINUTES / HOUR_MINUTES;
+  time[MINUTE] = minutes % HOUR_MINUTES;
+  for (enum part part = YEAR; part < PARTS; part++) {
+    for (int i = parts[part].digits; i-- > 0; time[part] /= 10) converted[i] = (char)('0' + time[part] % 10);
+    converted += parts[part].digits;
+    *converted++ = parts[part].after;
+  }
+  *converted = '+';
+  return (size_t)TIME_BYTES + is_between;
+}
