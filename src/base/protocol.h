@@ -71,6 +71,8 @@ enum {
   PROTOCOL_LOG_SAMPLES = 13, /* a stream begins with a sample of the leader's log */
   PROTOCOL_LATE_GROWTH = 13, /* in a cluster id: each lone start awaits two more voters */
 
+  PROTOCOL_STRICT_SCHEMAS = 13, /* commands and snapshots hold strict schemas */
+
   PROTOCOL_VERSION = 13, /* the protocol version of this build */
   /* A new cluster starts at this version if one of its first voters is older than PROTOCOL_ORIGINS. */
   PROTOCOL_OF_NEW_CLUSTERS = 10,

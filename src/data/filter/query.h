@@ -92,6 +92,11 @@ struct filter {
  * The condition is no choice. */
 const char *condition_operator_name(const struct condition *, bool *is_inverted);
 
+/* Gives a string operand of a finished query another text, which is ASCII. The caller owns the old text that
+ * this returns, and calls condition_refresh() after the last replacement. */
+struct bytes condition_replace_string(struct condition *, size_t operand, struct slice text);
+void condition_refresh(struct condition *, const uint8_t seed[JSON_SEED_BYTES]);
+
 /* Returns true if one of the operands equals the JSON value. */
 bool condition_has_operand(const struct condition *, struct slice value);
 

@@ -58,11 +58,15 @@ void condition_set_field(struct condition *c, const struct json_paths *paths, st
 }
 
 /* A list may have thousands of short values, so their buffers have no spare capacity. */
-static struct bytes copy_text(struct query *q, struct slice text) {
+static struct bytes tight_copy(struct slice text) {
   struct bytes copy = {memory_alloc(text.n + 1), 0, text.n + 1};
-  q->filter_bytes += copy.capacity + ALLOCATION_BYTES;
   bytes_append_slice(&copy, text);
   return copy;
+}
+
+static struct bytes copy_text(struct query *q, struct slice text) {
+  q->filter_bytes += text.n + 1 + ALLOCATION_BYTES;
+  return tight_copy(text);
 }
 
 struct operand *condition_add_operand(struct query *q, struct condition *c, struct slice text) {
@@ -79,6 +83,25 @@ struct operand *condition_add_operand(struct query *q, struct condition *c, stru
   if (c->op == OPERATOR_CONTAINS) q->filter_units += FOLDED_UNITS * search_fold(&o->folded, 0);
   q->filter_bytes += o->folded.capacity - (text.n + 1);
   return o;
+}
+
+struct bytes condition_replace_string(struct condition *c, size_t operand, struct slice text) {
+  struct operand *o = &c->operands[operand];
+  const struct bytes old = o->text;
+  o->text = tight_copy(text);
+  if (o->scalar.at != NULL) o->scalar = slice_of_bytes(&o->text);
+  if (text.n > c->text_bytes_max) c->text_bytes_max = text.n;
+  if (o->folded.data == NULL) return old;
+  bytes_close(&o->folded);
+  o->folded = tight_copy(text);
+  search_lower(o->folded.data, o->folded.n);
+  return old;
+}
+
+void condition_refresh(struct condition *c, const uint8_t seed[JSON_SEED_BYTES]) {
+  if (c->set == NULL) return;
+  free(c->set);
+  c->set = operand_set_new(c->operands, c->operands_n, seed);
 }
 
 void choice_simplify(struct condition *choice) {

@@ -79,6 +79,8 @@ uint64_t command_protocol(const struct command *c) {
   if (collection_is_tokens(c->collection)) version = at_least(version, PROTOCOL_TOKENS);
   if (c->shared_key != NULL) version = at_least(version, PROTOCOL_SCOPED_KEYS);
   if (c->origin.kind != ORIGIN_NONE) version = at_least(version, PROTOCOL_ORIGINS);
+  if (c->type == COMMAND_DECLARE_SCHEMA && stored_schema_is_strict(c->body))
+    version = at_least(version, PROTOCOL_STRICT_SCHEMAS);
   if (c->has_high_limits) version = at_least(version, PROTOCOL_MORE_INDEXES);
   for (size_t i = 0; i < c->operations_n; i++)
     version = at_least(version, command_protocol(&c->operations[i]));

@@ -153,6 +153,16 @@ static inline bool command_changes_schema(unsigned type) {
   return type == COMMAND_DECLARE_SCHEMA || type == COMMAND_REMOVE_SCHEMA;
 }
 
+/* In the log and the store, a strict schema has this mark in front of its JSON. */
+#define STRICT_MARK "strict "
+static inline bool stored_schema_is_strict(struct slice text) {
+  return text.n > strlen(STRICT_MARK) && memcmp(text.at, STRICT_MARK, strlen(STRICT_MARK)) == 0;
+}
+static inline struct slice stored_schema_json(struct slice text) {
+  const size_t n = stored_schema_is_strict(text) ? strlen(STRICT_MARK) : 0;
+  return (struct slice){text.at + n, text.n - n};
+}
+
 enum command_condition {
   COMMAND_ALWAYS = 0,
   COMMAND_IF_ABSENT = 1,   /* If-None-Match: *; fails as PRECONDITION_FAILED */

@@ -21,6 +21,7 @@ struct store_record;
   X(TOO_MANY_KEYS, 400, "too_many_keys", "An object in the document has too many fields")                    \
   X(INVALID_COLLECTION, 400, "invalid_collection", "The collection's name is not allowed")                   \
   X(INVALID_MEMBER, 400, "invalid_member", "The field path is invalid")                                      \
+  X(INVALID_FIELD, 400, "invalid_field", "A field does not fit the collection's strict schema")              \
   X(INVALID_ID, 400, "invalid_id", "The document's id is not allowed")                                       \
   X(ID_MISMATCH, 400, "id_mismatch", "The ids in the body and in the URL differ")                            \
   X(INVALID_PARAMETER, 400, "invalid_parameter", "A query parameter is invalid")                             \

@@ -20,6 +20,7 @@
 #include "base/memory.h"
 #include "endpoints/endpoints.h"
 #include "endpoints/shapes.h"
+#include "endpoints/strict/feed.h"
 #include "query/shortlist.h"
 #include "watch/tail.h"
 #include "watch/watchers.h"
@@ -44,7 +45,8 @@ enum {
  * hexadecimal digits, since revisions begin again in another cluster.
  *
  * A reader's rights may choose its collections. A hash of them, the scope, is then mixed into the end of the
- * id. So a position of other rights gets a reset, as one of another cluster does, from older nodes too. */
+ * id. So a position of other rights gets a reset, as one of another cluster does, from older nodes too.
+ * The meaning of a filter under strict schemas (strict/feed.h) is mixed in likewise. */
 enum { SCOPE_BYTES = 4, SCOPE_AT = CLUSTER_ID_BYTES - SCOPE_BYTES };
 
 struct position {
@@ -72,9 +74,16 @@ struct feed {
   uint32_t scope;          /* of what the tail has told; 0: rights leave nothing out */
   uint64_t grant_revision; /* of the grant that has this scope */
 
+  bool is_checking;    /* strict schemas may still refuse the request, so the response has not begun */
+  bool is_current;     /* a linearizable read has completed */
+  bool converts_times; /* the filter has times that a strict schema would convert */
+  struct feed_schemas schemas;
+  uint32_t meaning; /* of the filter, in what the tail has told */
+
   struct store_record *record; /* the document that is being sent; a reference; NULL: there is none */
   bool is_new;                 /* as in struct change */
   bool may_skip;               /* the tail may skip the documents behind it that do not match */
+  bool is_unbound;             /* the filter is not prepared for its collection yet */
   bool is_begun;               /* its event is; before, the conditions are judged */
   size_t offset;               /* number of its bytes that were written */
   struct choice *choice;       /* owned; NULL: none is needed */
@@ -130,9 +139,10 @@ static const uint8_t *scoped_id(const struct api_view *view, uint32_t scope, uin
 static bool may_continue(const struct exchange *x, const struct feed *f) {
   const struct grant *grant = x->call->grant;
   uint8_t id[CLUSTER_ID_BYTES];
-  if (memcmp(f->since.cluster, scoped_id(x->view, scope_of(grant), id), sizeof id) == 0) return true;
+  if (memcmp(f->since.cluster, scoped_id(x->view, scope_of(grant) ^ f->meaning, id), sizeof id) == 0)
+    return true;
   /* Older nodes give positions without a scope, and so do readers of named collections. */
-  return memcmp(f->since.cluster, x->view->cluster, sizeof id) == 0 &&
+  return memcmp(f->since.cluster, scoped_id(x->view, f->meaning, id), sizeof id) == 0 &&
          (f->followed.n > 0 || f->since.revision >= grant->revision);
 }
 
@@ -286,13 +296,42 @@ static void skip_to_match(struct exchange *x, struct feed *f, size_t *budget) {
   if (result == SHORTLIST_END) tail_skip_to_id(&f->tail, (struct slice){0});
 }
 
+/* Call it between two documents. If the filter has another meaning now, all documents are told again. Returns
+ * false if the budget runs out. */
+static bool follow_schemas(struct exchange *x, struct feed *f, size_t *budget) {
+  const struct slice followed = slice_of_bytes(&f->followed);
+  if (!f->converts_times) return true;
+  if (!feed_schemas_are_current(&f->schemas, x, followed)) {
+    close_shortlist(x->replica, f);
+    if (!feed_schemas_update(&f->schemas, x, followed, budget)) return false;
+  }
+  if (f->reads && f->meaning != f->schemas.meaning) tail_reset(&f->tail);
+  f->meaning = f->schemas.meaning;
+  return true;
+}
+
+static void bind_filter(struct exchange *x, struct feed *f, size_t *budget) {
+  const struct slice collection = store_record_collection(f->record);
+  if (f->converts_times && !list_is_bound(list_parameters_of(x), x, collection)) {
+    close_shortlist(x->replica, f);
+    if (!list_bind_leniently(ensure_list_parameters(x), x, collection, budget)) return;
+  }
+  f->is_unbound = false;
+  judge_begin(&f->choice->judge, store_record_body(f->record));
+}
+
 /* Writes changes until all that are applied were told (END), there is no room or budget left (MORE), or the
  * next ones have to come from the disk (WAITS). */
 static enum tail_result write_changes(struct exchange *x, struct feed *f, struct bytes *out, size_t *budget) {
   const struct selection *s = f->selection;
   const size_t before = x->response.out->n;
   struct change change;
+  bool knows_schemas = false;
   while (*budget > 0 && before + out->n < API_STREAM_BYTES) {
+    if (f->is_unbound) {
+      bind_filter(x, f, budget);
+      continue;
+    }
     if (f->may_skip) {
       skip_to_match(x, f, budget);
       continue;
@@ -301,6 +340,8 @@ static enum tail_result write_changes(struct exchange *x, struct feed *f, struct
       write_document(f, s, out, API_STREAM_BYTES - before - out->n, budget);
       continue;
     }
+    knows_schemas = knows_schemas || follow_schemas(x, f, budget);
+    if (!knows_schemas) break;
     const enum tail_result result = tail_next(&f->tail, x->replica, budget, &change);
     if (result != TAIL_CHANGE) return result;
     switch (change.type) {
@@ -310,7 +351,7 @@ static enum tail_result write_changes(struct exchange *x, struct feed *f, struct
       if (s == NULL) break;
       if (f->choice == NULL) f->choice = memory_zalloc(sizeof *f->choice);
       f->choice->judge.query = &s->query;
-      if (query_selects(&s->query)) judge_begin(&f->choice->judge, store_record_body(change.record));
+      f->is_unbound = query_selects(&s->query);
       f->may_skip = change.is_first && query_selects(&s->query);
       break;
     case CHANGE_RESET:
@@ -427,7 +468,7 @@ static enum api_action wait_for_changes(struct exchange *x, struct feed *f, stru
   if (f->is_stream) {
     const bool is_quiet = f->has_position && !f->has_news;
     if (!is_quiet || now_ms >= f->told_ms + QUIET_MS) {
-      tell_position(f, scoped_id(x->view, f->scope, id), f->tail.index, text);
+      tell_position(f, scoped_id(x->view, f->scope ^ f->meaning, id), f->tail.index, text);
       f->has_position = true;
       f->has_news = false;
       f->told_ms = now_ms;
@@ -436,16 +477,40 @@ static enum api_action wait_for_changes(struct exchange *x, struct feed *f, stru
     if (x->call->must_finish) return response_end_stream(&x->response);
     until_ms = f->told_ms + QUIET_MS;
   } else if (f->has_news || f->since.type == POSITION_NOW || x->call->must_finish || now_ms >= until_ms)
-    return end_poll(x, f, scoped_id(x->view, f->scope, id), f->tail.index, text);
+    return end_poll(x, f, scoped_id(x->view, f->scope ^ f->meaning, id), f->tail.index, text);
   close_choice(x->replica, f);
   f->watcher.owner = x->waiter;
   watchers_await_change(f->api->watchers, &f->watcher, f->tail.collections, f->tail.index, until_ms);
   return API_SLEEPING;
 }
 
+static enum api_action begin_watching(struct exchange *x, const struct feed *f) {
+  x->call->is_watching = true;
+  if (f->is_stream) x->call->keep_alive = x->response.keep_alive = false; /* the answer has no end */
+  if (f->is_stream || x->response.head_only) begin_response(x, f);
+  return x->response.head_only ? API_RESPONDED : API_WORKING;
+}
+
+/* This node may lack the newest schema, so a refusal needs a linearizable read. */
+static enum api_action check_fields(struct exchange *x, struct feed *f, size_t *budget) {
+  struct error error;
+  const enum schema_result result =
+      feed_schemas_check(&f->schemas, x, slice_of_bytes(&f->followed), budget, &error);
+  if (result == SCHEMA_INVALID)
+    return f->is_current ? respond_error(&x->response, &error) : job_await_linearizable_read(x, &f->job);
+  f->is_checking = result == SCHEMA_MORE;
+  return f->is_checking ? API_WORKING : begin_watching(x, f);
+}
+
+static enum api_action take_read(struct exchange *x, struct job *job, struct replica_result *of) {
+  CONTAINER_OF(job, struct feed, job)->is_current = true;
+  return of->verdict == REPLICA_READABLE ? API_WORKING : job_respond_read_failed(x, of->verdict);
+}
+
 static enum api_action step(struct exchange *x, struct job *job, size_t *budget) {
   struct feed *f = CONTAINER_OF(job, struct feed, job);
   struct bytes text = {0};
+  if (f->is_checking) return check_fields(x, f, budget);
   if (watcher_is_queued(&f->watcher))
     watchers_cancel_wait(f->api->watchers, &f->watcher); /* call->must_finish */
   if (x->view->is_stopping && f->is_stream) return response_end_stream(&x->response);
@@ -455,6 +520,7 @@ static enum api_action step(struct exchange *x, struct job *job, size_t *budget)
     send_text(x, f, &text);
     return API_WORKING;
   }
+  if (!f->reads && !follow_schemas(x, f, budget)) return API_WORKING;
   if (!store_has_finished_loading(x->view) || (!f->reads && !begin_reading(x, f))) return wait_for_node(x, f);
   follow_grant(x, f);
   const enum tail_result result = write_changes(x, f, &text, budget);
@@ -535,7 +601,7 @@ static bool read_followed(struct exchange *x, struct bytes *followed) {
 }
 
 enum api_action changes_get(struct exchange *x) {
-  static const struct job_type type = {.step = step, .release = release};
+  static const struct job_type type = {step, take_read, release};
   if (x->consistency.has_wait_ms && x->media != MEDIA_JSON)
     return respond_problem(&x->response, PROBLEM_INVALID_PARAMETER,
                            "wait_ms applies only with Accept: application/json. With %s, changes are "
@@ -565,10 +631,9 @@ enum api_action changes_get(struct exchange *x) {
   f->began_ms = f->told_ms = x->view->now_ms;
   f->until_ms = f->is_stream ? UINT64_MAX : x->view->now_ms + x->consistency.wait_ms;
   f->followed = followed;
-  x->call->is_watching = true;
-  if (f->is_stream) x->call->keep_alive = x->response.keep_alive = false; /* the answer has no end */
-  if (f->is_stream || x->response.head_only) begin_response(x, f);
-  if (!x->response.head_only) return job_begin(x, &f->job, &type);
+  f->converts_times = f->selection != NULL && filter_has_convertible_time(f->selection->query.filter);
+  f->is_checking = f->selection != NULL && feed_may_be_refused(x, slice_of_bytes(&followed));
+  if (f->is_checking || begin_watching(x, f) == API_WORKING) return job_begin(x, &f->job, &type);
   release(&f->job);
   return API_RESPONDED;
 }

@@ -102,6 +102,7 @@ struct list_parameters {
   struct attachment attachment;
   struct selection selection;
   struct expansions *expansions; /* the value of ?expand= (read/expansion.h); owned, or NULL */
+  struct binding *binding;       /* to a strict schema (strict/binding.h); owned, or NULL */
   struct bytes link;         /* the request's URL without its paging parameters, for the Link header; owned */
   uint64_t search_hash;      /* of a ranked list's collection and words */
   uint64_t fingerprint;      /* from the cursor of a ranked list */

@@ -13,6 +13,7 @@
 #include "base/memory.h"
 #include "endpoints/endpoints.h"
 #include "endpoints/missing_stars.h"
+#include "endpoints/strict/paths.h"
 #include "endpoints/write/audit.h"
 #include "endpoints/write/index.h"
 #include "store/field_index.h"
@@ -167,6 +168,7 @@ struct index_change {
   bool has_read;                  /* the linearizable read is over */
   enum uniqueness was_unique;     /* the index's uniqueness before the change */
   uint64_t deadline_ms;           /* until which the request waits for the check of a unique index */
+  struct strict_schema strict;
 };
 
 /* Responds with the error, and lists the documents that have made the check fail. */
@@ -212,6 +214,12 @@ static enum api_action declaration_result(struct exchange *x, struct job *job, s
   if (c->has_read ? d->is_proposed && of->verdict != REPLICA_APPLIED : of->verdict != REPLICA_READABLE)
     return respond_write_unconfirmed(&x->response, of->verdict);
   if (!c->has_read && !require_no_directions(x, d)) return API_RESPONDED;
+  struct store_index index;
+  if (!c->has_read && !store_find_index(store, d->collection, d->name, &index)) {
+    const enum schema_result fit =
+        paths_check_declared(&c->strict, x, d->collection, paths_fit_index, d->name, &error);
+    if (fit != SCHEMA_VALID) return fit == SCHEMA_MORE ? API_WORKING : respond_error(&x->response, &error);
+  }
   const struct store_unique unique = store_find_unique(store, d->collection, d->name);
   if (!c->has_read) c->was_unique = unique.enforced;
   c->has_read = true;
@@ -228,7 +236,6 @@ static enum api_action declaration_result(struct exchange *x, struct job *job, s
   if (progress == DECLARATION_WAITS) return API_WAITING;
   if (progress == DECLARATION_FAILED)
     return d->has_failed ? respond_check_failed(x, &error) : respond_error(&x->response, &error);
-  struct store_index index;
   if (!store_find_index(store, d->collection, d->name, &index)) /* a later entry has removed it */
     index = (struct store_index){.collection = d->collection, .member = d->name};
   return respond_with_index(x, d->is_created ? 201 : 200, &index);
@@ -259,6 +266,7 @@ static enum api_action removal_result(struct exchange *x, struct job *job, struc
 
 static void release(struct job *job) {
   struct index_change *c = CONTAINER_OF(job, struct index_change, job);
+  strict_schema_close(&c->strict);
   bytes_close(&c->names);
   free(c);
 }

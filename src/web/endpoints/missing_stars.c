@@ -1,6 +1,7 @@
 #include "endpoints/missing_stars.h"
 
 #include "api/call.h"
+#include "endpoints/strict/paths.h"
 #include "filter/stars.h"
 #include "search/declaration.h"
 #include "store/field_index.h"
@@ -88,10 +89,21 @@ size_t warn_of_selection(const struct exchange *x, struct slice collection, cons
   return SAMPLE_UNITS - s.budget;
 }
 
+/* Returns true if it has warned of a field that a strict schema lacks. It waits for no compilation. */
+static bool warn_by_schema(const struct sample *s, declared_paths_check *fit, struct slice declared) {
+  struct strict_schema strict = {0};
+  struct error error;
+  const enum schema_result result = paths_check_declared(&strict, s->x, s->collection, fit, declared, &error);
+  strict_schema_close(&strict);
+  if (result == SCHEMA_INVALID) field_text(s->out, "warning", error.detail);
+  return result == SCHEMA_INVALID;
+}
+
 void warn_of_index(const struct exchange *x, struct slice collection, struct slice name, struct bytes *out) {
   struct sample s = {x, collection, out, SAMPLE_UNITS};
   struct slice fields[INDEX_FIELDS_MAX];
   struct json_paths paths = {0};
+  if (warn_by_schema(&s, paths_fit_index, name)) return;
   for (size_t i = 0, n = index_name_fields(name, fields); i < n; i++)
     if (json_paths_add(&paths, fields[i]) == NULL && warn_of_path(&s, &paths.paths[paths.n - 1])) break;
   json_paths_close(&paths);
@@ -101,6 +113,7 @@ void warn_of_search(const struct exchange *x, struct slice collection, struct sl
   struct sample s = {x, collection, out, SAMPLE_UNITS};
   struct search_declaration declaration;
   struct bytes fault = {0};
+  if (warn_by_schema(&s, paths_fit_search, text)) return;
   const bool is_valid = search_declaration_parse(&declaration, text, &fault);
   for (size_t i = 0; is_valid && i < declaration.paths.n; i++)
     if (warn_of_field(&s, &declaration.paths, (struct query_field){i, declaration.rests[i]})) break;

@@ -15,6 +15,7 @@
 #include "base/memory.h"
 #include "endpoints/endpoints.h"
 #include "endpoints/missing_stars.h"
+#include "endpoints/strict/paths.h"
 #include "endpoints/write/audit.h"
 #include "endpoints/write/index.h"
 #include "endpoints/write/tally.h"
@@ -146,6 +147,7 @@ struct search_change {
   struct job job;
   struct bytes collection; /* owned */
   struct bytes text;       /* the normalized declaration; empty for a removal; owned */
+  struct strict_schema strict;
 };
 
 static enum api_action declare(struct exchange *x, struct search_change *c) {
@@ -154,6 +156,9 @@ static enum api_action declare(struct exchange *x, struct search_change *c) {
   struct error error;
   if (declared != NULL && slice_equal(store_record_body(declared), text))
     return respond_with_search(x, 200, collection, text);
+  const enum schema_result fit =
+      paths_check_declared(&c->strict, x, collection, paths_fit_search, text, &error);
+  if (fit != SCHEMA_VALID) return fit == SCHEMA_MORE ? API_WORKING : respond_error(&x->response, &error);
   if (!search_propose(x, &c->job, collection, text, &error)) return respond_error(&x->response, &error);
   if (declared == NULL) tally_add(x, TALLY_OF_SEARCHES);
   return API_WAITING;
@@ -185,6 +190,7 @@ static void release(struct job *job) {
   struct search_change *c = CONTAINER_OF(job, struct search_change, job);
   bytes_close(&c->collection);
   bytes_close(&c->text);
+  strict_schema_close(&c->strict);
   free(c);
 }
 

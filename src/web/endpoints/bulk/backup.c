@@ -50,6 +50,8 @@ static bool read_document(struct slice text, struct backup_line *line) {
   line->has_caseless_order = take(&rest, "\"collation\"");
   if (line->has_caseless_order && !(take(&rest, ":") && take(&rest, "\"caseless\"") && take(&rest, ",")))
     return false;
+  line->is_strict = take(&rest, "\"strict\"");
+  if (line->is_strict && !(take(&rest, ":") && take(&rest, "true") && take(&rest, ","))) return false;
   const bool expires = line->expires_in.n > 0;
   const bool must_be_index = line->unique != UNIQUE_NONE || line->has_caseless_order;
   if (!must_be_index && take(&rest, "\"document\""))
@@ -64,7 +66,7 @@ static bool read_document(struct slice text, struct backup_line *line) {
     line->kind = BACKUP_SEARCH;
   else
     return false;
-  if (!take(&rest, ":")) return false;
+  if (!take(&rest, ":") || (line->is_strict && line->kind != BACKUP_SCHEMA)) return false;
   rest = json_trim(rest);
   if (rest.n < 2 || rest.at[rest.n - 1] != '}') return false;
   line->value = json_trim((struct slice){rest.at, rest.n - 1});

@@ -10,6 +10,7 @@
  *     {"collection":"users","unique":"caseless","index":"email"}
  *     {"collection":"users","collation":"caseless","index":"name"}
  *     {"collection":"users","schema":"{\"required\":[\"email\"]}"}
+ *     {"collection":"notes","strict":true,"schema":"{\"properties\":{\"text\":true}}"}
  *     {"collection":"items","search":"{\"fields\":{\"name\":1},\"language\":\"none\"}"}
  *     {"token":"shop","expires_in":7776000,"expires_at_ms":1806000000000,"record":"AQQAAB..."}
  *     {"end":true,"documents":2,"checksum":"5d1c0b7e42a6f39e"}
@@ -45,7 +46,8 @@ enum {
   BACKUP_VERSION_UNIQUE = 5,
   BACKUP_VERSION_SCHEMAS = 6,
   BACKUP_VERSION_MORE_INDEXES = 7, /* more indexes than the old limits allow, a caseless order, or a search */
-  BACKUP_VERSION = BACKUP_VERSION_MORE_INDEXES,
+  BACKUP_VERSION_STRICT = 8,
+  BACKUP_VERSION = BACKUP_VERSION_STRICT,
   BACKUP_FRAME_BYTES_MAX = 256, /* of the line of a document, beside the document */
 };
 
@@ -72,6 +74,7 @@ struct backup_line {
   uint64_t expires_at_ms;  /* TOKEN; 0: the line does not say it */
   enum uniqueness unique;  /* INDEX */
   bool has_caseless_order; /* INDEX */
+  bool is_strict;          /* SCHEMA */
   uint64_t version;        /* FIRST */
   struct slice time;       /* FIRST, in its quotes; n == 0: the line does not say it */
   uint64_t documents;      /* FIRST, LAST; 0 if a FIRST does not say it */

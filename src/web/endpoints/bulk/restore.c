@@ -93,7 +93,7 @@ struct restore {
     bool is_open;    /* there is one */
     bool is_string;  /* `text` still is the string that the document stands in */
     bool is_setting; /* it is no document, but the collection's schema or search */
-    bool is_search;
+    bool is_search, is_strict;
     struct bytes collection;      /* owned */
     struct bytes text;            /* owned */
     uint64_t line;                /* its number */
@@ -389,8 +389,8 @@ static enum api_action finish(struct exchange *x, struct restore *r, size_t *bud
   if (*budget == 0) return API_WORKING;
   if (!restored_settings_step(&r->settings, x, &r->job, r->replaces, &r->rejections, budget, &error))
     return stop(x, r, 0, &error);
-  if (r->job.proposals_n == 0) return API_WORKING;
-  r->awaited = AWAITS_SETTING;
+  if (r->job.proposals_n == 0 && !r->job.is_reading) return API_WORKING;
+  r->awaited = r->job.is_reading ? AWAITS_ROOM : AWAITS_SETTING;
   return API_WAITING;
 }
 
@@ -421,6 +421,8 @@ static bool take_first_line(const struct exchange *x, struct restore *r, struct 
   if (line->version >= BACKUP_VERSION_MORE_INDEXES &&
       !require_protocol_version(x, PROTOCOL_MORE_INDEXES, error))
     return false;
+  if (line->version >= BACKUP_VERSION_STRICT && !require_protocol_version(x, PROTOCOL_STRICT_SCHEMAS, error))
+    return false;
   if (line->time.n > 0 && !backup_time_read(line->time, &r->time_ms))
     return reject(error, "The backup's \"time\" must have the form \"2027-01-15T03:00:07.123Z\".");
   r->has_begun = true;
@@ -450,6 +452,7 @@ static bool take_document(const struct exchange *x, struct restore *r, const str
   open_document(r, r->reader.number, line->collection, line->value);
   r->document.since_ms = r->time_ms;
   r->document.is_search = line->kind == BACKUP_SEARCH;
+  r->document.is_strict = line->is_strict;
   r->document.is_setting = line->kind == BACKUP_SCHEMA || line->kind == BACKUP_SEARCH;
   r->document.is_string = line->kind != BACKUP_DOCUMENT;
   r->document.text_at = line->value_at;
@@ -655,8 +658,8 @@ static bool continue_document(struct exchange *x, struct restore *r, size_t *bud
     r->document.text_at = 0;
     return true;
   } else if (r->document.is_setting) {
-    is_fine =
-        restored_settings_add(&r->settings, r->document.line, r->document.is_search, collection, json, error);
+    is_fine = restored_settings_add(&r->settings, r->document.line, r->document.is_search,
+                                    r->document.is_strict, collection, json, error);
   } else {
     struct new_document document;
     if (is_long) x->call->units += text.n / DECODED_PER_UNIT;
@@ -944,7 +947,7 @@ static void release(struct job *job) {
   bytes_close(&r->document.text);
   json_checker_free(r->document.checker);
   rejections_close(&r->rejections);
-  restored_settings_close(&r->settings);
+  restored_settings_close(&r->settings, job->replica);
   for (size_t i = 0; i < BATCHES_MAX; i++) writer_clear(&r->batches[i]);
   for (size_t i = 0; i < r->indexes_n; i++) {
     bytes_close(&r->indexes[i].collection);

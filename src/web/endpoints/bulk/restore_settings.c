@@ -23,7 +23,8 @@ static void drop_first(struct restored_settings *s) {
   s->compiling = NULL;
 }
 
-void restored_settings_close(struct restored_settings *s) {
+void restored_settings_close(struct restored_settings *s, struct replica *replica) {
+  inspection_close(&s->inspection, replica);
   while (s->waiting.n > 0) drop_first(s);
   queue_close(&s->waiting);
   bytes_close(&s->schema_outcomes);
@@ -32,10 +33,10 @@ void restored_settings_close(struct restored_settings *s) {
 
 size_t restored_settings_memory_bytes(const struct restored_settings *s) {
   return s->text_bytes + s->schema_outcomes.capacity + s->search_outcomes.capacity +
-         (s->compiling != NULL ? schema_memory(s->compiling) : 0);
+         inspection_memory_bytes(&s->inspection) + (s->compiling != NULL ? schema_memory(s->compiling) : 0);
 }
 
-bool restored_settings_add(struct restored_settings *s, uint64_t line, bool is_search,
+bool restored_settings_add(struct restored_settings *s, uint64_t line, bool is_search, bool is_strict,
                            struct slice collection, struct slice text, struct error *error) {
   if (s->waiting.n == SCHEMAS_MAX + SEARCHES_MAX || text.n > SCHEMA_BYTES_MAX)
     return error_set(error, PROBLEM_INVALID_BACKUP,
@@ -46,6 +47,7 @@ bool restored_settings_add(struct restored_settings *s, uint64_t line, bool is_s
   setting->line = line;
   setting->is_search = is_search;
   bytes_append_slice(&setting->collection, collection);
+  if (is_strict) bytes_append_string(&setting->text, STRICT_MARK);
   bytes_append_slice(&setting->text, text);
   s->text_bytes += setting->text.capacity;
   return true;
@@ -86,19 +88,37 @@ static bool declare_schema(struct restored_settings *s, struct exchange *x, stru
   const struct slice collection = slice_of_bytes(&first->collection), text = slice_of_bytes(&first->text);
   const bool is_unchanged = schema_is_declared(x, collection, text);
   if (is_unchanged || (!replaces && replica_newest_schema(x->replica, collection).revision != 0)) {
+    inspection_close(&s->inspection, x->replica);
     budget_spend(budget, IMPORT_LINE_UNITS + text.n);
     finish_first(s, is_unchanged ? "unchanged" : "kept");
     return true;
   }
-  if (s->compiling == NULL) s->compiling = schema_new(text);
+  if (s->compiling == NULL) s->compiling = schema_of_stored(text);
   const enum schema_result compiled = schema_declaration_compile(s->compiling, budget, error);
-  if (compiled == SCHEMA_MORE) return true;
-  return compiled == SCHEMA_VALID && schema_declaration_propose(x, job, collection, text, error);
+  if (compiled != SCHEMA_VALID) return compiled == SCHEMA_MORE;
+  if (stored_schema_is_strict(text)) {
+    if (s->inspection.schema == NULL)
+      s->inspection = (struct inspection){
+          .collection = collection, .text = text, .schema = s->compiling, .skips_rules = true};
+    const enum inspection_progress progress = inspection_step(&s->inspection, x, budget, error);
+    const uint64_t violations_n = s->inspection.violations_n;
+    if (progress == INSPECTION_MORE || progress == INSPECTION_WAITS) return true;
+    inspection_close(&s->inspection, x->replica);
+    if (progress == INSPECTION_FAILED) return false;
+    if (violations_n > 0)
+      return error_set(error, PROBLEM_DOCUMENTS_VIOLATE_SCHEMA,
+                       "The strict schema was not restored, because it does not fit the names, types or "
+                       "times in %s of the "
+                       "collection's documents. Correct or delete them, and restore again.",
+                       GROUPED(violations_n));
+  }
+  return schema_declaration_propose(x, job, collection, text, error);
 }
 
 /* Such a problem rejects one line, and the restore continues. */
 static bool concerns_one_line(enum problem problem) {
   return problem == PROBLEM_INVALID_SCHEMA || problem == PROBLEM_TOO_MANY_SCHEMAS ||
+         problem == PROBLEM_DOCUMENTS_VIOLATE_SCHEMA || problem == PROBLEM_WRITE_CONFLICT ||
          problem == PROBLEM_INVALID_SEARCH || problem == PROBLEM_TOO_MANY_SEARCHES;
 }
 

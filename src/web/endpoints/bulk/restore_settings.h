@@ -1,28 +1,30 @@
 /* The settings of a backup's collections: schemas and search declarations. A restore declares them behind all
  * documents, and checks no stored document. So a backup can be restored even if it has documents from before
- * its schema. */
+ * its schema. Only a strict schema checks their names, types and times, as with existing=keep. */
 #ifndef CORACLE_ENDPOINTS_BULK_RESTORE_SETTINGS_H
 #define CORACLE_ENDPOINTS_BULK_RESTORE_SETTINGS_H
 
 #include "endpoints/bulk/restore_rejections.h"
+#include "endpoints/write/inspection.h"
 
 struct restored_settings {
-  struct queue waiting;     /* the settings that have no outcome yet */
-  size_t text_bytes;        /* memory of their texts */
-  struct schema *compiling; /* the first of them, while it is compiled as a schema; owned */
+  struct queue waiting;         /* the settings that have no outcome yet */
+  size_t text_bytes;            /* memory of their texts */
+  struct schema *compiling;     /* the first of them, while it is compiled as a schema; owned */
+  struct inspection inspection; /* for that schema, if it is strict */
   struct bytes schema_outcomes, search_outcomes; /* the fields of JSON objects; owned */
 };
 
 void restored_settings_init(struct restored_settings *);
-void restored_settings_close(struct restored_settings *);
+void restored_settings_close(struct restored_settings *, struct replica *);
 size_t restored_settings_memory_bytes(const struct restored_settings *);
 
 /* Keeps a copy of a setting, which is trimmed and valid JSON. Returns false if no cluster can have had it. */
-bool restored_settings_add(struct restored_settings *, uint64_t line, bool is_search, struct slice collection,
-                           struct slice text, struct error *);
+bool restored_settings_add(struct restored_settings *, uint64_t line, bool is_search, bool is_strict,
+                           struct slice collection, struct slice text, struct error *);
 /* Continues with the first waiting setting. If that is proposed, the job's result goes to
- * restored_settings_take_result(); if the proposal is refused, the next step repeats it. Returns false if the
- * restore must end. */
+ * restored_settings_take_result(); if the proposal is refused, the next step repeats it. The job may also
+ * await a log entry. Returns false if the restore must end. */
 bool restored_settings_step(struct restored_settings *, struct exchange *, struct job *, bool replaces,
                             struct rejections *, size_t *budget, struct error *);
 void restored_settings_take_result(struct restored_settings *, enum store_outcome);

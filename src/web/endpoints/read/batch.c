@@ -13,6 +13,7 @@
 #include "endpoints/read/explain.h"
 #include "endpoints/read/result.h"
 #include "endpoints/read/search_wait.h"
+#include "endpoints/strict/binding.h"
 #include "store/search.h"
 
 enum { READS_MAX = 1000 };
@@ -116,6 +117,9 @@ static bool take_view(struct exchange *x, struct batch *b, size_t *budget) {
   const bool awaits_indexes =
       store_hides_indexes(replica_store(x->replica)) && x->view->now_ms < b->deadline_ms;
   for (size_t i = 0; i < b->reads_n; i++) {
+    const enum schema_result bound =
+        list_bind(b->reads[i].listing, x, b->reads[i].collection, budget, &r->error);
+    if (bound != SCHEMA_VALID) return bound == SCHEMA_MORE || reject_read(x, i, &r->error);
     if (b->reads[i].id.at != NULL) continue;
     const enum search_readiness readiness =
         named_read_has_match(&b->reads[i])

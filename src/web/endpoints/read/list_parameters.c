@@ -11,6 +11,7 @@
 #include "endpoints/endpoints.h"
 #include "endpoints/read/expansion.h"
 #include "endpoints/read/ranked_cursor.h"
+#include "endpoints/strict/binding.h"
 
 enum { LIMIT_DEFAULT = 100, JSON_SERVER_LIMIT_DEFAULT = 10 };
 enum { CURSOR_BYTES_USUAL = 1024 }; /* space that a link leaves for its paging parameters, if it can */
@@ -21,6 +22,7 @@ static void list_parameters_release(struct attachment *attachment) {
     listing->is_shared = false;
     return;
   }
+  binding_free(listing->binding);
   selection_close(&listing->selection);
   expansions_free(listing->expansions);
   bytes_close(&listing->link);

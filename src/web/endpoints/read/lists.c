@@ -15,6 +15,7 @@
 #include "endpoints/read/page.h"
 #include "endpoints/read/search_wait.h"
 #include "endpoints/shapes.h"
+#include "endpoints/strict/binding.h"
 
 static enum api_action begin_selection_page(struct exchange *, const struct list_parameters *);
 static enum api_action begin_groups(struct exchange *, const struct selection *);
@@ -57,6 +58,7 @@ enum api_action collection_get(struct exchange *x) {
     enum api_action action;
     shape_name_list(x, s);
     if (store_hides_indexes(replica_store(x->replica))) return read_await_indexes(x);
+    if (!list_bind_request(x, &action)) return action;
     if (s->query.has_match && !search_require_index(x, &action)) return action;
     x->call->job_kind = x->media & MEDIA_EXPORTS ? JOB_EXPORT : JOB_SCAN;
     if (s->grouping != NULL) return begin_groups(x, s);

@@ -9,6 +9,7 @@
 #include "endpoints/index_advice.h"
 #include "endpoints/read/expansion.h"
 #include "endpoints/read/result.h"
+#include "endpoints/strict/binding.h"
 #include "endpoints/write/footprint.h"
 
 enum { CHECK_UNITS = 128 }; /* cost of a lookup and of the marks for one check, as bytes of JSON parsed */
@@ -342,6 +343,12 @@ static void describe_failure(const struct check *check, struct error *error) {
 enum checks_verdict checks_step(struct checks *k, const struct exchange *x, bool has_writes, size_t *budget,
                                 struct checks_outcome *outcome) {
   struct footprint *f = &k->footprint;
+  for (size_t i = 0; i < k->n && !checks_have_attempt(k); i++) {
+    const struct named_read *read = &k->all[i].read;
+    const enum schema_result bound = list_bind(read->listing, x, read->collection, budget, &outcome->error);
+    outcome->position = k->all[i].position;
+    if (bound != SCHEMA_VALID) return bound == SCHEMA_MORE ? CHECKS_EVALUATING : CHECKS_FAILED;
+  }
   if (!checks_have_attempt(k)) begin_attempt(k, x, budget);
   /* Applied entries take memory, so a long scan must keep up with them. A conflict does not end the
    * scan: it may yet find that a check is false, which needs no further attempt. */

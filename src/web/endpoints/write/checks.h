@@ -34,7 +34,7 @@ enum checks_verdict {
   CHECKS_FOLLOWING,  /* the budget ran out in the log */
   CHECKS_HOLD,       /* they hold for a proposal in this very step; a later step must ask again */
   CHECKS_BLOCKED,    /* they hold in the view, but the entry `index` may change that */
-  CHECKS_FAILED,     /* the check at `position` is false in the view */
+  CHECKS_FAILED,     /* the check at `position` is false in the view, or does not fit a strict schema */
   CHECKS_LACK_INDEX, /* they would examine too many documents, but an index was still being built */
   CHECKS_REJECTED,   /* the check at `position` exceeds a limit */
 };

@@ -3,9 +3,10 @@
 #include <stdlib.h>
 
 #include "base/memory.h"
+#include "schema/outline.h"
 
 enum {
-  COMPILED_BYTES_MAX = 8 * 1024 * 1024, /* of the schemas that a leader keeps compiled */
+  COMPILED_BYTES_MAX = 8 * 1024 * 1024, /* of the schemas that a node keeps compiled */
   SPARE_BYTES_MAX = 256 * 1024,         /* a validator that has grown beyond this is not reused */
   DOCUMENT_UNITS = 16,                  /* cost of beginning a check, as bytes of JSON parsed */
   HASHED_PER_UNIT = 4,
@@ -19,6 +20,7 @@ struct known_schema {
   struct document_version version; /* a reference, so no other text can get the address of its body */
   uint64_t hash;                   /* of the text */
   struct schema *schema;           /* a reference; NULL until a document needs it */
+  bool is_outgoing; /* it is the stored schema of a collection that has a newer one in the log */
   size_t collection_bytes;
   char collection[];
 };
@@ -77,21 +79,24 @@ static struct known_schemas *schemas_of(const struct exchange *x) {
   return api_endpoint_state(x->api, &type);
 }
 
-static struct known_schema *find_known(const struct known_schemas *s, struct slice collection) {
+static struct known_schema *find_known(const struct known_schemas *s, struct slice collection,
+                                       bool is_outgoing) {
   LIST_FOR_EACH (struct known_schema, known, &s->all, link)
-    if (slice_equal((struct slice){known->collection, known->collection_bytes}, collection)) return known;
+    if (known->is_outgoing == is_outgoing &&
+        slice_equal((struct slice){known->collection, known->collection_bytes}, collection))
+      return known;
   return NULL;
 }
 
-/* Returns the newest schema of the collection, or NULL. It is borrowed until the next call. */
-static struct known_schema *newest_schema(struct known_schemas *s, const struct exchange *x,
-                                          struct slice collection) {
-  const struct document_version newest = replica_newest_schema(x->replica, collection);
-  if (newest.revision == 0) return NULL;
-  struct known_schema *known = find_known(s, collection);
+/* Returns the collection's entry, with this version. It is borrowed until the next call. */
+static struct known_schema *use_schema(struct known_schemas *s, const struct exchange *x,
+                                       struct slice collection, struct document_version version,
+                                       bool is_outgoing) {
+  struct known_schema *known = find_known(s, collection, is_outgoing);
   if (known == NULL) {
     trim(s);
     known = memory_zalloc(sizeof *known + collection.n);
+    known->is_outgoing = is_outgoing;
     known->collection_bytes = collection.n;
     memcpy(known->collection, collection.at, collection.n);
     list_append(&s->all, &known->link);
@@ -101,19 +106,79 @@ static struct known_schema *newest_schema(struct known_schemas *s, const struct 
     list_remove(&known->link);
     list_insert_before(first, &known->link);
   }
-  if (known->version.body.at == newest.body.at) return known;
+  if (known->version.body.at == version.body.at) return known;
 
   /* A text that has only moved from its log entry into the store is not compiled again. */
-  if (!slice_equal(known->version.body, newest.body)) {
+  if (!slice_equal(known->version.body, version.body)) {
     schema_release(known->schema);
     known->schema = NULL;
-    known->hash = api_keyed_hash(x->api, newest.body.at, newest.body.n);
-    x->call->units += newest.body.n / HASHED_PER_UNIT;
+    known->hash = api_keyed_hash(x->api, version.body.at, version.body.n);
+    x->call->units += version.body.n / HASHED_PER_UNIT;
   }
   document_version_unref(&known->version);
-  known->version = newest;
-  document_version_ref(&newest);
+  known->version = version;
+  document_version_ref(&version);
   return known;
+}
+
+/* Returns NULL if the collection has none. */
+static struct known_schema *newest_schema(struct known_schemas *s, const struct exchange *x,
+                                          struct slice collection) {
+  const struct document_version newest = replica_newest_schema(x->replica, collection);
+  return newest.revision != 0 ? use_schema(s, x, collection, newest, false) : NULL;
+}
+
+struct schema *schema_of_stored(struct slice text) {
+  return (stored_schema_is_strict(text) ? schema_new_strict : schema_new)(stored_schema_json(text));
+}
+
+static struct schema *retain_schema(struct known_schema *known) {
+  if (known->schema == NULL) known->schema = schema_of_stored(known->version.body);
+  return schema_retain(known->schema);
+}
+
+static enum schema_result compile(struct known_schemas *s, struct schema *schema, size_t *budget,
+                                  struct error *error) {
+  const size_t before = *budget;
+  const enum schema_result result = schema_compile(schema, budget);
+  if (result == SCHEMA_INVALID)
+    error_set(error, PROBLEM_CLUSTER_TOO_OLD,
+              "A newer version of Coracle has declared the collection's schema, and this node cannot check "
+              "it. Upgrade all nodes, or declare another schema.");
+  if (result == SCHEMA_VALID && *budget < before) trim(s);
+  return result;
+}
+
+/* ---- Strict schemas ---- */
+
+static struct store_record *find_strict(const struct exchange *x, struct slice collection) {
+  struct store_record *stored = store_schema(replica_store(x->replica), collection);
+  return stored != NULL && stored_schema_is_strict(store_record_body(stored)) ? stored : NULL;
+}
+
+uint64_t strict_schema_revision(const struct exchange *x, struct slice collection) {
+  const struct store_record *stored = find_strict(x, collection);
+  return stored != NULL ? stored->revision : 0;
+}
+
+void strict_schema_close(struct strict_schema *strict) {
+  schema_release(strict->schema);
+  *strict = (struct strict_schema){0};
+}
+
+enum schema_result strict_schema_load(struct strict_schema *strict, const struct exchange *x,
+                                      struct slice collection, size_t *budget, struct error *error) {
+  struct store_record *stored = find_strict(x, collection);
+  if (stored == NULL || stored->revision != strict->revision) strict_schema_close(strict);
+  if (stored == NULL) return SCHEMA_VALID;
+  struct known_schemas *s = schemas_of(x);
+  if (strict->schema == NULL) {
+    const bool is_outgoing = replica_newest_schema(x->replica, collection).is_pending;
+    strict->schema =
+        retain_schema(use_schema(s, x, collection, document_version_of_record(stored), is_outgoing));
+    strict->revision = stored->revision;
+  }
+  return compile(s, strict->schema, budget, error);
 }
 
 /* ---- Trials ---- */
@@ -130,7 +195,8 @@ bool schema_trial_begin(struct schema_trial *trial, const struct exchange *x, st
   if (find_trial(s, collection) != NULL) return false;
   trial->collection = collection;
   trial->schema = schema;
-  trial->hash = api_keyed_hash(x->api, text.at, text.n);
+  /* A document that has skipped the rules must not keep its stamp when the schema is declared. */
+  trial->hash = api_keyed_hash(x->api, text.at, text.n) + trial->skips_rules;
   list_append(&s->trials, &trial->link);
   return true;
 }
@@ -248,32 +314,28 @@ static void end_check(struct conformance *c, struct known_schemas *s) {
 static void begin_check(struct conformance *c, struct known_schemas *s, const struct demands *d,
                         struct slice document, bool is_in_trial) {
   end_check(c, s);
-  if (!is_in_trial && d->declared->schema == NULL)
-    d->declared->schema = schema_new(d->declared->version.body);
   *c = (struct conformance){.document = document,
                             .stamp = d->stamp,
                             .is_in_trial = is_in_trial,
-                            .schema = schema_retain(is_in_trial ? d->trial->schema : d->declared->schema)};
+                            .skips_rules = is_in_trial && d->trial->skips_rules,
+                            .schema =
+                                is_in_trial ? schema_retain(d->trial->schema) : retain_schema(d->declared)};
 }
 
 static enum schema_result continue_check(struct conformance *c, struct known_schemas *s,
                                          const struct exchange *x, size_t *budget, struct error *error) {
   if (*budget == 0) return SCHEMA_MORE;
   if (c->validator == NULL) {
-    const size_t before = *budget;
-    const enum schema_result compiled = schema_compile(c->schema, budget);
-    if (compiled == SCHEMA_INVALID)
-      error_set(
-          error, PROBLEM_CLUSTER_TOO_OLD,
-          "A newer version of Coracle has declared the collection's schema, and the leader cannot check "
-          "it. Upgrade all nodes, or declare another schema.");
+    const enum schema_result compiled = compile(s, c->schema, budget, error);
     if (compiled != SCHEMA_VALID) return compiled;
-    if (*budget < before) trim(s);
     if (!job_reserve(x, &c->memory, validator_bytes(x->view->measures, c->document), budget))
       return SCHEMA_MORE;
     c->validator = s->spare != NULL ? s->spare : schema_validator_new(x->api->secret);
     s->spare = NULL;
-    schema_validator_begin(c->validator, c->schema, c->document);
+    if (c->skips_rules)
+      schema_validator_begin_outline(c->validator, c->schema, schema_outline(c->schema), c->document);
+    else
+      schema_validator_begin(c->validator, c->schema, c->document);
     budget_spend(budget, DOCUMENT_UNITS);
     if (*budget == 0) return SCHEMA_MORE;
   }

@@ -19,6 +19,7 @@ struct conformance {
   struct slice document;              /* not owned */
   uint64_t stamp;                     /* the stamp that the document gets if it passes */
   bool is_in_trial;                   /* the document has passed the declared schema */
+  bool skips_rules;                   /* as in struct schema_trial */
   struct schema *schema;              /* a reference, or NULL */
   struct schema_validator *validator; /* owned; NULL until the schema is compiled */
   struct reservation memory;          /* for the validator */
@@ -40,6 +41,25 @@ bool conformance_admit(const struct exchange *, const struct command *, struct e
 /* Describes the fault of a schema or a document, and returns false. */
 bool schema_fault_to_error(struct schema_fault, enum problem, struct error *);
 
+/* Like schema_new(), for a text of the log or the store, which may have the mark of a strict schema. */
+struct schema *schema_of_stored(struct slice text);
+
+/* ---- The strict schemas of this node's store, for the checks of requests (strict/) ---- */
+
+/* An all-zero struct has none. */
+struct strict_schema {
+  uint64_t revision;
+  struct schema *schema; /* a reference */
+};
+
+/* Returns 0 if the collection has no strict schema. No two schemas have the same revision. */
+uint64_t strict_schema_revision(const struct exchange *, struct slice collection);
+/* Takes the collection's current strict schema, or none, and continues to compile it. SCHEMA_INVALID sets
+ * *error. */
+enum schema_result strict_schema_load(struct strict_schema *, const struct exchange *,
+                                      struct slice collection, size_t *budget, struct error *);
+void strict_schema_close(struct strict_schema *);
+
 /* ---- Trials ---- */
 
 enum { TRIAL_SUSPECTS_BYTES_MAX = 64 * 1024 };
@@ -48,13 +68,15 @@ struct schema_trial {
   struct list_link link;
   struct slice collection; /* not owned */
   struct schema *schema;   /* compiled; not owned */
+  bool skips_rules;        /* only the outline is on trial */
   uint64_t hash;           /* of the schema's text */
   /* The ids of proposed documents that violate the schema, each with a NUL behind it; owned. Their writes may
    * yet fail. Once this has TRIAL_SUSPECTS_BYTES_MAX, further ids are left out. */
   struct bytes suspects;
 };
 
-/* Begins the trial in an all-zero struct. Returns false if the collection has another one. */
+/* Begins the trial in a struct that is all zero, except for `skips_rules`. Returns false if the collection
+ * has another one. */
 bool schema_trial_begin(struct schema_trial *, const struct exchange *, struct slice collection,
                         struct schema *, struct slice text);
 void schema_trial_end(struct schema_trial *); /* accepts an all-zero struct, and leaves it so */

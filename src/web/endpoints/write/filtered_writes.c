@@ -29,6 +29,7 @@
 #include "base/memory.h"
 #include "endpoints/endpoints.h"
 #include "endpoints/shapes.h"
+#include "endpoints/strict/binding.h"
 #include "endpoints/write/audit.h"
 #include "endpoints/write/change_request.h"
 #include "endpoints/write/claims.h"
@@ -100,7 +101,7 @@ static struct progress *progress_new(struct api_call *call) {
 
 /* ---- The job's state ---- */
 
-enum phase { PHASE_CHANGING, PHASE_REPLAYING, PHASE_RESPONDING };
+enum phase { PHASE_BINDING, PHASE_CHANGING, PHASE_REPLAYING, PHASE_RESPONDING };
 enum awaited { AWAITED_READ, AWAITED_ENTRY, AWAITED_OUTCOME };
 
 struct change {
@@ -303,6 +304,7 @@ static bool was_lost_race(const struct store_result *first, const void *context)
 /* Starts a claim from the first match, or replays it if its idempotency key is in the store. */
 static enum api_action begin_claim_attempt(struct exchange *x, struct change *c) {
   discard_candidates(x->replica, c);
+  c->phase = PHASE_BINDING;
   c->is_exhausted = c->has_skipped = c->has_skipped_doubt = false;
   c->after.n = 0;
   idempotency_rekey_after_conflict(x, was_lost_race, NULL);
@@ -426,7 +428,8 @@ static enum api_action result(struct exchange *x, struct job *job, struct replic
                ? handle_outcomes(x, c, stored->revision, stored->operations, stored->operations_n)
                : handle_failed_transaction(x, c, stored);
   if (stored->replayed || stored->outcome == STORE_KEY_REUSED) return begin_claim_attempt(x, c);
-  if (stored->outcome == STORE_REFUSED) return fail(x, c, c->writer.writes[0].base, c->refusal.error);
+  if (stored->outcome == STORE_REFUSED)
+    return fail(x, c, c->writer.n > 0 ? c->writer.writes[0].base : NULL, c->refusal.error);
   if (has_lost_race(stored->outcome)) {
     if (skips_pending_writes(c) && ++c->attempts < PATCH_ATTEMPTS_MAX) return begin_claim_attempt(x, c);
     if (skips_pending_writes(c)) c->writer.writes[0].lost_races = PATCH_ATTEMPTS_MAX - 1;
@@ -438,13 +441,15 @@ static enum api_action result(struct exchange *x, struct job *job, struct replic
 
 /* ---- Preparing a candidate ---- */
 
-/* Ends the change at the next candidate, which cannot be patched or would violate the schema. */
+/* Ends the change at the next candidate, which cannot be patched or would violate the schema. If a strict
+ * schema refuses the filter, there is no candidate. */
 static enum api_action refuse_candidate(struct exchange *x, struct change *c, const struct error *error) {
   if (c->is_current && refusal_must_be_recorded(x, error)) {
     c->awaited = AWAITED_OUTCOME;
     return refusal_record(x, &c->job, &c->refusal, error, REFUSAL_NO_OPERATION, false);
   }
-  return c->is_current || error->problem == PROBLEM_BUSY ? fail(x, c, writer_next(&c->writer)->base, error)
+  const struct store_record *document = c->writer.n > 0 ? writer_next(&c->writer)->base : NULL;
+  return c->is_current || error->problem == PROBLEM_BUSY ? fail(x, c, document, error)
                                                          : await(x, c, AWAITED_READ);
 }
 
@@ -555,6 +560,18 @@ static enum api_action find_candidate(struct exchange *x, struct change *c, size
 
 /* ---- The job ---- */
 
+/* A claim has made no read, so a new leader may not have applied a strict schema that is in force. */
+static enum api_action bind_filter(struct exchange *x, struct change *c, size_t *budget) {
+  const struct slice collection = slice_of_bytes(&c->collection);
+  const struct document_version newest = replica_newest_schema(x->replica, collection);
+  struct error error;
+  if (!c->is_current && newest.is_pending && stored_schema_is_strict(newest.body))
+    return await(x, c, AWAITED_READ);
+  const enum schema_result bound = list_bind(ensure_list_parameters(x), x, collection, budget, &error);
+  if (bound == SCHEMA_VALID) c->phase = PHASE_CHANGING;
+  return bound == SCHEMA_INVALID ? refuse_candidate(x, c, &error) : API_WORKING;
+}
+
 static enum api_action change_documents(struct exchange *x, struct change *c, size_t *budget) {
   struct bulk_writer *w = &c->writer;
   struct error error;
@@ -606,8 +623,9 @@ static enum api_action step(struct exchange *x, struct job *job, size_t *budget)
   struct change *c = CONTAINER_OF(job, struct change, job);
   enum api_action action = API_WORKING;
   while (action == API_WORKING && *budget > 0 && !x->call->ends_turn && c->phase != PHASE_RESPONDING)
-    action =
-        c->phase == PHASE_CHANGING ? change_documents(x, c, budget) : find_claimed_document(x, c, budget);
+    action = c->phase == PHASE_BINDING    ? bind_filter(x, c, budget)
+             : c->phase == PHASE_CHANGING ? change_documents(x, c, budget)
+                                          : find_claimed_document(x, c, budget);
   if (action == API_WORKING && c->phase == PHASE_RESPONDING) action = write_response(x, c, budget);
   /* A batch counts twice, because it is also copied into the log. */
   job->bytes = sizeof *c + c->patch.capacity + writer_memory_bytes(&c->writer) + c->writer.bytes +

@@ -103,6 +103,7 @@ static void patcher_open(struct patcher *p, struct api *api, const struct patch_
 void patcher_close(struct patcher *p) {
   if (!patcher_is_open(p)) return;
   job_unreserve(&p->memory);
+  patch_times_close(&p->times);
   json_patch_free(p->patch);
   *p = (struct patcher){0};
 }
@@ -172,6 +173,12 @@ enum json_patch_progress patcher_step(struct patcher *p, const struct exchange *
     patcher_open(p, x->api, input);
   }
   assert(p->text_bytes == input->document.n + input->patch.n);
+  if (input->kind == JSON_PATCH) {
+    const enum schema_result times =
+        patch_times_step(&p->times, x, input->collection, input->patch, budget, error);
+    if (times == SCHEMA_INVALID) patcher_close(p);
+    if (times != SCHEMA_VALID) return times == SCHEMA_MORE ? JSON_PATCH_MORE : JSON_PATCH_FAILED;
+  }
   enum json_patch_progress progress = json_patch_step(p->patch, budget);
   if (progress == JSON_PATCH_MORE) return progress;
   bool has_inserted_id = false;

@@ -9,6 +9,7 @@
 #define CORACLE_ENDPOINTS_WRITE_PATCH_H
 
 #include "api/job.h"
+#include "endpoints/strict/patch_times.h"
 #include "json/patch.h"
 
 enum {
@@ -29,13 +30,14 @@ struct patch_input {
   enum json_patch_kind kind;
   bool is_plain; /* the patch was sent as plain application/json, so likely mistakes are rejected */
   struct slice patch;
-  struct slice id, document;
+  struct slice id, document, collection;
 };
 
 /* The state of applying one patch to one document. An all-zero struct is a closed patcher. */
 struct patcher {
   struct api *api; /* not owned */
   struct reservation memory;
+  struct patch_times times;
   struct json_patch *patch; /* the patch in progress; NULL while closed; owned */
   size_t text_bytes;        /* size of the document and the patch together */
   bool has_inserted_id; /* after JSON_PATCH_DONE: neither the document nor the patch has supplied the id */

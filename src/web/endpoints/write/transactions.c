@@ -731,6 +731,7 @@ static enum api_action apply_patches(struct exchange *x, struct transaction *c, 
     const struct patch_input input = {.kind = op->kind,
                                       .is_plain = op->is_plain,
                                       .patch = op->patch,
+                                      .collection = op->command.collection,
                                       .id = op->command.id,
                                       .document = op->base.revision != 0 ? op->base.body : slice_of("{}")};
     const enum json_patch_progress progress =

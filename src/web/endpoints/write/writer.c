@@ -142,7 +142,8 @@ static enum writer_status apply_patch(struct bulk_writer *w, struct exchange *x,
                                       struct error *error) {
   struct write *write = writer_next(w);
   const struct slice document = write->base != NULL ? store_record_body(write->base) : slice_of("{}");
-  const struct patch_input input = {w->patch_kind, w->is_plain, write->text, write->id, document};
+  const struct patch_input input = {w->patch_kind, w->is_plain, write->text,
+                                    write->id,     document,    write->collection};
   if (!patcher_is_open(&w->patcher) && writer_is_full(w, document.n)) return WRITER_FULL;
   const enum json_patch_progress progress =
       patcher_step(&w->patcher, x, &input, &write->patched, budget, error);

@@ -1,0 +1,239 @@
+#include "endpoints/strict/conditions.h"
+
+#include "schema/times.h"
+
+enum {
+  OPERAND_UNITS = 4,
+  TWIN_UNITS = 16,
+  TWIN_DISTANCE = 2, /* within an `any`, each operator is two leaves */
+  SHOWN_BYTES = 80,
+};
+
+/* How an operator uses its values. */
+enum use { USE_NONE, USE_EQUAL, USE_ORDER, USE_CONTAINED, USE_TEXT, USE_CONTAINER, USE_FILTER };
+
+static enum use use_of(const struct condition *c) {
+  switch (c->op) {
+  case OPERATOR_EQ:
+    return USE_EQUAL;
+  case OPERATOR_LT:
+  case OPERATOR_LTE:
+  case OPERATOR_GT:
+  case OPERATOR_GTE:
+    return USE_ORDER;
+  case OPERATOR_CONTAINS:
+    return USE_CONTAINED;
+  case OPERATOR_PREFIX:
+  case OPERATOR_STARTS_WITH:
+  case OPERATOR_ENDS_WITH:
+  case OPERATOR_EQ_CASELESS:
+    return USE_TEXT;
+  case OPERATOR_EQ_CONTAINER:
+    return USE_CONTAINER;
+  case OPERATOR_ANY:
+    return USE_FILTER;
+  case OPERATOR_EXISTS:
+  case OPERATOR_NOT_NULL:
+  case OPERATOR_OR:
+    break;
+  }
+  return USE_NONE;
+}
+
+static const char *name_of(const struct condition *c) {
+  bool is_inverted;
+  return condition_operator_name(c, &is_inverted);
+}
+
+/* Returns the kinds of values with which the operator can find something. */
+static unsigned operand_kinds(const struct schema *schema, const struct leaf *leaf) {
+  const unsigned kinds = leaf->values->kinds, text = (kinds & KIND_STRING) != 0 ? KIND_TEXT : 0;
+  switch (use_of(leaf->condition)) {
+  case USE_ORDER:
+    return kinds & (KIND_NUMBER | KIND_STRING);
+  case USE_CONTAINED:
+    return text | outline_of_element(schema, leaf->values, OUTLINE_ANY_ELEMENT)->kinds;
+  case USE_TEXT:
+    return text;
+  default:
+    return kinds;
+  }
+}
+
+bool leaf_compares_times(const struct schema *schema, const struct leaf *leaf) {
+  return (operand_kinds(schema, leaf) & KIND_STRING) == KIND_TIME;
+}
+
+/* ---- Values ---- */
+
+/* A year, a month or a day sorts just before its first moment. That is what lt and gte need. */
+static bool is_period(struct slice text) {
+  return text.n <= DATE_BYTES && time_has_stored_form(text);
+}
+
+static bool text_fits(const struct condition *c, struct slice text, unsigned kinds) {
+  char converted[TIME_BYTES + 1];
+  if ((kinds & KIND_TEXT) != 0) return true;
+  if ((kinds & KIND_STRING) == 0) return false;
+  if ((c->op == OPERATOR_LT || c->op == OPERATOR_GTE) && is_period(text)) return true;
+  return (kinds & KIND_TIME) != 0 ? time_convert(text, converted) > 0 : time_is_date(text);
+}
+
+static bool operand_fits(const struct condition *c, const struct operand *o, unsigned kinds) {
+  return (o->type != JSON_STRING && (kinds >> o->type & 1) != 0) ||
+         (o->is_text && text_fits(c, slice_of_bytes(&o->text), kinds));
+}
+
+/* Appends the other reading of a value as JSON, if it has one that fits. */
+static void append_twin(const struct condition *c, const struct operand *o, unsigned kinds,
+                        const uint8_t *seed, struct bytes *twin) {
+  const struct slice text = slice_of_bytes(&o->text);
+  struct json_error syntax;
+  if (text.n == 0 || text.n > FILTER_NUMBER_BYTES_MAX || json_trim(text).n != text.n) return;
+  if (!o->is_text) {
+    if (text_fits(c, text, kinds)) name_quote(text, twin);
+  } else if (json_check(text, seed, &syntax) && json_type(text) < JSON_STRING &&
+             (kinds >> json_type(text) & 1) != 0) {
+    bytes_append_slice(twin, text);
+  }
+}
+
+/* Returns the first value that fits in no reading, or NULL. */
+static const struct operand *find_misfit(const struct leaf *leaves, size_t n, size_t at, unsigned kinds,
+                                         const uint8_t *seed, size_t *budget) {
+  const struct condition *c = leaves[at].condition;
+  const struct operand *misfit = NULL;
+  struct bytes twin = {0};
+  budget_spend(budget, c->operands_n * OPERAND_UNITS);
+  for (size_t i = 0; i < c->operands_n && misfit == NULL; i++) {
+    if (operand_fits(c, &c->operands[i], kinds)) continue;
+    misfit = &c->operands[i];
+    twin.n = 0;
+    append_twin(c, misfit, kinds, seed, &twin);
+    budget_spend(budget, TWIN_UNITS + twin.n / 8);
+    for (size_t k = at - smaller_of(at, TWIN_DISTANCE); twin.n > 0 && k < n && k <= at + TWIN_DISTANCE; k++) {
+      const struct condition *other = leaves[k].condition;
+      if (other->op == c->op && leaves[k].scope == leaves[at].scope &&
+          json_path_equal(&other->field, &c->field) && condition_has_operand(other, slice_of_bytes(&twin)))
+        misfit = NULL;
+    }
+  }
+  bytes_close(&twin);
+  return misfit;
+}
+
+/* An array or object is compared as it is written, so its times need the stored form. */
+static bool container_fits(const struct path_check *p, const struct leaf *leaf, const uint8_t *seed,
+                           size_t *budget) {
+  struct schema_validator *validator = schema_validator_new(seed);
+  size_t left = SIZE_MAX; /* the value has at most FILTER_VALUE_BYTES_MAX */
+  schema_validator_begin_outline(validator, p->schema, leaf->values, leaf->condition->operands[0].scalar);
+  const bool fits = schema_validator_step(validator, &left) == SCHEMA_VALID;
+  if (!fits) {
+    const struct slice detail = schema_violation(validator).detail;
+    path_refuse(p, leaf->condition->field, leaf->values->kinds, "It never equals the filter's value. %.*s",
+                (int)detail.n, detail.at);
+  }
+  budget_spend(budget, SIZE_MAX - left);
+  schema_validator_free(validator);
+  return fits;
+}
+
+/* ---- Remedies ---- */
+
+static void advise_on_time(const struct condition *c, struct slice text, unsigned kinds, struct bytes *out) {
+  if (is_period(text) && use_of(c) != USE_CONTAINED)
+    bytes_printf(
+        out,
+        "\"%.*s\" is a period. For values before it use lt, from its start on gte, and within it prefix.",
+        (int)text.n, text.at);
+  else if ((kinds & KIND_DATE) != 0)
+    bytes_append_string(out, "Write a date such as \"" DATE_EXAMPLE "\".");
+  else
+    bytes_append_string(out, "Write a time with Z or an offset, such as \"" TIME_EXAMPLE
+                             "\". In a URL, the + of an offset is %2B.");
+}
+
+static void advise_on_array(const struct condition *c, struct bytes *out) {
+  static const char *const instead[][2] = {{"eq", "contains"}, {"ne", "notContains"}, {"in", "containsAny"}};
+  const char *path = PATH_TEXT(c->field);
+  bytes_append_string(out, "To test its elements, ");
+  for (size_t i = 0; i < sizeof instead / sizeof *instead; i++)
+    if (strcmp(name_of(c), instead[i][0]) == 0) bytes_printf(out, "use %s, or ", instead[i][1]);
+  if (c->field.n > 0)
+    bytes_printf(out, "write \"%s%s\".", path, path[0] == '/' ? "/*" : ".*");
+  else
+    bytes_append_string(out, "write a path with * in place of any.");
+}
+
+static void advise(const struct leaf *leaf, const struct operand *o, unsigned kinds, struct bytes *out) {
+  const struct condition *c = leaf->condition;
+  const struct slice text = slice_of_bytes(&o->text);
+  const bool is_contained = use_of(c) == USE_CONTAINED;
+  const unsigned scalars = kinds & (KIND_BOOLEAN | KIND_NUMBER | KIND_STRING);
+  if (o->type == JSON_NULL && !is_contained) {
+    bytes_append_string(out, "To test for null or a missing field, use isNull.");
+  } else if (o->type == JSON_ARRAY) {
+    bytes_append_string(out, "For several values, use in or notIn.");
+  } else if ((kinds & KIND_STRING) != 0 && (kinds & KIND_TEXT) == 0) {
+    advise_on_time(c, o->is_text ? text : slice_of(""), kinds, out);
+  } else if (scalars != 0) {
+    const char *quote = o->type == JSON_STRING ? "\"" : "";
+    bytes_append_string(out, scalars == KIND_BOOLEAN ? "Write true or false" : "Write ");
+    if (scalars != KIND_BOOLEAN) kinds_append(scalars, out);
+    bytes_printf(out, " in place of %s%.*s%s.", quote, (int)smaller_of(text.n, SHOWN_BYTES), text.at, quote);
+  } else if ((leaf->values->kinds & KIND_ARRAY) != 0 && is_contained) {
+    bytes_append_string(out,
+                        "Its elements are no plain values. To test their parts, use any, or a path with *.");
+  } else if ((leaf->values->kinds & KIND_ARRAY) != 0) {
+    advise_on_array(c, out);
+  } else if ((leaf->values->kinds & KIND_OBJECT) != 0) {
+    bytes_append_string(out, "Filter by one of its fields.");
+  } else {
+    bytes_printf(out, "The operator %s does not apply to that. Use eq or in.", name_of(c));
+  }
+}
+
+/* ---- Conditions ---- */
+
+static bool fits_alone(const struct path_check *p, const struct leaf *leaves, size_t n, size_t at,
+                       const uint8_t *seed, size_t *budget) {
+  const struct leaf *leaf = &leaves[at];
+  const struct condition *c = leaf->condition;
+  if (leaf->values->kinds == 0) {
+    if (c->field.n == 0) return path_refuse(p, c->field, 0, "Add the array's items to the schema.");
+    path_follow(p, leaf->scope, c->field, true);
+    return false;
+  }
+  const unsigned kinds = operand_kinds(p->schema, leaf);
+  if (use_of(c) == USE_FILTER)
+    return (kinds & KIND_ARRAY) != 0 ||
+           path_refuse(p, c->field, kinds, "Leave out any, which is for arrays.");
+  if (use_of(c) == USE_CONTAINER && operand_fits(c, c->operands, kinds))
+    return container_fits(p, leaf, seed, budget);
+  const struct operand *misfit =
+      use_of(c) == USE_CONTAINER ? c->operands : find_misfit(leaves, n, at, kinds, seed, budget);
+  if (misfit == NULL || p->error == NULL) return misfit == NULL;
+  struct bytes advice = {0};
+  advise(leaf, misfit, kinds, &advice);
+  path_refuse(p, c->field, leaf->values->kinds, "%s", bytes_text(&advice));
+  bytes_close(&advice);
+  return false;
+}
+
+/* Within an `any`, {"gt":1} becomes two leaves: one for the element, and one for its field "gt". */
+static bool begins_pair(const struct leaf *leaves, size_t n, size_t at) {
+  if (at + 1 >= n || leaves[at].condition->field.n > 0 || leaves[at].scope != leaves[at + 1].scope)
+    return false;
+  const struct condition *next = leaves[at + 1].condition;
+  return next->op == OPERATOR_EQ && next->field.n == 1 &&
+         slice_is(next->field.steps[0].name, name_of(leaves[at].condition));
+}
+
+bool leaf_fits(const struct path_check *p, const struct leaf *leaves, size_t n, size_t at,
+               const uint8_t *seed, size_t *budget) {
+  const struct path_check silent = {.schema = p->schema};
+  if (at > 0 && begins_pair(leaves, n, at - 1)) return true;
+  return (begins_pair(leaves, n, at) && fits_alone(&silent, leaves, n, at + 1, seed, budget)) ||
+         fits_alone(p, leaves, n, at, seed, budget);
+}

@@ -1,0 +1,25 @@
+/* Decides whether a condition of a filter fits a strict schema: its path, its operator and its values.
+ *
+ * The clients send a number or a boolean together with its text, in one list or in two conditions, and test
+ * for null with a second condition on "null". Such *twins* are one value, which must fit in one of its
+ * readings. */
+#ifndef CORACLE_ENDPOINTS_STRICT_CONDITIONS_H
+#define CORACLE_ENDPOINTS_STRICT_CONDITIONS_H
+
+#include "endpoints/strict/paths.h"
+#include "filter/query.h"
+
+/* A condition that is no choice. A filter's leaves are listed in the order of the request. */
+struct leaf {
+  struct condition *condition;
+  const struct outline *scope;  /* where its path begins */
+  const struct outline *values; /* where its path ends */
+};
+
+/* Checks leaves[at], and takes the work off the budget. `seed` is as for json_check(). */
+bool leaf_fits(const struct path_check *, const struct leaf *leaves, size_t n, size_t at, const uint8_t *seed,
+               size_t *budget);
+/* Returns true if the condition's strings are compared with times, and not searched in their text. */
+bool leaf_compares_times(const struct schema *, const struct leaf *);
+
+#endif

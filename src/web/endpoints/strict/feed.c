@@ -1,0 +1,94 @@
+#include "endpoints/strict/feed.h"
+
+#include <endian.h>
+#include <xxhash.h>
+
+#include "api/access.h"
+#include "endpoints/write/conformance.h"
+
+enum { LOOKUP_UNITS = 32, PART_WORDS = LIST_PARTS_MAX / 64 };
+
+/* Goes over the followed collections that have a strict schema. */
+struct strict_collections {
+  struct slice rest; /* of the named ones */
+  bool takes_all;
+  struct slice name;
+};
+
+static struct strict_collections collections_of(struct slice followed) {
+  return (struct strict_collections){.rest = followed, .takes_all = followed.n == 0};
+}
+
+static bool next_collection(struct strict_collections *c, const struct exchange *x) {
+  do {
+    x->call->units += LOOKUP_UNITS;
+    if (c->takes_all) {
+      const struct store_record *next =
+          store_after(replica_store(x->replica), slice_of(SCHEMAS_COLLECTION), c->name);
+      if (next == NULL) return false;
+      c->name = store_record_id(next);
+    } else if (!collection_list_next(&c->rest, &c->name)) {
+      return false;
+    }
+  } while (strict_schema_revision(x, c->name) == 0 || !access_sees(x, c->name));
+  return true;
+}
+
+bool feed_may_be_refused(const struct exchange *x, struct slice followed) {
+  if (followed.n == 0) return false;
+  for (struct slice name; collection_list_next(&followed, &name);)
+    if (strict_schema_revision(x, name) == 0) return false;
+  return true;
+}
+
+bool feed_schemas_are_current(struct feed_schemas *f, const struct exchange *x, struct slice followed) {
+  struct feed_schemas now = {0};
+  for (struct strict_collections c = collections_of(followed); next_collection(&c, x); now.n++) {
+    const uint64_t revision = strict_schema_revision(x, c.name);
+    now.fingerprint = XXH64(&revision, sizeof revision, now.fingerprint);
+  }
+  if (now.fingerprint != f->fingerprint) {
+    *f = now;
+    memset(&f->misfits, UINT8_MAX, sizeof f->misfits);
+  }
+  return f->done_n == f->n;
+}
+
+/* The meaning is the same on every node. */
+static void add_collection(struct feed_schemas *f, const struct list_parameters *listing, struct slice name) {
+  const struct list_parts misfits = list_misfits(listing), converted = list_converted_parts(listing);
+  for (size_t i = 0; i < PART_WORDS; i++) {
+    const uint64_t bits = htole64(converted.bits[i]);
+    f->misfits.bits[i] &= misfits.bits[i];
+    if (bits != 0) f->meaning += (uint32_t)XXH64(name.at, name.n, XXH64(&bits, sizeof bits, i));
+  }
+  f->done_n++;
+}
+
+/* With `error`, the last collection refuses the parts that none of the others has taken. */
+static enum schema_result bind_each(struct feed_schemas *f, struct exchange *x, struct slice followed,
+                                    size_t *budget, struct error *error) {
+  struct list_parameters *listing = ensure_list_parameters(x);
+  struct strict_collections c = collections_of(followed);
+  for (size_t i = 0; next_collection(&c, x); i++) {
+    if (i < f->done_n) continue;
+    if (error != NULL && i + 1 == f->n) {
+      const enum schema_result result = list_bind_parts(listing, x, c.name, &f->misfits, budget, error);
+      if (result != SCHEMA_VALID) return result;
+    } else if (!list_bind_leniently(listing, x, c.name, budget)) {
+      return SCHEMA_MORE;
+    }
+    add_collection(f, listing, c.name);
+  }
+  return SCHEMA_VALID;
+}
+
+enum schema_result feed_schemas_check(struct feed_schemas *f, struct exchange *x, struct slice followed,
+                                      size_t *budget, struct error *error) {
+  if (!feed_may_be_refused(x, followed) || feed_schemas_are_current(f, x, followed)) return SCHEMA_VALID;
+  return bind_each(f, x, followed, budget, error);
+}
+
+bool feed_schemas_update(struct feed_schemas *f, struct exchange *x, struct slice followed, size_t *budget) {
+  return bind_each(f, x, followed, budget, NULL) == SCHEMA_VALID;
+}

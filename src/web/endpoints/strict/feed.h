@@ -1,0 +1,33 @@
+/* Strict schemas in the change feed, whose one filter serves several collections.
+ *
+ * A part of the request is refused only if every named collection refuses it. The filter's *meaning* is a
+ * hash of which collections convert which of its times. Positions carry the meaning, so a reader gets a reset
+ * when a schema changes it, even if it was not connected then. */
+#ifndef CORACLE_ENDPOINTS_STRICT_FEED_H
+#define CORACLE_ENDPOINTS_STRICT_FEED_H
+
+#include "endpoints/strict/binding.h"
+
+/* All zero at first. In each call, `followed` is the same list of collections, which is empty for all. */
+struct feed_schemas {
+  uint64_t fingerprint; /* of the strict schemas that the fields below are for */
+  size_t done_n;        /* so many of their collections have been bound */
+  size_t n;
+  struct list_parts misfits; /* of all those collections */
+  uint32_t meaning;          /* 0 if no time is converted */
+};
+
+/* Returns true if the feed names collections, and each has a strict schema. */
+bool feed_may_be_refused(const struct exchange *, struct slice followed);
+/* Checks the request's parts. SCHEMA_INVALID sets *error. */
+enum schema_result feed_schemas_check(struct feed_schemas *, struct exchange *, struct slice followed,
+                                      size_t *budget, struct error *);
+
+/* Returns true if `meaning` holds for the store as it is now. */
+bool feed_schemas_are_current(struct feed_schemas *, const struct exchange *, struct slice followed);
+/* Otherwise this continues to compute it, and returns false if the budget runs out. It binds the request's
+ * list.
+ */
+bool feed_schemas_update(struct feed_schemas *, struct exchange *, struct slice followed, size_t *budget);
+
+#endif

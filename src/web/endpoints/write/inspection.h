@@ -1,0 +1,56 @@
+/* An inspection checks a collection's stored documents against a schema that is about to be declared.
+ *
+ * It must not pass a violating document, and holds no write back. It puts its schema on trial, so that each
+ * later write checks its own document, and names it as a *suspect* if it fails. Then it goes in rounds. A
+ * round waits until all proposals so far are applied, and takes a view. The first round reads the whole
+ * collection; a later one reads the suspects, whose writes may have failed or been corrected. The schema must
+ * be proposed in the step that ends a round without a violation, and without a new suspect. */
+#ifndef CORACLE_ENDPOINTS_WRITE_INSPECTION_H
+#define CORACLE_ENDPOINTS_WRITE_INSPECTION_H
+
+#include "endpoints/write/conformance.h"
+
+/* The caller sets the fields up to `is_dry_run`, and zeroes the others. */
+struct inspection {
+  struct slice collection, text; /* the text is as it will be stored; not owned */
+  struct schema *schema;         /* compiled; not owned */
+  bool skips_rules;              /* only the outline of a strict schema is checked */
+  bool is_dry_run;               /* there is no trial, and only one round */
+
+  enum { INSPECTION_STARTING, INSPECTION_SETTLING, INSPECTION_READING } stage;
+  uint64_t deadline_ms;               /* for the end of another trial */
+  struct schema_validator *validator; /* owned */
+  struct schema_trial trial;
+  uint64_t term; /* in which the trial began */
+
+  /* The round. */
+  unsigned rounds_n;
+  uint64_t settled_index; /* the view must have this entry */
+  uint64_t order;         /* replica_proposal_order() when that index was taken */
+  struct store_view *view;
+  struct bytes suspects; /* as in struct schema_trial; empty if the round reads the whole collection; owned */
+  size_t suspects_at;    /* offset of the next one */
+  struct store_record *const *records; /* the next documents of the collection, in the view */
+  size_t records_n;
+  const struct store_record *document; /* the last document that was begun, or NULL */
+  bool is_within;                      /* its check is under way */
+
+  uint64_t checked_n, violations_n; /* of the last round that read the whole collection */
+  struct bytes violations;          /* the beginning of a JSON array; owned */
+};
+
+enum inspection_progress {
+  INSPECTION_MORE,
+  INSPECTION_WAITS, /* The job awaits the next log entry. Continue whether it comes or not. */
+  INSPECTION_DONE,  /* See violations_n. */
+  INSPECTION_FAILED,
+};
+
+/* Call it after a linearizable read, while the job has no pending proposal. INSPECTION_FAILED sets *error. */
+enum inspection_progress inspection_step(struct inspection *, struct exchange *, size_t *budget,
+                                         struct error *);
+size_t inspection_memory_bytes(const struct inspection *);
+/* Leaves the struct all zero. The replica is as for job_free_store_view(). */
+void inspection_close(struct inspection *, struct replica *);
+
+#endif
