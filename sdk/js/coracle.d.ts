@@ -270,7 +270,10 @@ export interface StandardJsonSchema {
 }
 
 export interface SchemaOptions extends Abortable {
-  /** With `'keep'`, existing documents are not checked. Each must fit when it is next written. */
+  /** Refuse unknown fields, also in queries, and compare times as times. Later schemas stay strict, until `false`. */
+  strict?: boolean;
+  /** With `'keep'`, an existing document must fit only when it is next written. A strict schema still checks its names,
+   *  types and times. */
   existing?: 'check' | 'keep';
   /** Allow `null` where the schema has OpenAPI's `nullable: true`. */
   nullable?: boolean;
@@ -282,6 +285,8 @@ export interface SchemaOptions extends Abortable {
 
 export interface SchemaCheck {
   collection: string;
+  /** Present if the schema is strict. */
+  strict?: true;
   /** The number of existing documents that were checked. */
   checked: number;
   /** The number of those that violate the schema. */

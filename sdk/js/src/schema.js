@@ -22,11 +22,12 @@ const DECLARE = optionsOf(
   'schema()',
   {
     existing: { takes: "'check' or 'keep'", test: (value) => value === 'check' || value === 'keep' },
+    strict: FLAG,
     dryRun: FLAG,
     nullable: FLAG,
     timeoutSeconds: TIMEOUT,
   },
-  'It takes existing, dryRun, nullable and timeoutSeconds.', // A misspelt dry run would declare the schema.
+  'It takes strict, existing, dryRun, nullable and timeoutSeconds.', // A misspelt dry run would declare the schema.
 );
 const GET_SCHEMA = optionsOf('getSchema()', {});
 const REMOVE_SCHEMA = optionsOf('removeSchema()', {}, 'It removes the whole schema.');
@@ -58,13 +59,18 @@ async function requestSchema(db, collection, method, options, parameters = {}) {
 /** @param {Coracle} db @param {Collection} collection @param {unknown} schema @param {api.SchemaOptions} [options]
  *  @returns {Promise<api.SchemaCheck>} */
 export async function declareSchema(db, collection, schema, options) {
-  const { existing, dryRun, nullable, timeoutSeconds = 300, signal } = checkOptions(DECLARE, options);
+  const { strict, existing, dryRun, nullable, timeoutSeconds = 300, signal } = checkOptions(DECLARE, options);
   /** @type {string[]} */
   const warnings = [];
   const body = check('The first argument of schema()', SCHEMA, jsonSchemaOf(schema, warnings));
   await findCurrentNode(db, collection.name, { signal }); // A node that hangs must not get the long attempt.
   const request = { body, attemptSeconds: timeoutSeconds, signal };
-  const parameters = { existing, dry_run: isOn(dryRun) || undefined, nullable: isOn(nullable) || undefined };
+  const parameters = {
+    existing,
+    strict: strict === undefined || strict === null ? undefined : isOn(strict),
+    dry_run: isOn(dryRun) || undefined,
+    nullable: isOn(nullable) || undefined,
+  };
   const warn = (/** @type {{warnings?: string[]} | undefined} */ report) => {
     warnings.push(...(report?.warnings ?? []));
     for (const warning of warnings) console.warn(`coracle: schema() of "${collection.name}": ${warning}`);

@@ -461,14 +461,16 @@ class _Collection(_Named[T]):
     @_call
     async def schema(
         self, schema: Schema, *, existing: Literal["check", "keep"] = "check", dry_run: bool = False,
-        nullable: bool = False, timeout_seconds: float = 300,
+        strict: bool | None = None, nullable: bool = False, timeout_seconds: float = 300,
     ) -> SchemaCheck:
         """Declares the JSON Schema, or pydantic model, that all later writes must fit. If existing documents violate
         it, this raises documents_violate_schema, unless `existing` is "keep". A dry run only checks them. `nullable`
-        allows None where the schema has that keyword of OpenAPI."""
+        allows None where the schema has that keyword of OpenAPI. A `strict` schema refuses unknown fields, also in
+        queries, and compares times as times. Later schemas stay strict, until `strict` is False."""
         if existing not in ("check", "keep"):
             raise _wrong("existing", existing, '"check" or "keep"')
         flags = {"dry_run": _flag("dry_run", dry_run) or None, "nullable": _flag("nullable", nullable) or None}
+        flags["strict"] = None if strict is None else _flag("strict", strict)
         query, seconds = _query(existing=existing, **flags), _timeout("timeout_seconds", timeout_seconds)
         return cast(SchemaCheck, await _declare_schema(self._db, self.name, schema, query, seconds))
 

@@ -24,8 +24,10 @@ Schema = Union[Mapping[str, Any], bool, _Model]
 
 
 class _SchemaWarnings(TypedDict, total=False):
-    """Pointers to the keywords that check nothing, and a sentence for each part of the schema that is not checked."""
+    """Pointers to the keywords that check nothing, and a sentence for each part of the schema that is not checked.
+    `strict` is present if the schema is strict."""
 
+    strict: bool
     ignored: list[str]
     warnings: list[str]
 

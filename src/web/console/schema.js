@@ -16,6 +16,7 @@ import { TheirVersion } from './their_version.js';
 import { counted, written } from './written.js';
 
 const EMPTY_SCHEMA = '{\n  "type": "object",\n  "properties": {},\n  "required": []\n}';
+const STRICT = 'Strict: refuse unknown fields, also in queries, and compare times as times';
 const CHECK = 'Check the documents';
 
 export class SchemaDialog {
@@ -39,13 +40,18 @@ export class SchemaDialog {
     this.field.text.addEventListener('input', () => this.offer(CHECK, '?dry_run=true'));
     this.nullable = make('input', { type: 'checkbox', onchange: () => this.checkAgain() });
     this.nullableLabel = make('label', { hidden: true }, this.nullable, ' Allow null where the schema says "nullable"');
+    /** Whether the stored schema is strict. Older nodes refuse that parameter, so it is sent only where it matters. */
+    this.wasStrict = false;
+    this.strict = make('input', { type: 'checkbox', onchange: () => this.checkAgain() });
+    this.strictLabel = make('label', { hidden: true }, this.strict, ` ${STRICT}`);
     this.result = make('div', { class: 'faults', role: 'status' });
     this.send = button(CHECK, () => this.act(() => this.put()), { class: 'main' });
     this.remove = button('Remove', () => this.openRemoval(), { hidden: true });
     this.actions = make('footer', { class: 'actions', hidden: true }, this.send, this.remove);
     this.curl = new CurlLine();
     const sides = make('div', { class: 'sides' }, this.field.element, this.theirs.element);
-    this.window.open(this.about, sides, this.result, this.nullableLabel, this.actions, this.curl.element);
+    const options = [this.strictLabel, this.nullableLabel];
+    this.window.open(this.about, sides, this.result, ...options, this.actions, this.curl.element);
     this.showCurl();
     this.act(() => this.load());
   }
@@ -53,7 +59,7 @@ export class SchemaDialog {
   /** @param {() => Promise<void>} work */
   async act(work) {
     if (this.isBusy) return;
-    this.isBusy = this.nullable.disabled = true;
+    this.isBusy = this.strict.disabled = this.nullable.disabled = true;
     set(this.send, { 'aria-disabled': true });
     await work().catch((error) => {
       // Only an older node has no such route.
@@ -62,7 +68,7 @@ export class SchemaDialog {
       fill(this.result, make('p', { class: 'wrong' }, text));
     });
     set(this.send, { 'aria-disabled': undefined });
-    this.isBusy = this.nullable.disabled = false;
+    this.isBusy = this.strict.disabled = this.nullable.disabled = false;
   }
 
   /** Returns the stored schema in lines; '' if there is none. */
@@ -91,15 +97,19 @@ export class SchemaDialog {
   async load() {
     const { collection, field } = this;
     const found = (this.seen = await this.current());
+    /** @type {{collection: string, strict?: boolean}[]} */
+    const all = found ? JSON.parse((await askText('/v1/schemas')).text) : [];
+    this.strict.checked = this.wasStrict = all.some((one) => one.collection === collection && one.strict);
     const mayWrite = may('write', collection);
     this.opened = field.value = found || EMPTY_SCHEMA;
     this.theirs.hide();
     this.offer(CHECK, '?dry_run=true');
     field.element.hidden = !found && !mayWrite;
-    field.text.readOnly = this.actions.hidden = !mayWrite;
+    field.text.readOnly = this.strictLabel.hidden = this.actions.hidden = !mayWrite;
     this.remove.hidden = !found;
     field.text.setSelectionRange(0, 0);
     field.text.focus();
+    if (this.wasStrict) return say(this.about, 'Every write and every query must fit this strict JSON Schema.');
     if (found) return say(this.about, 'Every write must fit this JSON Schema.');
     const proposal = ['To start from its documents, run ', make('code', {}, `coracle schema ${collection} --propose`)];
     return fill(this.about, 'This collection has no schema. ', ...(mayWrite ? proposal : []));
@@ -113,7 +123,10 @@ export class SchemaDialog {
   }
 
   fullQuery() {
-    return this.nullable.checked ? `${this.query}${this.query ? '&' : '?'}nullable=true` : this.query;
+    const query = new URLSearchParams(this.query);
+    if (this.strict.checked || this.wasStrict) query.set('strict', `${this.strict.checked}`);
+    if (this.nullable.checked) query.set('nullable', 'true');
+    return `${query}` && `?${query}`;
   }
 
   json() {
@@ -127,7 +140,8 @@ export class SchemaDialog {
   }
 
   showCurl() {
-    const json = this.field.value === this.opened ? undefined : this.json();
+    const isUnchanged = this.field.value === this.opened && this.strict.checked === this.wasStrict;
+    const json = isUnchanged ? undefined : this.json();
     const url = here().url + this.path;
     this.curl.show(json === undefined ? curl(url) : curl(url + this.fullQuery(), { method: 'PUT', json }));
   }
@@ -162,7 +176,9 @@ export class SchemaDialog {
       make('a', { href: hashOf({ collection, id, query: [] }), target: '_blank', rel: 'opener' }, id);
     if (violations === 0) this.offer('Declare it', '', `It fits the ${all}. It is not declared yet.`);
     else {
-      const advice = 'If you declare it anyway, they stay, and each must fit when it is next written.';
+      const advice = this.strict.checked
+        ? 'You can declare it anyway if their names, types and times fit. The other rules then apply to the next write.'
+        : 'If you declare it anyway, they stay, and each must fit when it is next written.';
       const list = make('ul', {}, ...documents.map(({ id, detail }) => make('li', {}, link(id), ` ${detail}`)));
       const again = button('Check again', () => this.checkAgain(), { class: 'link' });
       const summary = make('p', { class: 'wrong' }, `It rejects ${written(violations)} of ${all}. ${advice} `, again);

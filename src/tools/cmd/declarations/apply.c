@@ -35,7 +35,15 @@ static enum outcome send_request(struct applier *a, const char *method, const ch
   return retry_request(a->client, call, a->options->timeout_ms);
 }
 
-static enum outcome put_schema(struct applier *a, const struct declared *schema, const char *query) {
+static enum outcome put_schema(struct applier *a, const struct step *step, bool is_dry_run) {
+  const struct declared *schema = step->wanted;
+  const bool ends_strict = a->options->prune && step->present != NULL && step->present->is_strict;
+  char query[sizeof "?dry_run=false&existing=check&strict=false"];
+  snprintf(query, sizeof query, "?dry_run=%s&existing=%s%s", is_dry_run ? "true" : "false",
+           a->options->keep_existing ? "keep" : "check",
+           schema->is_strict ? "&strict=true"
+           : ends_strict     ? "&strict=false"
+                             : "");
   struct client *client = a->client;
   char *json = memory_strndup((const char *)schema->json.data, schema->json.n);
   const enum outcome outcome =
@@ -44,8 +52,9 @@ static enum outcome put_schema(struct applier *a, const struct declared *schema,
   const struct slice check = response_of(client, JSON_OBJECT);
   if (number_of(check, "violations") == 0) return outcome;
   print_schema_violations(check);
-  client_fail(client, "it rejects %s of %s documents; correct them, or use --keep-existing",
-              GROUPED(number_of(check, "violations")), GROUPED(number_of(check, "checked")));
+  client_fail(client, "it rejects %s of %s documents; correct them%s",
+              GROUPED(number_of(check, "violations")), GROUPED(number_of(check, "checked")),
+              schema->is_strict ? "" : ", or use --keep-existing");
   return OUTCOME_CONFLICT;
 }
 
@@ -93,8 +102,7 @@ static enum outcome remove_declared(struct applier *a, const struct declared *it
 static enum outcome take_step(struct applier *a, const struct step *step) {
   const struct declared *wanted = step->wanted;
   if (step->action == STEP_REMOVE) return remove_declared(a, step->present);
-  if (wanted->kind == DECLARED_SCHEMA)
-    return put_schema(a, wanted, a->options->keep_existing ? "?existing=keep" : "");
+  if (wanted->kind == DECLARED_SCHEMA) return put_schema(a, step, false);
   if (wanted->kind == DECLARED_SEARCH) return put_search(a, wanted);
   if (step->action == STEP_ADD) return put_index(a, wanted->unique, wanted->has_caseless_order);
   if (step->action == STEP_SET_UNIQUE) return put_index(a, wanted->unique, false);
@@ -121,8 +129,7 @@ static enum outcome try_schemas(struct applier *a) {
     const struct declared *wanted = a->plan->steps.at[i].wanted;
     if (wanted == NULL || wanted->kind != DECLARED_SCHEMA) continue;
     turn_to(a, wanted);
-    outcome =
-        put_schema(a, wanted, a->options->keep_existing ? "?dry_run=true&existing=keep" : "?dry_run=true");
+    outcome = put_schema(a, &a->plan->steps.at[i], true);
   }
   return outcome;
 }

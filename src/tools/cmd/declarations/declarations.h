@@ -21,6 +21,7 @@ struct declared {
   enum uniqueness unique;
   enum uniqueness checking; /* in the cluster: the uniqueness that the documents are being checked for */
   bool has_caseless_order;
+  bool is_strict;    /* of a schema */
   struct bytes json; /* a schema after its translation, or a search; owned */
   const char *at;    /* its place in the file's text */
 };
@@ -64,6 +65,8 @@ enum outcome declarations_read_cluster(struct client *, const struct document_op
 
 /* Steps are carried out in this order. */
 enum phase {
+  PHASE_LOOSEN,  /* the end of a strict schema */
+  PHASE_STRICT,  /* strict schemas come first, since they decide which fields an index can have */
   PHASE_PREPARE, /* removals that a later step cannot do without */
   PHASE_UNIQUE,  /* only these steps have no dry run, so they fail before others have changed anything */
   PHASE_DECLARE,
@@ -74,6 +77,7 @@ enum phase {
 enum step_action {
   STEP_ADD,
   STEP_REPLACE, /* a schema or a search */
+  STEP_END_STRICT,
   STEP_SET_UNIQUE,
   STEP_ADD_ORDER,
   STEP_RECREATE, /* a node ends uniqueness or a caseless order only by deleting the index */

@@ -64,7 +64,7 @@ void declarations_close(struct declarations *all) {
 
 void declared_append_title(const struct declared *item, struct bytes *out) {
   static const char *const titles[] = {"the index ", "the schema", "the search"};
-  bytes_append_string(out, titles[item->kind]);
+  bytes_append_string(out, item->is_strict ? "the strict schema" : titles[item->kind]);
   terminal_show(slice_of(item->name), SIZE_MAX, out);
 }
 
@@ -241,8 +241,9 @@ static const char *locate(struct slice value, struct slice pointer) {
 }
 
 static bool read_schema(struct declarations *file, const char *collection, struct slice value,
-                        bool is_nullable) {
+                        bool is_nullable, bool is_strict) {
   struct declared *item = declarations_add(file, DECLARED_SCHEMA, slice_of(collection), slice_of(""));
+  item->is_strict = is_strict;
   output_append_json(value, -1, &item->json);
   struct schema *schema = schema_new_translating(slice_of_bytes(&item->json), is_nullable);
   size_t budget = SIZE_MAX;
@@ -253,7 +254,8 @@ static bool read_schema(struct declarations *file, const char *collection, struc
     declarations_complain(file, locate(value, fault.path), "%.*s", (int)fault.detail.n, fault.detail.at);
   }
   for (size_t i = 0; is_valid && schema_warning(schema, i, &path, &detail); i++)
-    declarations_complain(file, locate(value, path), "warning: %.*s", (int)detail.n, detail.at);
+    if (path.n > 0 || !is_strict)
+      declarations_complain(file, locate(value, path), "warning: %.*s", (int)detail.n, detail.at);
   if (is_valid && schema_translation(schema).n > 0) {
     item->json.n = 0;
     bytes_append_slice(&item->json, schema_translation(schema));
@@ -286,17 +288,20 @@ static bool read_collection(struct declarations *file, struct slice quoted, stru
         file, quoted.at,
         "%.*s is not a collection's name, which has up to %d letters, digits, '-', '_' and '.'.",
         (int)quoted.n, quoted.at, COLLECTION_BYTES_MAX);
-  if (!check_object(file, object, "A collection", "\"indexes\", \"schema\", \"nullable\" and \"search\""))
+  if (!check_object(file, object, "A collection",
+                    "\"indexes\", \"schema\", \"strict\", \"nullable\" and \"search\""))
     return false;
-  struct slice value, nullable = slice_of("false");
-  if (json_member(object, "nullable", &nullable) &&
-      (!json_member(object, "schema", &value) ||
-       !(slice_is(nullable, "true") || slice_is(nullable, "false"))))
-    return declarations_complain(file, nullable.at,
-                                 "\"nullable\" must be true or false, and needs a \"schema\".");
+  static const char *const flags[] = {"nullable", "strict"};
+  struct slice value, flag;
+  for (size_t i = 0; i < sizeof flags / sizeof *flags; i++)
+    if (json_member(object, flags[i], &flag) &&
+        (!json_member(object, "schema", &value) || !(slice_is(flag, "true") || slice_is(flag, "false"))))
+      return declarations_complain(file, flag.at, "\"%s\" must be true or false, and needs a \"schema\".",
+                                   flags[i]);
   if (json_member(object, "indexes", &value) && !read_indexes(file, collection, value)) return false;
   if (json_member(object, "schema", &value) &&
-      !read_schema(file, collection, value, slice_is(field_of(object, "nullable"), "true")))
+      !read_schema(file, collection, value, slice_is(field_of(object, "nullable"), "true"),
+                   slice_is(field_of(object, "strict"), "true")))
     return false;
   return !json_member(object, "search", &value) || read_search(file, collection, value);
 }
@@ -357,6 +362,10 @@ void declarations_append_file(const struct declarations *all, struct bytes *out)
       bytes_append_string(&json, "}");
     }
     for (; i < end; i++) {
+      if (items[i].is_strict) {
+        append_name(&json, "strict");
+        bytes_append_string(&json, "true");
+      }
       append_name(&json, items[i].kind == DECLARED_SCHEMA ? "schema" : "search");
       bytes_append_slice(&json, slice_of_bytes(&items[i].json));
     }

@@ -62,8 +62,21 @@ static void compare_indexes(struct plan *plan, const struct declared *wanted,
     *ARRAY_PUSH(plan->steps) = (struct step){STEP_ADD_ORDER, PHASE_DECLARE, false, wanted, present};
 }
 
+/* Like any weakening, the end of strictness needs --prune. */
+static void compare_strict_schemas(struct plan *plan, const struct declared *wanted,
+                                   const struct declared *present) {
+  if (present == NULL || (wanted->is_strict && !present->is_strict) ||
+      !schemas_are_equal(slice_of_bytes(&wanted->json), slice_of_bytes(&present->json)))
+    *ARRAY_PUSH(plan->steps) =
+        (struct step){present == NULL ? STEP_ADD : STEP_REPLACE, PHASE_STRICT, false, wanted, present};
+  if (!wanted->is_strict)
+    *ARRAY_PUSH(plan->steps) = (struct step){STEP_END_STRICT, PHASE_LOOSEN, true, wanted, present};
+}
+
 static void compare(struct plan *plan, const struct declared *wanted, const struct declared *present) {
-  if (present == NULL) {
+  if (wanted->is_strict || (present != NULL && present->is_strict)) {
+    compare_strict_schemas(plan, wanted, present);
+  } else if (present == NULL) {
     const enum phase phase = wanted->unique != UNIQUE_NONE ? PHASE_UNIQUE : PHASE_DECLARE;
     *ARRAY_PUSH(plan->steps) = (struct step){STEP_ADD, phase, false, wanted, NULL};
   } else if (wanted->kind == DECLARED_INDEX) {
@@ -99,7 +112,9 @@ bool plan_make(struct plan *plan) {
     if (!check_name(file, &plan->steps.at[i])) return false;
   for (size_t i = 0; i < cluster->items.n; i++)
     if (declarations_find(file, &cluster->items.at[i]) == NULL)
-      *ARRAY_PUSH(plan->steps) = (struct step){STEP_REMOVE, PHASE_REMOVE, true, NULL, &cluster->items.at[i]};
+      *ARRAY_PUSH(plan->steps) =
+          (struct step){STEP_REMOVE, cluster->items.at[i].is_strict ? PHASE_LOOSEN : PHASE_REMOVE, true, NULL,
+                        &cluster->items.at[i]};
   return true;
 }
 
@@ -184,6 +199,7 @@ static void append_settings(const struct declared *item, struct bytes *out) {
 void step_print(const struct step *step) {
   static const char *const verbs[] = {[STEP_ADD] = "add",
                                       [STEP_REPLACE] = "replace",
+                                      [STEP_END_STRICT] = "end the strictness of",
                                       [STEP_SET_UNIQUE] = "change the uniqueness of",
                                       [STEP_ADD_ORDER] = "add the caseless order to",
                                       [STEP_RECREATE] = "recreate",

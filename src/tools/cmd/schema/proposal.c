@@ -1,6 +1,7 @@
 #include "cmd/schema/proposal.h"
 
 #include "base/memory.h"
+#include "schema/times.h"
 #include "json/text.h"
 
 #include <stdlib.h>
@@ -21,7 +22,7 @@ static const char *const type_names[TYPES] = {"string", "integer", "number", "bo
 struct shape {
   struct bytes name; /* of the field, as JSON with quotes; empty for the documents and for elements */
   bool has_type[TYPES];
-  uint64_t values_n, objects_n;
+  uint64_t values_n, objects_n, strings_n, times_n, dates_n;
   struct shape *fields;   /* the first field of the objects */
   struct shape *next;     /* the next field of the parent */
   struct shape *elements; /* of the arrays; NULL if they are not described */
@@ -116,6 +117,12 @@ static void add_value(struct proposal *proposal, struct shape *shape, struct sli
   struct slice name, part;
   shape->has_type[type] = true;
   shape->values_n++;
+  if (type == STRING) {
+    const struct slice text = {value.at + 1, value.n - 2};
+    shape->strings_n++;
+    shape->times_n += time_is_stored(text);
+    shape->dates_n += time_is_date(text);
+  }
   if (type == OBJECT) {
     struct shape *field = NULL;
     shape->objects_n++;
@@ -156,6 +163,8 @@ static void write_shape(const struct shape *shape, struct bytes *out) {
   struct bytes required = {0};
   bytes_append_string(out, "{");
   write_types(shape, out);
+  if (shape->strings_n > 0 && (shape->times_n == shape->strings_n || shape->dates_n == shape->strings_n))
+    bytes_printf(out, ",\"format\":\"%s\"", shape->times_n > 0 ? "date-time" : "date");
   if (shape->elements != NULL) {
     bytes_append_string(out, ",\"items\":");
     write_shape(shape->elements, out);
@@ -172,8 +181,8 @@ static void write_shape(const struct shape *shape, struct bytes *out) {
   }
   if (required.n > 0) bytes_printf(out, ",\"required\":[%s]", bytes_text(&required));
   /* Objects that were always empty say nothing about their fields. */
-  if (shape->fields != NULL && !shape->has_any_fields)
-    bytes_append_string(out, ",\"additionalProperties\":false");
+  if (shape->fields != NULL)
+    bytes_printf(out, ",\"additionalProperties\":%s", shape->has_any_fields ? "true" : "false");
   bytes_append_string(out, "}");
   bytes_close(&required);
 }

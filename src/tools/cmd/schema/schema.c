@@ -27,7 +27,7 @@ struct schema_options {
   struct option_arguments arguments; /* the collection */
   uint64_t timeout_ms;
   const char *file; /* the value of --set, or NULL */
-  bool dry_run, keep_existing, nullable, remove, propose;
+  bool dry_run, keep_existing, nullable, strict, no_strict, remove, propose;
 };
 
 static void print_json(struct client *client, struct slice value) {
@@ -176,21 +176,29 @@ static enum outcome report_check(struct client *client, const struct schema_opti
       !read_count(check, "violations", &violations))
     return fail_on_server(client);
   print_warnings(check);
+  struct slice mark;
+  const bool is_strict = json_member(check, "strict", &mark);
   const char *plural = checked == 1 ? "" : "s";
   if (options->client.output == CLIENT_JSON)
     print_json(client, check);
   else if (violations > 0)
     print_schema_violations(check);
+  else if (options->keep_existing && is_strict)
+    printf("Set the strict schema of %s. Only names, types and times were checked.\n", collection);
   else if (options->keep_existing)
     printf("Set the schema of %s. Its documents were not checked.\n", collection);
   else if (options->dry_run)
     printf("The schema fits the %s document%s of %s. Nothing was changed.\n", GROUPED(checked), plural,
            collection);
   else
-    printf("Set the schema of %s. It fits the %s document%s there.\n", collection, GROUPED(checked), plural);
+    printf("Set the %sschema of %s. It fits the %s document%s there.\n", is_strict ? "strict " : "",
+           collection, GROUPED(checked), plural);
   if (violations == 0) return OUTCOME_DONE;
   client_fail(client, "the schema rejects %s of %s document%s%s", GROUPED(violations), GROUPED(checked),
-              plural, options->dry_run ? "" : ", so it was not set; correct them, or use --keep-existing");
+              plural,
+              options->dry_run ? ""
+              : is_strict      ? ", so it was not set; correct them"
+                               : ", so it was not set; correct them, or use --keep-existing");
   return OUTCOME_CONFLICT;
 }
 
@@ -199,6 +207,8 @@ static enum outcome set_schema(struct client *client, const struct schema_option
   bytes_append_string(&query, options->keep_existing ? "?existing=keep" : "?existing=check");
   if (options->dry_run) bytes_append_string(&query, "&dry_run=true");
   if (options->nullable) bytes_append_string(&query, "&nullable=true");
+  if (options->strict || options->no_strict)
+    bytes_append_string(&query, options->strict ? "&strict=true" : "&strict=false");
   enum outcome outcome = read_schema(client, options->file, &schema);
   if (outcome == OUTCOME_DONE)
     outcome = request_schema(client, options->arguments.at[0], options->timeout_ms, "PUT", bytes_text(&query),
@@ -285,6 +295,10 @@ static bool check_options(const void *values, struct bytes *why) {
     bytes_append_string(why, "--dry-run and --keep-existing need --set");
   else if (options->file == NULL && options->nullable)
     bytes_append_string(why, "--nullable needs --set");
+  else if (options->file == NULL && (options->strict || options->no_strict))
+    bytes_append_string(why, "--strict and --no-strict need --set");
+  else if (options->strict && options->no_strict)
+    bytes_append_string(why, "--strict and --no-strict exclude each other");
   else if (options->dry_run && options->keep_existing)
     bytes_append_string(why, "--dry-run checks the existing documents, so leave out --keep-existing");
   else
@@ -307,6 +321,10 @@ int schema_command(int argc, char **argv) {
           .help = "Declare the JSON Schema in this file, unless existing documents violate it. "
                   "'-' is standard input.",
       },
+      ACTION_FLAG("strict", strict,
+                  "With --set: refuse unknown fields, also in queries, and compare times as times. Later "
+                  "schemas stay strict."),
+      ACTION_FLAG("no-strict", no_strict, "With --set: end --strict."),
       ACTION_FLAG("dry-run", dry_run, "With --set: only check the existing documents."),
       ACTION_FLAG("keep-existing", keep_existing,
                   "With --set: do not check the existing documents. Each must fit when it is next written."),
