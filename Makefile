@@ -8,9 +8,9 @@ NAME =
 # ROOM is the former name of MODULE.
 MODULE = $(ROOM)
 
-TORTURES = processes once sale bookings unique schemas search limits fill locks desk holders calls undo moments power sim
+TORTURES = processes once sale bookings unique schemas strict search limits fill locks desk holders calls undo moments power sim
 PYTHON_BENCHES = abuse change contention groups history_cost index_build lists overload postgres previous reads restart rolling sdk search small_host standby streams tls undo year
-BENCHES = $(sort backup busy checks compare distance export failover page schemas static turns unique validator $(PYTHON_BENCHES))
+BENCHES = $(sort backup busy checks compare distance export failover page schemas static strict turns unique validator $(PYTHON_BENCHES))
 
 CORACLE = $(BUILD)/release/coracle
 # Most tests wait more than they compute.
@@ -120,7 +120,7 @@ $(PYDANTIC)/bin/pytest:
 
 test-pydantic: build $(PYDANTIC)/bin/pytest
 	CORACLE_BIN=$(abspath $(CORACLE)) CORACLE_PYDANTIC=2 $(PYDANTIC)/bin/python3 -B -m pytest -q -p no:cacheprovider \
-	  test/clients/sdk/test_*model*.py
+	  test/clients/sdk/test_*model*.py test/cluster/data/test_strict_models.py
 
 MODELS = 2000
 test-random-models: build $(PYDANTIC)/bin/pytest | setup
@@ -311,6 +311,10 @@ torture-schemas: KILLS = 20
 torture-schemas: everything
 	CORACLE_TORTURE_ROUNDS=$(KILLS) CORACLE_SCHEMA_CLIENTS=64 $(CLUSTER_TEST) test/cluster/data/test_schemas.py -k killed
 
+torture-strict: QUERIES = 5000
+torture-strict: build
+	$(BENCH_PYTHON) test/bench/strict_queries.py $(CORACLE) --queries $(QUERIES) --seed $(SEED)
+
 torture-search: everything
 	CORACLE_SEARCH_SEEDS=30 $(CLUSTER_TEST) test/cluster/data/test_search_model.py
 
@@ -386,7 +390,7 @@ bench-failover: build | setup-all
 	@sh cmake/setup.sh clients
 	$(BENCH_PYTHON) test/bench/client_failover.py $(CORACLE) $(ARGS)
 
-bench-schemas bench-unique: bench-%: build | setup-all
+bench-schemas bench-strict bench-unique: bench-%: build | setup-all
 	$(BENCH_PYTHON) test/bench/declarations.py $(CORACLE) $* $(ARGS)
 
 bench-turns bench-validator: $(BUILD)/release/CTestTestfile.cmake

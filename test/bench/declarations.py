@@ -1,11 +1,13 @@
 #!/usr/bin/env python3
 """Measures what a unique index or a schema costs: the slowest write during its declaration, and the rate of writes.
 
-    python3 test/bench/declarations.py BUILD/coracle unique|schemas [--documents 1000000]
+    python3 test/bench/declarations.py BUILD/coracle unique|schemas|strict [--documents 1000000]
 
 Three nodes run on this machine, with two equal collections of orders. One of them gets a unique index on `created`, or
 a schema for ten fields. Meanwhile one client writes small documents, one after the other; the same period before shows
-the machine's own delays. Then PUTs replace orders in each collection in turn."""
+the machine's own delays. Then PUTs replace orders in each collection in turn.
+
+`strict` compares the processor time of one node under a strict schema and under the same plain one."""
 
 import argparse
 import os
@@ -15,9 +17,10 @@ from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-from measure import ClusterMaker, ask, compare_rates, import_documents, parser_of, run_benchmark, wait
+from measure import ClusterMaker, ask, compare_rates, import_documents, in_turns, parser_of, run_benchmark, wait
 
 import orders
+from client import Connection, request_bytes
 from cluster import STEADY
 from lines import wait_settled
 from load_clients import write_until, wrk
@@ -127,8 +130,37 @@ def measure_schema(make_cluster: ClusterMaker, options: argparse.Namespace) -> N
     compare_rates("  PUTs with a schema", rate, options.rounds)
 
 
+def measure_strict(make_cluster: ClusterMaker, options: argparse.Namespace) -> None:
+    """The requests are pipelined, and the node has no disk, so that system calls hide little of the cost."""
+    node, _ = make_cluster(1, ["--storage=memory"]).start().wait_formed()
+    schema = ORDER | {"properties": PROPERTIES | {"created": {"type": "string", "format": "date-time"}}}
+    ask(node, "PUT", "/v1/collections/d/indexes/status,created")
+
+    def write(n: int, _: bool) -> bytes:
+        fields = (FIELDS % (n, n)).replace("1700000000", f'"2026-03-01T09:00:00.{n:03}Z"')
+        return request_bytes("PUT", f"/v1/collections/d/{n}", f"{{{fields}}}", {"Prefer": "return=minimal"})
+
+    def page(n: int, is_strict: bool) -> bytes:
+        since = f"2026-03-01T08:00:00.{n:03}-01:00" if is_strict else f"2026-03-01T09:00:00.{n:03}Z"
+        return request_bytes("GET", f"/v1/collections/d?status:eq=paid&created:gte={since}&sort=created&limit=20")
+
+    with Connection(node.port) as connection:
+        for what, make in (("a small write", write), ("an indexed page", page)):
+            times_us: dict[bool, list[float]] = {False: [], True: []}
+            for is_strict in in_turns(list(times_us), 4 * options.rounds):
+                ask(node, "PUT", f"{SCHEMA}?strict={str(is_strict).lower()}", schema)
+                requests, before_s = [make(n, is_strict) for n in range(15 * CONNECTIONS)], node.processor_s()
+                for first in range(0, len(requests), CONNECTIONS):
+                    connection.send(b"".join(requests[first:first + CONNECTIONS]))
+                    assert all(connection.answer().status < 300 for _ in range(CONNECTIONS))
+                times_us[is_strict].append((node.processor_s() - before_s) * 1e6 / len(requests))
+            ratio = statistics.median(strict / plain for plain, strict in zip(*times_us.values()))
+            print(f"{what}: {statistics.median(times_us[False]):.1f} µs, and {ratio:.3f} times that if strict")
+
+
 if __name__ == "__main__":
     parser = parser_of(__doc__, documents=1_000_000, rounds=15, seconds=1.0)
-    parser.add_argument("kind", choices=("unique", "schemas"))
+    kinds = {"unique": measure_unique, "schemas": measure_schema, "strict": measure_strict}
+    parser.add_argument("kind", choices=kinds)
     arguments = parser.parse_args()
-    run_benchmark(measure_unique if arguments.kind == "unique" else measure_schema, arguments)
+    run_benchmark(kinds[arguments.kind], arguments)

@@ -109,6 +109,22 @@ test('the line for curl saves the same', { timeout: LIMIT_MS }, async (t) => {
   assert.deepEqual(JSON.parse(await runLine(page)), { id, n: 3, more: true });
 });
 
+test('a schema is made strict, and plain again', { timeout: LIMIT_MS }, async (t) => {
+  const boats = '/v1/collections/boats';
+  await ask(cluster.leader, 'PUT', `${boats}/a`, { body: '{"name":"Ada"}' });
+  const page = await open(t, `${cluster.followers[0].url}/#/c/boats`);
+  for (const [isStrict, about, status] of [[true, 'has no schema', 400], [false, 'this strict JSON Schema', 200]]) {
+    await press(page, 'Schema');
+    await see(page, about);
+    await type(page, 'The schema as JSON', '{"properties": {"name": true}}');
+    await page.getByLabel('Strict').setChecked(isStrict);
+    await see(page, 'It fits the 1 document.');
+    await press(page, 'Declare it');
+    await page.getByRole('dialog').waitFor({ state: 'hidden' });
+    assert.equal((await ask(cluster.leader, 'GET', `${boats}?nmae:eq=Ada`)).status, status);
+  }
+});
+
 test('a schema is checked, declared, enforced and removed', { timeout: LIMIT_MS }, async (t) => {
   const shops = '/v1/collections/shops';
   const schemaStatus = async () => (await ask(cluster.leader, 'GET', `${shops}/schema/current`)).status;

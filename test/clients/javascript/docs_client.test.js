@@ -11,6 +11,10 @@ import { NO_ADAPTERS, newProject, runNode, runPython } from '../lib/project.js';
 
 const BLOCK = /^```(\w*)\n([^]*?)^```$/gm;
 const PRINTS = /^ *(?:console\.log|print)\(.*\);? +(?:\/\/|#) (.*)$/gm;
+// The manual asks for pydantic 2. Debian 12 has version 1, which makes the first program's schema under another name.
+const FOR_PYDANTIC_1 = `import pydantic
+if pydantic.VERSION < "2": pydantic.BaseModel.model_json_schema = classmethod(lambda model: model.schema())
+`;
 const cluster = withCluster();
 
 function blocksOf(page, language) {
@@ -20,7 +24,7 @@ function blocksOf(page, language) {
   return blocks;
 }
 
-/** Indexes and searches go too, so that a page's Python cannot rely on those that its JavaScript has declared. */
+/** Declarations go too, so that a page's Python cannot rely on those that its JavaScript has declared. */
 async function emptyCluster() {
   const list = async (path) => (await ask(cluster.leader, 'GET', path)).json();
   const remove = (path) => ask(cluster.leader, 'DELETE', `/v1/collections/${path}`);
@@ -29,6 +33,7 @@ async function emptyCluster() {
     await remove(name);
   }
   for (const { collection, member } of await list('/v1/indexes')) await remove(`${collection}/indexes/${member}`);
+  for (const { collection } of await list('/v1/schemas')) await remove(`${collection}/schema/current`);
   assert.deepEqual(await list('/v1/indexes'), []);
 }
 
@@ -55,6 +60,6 @@ for (const [page, language, run, skip] of [
     const expected = [...source.matchAll(PRINTS)].map(([, line]) => `${line}\n`).join('');
     assert.notEqual(expected, '');
     await emptyCluster();
-    assert.equal(await run(t, newProject(t), source), expected);
+    assert.equal(await run(t, newProject(t), (language === 'python' ? FOR_PYDANTIC_1 : '') + source), expected);
   });
 }

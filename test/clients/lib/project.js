@@ -33,7 +33,7 @@ export function newProject(t) {
   const folder = mkdtempSync(join(tmpdir(), 'coracle-project-'));
   t.after(() => rmSync(folder, { recursive: true }));
   cpSync(sdk('js'), join(folder, 'node_modules/coracle'), { recursive: true });
-  for (const name of ['better-auth', 'keyv']) {
+  for (const name of ['better-auth', 'keyv', 'zod']) {
     symlinkSync(new URL(`../node_modules/${name}`, import.meta.url), join(folder, 'node_modules', name));
   }
   writeFileSync(join(folder, 'coracle.mjs'), CLIENT_JS);

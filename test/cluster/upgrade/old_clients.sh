@@ -41,4 +41,11 @@ case $commit in # most of these cases are about what a release lacks
 esac
 CORACLE_OLD_TREE=$folder/old-clients CORACLE_BIN=$CORACLE_OLD_BIN "${CORACLE_PYTHON:-python3}" -B -m pytest -q \
   -p no:cacheprovider "$source/test/clients/sdk" -k $chosen || status=1
+case $commit in bbb03b63*)
+  echo "Strict schemas, with the clients of $commit:"
+  export CORACLE_OLD_TREE="$folder/old-clients"
+  node --test "$source/test/clients/api/strict.test.js" || status=1
+  "${CORACLE_PYTHON:-python3}" -B -m pytest -q -p no:cacheprovider "$source/test/cluster/data/test_strict_models.py" || status=1
+  ;;
+esac
 exit $status

@@ -9,7 +9,7 @@ import pytest
 from client import NETWORK_ERRORS, wait_until
 from documents import Writer, documents, wait_same
 from old_data.make import TEN_YEARS_S, fill, use_every_feature, write_until_snapshot
-from old_nodes import COMPACT, OLD_BINARY, compare_states, of_old_nodes
+from old_nodes import COMPACT, OLD_BINARY, compare_states, of_old_nodes, restart_as
 from old_protocol_10 import EITHER, PATIENT, make_leader, start_mixed
 from old_protocol_11 import HINT, command, version, write_in_every_way
 from process import BINARY
@@ -198,3 +198,23 @@ def test_a_directory_that_outgrew_0_4_0_opens_with_more_memory(make_cluster):
     assert node.exit_status() == 1 and node.logged("out of memory")
     node.binary = BINARY
     unique_memory.wait_for_memory_and_continue(node, "to apply log entry", 499)
+
+
+def test_a_strict_schema_needs_every_node(make_cluster):
+    """Goal: no node takes a strict schema or its backup while one is older, whoever leads. Only a stored one raises
+    the cluster's version."""
+    strict, schema = "/v1/collections/items/schema/current?strict=true", '{"properties":{"n":true}}'
+    lines = [{"coracle_backup": 8}, {"collection": "items", "strict": True, "schema": schema}, {"end": True}]
+    backup = ("POST", "/v1/collections", "\n".join(map(json.dumps, lines)), {"Content-Type": "application/x-ndjson"})
+    cluster = start_mixed(make_cluster, BINARY, OLD_BINARY, PATIENT)
+    new, _, old = cluster.nodes
+    for leader in (old, new):
+        make_leader(cluster, leader)
+        assert [node.request("PUT", strict, schema).code for node in (new, old)] == ["cluster_too_old", "invalid_parameter"]
+        assert leader.request(*backup).code == ("invalid_backup" if leader is old else "cluster_too_old")
+    restart_as(cluster, old, BINARY)
+    assert new.put("a", '{"m":1}').status == 201
+    wait_until("all are known", lambda: new.request("PUT", strict, schema).code == "documents_violate_schema")
+    assert new.put("a", "{}").status == new.request("PUT", f"{strict}&dry_run=true", schema).status == 200
+    assert version(new) == 12
+    assert new.request("PUT", strict, schema).status == 201 and version(new) == 13

@@ -1,0 +1,238 @@
+"""Strict schemas on real nodes: wrong requests and their remedies, times, feeds, backups and the commands."""
+
+import json
+import re
+from urllib.parse import quote
+
+import pytest
+from client import Connection, request_bytes
+from cluster import STEADY, Maker
+from lines import NDJSON, ChunkedAnswer
+from process import run
+
+TEXT, NUMBER, TIME = {"type": "string"}, {"type": "number"}, {"type": "string", "format": "date-time"}
+LINE = {"type": "object", "properties": {"sku": TEXT, "at": TIME}}
+FIELDS = {"status": TEXT, "paid": {"type": "boolean"}, "n": NUMBER, "created": TIME, "day": {**TEXT, "format": "date"}}
+FIELDS |= {name: {"type": "array", "items": one} for name, one in (("tags", TEXT), ("seen", TIME), ("lines", LINE))}
+STORED, OFFSET = "2026-03-01T11:00:00.000Z", "2026-03-01T14:00:00+03:00"
+KEPT = {"status": "open", "paid": True, "n": 5, "created": STORED, "day": "2026-03-01", "tags": ["keep"]}
+KEPT |= {"seen": [STORED], "lines": [{"sku": "oar", "at": STORED}]}
+
+
+def send(node, method, path, body=None, headers=None):
+    path = quote(path if path[0] == "/" else f"/v1/collections/{path}", safe="/?&=:,*")
+    return node.request(method, path, body if body is None or isinstance(body, str) else json.dumps(body), headers)
+
+
+def declare(node, name, query="?strict=true", **fields):
+    return send(node, "PUT", f"{name}/schema/current{query}", {"properties": fields or FIELDS})
+
+
+def strict_names(node):
+    return [one["collection"] for one in node.get("/v1/schemas").json() if one.get("strict")]
+
+
+@pytest.fixture(scope="module")
+def shared_trio(tmp_path_factory):
+    maker = Maker(tmp_path_factory.mktemp("strict"))
+    yield maker(3, [*STEADY, "--follower-writes", "forward"]).start()
+    maker.close()
+
+
+@pytest.fixture(scope="module")
+def leader(shared_trio):
+    leader, _ = shared_trio.wait_formed()
+    assert [declare(leader, name).status for name in ("empty", "kept")] == [201, 201]
+    assert send(leader, "PUT", "kept/a", KEPT).status == 201
+    return leader
+
+
+@pytest.mark.parametrize("query, remedy", [
+    ("<stauts>:ne=open", r'Did you mean "(.*)"'),
+    ("tags:<ne>=keep", r"use (\w+), or"),
+    ("<tags>:notIn=keep", r'write "(.*)"'),
+    ("created:lt=<3/1/2026>", r'such as (".*")'),
+    ("paid:ne=<yes>", r"Write (\w+) or false"),
+    ("<lines.sku>:ne=oar", r'write "(.*)"'),
+    ("<line.skuu>:ne=oar", r'Did you mean "(.*)"'),
+    ("created:<lte>=2026-03-01", r"before it use (\w+)"),
+    (f"day:ne=<{STORED}>", r'such as (".*")'),
+    ("created:lt=<2026-03-01T12:00:00>", r'such as (".*")'),
+    ("<_id>:ne=a", r'Did you mean "(.*)"'),
+    ("n:eq=0&sort=<lines.*.sku>", r'write "(.*)"'),
+    ('filter={"status":{"<ne>":["open"]}}', r"use in or (\w+)"),
+    ('filter={"lines":{"any":{"<skuu>":{"ne":"oar"}}}}', r'Did you mean "(.*)"'),
+    ('filter={"seen":{"ne":["<%s>"]}}' % OFFSET, r'Write "(.*)"'),
+])
+def test_a_wrong_delete_is_refused_and_its_remedy_works(shared_trio, leader, query, remedy):
+    """The message's remedy is pasted in place of the part in angle brackets."""
+    for node in shared_trio.nodes:
+        for name in ("empty", "kept"):
+            for method in ("GET", "DELETE"):
+                refused = send(node, method, f"{name}?limit=9&{re.sub('[<>]', '', query)}")
+                assert (refused.status, refused.code) == (400, "invalid_field")
+            corrected = re.sub("<.*>", re.search(remedy, refused.json()["detail"])[1], query)
+            assert send(node, "DELETE", f"{name}?limit=all&{corrected}").json() == {"changed": 0}
+
+
+def test_a_time_with_an_offset_deletes_what_it_means(shared_trio, leader):
+    for node in shared_trio.nodes:
+        assert send(node, "PUT", "kept/old", {"created": "2026-03-01T08:59:59.999Z"}).status == 201
+        for name, ids in (("empty", []), ("kept", ["old"])):
+            deleted = send(node, "DELETE", f"{name}?created:lt=2026-03-01T12:00:00+03:00&limit=9").json()
+            assert [one["id"] for one in deleted["documents"]] == ids
+
+
+def test_values_and_operators(leader):
+    for query in (f"seen:contains={OFFSET}", f"lines.*.at:eq={OFFSET}", "created:prefix=2026-03-01T1", "day:gte=2026",
+                  'filter={"seen":{"any":{"gte":"%s"}}}' % OFFSET, 'filter={"n":{"notIn":[6,"6"]}}', "id:ne=7",
+                  'filter={"$or":[{"n":{"lt":6}},{"n":{"lt":"6"}}]}', "expand=tags.*:kept",
+                  f"group=created&buckets=2026-02,2026-03-01T05 day,{STORED}"):
+        assert len(send(leader, "GET", f"kept?{query}").json()) >= 1 and send(leader, "HEAD", f"kept?{query}").status == 200
+    for query in ('n:ne="5"', "n:ne=null", 'filter={"n":{"notIn":[6,"7"]}}', "n:prefix=5", "lines:notContains=oar",
+                  'filter={"seen":{"any":{"gte":"soon"}}}', 'filter={"n":{"any":{"gt":1}}}', "sum=status",
+                  "expand=tags:kept", f"group=created&buckets=2026-02,{OFFSET}", "group=n&buckets=a,b"):
+        assert send(leader, "GET", f"kept?{query}").code == "invalid_field", query
+
+
+@pytest.mark.parametrize("name, value, remedy", [("created", OFFSET, STORED), ("stauts", "open", "status")])
+def test_no_kind_of_write_stores_another_name_or_form(leader, name, value, remedy):
+    bad, lines = {name: value}, {"Content-Type": NDJSON}
+    line = json.dumps({"id": "a", **bad})
+    backup = '{"coracle_backup":1,"documents":1}\n{"collection":"kept","document":%s}\n{"end":true,"documents":1}\n'
+    copy = [{"op": "add", "path": "/status", "value": value}, {"op": "copy", "from": "/status", "path": f"/{name}"}]
+    for write in (
+        ("PUT", "kept/a", bad), ("POST", "kept", bad), ("PATCH", "kept/a", bad), ("PATCH", "kept/a", copy),
+        ("PATCH", "kept/b?create=true", bad), ("PATCH", "kept?n:eq=5&limit=1", bad),
+        ("PATCH", "kept?n:eq=5&limit=all", bad), ("POST", "kept?existing=replace", line, lines),
+        ("POST", "kept?existing=merge", line, lines),
+        ("POST", "kept?id=id", f"id,{name}\nb,{value}\n", {"Content-Type": "text/csv"}),
+        ("POST", "/v1/transactions", {"operations": [{"method": "put", "path": "kept/a", "body": bad}]}),
+        ("POST", "/v1/collections?existing=replace", backup % line, lines),
+    ):
+        answer = send(leader, *write).body.decode()
+        assert "schema_violated" in answer and f'\\"{remedy}\\"' in answer, write
+    assert send(leader, "GET", "kept").json() == [{"id": "a", **KEPT}]
+
+
+def test_a_patch_compares_only_stored_times(leader):
+    for op, path, value in (("test", "/created", OFFSET), ("include", "/seen", OFFSET), ("exclude", "/seen", OFFSET),
+                            ("exclude", "/lines", {"at": OFFSET})):
+        for target in ("kept/a", "kept?n:eq=5&limit=all"):
+            refused = send(leader, "PATCH", target, [{"op": op, "path": path, "value": value}])
+            assert refused.code == "invalid_field" and STORED in refused.json()["detail"]
+    assert send(leader, "PATCH", "kept/a", [{"op": "test", "path": "/created", "value": STORED}]).status == 200
+    assert send(leader, "PATCH", "kept/a", [{"op": "test", "path": "/created", "value": 1}]).code == "patch_test_failed"
+
+
+def test_kept_documents_skip_only_the_other_rules(leader):
+    send(leader, "PUT", "old/a", {"n": 1, "at": OFFSET})
+    assert send(leader, "PUT", "old/indexes/at").status == 201
+    keep, large = "?strict=true&existing=keep", {"minimum": 2}
+    for fields in ({"n": NUMBER}, {"n": TEXT, "at": TEXT}, {"n": NUMBER, "at": TIME}):
+        assert declare(leader, "old", keep, **fields).code == "documents_violate_schema"
+    assert declare(leader, "old", keep, n=large, at=True).status == 201
+    assert send(leader, "PATCH", "old?at:exists=true&limit=all", {"at": None, "n": 2}).json() == {"changed": 1}
+    report = declare(leader, "old", "", n=large).json()
+    assert report["strict"] and "The index at " in report["warnings"][0]
+    assert send(leader, "GET", "old/schema/current").json() == {"properties": {"n": large}}
+    assert '"at" is unknown' in send(leader, "PUT", "old/indexes/at").json()["warning"]
+    assert send(leader, "DELETE", "old/indexes/at").status == 204
+    assert send(leader, "PUT", "old/indexes/at").code == "invalid_field"
+    assert "strict" not in declare(leader, "old", "?strict=false", n=large).json()
+    assert send(leader, "GET", "old?at:eq=1").json() == []
+
+
+def test_every_node_compiles_a_huge_schema_when_it_is_asked(shared_trio, leader):
+    for number, (method, path) in enumerate([("GET", "huge?no:eq=1"), ("GET", "huge?no:eq=1&consistency=stale"),
+                                             ("GET", "/v1/changes?collection=huge&no:eq=1"), ("PUT", "huge/indexes/no")]):
+        assert declare(leader, "huge", **{f"{i:x}": {} for i in range(5000 + number)}).status in (200, 201)
+        for node in shared_trio.nodes:
+            assert send(node, "GET", "huge").status == 200
+            assert send(node, method, path).code == "invalid_field"
+
+
+def test_a_feed_over_several_collections(leader):
+    def poll(query, since="0"):
+        return send(leader, "GET", f"/v1/changes?wait_ms=0&since={since}&{query}")
+
+    def told(answer):
+        return [change.get("collection", "reset") for change in answer.json()["changes"]]
+
+    declare(leader, "texts", created=TEXT, other=TEXT)
+    send(leader, "PUT", "texts/a", {"created": STORED})
+    assert poll("collection=kept,texts&fields=other,paid").status == 200
+    assert poll("collection=kept,texts&fields=other,neither").code == "invalid_field"
+    assert poll("collection=kept,loose&fields=neither").status == poll("fields=neither").status == 200
+    assert told(poll(f"collection=kept,texts&created:lt={OFFSET}")) == ["reset", "texts"]
+    for query in (f"created:gte={OFFSET}", f"collection=kept,texts&created:gte={OFFSET}"):
+        answer = poll(query)
+        assert told(answer) == ["reset", "kept"]
+        for mark, fields, expected in (("true", {"created": TIME}, ["reset", "kept", "texts"]),
+                                       ("true", {"created": TIME, "more": TEXT}, []),
+                                       ("false", {"created": TIME}, ["reset", "kept"])):
+            declare(leader, "texts", f"?strict={mark}", **fields)
+            answer = poll(query, answer.json()["position"])
+            assert told(answer) == expected
+
+    with Connection(leader.port) as connection:
+        target = f"/v1/changes?collection=texts&created:gte={quote(OFFSET)}"
+        connection.send(request_bytes("GET", target, headers={"Accept": NDJSON}))
+        stream = ChunkedAnswer(connection.socket)
+        stream.read_head()
+        assert b"position" in stream.read_chunk()
+        declare(leader, "texts", created=TIME)
+        assert stream.read_chunk().startswith(b'{"reset":true}\n{"collection":"texts","id":"a"')
+
+
+def test_backup_restore_restart_and_undo(make_cluster):
+    clusters = [make_cluster(1).start() for _ in range(2)]
+    source, target = (cluster.wait_formed()[0] for cluster in clusters)
+    send(source, "PUT", "bills/indexes/gone")
+    send(source, "PUT", "bills/a", {"n": 1, "created": STORED})
+    declare(source, "bills", "?strict=true&existing=keep", n={"minimum": 2}, created=TIME)
+    backup = send(source, "GET", "/v1/collections", headers={"Accept": NDJSON}).body.decode()
+    assert backup.startswith('{"coracle_backup":8,')
+
+    restore = ("POST", "/v1/collections?existing=replace", backup, {"Content-Type": NDJSON})
+    send(target, "PUT", "bills/b", {"created": OFFSET})
+    assert send(target, *restore).code == "documents_violate_schema" and strict_names(target) == []
+    send(target, "PUT", "bills/b", {"created": STORED})
+    assert send(target, *restore).json()["schema_outcomes"] == {"bills": "added"}
+    assert send(target, "GET", "bills/indexes/gone").status == 200
+    assert target.stop() == 0
+    target.start()
+    clusters[1].wait_formed()
+    assert strict_names(target) == ["bills"]
+
+    before = send(target, "DELETE", f"bills?n:exists=false&created:eq={OFFSET}&limit=all").header("Coracle-Revision-Before")
+    run(target.folder, "undo", "bills", "--to", before, "--yes", "--node", target.address, "--data-dir", target.data_dir, status=0)
+    assert len(send(target, "GET", f"bills?created:eq={OFFSET}").json()) == 2
+
+
+def test_commands(leader, tmp_path):
+    def command(*words, status=0, **settings):
+        return run(tmp_path, *words, "--node", leader.address, status=status, **settings).stdout
+
+    send(leader, "PUT", "typed/a", KEPT)
+    proposal = command("schema", "typed", "--propose")
+    assert "Set the strict schema" in command("schema", "typed", "--set", "-", "--strict", input=proposal)
+    assert len(send(leader, "GET", f"typed?lines.*.at:eq={OFFSET}").json()) == 1
+    command("list", "typed", "stauts:ne=open", status=2)
+    declared = json.loads(command("declarations", "dump"))["collections"]["typed"]
+    assert declared["strict"] is True
+    command("schema", "typed", "--set", "-", "--no-strict", input=proposal)
+    assert "typed" not in strict_names(leader)
+
+    def apply(*words, status=0):
+        command("declarations", *words, "-", input=json.dumps({"collections": {"typed": declared}}), status=status)
+        return "typed" in strict_names(leader)
+
+    assert not apply("diff", status=4) and apply("apply")
+    declared["schema"]["properties"]["mail"] = TEXT
+    declared["indexes"] = {"mail": {"unique": True}}
+    assert apply("apply") and apply("diff")
+    del declared["strict"]
+    assert apply("apply", status=4)
+    declared["indexes"]["other"] = {}
+    assert not apply("apply", "--prune")

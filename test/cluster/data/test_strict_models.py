@@ -1,0 +1,99 @@
+"""Goal: under a strict schema from pydantic 1 or 2, a model can be stored, and each of its paths and values finds it.
+With CORACLE_OLD_TREE, the client of that release asks."""
+
+import json
+import os
+import sys
+from datetime import date, datetime, timedelta, timezone
+from decimal import Decimal
+from pathlib import Path
+from typing import Any, Literal, Optional, Union
+from uuid import UUID
+
+import pytest
+
+OLD_TREE = os.environ.get("CORACLE_OLD_TREE")
+sys.path.append(str(Path(OLD_TREE or Path(__file__).resolve().parents[3], "sdk/python")))
+
+from coracle import Coracle, CoracleError, Periods  # noqa: E402
+
+pydantic = pytest.importorskip("pydantic")
+IS_OLD = pydantic.VERSION < "2"
+AT = datetime(2026, 3, 29, 3, 0, 0, 250000, timezone(timedelta(hours=2)))
+
+
+class Card(pydantic.BaseModel):
+    kind: Literal["card"]
+    amount: Decimal
+
+
+class Bill(pydantic.BaseModel):
+    kind: Literal["bill"]
+    due: Optional[datetime]
+    amount: dict[str, int]
+
+
+class Topic(pydantic.BaseModel):
+    since: date
+    below: list["Topic"] = []
+
+
+class Order(pydantic.BaseModel):
+    created_at: datetime = pydantic.Field(alias="createdAt")
+    key: UUID
+    count: Optional[int]
+    flags: list[bool]
+    code: Union[int, list[float], str]
+    payment: Union[Card, Bill] = pydantic.Field(discriminator="kind")
+    visits: dict[str, list[datetime]]
+    place: tuple[float, datetime]
+    topic: Optional[Topic] = pydantic.Field(description="In version 1, this makes the reference an allOf.")
+    free: Any
+
+
+def orders():
+    topic = {"since": AT.date(), "below": [{"since": AT.date(), "below": [{"since": AT.date()}]}]}
+    first = {"createdAt": AT, "key": UUID(int=7), "count": 5, "flags": [True], "code": 5, "visits": {"a.b": [AT]},
+             "payment": {"kind": "card", "amount": "19.90"}, "place": (1.5, AT), "topic": topic, "free": [{"a": None}]}
+    yield first
+    yield first | {"code": [1.5], "payment": {"kind": "bill", "due": AT, "amount": {"eur": 1}}, "free": "null"}
+    if not IS_OLD:  # The schemas of version 1 do not allow None, strict or not.
+        yield first | {"code": "x", "count": None, "topic": None, "payment": {"kind": "bill", "due": None, "amount": {}}}
+
+
+def filters_for(path, value):
+    yield from ({path: {"eq": value}}, {"$not": {path: {"ne": value}}})
+    if isinstance(value, dict):
+        for name, part in value.items():
+            yield from filters_for(f"{path}/{name}", part)
+    elif isinstance(value, list):
+        for number, part in enumerate(value):
+            yield from (*filters_for(f"{path}/{number}", part), *filters_for(f"{path}/*", part))
+            if not isinstance(part, (dict, list)):
+                yield from ({path: {"any": {"eq": part}}}, {"$not": {path: {"notContains": part}}})
+    else:
+        yield {path: {"in": [value]}}
+        if value is not None and not isinstance(value, bool):
+            yield from ({path: {"lte": value}}, {"$and": [{path: {"gte": value}}]})
+        if str(value).endswith("Z"):
+            yield from ({path: AT}, {path: AT.isoformat()})
+
+
+def test_every_path_and_value_can_be_asked_for(make_cluster):
+    node, _ = make_cluster(1).start().wait_formed()
+    with Coracle(node.address) as db:
+        plain = db["orders"]
+        schema = json.loads(Order.schema_json()) if IS_OLD else Order
+        if OLD_TREE:
+            assert node.request("PUT", "/v1/collections/orders/schema/current?strict=true", "true").status == 201
+        assert plain.schema(schema, **({} if OLD_TREE else {"strict": True}))["strict"]
+        for order in orders():
+            db.collection("orders", Order).put("a", Order(**order))
+            for name, value in plain.get("a").items():
+                for one in filters_for(f"/{name}", value):
+                    assert plain.count(one) == 1, one
+        for field in ("createdAt", "visits.none", "topic.since"):
+            for zone in ("America/St_Johns", "Asia/Tokyo"):
+                assert plain.groups(by=field, buckets=Periods("day", zone, "2026-03-28", "2026-03-30"))
+        with pytest.raises(CoracleError, match='Did you mean "createdAt"'):
+            plain.count({"created_at": AT})
