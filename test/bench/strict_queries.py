@@ -131,7 +131,8 @@ def ask_postgres(rows: list[dict[str, Any]], queries: list[str]) -> list[Any]:
 
 def compare(make_cluster: ClusterMaker, options: argparse.Namespace) -> None:
     dice = Dice(options.seed)
-    rows = [{"id": f"{n:04}"} | {name: dice.stored(kind) if dice.random() < 0.9 else None for name, kind in COLUMNS.items()}
+    rows = [{"id": f"{n:04}"}
+            | {name: dice.stored(kind) if dice.random() < 0.9 else None for name, kind in COLUMNS.items()}
             for n in range(options.rows)]
     queries = [dice.query() for _ in range(options.queries)]
     answers = ask_postgres(rows, [sql for _, _, sql in queries])

@@ -114,8 +114,18 @@ static void write_schema(struct fuzz_input *in, struct bytes *out, unsigned leve
 
 /* ---- The three kinds of input ---- */
 
+/* Strictness only takes documents away, and takes no object unless a keyword makes some fields unknown. */
+static void check_strictly(struct schema_validator *validator, const struct schema *strict, const char *text,
+                           struct slice document, enum schema_result plain, size_t slice_units) {
+  struct verdict verdict = check_in_slices(validator, strict, document, slice_units);
+  const bool may_close = strstr(text, "\"properties") != NULL ||
+                         (strstr(text, "unevaluatedProperties") != NULL && strstr(text, "\"if") != NULL);
+  FUZZ_CHECK(verdict.result == plain || (plain == SCHEMA_VALID && (may_close || document.at[0] != '{')));
+  bytes_close(&verdict.words);
+}
+
 static void fuzz_grammar(struct fuzz_input *in, size_t slice_units) {
-  enum { DOCUMENTS = 4 };
+  enum { DOCUMENTS = 4, OUTLINE_UNITS = 256 * 1024 };
   static const uint8_t seed[JSON_SEED_BYTES] = {1};
   struct bytes text = {0}, document = {0};
   bytes_append_string(&text, "{\"allOf\":[");
@@ -128,6 +138,8 @@ static void fuzz_grammar(struct fuzz_input *in, size_t slice_units) {
   struct schema_validator *validator = schema_validator_new(seed);
   struct verdict compiled = compile_in_slices(schema, slice_units);
   FUZZ_CHECK(compiled.result == SCHEMA_VALID || strstr(bytes_text(&compiled.words), "loop") != NULL);
+  struct schema *strict = schema_new_strict(slice_of_bytes(&text));
+  const bool has_outline = schema_compile(strict, &(size_t){OUTLINE_UNITS}) == SCHEMA_VALID;
   for (unsigned i = 0; i < DOCUMENTS && compiled.result == SCHEMA_VALID; i++) {
     document.n = 0;
     write_value(in, &document, 3);
@@ -135,9 +147,13 @@ static void fuzz_grammar(struct fuzz_input *in, size_t slice_units) {
     struct verdict whole = check_in_slices(validator, schema, slice_of_bytes(&document), SIZE_MAX);
     FUZZ_CHECK(slice_equal(slice_of_bytes(&whole.words), slice_of_bytes(&sliced.words)));
     FUZZ_CHECK(model_agrees(slice_of_bytes(&text), slice_of_bytes(&document), whole.result == SCHEMA_VALID));
+    if (has_outline)
+      check_strictly(validator, strict, bytes_text(&text), slice_of_bytes(&document), whole.result,
+                     slice_units);
     bytes_close(&whole.words);
     bytes_close(&sliced.words);
   }
+  schema_release(strict);
   bytes_close(&compiled.words);
   schema_validator_free(validator);
   schema_release(schema);

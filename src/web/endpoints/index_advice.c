@@ -58,6 +58,10 @@ static void close_shapes(void *shapes) {
 
 static const struct endpoint_state_type shapes_type = {sizeof(struct advised_shapes), NULL, close_shapes};
 
+void index_advice_cancel(struct api *api) {
+  end_background(api_endpoint_state(api, &shapes_type));
+}
+
 /* Advice takes only memory that the build of an index could take. Without that, none would be advised. */
 static uint64_t free_bytes(const struct store *store) {
   return store_account_left_bytes(store, MEMORY_FOR_BUILDS);

@@ -22,5 +22,7 @@ void index_advice_follow(const struct exchange *, struct scan_report *);
 /* If the request is slow enough for the log, completes the advice that is under way for its shape. Returns
  * false if the budget ran out; then call it again. */
 bool index_advice_await_for_log(const struct exchange *, const struct scan_report *, size_t *budget);
+/* Abandons the advice that is under way in the background, so that its list may change. */
+void index_advice_cancel(struct api *);
 
 #endif

@@ -44,7 +44,8 @@ const ORDERS = [
   { day: null, count: null, code: 5, until: 'never', payment: { kind: 'card', last: '0042', amount: 1.5 } },
   { code: [7], until: 0, payment: { kind: 'bill', due: at, amount: { cents: 1 } }, grid: [[1, 2], []] },
   { phones: [{ prefix: '+49', gt: 1 }, { prefix: 'null', gt: null }], visits: { 'a.b': [at], 7: [at] } },
-  { both: { a: 1, b: at }, loose: { a: 1, b: ['x'] }, json: { a: [1, { 0: null }, 'x'] }, free: [{ when: '2026-03-01T12:00+03:00' }] },
+  { both: { a: 1, b: at }, loose: { a: 1, b: ['x'] } },
+  { json: { a: [1, { 0: null }, 'x'] }, free: [{ when: '2026-03-01T12:00+03:00' }] },
   { topic: { since: null, below: [{ below: [{ since: at }] }] } },
 ];
 
@@ -54,7 +55,8 @@ function* filtersFor(path, value) {
   yield* [on('eq', value), on('exists', true), { $not: on('ne', value) }];
   if (value === null || typeof value !== 'object') yield* [on('in', [value]), { $or: [on('eq', value), { id: 0 }] }];
   if (['string', 'number'].includes(typeof value)) yield* [on('lte', value), { $and: [on('gte', value)] }];
-  if (typeof value === 'string') yield* [on('prefix', value.slice(0, 3)), on('contains', value), on('eqCaseless', value)];
+  if (typeof value === 'string') yield* [on('prefix', value.slice(0, 3)), on('contains', value)];
+  if (typeof value === 'string') yield on('eqCaseless', value);
   if (value === null || typeof value !== 'object') return;
   for (const [name, part] of Object.entries(value)) {
     yield* filtersFor(`${path}/${name}`, part);
@@ -108,7 +110,8 @@ test('transactions, cursors and live lists compare times as times', async () => 
 
 test('queues and locks work on strict collections', async () => {
   const declaring = new Coracle(cluster.leader.url);
-  await declaring.collection('mail').schema(z.looseObject({ data: z.object({ at: z.iso.datetime() }) }), { strict: true });
+  const Job = z.looseObject({ data: z.object({ at: z.iso.datetime() }) });
+  await declaring.collection('mail').schema(Job, { strict: true });
   await declaring.collection('locks').schema(z.looseObject({}), { strict: true });
   const db = new asking.Coracle(cluster.leader.url);
   await assert.rejects(db.queue('mail').push({ ta: at }), { code: 'schema_violated' });

@@ -88,7 +88,7 @@ def test_values_and_operators(leader):
                   'filter={"seen":{"any":{"gte":"%s"}}}' % OFFSET, 'filter={"n":{"notIn":[6,"6"]}}', "id:ne=7",
                   'filter={"$or":[{"n":{"lt":6}},{"n":{"lt":"6"}}]}', "expand=tags.*:kept",
                   f"group=created&buckets=2026-02,2026-03-01T05 day,{STORED}"):
-        assert len(send(leader, "GET", f"kept?{query}").json()) >= 1 and send(leader, "HEAD", f"kept?{query}").status == 200
+        assert send(leader, "GET", f"kept?{query}").header("X-Total-Count") == "1", query
     for query in ('n:ne="5"', "n:ne=null", 'filter={"n":{"notIn":[6,"7"]}}', "n:prefix=5", "lines:notContains=oar",
                   'filter={"seen":{"any":{"gte":"soon"}}}', 'filter={"n":{"any":{"gt":1}}}', "sum=status",
                   "expand=tags:kept", f"group=created&buckets=2026-02,{OFFSET}", "group=n&buckets=a,b"):
@@ -144,8 +144,9 @@ def test_kept_documents_skip_only_the_other_rules(leader):
 
 
 def test_every_node_compiles_a_huge_schema_when_it_is_asked(shared_trio, leader):
-    for number, (method, path) in enumerate([("GET", "huge?no:eq=1"), ("GET", "huge?no:eq=1&consistency=stale"),
-                                             ("GET", "/v1/changes?collection=huge&no:eq=1"), ("PUT", "huge/indexes/no")]):
+    requests = [("GET", "huge?no:eq=1"), ("GET", "huge?no:eq=1&consistency=stale"), ("PUT", "huge/indexes/no"),
+                ("GET", "/v1/changes?collection=huge&no:eq=1")]
+    for number, (method, path) in enumerate(requests):
         assert declare(leader, "huge", **{f"{i:x}": {} for i in range(5000 + number)}).status in (200, 201)
         for node in shared_trio.nodes:
             assert send(node, "GET", "huge").status == 200
@@ -205,8 +206,9 @@ def test_backup_restore_restart_and_undo(make_cluster):
     clusters[1].wait_formed()
     assert strict_names(target) == ["bills"]
 
-    before = send(target, "DELETE", f"bills?n:exists=false&created:eq={OFFSET}&limit=all").header("Coracle-Revision-Before")
-    run(target.folder, "undo", "bills", "--to", before, "--yes", "--node", target.address, "--data-dir", target.data_dir, status=0)
+    deleted = send(target, "DELETE", f"bills?n:exists=false&created:eq={OFFSET}&limit=all")
+    run(target.folder, "undo", "bills", "--to", deleted.header("Coracle-Revision-Before"), "--yes",
+        "--node", target.address, "--data-dir", target.data_dir, status=0)
     assert len(send(target, "GET", f"bills?created:eq={OFFSET}").json()) == 2
 
 

@@ -58,7 +58,8 @@ def orders():
     yield first
     yield first | {"code": [1.5], "payment": {"kind": "bill", "due": AT, "amount": {"eur": 1}}, "free": "null"}
     if not IS_OLD:  # The schemas of version 1 do not allow None, strict or not.
-        yield first | {"code": "x", "count": None, "topic": None, "payment": {"kind": "bill", "due": None, "amount": {}}}
+        yield first | {"code": "x", "count": None, "topic": None,
+                       "payment": {"kind": "bill", "due": None, "amount": {}}}
 
 
 def filters_for(path, value):

@@ -45,7 +45,8 @@ case $commit in bbb03b63*)
   echo "Strict schemas, with the clients of $commit:"
   export CORACLE_OLD_TREE="$folder/old-clients"
   node --test "$source/test/clients/api/strict.test.js" || status=1
-  "${CORACLE_PYTHON:-python3}" -B -m pytest -q -p no:cacheprovider "$source/test/cluster/data/test_strict_models.py" || status=1
+  "${CORACLE_PYTHON:-python3}" -B -m pytest -q -p no:cacheprovider \
+    "$source/test/cluster/data/test_strict_models.py" || status=1
   ;;
 esac
 exit $status

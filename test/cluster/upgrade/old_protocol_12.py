@@ -210,7 +210,8 @@ def test_a_strict_schema_needs_every_node(make_cluster):
     new, _, old = cluster.nodes
     for leader in (old, new):
         make_leader(cluster, leader)
-        assert [node.request("PUT", strict, schema).code for node in (new, old)] == ["cluster_too_old", "invalid_parameter"]
+        assert new.request("PUT", strict, schema).code == "cluster_too_old"
+        assert old.request("PUT", strict, schema).code == "invalid_parameter"
         assert leader.request(*backup).code == ("invalid_backup" if leader is old else "cluster_too_old")
     restart_as(cluster, old, BINARY)
     assert new.put("a", '{"m":1}').status == 201

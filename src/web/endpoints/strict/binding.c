@@ -4,6 +4,7 @@
 
 #include "api/reads.h"
 #include "base/array.h"
+#include "endpoints/index_advice.h"
 #include "endpoints/read/expansion.h"
 #include "endpoints/strict/conditions.h"
 #include "schema/times.h"
@@ -227,6 +228,7 @@ enum schema_result list_bind_parts(struct list_parameters *listing, const struct
                                    size_t *budget, struct error *error) {
   if (list_is_bound(listing, x, collection)) return SCHEMA_VALID;
   if (*budget == 0) return SCHEMA_MORE;
+  if (listing->is_shared) index_advice_cancel(x->api);
   if (listing->binding == NULL) listing->binding = memory_zalloc(sizeof *listing->binding);
   struct binding *b = listing->binding;
   enum schema_result result = strict_schema_load(&b->strict, x, collection, budget, error);
