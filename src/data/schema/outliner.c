@@ -132,6 +132,22 @@ static uint32_t join(struct outliner *o, enum term_type type, uint32_t base) {
   return intern(o, term, base);
 }
 
+/* Returns a term within `whole`, which is a TERM_ALL, without the inner parts that `whole` has anyway: a and
+ * (b or a and c) is a and (b or c). Otherwise a recursive `then` would make a deeper term at every level. */
+static uint32_t without_repetitions(struct outliner *o, uint32_t number, uint32_t whole) {
+  const struct term term = o->terms.at[number], outer = o->terms.at[whole];
+  const uint32_t base = o->stack.n;
+  if (term.type < TERM_ALL || has_failed(o)) return number;
+  for (uint32_t i = 0; i < term.n_parts; i++) {
+    const uint32_t part = o->parts.at[term.first_part + i];
+    const bool is_repeated = number != whole && bsearch(&part, o->parts.at + outer.first_part, outer.n_parts,
+                                                        sizeof part, compare_terms) != NULL;
+    add_part(o, term.type, is_repeated ? FREE : without_repetitions(o, part, whole));
+    o->work += TERM_UNITS;
+  }
+  return join(o, term.type, base);
+}
+
 /* ---- The terms of subschemas ---- */
 
 /* Returns the value of a subschema's keyword, or 0. */
@@ -293,7 +309,9 @@ static struct successor follow_all(struct outliner *o, struct term all, struct i
     const struct successor next = follow(o, o->parts.at[all.first_part + i], item);
     if (next.omission == OMITTED_NEVER) add_part(o, TERM_ALL, next.term);
   }
-  return (struct successor){join(o, TERM_ALL, base), omission};
+  const uint32_t joined = join(o, TERM_ALL, base);
+  return (struct successor){
+      o->terms.at[joined].type == TERM_ALL ? without_repetitions(o, joined, joined) : joined, omission};
 }
 
 static struct successor follow(struct outliner *o, uint32_t number, struct item item) {

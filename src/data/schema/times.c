@@ -2,6 +2,8 @@
  * calendar. An offset moves a time by at most one day. */
 #include "schema/times.h"
 
+#include <assert.h>
+
 enum part { YEAR, MONTH, DAY, HOUR, MINUTE, SECOND, MILLISECOND, PARTS };
 enum { HOUR_MINUTES = 60, DAY_MINUTES = 24 * HOUR_MINUTES };
 
@@ -14,6 +16,7 @@ static const struct {
 static int highest(const int *time, enum part part) {
   static const int days[] = {31, 28, 31, 30, 31, 30, 31, 31, 30, 31, 30, 31};
   if (part != DAY) return parts[part].max;
+  assert(time[MONTH] >= 1 && time[MONTH] <= 12);
   const bool is_leap = time[YEAR] % 4 == 0 && (time[YEAR] % 100 != 0 || time[YEAR] % 400 == 0);
   return days[time[MONTH] - 1] + (time[MONTH] == 2 && is_leap);
 }

@@ -1,6 +1,7 @@
 /* Goal: the outline of a strict schema has exactly the paths and types that some branch allows, times convert
  * as the C library says, and no schema makes a step long. */
 #include <stdio.h>
+#include <stdlib.h>
 
 #include "base/calendar.h"
 #include "base/node.h"
@@ -54,6 +55,9 @@ TEST(a_path_has_the_types_of_all_branches) {
       {A("{'type':'array','items':{'$ref':'#'}}"), {{"a.*.a.7.a", "an array"}, {"a.a", ""}, {"a.*.id", ""}}},
       {"{" WITH("a", "{'$ref':'#'}") ",'if':true,'then':" A("{'anyOf':[{'$ref':'#'}," B(TIME) "]}") "}",
        {{"a.a.a.b", "a time"}, {"b", ""}}},
+      {"{" WITH("a", "{'$ref':'#'}") ",'if':true,'then':" A("{'$ref':'#/$defs/u'}") ",'$defs':{'u':{" WITH(
+           "a", "{'$ref':'#/$defs/u'}") ",'if':true,'then':" A("{'$ref':'#'}") ",'else':" B(TIME) "}}}",
+       {{"a.a.a.a.b", "a time"}, {"a.a.a.c", ""}}},
   };
   for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
     struct schema *schema = strict_schema_of(cases[i].schema);

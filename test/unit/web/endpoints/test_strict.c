@@ -3,7 +3,7 @@
 #include <stdio.h>
 
 #include "api/route.h"
-#include "filter/query.h"
+#include "auth/grants.h"
 #include "transaction_case.h"
 
 #define SCHEMA ITEMS "/schema/current"
@@ -25,8 +25,9 @@ static void open_items(struct client *c) {
 /* ---- The route table ---- */
 
 /* A parameter or a read's field that takes text must be in one of these two lists. */
-static const char pathless[] = "after,limit,offset,count,with,q,match,words,buckets,collation,explain,"
-                               "documents,guard,etag,_order,since,collection,";
+static const char pathless[] =
+    "expires_in,after,limit,offset,count,with,q,match,words,buckets,collation,explain,"
+    "documents,guard,etag,_order,since,collection,";
 static const struct probe {
   const char *name, *in_url, *in_read; /* each names the unknown field "nn" */
 } probes[] = {
@@ -51,7 +52,7 @@ enum { PROBES_N = sizeof probes / sizeof *probes };
 static const struct probe *probe_of(struct slice name) {
   for (size_t i = 0; i < PROBES_N; i++)
     if (slice_is(name, probes[i].name)) return &probes[i];
-  for (struct slice rest = slice_of(pathless), item; query_next_item(&rest, &item);)
+  for (struct slice rest = slice_of(pathless), item; collection_list_next(&rest, &item);)
     if (slice_equal(item, name)) return NULL;
   fail_msg(
       "If %.*s takes a path, check it in strict/binding.c, and add a probe. Otherwise list it as pathless.",
@@ -108,8 +109,8 @@ TEST(every_field_of_a_read_or_check_that_takes_a_path_is_checked) {
   open_items(&c);
   ask(&c, "POST", "/v1/reads", JSON, "{\"reads\":[{\"unknown\":1}]}");
   assert_int_equal(sscanf(strstr(c.body, "are path,"), "are path,%511[^.]", names), 1);
-  for (struct slice rest = slice_of(names), name; query_next_item(&rest, &name);) {
-    const struct probe *probe = probe_of(json_trim(name));
+  for (struct slice rest = slice_of(names), name; collection_list_next(&rest, &name);) {
+    const struct probe *probe = probe_of((struct slice){name.at + 1, name.n - 1});
     if (probe == NULL) continue;
     snprintf(body, sizeof body, "{\"reads\":[{\"path\":\"items\",\"%s\":%s}]}", probe->name, probe->in_read);
     ask(&c, "POST", "/v1/reads", JSON, body);
@@ -177,7 +178,7 @@ TEST(a_node_that_may_lag_refuses_nothing) {
   c.read_verdict = REPLICA_TOO_LATE;
   for (size_t i = 0; i < sizeof requests / sizeof *requests; i++) {
     ask(&c, requests[i][0], requests[i][1], NULL, NULL);
-    assert_int_equal(c.status, 503);
+    assert_int_equal(c.status, 504);
   }
   client_close(&c);
 }
