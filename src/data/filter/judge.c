@@ -1,5 +1,6 @@
 /* Decides whether a document meets the conditions of a query. Searches of strings come first. */
 #include "base/memory.h"
+#include "filter/dates.h"
 #include "filter/internal.h"
 
 #include <assert.h>
@@ -573,6 +574,20 @@ static void set_doubt(struct judge *strict, const struct condition *c, uint64_t 
   strict->doubt_stars = stars;
 }
 
+/* Returns true if the text is an ISO time, and some reading of the bound has another result than its text. */
+static bool differs_as_date(enum query_operator op, const struct other_date *bound, struct slice text,
+                            bool meets_as_text) {
+  int64_t differences[2];
+  if (!other_date_compare(bound, text, differences)) return false;
+  for (size_t i = 0; i < 2; i++) {
+    const bool meets_as_date = differences[i] == 0
+                                   ? op == OPERATOR_LTE || op == OPERATOR_GTE
+                                   : (differences[i] < 0) == (op == OPERATOR_LT || op == OPERATOR_LTE);
+    if (meets_as_date != meets_as_text) return true;
+  }
+  return false;
+}
+
 /* Tests a string against a doubtful condition. Sets the doubt if the usual test has another result. */
 static bool meets_strictly(const struct condition *c, struct slice string, struct judge *strict,
                            size_t *budget) {
@@ -583,6 +598,13 @@ static bool meets_strictly(const struct condition *c, struct slice string, struc
   const struct slice text = {string.at + 1, string.n - 2};
   const bool meets_as_text = meets(c, string, budget);
   budget_spend(budget, (size_t)smaller_of(text.n, FILTER_NUMBER_BYTES_MAX));
+  struct other_date date;
+  if (other_date_read(slice_of_bytes(&c->operands[0].text), &date)) {
+    budget_spend(budget, OTHER_DATE_BYTES_MAX);
+    if (!differs_as_date(c->op, &date, text, meets_as_text)) return meets_as_text;
+    set_doubt(strict, c, 0);
+    return !meets_as_text;
+  }
   if (!is_decimal(text)) return meets_as_text;
   struct operand number = {.type = JSON_NUMBER, .scalar = json_trim(slice_of_bytes(&c->operands[0].text))};
   const struct condition numeric = {.op = c->op, .operands = &number, .operands_n = 1};

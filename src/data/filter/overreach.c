@@ -2,6 +2,8 @@
 
 #include <assert.h>
 
+#include "base/calendar.h"
+#include "filter/dates.h"
 #include "filter/internal.h"
 #include "filter/stars.h"
 
@@ -131,13 +133,22 @@ void judge_explain_doubt(const struct judge *judge, struct bytes *message) {
     bytes_printf(message, " is a string, and %s", EMPTY_CONTAINS);
     return;
   }
-  const struct slice number = slice_of_bytes(&c->operands[0].text);
+  const struct slice bound = slice_of_bytes(&c->operands[0].text);
+  struct other_date date;
+  if (other_date_read(bound, &date)) {
+    bytes_printf(message,
+                 " is an ISO date or time, which the filter compares with \"%.*s\" as text. As a date it "
+                 "might not match. Write the bound as %s, or with a time in UTC as YYYY-MM-DDThh:mm:ss.000Z.",
+                 (int)bound.n, bound.at,
+                 date.first_s == date.last_s ? UTC_TEXT(date.first_s * 1000, "YYYY-MM-DD") : "YYYY-MM-DD");
+    return;
+  }
   bytes_printf(
       message,
       " is a decimal number in a string, which the filter compares with %.*s as text. As a number it "
       "would not match. Store it as a number, or put the filter's value in quotes if you mean the order of "
       "text.",
-      (int)number.n, number.at);
+      (int)bound.n, bound.at);
 }
 
 static bool has_blank_word(const struct query *q) {

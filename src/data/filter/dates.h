@@ -1,0 +1,21 @@
+/* Recognises a date that is not written as 2026-03-01, such as 3/1/2026 or the output of date(1). As a bound
+ * it is compared as text, which says nothing about its order among ISO times. */
+#ifndef CORACLE_FILTER_DATES_H
+#define CORACLE_FILTER_DATES_H
+
+#include "base/bytes.h"
+
+enum { OTHER_DATE_BYTES_MAX = 100 };
+
+struct other_date {
+  int64_t first_s, last_s; /* the midnights of its earliest and latest reading, since 1970 */
+  bool has_time;           /* the time and its zone are not read */
+};
+
+/* Returns false if the text is no whole date, or begins with one in ISO form. */
+bool other_date_read(struct slice text, struct other_date *);
+/* Compares an ISO date or time with the earliest and the latest moment that the date may mean. Each
+ * difference is negative if the ISO text is earlier. Returns false if that is another text. */
+bool other_date_compare(const struct other_date *, struct slice iso, int64_t differences[2]);
+
+#endif
