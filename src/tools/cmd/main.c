@@ -12,6 +12,7 @@
 
 #include <stdio.h>
 #include <string.h>
+#include <unistd.h>
 
 #define HEADING(title) {"", NULL, title},
 #define ROW(name, summary) {#name, name##_command, summary},
@@ -64,6 +65,14 @@ static const struct subcommand *find_subcommand(const char *name) {
   return NULL;
 }
 
+/* A shell that reads a file of settings with CRLF leaves the CR in each value. systemd drops it. */
+static void trim_variables(void) {
+  for (char **variable = environ; *variable != NULL; variable++) {
+    char *end = strchr(*variable, '\0');
+    if (strncmp(*variable, "CORACLE_", strlen("CORACLE_")) == 0 && end[-1] == '\r') end[-1] = '\0';
+  }
+}
+
 int main(int argc, char **argv) {
   signals_reset_interrupts();
   /* The image's entry point is this program. Command lines for images without one name the program again. */
@@ -93,6 +102,7 @@ int main(int argc, char **argv) {
 
   const bool is_manual = argc == 3 && manual_is_asked(argv[2]);
   if (subcommand->run != NULL) {
+    trim_variables();
     if (!clock_read_deadline_factor()) return 2;
     if (is_manual)
       manual_print_command(argv[2], &(struct manual_command){subcommand->name, subcommand->help});

@@ -211,8 +211,8 @@ static bool store_value(const struct option *option, const char *text, void *fie
   struct host_names *names = (struct host_names *)((char *)field - option->offset + option->names);
   switch (option->kind) {
   case OPTION_FLAG:
-    *(bool *)field = slice_is(value, "1");
-    return slice_is(value, "1") || slice_is(value, "0");
+    *(bool *)field = slice_is(value, "1") || slice_is_caseless(value, "true");
+    return *(bool *)field || slice_is(value, "0") || slice_is_caseless(value, "false");
   case OPTION_NUMBER:
   case OPTION_SIZE:
   case OPTION_DURATION: {

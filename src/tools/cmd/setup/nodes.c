@@ -314,7 +314,7 @@ bool nodes_check_data(struct setup *setup) {
       return setup_fail("this host was set up before, but %s has no data. Use --join to return to its "
                         "cluster. To create a new cluster, first delete %s",
                         path, setup->files[FILE_SETTINGS].path);
-    if (*SETTING(&setup->files[FILE_SETTINGS].found, "CORACLE_STANDBY") == '\0') return true;
+    if (!setting_is_on(&setup->files[FILE_SETTINGS].found, "CORACLE_STANDBY")) return true;
     if (!summarize_data(setup, &data)) return false;
     return data.configuration.members_n == 1 ||
            setup_fail("this host is a standby. If its voters are lost, first make it the cluster with "

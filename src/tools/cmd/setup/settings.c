@@ -53,6 +53,11 @@ const char *setting_get(struct bytes *text, const char *name, char value[SETUP_V
   return value;
 }
 
+bool setting_is_on(struct bytes *text, const char *name) {
+  const struct slice value = slice_of(SETTING(text, name));
+  return slice_is(value, "1") || slice_is_caseless(value, "true");
+}
+
 void setting_set(struct bytes *text, const char *name, const char *value) {
   if (strcmp(SETTING(text, name), value) == 0) return;
   struct bytes edited = {0};

@@ -128,7 +128,7 @@ static bool made_backups(struct setup *setup) {
   struct bytes *settings = &setup->files[FILE_SETTINGS].found;
   const char *peers = SETTING(settings, "CORACLE_PEERS");
   const struct slice first = {peers, strcspn(peers, ",")};
-  return setup->is_repeated && (*SETTING(settings, "CORACLE_STANDBY") != '\0' ||
+  return setup->is_repeated && (setting_is_on(settings, "CORACLE_STANDBY") ||
                                 slice_equal(first, slice_of(SETTING(settings, "CORACLE_ELECTION"))));
 }
 

@@ -87,6 +87,7 @@ void setup_files_close(struct setup *);
 /* Returns a variable's value in the text of an environment file, or "". It lives until the block's end. */
 #define SETTING(text, name) setting_get(text, name, (char[SETUP_VALUE_MAX]){0})
 const char *setting_get(struct bytes *text, const char *name, char value[SETUP_VALUE_MAX]);
+bool setting_is_on(struct bytes *text, const char *name);
 /* Replaces the variable's lines. An empty value removes them. The value must have no apostrophe. */
 void setting_set(struct bytes *text, const char *name, const char *value);
 
