@@ -9,6 +9,8 @@
 enum {
   SAMPLE_DOCUMENTS_MAX = 100,
   DOCUMENT_UNITS = 128,
+  NAME_BYTES_MIN = 4,        /* shorter names all resemble each other */
+  NAME_BYTES_MAX = 40,       /* the limit of nearest_word() */
   SAMPLE_UNITS = 256 * 1024, /* for all paths together, since this work cannot pause */
 };
 
@@ -52,6 +54,58 @@ static bool warn_of_path(struct sample *s, const struct json_path *path) {
   field_string(s->out, "warning", slice_of_bytes(&text));
   bytes_close(&text);
   return true;
+}
+
+/* Appends the name of a field of the object that `name` is likely a misspelling of, if there is one. */
+static void append_similar_name(struct sample *s, struct slice object, const char *name, struct bytes *out) {
+  struct slice quoted, value;
+  if (json_type(object) != JSON_OBJECT || object.n > s->budget) return;
+  budget_spend(&s->budget, object.n);
+  for (struct json_cursor fields = json_open(object);
+       s->budget > 0 && json_next_member(&fields, &quoted, &value); out->n = 0) {
+    if (quoted.n > NAME_BYTES_MAX) continue;
+    json_decode(quoted, out);
+    const char *other = bytes_text(out);
+    budget_spend(&s->budget, out->n * strlen(name));
+    if (slice_equal_caseless(slice_of(other), slice_of(name)) || nearest_word(name, &other, 1) != NULL)
+      return;
+  }
+}
+
+/* A field that the first documents lack may just be rare. So this warns only if they have a similar one. */
+static bool warn_of_spelling(struct sample *s, const struct json_path *path) {
+  const struct slice last = path->steps[path->n - 1].name;
+  if (last.n < NAME_BYTES_MIN || last.n > NAME_BYTES_MAX) return false;
+  char name[NAME_BYTES_MAX + 1] = {0};
+  memcpy(name, last.at, last.n);
+  struct json_values values = {0};
+  struct bytes similar = {0}, text = {0};
+  struct slice after = {0};
+  bool is_found = false;
+  for (size_t i = 0; i < SAMPLE_DOCUMENTS_MAX && !is_found && s->budget > 0; i++) {
+    const struct store_record *document = store_after(replica_store(s->x->replica), s->collection, after);
+    if (document == NULL) break;
+    after = store_record_id(document);
+    budget_spend(&s->budget, DOCUMENT_UNITS);
+    json_values_begin(&values, *path, store_record_body(document), false);
+    is_found = json_values_next(&values, &s->budget) == JSON_VALUES_NEXT;
+    if (is_found || similar.n > 0 || s->budget == 0) continue;
+    json_values_begin(&values, (struct json_path){path->steps, path->n - 1}, store_record_body(document),
+                      false);
+    if (json_values_next(&values, &s->budget) == JSON_VALUES_NEXT)
+      append_similar_name(s, values.value, name, &similar);
+  }
+  const bool warns = !is_found && similar.n > 0;
+  if (warns) {
+    bytes_append_string(&text, "The first documents lack the field ");
+    path_append_with_stars(path, 0, &text);
+    bytes_printf(&text, ". Did you mean %s instead of %s?", bytes_text(&similar), name);
+    field_string(s->out, "warning", slice_of_bytes(&text));
+  }
+  json_values_close(&values);
+  bytes_close(&similar);
+  bytes_close(&text);
+  return warns;
 }
 
 static bool warn_of_filter(struct sample *s, const struct filter *filter, struct json_path path) {
@@ -99,13 +153,20 @@ static bool warn_by_schema(const struct sample *s, declared_paths_check *fit, st
   return result == SCHEMA_INVALID;
 }
 
+static void warn_of_declared(struct sample *s, const struct json_path *paths, size_t n) {
+  for (size_t i = 0; i < n; i++)
+    if (warn_of_path(s, &paths[i])) return;
+  for (size_t i = 0; i < n; i++)
+    if (paths[i].n > 0 && warn_of_spelling(s, &paths[i])) return;
+}
+
 void warn_of_index(const struct exchange *x, struct slice collection, struct slice name, struct bytes *out) {
   struct sample s = {x, collection, out, SAMPLE_UNITS};
   struct slice fields[INDEX_FIELDS_MAX];
   struct json_paths paths = {0};
   if (warn_by_schema(&s, paths_fit_index, name)) return;
-  for (size_t i = 0, n = index_name_fields(name, fields); i < n; i++)
-    if (json_paths_add(&paths, fields[i]) == NULL && warn_of_path(&s, &paths.paths[paths.n - 1])) break;
+  for (size_t i = 0, n = index_name_fields(name, fields); i < n; i++) json_paths_add(&paths, fields[i]);
+  warn_of_declared(&s, paths.paths, paths.n);
   json_paths_close(&paths);
 }
 
@@ -114,9 +175,10 @@ void warn_of_search(const struct exchange *x, struct slice collection, struct sl
   struct search_declaration declaration;
   struct bytes fault = {0};
   if (warn_by_schema(&s, paths_fit_search, text)) return;
-  const bool is_valid = search_declaration_parse(&declaration, text, &fault);
-  for (size_t i = 0; is_valid && i < declaration.paths.n; i++)
-    if (warn_of_field(&s, &declaration.paths, (struct query_field){i, declaration.rests[i]})) break;
+  struct json_path paths[SEARCH_FIELDS_MAX] = {{0}};
+  const size_t n = search_declaration_parse(&declaration, text, &fault) ? declaration.paths.n : 0;
+  for (size_t i = 0; i < n; i++) paths[i] = path_joined(&declaration.paths.paths[i], declaration.rests[i]);
+  warn_of_declared(&s, paths, n);
   search_declaration_close(&declaration);
   bytes_close(&fault);
 }

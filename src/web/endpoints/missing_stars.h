@@ -1,5 +1,6 @@
 /* Points out a path that leads through an array without a *, and so finds nothing there. Plans, indexes and
- * searches have this as their field "warning". Only the first documents of the collection are examined. */
+ * searches have this as their field "warning". Indexes and searches also get it for a misspelt field. Only
+ * the first documents of the collection are examined. */
 #ifndef CORACLE_ENDPOINTS_MISSING_STARS_H
 #define CORACLE_ENDPOINTS_MISSING_STARS_H
 

@@ -284,6 +284,51 @@ def test_schemas_and_searches_are_compared_by_meaning(site):
         site.diff(file(schema, search))
 
 
+def test_a_plan_shows_the_changed_rules(site):
+    site.apply({"items": {"schema": {"properties": {"n": {"anyOf": [{"minimum": 0, "maximum": 9}]}}}}})
+    wanted = {"properties": {"n": {"anyOf": [{"maximum": 9.0}, {"type": "null"}]}}, "required": ["n"]}
+    assert site.diff({"items": {"schema": wanted}}, status=DIFFERS).stdout.endswith("""replace the schema
+    - /properties/n/anyOf/0/minimum: 0
+    + /properties/n/anyOf/1: {"type":"null"}
+    + /required: ["n"]
+""")
+
+
+def test_a_plan_warns_of_misspelt_fields(site):
+    assert site.node.put("a", '{"tenantId": 1, "title": "x"}').status == 201
+    schema = {"properties": {"email": {}}, "additionalProperties": False}
+    wanted = {"items": {"indexes": {"tenant_id,title": UNIQUE, "*": {}}, "search": {"fields": {"titel": 1}}},
+              "new": {"indexes": {"a": {}}}, "users": {"indexes": {"email": {}, "mail": {}}, "schema": schema}}
+    for done in site.diff(wanted, status=DIFFERS), site.apply(wanted, "--prune"):
+        assert re.findall(r"warning: (.*); check", done.stdout) == [
+            "no document of items has the field tenant_id", "no document of items has the field titel",
+            "the schema of users does not list the field mail"]
+    assert "tenantId instead of tenant_id" in done.stderr and "title instead of titel" in done.stderr
+    assert "warning" not in site.node.request("PUT", "/v1/collections/items/indexes/deleted").json()
+    assert "does not list" in run(site.folder, "index", "add", "users", "nick", "--node", site.address).stderr
+
+
+def test_extra_declarations_may_be_allowed(site):
+    site.apply(indexes(by_hand={}, a=UNIQUE, b=ORDERED))
+    wanted = indexes(a={}, new={})
+    site.diff(wanted, "--allow-extra", status=DIFFERS)
+    assert "--allow-extra" in site.apply(wanted, status=DIFFERS).stderr
+    assert "by_hand" in site.apply(wanted, "--allow-extra").stdout and site.relay.changes == []
+    site.diff(wanted, "--allow-extra")
+    site.apply(indexes(b=UNIQUE), "--allow-extra", status=DIFFERS)
+    site.apply(wanted, "--allow-extra", "--prune", status=USAGE)
+
+
+def test_comments_and_utf_16(site):
+    note, search = {"$comment": "why"}, {"fields": {"a": 1}, "language": "none"}
+    items = note | {"indexes": note | {"Größe": note}, "search": note | search}
+    text = json.dumps({"$schema": "a.json", "collections": note | {"items": items}} | note, ensure_ascii=False)
+    for encoding in "utf-16", "utf-16-be":
+        (site.folder / "coracle.json").write_text(text, encoding)
+        site.run("apply", site.folder / "coracle.json")
+        assert site.declared() == {"items": {"indexes": {"Größe": {}}, "search": search}}
+
+
 def test_the_deepest_schema(site):
     def file(levels):
         return '{"collections": {"items": {"schema": ' + '{"not":' * levels + '{"title": "\\"}"}' + "}" * (levels + 3)

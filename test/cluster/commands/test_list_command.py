@@ -111,7 +111,8 @@ def test_people_get_a_hint_about_a_misspelt_collection(coracle, words, status, o
 def test_hints_about_fields(coracle, tmp_path, node):
     hint = "hint: no document of orders has the field to.nmae; check its spelling"
     added = coracle("index", "add", "orders", "n,to.nmae")
-    assert added.stderr == hint + "\n" and rows(added)[0]["member"] == "n,to.nmae"
+    assert "Did you mean name instead of nmae?" in added.stderr and rows(added)[0]["member"] == "n,to.nmae"
+    assert coracle("index", "add", "orders", "to.quay").stderr == hint.replace("nmae", "quay") + "\n"
     assert coracle("index", "add", "orders", "l.*.p").stderr == coracle("index", "add", "new", "n").stderr == ""
     assert coracle("list", "orders", "to.name:eq=x", "--output", "text").stderr == ""
     terminal = Terminal(tmp_path, "list", "orders", "to.nmae:eq=x", "--output", "json", "--node", node)

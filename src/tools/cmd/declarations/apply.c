@@ -210,8 +210,14 @@ enum outcome plan_apply(struct client *client, const struct document_options *op
             a.done_n, planned_n);
   } else {
     if (planned_n > 0) printf("Made %zu change%s.\n", planned_n, planned_n == 1 ? "" : "s");
-    if (print_steps(&a, false, SIZE_MAX, "Left as it is:") > 0) {
-      client_fail(client, "the cluster still differs from the file");
+    bool is_in_force = true;
+    for (size_t i = 0; i < plan->steps.n; i++)
+      is_in_force &= is_allowed(&a, &plan->steps.at[i]) || step_removes_extra(&plan->steps.at[i]);
+    if (print_steps(&a, false, SIZE_MAX, "Left as it is:") > 0 && !(is_in_force && options->allow_extra)) {
+      client_fail(client, "the cluster still differs from the file%s",
+                  is_in_force && !options->prune
+                      ? ". All of the file is in force; --allow-extra accepts the rest"
+                      : "");
       outcome = OUTCOME_CONFLICT;
     }
   }

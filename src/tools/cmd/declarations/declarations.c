@@ -2,6 +2,8 @@
 #include "cmd/declarations/declarations.h"
 
 #include "cmd/commands.h"
+#include "cmd/documents/hints.h"
+#include "store/field_index.h"
 
 #include <stdio.h>
 
@@ -28,11 +30,41 @@ static enum outcome dump(struct client *client, const struct document_options *o
   return outcome;
 }
 
-static enum outcome diff(const struct plan *plan) {
-  if (plan->steps.n == 0) return OUTCOME_DONE;
-  puts("The cluster differs from the file:");
-  for (size_t i = 0; i < plan->steps.n; i++) step_print(&plan->steps.at[i]);
-  return OUTCOME_CONFLICT;
+static enum outcome diff(const struct plan *plan, bool allows_extra) {
+  enum outcome outcome = OUTCOME_DONE;
+  if (plan->steps.n > 0) puts("The cluster differs from the file:");
+  for (size_t i = 0; i < plan->steps.n; i++) {
+    step_print(&plan->steps.at[i]);
+    if (!allows_extra || !step_removes_extra(&plan->steps.at[i])) outcome = OUTCOME_CONFLICT;
+  }
+  return outcome;
+}
+
+/* Fills in the warnings of an index or search that the plan declares. */
+static void check_fields(struct client *client, struct document_options options, const struct plan *plan,
+                         struct declared *item) {
+  static const char prefix[] = "    warning: ";
+  if (item->kind == DECLARED_SCHEMA || strcmp(item->name, "*") == 0 || item->warnings.n > 0) return;
+  struct declared like = {.kind = DECLARED_SCHEMA};
+  memcpy(like.collection, item->collection, sizeof like.collection);
+  const struct declared *found = declarations_find(plan->file, &like);
+  if (found == NULL && !options.prune) found = declarations_find(plan->cluster, &like);
+  const struct slice schema = found != NULL ? slice_of_bytes(&found->json) : (struct slice){0};
+  options.arguments.at[0] = item->collection;
+  if (item->kind == DECLARED_INDEX) {
+    struct slice fields[INDEX_FIELDS_MAX];
+    for (size_t i = 0, n = index_name_fields(slice_of(item->name), fields); i < n; i++)
+      describe_absent_field(client, &options, schema, fields[i], prefix, &item->warnings);
+  } else {
+    struct json_cursor fields = json_open(field_of(slice_of_bytes(&item->json), "fields"));
+    struct bytes field = {0};
+    for (struct slice name, weight; json_next_member(&fields, &name, &weight); field.n = 0) {
+      json_decode(name, &field);
+      describe_absent_field(client, &options, schema, slice_of_bytes(&field), prefix, &item->warnings);
+    }
+    bytes_close(&field);
+  }
+  client->error[0] = '\0'; /* a failed request only costs its warning */
 }
 
 static enum outcome run(struct client *client, const struct document_options *options) {
@@ -42,8 +74,14 @@ static enum outcome run(struct client *client, const struct document_options *op
   enum outcome outcome = declarations_read_file(client, options->arguments.at[0], &file);
   if (outcome == OUTCOME_DONE) outcome = declarations_read_cluster(client, options, &file, &cluster);
   if (outcome == OUTCOME_DONE && !plan_make(&plan)) outcome = OUTCOME_INVALID;
+  for (size_t i = 0; i < plan.steps.n && outcome == OUTCOME_DONE; i++) {
+    const struct step *step = &plan.steps.at[i];
+    if (!step->needs_prune)
+      check_fields(client, *options, &plan, &file.items.at[step->wanted - file.items.at]);
+  }
   if (outcome == OUTCOME_DONE)
-    outcome = options->action == DIFF ? diff(&plan) : plan_apply(client, options, &plan);
+    outcome =
+        options->action == DIFF ? diff(&plan, options->allow_extra) : plan_apply(client, options, &plan);
   if (outcome == OUTCOME_DONE && plan.steps.n == 0)
     puts(file.collections.n > 0 ? "The cluster matches the file." : "The file names no collections.");
   ARRAY_CLOSE(plan.steps);
@@ -56,6 +94,8 @@ static bool check_options(const void *values, struct bytes *why) {
   const struct document_options *options = values;
   if (options->action != APPLY && (options->prune || options->keep_existing))
     bytes_append_string(why, "--prune and --keep-existing apply only to 'declarations apply'");
+  else if (options->allow_extra && (options->action == DUMP || options->prune))
+    bytes_append_string(why, "--allow-extra applies only to diff, and to apply without --prune");
   else if (options->action == DUMP && options->arguments.n > 0)
     bytes_append_string(why,
                         "'declarations dump' takes no file; redirect its output, as in dump >coracle.json");
@@ -85,6 +125,9 @@ int declarations_command(int argc, char **argv) {
           "keep-existing", keep_existing,
           "With apply: set schemas without checking the existing documents. Each must fit when it is "
           "next written."),
+      SWITCH_OPTION("allow-extra", allow_extra,
+                    "With apply or diff: exit with 0 if all of the file is in force, even if the cluster has "
+                    "more, such as an index that was added by hand."),
       CLIENT_CONNECTION_OPTIONS(struct document_options),
       TIMEOUT_OPTION(FIELD(timeout_ms)),
   };

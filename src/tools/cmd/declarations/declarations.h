@@ -21,9 +21,10 @@ struct declared {
   enum uniqueness unique;
   enum uniqueness checking; /* in the cluster: the uniqueness that the documents are being checked for */
   bool has_caseless_order;
-  bool is_strict;    /* of a schema */
-  struct bytes json; /* a schema after its translation, or a search; owned */
-  const char *at;    /* its place in the file's text */
+  bool is_strict;        /* of a schema */
+  struct bytes json;     /* a schema after its translation, or a search; owned */
+  struct bytes warnings; /* lines about its fields, for the plan; owned */
+  const char *at;        /* its place in the file's text */
 };
 
 struct declarations {
@@ -101,6 +102,8 @@ bool plan_make(struct plan *);
 /* Moves removals to the front where a limit on indexes needs that. Fails if the plan exceeds a limit anyway.
  */
 bool plan_fit_limits(struct client *, struct plan *, bool prunes);
+/* Returns true if the step only takes away something that the cluster has beyond the file. */
+bool step_removes_extra(const struct step *);
 void step_print(const struct step *);
 
 static inline const struct declared *step_subject(const struct step *step) {

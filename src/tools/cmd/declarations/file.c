@@ -22,7 +22,6 @@ enum {
   MESSAGE_BYTES_MAX = 2000,
 };
 
-#define BYTE_ORDER_MARK "\xEF\xBB\xBF"
 #define FILE_EXAMPLE "{\"collections\": {\"users\": {\"indexes\": {\"email\": {\"unique\": true}}}}}"
 #define INDEXES_EXAMPLE "{\"status,created\": {}, \"email\": {\"unique\": true}}"
 
@@ -55,7 +54,10 @@ const struct declared *declarations_find(const struct declarations *all, const s
 }
 
 void declarations_close(struct declarations *all) {
-  for (size_t i = 0; i < all->items.n; i++) bytes_close(&all->items.at[i].json);
+  for (size_t i = 0; i < all->items.n; i++) {
+    bytes_close(&all->items.at[i].json);
+    bytes_close(&all->items.at[i].warnings);
+  }
   for (size_t i = 0; i < all->collections.n; i++) free(all->collections.at[i]);
   ARRAY_CLOSE(all->items);
   ARRAY_CLOSE(all->collections);
@@ -128,6 +130,16 @@ static bool check_syntax(const struct declarations *file, struct slice text) {
   return declarations_complain(file, at, "This is not valid JSON: %s.", error.detail);
 }
 
+/* Like json_next_member(), but skips the notes for people and editors. An index of such a name is an object.
+ */
+static bool next_field(struct json_cursor *fields, struct slice *name, struct slice *value) {
+  while (json_next_member(fields, name, value))
+    if (json_type(*value) == JSON_OBJECT ||
+        !(slice_is(*name, "\"$comment\"") || slice_is(*name, "\"$schema\"")))
+      return true;
+  return false;
+}
+
 /* `names` are the fields that the object may have, each in quotes. */
 static bool check_object(const struct declarations *file, struct slice object, const char *what,
                          const char *names) {
@@ -136,7 +148,7 @@ static bool check_object(const struct declarations *file, struct slice object, c
   bool is_valid = json_type(object) == JSON_OBJECT;
   if (!is_valid)
     return declarations_complain(file, object.at, "%s is an object that may have %s.", what, names);
-  for (struct json_cursor fields = json_open(object); is_valid && json_next_member(&fields, &name, &value);) {
+  for (struct json_cursor fields = json_open(object); is_valid && next_field(&fields, &name, &value);) {
     decoded.n = plain.n = 0;
     json_decode(name, &decoded);
     name_quote(slice_of_bytes(&decoded), &plain);
@@ -203,7 +215,7 @@ static bool read_indexes(struct declarations *file, const char *collection, stru
   if (json_type(indexes) != JSON_OBJECT)
     return declarations_complain(file, indexes.at,
                                  "\"indexes\" must be an object, such as " INDEXES_EXAMPLE ".");
-  for (struct json_cursor fields = json_open(indexes); json_next_member(&fields, &name, &settings);) {
+  for (struct json_cursor fields = json_open(indexes); next_field(&fields, &name, &settings);) {
     if (++n > STORE_INDEXES_OF_ONE_MAX)
       return declarations_complain(file, name.at, "A collection can have at most %d indexes.",
                                    STORE_INDEXES_OF_ONE_MAX);
@@ -268,14 +280,20 @@ static bool read_search(struct declarations *file, const char *collection, struc
   if (!check_object(file, value, "A search", "\"fields\" and \"language\"")) return false;
   struct declared *item = declarations_add(file, DECLARED_SEARCH, slice_of(collection), slice_of(""));
   struct search_declaration search;
-  struct bytes fault = {0};
-  const bool is_valid = search_declaration_parse(&search, value, &fault);
+  struct bytes fault = {0}, plain = {0};
+  struct slice name, part;
+  bytes_append_string(&plain, "{");
+  for (struct json_cursor fields = json_open(value); next_field(&fields, &name, &part);)
+    bytes_printf(&plain, "%s%.*s:%.*s", plain.n > 1 ? "," : "", (int)name.n, name.at, (int)part.n, part.at);
+  bytes_append_string(&plain, "}");
+  const bool is_valid = search_declaration_parse(&search, slice_of_bytes(&plain), &fault);
   if (is_valid)
     bytes_append_slice(&item->json, slice_of_bytes(&search.text));
   else
     declarations_complain(file, value.at, "%s", bytes_text(&fault));
   search_declaration_close(&search);
   bytes_close(&fault);
+  bytes_close(&plain);
   return is_valid;
 }
 
@@ -310,8 +328,6 @@ enum outcome declarations_read_file(struct client *client, const char *path, str
   file->path = path;
   const enum outcome outcome = read_input(client, path, "list of declarations", FILE_BYTES_MAX, &file->text);
   if (outcome != OUTCOME_DONE) return outcome;
-  if (strncmp(bytes_text(&file->text), BYTE_ORDER_MARK, strlen(BYTE_ORDER_MARK)) == 0)
-    bytes_consume(&file->text, strlen(BYTE_ORDER_MARK));
   const struct slice text = {bytes_text(&file->text), file->text.n}, root = json_trim(text);
   if (!check_syntax(file, text) || !check_object(file, root, "The file", "\"collections\""))
     return OUTCOME_INVALID;
@@ -322,7 +338,7 @@ enum outcome declarations_read_file(struct client *client, const char *path, str
                           "The file needs the object \"collections\", as in " FILE_EXAMPLE ".");
     return OUTCOME_INVALID;
   }
-  for (struct json_cursor fields = json_open(collections); json_next_member(&fields, &name, &object);)
+  for (struct json_cursor fields = json_open(collections); next_field(&fields, &name, &object);)
     if (!read_collection(file, name, object)) return OUTCOME_INVALID;
   declarations_sort(file);
   return OUTCOME_DONE;

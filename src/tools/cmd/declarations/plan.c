@@ -7,6 +7,7 @@
 #include "filter/query.h"
 #include "search/declaration.h"
 #include "store/field_index.h"
+#include "terminal/terminal.h"
 #include "json/equality.h"
 
 _Static_assert(UNIQUE_NONE < UNIQUE_EXACT && UNIQUE_EXACT < UNIQUE_CASELESS,
@@ -118,6 +119,10 @@ bool plan_make(struct plan *plan) {
   return true;
 }
 
+bool step_removes_extra(const struct step *step) {
+  return step->needs_prune && (step->wanted == NULL || step->wanted->unique <= step->present->unique);
+}
+
 /* ---- Limits ---- */
 
 /* `collection` is NULL for the whole cluster. */
@@ -196,6 +201,62 @@ static void append_settings(const struct declared *item, struct bytes *out) {
                item->checking != UNIQUE_NONE ? ", being checked for duplicates" : "");
 }
 
+/* Returns the object's field with that quoted name, or an empty slice. */
+static struct slice find_rule(struct slice object, struct slice quoted) {
+  struct slice name, value;
+  for (struct json_cursor fields = json_open(object); json_next_member(&fields, &name, &value);)
+    if (json_strings_equal(name, quoted)) return value;
+  return (struct slice){0};
+}
+
+static void append_rule(char sign, const struct bytes *path, struct slice value, struct bytes *out) {
+  if (value.n == 0) return;
+  bytes_printf(out, "    %c ", sign);
+  terminal_show(path->n > 0 ? slice_of_bytes(path) : slice_of("/"), SIZE_MAX, out);
+  bytes_append_string(out, ": ");
+  output_append_json(value, -1, out);
+  bytes_append_string(out, "\n");
+}
+
+static bool is_list_of_schemas(struct slice value) {
+  struct slice first;
+  if (json_type(value) != JSON_ARRAY) return false;
+  struct json_cursor elements = json_open(value);
+  return json_next_element(&elements, &first) && json_type(first) == JSON_OBJECT;
+}
+
+/* Appends a line for each rule that only one side has. A missing value is empty. */
+static void append_changed_rules(struct slice present, struct slice wanted, struct bytes *path,
+                                 struct bytes *out) {
+  const bool has_both = present.n > 0 && wanted.n > 0;
+  const size_t path_n = path->n;
+  if (has_both && schemas_are_equal(present, wanted)) return;
+  if (has_both && json_type(present) == JSON_OBJECT && json_type(wanted) == JSON_OBJECT) {
+    struct slice sides[] = {present, wanted}, name, value;
+    for (size_t i = 0; i < 2; i++)
+      for (struct json_cursor fields = json_open(sides[i]); json_next_member(&fields, &name, &value);
+           path->n = path_n) {
+        bytes_append_string(path, "/");
+        json_decode(name, path);
+        if (i == 0)
+          append_changed_rules(value, find_rule(wanted, name), path, out);
+        else if (find_rule(present, name).n == 0)
+          append_rule('+', path, value, out);
+      }
+  } else if (has_both && is_list_of_schemas(present) && is_list_of_schemas(wanted)) {
+    struct json_cursor before = json_open(present), after = json_open(wanted);
+    for (size_t i = 0; present.n > 0 || wanted.n > 0; i++, path->n = path_n) {
+      if (present.n > 0 && !json_next_element(&before, &present)) present.n = 0;
+      if (wanted.n > 0 && !json_next_element(&after, &wanted)) wanted.n = 0;
+      bytes_printf(path, "/%zu", i);
+      append_changed_rules(present, wanted, path, out);
+    }
+  } else {
+    append_rule('-', path, present, out);
+    append_rule('+', path, wanted, out);
+  }
+}
+
 void step_print(const struct step *step) {
   static const char *const verbs[] = {[STEP_ADD] = "add",
                                       [STEP_REPLACE] = "replace",
@@ -219,6 +280,13 @@ void step_print(const struct step *step) {
   else if (step->needs_prune)
     bytes_append_string(&line, "; with --prune");
   bytes_append_string(&line, "\n");
+  if (subject->kind == DECLARED_SCHEMA && step->action == STEP_REPLACE) {
+    struct bytes path = {0};
+    append_changed_rules(slice_of_bytes(&step->present->json), slice_of_bytes(&step->wanted->json), &path,
+                         &line);
+    bytes_close(&path);
+  }
+  bytes_append_slice(&line, slice_of_bytes(&subject->warnings));
   client_print(&line);
   bytes_close(&line);
 }

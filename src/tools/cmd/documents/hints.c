@@ -1,6 +1,7 @@
 #include "cmd/documents/hints.h"
 
 #include "cmd/documents/output.h"
+#include "schema/outline.h"
 #include "terminal/clock.h"
 #include "terminal/terminal.h"
 
@@ -68,16 +69,45 @@ bool hint_about_collection(struct client *client, const struct document_options 
   return true;
 }
 
-bool hint_about_field(struct client *client, const struct document_options *options, struct slice field) {
-  if (find_presence(client, options, field) != ABSENT ||
-      find_presence(client, options, slice_of("id")) != PRESENT)
-    return false;
-  struct bytes shown = {0};
-  terminal_show(field, SIZE_MAX, &shown);
-  fprintf(stderr, "hint: no document of %s has the field %s; check its spelling\n", options->arguments.at[0],
-          bytes_text(&shown));
-  bytes_close(&shown);
-  return true;
+/* Returns true if the field would be unknown, were the schema strict. */
+static bool schema_lacks(struct slice text, struct slice field) {
+  if (text.n == 0) return false;
+  struct schema *schema = schema_new_strict(text);
+  struct json_paths paths = {0};
+  bool lacks = false;
+  if (schema_compile(schema, &(size_t){SIZE_MAX}) == SCHEMA_VALID && json_paths_add(&paths, field) == NULL) {
+    const struct outline *at = schema_outline(schema);
+    for (size_t i = 0; i < paths.paths[0].n; i++)
+      at = outline_of_step(schema, at, &paths.paths[0].steps[i], i > 0);
+    lacks = at->kinds == 0;
+  }
+  json_paths_close(&paths);
+  schema_release(schema);
+  return lacks;
+}
+
+void describe_absent_field(struct client *client, const struct document_options *options, struct slice schema,
+                           struct slice field, const char *prefix, struct bytes *out) {
+  const enum presence presence = find_presence(client, options, field);
+  if (presence == PRESENT) return;
+  if (schema_lacks(schema, field))
+    bytes_printf(out, "%sthe schema of %s does not list the field ", prefix, options->arguments.at[0]);
+  else if (presence == ABSENT && find_presence(client, options, slice_of("id")) == PRESENT)
+    bytes_printf(out, "%sno document of %s has the field ", prefix, options->arguments.at[0]);
+  else
+    return;
+  terminal_show(field, SIZE_MAX, out);
+  bytes_append_string(out, "; check its spelling\n");
+}
+
+bool hint_about_field(struct client *client, const struct document_options *options, struct slice schema,
+                      struct slice field) {
+  struct bytes line = {0};
+  describe_absent_field(client, options, schema, field, "hint: ", &line);
+  const bool has_hint = line.n > 0;
+  fputs(bytes_text(&line), stderr);
+  bytes_close(&line);
+  return has_hint;
 }
 
 void hint_about_selection(struct client *client, const struct document_options *options) {
@@ -86,6 +116,8 @@ void hint_about_selection(struct client *client, const struct document_options *
   for (size_t i = 0; i < FILTERS_MAX && (filter = filter_at(options, i)) != NULL; i++) {
     const char *colon = memrchr(filter, ':', strcspn(filter, "="));
     if (colon == NULL || is_json_filter(filter)) continue;
-    if (hint_about_field(client, options, (struct slice){filter, (size_t)(colon - filter)})) return;
+    if (hint_about_field(client, options, (struct slice){0},
+                         (struct slice){filter, (size_t)(colon - filter)}))
+      return;
   }
 }

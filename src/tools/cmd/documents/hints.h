@@ -12,7 +12,12 @@
 bool hint_about_collection(struct client *, const struct document_options *);
 /* Explains an empty result: by the collection, or by a filter's field that no document has. */
 void hint_about_selection(struct client *, const struct document_options *);
-/* Says if the collection has documents, but none with this field. Returns true if it has printed that. */
-bool hint_about_field(struct client *, const struct document_options *, struct slice field);
+/* Appends a line that begins with `prefix` if no document has the field. For an empty collection it does so
+ * only if the schema does not list the field either. `schema` is valid JSON, or empty. */
+void describe_absent_field(struct client *, const struct document_options *, struct slice schema,
+                           struct slice field, const char *prefix, struct bytes *out);
+/* Prints that line as a hint. Returns false if there is none. */
+bool hint_about_field(struct client *, const struct document_options *, struct slice schema,
+                      struct slice field);
 
 #endif

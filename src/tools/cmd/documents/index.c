@@ -5,6 +5,7 @@
 #include "cmd/commands.h"
 #include "cmd/documents/hints.h"
 #include "cmd/documents/output.h"
+#include "cmd/schema/schema.h"
 #include "filter/query.h"
 #include "http/response.h"
 #include "store/field_index.h"
@@ -15,7 +16,7 @@
 
 enum action { LIST, ADD, REMOVE };
 
-enum { LAST_LOOK_MS = 2000 }; /* for the progress of a check that has outlasted --timeout */
+enum { LAST_LOOK_MS = 2000 }; /* for a request that only improves a message */
 
 #define WORDS_INDEX "*"
 
@@ -414,17 +415,25 @@ static void hint_about_index(struct client *client, const struct document_option
     fputs("hint: weights need --ranked; this index takes the colon and the number as part of the field's "
           "name\n",
           stderr);
-  if (print_index_warning(client) || hint_about_collection(client, options) || options->words) return;
+  if (print_index_warning(client)) return;
+  hint_about_collection(client, options);
+  if (options->words) return;
+  struct bytes schema = {0};
+  if (request_schema(client, options->arguments.at[0], (uint64_t)clock_stretch_ms(LAST_LOOK_MS), "GET", "",
+                     NULL) == OUTCOME_DONE)
+    bytes_append_slice(&schema, response_of(client, JSON_OBJECT));
+  client->error[0] = '\0';
   if (options->ranked) {
     for (struct slice list = slice_of(options->arguments.at[1]), field; query_next_item(&list, &field);) {
       take_weight(&field);
-      hint_about_field(client, options, field);
+      hint_about_field(client, options, slice_of_bytes(&schema), field);
     }
-    return;
+  } else {
+    struct slice fields[INDEX_FIELDS_MAX];
+    const size_t n = index_name_fields(slice_of(options->arguments.at[1]), fields);
+    for (size_t i = 0; i < n; i++) hint_about_field(client, options, slice_of_bytes(&schema), fields[i]);
   }
-  struct slice fields[INDEX_FIELDS_MAX];
-  const size_t n = index_name_fields(slice_of(options->arguments.at[1]), fields);
-  for (size_t i = 0; i < n; i++) hint_about_field(client, options, fields[i]);
+  bytes_close(&schema);
 }
 
 static enum outcome run(struct client *client, const struct document_options *options) {

@@ -7,6 +7,7 @@
 #include "cmd/local_node.h"
 #include "cmd/schema/proposal.h"
 #include "cmd/timeout_option.h"
+#include "csv/csv.h"
 #include "terminal/clock.h"
 #include "terminal/terminal.h"
 
@@ -91,6 +92,20 @@ static enum outcome remove_schema(struct client *client, const struct schema_opt
 
 /* ---- Setting a schema ---- */
 
+/* Drops a byte order mark, and converts UTF-16, which PowerShell writes. Broken text is left to the parser.
+ */
+static void convert_to_utf8(struct bytes *text) {
+  static const char mark[] = "\xEF\xBB\xBF";
+  if (strncmp(bytes_text(text), mark, strlen(mark)) == 0) bytes_consume(text, strlen(mark));
+  if (memchr(text->data, '\0', smaller_of(text->n, 4)) == NULL) return;
+  struct csv csv;
+  if (csv_decode(&csv, slice_of_bytes(text)) && csv.decoded.n > 0) {
+    text->n = 0;
+    bytes_append_slice(text, csv.text);
+  }
+  csv_close(&csv);
+}
+
 enum outcome read_input(struct client *client, const char *path, const char *what, size_t bytes_max,
                         struct bytes *text) {
   const bool is_stdin = strcmp(path, "-") == 0;
@@ -106,6 +121,7 @@ enum outcome read_input(struct client *client, const char *path, const char *wha
     client_fail_on_file(client, name, "is too large for a", 0);
     client_fail(client, "%s %s", client->error, what);
   } else {
+    convert_to_utf8(text);
     outcome = OUTCOME_DONE;
   }
   if (file != NULL && !is_stdin) fclose(file);

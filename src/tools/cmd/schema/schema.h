@@ -4,7 +4,8 @@
 
 #include "client/retry.h"
 
-/* Reads a whole file, or standard input for "-". Messages call its content `what`, such as "schema". */
+/* Reads a whole file, or standard input for "-", as UTF-8. Messages call its content `what`, such as
+ * "schema". */
 enum outcome read_input(struct client *, const char *path, const char *what, size_t bytes_max,
                         struct bytes *text);
 /* Sends a request for the schema. `query` is empty, or begins with a question mark. The outcome is
