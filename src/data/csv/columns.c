@@ -188,6 +188,10 @@ static bool is_missing(const struct csv *csv, const struct csv_column *column, s
   return false;
 }
 
+bool csv_is_null(const struct csv *csv, const struct csv_cell *cell) {
+  return csv->options.null != NULL && !cell->is_quoted && slice_is(cell->text, csv->options.null);
+}
+
 static bool is_empty(const struct csv_column *column, struct slice text) {
   return text.n == 0 || column->is_left_out || (column->has_numbers && csv_is_word(text));
 }
@@ -327,7 +331,11 @@ void csv_columns_add_row(struct csv *csv) {
       stats->last[d] = 0;
     }
     stats->is_filled_last = false;
-    if (is_empty(column, text)) continue;
+    if (is_empty(column, text) || csv_is_null(csv, &row->cells[i])) continue;
+    if (csv->options.null == NULL && !csv->options.exported && !row->cells[i].is_quoted) {
+      if (slice_is(text, "NULL")) column->null_word = "NULL";
+      if (slice_is(text, "\\N")) column->null_word = "\\N";
+    }
     if (column->name.n == 0) {
       if (should_ask_header(csv))
         offer_header(csv_ask(csv, columns->line, "has no name for column %zu, which has %s in line %" PRIu64,
@@ -512,7 +520,10 @@ static void ask_about_words(struct csv *csv, size_t first, bool is_settled) {
   struct csv_question *question = ask_about(csv, first, example);
   bytes_append_string(&question->sentence, ", which otherwise has numbers");
   name_others(csv, question, first);
-  if (are_words && words_n > 0) {
+  const char *null_word = csv->columns.all[first].null_word;
+  if (null_word != NULL && slice_is(example.text, null_word)) {
+    csv_offer(question, "null", CSV_SETS, example.text, "treat such cells as empty, in all columns");
+  } else if (are_words && words_n > 0) {
     struct bytes *list =
         &csv_offer(question, "missing", CSV_ADDS, words[0], "treat such cells as empty")->value;
     for (size_t i = 1; i < words_n; i++) bytes_printf(list, ",%.*s", (int)words[i].n, words[i].at);

@@ -487,6 +487,7 @@ enum csv_step csv_next(struct csv *csv, struct bytes *out, size_t *budget) {
     const struct csv_column *column = &csv->columns.all[i];
     const struct csv_cell *cell = &csv->row.cells[i];
     bool is_true;
+    if (csv_is_null(csv, cell)) continue;
     const bool is_exported = csv->options.exported && !column->is_left_out && column->member.n > 0;
     if (is_exported && !column->stays_text ? cell->text.n == 0 && !cell->is_quoted
                                            : csv_is_left_out(csv, column, cell->text))
@@ -522,6 +523,15 @@ const char *csv_separator_name(const struct csv *csv) {
 }
 
 void csv_append_note(const struct csv *csv, const struct csv_column *column, struct bytes *out) {
+  if (column->null_word != NULL && column->kind == CSV_TEXT && column->filled > 0 && !column->is_id) {
+    bytes_printf(out, "%s stays text; if it means no value, use ", column->null_word);
+    bytes_append_string(out, csv->options.is_request ? "null=" : "--null=");
+    if (csv->options.is_request)
+      bytes_append_string(out, column->null_word);
+    else
+      csv_shell_word(slice_of(column->null_word), out);
+    if (column->has_other_times) bytes_append_string(out, "; ");
+  }
   if (column->has_other_times) {
     bytes_append_string(out, "these times are compared as text, and sort wrongly among the clients' times; "
                              "write them in UTC as 2026-03-01T23:30:00.000Z");

@@ -49,6 +49,7 @@ struct csv_options {
   const char *text;          /* list of the columns that stay text */
   const char *numbers;       /* list of the numeric columns, from which symbols and words are dropped */
   const char *missing;       /* list of the words that mean "no value" among numbers or booleans */
+  const char *null;          /* the word that means "no value" in any column, unless it is in quotes */
   const char *id;            /* the column that becomes the field "id"; NULL: the column named id; "": none */
   bool exported;             /* Coracle exported the table, so types are per cell instead of per column */
   uint8_t seed[JSON_SEED_BYTES]; /* hash seed for json_check() of exported cells; secret in a request */
@@ -126,17 +127,18 @@ struct csv_column {
   struct bytes name;   /* owned; empty for a column without a name and without values */
   struct bytes member; /* owned; the field name as a JSON string; "id" for the id column */
   enum csv_kind kind;
-  uint64_t filled;      /* number of cells that become a field of their document */
-  bool is_id;           /* the column holds the ids, which stay text unless `wants_integers` */
-  bool wants_integers;  /* the option `numbers` lists the ids; it drops no symbol or word from those */
-  bool has_integers;    /* the ids are all integers, spelled as JSON spells them */
-  bool has_other_times; /* a cell is a time that sorts wrongly among those of the clients */
-  bool is_left_out;     /* the column is CSV_REFUSED */
-  bool stays_text;      /* the option `text` lists the column */
-  bool has_numbers;     /* the option `numbers` lists the column */
-  bool has_codes;       /* in an exported table: a cell is a postcode, a phone number or the like */
-  bool has_signs;       /* a text column that the option `numbers` would make numeric */
-  bool could_be_values; /* a text column in which some cells look like numbers or booleans */
+  uint64_t filled;       /* number of cells that become a field of their document */
+  const char *null_word; /* NULL or \N, if a cell has that without the option `null`; static */
+  bool is_id;            /* the column holds the ids, which stay text unless `wants_integers` */
+  bool wants_integers;   /* the option `numbers` lists the ids; it drops no symbol or word from those */
+  bool has_integers;     /* the ids are all integers, spelled as JSON spells them */
+  bool has_other_times;  /* a cell is a time that sorts wrongly among those of the clients */
+  bool is_left_out;      /* the column is CSV_REFUSED */
+  bool stays_text;       /* the option `text` lists the column */
+  bool has_numbers;      /* the option `numbers` lists the column */
+  bool has_codes;        /* in an exported table: a cell is a postcode, a phone number or the like */
+  bool has_signs;        /* a text column that the option `numbers` would make numeric */
+  bool could_be_values;  /* a text column in which some cells look like numbers or booleans */
 };
 
 struct csv_columns {
@@ -200,7 +202,7 @@ void csv_rewind(struct csv *);
 void csv_explain(const struct csv *, struct bytes *out);
 /* Appends a readable summary of how the file was read, without a final line break. */
 void csv_describe(const struct csv *, struct bytes *out);
-/* Appends advice on the column's ids or times, as a sentence in lower case, if there is any. */
+/* Appends advice on the column's ids, times or NULLs, as a sentence in lower case, if there is any. */
 void csv_append_note(const struct csv *, const struct csv_column *, struct bytes *out);
 /* Appends the text as one shell word, quoted if necessary. */
 void csv_shell_word(struct slice, struct bytes *out);

@@ -97,6 +97,8 @@ void csv_columns_add_row(struct csv *);
 void csv_columns_decide(struct csv *);
 /* True if the cell is omitted from its document. */
 bool csv_is_left_out(const struct csv *, const struct csv_column *, struct slice);
+/* True if the option `null` makes the cell empty. */
+bool csv_is_null(const struct csv *, const struct csv_cell *);
 
 /* ---- questions.c ---- */
 

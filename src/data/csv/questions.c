@@ -69,6 +69,7 @@ bool csv_set_option(struct csv_options *options, const char *name, const char *v
   if (strcmp(name, "text") == 0) return set_text(&options->text, value, LIST_BYTES_MAX, why);
   if (strcmp(name, "numbers") == 0) return set_text(&options->numbers, value, LIST_BYTES_MAX, why);
   if (strcmp(name, "missing") == 0) return set_text(&options->missing, value, MISSING_BYTES_MAX, why);
+  if (strcmp(name, "null") == 0) return set_text(&options->null, value, MISSING_BYTES_MAX, why);
   if (strcmp(name, "encoding") == 0) {
     is_right = !options->is_request || choose(REQUEST_ENCODINGS, value, &chosen, why);
     if (is_right) options->encoding = value;

@@ -29,6 +29,13 @@
                   "are omitted from the documents.",                                                         \
       },                                                                                                     \
       {                                                                                                      \
+          TEXT_OPTION("null", "WORD", offsetof(type, csv.null)),                                             \
+          .initial_help = "none",                                                                            \
+          .max = 256,                                                                                        \
+          .help = "The word that means \"no value\" in all columns, such as MySQL's NULL. Such cells are "   \
+                  "omitted from the documents, unless they are in quotes.",                                  \
+      },                                                                                                     \
+      {                                                                                                      \
           NUMBER_OPTION("last", "LINE", offsetof(type, csv.last)),                                           \
           .initial_help = "the last line of the file",                                                       \
           .min = 1,                                                                                          \

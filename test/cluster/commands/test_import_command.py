@@ -128,6 +128,46 @@ def test_documents_within_an_object(shared_trio, tmp_path):
     assert leader.get("/v1/collections/mongo").json() == expected
 
 
+def test_offered_documents_get_their_own_collections(shared_trio, tmp_path):
+    leader, file = shared_trio.wait_leader(), tmp_path / "db.json"
+    one, two = [{"id": "1"}], [{"id": "1", "n": None}, {"id": "2"}]
+    php = [{"type": "header", "version": "5.2.1", "comment": "Export to JSON plugin for PHPMyAdmin"}]
+    for name, rows in ("geo", one), ("old", two):
+        php += [{"type": "database", "name": name}, {"type": "table", "name": "towns", "database": name, "data": rows}]
+    for content, names in ({"blog": one, "my tags": two}, ["blog", "my_tags"]), (php, ["towns", "old_towns"]):
+        file.write_text(json.dumps(content))
+        for offer in re.findall(r"^  (--.*)  \d", run(leader, file, status=1).stderr.decode(), re.M):
+            run(leader, file, *shlex.split(offer), status=0)
+        assert [leader.get(f"/v1/collections/{name}").json() for name in names] == [one, two]
+
+
+def test_keys_are_not_lost_in_silence(shared_trio, tmp_path):
+    leader, file = shared_trio.wait_leader(), tmp_path / "uids.json"
+    file.write_text('{"1": {"id": 1}, "uidA": {"id": 17}, "uidB": {}}')
+    told = run(leader, file, "--documents=.", status=0).stderr.decode()
+    assert 'keys such as "uidA"' in told
+    assert b"warning" not in run(leader, file, "--documents=.", *re.findall(r"--\w+=\w+", told), status=0).stderr
+    assert {one["_key"]: one["id"] for one in leader.get("/v1/collections/uids").json()} == {
+        "1": 1, "uidA": 17, "uidB": "uidB"}
+
+
+def test_an_empty_export(shared_trio, tmp_path):
+    leader = shared_trio.wait_leader()
+    for name, fields, options in [("a.ndjson", [], []), ("b.csv", [], ["--exported"]),
+                                  ("c.csv", ["--fields=id,n"], ["--exported"])]:
+        process.run(tmp_path, "export", "nothing", "--file", tmp_path / name, *fields, "--node", leader.address,
+                    status=0)
+        assert run(leader, tmp_path / name, *options, status=0).stdout == counts()
+    assert b"--allow-empty" in run(leader, "-", "--collection=nothing", input=b"", status=1).stderr
+    assert run(leader, "-", "--collection=nothing", "--allow-empty", input=b"", status=0).stdout == counts()
+
+
+def test_settings_with_words_and_carriage_returns(shared_trio):
+    for value, status in ("true\r", 0), ("1\r", 0), ("False", 1), ("\r", 1), ("maybe", 2):
+        run(shared_trio.wait_leader(), "-", input=b"{}", status=status,
+            CORACLE_COLLECTION="crlf\r", CORACLE_NEW_IDS=value)
+
+
 def test_what_is_refused_as_a_whole(shared_trio, tmp_path):
     """Goal: a file that is no table and no JSON, or is read in a wrong way, leaves nothing in the cluster, and the
     message names the remedy."""

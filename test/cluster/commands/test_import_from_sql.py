@@ -1,6 +1,9 @@
 """Goal: after tables of an SQL database are imported, ids match the references to them, and odd times are named."""
 
 import json
+import shlex
+import shutil
+import subprocess
 
 import pytest
 from process import run
@@ -44,6 +47,32 @@ def test_times_that_sort_wrongly_are_pointed_out(convert):
     for time in odd + fine:
         documents, told = convert(f"id,at\na,2026-01-01T00:00:00.000Z\nb,{time}\n")
         assert documents[1]["at"] == time and ("sort wrongly" in told) == (time in odd), time
+
+
+@pytest.mark.parametrize("word", ["NULL", "\\N"])
+def test_the_word_for_null(convert, tmp_path, word):
+    table = f'id,boss,name,left\na,{word},{word},{word}\nb,1,"{word}",2024-05-01\nc,,Cy,\n'
+    advice = f"--null={shlex.quote(word)}"
+    assert convert(table, f"--missing={word}")[1].count(advice) == 2
+    assert advice in run(tmp_path, "csv", tmp_path / "table.csv", status=1).stderr
+    documents, told = convert(table, *shlex.split(advice))
+    assert documents == [{"id": "a"}, {"id": "b", "boss": 1, "name": word, "left": "2024-05-01"},
+                         {"id": "c", "name": "Cy"}]
+    assert "--null" not in told
+
+
+def test_null_over_http(shared_trio):
+    node = shared_trio.wait_leader()
+    node.request("POST", "/v1/collections/staff?null=NULL", "id,name\na,NULL\nb,Bo\n", {"Content-Type": "text/csv"})
+    assert node.get("/v1/collections/staff").json() == [{"id": "a"}, {"id": "b", "name": "Bo"}]
+
+
+@pytest.mark.skipif(shutil.which("sqlite3") is None, reason="not installed: sqlite3")
+def test_the_advice_for_sqlite_keeps_prices(tmp_path):
+    subprocess.run(["sqlite3", tmp_path / "FILE", "CREATE TABLE t AS SELECT 1 AS id, 0.99 AS price"], check=True)
+    advice = run(tmp_path, "import", tmp_path / "FILE", status=1).stderr.partition("as in: ")[2].partition("|")[0]
+    rows = subprocess.check_output(shlex.split(advice.replace("TABLE", "t")), cwd=tmp_path)
+    assert rows == b'{"id":1,"price":0.99}\n'
 
 
 def test_rejected_rows_keep_the_type_of_their_ids(tmp_path, shared_trio):

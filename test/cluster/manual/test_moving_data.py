@@ -197,7 +197,7 @@ def test_postgresql(user, psql):
     psql("""CREATE TABLE orders (id bigint GENERATED ALWAYS AS IDENTITY PRIMARY KEY, note text, total numeric,
             ratio float8, paid boolean, created timestamptz, day date, photo bytea, details jsonb, raw json,
             tags text[])""")
-    assert shown("the file is empty") in user.follow("Import from PostgreSQL", succeeds=False)
+    assert user.follow("Import from PostgreSQL").startswith("0 created")
     psql(f"""INSERT INTO orders OVERRIDING SYSTEM VALUE VALUES
              ({LARGE}, $${TEXT}$$, 12345678901234567890.10, 0.30000000000000004, true, '2026-03-02 01:30:00.123456+02',
               '2026-03-01', '\\x00ff', $${json.dumps(NESTED)}$$, $${json.dumps(NESTED, indent=1)}$$,
@@ -242,7 +242,7 @@ def test_sqlite(user):
 
     for file in ("shop.db", "copy.db"):
         sql(file, "CREATE TABLE orders (id INTEGER PRIMARY KEY, note TEXT, total REAL, details TEXT, created, photo)")
-    assert shown("the file is empty") in user.follow("Import from SQLite", succeeds=False)
+    assert user.follow("Import from SQLite").startswith("0 created")
     nested = json.dumps(NESTED, separators=(",", ":"))
     rows = [(1, None, None, None, None, None), (2, "", 1e300, '"text"', None, b""),
             (LARGE, TEXT, 19.99, nested, "2026-03-02 01:30:00.123+02:00", b"\0\xff")]
@@ -290,7 +290,7 @@ def test_mongodb(user, mongodb):
         return [json.loads(line) for line in text.split("\n") if line]
 
     user.environment["MONGODB_URI"] = f"{mongodb}/shop"
-    assert shown("the file is empty") in user.follow("Import from MongoDB", succeeds=False)
+    assert user.follow("Import from MongoDB").startswith("0 created")
     key = "65f1a2b3c4d5e6f708192a3b"
     documents = [
         {"_id": 1, "note": None, "created": {"$date": "1960-01-01T00:00:00Z"}},

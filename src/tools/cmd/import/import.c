@@ -16,6 +16,7 @@ enum {
   BATCH_DOCUMENTS = 10000,
   BATCH_BYTES = 4 << 20,
   REASONS_SHOWN = 10,
+  KEY_COLUMNS_MAX = 40,
   PROGRESS_AFTER_MS = 300,
   COLLECTION_BYTES_MAX = 128,
 };
@@ -27,7 +28,8 @@ struct import_options {
   const char *collection;
   enum import_existing existing;
   struct csv_options csv; /* its id is that of all files */
-  const char *documents;
+  const char *documents, *keys;
+  bool allow_empty;
   bool extended_json;
   bool new_ids;
   const char *first_id;
@@ -48,6 +50,10 @@ static const char *refuse_first_id(const void *field) {
 
 static bool check(const void *values, struct bytes *why) {
   const struct import_options *options = values;
+  if (options->keys != NULL && (options->documents == NULL || strcmp(options->keys, "id") == 0)) {
+    bytes_append_string(why, "--keys needs --documents, and a field other than id");
+    return false;
+  }
   if (options->existing != IMPORT_MERGE || (!options->new_ids && options->first_id == NULL)) return true;
   bytes_append_string(
       why,
@@ -98,6 +104,16 @@ static const struct option OPTIONS[] = {
         .help = "The field of a JSON file that contains the documents, such as features or hits/hits. A "
                 "single dot means the whole file. The field must be an array, or an object whose keys serve "
                 "as ids for documents without an id.",
+    },
+    {
+        TEXT_OPTION("keys", "FIELD", offsetof(struct import_options, keys)),
+        .initial_help = "none",
+        .max = 1024,
+        .help = "If --documents names an object: store each document's key in this new field.",
+    },
+    {
+        FLAG_OPTION("allow-empty", offsetof(struct import_options, allow_empty)),
+        .help = "Accept an empty pipe, which otherwise counts as a failure of the command that writes to it.",
     },
     {
         FLAG_OPTION("extended-json", offsetof(struct import_options, extended_json)),
@@ -178,9 +194,10 @@ static bool check_form(const struct import *import) {
   const struct csv_options *csv = &import->options.csv;
   const bool has_other = csv->text != NULL || csv->numbers != NULL || csv->encoding != NULL ||
                          csv->header > 0 || csv->last > 0 || csv->decimal != CSV_DECIMAL_AUTO ||
-                         csv->separator != CSV_SEPARATOR_AUTO || csv->missing != NULL ||
+                         csv->separator != CSV_SEPARATOR_AUTO || csv->missing != NULL || csv->null != NULL ||
                          csv->short_rows != CSV_SHORT_REFUSE || csv->exported ||
                          csv->quotes != CSV_QUOTES_AUTO;
+  if (import->source.is_empty) return true;
   if (import->source.form == IMPORT_TABLE && import->options.extended_json)
     return refuse_file(import, "this file is CSV, but --extended-json applies only to JSON");
   if (import->source.form == IMPORT_TABLE)
@@ -188,8 +205,8 @@ static bool check_form(const struct import *import) {
            refuse_file(import, "this file is CSV, but --documents applies only to JSON");
   return !has_other ||
          refuse_file(import,
-                     "this file is JSON, but --text, --numbers, --missing, --decimal, --separator, --quotes, "
-                     "--header, --last, --short, --exported and --encoding apply only to CSV");
+                     "this file is JSON, but --text, --numbers, --missing, --null, --decimal, --separator, "
+                     "--quotes, --header, --last, --short, --exported and --encoding apply only to CSV");
 }
 
 /* Refuses a file that is one object without an id, and has documents within it. With new ids it only warns.
@@ -211,7 +228,7 @@ static bool check_wrapper(struct import *import, struct slice first) {
   const size_t sentence_n = text.n;
   if (source->form != IMPORT_TABLE && options->documents == NULL && source->elements.rest.at == NULL &&
       !import_member(first, slice_of_bytes(&id), &name, &value))
-    import_offer_documents(first, &text);
+    import_offer_documents(&import->reading, first, &text);
   const bool is_wrapper = text.n > sentence_n && !import_next(source, &second, &ignored);
   if (!makes_new)
     bytes_append_string(&text, "\n"
@@ -278,7 +295,7 @@ static bool choose_ids(struct import *import, bool has_id) {
   const struct import_options *options = &import->options;
   const char *id = options->csv.id;
   bool makes_new = options->new_ids || options->first_id != NULL;
-  if (import->asks && id == NULL && !has_id && !makes_new) {
+  if (import->asks && !import->source.is_empty && id == NULL && !has_id && !makes_new) {
     bool is_answered;
     import->id = import_ask_id(&import->source, &is_answered);
     if (!is_answered) return false;
@@ -312,6 +329,23 @@ static void tell_wrappers(const struct import *import) {
   bytes_close(&text);
 }
 
+static void warn_of_lost_keys(struct import_source *source, struct bytes *out) {
+  struct import_document document;
+  struct bytes ignored = {0};
+  if (source->reading->documents == NULL) return;
+  source->lost_key.n = 0; /* the user may have chosen other ids since */
+  while (source->lost_key.n == 0 && import_next(source, &document, &ignored) && source->has_keys)
+    ignored.n = 0;
+  import_rewind(source);
+  bytes_close(&ignored);
+  if (source->lost_key.n == 0) return;
+  bytes_append_string(out, "warning: keys such as ");
+  terminal_show(source->lost_key, KEY_COLUMNS_MAX, out);
+  bytes_append_string(
+      out, " are not stored, since their documents have other ids. To keep them, name a new field, as in "
+           "--keys=_key. If the documents are stored already, add --existing=replace\n");
+}
+
 /* Tells what will be stored where, and asks at a terminal. */
 static bool is_wanted(struct import *import) {
   struct import_source *source = &import->source;
@@ -326,6 +360,7 @@ static bool is_wanted(struct import *import) {
     bytes_printf(&text, "%s documents", GROUPED(import->target.total));
   }
   if (text.n > 0) bytes_append_string(&text, "\n");
+  warn_of_lost_keys(source, &text);
   bytes_printf(&text, "Importing into the collection %s at %s\n", import->target.collection,
                import->client.current);
   if (import->options.existing != IMPORT_FAIL)
@@ -469,10 +504,11 @@ static void append_command_for_refused(const struct import *import, struct bytes
   options.file = import->refused.documents.name;
   options.collection = import->target.collection;
   options.new_ids = import->ids.makes_new;
-  options.first_id = options.documents = NULL;
+  options.first_id = options.documents = options.keys = NULL;
   const struct csv_options *reading = &import->reading.csv;
   struct bytes numbers = {0}, id = {0};
-  options.csv = (struct csv_options){.missing = reading->missing, .exported = reading->exported};
+  options.csv =
+      (struct csv_options){.missing = reading->missing, .null = reading->null, .exported = reading->exported};
   options.csv.header = reading->header > 0;
   if (reading->quotes != CSV_QUOTES_AUTO) options.csv.quotes = CSV_QUOTES_DOUBLE;
   for (size_t i = 0, place = 1; i < columns->n; i++) {
@@ -596,6 +632,9 @@ int import_command(int argc, char **argv) {
   client_choose_node(&import.client);
   import.reading.csv = import.options.csv;
   import.reading.documents = import.options.documents;
+  import.reading.keys = import.options.keys;
+  import.reading.has_collection = import.options.collection != NULL;
+  import.reading.allows_empty = import.options.allow_empty;
   import.reading.is_extended_json = import.options.extended_json;
   import.asks = !import.options.yes && strcmp(import.options.file, "-") != 0 && isatty(STDIN_FILENO) &&
                 isatty(STDERR_FILENO);

@@ -31,6 +31,9 @@ enum import_form {
 struct import_reading {
   struct csv_options csv; /* its id is that of all files */
   const char *documents;  /* JSON: the path of the field that has them; NULL: they are at the top */
+  const char *keys;       /* the field that gets each document's key, or NULL */
+  bool has_collection;    /* the user has named one */
+  bool allows_empty;      /* a pipe may be empty */
   bool is_extended_json;  /* MongoDB's wrappers become plain values */
   struct queue answers;   /* of owned char *; texts of `csv` that the user has chosen */
 };
@@ -56,6 +59,8 @@ struct import_source {
   const struct import_reading *reading; /* not owned */
   struct json_cursor elements;          /* VALUES: the rest of an array, or of an object of documents */
   bool has_keys;                        /* VALUES: it is such an object */
+  struct slice lost_key;                /* VALUES: the first key that is nowhere in its document */
+  bool is_empty;                        /* an export of no documents, in any form */
   struct bytes document, row;           /* the last one, if it is not so in the file, and its row; owned */
   struct bytes unwrapped;               /* the last one without its wrappers; owned */
 };
@@ -75,7 +80,7 @@ void import_close(struct import_source *);
 bool import_next(struct import_source *, struct import_document *, struct bytes *why);
 /* Appends a line for each array or object within the value that could have the documents, with the option
  * that names it. */
-void import_offer_documents(struct slice value, struct bytes *out);
+void import_offer_documents(const struct import_reading *, struct slice value, struct bytes *out);
 /* Goes to the first document. Standard input and pipes can only do that while source->keeps_begin is set. */
 void import_rewind(struct import_source *);
 

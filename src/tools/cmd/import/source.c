@@ -1,5 +1,8 @@
 #include "cmd/import/import.h"
 
+#include "cmd/documents/index.h"
+
+#include <ctype.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
@@ -55,8 +58,8 @@ static const char *find_stranger(const struct bytes *text) {
        "7zXZ",
        5, "this file is compressed. Use: unxz -c FILE | coracle import - --collection NAME"},
       {"SQLite format 3", 15,
-       "this file is an SQLite database. Use: sqlite3 -json FILE 'SELECT * FROM TABLE' | coracle import - "
-       "--collection NAME"},
+       "this file is an SQLite database. Name a table and its columns, as in: sqlite3 -list -noheader FILE "
+       "\"SELECT json_object('id', id, 'price', price) FROM TABLE\" | coracle import - --collection NAME"},
   };
   for (size_t i = 0; i < sizeof strangers / sizeof *strangers; i++)
     if (begins(text, strangers[i].bytes, strangers[i].n)) return strangers[i].reason;
@@ -153,14 +156,59 @@ static bool check_values(struct import_source *source, struct bytes *why) {
 
 /* ---- Documents within an object, as in GeoJSON or an export of Firebase ---- */
 
+/* phpMyAdmin exports an array: a header, and an object for each database and each table. */
+static bool is_from_phpmyadmin(struct slice value) {
+  struct slice first;
+  if (json_type(value) != JSON_ARRAY) return false;
+  struct json_cursor elements = json_open(value);
+  if (!json_next_element(&elements, &first) || !slice_is(field_of(first, "type"), "\"header\"")) return false;
+  const struct slice comment = field_of(first, "comment");
+  return memmem(comment.at, comment.n, "MyAdmin", strlen("MyAdmin")) != NULL;
+}
+
+/* The named parts of a value: the fields of an object, or the tables of phpMyAdmin. */
+struct parts {
+  struct json_cursor rest;
+  bool are_tables;
+  size_t databases_n; /* so far */
+};
+
+static bool open_parts(struct slice value, struct parts *parts) {
+  const bool are_tables = is_from_phpmyadmin(value);
+  if (!are_tables && json_type(value) != JSON_OBJECT) return false;
+  *parts = (struct parts){json_open(value), are_tables, 0};
+  return true;
+}
+
+/* Appends the part's name. From the second database on, a table's name begins with that of its database. */
+static bool next_part(struct parts *parts, struct bytes *name, struct slice *value) {
+  struct slice quoted, table;
+  if (!parts->are_tables) {
+    if (!json_next_member(&parts->rest, &quoted, value)) return false;
+    json_decode(quoted, name);
+    return true;
+  }
+  do {
+    if (!json_next_element(&parts->rest, &table)) return false;
+    parts->databases_n += slice_is(field_of(table, "type"), "\"database\"");
+    *value = field_of(table, "data");
+  } while (json_type(*value) != JSON_ARRAY);
+  if (parts->databases_n > 1 && json_type(field_of(table, "database")) == JSON_STRING) {
+    json_decode(field_of(table, "database"), name);
+    bytes_append_string(name, ".");
+  }
+  quoted = field_of(table, "name"); /* the result of a query has none */
+  json_decode(json_type(quoted) == JSON_STRING ? quoted : slice_of("\"data\""), name);
+  return true;
+}
+
 /* Goes to the field of that path, such as hits/hits; "." is the value itself. False: there is none. */
 static bool find_path(struct slice *value, const char *path, struct bytes *decoded) {
-  struct slice name, inner;
+  struct slice inner;
+  struct parts parts;
   if (strcmp(path, ".") == 0) return true;
-  if (json_type(*value) != JSON_OBJECT) return false;
-  for (struct json_cursor cursor = json_open(*value); json_next_member(&cursor, &name, &inner);) {
-    decoded->n = 0;
-    json_decode(name, decoded);
+  if (!open_parts(*value, &parts)) return false;
+  for (decoded->n = 0; next_part(&parts, decoded, &inner); decoded->n = 0) {
     const size_t n = decoded->n;
     if (n > strlen(path) || !slice_equal(slice_of_bytes(decoded), (struct slice){path, n})) continue;
     if (path[n] != '\0' && (path[n] != '/' || !find_path(&inner, path + n + 1, decoded))) continue;
@@ -184,36 +232,61 @@ static uint64_t count_objects(struct slice value) {
   return n;
 }
 
-static void offer_path(struct slice value, struct bytes *path, unsigned depth, unsigned *offers,
-                       struct bytes *out) {
-  const uint64_t n = count_objects(value);
-  const size_t path_n = path->n;
-  struct slice name, inner;
-  if (n > 0 && (*offers)++ < OFFERS_MAX) {
+struct offers {
+  struct bytes path, text; /* owned */
+  unsigned n;
+  bool names_collections;
+};
+
+/* Appends a collection's name that is made of the path. */
+static void append_collection(const struct bytes *path, struct bytes *out) {
+  for (size_t i = 0; i < path->n; i++) {
+    const int c = path->data[i];
+    if (c >= 0x80)
+      bytes_printf(out, "%02x", (unsigned)c);
+    else
+      bytes_printf(out, "%c", isalnum(c) || c == '-' ? c : '_');
+  }
+}
+
+static void offer_path(struct offers *offers, struct slice value, unsigned depth) {
+  struct bytes *path = &offers->path, *out = &offers->text;
+  const uint64_t n = is_from_phpmyadmin(value) ? 0 : count_objects(value);
+  if (n > 0 && offers->n++ < OFFERS_MAX) {
     struct bytes word = {0};
     csv_shell_word(depth == 0 ? slice_of(".") : slice_of_bytes(path), &word);
-    bytes_append_string(out, "\n  --documents=");
+    bytes_append_string(out, "\n ");
+    if (offers->names_collections && depth > 0) {
+      bytes_append_string(out, " --collection=");
+      append_collection(path, out);
+    }
+    bytes_append_string(out, " --documents=");
     terminal_show(slice_of_bytes(&word), SIZE_MAX, out);
     bytes_printf(out, "  %" PRIu64 " document%s%s", n, n == 1 ? "" : "s",
                  json_type(value) == JSON_OBJECT ? ", with the keys as ids" : "");
     bytes_close(&word);
   }
   /* Below the top, what could be documents is not searched for further ones. */
-  if (json_type(value) != JSON_OBJECT || depth == OFFER_DEPTH_MAX || (n > 1 && depth > 0)) return;
-  for (struct json_cursor cursor = json_open(value); json_next_member(&cursor, &name, &inner);
-       path->n = path_n) {
-    if (depth > 0) bytes_append_string(path, "/");
-    json_decode(name, path);
-    offer_path(inner, path, depth + 1, offers, out);
-  }
+  struct parts parts;
+  if (depth == OFFER_DEPTH_MAX || (n > 1 && depth > 0) || !open_parts(value, &parts)) return;
+  if (depth > 0) bytes_append_string(path, "/");
+  const size_t path_n = path->n;
+  for (struct slice inner; next_part(&parts, path, &inner); path->n = path_n)
+    offer_path(offers, inner, depth + 1);
 }
 
-void import_offer_documents(struct slice value, struct bytes *out) {
-  struct bytes path = {0};
-  unsigned offers = 0;
-  offer_path(value, &path, 0, &offers, out);
-  if (offers > OFFERS_MAX) bytes_append_string(out, "\n  …");
-  bytes_close(&path);
+void import_offer_documents(const struct import_reading *reading, struct slice value, struct bytes *out) {
+  struct offers offers = {0};
+  offer_path(&offers, value, 0);
+  if (offers.n > 1 && !reading->has_collection) { /* or all would share the collection of the file's name */
+    offers.text.n = offers.n = 0;
+    offers.names_collections = true;
+    offer_path(&offers, value, 0);
+  }
+  bytes_append_slice(out, slice_of_bytes(&offers.text));
+  if (offers.n > OFFERS_MAX) bytes_append_string(out, "\n  …");
+  bytes_close(&offers.path);
+  bytes_close(&offers.text);
 }
 
 /* Takes the next value at the top of the text, which was checked. False: there is none. */
@@ -235,7 +308,7 @@ static bool check_path(struct import_source *source, struct bytes *why) {
     if (find_path(&value, source->reading->documents, &source->document) && json_type(value) >= JSON_ARRAY)
       continue;
     bytes_append_string(why, "--documents does not name an array or object in this file");
-    import_offer_documents(top, why);
+    import_offer_documents(source->reading, top, why);
     return false;
   }
   source->at = 0;
@@ -301,14 +374,26 @@ bool import_open(struct import_source *source, const char *name, const struct im
     bytes_printf(why, "cannot be read: %s", strerror(source->error));
     return false;
   }
-  if (json_trim(slice_of_bytes(&source->text)).n == 0 && source->has_ended)
-    return refuse(why, "the file is empty");
+  if (json_trim(slice_of_bytes(&source->text)).n == 0 && source->has_ended) {
+    /* An export of no documents is empty, but so is a pipe from a command that has failed. */
+    source->is_empty =
+        reading->allows_empty || (S_ISREG(status.st_mode) && (source->text.n == 0 || source->has_mark));
+    source->form = IMPORT_LINES;
+    return source->is_empty || refuse(why, "the file is empty. If that is expected, pass --allow-empty");
+  }
   if (source->form == IMPORT_TABLE) return open_table(source, &reading->csv, why);
   if (is_utf_16 && !decode(source, why)) return false;
   if (may_be_lines && is_utf_16 && is_in_lines(source)) source->form = IMPORT_LINES;
   if (source->form == IMPORT_LINES) return true;
   blank_notes(&source->text);
-  return check_values(source, why) && (reading->documents == NULL || check_path(source, why));
+  if (!check_values(source, why)) return false;
+  if (reading->documents != NULL) return check_path(source, why);
+  const struct slice whole = json_trim(slice_of_bytes(&source->text));
+  if (!is_from_phpmyadmin(whole)) return true;
+  bytes_append_string(why, "this is an export of phpMyAdmin, in which numbers are strings; an export as CSV "
+                           "keeps them as numbers. To import a table of this file, pass one of:");
+  import_offer_documents(reading, whole, why);
+  return false;
 }
 
 void import_close(struct import_source *source) {
@@ -347,16 +432,39 @@ static bool next_row(struct import_source *source, struct import_document *docum
   return true;
 }
 
-/* Returns the object with its key as its id, unless it has one, or the user has named another field. */
+static bool has_key_as_value(struct slice object, struct slice key) {
+  struct slice name, value;
+  for (struct json_cursor fields = json_open(object); json_next_member(&fields, &name, &value);)
+    if (json_type(value) == JSON_STRING ? json_strings_equal(value, key)
+                                        : slice_equal(value, (struct slice){key.at + 1, key.n - 2}))
+      return true;
+  return false;
+}
+
+/* Returns the object with its key as its id, unless it has one, or the user has named another field. The key
+ * also goes into the field of --keys. It replaces no value. */
 static struct slice with_key(struct import_source *source, struct slice key, struct slice object) {
-  struct slice id;
-  if (json_type(object) != JSON_OBJECT || source->reading->csv.id != NULL || json_member(object, "id", &id))
+  if (json_type(object) != JSON_OBJECT) return object;
+  const char *const fields[] = {source->reading->csv.id == NULL ? "id" : NULL, source->reading->keys};
+  struct bytes *out = &source->document;
+  struct bytes quoted = {0};
+  struct slice name, value;
+  out->n = 0;
+  for (size_t i = 0; i < sizeof fields / sizeof *fields; i++, quoted.n = 0) {
+    if (fields[i] == NULL) continue;
+    name_quote(slice_of(fields[i]), &quoted);
+    if (!import_member(object, slice_of_bytes(&quoted), &name, &value))
+      bytes_printf(out, "%c%s:%.*s", out->n == 0 ? '{' : ',', bytes_text(&quoted), (int)key.n, key.at);
+  }
+  bytes_close(&quoted);
+  if (out->n == 0) {
+    if (source->lost_key.n == 0 && !has_key_as_value(object, key)) source->lost_key = key;
     return object;
+  }
   const struct slice rest = json_trim((struct slice){object.at + 1, object.n - 1});
-  source->document.n = 0;
-  bytes_printf(&source->document, "{\"id\":%.*s%s", (int)key.n, key.at, rest.n > 1 ? "," : "");
-  bytes_append_slice(&source->document, rest);
-  return slice_of_bytes(&source->document);
+  if (rest.n > 1) bytes_append_string(out, ",");
+  bytes_append_slice(out, rest);
+  return slice_of_bytes(out);
 }
 
 static bool next_value(struct import_source *source, struct import_document *document) {

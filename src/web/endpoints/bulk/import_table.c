@@ -37,6 +37,7 @@ const struct parameter csv_parameters[] = {
     {"text", ONLY_FOR_TABLES},
     {"numbers", ONLY_FOR_TABLES},
     {"missing", ONLY_FOR_TABLES},
+    {"null", ONLY_FOR_TABLES},
     {"decimal", ONLY_FOR_TABLES},
     {"separator", ONLY_FOR_TABLES},
     {"quotes", ONLY_FOR_TABLES},
