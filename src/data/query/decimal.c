@@ -143,6 +143,12 @@ void decimal_add_key(struct decimal *d, struct slice key, uint32_t times) {
   count_numbers(d, times);
 }
 
+void decimal_subtract(struct decimal *d, const struct decimal *other) {
+  for (size_t i = 0; i < DECIMAL_LIMBS; i++) d->limbs[i] -= other->limbs[i];
+  d->count -= other->count;
+  carry_limbs(d);
+}
+
 void decimal_add(struct decimal *d, const struct decimal *other) {
   for (size_t i = 0; i < DECIMAL_LIMBS; i++) d->limbs[i] += other->limbs[i];
   count_numbers(d, other->count);

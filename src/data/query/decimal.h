@@ -31,6 +31,8 @@ void decimal_add_key(struct decimal *, struct slice key, uint32_t times);
 /* Returns false if the key's number has too many digits before the decimal point. */
 bool decimal_takes_key(struct slice key);
 void decimal_add(struct decimal *, const struct decimal *other);
+/* Takes out numbers that are added before or afterwards. The count wraps around meanwhile. */
+void decimal_subtract(struct decimal *, const struct decimal *other);
 
 /* Both write a JSON number without an exponent and without zeros at the end of its fraction, and a NUL. */
 void decimal_write_sum(struct decimal, char text[DECIMAL_TEXT_BYTES]);

@@ -519,6 +519,7 @@ static bool add_to_cached_group(struct groups *g, size_t *budget) {
   size_t units = 0;
   values[grouping->fields_n] = (struct slice){0}; /* the count */
   g->can_remember = false;
+  if (g->subtracts) return false;
   for (size_t i = 0; i < grouping->columns_n; i++) {
     const struct group_column *column = &grouping->columns[i];
     if (i == grouping->fields_n) continue;
@@ -554,16 +555,17 @@ static bool take_combination(struct groups *g) {
 }
 
 static void add_to_group(struct groups *g, struct group *group, size_t *budget) {
-  group->count += !g->has_counted;
+  group->count += g->subtracts ? UINT64_MAX : !g->has_counted;
   group->last_document = g->documents;
   for (size_t i = 0; i < totals_n(g->grouping); i++) {
     const struct group_column *column = column_of_total(g->grouping, i);
     budget_spend(budget, VALUE_UNITS);
     switch (column_types[column->kind].accumulator) {
     case KEEPS_SUM:
-      decimal_add(&group->totals[i].sum, &g->totals[i].sum);
+      (g->subtracts ? decimal_subtract : decimal_add)(&group->totals[i].sum, &g->totals[i].sum);
       break;
     case KEEPS_EXTREME:
+      assert(!g->subtracts);
       keep_extreme(column, &group->totals[i].extreme, g->totals[i].extreme);
       budget_spend(budget, g->totals[i].extreme.n + group->totals[i].extreme.n);
     }
@@ -802,16 +804,23 @@ uint64_t groups_add_rows(struct groups *g, struct json_columns columns, uint64_t
 /* ---- The result ---- */
 
 bool groups_sort(struct groups *g, size_t *budget) {
-  const size_t table_n = g->chains.n - 1;
+  size_t table_n = g->chains.n - 1;
   end_current_group(g, budget);
-  for (; g->heap_n < table_n + g->kept.n; g->heap_n++) {
+  while (g->heap_n < table_n + g->kept.n) {
     if (*budget == 0) return false;
+    if (g->heap_n < table_n && g->all.at[g->heap_n]->count == 0 && g->grouping->fields_n > 0) {
+      g->all.at[g->heap_n] = g->all.at[--g->all.n];
+      table_n = --g->chains.n - 1; /* the table is no longer searched */
+      g->n--;
+      budget_spend(budget, VALUE_UNITS);
+      continue;
+    }
     if (g->heap_n < table_n)
       finish_totals(g, g->all.at[g->heap_n], budget);
     else
       *ARRAY_PUSH(g->all) = g->kept.at[g->heap_n - table_n];
     const struct group *group = g->all.at[g->heap_n];
-    heap_add(heap_of_all(g, budget), g->heap_n, &group);
+    heap_add(heap_of_all(g, budget), g->heap_n++, &group);
   }
   return true;
 }

@@ -53,6 +53,9 @@ struct groups {
   /* The caller sets this for documents that it has counted and summed already. They add only to min and max.
    */
   bool has_counted;
+  /* The caller sets this to take out documents that it will add later. That does not work for min and max.
+   * Counts wrap around meanwhile, and groups_sort() drops the groups that end up empty. */
+  bool subtracts;
 
   uint64_t wanted;         /* only so many groups will be taken; UINT64_MAX: all */
   size_t bytes, bytes_max; /* of the groups in the table and in `kept` */

@@ -39,6 +39,7 @@ TEXT = compact({"text": "x" * 1_000_000})
 NUMBERS = compact({"v": [0] * 500_000})
 WIDE = {"tags": {"containsAny": [i % 10 for i in range(4000)]}}
 CHECK = {"method": "check", "path": "none", "filter": WIDE, "if_none_match": "*"}
+OVERLAY = [{"path": f"none/{i}", "document": {"text": "x" * 950}} for i in range(1000)]
 POST = {"method": "post", "path": "posted", "body": {}}
 PATCHES = [{"method": "patch", "path": f"large/{i}", "body": {}} for i in range(4)]
 SCHEMA = compact({"properties": {"v": {"items": {"type": "integer"}}}})
@@ -82,6 +83,7 @@ COSTLY = {
     "GET /v1/changes": [("/v1/changes?since=0&collection=large", None, {}, 200)],
     "POST /v1/reads": [
         ("/v1/reads", compact({"reads": [{"path": "large/0"}] * 7}), {}, 200),
+        ("/v1/reads", compact({"reads": [{"path": "none", "sort": "text", "overlay": OVERLAY}]}), {}, 200),
         ("/v1/reads", compact({"reads": [{"path": "none", "filter": WIDE}] * 100}), {}, 400),
     ],
     "POST /v1/transactions": [

@@ -11,7 +11,7 @@
 #include "base/memory.h"
 #include "base/node.h"
 #include "endpoints/read/explain.h"
-#include "endpoints/read/result.h"
+#include "endpoints/read/overlaid_read.h"
 #include "endpoints/read/search_wait.h"
 #include "endpoints/strict/binding.h"
 #include "store/search.h"
@@ -64,8 +64,9 @@ struct batch {
   size_t reads_bytes; /* the memory that the parsed reads hold */
   uint64_t examined;  /* documents that the written results have examined */
   size_t reads_n, reads_max, results_max, done_n;
-  struct named_read *reads;     /* owned; has room for reads_max */
-  struct read_result **results; /* owned; those that are begun and not yet written are owned too */
+  struct named_read *reads;       /* owned; has room for reads_max */
+  struct read_result **results;   /* owned; those that are begun and not yet written are owned too */
+  struct overlaid_read *overlaid; /* in place of the current result, if its read has an overlay; owned */
 };
 
 /* The functions for the stages return false if they have responded. */
@@ -144,7 +145,8 @@ static bool take_view(struct exchange *x, struct batch *b, size_t *budget) {
 
   size_t left = NODE_TURN_UNITS;
   for (size_t i = 0; i < b->reads_n && left > 0; i++) {
-    if (b->reads[i].id.at == NULL) b->results[i] = read_result_new(&b->reads[i], r, x, &left);
+    if (b->reads[i].id.at == NULL && b->reads[i].overlay.at == NULL)
+      b->results[i] = read_result_new(&b->reads[i], r, x, &left);
     if (r->has_failed) return reject_read(x, i, &r->error);
   }
   budget_spend(budget, NODE_TURN_UNITS - left);
@@ -168,14 +170,16 @@ static bool parse_next_read(struct exchange *x, struct batch *b, size_t *budget)
   *read = (struct named_read){0};
   if (!named_read_parse(read, x, object, budget, &error)) return reject_read(x, b->reads_n - 1, &error);
   b->reads_bytes += read->bytes;
-  if (read->id.at == NULL) x->call->job_kind = JOB_SCAN;
+  if (read->id.at == NULL || read->overlay.at != NULL) x->call->job_kind = JOB_SCAN;
   return true;
 }
 
 /* The header Server-Timing follows the last result. It names indexes only if the request has a single read.
  */
 static void add_to_timing(struct batch *b, const struct scan_report *scan) {
-  b->examined += scan != NULL ? scan->examined : 1;
+  b->examined += scan != NULL          ? scan->examined
+                 : b->overlaid != NULL ? overlaid_read_examined(b->overlaid)
+                                       : 1;
   if (b->reads_n == 1 && scan != NULL)
     explain_write_scan_timing(&b->head, scan);
   else if (b->done_n + 1 == b->reads_n)
@@ -185,9 +189,16 @@ static void add_to_timing(struct batch *b, const struct scan_report *scan) {
 static bool evaluate_next_read(struct exchange *x, struct batch *b, size_t *budget) {
   struct reading *r = &b->reading;
   struct read_result **result = &b->results[b->done_n];
-  if (*result == NULL) *result = read_result_new(&b->reads[b->done_n], r, x, budget);
-  if (!read_result_step(*result, r, x, budget)) return !r->has_failed || reject_read(x, b->done_n, &r->error);
-  add_to_timing(b, read_result_scan(*result));
+  const struct named_read *read = &b->reads[b->done_n];
+  const bool has_overlay = read->overlay.at != NULL;
+  if (has_overlay && b->overlaid == NULL) b->overlaid = overlaid_read_new(read);
+  if (!has_overlay && *result == NULL) *result = read_result_new(read, r, x, budget);
+  if (!(has_overlay ? overlaid_read_step(b->overlaid, r, x, budget)
+                    : read_result_step(*result, r, x, budget)))
+    return !r->has_failed || reject_read(x, b->done_n, &r->error);
+  add_to_timing(b, has_overlay ? NULL : read_result_scan(*result));
+  overlaid_read_free(b->overlaid);
+  b->overlaid = NULL;
   read_result_free(*result);
   *result = NULL;
   if (++b->done_n == b->reads_n) b->stage = BATCH_SENDS;
@@ -215,7 +226,8 @@ static enum api_action batch_step(struct exchange *x, struct job *job, size_t *b
   job->bytes = sizeof *b + b->reads_max * sizeof *b->reads + b->reads_bytes + reading_memory_bytes(r);
   for (size_t i = b->done_n; i < b->reads_n; i++)
     if (b->results[i] != NULL) job->bytes += read_result_memory_bytes(b->results[i]);
-  job->growth_bytes = reading_growth_bytes(r);
+  job->bytes += overlaid_read_memory_bytes(b->overlaid);
+  job->growth_bytes = reading_growth_bytes(r) + overlaid_read_growth_bytes(b->overlaid);
   if (b->done_n < b->reads_n) job->growth_bytes += read_result_growth_bytes(b->results[b->done_n]);
   if (b->awaits_search) return search_pause(x, job);
   if (b->stage != BATCH_SENDS) return API_WORKING;
@@ -226,6 +238,7 @@ static enum api_action batch_step(struct exchange *x, struct job *job, size_t *b
 
 static void batch_release(struct job *job) {
   struct batch *b = CONTAINER_OF(job, struct batch, job);
+  overlaid_read_free(b->overlaid);
   for (size_t i = 0; i < b->reads_n; i++) read_result_free(b->results[i]);
   reading_close(&b->reading, job->replica);
   for (size_t i = 0; i < b->reads_n; i++) named_read_close(&b->reads[i]);

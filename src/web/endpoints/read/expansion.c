@@ -4,6 +4,7 @@
 
 #include "api/access.h"
 #include "base/memory.h"
+#include "endpoints/read/overlay.h"
 
 static bool is_star(const struct json_step *step) {
   return slice_is(step->name, "*");
@@ -81,6 +82,7 @@ bool expansions_check_access(const struct expansions *all, const struct exchange
 void expander_begin(struct expander *e, const struct expansions *expansions,
                     const struct store_record *record, struct reading *r) {
   e->expansions = expansions;
+  e->needs_checks = overlay_owns(record);
   e->at = 0;
   e->stage = EXPANDER_FINDS;
   if (e->finder == NULL) e->finder = memory_zalloc(sizeof *e->finder);
@@ -108,12 +110,12 @@ static bool look_up(struct expander *e, struct reading *r, const struct exchange
                         GROUPED(READING_LOOKUPS_MAX));
   if (id.n > 0 && r->on_lookup != NULL) r->on_lookup(r, collection, id);
   const struct store_record *record =
-      id.n > 0 ? store_view_get(r->view, replica_store(x->replica), collection, id) : NULL;
+      id.n > 0 ? overlay_get(r, x, collection, id, e->needs_checks, budget) : NULL;
   const struct slice text = record != NULL ? store_record_body(record) : slice_of("null");
   bytes_append_slice(&r->text, text);
   reading_digest_document(r, record, budget);
   budget_spend(budget, LOOKUP_UNITS + id.n + text.n / COPIED_PER_UNIT);
-  return true;
+  return !r->has_failed;
 }
 
 /* Opens the array for the * that e->value has reached. It stays empty if that value is no array. */

@@ -30,6 +30,7 @@ bool expansions_check_access(const struct expansions *, const struct exchange *,
 /* The state for expanding one document in steps. It must be all zero before the first use. */
 struct expander {
   const struct expansions *expansions; /* not owned */
+  bool needs_checks;                   /* with an overlay: no check of a list covers these expansions */
   size_t at;                           /* number of the current expansion */
   enum {
     EXPANDER_FINDS,   /* `finder` is looking for the fields of all expansions */

@@ -1,9 +1,11 @@
 #include "endpoints/read/named_read.h"
 
 #include <assert.h>
+#include <stdlib.h>
 
 #include "api/access.h"
 #include "api/parameters.h"
+#include "base/memory.h"
 #include "base/protocol.h"
 #include "endpoints/body_path.h"
 #include "endpoints/read/expansion.h"
@@ -15,7 +17,6 @@ enum {
   PARAMETERS_MAX = 128,         /* more than a valid read can have */
   READ_FIELDS_BYTES_MAX = 8192, /* of all values except the filter; lists rely on this limit of a URL */
   MEMORY_PER_BYTE = 32,         /* the most that a byte of these values takes once it is parsed */
-  READ_LIMIT_MAX = 50000,       /* above that of a GET, so that a transaction gets a list of one moment */
 };
 
 enum field_kind {
@@ -23,9 +24,10 @@ enum field_kind {
   FIELD_LIST,     /* likewise, or an array of strings that are joined with commas */
   FIELD_REPEATED, /* likewise, but each string of an array is a parameter of its own */
   FIELD_OBJECT,
-  FIELD_ARRAY, /* a string, or an array that is passed on as JSON, and has its own limits */
-  FIELD_GUARD, /* no parameter; see read_guard() */
-  FIELD_ETAG,  /* no parameter; see read_etag_kind() */
+  FIELD_ARRAY,   /* a string, or an array that is passed on as JSON, and has its own limits */
+  FIELD_GUARD,   /* no parameter; see read_guard() */
+  FIELD_ETAG,    /* no parameter; see read_etag_kind() */
+  FIELD_OVERLAY, /* no parameter */
 };
 
 static const struct field {
@@ -41,7 +43,7 @@ static const struct field {
     {"sum", FIELD_LIST, false},      {"min", FIELD_LIST, false},         {"max", FIELD_LIST, false},
     {"avg", FIELD_LIST, false},      {"explain", FIELD_SCALAR, false},   {"documents", FIELD_SCALAR, false},
     {"match", FIELD_SCALAR, false},  {"words", FIELD_SCALAR, false},     {"guard", FIELD_GUARD, false},
-    {"etag", FIELD_ETAG, true},
+    {"etag", FIELD_ETAG, true},      {"overlay", FIELD_OVERLAY, true},
 };
 enum { FIELDS_N = sizeof fields / sizeof *fields };
 
@@ -285,13 +287,16 @@ bool named_read_parse(struct named_read *read, const struct exchange *x, struct 
     if (values[i].at == NULL || (json_type(values[i]) == JSON_NULL && fields[i].kind != FIELD_OBJECT))
       continue;
     if (read->id.at != NULL && !fields[i].is_for_documents)
-      is_valid = error_set(error, PROBLEM_INVALID_READ,
-                           "A read of one document takes only fields, expand and etag; leave %s out.",
-                           fields[i].name);
+      is_valid =
+          error_set(error, PROBLEM_INVALID_READ,
+                    "A read of one document takes only fields, expand, etag and overlay; leave %s out.",
+                    fields[i].name);
     else if (fields[i].kind == FIELD_GUARD)
       is_valid = read_guard(read, values[i], &change, error);
     else if (fields[i].kind == FIELD_ETAG)
       is_valid = read_etag_kind(read, values[i], error);
+    else if (fields[i].kind == FIELD_OVERLAY)
+      read->overlay = values[i];
     else
       is_valid = add_field(&p, &fields[i], values[i], error);
   }
@@ -300,9 +305,19 @@ bool named_read_parse(struct named_read *read, const struct exchange *x, struct 
                expansions_check_access(read->listing->expansions, x, error) &&
                (!read->has_content_etag || check_content_read(read, error));
   bytes_close(&p.text);
+  if (read->overlay.at != NULL) {
+    read->values = memcpy(memory_alloc(sizeof values), values, sizeof values);
+    read->bytes += sizeof values;
+  }
   if (is_valid && change.at != NULL)
     budget_spend(budget, query_doubt_missing_stars(&read->listing->selection.query, change));
   return is_valid && (!read->is_guarded || check_guarded_list(read, error));
+}
+
+struct slice named_read_field(const struct named_read *read, struct slice name) {
+  for (size_t i = 0; i < FIELDS_N; i++)
+    if (slice_is(name, fields[i].name) && !slice_is(read->values[i], "null")) return read->values[i];
+  return (struct slice){0};
 }
 
 bool named_read_has_match(const struct named_read *read) {
@@ -312,4 +327,5 @@ bool named_read_has_match(const struct named_read *read) {
 void named_read_close(struct named_read *read) {
   if (read->listing != NULL) read->listing->attachment.type->release(&read->listing->attachment);
   bytes_close(&read->names);
+  free(read->values);
 }

@@ -10,6 +10,8 @@
 
 #include "endpoints/endpoints.h"
 
+enum { READ_LIMIT_MAX = 50000 }; /* above that of a GET, so that a transaction gets a list of one moment */
+
 struct named_read {
   struct bytes names;              /* the collection's name followed by the id; owned */
   struct slice collection, id;     /* they point into `names`; id.at is NULL for a list */
@@ -18,13 +20,17 @@ struct named_read {
   bool omits_documents;            /* "documents":false asks for the rest of the result, such as its etag */
   bool is_guarded;                 /* "guard" applies the guards of a change by filter */
   bool has_content_etag;           /* "etag":"content" asks for an etag of only what the read returns */
+  struct slice overlay;            /* the unparsed field (overlay.h); .at is NULL if there is none */
+  struct slice *values;            /* with an overlay, the JSON of all fields; owned */
   size_t bytes;                    /* the memory that the read holds */
 };
 
 /* Parses validated JSON, and checks that the client may read every collection that it names. The read must be
- * all zero before, and be closed even if this fails. It keeps no pointer into `object`. */
+ * all zero before, and be closed even if this fails. Only a read with an overlay points into `object`. */
 bool named_read_parse(struct named_read *, const struct exchange *, struct slice object, size_t *budget,
                       struct error *);
+/* Returns the JSON of a field of a read with an overlay. .at is NULL if it is left out. */
+struct slice named_read_field(const struct named_read *, struct slice name);
 bool named_read_has_match(const struct named_read *);
 void named_read_close(struct named_read *);
 

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "base/memory.h"
+#include "endpoints/read/overlay.h"
 #include "endpoints/read/ranked_cursor.h"
 #include "endpoints/read/search_wait.h"
 #include "query/reader.h"
@@ -34,11 +35,42 @@ static void allocate_rows(struct page *p) {
   if (s->query.keys_n > 0) p->values = memory_realloc(p->values, n * s->query.keys_n * sizeof *p->values);
 }
 
-static void add_row(struct page *p) {
-  const size_t keys_n = p->scan.report.selection->query.keys_n;
-  for (size_t i = 0; i < keys_n; i++) p->values[p->rows_n * keys_n + i] = p->scan.report.place.values[i];
-  p->rows[p->rows_n++] = (struct page_row){p->scan.report.record, p->scan.report.place.score};
+/* Adds the match with this number, counted from 1, if it is on the page. */
+static void add_row(struct page *p, uint64_t number, const struct store_record *record,
+                    const struct place *place) {
+  const struct selection *s = p->scan.report.selection;
+  const size_t keys_n = s->query.keys_n;
+  if (number <= s->offset || p->rows_n == s->limit) return;
+  for (size_t i = 0; i < keys_n; i++) p->values[p->rows_n * keys_n + i] = place->values[i];
+  p->rows[p->rows_n++] = (struct page_row){record, place->score};
   if (p->rows_n % ROWS_AT_ONCE == 0) allocate_rows(p);
+}
+
+static uint64_t matches_so_far(const struct page *p) {
+  return p->scan.report.given + p->own_n - p->hidden_n;
+}
+
+static bool own_row_follows(const struct page *p, size_t row, size_t *budget) {
+  const struct query *query = &p->scan.report.selection->query;
+  const struct place *own = &p->overlay->rows.ranked[row].place;
+  for (size_t i = 0; i < query->keys_n; i++)
+    budget_spend(budget, ENTRY_UNITS + (query->is_caseless ? 2 * order_caseless_units(own->values[i]) : 0));
+  return order_compare(query, own, &p->scan.report.place) > 0;
+}
+
+/* Adds the overlay's rows before the scan's latest match, or all at its end. Returns true if that match
+ * exists and is not hidden. */
+static bool merge_own_rows(struct page *p, size_t *budget) {
+  const struct overlay *o = p->overlay;
+  const size_t end =
+      p->has_rows ? o->rows_n : FIRST_WHERE(i, p->own_n, o->rows_n, own_row_follows(p, i, budget));
+  while (p->own_n < end) {
+    const struct ranked *own = &o->rows.ranked[p->own_n++];
+    add_row(p, matches_so_far(p) - !p->has_rows, own->document, &own->place);
+  }
+  const bool is_hidden = !p->has_rows && overlay_hides(o, p->scan.report.record, budget);
+  p->hidden_n += is_hidden;
+  return !p->has_rows && !is_hidden;
 }
 
 static struct place place_of_row(const struct page *p, size_t row) {
@@ -51,6 +83,7 @@ static struct place place_of_row(const struct page *p, size_t row) {
 static void open_scan(struct page *p, struct reading *r, const struct exchange *x, struct slice collection,
                       const struct list_parameters *listing, struct scan_goal goal) {
   p->listing = listing;
+  p->overlay = r->overlay;
   allocate_rows(p);
   goal.disabled = r->disabled_plans;
   scan_open_view(&p->scan, r->view, replica_store(x->replica), collection, &listing->selection, &goal);
@@ -64,9 +97,13 @@ void page_open(struct page *p, struct reading *r, const struct exchange *x, stru
   const bool is_past_end = s->offset > 0 && s->offset >= store_view_count(r->view, collection);
   const uint64_t kept = is_past_end ? 1 : s->offset + s->limit;
   /* Ask for one match more than the page needs, to learn whether there is a next page. */
-  open_scan(p, r, x, collection, listing,
-            (struct scan_goal){
-                .first = kept + 1, .offset = is_past_end ? 0 : s->offset, .counts = !s->is_uncounted});
+  struct scan_goal goal = {
+      .first = kept + 1, .offset = is_past_end ? 0 : s->offset, .counts = !s->is_uncounted};
+  if (r->overlay != NULL) { /* own rows may lie anywhere before the page, so the scan skips nothing */
+    goal.first = s->offset + s->limit + r->overlay->hidden.n + 1;
+    goal.offset = 0;
+  }
+  open_scan(p, r, x, collection, listing, goal);
 }
 
 void page_open_count(struct page *p, struct reading *r, const struct exchange *x, struct slice collection,
@@ -92,13 +129,12 @@ static bool require_reachable_offset(const struct scan *scan, struct reading *r)
 bool page_find(struct page *p, struct reading *r, size_t *budget) {
   if (!search_check_scan(&p->scan, &r->error)) r->has_failed = true;
   if (r->has_failed || !scan_plan(&p->scan, budget) || !require_reachable_offset(&p->scan, r)) return false;
-  const struct selection *s = p->scan.report.selection;
   while (!p->has_rows) {
     const enum scan_result matching = scan_next(&p->scan, budget);
     if (matching == SCAN_MORE) return false;
     p->has_rows = matching == SCAN_END;
-    if (matching != SCAN_MATCH || p->scan.report.given <= s->offset || p->rows_n == s->limit) continue;
-    add_row(p);
+    if (p->overlay != NULL ? merge_own_rows(p, budget) : !p->has_rows)
+      add_row(p, matches_so_far(p), p->scan.report.record, &p->scan.report.place);
   }
   return p->scan.report.error == NULL || reading_fail(r, "%s", p->scan.report.error);
 }
@@ -145,9 +181,14 @@ bool page_write(struct page *p, struct reading *r, const struct exchange *x, siz
   return true;
 }
 
+uint64_t page_total(const struct page *p) {
+  const uint64_t stored = p->scan.report.total;
+  return p->overlay != NULL ? stored + p->overlay->matches_n - p->overlay->hidden.n : stored;
+}
+
 const struct place *page_next_after(const struct page *p) {
   const bool has_more =
-      p->written_n > 0 && p->scan.report.given > p->scan.report.selection->offset + p->written_n;
+      p->written_n > 0 && matches_so_far(p) > p->scan.report.selection->offset + p->written_n;
   return has_more ? &p->last : NULL;
 }
 
@@ -200,9 +241,27 @@ void group_page_open(struct group_page *p, struct reading *r, const struct excha
   p->walk = group_walk_new(&p->scan, &p->groups);
 }
 
+/* Adds the own matches, and subtracts the hidden ones. This comes before the walk, which may complete each
+ * group at once. Returns false if the budget ran out. */
+static bool group_overlay(struct group_page *p, const struct overlay *o, size_t *budget) {
+  const size_t n = o->rows_n + (o->is_excluded ? 0 : o->hidden.n);
+  for (; p->overlaid_n < n && p->groups.error.n == 0; p->overlaid_n++) {
+    if (*budget == 0) return false;
+    p->groups.subtracts = p->overlaid_n >= o->rows_n;
+    const struct store_record *record = p->groups.subtracts ? o->hidden.at[p->overlaid_n - o->rows_n]
+                                                            : o->rows.ranked[p->overlaid_n].document;
+    if (!p->is_within) groups_begin_document(&p->groups, store_record_id(record), store_record_body(record));
+    p->is_within = !groups_add_document(&p->groups, budget);
+    if (p->is_within) return false;
+  }
+  p->groups.subtracts = false;
+  return true;
+}
+
 bool group_page_find(struct group_page *p, struct reading *r, size_t *budget) {
   const struct selection *s = p->scan.report.selection;
   if (p->is_computed) return true;
+  if (r->overlay != NULL && !group_overlay(p, r->overlay, budget)) return false;
   if (!search_check_scan(&p->scan, &r->error)) r->has_failed = true;
   if (r->has_failed || !group_walk_step(p->walk, budget)) return false;
   if (p->groups.error.n > 0) return reading_fail(r, "%s", bytes_text(&p->groups.error));

@@ -37,6 +37,9 @@ struct page {
   struct selected_row row;
   bool is_expanding; /* the current row has its document, but not all its expansions */
   struct expander expander;
+
+  const struct overlay *overlay; /* the reading's when the page was opened, or NULL */
+  size_t own_n, hidden_n; /* number of its rows that are merged, and of its hidden matches that are skipped */
 };
 
 void page_open(struct page *, struct reading *, const struct exchange *, struct slice collection,
@@ -48,6 +51,8 @@ void page_open_count(struct page *, struct reading *, const struct exchange *, s
 bool page_find(struct page *, struct reading *, size_t *budget);
 /* Appends the rows to the reading's text, as a JSON array. */
 bool page_write(struct page *, struct reading *, const struct exchange *, size_t *budget);
+/* Returns the number of all matches, if the selection counts them. */
+uint64_t page_total(const struct page *);
 /* Returns the position of the last row that was written, or NULL if no page follows. */
 const struct place *page_next_after(const struct page *);
 /* Appends that position as a value of ?after=. A page must follow. */
@@ -66,6 +71,8 @@ struct group_page {
   struct groups groups;
   uint64_t first, end; /* the page has the groups from number `first` until before `end` */
   uint64_t taken;      /* number of groups that were skipped or returned */
+  size_t overlaid_n;   /* number of an overlay's matches that are added or subtracted */
+  bool is_within;      /* the budget ran out in the middle of the next one */
 };
 
 void group_page_open(struct group_page *, struct reading *, const struct exchange *, struct slice collection,

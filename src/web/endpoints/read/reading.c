@@ -101,6 +101,9 @@ void reading_end_etag(struct reading *r) {
   crypto_hash_sha256_final(&r->digest, digest);
   r->has_digest = false;
   field_name(&r->text, "etag");
-  bytes_printf(&r->text, "\"\\\"%s\\\"\"",
-               sodium_bin2hex(r->etag, sizeof r->etag, digest, READING_ETAG_DIGITS / 2));
+  if (r->overlay != NULL)
+    bytes_append_string(&r->text, "null");
+  else
+    bytes_printf(&r->text, "\"\\\"%s\\\"\"",
+                 sodium_bin2hex(r->etag, sizeof r->etag, digest, READING_ETAG_DIGITS / 2));
 }

@@ -18,6 +18,7 @@ struct reading {
   unsigned disabled_plans; /* see scan_goal.disabled */
   struct advisor *advisor; /* of index_advice_make(); owned, or NULL */
   struct advice advice;    /* its result */
+  struct overlay *overlay; /* of the current read (overlay.h), or NULL; not owned */
   bool has_failed;         /* `error` says why; only reading_close() may follow */
   struct error error;
   bool has_digest; /* `digest` is under way */
@@ -55,7 +56,7 @@ void reading_digest_number(struct reading *, uint64_t);
 void reading_digest_text(struct reading *, struct slice, size_t *budget);
 /* Adds a document's id and revision, which together identify its content. NULL is a missing document. */
 void reading_digest_document(struct reading *, const struct store_record *, size_t *budget);
-/* Appends the field "etag" to the text. */
+/* Appends the field "etag" to the text. It is null for a read with an overlay. */
 void reading_end_etag(struct reading *);
 
 #endif

@@ -4,6 +4,7 @@
 
 #include "base/memory.h"
 #include "endpoints/read/explain.h"
+#include "endpoints/read/overlay.h"
 #include "endpoints/read/page.h"
 #include "endpoints/shapes.h"
 #include "filter/overreach.h"
@@ -47,7 +48,7 @@ static bool write_document(struct read_result *result, struct reading *r, const 
   static const struct list_parameters no_parameters;
   const struct list_parameters *listing =
       result->read->listing != NULL ? result->read->listing : &no_parameters;
-  const bool shows_revision = !result->read->has_content_etag;
+  const bool shows_revision = !result->read->has_content_etag && r->overlay == NULL;
   struct document_result *d = &result->document;
   if (d->record == NULL) {
     bytes_append_string(&r->text, "{\"status\":404,\"etag\":null,\"document\":null");
@@ -60,6 +61,7 @@ static bool write_document(struct read_result *result, struct reading *r, const 
     x->call->usage.examined++;
     x->call->usage.returned++;
     bytes_append_string(&r->text, "{\"status\":200");
+    if (r->overlay != NULL && !result->read->has_content_etag) field_null(&r->text, "etag");
     if (shows_revision && listing->expansions == NULL) field_etag(&r->text, d->record->revision);
     if (shows_revision) field_u64(&r->text, "revision", d->record->revision);
     if (shows_revision && expires_in_s > 0) field_u64(&r->text, "expires_in", expires_in_s);
@@ -72,6 +74,7 @@ static bool write_document(struct read_result *result, struct reading *r, const 
     if (shows_revision) reading_begin_etag(r);
     reading_digest_document(r, d->record, budget);
     expander_begin(&d->expander, listing->expansions, d->record, r);
+    d->expander.needs_checks = true;
   }
   if (!expander_step(&d->expander, r, x, budget)) return false;
   if (shows_revision) reading_end_etag(r);
@@ -116,7 +119,7 @@ static void append_next_cursor(const struct exchange *x, const struct page *page
   enum { CURSOR_BYTES_MAX = 2048 }; /* escaped once more, it still leaves space for a read's other fields */
   struct bytes cursor = {0};
   page_write_cursor(x, page, &cursor);
-  if (cursor.n > CURSOR_BYTES_MAX) {
+  if (cursor.n > CURSOR_BYTES_MAX && page->overlay == NULL) {
     cursor.n = 0;
     selection_write_short_cursor(page->scan.report.selection, page_next_after(page), &cursor);
   }
@@ -157,7 +160,7 @@ static bool write_page(struct read_result *result, struct reading *r, const stru
   begin_list(result, r);
   if (!page_write(page, r, x, budget)) return false;
   const struct place *last = page_next_after(page);
-  end_list(result, r, page->scan.report.total, last != NULL);
+  end_list(result, r, page_total(page), last != NULL);
   if (last != NULL) append_next_cursor(x, page, &r->text);
   explain_save_log_advice(x, &page->scan.report);
   return true;
@@ -228,7 +231,7 @@ struct read_result *read_result_new(const struct named_read *read, struct readin
   activity_name_collection(x->call, read->collection);
   if (read->id.at != NULL) {
     result->kind = RESULT_DOCUMENT;
-    result->document.record = store_view_get(r->view, replica_store(x->replica), read->collection, read->id);
+    result->document.record = overlay_get(r, x, read->collection, read->id, true, budget);
   } else if (read->listing->selection.grouping == NULL) {
     result->kind = RESULT_PAGE;
     if (read->only_counts && !(r->disabled_plans & NO_ESTIMATES))
@@ -268,6 +271,10 @@ bool read_result_step(struct read_result *result, struct reading *r, const struc
 const struct scan_report *read_result_scan(const struct read_result *result) {
   if (result->kind == RESULT_DOCUMENT) return NULL;
   return result->kind == RESULT_PAGE ? &result->page.scan.report : &result->groups.scan.report;
+}
+
+size_t read_result_rows(const struct read_result *result) {
+  return result->kind == RESULT_PAGE ? result->page.written_n : 0;
 }
 
 bool read_result_failed_guard(const struct read_result *result) {

@@ -23,6 +23,8 @@ struct read_result *read_result_new(const struct named_read *, struct reading *,
 bool read_result_step(struct read_result *, struct reading *, const struct exchange *, size_t *budget);
 /* Returns the scan of a list, or NULL for a document. */
 const struct scan_report *read_result_scan(const struct read_result *);
+/* Returns the number of documents on a written page, and 0 for other results. */
+size_t read_result_rows(const struct read_result *);
 /* Returns true if the reading has failed because the read's guard has refused a document. */
 bool read_result_failed_guard(const struct read_result *);
 size_t read_result_memory_bytes(const struct read_result *);

@@ -151,6 +151,9 @@ bool checks_add(struct checks **checks, const struct exchange *x, struct slice o
                         read_condition(check, if_match, if_none_match, error);
   k->reads_bytes += check->read.bytes;
   bytes_close(&read);
+  if (is_valid && check->read.overlay.at != NULL)
+    return error_set(error, PROBLEM_INVALID_READ,
+                     "A check takes no overlay. Send the checks that the result of that read has.");
   if (is_valid && named_read_has_match(&check->read))
     return error_set(error, PROBLEM_INVALID_READ,
                      "A check cannot have match, since nodes of different builds may stem words differently. "

@@ -100,7 +100,7 @@ void new_document_close(struct new_document *d) {
   bytes_close(&d->storage);
 }
 
-static bool spells_integer(struct slice id) {
+bool document_id_spells_integer(struct slice id) {
   const size_t first = id.n > 1 && id.at[0] == '-';
   for (size_t i = first; i < id.n; i++)
     if (id.at[i] < '0' || id.at[i] > '9') return false;
@@ -127,7 +127,7 @@ static bool retype_id(struct bytes *text, struct command *put, enum json_type ty
 
 bool document_try_other_id(enum id_choice *choice, struct bytes *text, struct command *put,
                            const struct error *violation) {
-  if (*choice == ID_GIVEN || violation->rule == NULL || !spells_integer(put->id)) return false;
+  if (*choice == ID_GIVEN || violation->rule == NULL || !document_id_spells_integer(put->id)) return false;
   const bool is_at_id = slice_is((struct slice){violation->path, violation->path_bytes}, "/id");
   const enum id_choice tried = *choice;
   *choice = ID_INSERTED;

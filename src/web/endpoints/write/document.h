@@ -50,6 +50,9 @@ bool document_parse(struct slice value, struct slice raw_id, struct parsed_docum
 struct slice document_with_id(const struct parsed_document *, struct slice id, struct slice current,
                               struct bytes *storage);
 
+/* Returns true if a document may have this valid id as a number. */
+bool document_id_spells_integer(struct slice id);
+
 /* A path does not say whether 5 is a string or an integer. An id that the node inserts is a string, unless
  * the collection's schema refuses that, and takes the integer. */
 enum id_choice { ID_GIVEN, ID_INSERTED, ID_TRYING_INTEGER, ID_BACK_TO_STRING };

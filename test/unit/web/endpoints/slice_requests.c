@@ -117,6 +117,10 @@ static const struct slice_request lists[] = {
     {200, "POST", "/v1/reads", JSON,
      "{\"reads\":[{\"path\":\"items/3\",\"etag\":\"content\"},"
      "{\"path\":\"items\",\"sort\":\"body\",\"limit\":3,\"documents\":false,\"etag\":\"content\"}]}"},
+    {200, "POST", "/v1/reads", JSON,
+     "{\"reads\":[{\"path\":\"items\",\"sort\":\"body\",\"limit\":3,\"expand\":\"n:items\",\"overlay\":["
+     "{\"path\":\"items/3\",\"document\":{\"body\":\"$JSON\",\"n\":1}},{\"path\":\"items/"
+     "2\",\"document\":null}]}]}"},
     {400, "POST", "/v1/reads", JSON,
      "{\"reads\":[{\"path\":\"items\",\"q\":\"note2\"},{\"path\":\"items\",\"group\":\"body\"}]}"},
     GET(200, ITEMS "/3?" READ),

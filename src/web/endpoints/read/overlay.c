@@ -1,0 +1,215 @@
+#include "endpoints/read/overlay.h"
+
+#include "endpoints/body_path.h"
+#include "endpoints/read/expansion.h"
+#include "endpoints/write/document.h"
+
+enum { SEARCH_UNITS = 128, DOCUMENT_UNITS = 512 }; /* costs, as bytes of JSON parsed */
+
+/* ---- The entries ---- */
+
+static int compare_names(const struct store_record *record, struct slice collection, struct slice id) {
+  const int difference = slice_compare(store_record_collection(record), collection);
+  return difference != 0 ? difference : slice_compare(store_record_id(record), id);
+}
+
+/* Returns the entry or NULL, and sets *at to the position where it belongs. */
+static const struct overlay_entry *find_entry(const struct overlay *o, struct slice collection,
+                                              struct slice id, size_t *at, size_t *budget) {
+  budget_spend(budget, SEARCH_UNITS + id.n);
+  *at = (size_t)FIRST_WHERE(i, 0, o->entries.n, compare_names(o->entries.at[i].record, collection, id) >= 0);
+  if (*at == o->entries.n || compare_names(o->entries.at[*at].record, collection, id) != 0) return NULL;
+  return &o->entries.at[*at];
+}
+
+static struct overlay_entry *insert_entry(struct overlay *o, size_t at, struct slice collection,
+                                          struct slice id, struct slice body, size_t *budget) {
+  const size_t bytes = sizeof(struct store_record) + collection.n + id.n + body.n;
+  struct store_record *record = memory_alloc(bytes);
+  *record = (struct store_record){
+      .collection_bytes = (uint8_t)collection.n, .id_bytes = (uint16_t)id.n, .body_bytes = (uint32_t)body.n};
+  memcpy(record->data, collection.at, collection.n);
+  memcpy(record->data + collection.n, id.at, id.n);
+  if (body.n > 0) memcpy(record->data + collection.n + id.n, body.at, body.n);
+  o->records_bytes += bytes;
+  const size_t moved_n = o->entries.n - at;
+  (void)ARRAY_PUSH(o->entries);
+  memmove(&o->entries.at[at + 1], &o->entries.at[at], moved_n * sizeof *o->entries.at);
+  budget_spend(budget, moved_n);
+  o->entries.at[at] = (struct overlay_entry){.record = record};
+  return &o->entries.at[at];
+}
+
+bool overlay_hides(const struct overlay *o, const struct store_record *stored, size_t *budget) {
+  size_t at;
+  const struct overlay_entry *entry =
+      find_entry(o, store_record_collection(stored), store_record_id(stored), &at, budget);
+  return entry != NULL && entry->is_own;
+}
+
+const struct store_record *overlay_get(struct reading *r, const struct exchange *x, struct slice collection,
+                                       struct slice id, bool needs_check, size_t *budget) {
+  struct overlay *o = r->overlay;
+  if (o != NULL) {
+    size_t at;
+    const struct overlay_entry *entry = find_entry(o, collection, id, &at, budget);
+    if (entry != NULL && entry->is_own) return entry->record->body_bytes > 0 ? entry->record : NULL;
+    if (entry == NULL && needs_check && document_id_is_valid(id))
+      insert_entry(o, at, collection, id, (struct slice){0}, budget);
+    if (o->entries.n - o->own_n > OVERLAY_REFERENCES_MAX)
+      reading_fail(r, "The documents of an overlay can expand at most %s others. Ask for fewer expansions.",
+                   GROUPED(OVERLAY_REFERENCES_MAX));
+  }
+  return store_view_get(r->view, replica_store(x->replica), collection, id);
+}
+
+/* ---- Parsing ---- */
+
+static bool reject_form(struct error *error) {
+  return error_set(
+      error, PROBLEM_INVALID_READ,
+      "The field overlay of a read must be an array of objects such as {\"path\":\"items/1\","
+      "\"document\":{\"left\":4}}. The document is null for a deletion, and the only other field "
+      "is checked, which is true or false.");
+}
+
+/* The client has the right to read these collections. A check of any other would reveal its documents. */
+static bool require_shown_collection(const struct named_read *read, struct slice collection,
+                                     struct error *error) {
+  const struct expansions *expansions = read->listing != NULL ? read->listing->expansions : NULL;
+  for (size_t i = 0; expansions != NULL && i < expansions->n; i++)
+    if (slice_equal(slice_of_bytes(&expansions->all[i].collection), collection)) return true;
+  return slice_equal(read->collection, collection) ||
+         error_set(
+             error, PROBLEM_INVALID_READ,
+             "The overlay has a document of \"%.*s\", which the read neither lists nor expands. Leave it "
+             "out.",
+             (int)collection.n, collection.at);
+}
+
+/* Gives *document its id, as a put would. */
+static bool complete_document(struct slice *document, struct slice id, const struct store_record *stored,
+                              struct bytes *storage, struct error *error) {
+  struct parsed_document parsed;
+  if (!document_parse(*document, document_find_id(*document), &parsed, error)) return false;
+  const bool has_other_id = parsed.has_id && !slice_equal(slice_of_bytes(&parsed.id), id);
+  *document =
+      document_with_id(&parsed, id, stored != NULL ? store_record_body(stored) : slice_of(""), storage);
+  bytes_close(&parsed.id);
+  return !has_other_id || error_set(error, PROBLEM_ID_MISMATCH,
+                                    "The overlay's document \"%.*s\" has another id in its field \"id\". "
+                                    "Correct it, or leave the field out.",
+                                    (int)id.n, id.at);
+}
+
+/* The caller closes `names` and `storage`. */
+static bool parse_entry(struct overlay *o, const struct named_read *read, struct reading *r,
+                        const struct exchange *x, struct slice object, struct bytes *names,
+                        struct bytes *storage, size_t *budget) {
+  struct slice name, value, path = {0}, document = {0}, checked = slice_of("false"), collection, id;
+  struct error *error = &r->error;
+  size_t at;
+  if (o->own_n == OVERLAY_DOCUMENTS_MAX)
+    return error_set(error, PROBLEM_INVALID_READ,
+                     "An overlay can have at most %s documents, like a transaction; split the transaction.",
+                     GROUPED(OVERLAY_DOCUMENTS_MAX));
+  if (json_type(object) != JSON_OBJECT) return reject_form(error);
+  for (struct json_cursor cursor = json_open(object); json_next_member(&cursor, &name, &value);) {
+    struct slice *field = json_strings_equal(name, slice_of("\"path\""))       ? &path
+                          : json_strings_equal(name, slice_of("\"document\"")) ? &document
+                          : json_strings_equal(name, slice_of("\"checked\""))  ? &checked
+                                                                               : NULL;
+    if (field == NULL) return reject_form(error);
+    *field = value;
+  }
+  if (!body_path_parse(path, names, &collection, &id) || id.at == NULL || document.at == NULL ||
+      !(slice_is(checked, "true") || slice_is(checked, "false")))
+    return reject_form(error);
+  if (!body_path_validate(collection, id, error) || !require_shown_collection(read, collection, error))
+    return false;
+  if (find_entry(o, collection, id, &at, budget) != NULL)
+    return error_set(error, PROBLEM_INVALID_READ,
+                     "The overlay has the document \"%.*s\" twice; give only its last version.", (int)id.n,
+                     id.at);
+
+  const struct store_record *stored = store_view_get(r->view, replica_store(x->replica), collection, id);
+  budget_spend(budget, DOCUMENT_UNITS + 2 * object.n + (stored != NULL ? stored->body_bytes : 0));
+  if (json_type(document) == JSON_NULL)
+    document.n = 0;
+  else if (!complete_document(&document, id, stored, storage, error))
+    return false;
+  struct overlay_entry *entry = insert_entry(o, at, collection, id, document, budget);
+  entry->is_own = true;
+  entry->is_checked = slice_is(checked, "true");
+  o->own_n++;
+  return true;
+}
+
+/* ---- The matches ---- */
+
+static void add_own_match(struct overlay *o, const struct selection *s, const struct store_record *record,
+                          size_t *budget) {
+  struct ranked match = {.place.id = store_record_id(record), .document = record};
+  judge_place(&o->judge, &match.place);
+  o->matches_n++;
+  if (s->after.n > 0 && order_compare(&s->query, &match.place, &s->after_place) <= 0) return;
+  best_add(&o->rows, &match, budget);
+  o->rows_n++;
+}
+
+static bool find_matches(struct overlay *o, const struct named_read *read, const struct reading *r,
+                         const struct exchange *x, size_t *budget) {
+  const struct selection *s = &read->listing->selection;
+  o->judge.query = o->rows.query = &s->query;
+  o->rows.max = OVERLAY_DOCUMENTS_MAX;
+  for (; o->versions_n < 2 * o->own_n; o->versions_n++) {
+    if (*budget == 0) return false;
+    const struct store_record *record = o->entries.at[o->versions_n / 2].record;
+    if (!slice_equal(store_record_collection(record), read->collection)) continue;
+    if (o->versions_n % 2 == 0)
+      record = store_view_get(r->view, replica_store(x->replica), read->collection, store_record_id(record));
+    if (record != NULL && record->body_bytes > 0) {
+      if (!o->is_within) judge_begin(&o->judge, store_record_body(record));
+      const enum judgement judgement = judge_step(&o->judge, budget);
+      o->is_within = judgement == JUDGEMENT_MORE;
+      if (o->is_within) return false;
+      if (judgement == JUDGEMENT_HOLDS && overlay_owns(record))
+        add_own_match(o, s, record, budget);
+      else if (judgement == JUDGEMENT_HOLDS)
+        *ARRAY_PUSH(o->hidden) = record;
+    }
+    budget_spend(budget, SEARCH_UNITS);
+  }
+  while (o->rows.n > 0 && *budget > 0) { /* heapsort */
+    const struct ranked last = best_take_last(&o->rows, budget);
+    o->rows.ranked[o->rows.n] = last;
+  }
+  return o->rows.n == 0;
+}
+
+bool overlay_step(struct overlay *o, const struct named_read *read, struct reading *r,
+                  const struct exchange *x, size_t *budget) {
+  struct slice object;
+  r->has_failed = json_type(read->overlay) != JSON_ARRAY && !reject_form(&r->error);
+  if (!r->has_failed && o->own_n == 0) o->unparsed = json_open(read->overlay);
+  while (!r->has_failed && *budget > 0 && json_next_element(&o->unparsed, &object)) {
+    struct bytes names = {0}, storage = {0};
+    r->has_failed = !parse_entry(o, read, r, x, object, &names, &storage, budget);
+    bytes_close(&names);
+    bytes_close(&storage);
+  }
+  return !r->has_failed && *budget > 0 && (read->id.at != NULL || find_matches(o, read, r, x, budget));
+}
+
+size_t overlay_memory_bytes(const struct overlay *o) {
+  return o->records_bytes + ARRAY_BYTES(o->entries) + ARRAY_BYTES(o->hidden) +
+         o->rows.capacity * sizeof *o->rows.ranked;
+}
+
+void overlay_close(struct overlay *o) {
+  for (size_t i = 0; i < o->entries.n; i++) free(o->entries.at[i].record);
+  free(o->entries.at);
+  free(o->hidden.at);
+  best_close(&o->rows);
+  judge_close(&o->judge);
+}
