@@ -8,7 +8,7 @@ NAME =
 # ROOM is the former name of MODULE.
 MODULE = $(ROOM)
 
-TORTURES = processes once sale bookings unique schemas strict search limits fill locks desk holders calls undo moments power sim
+TORTURES = processes once sale bookings unique schemas strict search limits fill locks desk holders calls replay undo moments power sim
 PYTHON_BENCHES = abuse change contention groups history_cost index_build lists overload postgres previous reads restart rolling sdk search small_host standby streams tls undo year
 BENCHES = $(sort backup busy checks compare distance export failover page schemas static strict turns unique validator $(PYTHON_BENCHES))
 
@@ -343,6 +343,10 @@ torture-calls: CALLS = 100000
 torture-calls: KILLS = 10
 torture-calls: everything $(NODE_MODULES)
 	CORACLE_CALLS_AT_ONCE='$(CALLS) $(KILLS)' $(CLUSTER_TEST) -s test/clients/javascript/calls_at_once.py
+
+torture-replay: TRANSACTIONS = 5000
+torture-replay: everything
+	CORACLE_REPLAY='$(TRANSACTIONS) postgres' $(CLUSTER_TEST) -s test/clients/sdk/test_random_transactions.py
 
 torture-undo: DOCUMENTS = 1000000
 torture-undo: everything

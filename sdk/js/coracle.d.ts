@@ -14,7 +14,7 @@ export class Coracle {
   read<const P extends Plans>(choose: (view: View) => P, options?: Abortable): Promise<Results<P>>;
   /** Sends the writes that `build` has collected, all or none, and returns the result of `build`. If `build` has read
    *  through `tx`, it runs again whenever another write changes what it has read. */
-  transaction<R>(build: (tx: Transaction) => R, options?: Abortable): Promise<Awaited<R>>;
+  transaction<R>(build: (tx: Transaction) => R, options?: TransactionOptions): Promise<Awaited<R>>;
   /** Waits for the lock, renews it while `work` runs, and releases it. Throws `lock_lost` if it was lost meanwhile. */
   lock<R>(name: string, options: LockOptions, work: (lock: Lock) => R): Promise<Awaited<R>>;
   /** Sends any request of the HTTP API, with failover and retries. Throws unless it succeeds. */
@@ -36,6 +36,13 @@ export interface ClientOptions {
   attemptSeconds?: number | undefined;
   /** The default, `auto`, uses sockets in Node.js, unless `fetch` was replaced or has a dispatcher or a proxy. */
   transport?: 'auto' | 'sockets' | 'fetch' | undefined;
+  /** The default for all transactions of this client. */
+  combineWrites?: boolean | undefined;
+}
+
+export interface TransactionOptions extends Abortable {
+  /** Allows several writes to one document, which take effect in their order. */
+  combineWrites?: boolean | undefined;
 }
 
 export interface Abortable {
@@ -638,13 +645,13 @@ type FirstName<F> = F extends `/${string}` ? string : F extends `${infer First}.
 type WithFields<T, F> = string extends keyof T ? Stored<T>
   : Pick<Stored<T>, (FirstName<F> | 'id') & keyof Stored<T>>;
 
+/** Each read shows the writes that the transaction has made before it. */
 export interface Transaction {
   get<T = Untyped, Read = T, F extends Field<T> = Field<T>>(
     from: Target<T, Read>,
     id: Id,
     options: OnlyFields<F>,
   ): Promise<WithFields<Read, F> | undefined>;
-  /** Returns the document with the transaction's own write, if it has one. */
   get<T = Untyped, Read = T>(from: Target<T, Read>, id: Id): Promise<Stored<Read> | undefined>;
   getMany<T = Untyped, Read = T, F extends Field<T> = Field<T>>(
     from: Target<T, Read>,
@@ -672,7 +679,6 @@ export interface Transaction {
     filter: Given<Filter<T>>,
     options: Unranked<ListOptions<T>> & OnlyFields<F>,
   ): Promise<WithFields<Read, F>[]>;
-  /** Throws after a write to the collection, as do all other reads but `get`. */
   list<E extends Expand, T = Untyped, Read = T>(
     from: Target<T, Read>,
     filter: Given<Filter<T>>,
@@ -690,8 +696,8 @@ export interface Transaction {
   put<T = Untyped>(to: Target<T>, id: Id, document: Given<Draft<T>>, options?: PutOptions): void;
   patch<T = Untyped>(to: Target<T>, id: Id, changes: Given<AnyPatch<T>>, options?: PatchOptions): void;
   delete(from: Target<any>, id: Id, options?: Pick<Conditions, 'ifRevision'>): void;
-  /** Lists the matches, patches each, and returns their number. Like `list`, it must come before other writes to the
-   *  collection. If it fails, as with `transaction_too_large` beyond 1,000 writes, the whole transaction fails. */
+  /** Lists the matches, patches each, and returns their number. If it fails, as with `transaction_too_large`
+   *  beyond 1,000 writes, the whole transaction fails. */
   patchAll<T = Untyped>(
     to: Target<T>,
     filter: Given<Filter<T>>,

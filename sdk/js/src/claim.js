@@ -44,7 +44,7 @@ export class Claim {
       tx.finishJob(this.#jobs.name, this.job.id);
       return build?.(/** @type {any} */ (tx));
     };
-    await runTransaction(this.#db, collect, undefined, (tx) =>
+    await runTransaction(this.#db, collect, {}, (tx) =>
       this.#write(() => {
         tx.expectJobRevision(this.#revision);
         return tx.commit();

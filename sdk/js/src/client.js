@@ -3,7 +3,7 @@
 import { Cluster } from './cluster.js';
 import { Collection } from './collection.js';
 import { withLock } from './lock.js';
-import { ANY, FUNCTION, check, checkOptions, optionsOf, refused } from './options.js';
+import { ANY, FLAG, FUNCTION, check, checkOptions, isOn, optionsOf, refused } from './options.js';
 import { Queue } from './queue.js';
 import { readTogether } from './reads.js';
 import { runTransaction } from './transaction.js';
@@ -15,7 +15,7 @@ import { runTransaction } from './transaction.js';
 
 // Cluster checks the values of these options.
 const TIMES = { retrySeconds: ANY, attemptSeconds: ANY };
-const CLIENT = optionsOf('new Coracle()', { ...TIMES, token: ANY, ca: ANY, transport: ANY });
+const CLIENT = optionsOf('new Coracle()', { ...TIMES, token: ANY, ca: ANY, transport: ANY, combineWrites: FLAG });
 // A DELETE that has lost its query would drop the collection.
 const IN_PATH = refused('Write the query into the path');
 const REQUEST = optionsOf('request()', {
@@ -27,12 +27,13 @@ const REQUEST = optionsOf('request()', {
 const IN_WORK = refused('Pass it to work()');
 const QUEUE = optionsOf('queue()', { tries: IN_WORK, seconds: IN_WORK, concurrency: IN_WORK });
 const READ = optionsOf('read()', {});
-const TRANSACTION = optionsOf('transaction()', {});
+const TRANSACTION = optionsOf('transaction()', { combineWrites: FLAG });
 
 export class Coracle extends Cluster {
   /** @param {string | readonly string[]} nodes @param {api.ClientOptions} [options] */
   constructor(nodes, options) {
     super(nodes, checkOptions(CLIENT, options));
+    this.combineWrites = isOn(options?.combineWrites);
   }
 
   /** @param {string} method @param {string} path @param {Options} [options] */
@@ -61,11 +62,11 @@ export class Coracle extends Cluster {
     return readTogether(this, check('The first argument of read()', FUNCTION, choose), signal);
   }
 
-  /** @template R @param {(tx: Transaction) => R} build @param {api.Abortable} [options] */
+  /** @template R @param {(tx: Transaction) => R} build @param {api.TransactionOptions} [options] */
   async transaction(build, options) {
-    const { signal } = checkOptions(TRANSACTION, options);
+    const checked = checkOptions(TRANSACTION, options);
     check('The first argument of transaction()', FUNCTION, build);
-    return runTransaction(this, build, signal);
+    return runTransaction(this, build, checked);
   }
 
   /** @template R @param {string} name @param {api.LockOptions} options @param {(lock: Lock) => R} work */

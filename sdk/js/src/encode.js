@@ -172,6 +172,10 @@ function markElements(value, isRoot = false) {
   return marked;
 }
 
+/** @param {string} field */
+export const pointerStep = (field) =>
+  `/${/[~/]/.test(field) ? field.replaceAll('~', '~0').replaceAll('/', '~1') : field}`;
+
 /** Appends the operations of a JSON patch that have the effect of a merge patch.
  *  @param {api.Operation[]} operations @param {Record<string, any>} changes @param {string} parent
  *  @param {number} merge how many of the objects down to `changes` have no change such as increment() */
@@ -183,7 +187,7 @@ function appendOperations(operations, changes, parent, merge) {
   // An empty object needs an operation that only makes its parents.
   if (fields.length === 0) operations.push({ op: 'exclude', path: `${parent}/${ELEMENTS}`, value: null, ...nested });
   for (const field of fields) {
-    const path = `${parent}/${/[~/]/.test(field) ? field.replaceAll('~', '~0').replaceAll('/', '~1') : field}`;
+    const path = parent + pointerStep(field);
     let value = changes[field];
     // An instance of a class is merged in its JSON form, as it is in a patch without changes.
     const isPlain = typeof value === 'object' && !(value instanceof ExactNumber) && !hasChange(value);
@@ -196,6 +200,9 @@ function appendOperations(operations, changes, parent, merge) {
   }
   return operations;
 }
+
+/** @param {Record<string, any>} patch a merge patch, as it is sent */
+export const operationsOfMerge = (patch) => (Object.keys(patch).length > 0 ? appendOperations([], patch, '', 0) : []);
 
 /** An array from a user would run as a JSON patch, which can set any field. @template P @param {P} changes */
 export function mergePatch(changes) {

@@ -3,6 +3,9 @@
 // Each request asks for the etags of the earlier reads too, and fails if one has changed. So the function only ever
 // sees a state that has existed, and whatever it returns or throws rests on reads that were confirmed together. After
 // many reads, a request leaves the earlier ones out if its results already were so at the last confirmation.
+//
+// A read with an overlay is not repeated. The node names plain reads on which its result depends, and these count as
+// the transaction's reads.
 
 import { copyAsJson } from './encode.js';
 import { Conflict, CoracleError } from './errors.js';
@@ -13,7 +16,8 @@ import { nextTask, now } from './time.js';
 /** @import { Coracle } from './client.js' */
 /** @import { Matches, Page } from './matches.js' */
 
-/** @typedef {{path: string, limit?: string, count?: unknown, guard?: unknown, fields?: string, etag?: string}} Read */
+/** @typedef {{path: string, limit?: string, count?: unknown, guard?: unknown, fields?: string, etag?: string,
+ *             overlay?: {path: string, document: unknown, checked?: boolean}[]}} Read */
 
 const READS_MAX = 1000;
 const REPEATED_READS_MAX = 16; // So many earlier reads cost less than the risk of a second request.
@@ -28,6 +32,26 @@ const isDocumentRead = (read) => read.path.includes('/');
 
 /** Only a whole document has its path as its key, since any write to it changes that read. @param {Read} read */
 const keyOfRead = (read) => (isDocumentRead(read) && !read.etag ? read.path : stringify(read));
+
+/** @param {number} count of different reads */
+function requireFewReads(count) {
+  if (count <= READS_MAX) return;
+  const advice = 'One list, such as of { id: { in: ids } }, reads many documents at a time.';
+  throw new TypeError(`A transaction may make ${READS_MAX} different reads. ${advice}`);
+}
+
+/** @param {any} cause the error of a read with an overlay @param {string} path of that read */
+function clarifyOverlayError(cause, path) {
+  if (String(cause).includes('unknown field "overlay"') || cause?.code === 'cluster_too_old') {
+    const text = `This read of "${path}" would not show the transaction's writes at a node before version 0.6.0.`;
+    return new TypeError(`${text} Read before them, or upgrade all nodes.`, { cause });
+  }
+  if (cause?.status !== 413) return cause;
+  const detail =
+    `The read of "${path}" must send the documents that the transaction has written there, and they exceed the size ` +
+    'of a request (--max-document-bytes). Read before the writes, or write fewer documents.';
+  return new CoracleError({ code: 'transaction_too_large', status: 413, detail }, { cause });
+}
 
 /** Until when each client avoids content etags, since it has met a node before version 0.5.0.
  *  @type {WeakMap<object, number>} */
@@ -59,6 +83,8 @@ export class Snapshot {
   /** The reads so far. The key of a document's read is its path, and that of a list its JSON. A missing document has
    *  no etag. @type {Map<string, {read: Read, etag: string | null}>} */
   seen = new Map();
+  /** The written documents whose stored state these reads cover. @type {Set<string>} */
+  checkedPaths = new Set();
   #db;
   #signal;
   /** @type {Set<ReadPromise>} */
@@ -93,11 +119,12 @@ export class Snapshot {
   }
 
   /** Returns a function that reads the next page of a list. @param {number} limit for all pages together
-   *  @returns {(page: Matches) => Promise<Page>} */
-  pageReader(limit) {
+   *  @param {Read['overlay']} [overlay] @returns {(page: Matches) => Promise<Page>} */
+  pageReader(limit, overlay) {
     let left = limit;
     return async (page) => {
       const read = readOf(page);
+      if (overlay) read.overlay = overlay;
       const result = await this.read('count' in read ? { ...read, limit: `${Math.min(left, LONG_PAGE_MAX)}` } : read);
       left -= result.documents.length;
       return result;
@@ -133,8 +160,9 @@ export class Snapshot {
   }
 
   /** Waits for the reads that the function has not awaited, as in forEach(async ...), and for the writes that follow
-   *  them. Those may never come if such a read fails, so its error ends the transaction. */
-  async settle() {
+   *  them. Those may never come if such a read fails, so its error ends the transaction.
+   *  @param {() => Promise<void> | undefined} finish may make the last reads */
+  async settle(finish) {
     this.#lateErrors = [];
     for (;;) {
       await nextTask();
@@ -142,6 +170,8 @@ export class Snapshot {
       if (used.length === 0) break;
       await Promise.all(used);
     }
+    const finishing = !this.conflict && this.#lateErrors.length === 0 && finish();
+    if (finishing) await finishing;
     this.close();
     // The function may have caught the conflict.
     if (this.conflict) throw this.conflict;
@@ -180,14 +210,17 @@ export class Snapshot {
     return (this.conflict = new Conflict({ code: 'transaction_conflict', status: 409, detail }, { cause }));
   }
 
-  /** Sends one request at a time, so that each confirms all before it. The reads of one tick share a request. */
+  /** Sends one request at a time, so that each confirms all before it. The reads of one tick share a request,
+   *  except those with an overlay, which may fill one. */
   async #readAll() {
     this.#isReading = true;
     await undefined;
     while (this.#waiting.length > 0) {
-      const batch = this.#waiting.splice(0);
+      const end = this.#waiting.findIndex(({ read }) => read.overlay);
+      const batch = this.#waiting.splice(0, end < 0 ? Infinity : Math.max(end, 1));
       try {
-        const results = await this.#confirm(batch.map(({ read }) => read));
+        const reads = batch.map(({ read }) => read);
+        const results = end === 0 ? [await this.#confirmOverlaid(reads[0])] : await this.#confirm(reads);
         batch.forEach(({ resolve }, i) => resolve(results[i]));
       } catch (error) {
         for (const { reject } of batch) reject(error);
@@ -203,10 +236,7 @@ export class Snapshot {
     // A read that is repeated keeps the limit that its etag belongs to.
     const wanted = new Map(keys.map((key, i) => [key, this.seen.get(key)?.read ?? reads[i]]));
     const added = [...wanted].filter(([key]) => !this.seen.has(key));
-    if (this.seen.size + added.length > READS_MAX) {
-      const advice = 'One list, such as of { id: { in: ids } }, reads many documents at a time.';
-      throw new TypeError(`A transaction may make ${READS_MAX} different reads. ${advice}`);
-    }
+    requireFewReads(this.seen.size + added.length);
     const triesAlone = this.seen.size > REPEATED_READS_MAX && reads.every(isDocumentRead);
     const resultOf = (triesAlone && (await this.#fetchUnchanged(wanted))) || (await this.#fetchAll(wanted, added));
     const given = new Set();
@@ -220,6 +250,27 @@ export class Snapshot {
       given.add(key);
       return result;
     });
+  }
+
+  /** @param {Read} given */
+  async #confirmOverlaid({ overlay = [], ...given }) {
+    this.#requireOpen();
+    requireFewReads(this.seen.size + 1);
+    const marked = overlay.map((own) => (this.checkedPaths.has(own.path) ? { ...own, checked: true } : own));
+    const wanted = new Map([['', { ...given, overlay: marked }]]);
+    const results = await this.#fetchAll(wanted, [...wanted]).catch((error) => {
+      throw clarifyOverlayError(error, given.path);
+    });
+    const result = results.get('');
+    const added = new Map();
+    for (const { if_match: etag, ...read } of result.checks) {
+      delete read.method;
+      if (!this.seen.has(keyOfRead(read))) added.set(keyOfRead(read), { read, etag });
+    }
+    requireFewReads(this.seen.size + added.size);
+    for (const [key, entry] of added) this.seen.set(key, entry);
+    for (const { path } of overlay) this.checkedPaths.add(path);
+    return result;
   }
 
   /** Returns the results only if the documents have not changed since the last confirmation.

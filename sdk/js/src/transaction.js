@@ -15,16 +15,20 @@ import { PartialElements } from './partial.js';
 import { applyPatch } from './patch.js';
 import { allPages, countQuery, groupsQuery, listQuery, pagesOf } from './queries.js';
 import { Snapshot } from './snapshot.js';
-import { newId } from './time.js';
+import { newId, nextTask } from './time.js';
 import { Turn } from './turns.js';
+import { Writes, collectionOfPath } from './writes.js';
 
 /** @import * as api from '../coracle.js' */
 /** @import { Coracle } from './client.js' */
+/** @import { Write, WriteStep } from './combine.js' */
 /** @import { Lock } from './lock.js' */
 /** @import { Kind } from './options.js' */
 /** @import { Query } from './queries.js' */
 
-/** @typedef {{method: string, path: string, body: any, if_match?: string, create?: boolean}} Write */
+/** @typedef {{name: string, work: Promise<number>, given: {isUsed: boolean}}} RunningChange */
+/** The moment of a call: its number, how many writes it follows, and the changes by filter that were still reading.
+ *  @typedef {{called: number, length: number, changes: RunningChange[]}} Moment */
 
 /** @type {Kind} */
 const HELD_LOCK = { takes: 'the lock that lock() passes to its function', test: (lock) => Boolean(lock?.lose) };
@@ -45,8 +49,8 @@ const WRITES_MAX = 1000;
 // How a leader of version 0.2.0 refuses a check.
 const NO_CHECKS = /"patch" or "delete"\.$|create and body\.$/;
 const ONE_WRITE =
-  ' A transaction may write each document once, so add up its changes first. For a cart, sum the quantities of each ' +
-  "item's lines, and then patch the item with one increment().";
+  ' A transaction may write each document once. If two ids may be equal, as in a cart, set the option combineWrites, ' +
+  'or sum the quantities first. If they must differ, as in a transfer, refuse the request.';
 
 /** Returns the parameters of a read with the option onlyFields. It has the id, by which put() knows the document.
  *  @param {keyof typeof TX_READS} call @param {any} options */
@@ -56,10 +60,6 @@ function partParameters(call, options) {
   if (call !== 'get' && (options.fields ?? null) !== null) throw new TypeError('Pass either fields or onlyFields.');
   return { fields: [...new Set(['id'].concat(onlyFields))].join(), etag: 'content' };
 }
-
-/** @param {string} name */
-const readAfterWrite = (name) =>
-  new TypeError(`This read would not show the transaction's writes to "${name}". Read before them.`);
 
 /** @param {api.Conditions} options */
 const conditionsOfWrite = ({ ifRevision, ifMissing }) => ({
@@ -80,17 +80,17 @@ function changesFields({ method, body }, fields) {
 }
 
 /** Runs `build` and commits, again and again while its reads are outdated.
- *  @template R @param {Coracle} db @param {(tx: Transaction) => R} build @param {AbortSignal} [signal]
+ *  @template R @param {Coracle} db @param {(tx: Transaction) => R} build @param {api.TransactionOptions} options
  *  @param {(tx: Transaction) => Promise<unknown>} [commit] @returns {Promise<Awaited<R>>} */
-export async function runTransaction(db, build, signal, commit = (tx) => tx.commit()) {
+export async function runTransaction(db, build, { signal, combineWrites }, commit = (tx) => tx.commit()) {
   const turn = new Turn(db, signal);
   try {
     for (;;) {
       const snapshot = new Snapshot(db, signal);
-      const tx = new Transaction(db, snapshot, signal);
+      const tx = new Transaction(db, snapshot, isOn(combineWrites ?? db.combineWrites), signal);
       try {
         const result = await build(tx);
-        await snapshot.settle();
+        await snapshot.settle(() => tx.combine());
         if (await turn.giveWay(...tx.readsItChanges())) continue;
         await commit(tx);
         turn.succeed((key) => snapshot.seen.get(key)?.etag, tx.writtenPaths());
@@ -112,26 +112,30 @@ export class Transaction {
   #db;
   #snapshot;
   #signal;
-  /** @type {Write[]} */
-  #operations = [];
+  #writes;
+  #combines;
+  /** The number of writes to documents that already had one. */
+  #repeats = 0;
+  #calls = 0;
   /** The paths of the written documents and of their collections, each with a write. @type {Map<string, Write>} */
   #written = new Map();
   /** The error to throw if the operation at an index fails. @type {Map<number, () => unknown>} */
   #errors = new Map();
   /** The patches that have names with dots. @type {{path: string, body: any}[]} */
   #dotted = [];
-  /** The calls of patchAll() and deleteAll() that are still reading.
-   *  @type {Set<{name: string, work: Promise<number>, given: {isUsed: boolean}}>} */
+  /** The calls of patchAll() and deleteAll() that are still reading. @type {Set<RunningChange>} */
   #changes = new Set();
   /** By COLLECTION/ID without escapes, whether a document was read only in part. @type {Map<string, boolean>} */
   #isPartial = new Map();
   #partialElements = new PartialElements();
   #isSent = false;
 
-  /** @param {Coracle} db @param {Snapshot} snapshot @param {AbortSignal} [signal] */
-  constructor(db, snapshot, signal) {
+  /** @param {Coracle} db @param {Snapshot} snapshot @param {boolean} combines @param {AbortSignal} [signal] */
+  constructor(db, snapshot, combines, signal) {
     this.#db = db;
     this.#snapshot = snapshot;
+    this.#writes = new Writes(snapshot);
+    this.#combines = combines;
     this.#signal = signal;
   }
 
@@ -144,7 +148,9 @@ export class Transaction {
   /** @param {string} name @param {string} path @param {string} id @param {object} [part] @returns {Promise<any>} */
   async #get(name, path, id, part) {
     const own = this.#written.get(path);
-    if (own && part) throw new TypeError(`onlyFields would not show the write to "${path}". Read before it.`);
+    if (own ? part || this.#combines : this.#combines && this.#changes.size > 0) {
+      return this.#getOverlaid(name, path, id, part);
+    }
     if (own && own.method !== 'patch') return own.body && { id, ...copyAsJson(own.body) };
     const earlier = [...this.#changes];
     const { document: stored } = await this.#snapshot.read({ path, ...part });
@@ -154,10 +160,22 @@ export class Transaction {
     return own && document ? applyPatch(document, copyAsJson(own.body)) : document;
   }
 
+  /** @param {string} name @param {string} path @param {string} id @param {object} [part] */
+  async #getOverlaid(name, path, id, part) {
+    const steps = (await this.#stepsBefore(this.#now(), [name])).filter((step) => step.path === path);
+    const overlay = steps.length > 0 ? await this.#writes.overlay(steps) : undefined;
+    const { document } = overlay && !part ? overlay[0] : await this.#snapshot.read({ path, ...part, overlay });
+    if (!document) return undefined;
+    document.id ??= id;
+    this.#noteRead(name, document, part);
+    return document;
+  }
+
   /** @param {unknown} collection @param {Iterable<api.Id>} ids @param {object} [options] */
   getMany(collection, ids, options) {
-    const part = partParameters('getMany', options);
-    return this.#snapshot.track(getByIds(ids, (filter) => this.#list(listQuery('list', collection, filter), part)));
+    const [part, moment] = [partParameters('getMany', options), this.#now()];
+    const list = (/** @type {object} */ filter) => this.#list(listQuery('list', collection, filter), part, moment);
+    return this.#snapshot.track(getByIds(ids, list));
   }
 
   /** @param {unknown} collection @param {unknown} filter @param {api.FirstOptions<any>} [options] */
@@ -178,9 +196,9 @@ export class Transaction {
   }
 
   /** @param {Query} wanted @param {object} [part] */
-  #list(wanted, part) {
+  #list(wanted, part, moment = this.#now()) {
     const { name, parameters } = wanted;
-    const read = this.#read(part ? { ...wanted, parameters: Object.assign({}, parameters, part) } : wanted);
+    const read = this.#read(part ? { ...wanted, parameters: Object.assign({}, parameters, part) } : wanted, moment);
     return read.then(({ documents }) => {
       if (!part && parameters.fields) return documents;
       for (const row of documents) this.#noteRead(name, parameters.expand ? row.document : row, part);
@@ -206,32 +224,46 @@ export class Transaction {
     return this.#snapshot.track(read.then(({ documents }) => documents));
   }
 
-  /** @param {Query} wanted @param {Iterable<any>} [changes] that the read must not miss
-   *  @returns {Promise<{documents: any[], total: number}>} */
-  #read(wanted, changes = this.#changes) {
+  /** @returns {Moment} */
+  #now() {
+    return { called: this.#calls++, length: this.#writes.steps.length, changes: [...this.#changes] };
+  }
+
+  /** @param {Query} wanted @returns {Promise<{documents: any[], total: number}>} */
+  #read(wanted, moment = this.#now()) {
     if ('match' in wanted.parameters) throw new TypeError(`${NO_MATCH}.`);
-    const names = [wanted.name, ...(wanted.expanded ?? [])];
-    const name = names.find((each) => this.#written.has(segment(each)));
-    if (name) throw readAfterWrite(name);
     // No write can change this result.
     if (wanted.limit === 0 && wanted.parameters.count === false) return Promise.resolve({ documents: [], total: 0 });
-    const [earlier, all] = [[...changes], allPages(pagesOf(wanted, this.#snapshot.pageReader(wanted.limit)))];
-    if (earlier.length === 0) return all;
-    return all.then(async (result) => {
-      const missed = await this.#missedChange(earlier, names);
-      if (missed) throw readAfterWrite(missed);
-      return result;
-    });
+    const names = [wanted.name, ...(wanted.expanded ?? [])];
+    if (names.some((name) => this.#written.has(segment(name)))) return this.#readOverlaid(wanted, moment, names);
+    const all = allPages(pagesOf(wanted, this.#snapshot.pageReader(wanted.limit)));
+    if (moment.changes.length === 0) return all;
+    return all.then(async (result) =>
+      (await this.#missedChange(moment.changes, names)) ? this.#readOverlaid(wanted, moment, names) : result,
+    );
+  }
+
+  /** @param {Query} wanted @param {Moment} moment @param {string[]} names of the collections that it reads */
+  async #readOverlaid(wanted, moment, names) {
+    const steps = await this.#stepsBefore(moment, names);
+    const overlay = steps.length > 0 ? await this.#writes.overlay(steps) : undefined;
+    return allPages(pagesOf(wanted, this.#snapshot.pageReader(wanted.limit, overlay)));
+  }
+
+  /** Returns the writes that a read of these collections shows. @param {Moment} moment @param {string[]} names */
+  async #stepsBefore({ called, length, changes }, names) {
+    if (changes.length > 0) await nextTask(); // By then the program has awaited the changes, if it ever does.
+    const [isLate, collections] = [await this.#missedChange(changes, names), names.map(segment)];
+    const earlier = this.#writes.steps.filter((step) => (isLate ? step.called < called : step.index < length));
+    return earlier.filter(({ path }) => collections.includes(collectionOfPath(path)));
   }
 
   /** Like other writes, a change that the program does not await comes before the reads that follow it. One that it
-   *  awaits together with a read, in Promise.all(), runs beside that read. Returns the collection that has changed.
-   *  @param {{name: string, work: Promise<number>, given: {isUsed: boolean}}[]} earlier @param {string[]} names */
+   *  awaits together with a read, in Promise.all(), runs beside that read. Waits for the former, and tells whether
+   *  they have written. @param {RunningChange[]} earlier @param {string[]} names */
   async #missedChange(earlier, names) {
-    for (const { name, work } of earlier.filter(({ name: each, given }) => names.includes(each) && !given.isUsed)) {
-      if ((await work) > 0) return name;
-    }
-    return undefined;
+    const missed = earlier.filter(({ name, given }) => names.includes(name) && !given.isUsed);
+    return (await Promise.all(missed.map(({ work }) => work))).some((count) => count > 0);
   }
 
   /** @type {api.Transaction['add']} */
@@ -255,9 +287,10 @@ export class Transaction {
   /** @type {api.Transaction['patch']} */
   patch(collection, id, changes, options) {
     const patch = encodePatch(changes);
-    const operation = this.#append('patch', collection, `/${segment(id)}`, copyAsJson(patch), options);
-    if (hasDottedName(changes, patch)) this.#dotted.push(operation);
-    this.#partialElements.notePatch(operation.path, changes);
+    const step = this.#append('patch', collection, `/${segment(id)}`, copyAsJson(patch), options);
+    step.isMerge = !Array.isArray(changes);
+    if (hasDottedName(changes, patch)) this.#dotted.push(step.write);
+    this.#partialElements.notePatch(step.path, changes);
   }
 
   /** @type {api.Transaction['delete']} */
@@ -298,10 +331,13 @@ export class Transaction {
     const most = limit === 'all' ? Infinity : Number(limit);
     const wanted = { ...matches, parameters, limit: Math.min(most, WRITES_MAX + 1) };
     // Changes that begin together choose their matches from the same state.
-    const { documents } = await this.#read(wanted, []).catch((error) => {
+    const moment = { ...this.#now(), changes: [] };
+    const { documents } = await this.#read(wanted, moment).catch((error) => {
       throw String(error).includes('unknown field "guard"') ? tooOld(`tx.${call}()`, error, '0.4.0') : error;
     });
-    if (this.#operations.length + documents.length > WRITES_MAX) {
+    const isWritten = (/** @type {any} */ { id }) => this.#written.has(`${segment(name)}/${segment(id)}`);
+    const saved = this.#combines ? this.#repeats + documents.filter(isWritten).length : 0;
+    if (this.#writes.steps.length + documents.length - saved > WRITES_MAX) {
       const detail =
         `With the matches in "${name}", the transaction would have more than ${WRITES_MAX} writes, so it has no ` +
         'effect. Change them in several transactions, with the option limit.';
@@ -309,8 +345,10 @@ export class Transaction {
     }
     for (const document of documents) {
       if (isDotted) rejectPaths(document, body);
-      this.#append(patch ? 'patch' : 'delete', name, `/${segment(document.id)}`, body, { expiresIn, renew });
-      this.#partialElements.notePatch(`${segment(name)}/${segment(document.id)}`, changes);
+      const idPath = `/${segment(document.id)}`;
+      const step = this.#append(patch ? 'patch' : 'delete', name, idPath, body, { expiresIn, renew });
+      Object.assign(step, { called: moment.called, isMerge: !Array.isArray(changes) });
+      this.#partialElements.notePatch(step.path, changes);
     }
     return documents.length;
   }
@@ -324,19 +362,19 @@ export class Transaction {
   holding(lock) {
     check('The argument of holding()', HELD_LOCK, lock);
     if (!lock.held) throw lock.loss;
-    this.#errors.set(this.#operations.length, () => lock.lose());
+    this.#errors.set(this.#writes.steps.length, () => lock.lose());
     this.patch(lock.collection, lock.name, lock.test);
   }
 
   /** @param {string} queue @param {string} id */
   finishJob(queue, id) {
-    this.#errors.set(this.#operations.length, () => new Conflict(jobLost(id)));
+    this.#errors.set(this.#writes.steps.length, () => new Conflict(jobLost(id)));
     this.delete(queue, id);
   }
 
   /** Prepares a commit. The job's finish is the first operation. @param {number} revision */
   expectJobRevision(revision) {
-    this.#operations[0] = { ...this.#operations[0], if_match: `"${revision}"` };
+    this.#writes.steps[0].write.if_match = `"${revision}"`;
   }
 
   /** @param {keyof typeof OPERATIONS} method @param {string | {name: string}} collection @param {string} idPath
@@ -348,9 +386,22 @@ export class Transaction {
     /** @type {Write} */
     const operation = { method, path: name + idPath, body };
     if (given) Object.assign(operation, conditionsOfWrite(options), writeParameters(options));
-    this.#operations.push(operation);
-    this.#written.set(documentPathOf(operation), operation).set(name, operation);
-    return operation;
+    const { steps } = this.#writes;
+    /** @type {WriteStep} */
+    const step = { write: operation, index: steps.length, called: this.#calls++, path: documentPathOf(operation) };
+    steps.push(step);
+    // A deleted document has no fields left that a put could lose.
+    if (this.#combines && method === 'delete') this.#isPartial.delete(decodeURIComponent(step.path));
+    if (this.#written.has(step.path)) this.#repeats++;
+    this.#written.set(step.path, operation).set(name, operation);
+    return step;
+  }
+
+  /** Ends the writes, if some must be combined. */
+  combine() {
+    if (!this.#combines || this.#repeats === 0) return undefined;
+    this.#isSent = true;
+    return this.#writes.combine(({ index }) => this.#errors.has(index));
   }
 
   /** Returns the keys of the reads that its writes seem sure to change, of those that they may change, and of the
@@ -361,7 +412,7 @@ export class Transaction {
     for (const [key, { read }] of this.#snapshot.seen) {
       const write = this.#written.get(read.path);
       if (write) (read.path.includes('/') && changesFields(write, read.fields) ? sure : possible).push(key);
-      else if (this.#operations.length > 0) checked.push(key);
+      else if (this.#writes.steps.length > 0) checked.push(key);
     }
     // Lists with different filters meet in the lines of the documents that they have read and change.
     for (const [key, isPartial] of this.#isPartial) {
@@ -376,7 +427,7 @@ export class Transaction {
 
   /** Without writes there is nothing to send, since the last read has confirmed all others. */
   async commit() {
-    const [db, signal, writes] = [this.#db, this.#signal, this.#operations];
+    const [db, signal, writes] = [this.#db, this.#signal, this.#writes.operations()];
     this.#isSent = true;
     if (writes.length === 0) return;
     for (const { path, body } of this.#dotted) await rejectPathsInDocument(db, `/v1/collections/${path}`, body, signal);
@@ -385,10 +436,13 @@ export class Transaction {
       // The checks come last, so that an error's `operation` counts the program's own writes.
       if (!(await sendCommit(db, [...writes, ...this.#snapshot.checks()], signal))) throw this.#snapshot.useOldForm();
     } catch (error) {
-      if (hasCode(error, 'duplicate_operation')) error.message += ONE_WRITE;
-      if (!hasCode(error, 'transaction_failed', 'invalid_transaction')) throw error;
+      if (!(error instanceof CoracleError)) throw error;
       const { operation, problem, detail } = error.problem;
-      if (operation < writes.length) throw (isMismatch(problem?.code) && this.#errors.get(operation)?.()) || error;
+      this.#writes.renumber(error);
+      if (error.code === 'duplicate_operation') error.message += ONE_WRITE;
+      if (!hasCode(error, 'transaction_failed', 'invalid_transaction')) throw error;
+      const ownError = isMismatch(problem?.code) && this.#errors.get(error.problem.operation);
+      if (operation < writes.length) throw (ownError && ownError()) || error;
       // Only this refusal is final for the key. After any other, a lost copy of the request may still commit.
       if (error.code === 'transaction_failed') throw this.#snapshot.outdate(operation - writes.length, error);
       throw NO_CHECKS.test(detail) && !error.outcomeUnknown ? tooOld('A transaction that reads', error) : error;

@@ -51,15 +51,15 @@ class _Client(_Cluster, Generic[_L, _Q]):
         return await _read_together(self, choose)
 
     @_call
-    async def _transact(self, function: Callable[[Any], object]) -> Any:
-        return await _run_transaction(self, self._transaction_class, function)
+    async def _transact(self, function: Callable[[Any], object], combine_writes: bool | None) -> Any:
+        return await _run_transaction(self, lambda: self._transaction_class(self, combine_writes), function)
 
     @_block
-    async def _transaction_block(self) -> AsyncIterator[Any]:
-        tx = self._transaction_class(self)
+    async def _transaction_block(self, combine_writes: bool | None) -> AsyncIterator[Any]:
+        tx = self._transaction_class(self, combine_writes)
         try:
             yield tx
-            await tx._snapshot.settle()
+            await tx._snapshot.settle(tx._combine)
             await tx._commit()
         finally:
             tx._snapshot.is_closed = True
@@ -136,15 +136,18 @@ class Coracle(_Client[Lock, Queue], _Blocking):
         return Collection(self, name, model)
 
     @overload
-    def transaction(self) -> AbstractContextManager[Transaction]: ...
+    def transaction(self, *, combine_writes: bool | None = None) -> AbstractContextManager[Transaction]: ...
 
     @overload
-    def transaction(self, function: Callable[[Transaction], _R]) -> _R: ...
+    def transaction(self, function: Callable[[Transaction], _R], *, combine_writes: bool | None = None) -> _R: ...
 
-    def transaction(self, function: Callable[[Transaction], object] | None = None) -> Any:
+    def transaction(
+        self, function: Callable[[Transaction], object] | None = None, *, combine_writes: bool | None = None
+    ) -> Any:
         """Runs the function and sends its writes, all or none. If something that it has read has changed, it runs
-        again. Without a function this is a with block, which raises that Conflict. An exception sends no writes."""
-        return self._transaction_block() if function is None else self._transact(function)
+        again. Without a function this is a with block, which raises that Conflict. An exception sends no writes.
+        combine_writes allows several writes to one document; its default is the client's option."""
+        return self._transaction_block(combine_writes) if function is None else self._transact(function, combine_writes)
 
 
 _OWN_REQUEST = Coracle.request
@@ -185,14 +188,20 @@ class AsyncCoracle(_Client[AsyncLock, AsyncQueue], _Awaiting):
         return AsyncCollection(self, name, model)
 
     @overload
-    def transaction(self) -> AbstractAsyncContextManager[AsyncTransaction]: ...
+    def transaction(self, *, combine_writes: bool | None = None) -> AbstractAsyncContextManager[AsyncTransaction]: ...
 
     @overload
-    def transaction(self, function: Callable[[AsyncTransaction], Awaitable[_R]]) -> _Later[_R]: ...
+    def transaction(
+        self, function: Callable[[AsyncTransaction], Awaitable[_R]], *, combine_writes: bool | None = None
+    ) -> _Later[_R]: ...
 
     @overload
-    def transaction(self, function: Callable[[AsyncTransaction], _R]) -> _Later[_R]: ...
+    def transaction(
+        self, function: Callable[[AsyncTransaction], _R], *, combine_writes: bool | None = None
+    ) -> _Later[_R]: ...
 
-    def transaction(self, function: Callable[[AsyncTransaction], object] | None = None) -> Any:
+    def transaction(
+        self, function: Callable[[AsyncTransaction], object] | None = None, *, combine_writes: bool | None = None
+    ) -> Any:
         """Like Coracle.transaction(): await it with a function, or use it without one in `async with`."""
-        return self._transaction_block() if function is None else self._transact(function)
+        return self._transaction_block(combine_writes) if function is None else self._transact(function, combine_writes)

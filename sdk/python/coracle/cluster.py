@@ -14,7 +14,7 @@ from contextvars import ContextVar
 from typing import Any, Literal, Protocol
 from weakref import WeakValueDictionary
 
-from .arguments import _function, _seconds, _timeout, _wrong
+from .arguments import _flag, _function, _seconds, _timeout, _wrong
 from .calls import _call
 from .clock import _backoff_seconds
 from .errors import (
@@ -24,7 +24,7 @@ from .leaders import _LeaderSearch
 from .messages import Reply, _header_lines, _Headers, _Lane, _Node, _Request, _Response, _tls_with_authority
 from .runtime import _Runtime
 from .silence import _Monitor
-from .values import _Encoded, _json_parser, _stringify, _TimeFormat
+from .values import _Encoded, _json_parser, _parse_exactly, _stringify, _TimeFormat
 
 _MINIMAL = {"Prefer": "return=minimal"}
 _REDIRECTS = (301, 302, 303, 307, 308)
@@ -55,7 +55,7 @@ class _Cluster:
         token: str | Callable[[], str | None | Awaitable[str | None]] | None = None,
         retry_seconds: float = 30, attempt_seconds: float = 8, tls: ssl.SSLContext | None = None,
         parse_float: Callable[[str], Any] | None = None, time_format: _TimeFormat = "javascript",
-        ca: str | os.PathLike[str] | None = None,
+        ca: str | os.PathLike[str] | None = None, combine_writes: bool = False,
     ) -> None:
         if time_format not in ("javascript", "isoformat"):
             raise _wrong("time_format", time_format, '"javascript" or "isoformat"')
@@ -75,6 +75,7 @@ class _Cluster:
         self._turn = 0
         self._predecessors: list[str] = []  # Clusters that recoveries have replaced refuse a request that names them.
         self._moving = threading.Lock()
+        self._combines_writes = bool(_flag("combine_writes", combine_writes))
         self._parse_float, self._parse = parse_float, _json_parser(parse_float)
         self._time_format = time_format
         self.token = os.environ.get("CORACLE_TOKEN") if token is None else token
@@ -126,6 +127,7 @@ class _Cluster:
             lines["idempotency-key"] = f"Idempotency-Key: {os.urandom(16).hex()}\r\n"
         request.retry_seconds = self.retry_seconds if retry_seconds is None else retry_seconds
         request.may_repeat, request.is_ndjson, request.shape = retry != "never", is_ndjson, shape
+        request.is_exact = isinstance(body, _Encoded) and body.is_exact
         request.caller_repeats = caller_repeats
         return self._transport.admit(self._try_nodes, request)
 
@@ -210,7 +212,8 @@ class _Cluster:
         if status < 300:
             if request.is_ndjson:
                 return Reply(status, _Headers(head), [self._parse(line) for line in data.split(b"\n")[:-1]])
-            return Reply(status, _Headers(head), self._parse(data) if data else None)
+            parse = _parse_exactly if request.is_exact else self._parse
+            return Reply(status, _Headers(head), parse(data) if data else None)
         problem = {"code": "unexpected_response", "detail": f"The response has the status {status}."}
         with suppress(ValueError, TypeError):  # a proxy's error page is no JSON
             problem.update(self._parse(data))

@@ -14,6 +14,7 @@ from .calls import _R
 from .cluster import _Cluster
 from .errors import CoracleError, Document
 from .queries import _Query
+from .values import _Encoded, _stringify
 
 _PAGE_MAX = 1000  # This holds for a GET, and for any read before version 0.4.0.
 _LONG_PAGE_MAX = 50_000
@@ -84,14 +85,13 @@ async def _send_reads(db: _Cluster, reads: Sequence[Document]) -> list[Document]
     return results
 
 
-async def _fetch_reads(db: _Cluster, reads: Sequence[Document]) -> Any:
+async def _fetch_reads(db: _Cluster, reads: Sequence[Document], is_exact: bool = False) -> Any:
     """Returns the `results`, and the `revision` that they show."""
     are_documents = all("/" in read["path"] for read in reads)
     shape = "" if are_documents else str([_shape_of_read(read) for read in reads])
+    body = _Encoded(_stringify({"reads": reads}, db._time_format), is_exact=True) if is_exact else {"reads": reads}
     try:
-        reply = await db._request(
-            "POST", "/v1/reads", {"reads": reads}, lane="read" if are_documents else "slow", shape=shape
-        )
+        reply = await db._request("POST", "/v1/reads", body, lane="read" if are_documents else "slow", shape=shape)
     except CoracleError as error:
         _raise_if_option_is_unknown(error)
         if error.code == "not_found":

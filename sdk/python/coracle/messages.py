@@ -83,6 +83,7 @@ class _Request:
     leaves_until = 0.0  # After this monotonic time, it keeps waiting for a silent node.
     sent_at = 0.0  # Its latest attempt has begun then.
     is_ndjson = False  # Its body and its response have one value on each line.
+    is_exact = False  # as in _Encoded
     shape = ""  # It replaces the shape that the method and the path suggest.
 
     def __init__(

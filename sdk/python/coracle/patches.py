@@ -118,6 +118,13 @@ class _EncodedPatch:
                 yield {"op": "remove", "path": _pointer(steps), **nested}
 
 
+def _operations_of_merge(body: Document) -> tuple[list[Document], list[_DottedName]]:
+    """Returns the JSON patch for a merge patch as it is sent, and its dotted names."""
+    patch = _EncodedPatch({})
+    operations = list(patch._operations(body, (), -1)) if body else []  # `merge` does not count the document itself.
+    return operations, patch.dotted
+
+
 def _warn_of_operator(value: Mapping[Any, Any]) -> None:
     for name, operand in value.items() if len(value) == 1 else ():
         if name in _OTHER_OPERATORS and type(operand) in (int, float, Decimal):

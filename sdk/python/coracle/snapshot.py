@@ -2,13 +2,17 @@
 
 Each request asks for the etags of the earlier reads too, and fails if one has changed. So the program only ever sees a
 state that has existed, and whatever it returns or raises rests on reads that were confirmed together. After many reads,
-a request leaves the earlier ones out if its results already were so at the last confirmation."""
+a request leaves the earlier ones out if its results already were so at the last confirmation.
+
+A read with an overlay is not repeated. The node names plain reads on which its result depends, and these count as the
+transaction's reads."""
 
 from __future__ import annotations
 
 import copy
 import time
 from collections import Counter
+from collections.abc import Awaitable, Callable
 from dataclasses import dataclass
 from typing import NamedTuple
 
@@ -16,7 +20,6 @@ from .calls import _Awaiting
 from .cluster import _Cluster
 from .errors import Conflict, CoracleError, Document, _is_from_signal
 from .matches import _PAGE_MAX, _fetch_reads
-from .queries import _Query
 from .values import _stringify
 
 _READS_MAX = 1000
@@ -41,6 +44,24 @@ def _read_without(read: Document, *names: str) -> Document:
     return {name: value for name, value in read.items() if name not in names}
 
 
+def _require_few_reads(count: int) -> None:
+    if count > _READS_MAX:
+        advice = 'One list, such as of {"id": {"in": ids}}, reads many documents at a time.'
+        raise TypeError(f"A transaction may make {_READS_MAX} different reads. {advice}")
+
+
+def _raise_if_overlay_is_refused(error: CoracleError, path: str) -> None:
+    if 'unknown field "overlay"' in str(error) or error.code == "cluster_too_old":
+        text = f'This read of "{path}" would not show the transaction\'s writes at a node before version 0.6.0.'
+        raise TypeError(f"{text} Read before them, or upgrade all nodes.") from error
+    if error.status == 413:
+        detail = (
+            f'The read of "{path}" must send the documents that the transaction has written there, and they exceed the '
+            "size of a request (--max-document-bytes). Read before the writes, or write fewer documents."
+        )
+        raise CoracleError({"code": "transaction_too_large", "status": 413, "detail": detail}) from error
+
+
 class _Results(NamedTuple):
     by_key: dict[str, Document]
     revision: int
@@ -50,6 +71,7 @@ class _Results(NamedTuple):
 class _Reader:
     read: Document
     caller: object  # its thread or task
+    is_exact: bool  # Its result goes back to a node, so its numbers must not pass the client's parse_float.
     outcome: Document | Exception | None = None
 
 
@@ -60,6 +82,8 @@ class _Snapshot:
         self._db, self._mutex = db, db._runtime.new_mutex()
         self.reads: dict[str, Document] = {}  # by _key_of_read()
         self.etags: dict[str, str | None] = {}
+        self.checked_paths: set[str] = set()  # The written documents whose stored state these reads cover.
+        self._is_exact = False  # for the readers of the current request
         self.changed = ""  # the key of the read that has caused the conflict
         self.needs_old_form = False  # The conflict only means that the reads must be made again in their older form.
         self._has_old_node = self._has_old_guard = False
@@ -68,10 +92,10 @@ class _Snapshot:
         self._readers: list[_Reader] = []  # They wait for their results.
         self._late: list[_Reader] | None = None  # They have had no result yet when the function returned.
 
-    async def read(self, read: Document) -> Document:
+    async def read(self, read: Document, is_exact: bool = False) -> Document:
         """Returns the result. One request is under way at a time, so that each confirms all before it. Reads that wait
-        together share the next one."""
-        self._readers.append(reader := _Reader(read, self._db._runtime.caller()))
+        together share the next one, except those with an overlay, which may fill one."""
+        self._readers.append(reader := _Reader(read, self._db._runtime.caller(), is_exact or "overlay" in read))
         if self._late is not None:
             self._late.append(reader)
         try:
@@ -79,7 +103,9 @@ class _Snapshot:
                 await self._db._runtime.sleep(0)  # The other tasks of a gather() add their reads now.
             async with self._mutex:
                 if reader.outcome is None:
-                    await self._serve([each for each in self._readers.copy() if each.outcome is None])
+                    others = [each for each in self._readers.copy() if each.outcome is None and not each.is_exact]
+                    self._is_exact = reader.is_exact
+                    await self._serve([reader] if reader.is_exact else others)
         finally:
             self._readers.remove(reader)
         if isinstance(reader.outcome, dict):
@@ -87,12 +113,10 @@ class _Snapshot:
         assert reader.outcome is not None
         raise reader.outcome
 
-    async def read_page(self, query: _Query) -> Document:
-        return await self.read(query.as_read())
-
-    async def settle(self) -> None:
+    async def settle(self, finish: Callable[[], Awaitable[None]]) -> None:
         """Waits for reads that the function has left to other threads or tasks, and for the writes that follow them.
-        Those may never come if such a read fails, so its error ends the transaction."""
+        Those may never come if such a read fails, so its error ends the transaction. `finish` may make the last
+        reads."""
         self._late, runtime = self._readers.copy(), self._db._runtime
         while True:
             for _ in range(_LOOP_TURNS if isinstance(self._db, _Awaiting) else 0):
@@ -107,6 +131,8 @@ class _Snapshot:
                     raise reader.outcome
             # The time is limited, since a thread of a pool never ends.
             await runtime.join([reader.caller for reader in late], _CONTINUATION_SECONDS)
+        if not self.conflict:
+            await finish()
         self.is_closed = True
         if self.conflict:  # The program has caught it.
             raise self.conflict
@@ -114,6 +140,9 @@ class _Snapshot:
     async def _serve(self, readers: list[_Reader]) -> None:
         """If this is cancelled, the next of the readers sends the request again."""
         try:
+            if "overlay" in readers[0].read:
+                readers[0].outcome = await self._confirm_overlaid(readers[0].read)
+                return
             keys = [_key_of_read(each.read) for each in readers]
             results = await self._confirm(dict(zip(keys, (reader.read for reader in readers))))
         except Exception as error:
@@ -128,9 +157,7 @@ class _Snapshot:
 
     async def _confirm(self, wanted: dict[str, Document]) -> dict[str, Document]:
         self.require_open()
-        if len(self.reads) + sum(key not in self.reads for key in wanted) > _READS_MAX:
-            advice = 'One list, such as of {"id": {"in": ids}}, reads many documents at a time.'
-            raise TypeError(f"A transaction may make {_READS_MAX} different reads. {advice}")
+        _require_few_reads(len(self.reads) + sum(key not in self.reads for key in wanted))
         tries_alone = len(self.reads) > _REPEATED_READS_MAX and all("/" in read["path"] for read in wanted.values())
         results = (await self._fetch_unchanged(wanted) if tries_alone else None) or await self._fetch_all(wanted)
         for key, read in wanted.items():
@@ -138,6 +165,23 @@ class _Snapshot:
                 read = {**read, "limit": max(len(results[key]["documents"]), _PAGE_MAX)}
             self.reads[key], self.etags[key] = read, results[key]["etag"]
         return results
+
+    async def _confirm_overlaid(self, read: Document) -> Document:
+        self.require_open()
+        _require_few_reads(len(self.reads) + 1)
+        overlay = [{**own, "checked": True} if own["path"] in self.checked_paths else own for own in read["overlay"]]
+        try:
+            result = (await self._fetch_all({"": {**read, "overlay": overlay}}))[""]
+        except CoracleError as error:
+            _raise_if_overlay_is_refused(error, read["path"])
+            raise
+        checks = [(_read_without(check, "method", "if_match"), check["if_match"]) for check in result.pop("checks")]
+        added = {key: check for check in checks if (key := _key_of_read(check[0])) not in self.reads}
+        _require_few_reads(len(self.reads) + len(added))
+        for key, check in added.items():
+            self.reads[key], self.etags[key] = check
+        self.checked_paths.update(own["path"] for own in overlay)
+        return dict(self._db._parse(_stringify(result).encode()))
 
     async def _fetch_unchanged(self, wanted: dict[str, Document]) -> dict[str, Document] | None:
         """Returns the results only if the documents have not changed since the last confirmation."""
@@ -186,7 +230,7 @@ class _Snapshot:
             return read if self._has_old_node else {**read, "documents": False}
 
         try:
-            reply = await _fetch_reads(self._db, [brief(*each) for each in reads.items()])
+            reply = await _fetch_reads(self._db, [brief(*each) for each in reads.items()], self._is_exact)
             return _Results(dict(zip(reads, reply["results"])), reply["revision"])
         except CoracleError as error:
             if not self._has_old_node and 'unknown field "documents"' in str(error):

@@ -9,7 +9,9 @@ from contextlib import suppress
 from typing import TYPE_CHECKING, Any, Literal, TypeVar, cast
 from urllib.parse import unquote
 
-from .arguments import Expiry, Fields, Id, _conditions, _count, _fields, _function, _name, _segment, _write_options
+from .arguments import (
+    Expiry, Fields, Id, _conditions, _count, _fields, _flag, _function, _name, _segment, _write_options,
+)
 from .buckets import Buckets
 from .calls import _Awaiting, _Blocking, _call
 from .claim import _WRITE_ATTEMPTS_MAX, _Claim, _new_job
@@ -40,6 +42,7 @@ from .signatures import (
 from .snapshot import _Snapshot
 from .turns import _Turn
 from .values import _stringify
+from .writes import _Writes
 
 if TYPE_CHECKING:
     from .jobs import _Job
@@ -49,8 +52,8 @@ _NO_CHECKS = ('"patch" or "delete".', "create and body.")  # A leader of version
 _WRITES_MAX = 1000
 _FIELDS_TEXT_MAX = 300  # So there are fewer names than the 64 that a node takes.
 _ONE_WRITE = (
-    " A transaction may write each document once, so add up its changes first. For a cart, sum the quantities of each "
-    "item's lines, and then patch the item with one increment()."
+    " A transaction may write each document once. If two ids may be equal, as in a cart, set the option "
+    "combine_writes, or sum the quantities first. If they must differ, as in a transfer, refuse the request."
 )
 _ChangeMethod = TypeVar("_ChangeMethod", bound=Callable[..., Any])
 
@@ -88,10 +91,14 @@ def _fields_for_paths(patch: _EncodedPatch) -> str | None:
 class _Transaction:
     """Here `list` is a method, so the type is spelt `builtins.list`."""
 
-    def __init__(self, db: _Cluster) -> None:
+    def __init__(self, db: _Cluster, combine_writes: bool | None = None) -> None:
         self._db, self._snapshot = db, _Snapshot(db)
-        self._operations: list[str] = []  # They are encoded at once, since the caller may reuse a document.
-        self._targets: dict[str, dict[str, int]] = {}  # The index of each operation, by its collection and its id.
+        self._writes = _Writes(db, self._snapshot)
+        self._operations = self._writes.texts
+        self._combines = db._combines_writes if combine_writes is None else _flag("combine_writes", combine_writes)
+        self._repeats = 0  # The number of writes to documents that already had one.
+        self._is_combined = False
+        self._targets: dict[str, dict[str, int]] = {}  # The index of each document's last write, by collection and id.
         self._is_partial: dict[tuple[str, str], bool] = {}  # Whether a document was read only with only_fields.
         self._partial_elements = _PartialElements()
         self._unfinished_changes = 0
@@ -104,16 +111,16 @@ class _Transaction:
 
     @_call
     async def get(self, collection: _Source, id: Id, *, only_fields: Fields = None) -> Any:
-        """Returns the document as this transaction's own write leaves it, or None. With only_fields, here and in the
-        other reads, it has only these fields and its id, and a change of the others is no conflict."""
+        """Returns the document, or None. Like every read, it shows the transaction's earlier writes. With only_fields,
+        here and in the other reads, it has only these fields and its id, and a change of the others is no conflict."""
         part = _part_parameters(collection, only_fields)
         return _load(collection, await self._get(_collection_name(collection), _name(id), part))
 
     async def _get(self, name: str, id: str, part: Document) -> Any:
         self._snapshot.require_open()
         own = self._targets.get(name, {}).get(id)
-        if part and own is not None:
-            raise TypeError(f'only_fields would miss the write to "{name}/{id}". Read before it.')
+        if own is not None and (part or self._combines):
+            return await self._get_overlaid(name, id, part)
         write = {} if own is None else self._db._parse(self._operations[own].encode())
         if write.get("method") in ("post", "put", "delete"):
             return {"id": id, **write["body"]} if "body" in write else None
@@ -124,13 +131,23 @@ class _Transaction:
             return document
         return _apply_patch(document or {"id": id}, write["body"], self._db._parse)
 
+    async def _get_overlaid(self, name: str, id: str, part: Document) -> Any:
+        path = _document_path(name, id)
+        overlay = await self._writes.overlay(step for step in self._writes.steps() if step.path == path)
+        if part:
+            document = (await self._snapshot.read({"path": path, **part, "overlay": overlay}))["document"]
+        else:
+            document = self._db._parse(_stringify(overlay[0]).encode())["document"]
+        if document is not None:
+            self._note_read(name, document := {"id": id, **document}, part)
+        return document
+
     @_call
     async def get_many(
         self, collection: _Source, ids: Iterable[Id], *, only_fields: Fields = None
     ) -> builtins.list[Any]:
-        """Like list() and first(), it must come before writes to its collection."""
-        part = _part_parameters(collection, only_fields)
-        return await _get_by_ids(self._db, collection, ids, lambda query: self._list(query, part))
+        part, written = _part_parameters(collection, only_fields), len(self._operations)
+        return await _get_by_ids(self._db, collection, ids, lambda query: self._list(query, part, written))
 
     @_call
     async def first(
@@ -147,19 +164,19 @@ class _Transaction:
         limit: int | None = None, offset: int | None = None, fields: Fields = None, expand: Expand | None = None,
         q: str | None = None, search: Fields = None, only_fields: Fields = None,
     ) -> builtins.list[Any]:
-        """Returns all matches at once. Like count() and groups(), it must come before writes to its collection."""
+        """Returns all matches at once."""
         query = _list_query(
             self._db, collection, filter, sort, collation, limit, offset, fields, expand, q, search, counts=False
         )
         return (await self._list(query, _part_parameters(collection, only_fields, fields))).documents
 
-    async def _list(self, query: _Query, part: Document) -> Page[Any]:
+    async def _list(self, query: _Query, part: Document, written: int | None = None) -> Page[Any]:
         def note(row: Document) -> Any:
             self._note_read(query.collection, row["document"] if query.expanded else row, part)
             return query.load(row) if query.load else row
 
         has_fields = query.parameters.get("fields") is not None
-        return await self._read(query if has_fields else query.with_parameters(**part)._replace(load=note))
+        return await self._read(query if has_fields else query.with_parameters(**part)._replace(load=note), written)
 
     def _note_read(self, name: str, document: Document, part: Document) -> None:
         id = str(document["id"])
@@ -186,14 +203,15 @@ class _Transaction:
         )
         return (await self._read(query)).documents
 
-    async def _read(self, query: _Query) -> Page[Any]:
-        for name in (query.collection, *query.expanded):
-            if name in self._targets:
-                raise TypeError(f'This read would not show the transaction\'s writes to "{name}". Read before them.')
+    async def _read(self, query: _Query, written: int | None = None) -> Page[Any]:
+        """The read shows the first `written` writes, or all."""
         if query.limit == 0 and query.parameters.get("count") is False:  # No write can change this result.
             self._snapshot.require_open()
             return Page([], 0)
-        return await _Pages(self._db, query, _LONG_PAGE_MAX).all(self._snapshot.read_page)
+        names = [name for name in (query.collection, *query.expanded) if name in self._targets]
+        steps = [step for step in self._writes.steps(written) if step.collection in names] if names else []
+        own = {"overlay": await self._writes.overlay(steps)} if steps else {}
+        return await _Pages(self._db, query, _LONG_PAGE_MAX).all(lambda page: self._snapshot.read(page.as_read() | own))
 
     # ---- Writes
 
@@ -223,12 +241,14 @@ class _Transaction:
         self._append("patch", collection, id, if_revision, body=patch.body, **options)
         self._partial_elements.note_patch(_document_path(_collection_name(collection), id), changes)
         if patch.dotted:
+            self._writes.dotted[len(self._operations) - 1] = patch.dotted
             self._unchecked.append((_collection_name(collection), id, patch))
         if aliased := _aliased_names(collection, changes):
             self._aliased.append((_collection_name(collection), id, aliased))
 
     def delete(self, collection: _Source, id: Id, *, if_revision: int | None = None) -> None:
         self._append("delete", collection, id, if_revision)
+        self._is_partial.pop((_collection_name(collection), _name(id)), None)  # It has no fields left to lose.
 
     @_call
     @_required
@@ -237,8 +257,8 @@ class _Transaction:
         limit: int | Literal["all"] = "all", q: str | None = None, search: Fields = None, expires_in: Expiry = None,
         renew: bool | None = None,
     ) -> int:
-        """Lists the matches, patches each, and returns their number. Like list(), it must come before other writes to
-        the collection. If it fails, as with transaction_too_large beyond 1,000 writes, the whole transaction fails."""
+        """Lists the matches, patches each, and returns their number. If it fails, as with transaction_too_large
+        beyond 1,000 writes, the whole transaction fails."""
         query = _matches_to_change(self._db, collection, filter, q, search, sort, collation, changes)
         patch, options = _encode_patch(self._db, collection, changes), _write_options(expires_in, renew)
         query = query.with_parameters(fields=_fields_for_paths(patch), guard=patch.body)
@@ -268,14 +288,17 @@ class _Transaction:
 
     async def _list_to_change(self, query: _Query, limit: object) -> builtins.list[Document]:
         most = _WRITES_MAX + 1 if limit == "all" else min(_count("limit", limit, "all"), _WRITES_MAX + 1)
+        written = len(self._operations)  # Changes that begin together choose their matches from the same state.
         await _check_unstored(self._db, query)
         try:
-            page = await self._read(query.with_parameters(count=False, etag="content")._replace(limit=most))
+            page = await self._read(query.with_parameters(count=False, etag="content")._replace(limit=most), written)
         except CoracleError as error:
             if 'unknown field "guard"' in str(error):
                 raise _too_old("A change by filter in a transaction", "0.4.0") from error
             raise
-        if len(self._operations) + len(page.documents) > _WRITES_MAX:
+        ids = self._targets.get(query.collection, {})
+        saved = self._repeats + sum(str(each["id"]) in ids for each in page.documents) if self._combines else 0
+        if len(self._operations) + len(page.documents) - saved > _WRITES_MAX:
             detail = (
                 f'With the matches in "{query.collection}", the transaction would have more than {_WRITES_MAX} writes, '
                 "so it has no effect. Change them in several transactions, with a limit."
@@ -299,15 +322,22 @@ class _Transaction:
         self._claims[len(self._operations) - 1] = job._claim
 
     def _append(self, method: str, collection: object, id: object, /, *conditions: object, **fields: Any) -> None:
-        if self._snapshot.is_closed:
+        if self._snapshot.is_closed or self._is_combined:
             raise RuntimeError("The transaction has ended. Use it only inside its function or its with block.")
         name = _collection_name(collection)
         self._operations.append(_stringify(_operation(method, name, id, *conditions, **fields), self._db._time_format))
         ids = self._targets.setdefault(name, {})
         with suppress(TypeError):  # add() leaves other ids, such as a date, to the node. get() cannot name them.
-            ids[_name(id)] = len(self._operations) - 1
+            self._repeats += (key := _name(id)) in ids
+            ids[key] = len(self._operations) - 1
 
     # ---- The commit
+
+    async def _combine(self) -> None:
+        """Ends the writes, if some must be combined."""
+        if self._combines and self._repeats and not self._unfinished_changes:
+            self._is_combined = True
+            await self._writes.combine({*self._locks, *self._claims})
 
     def _written_paths(self) -> set[str]:
         paths = {_document_path(name, id) for name, ids in self._targets.items() for id in ids}
@@ -341,7 +371,7 @@ class _Transaction:
         for collection, id, aliased in self._aliased:
             await AsyncCollection[Document](self._db, collection)._check_aliases(id, aliased)
         await self._partial_elements.check(self._db)
-        for attempts_left in reversed(range(_WRITE_ATTEMPTS_MAX if self._operations else 0)):
+        for attempts_left in reversed(range(_WRITE_ATTEMPTS_MAX if self._writes.operations() else 0)):
             for index, claim in self._claims.items():
                 self._operations[index] = _stringify(_operation("delete", claim.queue, claim.job["id"], claim.revision))
             try:
@@ -360,14 +390,15 @@ class _Transaction:
             claim.is_settled = True
 
     async def _send(self) -> None:
-        writable_path = _document_path(next(iter(self._targets)), 0)
+        writes, writable_path = self._writes.operations(), _document_path(next(iter(self._targets)), 0)
         try:
-            if not await _send_commit(self._db, self._operations, self._snapshot.checks(), writable_path):
+            if not await _send_commit(self._db, writes, self._snapshot.checks(), writable_path):
                 raise self._snapshot.use_old_form()
         except CoracleError as error:
             if error.code == "duplicate_operation":
                 error.problem["detail"] += _ONE_WRITE
-            check = error.problem.get("operation", -1) - len(self._operations)
+            check = error.problem.get("operation", -1) - len(writes)
+            self._writes.renumber(error.problem)
             # Only this refusal is final for the key. After any other, a lost copy of the request may still commit.
             if check >= 0 and error.code == "transaction_failed":
                 raise self._snapshot.outdate(check) from error
@@ -394,16 +425,16 @@ class AsyncTransaction(_Transaction, _Awaiting):
     list: _AsyncTransactionList  # type: ignore[assignment]
 
 
-async def _run_transaction(db: _Cluster, kind: type[_Transaction], function: Callable[[Any], object]) -> Any:
+async def _run_transaction(db: _Cluster, begin: Callable[[], _Transaction], function: Callable[[Any], object]) -> Any:
     """Runs the function and commits, again and again while its reads are outdated."""
     _function("The argument of transaction()", function, db)
     with _Turn(db) as turn:
         while True:
-            tx = kind(db)
+            tx = begin()
             snapshot = tx._snapshot
             try:
                 result = await db._runtime.resolve(function(tx))
-                await snapshot.settle()
+                await snapshot.settle(tx._combine)
                 written = tx._written_paths()
                 if await turn.give_way(*tx._reads_it_changes(written)):
                     continue

@@ -53,6 +53,7 @@ class _Encoded:
 
     text: str
     is_ndjson: bool = False
+    is_exact: bool = False  # The response is read with _parse_exactly().
 
 
 def _is_uuid(value: object) -> bool:
@@ -144,6 +145,9 @@ def _json_parser(parse_float: Callable[[str], Any] | None) -> Callable[[bytes | 
         return decoder.decode(text)
 
     return parse
+
+
+_parse_exactly = _json_parser(Decimal)  # for values that go back to a node
 
 
 def _through_json(time_format: _TimeFormat, value: object, parse: Callable[[bytes], Any] = _json_parser(None)) -> Any:

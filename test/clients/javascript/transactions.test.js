@@ -200,15 +200,34 @@ test("only a conflict with another client's commit causes a pause", async (t) =>
 
 test('a read does not miss a deleteAll that was not awaited', async () => {
   const db = connect();
-  await db.collection('unawaited').addAll(['a', 'b', 'c'].map((id) => ({ id })));
+  await db.collection('unawaited').addAll(['a', 'b', 'c', 'd'].map((id) => ({ id })));
   const afterDelete = (id, read) => db.transaction((tx) => (tx.deleteAll('unawaited', { id }), read(tx)));
-  await assert.rejects(afterDelete('a', (tx) => tx.count('unawaited')), /would not show the transaction's writes/);
+  assert.equal(await afterDelete('d', (tx) => tx.count('unawaited')), 3);
   assert.equal(await afterDelete('none', (tx) => tx.count('unawaited')), 3);
   assert.equal(await afterDelete('a', (tx) => tx.get('unawaited', 'a')), undefined);
 
   const together = (tx) => [tx.deleteAll('unawaited', { id: 'b' }), tx.count('unawaited', { id: 'c' })];
   assert.deepEqual(await db.transaction((tx) => Promise.all(together(tx))), [1, 1]);
   assert.deepEqual(await db.collection('unawaited').list().toArray(), [{ id: 'c' }]);
+});
+
+test('reads and writes take effect in the order of their calls', async () => {
+  const db = connect();
+  await db.collection('ordered').addAll([{ id: 'a', side: 'left' }, { id: 'b', side: 'right' }]);
+  const build = async (tx) => {
+    const move = (from, side) => tx.patchAll('ordered', { side: from }, { side });
+    tx.put('ordered', 'c', { side: 'left' });
+    const count = tx.count('ordered');
+    tx.put('ordered', 'd', {});
+    assert.deepEqual(await Promise.all([count, move('left', 'right'), move('right', 'left')]), [3, 2, 1]);
+    move('right', 'up');
+    const between = tx.get('ordered', 'c');
+    tx.patch('ordered', 'c', { side: 'down' });
+    assert.equal((await between).side, 'up');
+  };
+  await db.transaction(build, { combineWrites: true });
+  const documents = await db.collection('ordered').list().toArray();
+  assert.deepEqual(documents.map(({ side }) => side), ['up', 'left', 'down', undefined]);
 });
 
 test('the quick copy of a document equals the copy through its text', () => {

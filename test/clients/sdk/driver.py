@@ -188,7 +188,7 @@ class Commands:
 
         return await result_of(self.db.read(choose))
 
-    async def transact(self, job=None):
+    async def transact(self, job=None, **options):
         """Each run of the transaction's function obeys commands."""
         runs = itertools.count(1)
 
@@ -202,7 +202,7 @@ class Commands:
                 raise Failure(end["fail"])
             return end.get("result")
 
-        return await result_of(self.db.transaction(as_callback(run)))
+        return await result_of(self.db.transaction(as_callback(run), **options))
 
     async def finish_reading(self):
         return await self.transact(self.job)

@@ -67,7 +67,7 @@ def test_put_needs_the_whole_document(connect, cluster, name):
         assert "Use patch()" in client.begin("tx", "put", name, id, {"n": 2}).error()["message"]
     for id in "cde":
         client.tx("put", name, id, {"n": 2})
-    assert "Read before" in client.begin("tx", "get", name, "c", only_fields="n").error()["message"]
+    assert client.tx("get", name, "c", only_fields="n") == {"id": "c", "n": 2}
     assert end(client) == {"result": None}
     assert [each["n"] for each in stored(cluster, name)] == [1, 1, 2, 2, 2]
 

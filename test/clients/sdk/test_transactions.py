@@ -131,8 +131,7 @@ def test_get_sees_own_writes(connect, cluster, name):
     client.tx("delete", name, "d")
     ids = [*"0123cpd", client.tx("add", name, {"n": 2})]
     seen = [client.tx("get", name, id) for id in ids]
-    for method in ("list", "count"):
-        assert client.begin("tx", method, name, {}).error()["error"] == "misuse"
+    assert client.tx("get_many", name, ids) == seen
     assert end(client) == {"result": None}
     assert seen == [client.collection(name, "get", id) for id in ids]
 
