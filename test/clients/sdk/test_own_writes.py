@@ -124,6 +124,22 @@ def test_other_fields_and_later_pages_are_no_conflict(connect, cluster, name):
     assert end(client) == DONE
 
 
+def test_a_strict_schema_checks_the_paths_and_converts_the_times(connect, cluster, name):
+    fields = {"at": {"type": "string", "format": "date-time"}, "to": {"type": "array", "items": {"type": "integer"}}}
+    schema = json.dumps({"type": "object", "properties": fields})
+    assert cluster.leader.request("PUT", f"/v1/collections/{name}/schema/current?strict=true", schema).status == 201
+    times = [f"2026-03-01T0{hour}:00:00.000Z" for hour in range(6)]
+    fill(cluster.leader, name, [{"id": hour, "at": at, "to": [hour]} for hour, at in enumerate(times)])
+    client, early = begin(connect()), {"at": {"lt": "2026-03-01T06:00:00+03:00"}}
+    client.tx("patch", name, 2, {"at": times[4]})
+    assert client.begin("tx", "count", name, {"ta": 1}).error()["code"] == "invalid_field"
+    assert client.tx("groups", name, early, max="at")[0]["max"] == {"at": times[1]}
+    assert client.tx("groups", name, early, avg="to.*")[0]["avg"] == {"to.*": 0.5}
+    rows = client.tx("list", name, early, sort="-to.0", only_fields="at", expand={"to.*": name})
+    assert [row["document"]["id"] for row in rows] == [1, 0]
+    assert end(client) == DONE
+
+
 def test_a_thousand_writes_and_long_lists(connect, cluster, name):
     fill(cluster.leader, name, [{"id": n, "n": n, "text": "x" * (0 if n < 1000 else 60_000)} for n in range(1040)])
     client = begin(connect(combine_writes=True))

@@ -14,6 +14,7 @@
 #include "endpoints/body_path.h"
 #include "endpoints/read/expansion.h"
 #include "endpoints/read/overlay.h"
+#include "endpoints/strict/binding.h"
 #include "endpoints/write/checks.h"
 #include "endpoints/write/document.h"
 
@@ -196,12 +197,23 @@ static void begin_result(struct overlaid_read *o, const struct named_read *read,
   o->result = read_result_new(read, r, x, budget);
 }
 
-static void begin_derived_result(struct overlaid_read *o, struct reading *r, const struct exchange *x,
-                                 size_t *budget) {
+static void parse_derived_read(struct overlaid_read *o, struct reading *r, const struct exchange *x,
+                               size_t *budget) {
   bytes_append_string(&o->text, "}");
   r->has_failed = !named_read_parse(&o->derived, x, slice_of_bytes(&o->text), budget, &r->error);
   if (o->stage != EVALUATES) o->derived.omits_documents = true;
-  if (!r->has_failed) begin_result(o, &o->derived, r, x, budget);
+}
+
+/* A strict schema converts the filter's times, so both reads must be bound to the same one. */
+static void begin_derived_result(struct overlaid_read *o, struct reading *r, const struct exchange *x,
+                                 size_t *budget) {
+  enum schema_result bound = SCHEMA_INVALID;
+  if (o->stage == CHECKS_DOCUMENTS || list_is_bound(o->read->listing, x, o->read->collection))
+    bound = list_bind(o->derived.listing, x, o->derived.collection, budget, &r->error);
+  else
+    error_set(&r->error, PROBLEM_BUSY, "The collection's schema has changed during the read; try again.");
+  r->has_failed = bound == SCHEMA_INVALID;
+  if (bound == SCHEMA_VALID) begin_result(o, &o->derived, r, x, budget);
 }
 
 static void end_result(struct overlaid_read *o) {
@@ -222,7 +234,7 @@ static void begin_own_result(struct overlaid_read *o, struct reading *r, const s
   }
   begin_read_of_matches(o, true);
   copy_fields(o, "group,buckets,sum,min,max,avg,sort,collation,limit,offset,count,documents,etag");
-  begin_derived_result(o, r, x, budget);
+  parse_derived_read(o, r, x, budget);
 }
 
 static void begin_checks(struct overlaid_read *o, struct reading *r) {
@@ -290,20 +302,23 @@ bool overlaid_read_step(struct overlaid_read *o, struct reading *r, const struct
       o->examined += scan != NULL ? scan->examined : 1;
       (o->stage == EVALUATES ? begin_checks : write_check)(o, r);
       end_result(o);
+    } else if (o->derived.listing != NULL) {
+      begin_derived_result(o, r, x, budget);
+      if (o->result == NULL) break;
     } else if (o->stage == PREPARES) {
       if (require_supported_read(o->read, r) && overlay_step(&o->overlay, o->read, r, x, budget))
         begin_own_result(o, r, x, budget);
     } else if (o->stage == CHECKS_MATCHES) {
       derive_check_of_matches(o, x);
-      begin_derived_result(o, r, x, budget);
+      parse_derived_read(o, r, x, budget);
     } else if (derive_check_of_documents(o)) {
-      begin_derived_result(o, r, x, budget);
+      parse_derived_read(o, r, x, budget);
     } else {
       bytes_append_string(&r->text, "]}");
       return reading_require_space(r);
     }
   }
-  if (r->has_failed && o->stage > EVALUATES) {
+  if (r->has_failed && o->stage > EVALUATES && r->error.problem != PROBLEM_BUSY) {
     const struct error cause = r->error;
     reading_fail(r, "This read cannot follow the transaction's writes, since its checks exceed a limit. %s",
                  cause.detail);
