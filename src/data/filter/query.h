@@ -280,10 +280,11 @@ enum judgement { JUDGEMENT_MORE, JUDGEMENT_HOLDS, JUDGEMENT_FAILS };
 
 /* All zero except for `query` and `checks_doubts` before the first use.
  *
- * Three kinds of conditions are doubtful: every string contains "", a number that is also compared as text
- * finds "19.90" less than 5, and a path without its * finds nothing in an array. With `checks_doubts`, a
- * match is evaluated once more, strictly: no string contains "", such decimals compare as numbers, and such
- * paths get their *. If it fails then, it still holds, but with a `doubt`. */
+ * Four kinds of conditions are doubtful: every string contains "", a number that is also compared as text
+ * finds "19.90" less than 5, a date such as 3/1/2026 sorts after all ISO times, and a path without its *
+ * finds nothing in an array. With `checks_doubts`, a match is evaluated once more, strictly: no string
+ * contains "", such decimals compare as numbers and such dates as dates, and such paths get their *. If it
+ * fails then, it still holds, but with a `doubt`. */
 struct judge {
   const struct query *query;         /* not owned */
   struct slice document;             /* not owned */

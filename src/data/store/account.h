@@ -40,6 +40,8 @@ uint64_t store_account_left_bytes(const struct store *, enum memory_use);
 /* Gives up the next of the indexes and searches, in the order of memory.c. While the last one is not freed
  * yet, it frees a part of that instead. Returns false if nothing is left to give up or to free. */
 bool store_give_way(struct store *);
+/* Returns true if indexes have given way since the last measurement, or soon will because of their size. */
+bool store_is_evicting(const struct store *);
 /* Returns true while an index that has given way is coming back, or may do so once other work has ended. */
 bool store_is_restoring_indexes(const struct store *);
 /* Returns true if indexing or freeing must catch up before the next entry is applied. Calls of

@@ -174,12 +174,19 @@ bool store_writes_must_wait(const struct store *store) {
 
 /* ---- A new account ---- */
 
+static bool has_oversized_indexes(const struct store *store) {
+  return total_bytes(store, REBUILDABLE_INDEX, store->indexes.n) > store_bytes(store) + OVERDRAFT_BYTES_MAX;
+}
+
+bool store_is_evicting(const struct store *store) {
+  return store->memory.is_unmeasured || (left_for_builds(store) == 0 && has_oversized_indexes(store));
+}
+
 /* A leader that is low on memory rejects writes, so no growth would make it give up an index. Memory is often
  * low only until the next snapshot, so indexes stay unless they are larger than the documents. */
 static void shrink_oversized_indexes(struct store *store) {
   if (store_has_copies(store)) return; /* they will be freed, and would keep the index anyway */
-  if (total_bytes(store, REBUILDABLE_INDEX, store->indexes.n) > store_bytes(store) + OVERDRAFT_BYTES_MAX)
-    evict(store, REBUILDABLE_ARRAYS, REBUILDABLE_INDEX);
+  if (has_oversized_indexes(store)) evict(store, REBUILDABLE_ARRAYS, REBUILDABLE_INDEX);
 }
 
 /* Indexes may have come back first, and taken the memory that a search waits for. */

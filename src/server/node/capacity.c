@@ -20,10 +20,27 @@ enum {
   WAITING_LOG_INTERVAL_MS = 60000,
 };
 
+static bool is_freeing(const struct node *node) {
+  enum { SHRUNK_SHARE = 64 };
+  const struct store *store = replica_store(node->replica);
+  return store_bytes(store) + store_bytes(store) / SHRUNK_SHARE < node->capacity.peak_bytes ||
+         store_is_evicting(store);
+}
+
+/* Deletions free their memory only after a snapshot and a defragmentation, also at the followers. */
+static void note_freeing(struct node *node) {
+  enum { FREEING_MS = 5000, FREED_BYTES_PER_MS = 100 * 1024 };
+  struct capacity *c = &node->capacity;
+  const uint64_t bytes = store_bytes(replica_store(node->replica));
+  if (is_freeing(node)) c->freeing_until_ms = node->outbox.now_ms + FREEING_MS + bytes / FREED_BYTES_PER_MS;
+  if (is_freeing(node) || bytes > c->peak_bytes) c->peak_bytes = bytes;
+}
+
 void capacity_update(struct node *node, uint64_t former_max_bytes) {
   struct capacity *c = &node->capacity;
   const uint64_t max_bytes = node->measured.max_bytes, missing_bytes = replica_missing_bytes(node->replica);
   const bool is_small = smaller_of(max_bytes, former_max_bytes) < SMALL_LIMIT_BYTES;
+  note_freeing(node);
   peers_set_memory_limit(node->peers, max_bytes,
                          is_small || store_count_unique_indexes(replica_store(node->replica)) > 0);
   if (missing_bytes == 0) {
@@ -108,6 +125,8 @@ const char *capacity_advise(struct node *node, const struct api_view *view) {
     limit_bytes = bytes;
   }
   if (name == NULL || view->missing_memory_bytes > 0 || view->incomplete) return NULL;
+  if (is_freeing(node) || node->outbox.now_ms < node->capacity.freeing_until_ms)
+    return "Memory is being freed. Try again in a few seconds, before you delete more.";
 
   const struct store *store = replica_store(node->replica);
   const uint64_t free_bytes =

@@ -242,6 +242,8 @@ struct fencing {
 struct capacity {
   uint64_t missing_bytes;        /* the node waits for so much more; or 0 */
   uint64_t next_log_ms;          /* earliest time of the next log line about that */
+  uint64_t peak_bytes;           /* of the documents, since they last shrank */
+  uint64_t freeing_until_ms;     /* memory that was freed may not show before this time */
   char advice[STAYS_BYTES_MAX];  /* see capacity_advise() */
   char waiting[STAYS_BYTES_MAX]; /* missing_bytes as a sentence */
 };

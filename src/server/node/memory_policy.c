@@ -59,7 +59,8 @@ struct memory_policy memory_decide(const struct memory_policy *before, const str
   p.limits.log_bytes = log_budget_bytes(f, p.free_bytes);
   p.limits.image_bytes = p.condition == STORAGE_MEMORY_OUT ? 0 : f->left_bytes;
   /* The cache counts as free memory, and is gone before any write would be rejected. */
-  p.limits.cache_bytes = smaller_of(part * CACHE_PARTS, beyond(for_writes, part * SHORT_PARTS));
+  p.limits.cache_bytes =
+      is_short ? 0 : smaller_of(part * CACHE_PARTS, beyond(for_writes, part * SHORT_PARTS));
   p.limits.is_short = is_short;
   p.limits.log_drop_bytes = p.drops_log ? log_drop_bytes_min(f) : p.limits.log_bytes;
   p.limits.deletions_bytes = max / DELETIONS_SHARE;

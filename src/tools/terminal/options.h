@@ -13,7 +13,7 @@
 
 /* The kind of a value decides the type of its field. */
 enum option_kind {
-  OPTION_FLAG,      /* bool; takes no value on the command line, 1 or 0 in the environment */
+  OPTION_FLAG,      /* bool; takes no value on the command line, 1, 0, true or false in the environment */
   OPTION_NUMBER,    /* uint64_t, min to max */
   OPTION_SIZE,      /* uint64_t, min to max bytes; the value may have a unit */
   OPTION_DURATION,  /* uint64_t, min to max milliseconds */

@@ -123,6 +123,8 @@ def test_the_advice_of_a_full_node_works(make_cluster, size, make, deletes):
         assert leader.request("DELETE", f"{ARTICLES}?p:lt={percent}&limit=1000&fields=id").status in (200, 503)
     if not deletes:
         raise_cap(leader, 32 + mebibytes)
+    answer = leader.request("POST", ARTICLES, "{}")
+    assert not deletes or b"% of the" not in answer.body, answer
     wait_until("writes are accepted", lambda: leader.request("POST", ARTICLES, "{}").status == 201)
 
 

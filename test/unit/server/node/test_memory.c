@@ -52,6 +52,9 @@ TEST(the_cache_is_gone_before_writes_are_rejected) {
     assert_int_equal(memory_decide(&(struct memory_policy){0}, &facts).limits.cache_bytes,
                      left_and_cache[i][1]);
   }
+  const struct memory_policy short_before = {.condition = STORAGE_MEMORY_SHORT};
+  const struct memory_facts facts = {.max_bytes = MAX_BYTES, .left_bytes = 6500};
+  assert_int_equal(memory_decide(&short_before, &facts).limits.cache_bytes, 0);
 }
 
 TEST(it_ends_above_where_it_begins) {
