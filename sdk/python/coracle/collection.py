@@ -470,8 +470,8 @@ class _Collection(_Named[T]):
         if existing not in ("check", "keep"):
             raise _wrong("existing", existing, '"check" or "keep"')
         flags = {"dry_run": _flag("dry_run", dry_run) or None, "nullable": _flag("nullable", nullable) or None}
-        flags["strict"] = None if strict is None else _flag("strict", strict)
-        query, seconds = _query(existing=existing, **flags), _timeout("timeout_seconds", timeout_seconds)
+        mark = None if strict is None else _flag("strict", strict)
+        query, seconds = _query(existing=existing, strict=mark, **flags), _timeout("timeout_seconds", timeout_seconds)
         return cast(SchemaCheck, await _declare_schema(self._db, self.name, schema, query, seconds))
 
     @_call
