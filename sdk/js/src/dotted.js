@@ -67,6 +67,10 @@ export async function rejectPathsInMatches(db, matches, patch, options) {
     const selection = bothFilters(matches.selection, encodeFilter({ [pointer]: { exists: true } }));
     const { q, search } = matches.parameters;
     const page = { ...matches, ...options, selection, parameters: { q, search, count: false } };
-    for (const document of (await fetchPage(db, page)).documents) rejectPaths(document, patch);
+    try {
+      for (const document of (await fetchPage(db, page)).documents) rejectPaths(document, patch);
+    } catch (error) {
+      if (!hasCode(error, 'invalid_field')) throw error; // Under a strict schema, no document has such a field.
+    }
   }
 }

@@ -333,6 +333,9 @@ export class Transaction {
     // Changes that begin together choose their matches from the same state.
     const moment = { ...this.#now(), changes: [] };
     const { documents } = await this.#read(wanted, moment).catch((error) => {
+      // A strict schema may have "example.com", but no field "example".
+      const whole = { ...wanted, parameters: { ...parameters, fields: undefined } };
+      if (isDotted && hasCode(error, 'invalid_field')) return this.#read(whole, moment);
       throw String(error).includes('unknown field "guard"') ? tooOld(`tx.${call}()`, error, '0.4.0') : error;
     });
     const isWritten = (/** @type {any} */ { id }) => this.#written.has(`${segment(name)}/${segment(id)}`);

@@ -362,9 +362,10 @@ class _Collection(_Named[T]):
         for pointer in {_pointer([*name.parents, name.first_step]) for name in patch.dotted}:
             parameters = {"q": query.parameters.get("q"), "search": query.parameters.get("search"), "count": False}
             sample = _Query(self.name, query.selection.with_field(pointer), parameters, limit=100)
-            for stored in (await _Pages(self._db, sample).all()).documents:
-                for name in patch.dotted:
-                    name.check(stored)
+            with _ignoring("invalid_field"):  # Under a strict schema, no document has such a field.
+                for stored in (await _Pages(self._db, sample).all()).documents:
+                    for name in patch.dotted:
+                        name.check(stored)
         return patch.body
 
     @_call

@@ -293,6 +293,9 @@ class _Transaction:
         try:
             page = await self._read(query.with_parameters(count=False, etag="content")._replace(limit=most), written)
         except CoracleError as error:
+            # A strict schema may have "example.com", but no field "example".
+            if error.code == "invalid_field" and "," in str(query.parameters.get("fields")):
+                return await self._list_to_change(query.with_parameters(fields=None), limit)
             if 'unknown field "guard"' in str(error):
                 raise _too_old("A change by filter in a transaction", "0.4.0") from error
             raise

@@ -15,7 +15,7 @@ enum {
   USED_BITS = 4096,
   COLUMNS_MAX = 128, /* of one leaf; this bounds the work of rearranging them */
 };
-static const uint64_t VERSION_MAX = (UINT64_C(1) << 48) - 1;
+#define VERSION_MAX ((UINT64_C(1) << 48) - 1)
 
 struct column_cache {
   size_t references;

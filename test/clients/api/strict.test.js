@@ -4,7 +4,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { z } from 'zod';
-import { Coracle } from '../../../sdk/js/coracle.js';
+import { Coracle, increment } from '../../../sdk/js/coracle.js';
 import { withCluster } from '../lib/cluster.js';
 
 const asking = await import(`${process.env.CORACLE_OLD_TREE ?? '../../..'}/sdk/js/coracle.js`);
@@ -121,4 +121,14 @@ test('queues and locks work on strict collections', async () => {
   await worker.stop();
   assert.deepEqual(job, { at });
   assert.deepEqual(await Promise.all([1, 2].map((n) => db.lock('one', {}, async () => n))), [1, 2]);
+});
+
+test('a field with a dot in its name can be counted up by filter', async () => {
+  const db = new Coracle(cluster.leader.url);
+  const [sites, visit] = [db.collection('sites'), { 'a.org': increment(1) }];
+  await sites.schema(z.object({ 'a.org': z.int() }), { strict: true });
+  await sites.put('a', { 'a.org': 0 });
+  await sites.patchAll({ id: 'a' }, visit);
+  await db.transaction((tx) => tx.patchAll(sites, { id: 'a' }, visit));
+  assert.equal((await sites.get('a'))['a.org'], 2);
 });

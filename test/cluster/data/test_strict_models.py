@@ -15,7 +15,7 @@ import pytest
 OLD_TREE = os.environ.get("CORACLE_OLD_TREE")
 sys.path.append(str(Path(OLD_TREE or Path(__file__).resolve().parents[3], "sdk/python")))
 
-from coracle import Coracle, CoracleError, Periods  # noqa: E402
+from coracle import Coracle, CoracleError, Periods, increment  # noqa: E402
 
 pydantic = pytest.importorskip("pydantic")
 IS_OLD = pydantic.VERSION < "2"
@@ -98,3 +98,15 @@ def test_every_path_and_value_can_be_asked_for(make_cluster):
                 assert plain.groups(by=field, buckets=Periods("day", zone, "2026-03-28", "2026-03-30"))
         with pytest.raises(CoracleError, match='Did you mean "createdAt"'):
             plain.count({"created_at": AT})
+
+
+@pytest.mark.skipif(bool(OLD_TREE), reason="older clients also ask for the part before the dot")
+def test_a_field_with_a_dot_can_be_counted_up_by_filter(make_cluster):
+    node, _ = make_cluster(1).start().wait_formed()
+    with Coracle(node.address) as db:
+        sites, visit = db["sites"], {"a.org": increment(1)}
+        sites.schema({"properties": {"a.org": {"type": "integer"}}}, strict=True)
+        sites.put("a", {"a.org": 0})
+        sites.patch_all({"id": "a"}, visit)
+        db.transaction(lambda tx: tx.patch_all(sites, {"id": "a"}, visit))
+        assert sites.get("a")["a.org"] == 2
