@@ -237,8 +237,8 @@ static void draw_slow_reads(struct plan *plan, struct random *random) {
   plan->slice_units = slices[random_below(random, sizeof slices / sizeof *slices)];
 }
 
-/* Faults are rarer than in the mixed workload, since most reads should find their indexes ready. Small nodes of
- * trees would falsify the estimates of memory, so the workload "memory" keeps the usual constants. */
+/* A seed has only a few faults, since most reads should find their indexes ready. Small nodes of trees would
+ * falsify the estimates of memory, so the workload "memory" keeps the usual constants. */
 static void draw_tables(struct plan *plan, struct random *random) {
   static const unsigned slices[] = {0, 2000, 8000, 20000}, applied[] = {0, 0, 16, 100};
   static const enum fault faults[] = {FAULT_KILL, FAULT_POWER,    FAULT_PAUSE,  FAULT_HANG, FAULT_PARTITION,
@@ -250,7 +250,7 @@ static void draw_tables(struct plan *plan, struct random *random) {
   plan->compact_bytes = one_in(random, 2) ? 100000 : 0;
   plan->segment_bytes = 256 * 1024;
   for (size_t i = 0; i < sizeof faults / sizeof *faults; i++)
-    plan->every_ms[faults[i]] = draw_rate(random, 10000, 60000);
+    plan->every_ms[faults[i]] = draw_rate(random, 4000, 16000);
 }
 
 /* Tests and mutants name low seeds, so those keep the mixed workload. Of the others, half have a crowd of

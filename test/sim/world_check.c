@@ -37,8 +37,8 @@ static void check_turn(struct world *w, struct process *p) {
   if (replica_applied(replica) > p->checked.applied) p->checked.applying_units = replica_units;
   const bool is_exempt = w->options.has_array_indexes && replica_units == p->checked.applying_units;
   if (units > NODE_TURN_UNITS_MAX + (is_exempt ? replica_units : 0))
-    world_fail(w, "%c has a turn of %zu units, %zu of them in its replica", 'a' + (int)(p - w->processes), units,
-               replica_units);
+    world_fail(w, "%c has a turn of %zu units, %zu of them in its replica", 'a' + (int)(p - w->processes),
+               units, replica_units);
 }
 
 static void check_peers(struct world *w, int node, const struct coracle_raft_status *status) {
