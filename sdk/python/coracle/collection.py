@@ -473,7 +473,7 @@ class _Collection(_Named[T]):
         flags = {"dry_run": _flag("dry_run", dry_run) or None, "nullable": _flag("nullable", nullable) or None}
         mark = None if strict is None else _flag("strict", strict)
         query, seconds = _query(existing=existing, strict=mark, **flags), _timeout("timeout_seconds", timeout_seconds)
-        return cast(SchemaCheck, await _declare_schema(self._db, self.name, schema, query, seconds))
+        return cast(SchemaCheck, await _declare_schema(self._db, self.name, schema, mark, query, seconds))
 
     @_call
     async def get_schema(self) -> Document | bool | None:

@@ -1,5 +1,8 @@
 """Finds the values that a model's validators derive, such as a total, and that a changed instance has not renewed.
-Reads would show the new value, but filters and sums would have the old one."""
+Reads would show the new value, but filters and sums would have the old one.
+
+That a read gives another value does not make the given one stale: a validator may have hashed, masked or cleared what
+it was derived from. So only a write that knows the stored document renews values, and all others warn."""
 
 from __future__ import annotations
 
@@ -18,41 +21,58 @@ def _with_values(document: Document, values: dict[_Path, Any]) -> Document:
     return document
 
 
-def _derived_values(
-    given: _Facts, dump: Document, document: Document, found: object, read: Callable[[Document], object],
-    through_json: _ThroughJson,
-) -> dict[_Path, Any]:
-    """Returns the values to set in `document`, which reads as `found`. `given` and `dump` describe the program's
-    instance. A value counts only if another read leaves it unchanged, so that no password is hashed twice."""
-    model = type(found)
-    layout = _layout_of(model)
-    if "validator" not in layout.deep_traits:
+def _read_differently(given: _Facts, dump: Document, found: object, through_json: _ThroughJson) -> dict[_Path, Any]:
+    """Returns the values in which `found` differs from the program's instance, which `given` and `dump` describe."""
+    if "validator" not in _layout_of(type(found)).deep_traits:
         return {}
     try:
         facts = _facts_of(found, through_json)
         if facts == given or any(_is_other_class(given.get(path), each) for path, each in facts.items()):
             return {}
-        fresh = _dump_and_misreads(found, through_json)[0]
-        values = {
-            path: _value_at(fresh, path) for path in _changed_paths(layout, through_json(dump), through_json(fresh))
-            if path and path[0] not in ("id", "_id") and _value_at(document, path) is not _ABSENT
-        }
-        while values:
-            again = _dump_and_misreads(read(_with_values(document, values)), through_json)[0]
-            stable = {path: value for path, value in values.items() if _value_at(again, path) == value}
-            if len(stable) == len(values):
-                break
-            values = stable
-    except Exception as error:  # A validator may refuse its own result.
+        return _changed_values(dump, found, through_json)
+    except Exception as error:  # A serializer may raise anything.
         if _is_from_signal(error):
             raise
         return {}
-    if values and "unstored input" in layout.deep_traits:  # The given value may come from it, and be the right one.
-        name = ".".join(map(str, next(iter(values))))
-        message = '%s reads another "%s" than it stores. If the stored value is outdated, set it before the write.'
-        _warn_once(message, model.__name__, name, key=model.__name__)
-        return {}
-    return values
+
+
+def _derived_values(
+    given: _Facts, dump: Document, stored: Document, document: Document, found: object,
+    read: Callable[[Document], object], through_json: _ThroughJson,
+) -> dict[_Path, Any]:
+    """Returns the values to set in `document`, which replaces `stored` and reads as `found`. It renews all values or
+    none, since one may be derived from another."""
+    values = _read_differently(given, dump, found, through_json)
+    values = {path: value for path, value in values.items() if _value_at(document, path) is not _ABSENT}
+    try:
+        if values and "unstored input" not in _layout_of(type(found)).deep_traits:
+            old = read(stored)
+            before, after = through_json(_dump_and_misreads(old, through_json)[0]), through_json(dump)
+            are_left_over = all(_value_at(before, path) == _value_at(after, path) for path in values)
+            if are_left_over and not _changed_values(stored, old, through_json):
+                again = read(_with_values(document, values))
+                if _facts_of(again, through_json) == _facts_of(found, through_json):
+                    return values
+    except Exception as error:  # A validator may refuse the stored document, or its own result.
+        if _is_from_signal(error):
+            raise
+    _warn_of_differences(type(found), values)
+    return {}
+
+
+def _warn_of_differences(model: type, values: dict[_Path, Any]) -> None:
+    if values:
+        message = (
+            '%s reads another "%s" than it stores, since its validators run again on each read. If the '
+            "value is outdated, set it before the write. A validator that hashes must leave its own result unchanged."
+        )
+        _warn_once(message, model.__name__, ".".join(map(str, next(iter(values)))), key=model.__name__)
+
+
+def _changed_values(document: Document, found: object, through_json: _ThroughJson) -> dict[_Path, Any]:
+    fresh = _dump_and_misreads(found, through_json)[0]
+    paths = _changed_paths(_layout_of(type(found)), through_json(document), through_json(fresh))
+    return {path: _value_at(fresh, path) for path in paths if path and path[0] not in ("id", "_id")}
 
 
 def _is_other_class(given: Any, found: Any) -> bool:

@@ -12,7 +12,7 @@ from typing import Any
 from .arguments import _name, _wrong
 from .clock import _new_id
 from .cluster import _Cluster
-from .derived import _derived_values, _with_values
+from .derived import _derived_values, _read_differently, _warn_of_differences, _with_values
 from .errors import Document, _is_from_signal
 from .layouts import _ABSENT, _NO_LAYOUT, _Field, _Layout, _layout_of, _value_at, _with_value
 from .loading import _has_id_alias, _load_document
@@ -31,9 +31,9 @@ def _document(
     is_own = type(document) is model
     fields, misreads = _dump_document(db, document, id, is_own and is_merged)
     _report(misreads, is_own)
-    if not is_own or (is_merged and "id" in fields):  # _Merge reads the result of the merge.
-        return fields
-    return _read_back(db, document, fields, id)
+    if is_own and not (is_merged and "id" in fields):  # _Merge reads the result of the merge.
+        _read_back(db, document, fields, id)
+    return fields
 
 
 def _dump_document(db: _Cluster, document: object, id: object, checks: bool) -> tuple[Document, list[_Misread]]:
@@ -71,8 +71,8 @@ def _refuse_unreadable(found: object) -> None:
         raise found
 
 
-def _read_back(db: _Cluster, instance: object, fields: Document, id: object) -> Document:
-    """Returns the fields with their derived values renewed. Most instances need only one read."""
+def _read_back(db: _Cluster, instance: object, fields: Document, id: object) -> None:
+    """Refuses an unreadable instance, and warns if it reads differently. Most instances need only one read."""
     model, through_json = type(instance), _THROUGH_JSON[db._time_format]
     layout, has_new_id = _layout_of(model), id is None and "id" not in fields
     known_id = {} if id is None else {"id": _name(id)}
@@ -85,7 +85,7 @@ def _read_back(db: _Cluster, instance: object, fields: Document, id: object) -> 
     if is_simple and layout.kind != "dataclass":
         with suppress(TypeError, ValueError):  # pydantic's own rules take times and numbers as they are, without JSON.
             _load_document(model, with_id)
-            return fields
+            return
     found = read(with_id)
     if isinstance(found, Exception):
         _checked_dump(instance, through_json, True)  # It explains an error that the client's own forms have caused.
@@ -94,19 +94,20 @@ def _read_back(db: _Cluster, instance: object, fields: Document, id: object) -> 
             which = "A generated id is a string, which" if id is None else f'The id "{_name(id)}"'
             raise ValueError(f"{which} does not fit {model.__name__}. Nothing was written. Give another id.") from found
         _refuse_unreadable(found)
-        return fields
+        return
     if is_simple:
-        return fields
+        return
     judge = _Judge(instance, through_json, lambda: instance)
     any_id: _Facts = {("id",): None}
     if judge.facts(lambda: found) | any_id == judge.given | any_id:
-        return fields
+        return
     if has_new_id and (layout.reads("id") or _has_id_alias(model) or "raw validator" in layout.deep_traits):
         found = read(fields)  # The cluster will generate another id, so nothing may be derived from this one.
-    derived = _derived_values(judge.given, fields, fields, found, read, through_json)
-    if derived or layout.is_ambiguous or "unstored input" in layout.deep_traits:
+    differences = _read_differently(judge.given, fields, found, through_json)
+    has_own_forms = bool(differences) and repr(through_json(fields)) != repr(fields)
+    if has_own_forms or layout.is_ambiguous or "unstored input" in layout.deep_traits:
         _checked_dump(instance, through_json, True)  # The difference may come from the client's own forms.
-    return _with_values(fields, derived)
+    _warn_of_differences(model, differences)
 
 
 # ---- update()
@@ -140,7 +141,7 @@ def _edited(
     def renewed(document: Document, found: object) -> Document:
         if type(found) is not type(new):
             return document
-        derived = _derived_values(judge.given, after, document, found, read, through_json)
+        derived = _derived_values(judge.given, after, stored, document, found, read, through_json)
         document = _with_values(document, derived)
         if derived and has_computed:
             document = _with_computed(layout, document, [stored], _dump_with_computed(found))

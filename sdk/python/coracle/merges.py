@@ -82,7 +82,7 @@ class _Merge:
         if isinstance(found, Exception):
             _refuse_unreadable(_try_read(self._db, self._model, self._body))
             return {}
-        derived = _derived_values(self._judge.given, patch, merged, found, self._read, self._through_json)
+        derived = _derived_values(self._judge.given, patch, self._stored, merged, found, self._read, self._through_json)
         return {path: value for path, value in derived.items() if value is not None and not isinstance(value, dict)}
 
     def _warn_of(self, kept: Sequence[_UnsetField]) -> None:

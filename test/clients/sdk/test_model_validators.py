@@ -1,9 +1,10 @@
-"""Goal: a write runs a model's validators only where it must, stores what they derive, and stores nothing that they
-refuse. A patch or a merge warns of what the model would hide."""
+"""Goal: a write runs a model's validators only where it must, renews only stale values, and stores nothing that
+they refuse. A patch or a merge warns of what the model would hide."""
 
 from dataclasses import InitVar, dataclass
 from datetime import date, datetime, timezone
 from decimal import Decimal
+from hashlib import md5
 from typing import Optional, Union
 
 import pydantic
@@ -73,8 +74,58 @@ def test_a_changed_instance_is_validated(db, of, plain, model, write, caplog):
     assert list(plain.list()) == before
     order.lines[0].n = 4
     WRITES[write](db, of(model), order)
-    assert plain.get(order.id) == {"id": order.id, "lines": [{"n": 4, "price": 10}], "total": 10}
-    assert not caplog.messages
+    knows_stored = write in ("update", "merge")
+    total = 10 if knows_stored else 2.5
+    assert plain.get(order.id) == {"id": order.id, "lines": [{"n": 4, "price": total}], "total": total}
+    assert caplog.text.count('reads another "lines.0.price"') == len(caplog.messages) == (not knows_stored)
+
+
+def consuming(derive, replace):
+    """Returns a model that derives a value from a secret, and then replaces the secret."""
+    @dataclass
+    class Account:
+        id: str
+        secret: str
+        derived: object = None
+
+        def __post_init__(self):
+            self.derived, self.secret = derive(self.secret), replace(self.secret)
+
+    return Account
+
+
+CONSUMING = {
+    "cleared": consuming("H({})".format, lambda _: ""),
+    "masked": consuming(lambda number: number.startswith("4"), lambda number: "****" + number[-4:].zfill(4)),
+    "length": consuming(len, lambda text: md5(text.encode()).hexdigest()),
+    "tag": consuming(lambda text: f"H({text})"[:3], "H({})".format),
+}
+
+
+@pytest.mark.parametrize("write", WRITES)
+@pytest.mark.parametrize("kind", CONSUMING)
+def test_a_fresh_instance_keeps_its_values(db, of, plain, kind, write, caplog):
+    model = CONSUMING[kind]
+    plain.put("a", model("a", ""))
+    fresh = model("a", "41112222")
+    WRITES[write](db, of(model), fresh)
+    assert plain.get(fresh.id) == vars(fresh)
+    assert caplog.text.count("Account reads another") == 1 and "2222" not in caplog.text
+
+
+def test_a_value_stays_if_the_stored_one_is_misread_too(of, plain):
+    card = CONSUMING["masked"]
+    of(card).add(card("a", "41112222"))
+    of(card).add_all([card("a", "41113333")], existing="merge")
+    assert plain.get("a") == {"id": "a", "secret": "****3333", "derived": True}
+
+
+@pytest.mark.parametrize("kind, derived", [("cleared", "H(new)"), ("tag", "H(n")])
+def test_an_assigned_password_is_not_lost(of, plain, kind, derived, caplog):
+    model = CONSUMING[kind]
+    plain.put("a", model("a", ""))
+    assert of(model).update("a", lambda user: setattr(user, "secret", "new") or user).derived == derived
+    assert 'reads another "secret"' in caplog.text
 
 
 def test_only_whole_instances_of_the_own_model_are_refused(of, plain):
@@ -109,7 +160,7 @@ def test_validators_run_only_for_the_own_model(db, of, plain):
 
 
 @pytest.mark.parametrize("write", WRITES)
-def test_no_password_is_hashed_twice(db, of, plain, write):
+def test_no_password_is_hashed_twice(db, of, plain, write, caplog):
     class Login(BaseModel):
         password: str
         hashed = derives("password", lambda login: f"hash({login['password']})")
@@ -121,7 +172,8 @@ def test_no_password_is_hashed_twice(db, of, plain, write):
     user = User(id="a", lines=[Line(n=2)], login={"password": "x"})
     user.lines.append(Line(n=2))
     WRITES[write](db, of(User), user)
-    assert (plain.get(user.id)["login"], plain.get(user.id)["total"]) == ({"password": "hash(x)"}, 10)
+    assert (plain.get(user.id)["login"], plain.get(user.id)["total"]) == ({"password": "hash(x)"}, 5)
+    assert "User reads another" in caplog.text
 
 
 def test_a_value_from_an_input_that_is_not_stored_stays(of, plain, caplog):
@@ -212,3 +264,24 @@ def test_a_union_of_a_model_and_a_dict(of, caplog):
     assert of(Bill).put("a", bill) == bill and not caplog.messages
     assert of(Bill).put("a", Bill(payment=cash)) == bill
     assert ("left_to_right" in caplog.text) == (bill.payment == as_dict)  # That depends on pydantic's version.
+
+
+@needs_pydantic_2
+def test_a_strict_schema_has_the_stored_names(of, plain):
+    @pydantic.dataclasses.dataclass
+    class Part:
+        size: int = Field(serialization_alias="Size")
+
+    class Bill(BaseModel, populate_by_name=True):
+        paid: int = Field(serialization_alias="paidAt")
+        due: int = Field(validation_alias="dueAt")
+        name: str = Field(validation_alias=pydantic.AliasChoices("old_name", "name"))
+        parts: list[Union[Part, "Bill"]] = []
+
+    bill = Bill(paid=1, due=2, name="x", parts=[Part(size=3), Bill(paid=4, due=5, name="y")])
+    plain.schema(Bill)
+    assert plain.get_schema() == Bill.model_json_schema()
+    for strict in (True, None):
+        assert plain.schema(Bill, strict=strict)["strict"]
+        assert of(Bill).put("a", bill) == bill
+        assert plain.count({"paidAt": 1, "due": 2, "name": "x", "parts.*.Size": 3, "parts.*.paidAt": 4}) == 1
