@@ -2,13 +2,15 @@
 // a whole, so it would remove those fields if it stored such elements again.
 
 import { isPosition } from './encode.js';
-import { Change, stringify } from './json.js';
+import { Change, parse, stringify } from './json.js';
 import { fetchReads } from './matches.js';
 import { isPlainObject } from './options.js';
 
 /** @import { Coracle } from './client.js' */
+/** @import { Overlay } from './writes.js' */
 
-/** `text` is the document as it was returned. @typedef {{path: string, fields: string, text: string}} PartialRead */
+/** `text` is the document as it was returned.
+ *  @typedef {{path: string, fields: string, text: string, overlay?: Overlay}} PartialRead */
 /** @typedef {{read: PartialRead, steps: string[]}} ElementOrigin */
 
 /** @param {any} value @returns {[string, any][]} */
@@ -66,10 +68,10 @@ export class PartialElements {
   /** @type {(ElementOrigin & {patched: string[]})[]} */
   #reused = [];
 
-  /** @param {string} path @param {string} fields @param {object} document */
-  noteRead(path, fields, document) {
+  /** @param {string} path @param {string} fields @param {object} document @param {Overlay} [overlay] of the read */
+  noteRead(path, fields, document, overlay) {
     if (!/[./]/.test(fields)) return;
-    const read = { path, fields, text: stringify(document) };
+    const read = { path, fields, text: stringify(document), overlay };
     for (const [element, steps] of elementsIn(document, [])) this.#returned.set(element, { read, steps });
   }
 
@@ -88,9 +90,10 @@ export class PartialElements {
    *  @param {Coracle} db @param {AbortSignal} [signal] */
   async check(db, signal) {
     for (const read of new Set(this.#reused.map((each) => each.read))) {
-      const { path, fields, text } = read;
+      const { path, fields, text, overlay } = read;
+      const own = overlay?.find((each) => each.path === path);
       const reads = [{ path, fields }, { path }];
-      const [part, whole] = (await fetchReads(db, reads, { signal })).results;
+      const [part, whole] = own ? [{ document: parse(text) }, own] : (await fetchReads(db, reads, { signal })).results;
       if (stringify(part.document) !== text) continue; // The commit will report the conflict.
       for (const { steps, patched } of this.#reused.filter((each) => each.read === read)) {
         const lost = lostField(part.document, whole.document, steps, patched);

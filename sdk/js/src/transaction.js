@@ -5,7 +5,7 @@ import { fieldsForPaths, hasDottedName, rejectPaths, rejectPathsInDocument } fro
 import { copyAsJson, documentOf, encodePatch, nameOf, segment, writeParameters } from './encode.js';
 import { Conflict, CoracleError, hasCode, isMismatch } from './errors.js';
 import { TX_CHANGES, matchesOf } from './filtered.js';
-import { getByIds } from './ids.js';
+import { getByIds, idValue } from './ids.js';
 import { jobLost, newJob } from './job.js';
 import { tooOld } from './matches.js';
 import {
@@ -25,10 +25,12 @@ import { Writes, collectionOfPath } from './writes.js';
 /** @import { Lock } from './lock.js' */
 /** @import { Kind } from './options.js' */
 /** @import { Query } from './queries.js' */
+/** @import { Overlay } from './writes.js' */
 
 /** @typedef {{name: string, work: Promise<number>, given: {isUsed: boolean}}} RunningChange */
 /** The moment of a call: its number, how many writes it follows, and the changes by filter that were still reading.
- *  @typedef {{called: number, length: number, changes: RunningChange[]}} Moment */
+ *  With `followsAll`, it also follows what earlier calls have written since.
+ *  @typedef {{called: number, length: number, changes: RunningChange[], followsAll?: boolean}} Moment */
 
 /** @type {Kind} */
 const HELD_LOCK = { takes: 'the lock that lock() passes to its function', test: (lock) => Boolean(lock?.lose) };
@@ -164,10 +166,13 @@ export class Transaction {
   async #getOverlaid(name, path, id, part) {
     const steps = (await this.#stepsBefore(this.#now(), [name])).filter((step) => step.path === path);
     const overlay = steps.length > 0 ? await this.#writes.overlay(steps) : undefined;
-    const { document } = overlay && !part ? overlay[0] : await this.#snapshot.read({ path, ...part, overlay });
+    const own = overlay?.[0];
+    // Only the node knows whether it would store such an id as a number.
+    const needsId = own?.document && (own.document.id ?? null) === null && idValue(id) !== id;
+    const { document } = own && !part && !needsId ? own : await this.#snapshot.read({ path, ...part, overlay });
     if (!document) return undefined;
     document.id ??= id;
-    this.#noteRead(name, document, part);
+    this.#noteRead(name, document, part, overlay);
     return document;
   }
 
@@ -199,18 +204,20 @@ export class Transaction {
   #list(wanted, part, moment = this.#now()) {
     const { name, parameters } = wanted;
     const read = this.#read(part ? { ...wanted, parameters: Object.assign({}, parameters, part) } : wanted, moment);
-    return read.then(({ documents }) => {
+    return read.then(({ documents, overlay }) => {
       if (!part && parameters.fields) return documents;
-      for (const row of documents) this.#noteRead(name, parameters.expand ? row.document : row, part);
+      for (const row of documents) this.#noteRead(name, parameters.expand ? row.document : row, part, overlay);
       return documents;
     });
   }
 
-  /** @param {string} name @param {{id: api.Id}} document @param {{fields?: string}} [part] */
-  #noteRead(name, document, part) {
+  /** @param {string} name @param {{id: api.Id}} document @param {{fields?: string}} [part]
+   *  @param {Overlay} [overlay] */
+  #noteRead(name, document, part, overlay) {
     const key = `${name}/${document.id}`;
     if (!part || !this.#isPartial.has(key)) this.#isPartial.set(key, Boolean(part));
-    if (part?.fields) this.#partialElements.noteRead(`${segment(name)}/${segment(document.id)}`, part.fields, document);
+    if (!part?.fields) return;
+    this.#partialElements.noteRead(`${segment(name)}/${segment(document.id)}`, part.fields, document, overlay);
   }
 
   /** @param {unknown} collection @param {unknown} filter @param {api.Search<any>} [options] */
@@ -229,7 +236,7 @@ export class Transaction {
     return { called: this.#calls++, length: this.#writes.steps.length, changes: [...this.#changes] };
   }
 
-  /** @param {Query} wanted @returns {Promise<{documents: any[], total: number}>} */
+  /** @param {Query} wanted @returns {Promise<{documents: any[], total: number, overlay?: Overlay}>} */
   #read(wanted, moment = this.#now()) {
     if ('match' in wanted.parameters) throw new TypeError(`${NO_MATCH}.`);
     // No write can change this result.
@@ -247,13 +254,13 @@ export class Transaction {
   async #readOverlaid(wanted, moment, names) {
     const steps = await this.#stepsBefore(moment, names);
     const overlay = steps.length > 0 ? await this.#writes.overlay(steps) : undefined;
-    return allPages(pagesOf(wanted, this.#snapshot.pageReader(wanted.limit, overlay)));
+    return { ...(await allPages(pagesOf(wanted, this.#snapshot.pageReader(wanted.limit, overlay)))), overlay };
   }
 
   /** Returns the writes that a read of these collections shows. @param {Moment} moment @param {string[]} names */
-  async #stepsBefore({ called, length, changes }, names) {
+  async #stepsBefore({ called, length, changes, followsAll }, names) {
     if (changes.length > 0) await nextTask(); // By then the program has awaited the changes, if it ever does.
-    const [isLate, collections] = [await this.#missedChange(changes, names), names.map(segment)];
+    const [isLate, collections] = [followsAll || (await this.#missedChange(changes, names)), names.map(segment)];
     const earlier = this.#writes.steps.filter((step) => (isLate ? step.called < called : step.index < length));
     return earlier.filter(({ path }) => collections.includes(collectionOfPath(path)));
   }
@@ -330,12 +337,11 @@ export class Transaction {
     const parameters = { ...matches.parameters, fields, count: false, guard, etag: 'content' };
     const most = limit === 'all' ? Infinity : Number(limit);
     const wanted = { ...matches, parameters, limit: Math.min(most, WRITES_MAX + 1) };
-    // Changes that begin together choose their matches from the same state.
-    const moment = { ...this.#now(), changes: [] };
-    const { documents } = await this.#read(wanted, moment).catch((error) => {
+    const moment = this.#now();
+    const documents = await this.#chooseMatches(wanted, moment).catch((error) => {
       // A strict schema may have "example.com", but no field "example".
       const whole = { ...wanted, parameters: { ...parameters, fields: undefined } };
-      if (isDotted && hasCode(error, 'invalid_field')) return this.#read(whole, moment);
+      if (isDotted && hasCode(error, 'invalid_field')) return this.#chooseMatches(whole, moment);
       throw String(error).includes('unknown field "guard"') ? tooOld(`tx.${call}()`, error, '0.4.0') : error;
     });
     const isWritten = (/** @type {any} */ { id }) => this.#written.has(`${segment(name)}/${segment(id)}`);
@@ -354,6 +360,19 @@ export class Transaction {
       this.#partialElements.notePatch(step.path, changes);
     }
     return documents.length;
+  }
+
+  /** Changes that begin together choose from the same state. But if an earlier one writes a match, that may match no
+   *  longer, so the later one chooses again. Without combineWrites the commit refuses such a pair.
+   *  @param {Query} wanted @param {Moment} moment */
+  async #chooseMatches(wanted, { called, length, changes }) {
+    const { documents } = await this.#read(wanted, { called, length, changes: [] });
+    if (!this.#combines) return documents;
+    await Promise.all(changes.filter(({ name }) => name === wanted.name).map(({ work }) => work));
+    const paths = new Set(documents.map(({ id }) => `${segment(wanted.name)}/${segment(id)}`));
+    const missed = this.#writes.steps.slice(length).filter((step) => step.called < called);
+    if (!missed.some(({ path }) => paths.has(path))) return documents;
+    return (await this.#read(wanted, { called, length, changes: [], followsAll: true })).documents;
   }
 
   /** @type {api.Transaction['queue']} */

@@ -8,6 +8,8 @@ import { allPages, listQuery, pagesOf } from './queries.js';
 /** @import { Base, Write, WriteStep } from './combine.js' */
 /** @import { Snapshot } from './snapshot.js' */
 
+/** @typedef {{path: string, document: unknown}[]} Overlay */
+
 const SINGLE_BASES_MAX = 16; // More are read as a list, since a transaction's reads are limited.
 
 /** @param {string} path of a document */

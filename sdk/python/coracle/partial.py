@@ -18,6 +18,7 @@ class _PartialRead(NamedTuple):
     path: str
     fields: str
     text: str  # the document as it was returned
+    own_text: str | None  # the whole document, if the transaction had written it
 
 
 def _starred_path(steps: _Path) -> str:
@@ -78,9 +79,9 @@ class _PartialElements:
         self._returned: dict[int, tuple[object, _PartialRead, _Path]] = {}  # It holds each element, to keep its id().
         self._reused: dict[_PartialRead, list[tuple[_Path, set[str]]]] = {}
 
-    def note_read(self, path: str, fields: str, document: Document) -> None:
+    def note_read(self, path: str, fields: str, document: Document, own: Document | None) -> None:
         if "." in fields or "/" in fields:
-            read = _PartialRead(path, fields, _stringify(document))
+            read = _PartialRead(path, fields, _stringify(document), None if own is None else _stringify(own))
             self._returned.update({id(each): (each, read, steps) for each, steps in _elements_in(document, ())})
 
     def note_patch(self, path: str, changes: object) -> None:
@@ -91,12 +92,16 @@ class _PartialElements:
 
     async def check(self, db: _Cluster) -> None:
         """Raises if a patch would remove fields that the program has not seen."""
-        for (path, fields, text), elements in self._reused.items():
-            part, whole = (await _fetch_reads(db, [{"path": path, "fields": fields}, {"path": path}]))["results"]
-            if _stringify(part["document"]) != text:  # The commit will report the conflict.
-                continue
+        for (path, fields, text, own_text), elements in self._reused.items():
+            if own_text:
+                part, whole = db._parse(text.encode()), db._parse(own_text.encode())
+            else:
+                reply = await _fetch_reads(db, [{"path": path, "fields": fields}, {"path": path}])
+                part, whole = (result["document"] for result in reply["results"])
+                if _stringify(part) != text:  # The commit will report the conflict.
+                    continue
             for steps, patched in elements:
-                if (lost := _lost_field(part["document"], whole["document"], steps, patched)) is not None:
+                if (lost := _lost_field(part, whole, steps, patched)) is not None:
                     raise TypeError(
                         f'The patch of "{path}" would remove "{_starred_path(steps)}.{lost}", which only_fields has '
                         f'left out. Nothing was written. Read all of "{steps[0]}", or patch single elements by their '

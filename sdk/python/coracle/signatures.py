@@ -114,16 +114,30 @@ class _TransactionFirst(Protocol):
     @overload
     def __call__(
         self, collection: _Named[T], filter: Filter, *, sort: Fields = None, collation: Collation = None,
-        offset: int | None = None, fields: Fields = None, q: str | None = None, search: Fields = None,
-        only_fields: Fields = None,
+        offset: int | None = None, fields: Fields = None, expand: None = None, q: str | None = None,
+        search: Fields = None, only_fields: Fields = None,
     ) -> T | None: ...
 
     @overload
     def __call__(
+        self, collection: _Named[T], filter: Filter, *, sort: Fields = None, collation: Collation = None,
+        offset: int | None = None, fields: Fields = None, expand: Expand, q: str | None = None,
+        search: Fields = None, only_fields: Fields = None,
+    ) -> Row[T] | None: ...
+
+    @overload
+    def __call__(
         self, collection: Id, filter: Filter, *, sort: Fields = None, collation: Collation = None,
-        offset: int | None = None, fields: Fields = None, q: str | None = None, search: Fields = None,
-        only_fields: Fields = None,
+        offset: int | None = None, fields: Fields = None, expand: None = None, q: str | None = None,
+        search: Fields = None, only_fields: Fields = None,
     ) -> Document | None: ...
+
+    @overload
+    def __call__(
+        self, collection: Id, filter: Filter, *, sort: Fields = None, collation: Collation = None,
+        offset: int | None = None, fields: Fields = None, expand: Expand, q: str | None = None,
+        search: Fields = None, only_fields: Fields = None,
+    ) -> Row[Document] | None: ...
 
 
 class _AsyncTransactionGetMany(Protocol):
@@ -142,16 +156,30 @@ class _AsyncTransactionFirst(Protocol):
     @overload
     def __call__(
         self, collection: _Named[T], filter: Filter, *, sort: Fields = None, collation: Collation = None,
-        offset: int | None = None, fields: Fields = None, q: str | None = None, search: Fields = None,
-        only_fields: Fields = None,
+        offset: int | None = None, fields: Fields = None, expand: None = None, q: str | None = None,
+        search: Fields = None, only_fields: Fields = None,
     ) -> _Later[T | None]: ...
 
     @overload
     def __call__(
+        self, collection: _Named[T], filter: Filter, *, sort: Fields = None, collation: Collation = None,
+        offset: int | None = None, fields: Fields = None, expand: Expand, q: str | None = None,
+        search: Fields = None, only_fields: Fields = None,
+    ) -> _Later[Row[T] | None]: ...
+
+    @overload
+    def __call__(
         self, collection: Id, filter: Filter, *, sort: Fields = None, collation: Collation = None,
-        offset: int | None = None, fields: Fields = None, q: str | None = None, search: Fields = None,
-        only_fields: Fields = None,
+        offset: int | None = None, fields: Fields = None, expand: None = None, q: str | None = None,
+        search: Fields = None, only_fields: Fields = None,
     ) -> _Later[Document | None]: ...
+
+    @overload
+    def __call__(
+        self, collection: Id, filter: Filter, *, sort: Fields = None, collation: Collation = None,
+        offset: int | None = None, fields: Fields = None, expand: Expand, q: str | None = None,
+        search: Fields = None, only_fields: Fields = None,
+    ) -> _Later[Row[Document] | None]: ...
 
 
 class _TransactionList(Protocol):

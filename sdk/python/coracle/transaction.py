@@ -88,6 +88,10 @@ def _fields_for_paths(patch: _EncodedPatch) -> str | None:
     return None if "*" in names or "" in names or len(fields) > _FIELDS_TEXT_MAX else fields
 
 
+def _asks_for_nothing(query: _Query) -> bool:
+    return query.limit == 0 and query.parameters.get("count") is False
+
+
 class _Transaction:
     """Here `list` is a method, so the type is spelt `builtins.list`."""
 
@@ -102,6 +106,7 @@ class _Transaction:
         self._is_partial: dict[tuple[str, str], bool] = {}  # Whether a document was read only with only_fields.
         self._partial_elements = _PartialElements()
         self._unfinished_changes = 0
+        self._change_mutex = db._runtime.new_mutex()
         self._locks: dict[int, _Lock[Any]] = {}  # The operation at each index tests that lock.
         self._claims: dict[int, _Claim] = {}  # The operation at each index finishes that job.
         self._unchecked: list[tuple[str, Id, _EncodedPatch]] = []  # These patches have dotted names.
@@ -126,7 +131,7 @@ class _Transaction:
             return {"id": id, **write["body"]} if "body" in write else None
         document = (await self._snapshot.read({"path": _document_path(name, id), **part}))["document"]
         if document is not None:
-            self._note_read(name, document, part)
+            self._note_read(name, document, part, {})
         if not write or (document is None and not write.get("create")):
             return document
         return _apply_patch(document or {"id": id}, write["body"], self._db._parse)
@@ -134,12 +139,14 @@ class _Transaction:
     async def _get_overlaid(self, name: str, id: str, part: Document) -> Any:
         path = _document_path(name, id)
         overlay = await self._writes.overlay(step for step in self._writes.steps() if step.path == path)
-        if part:
+        own = overlay[0]["document"]
+        # Only the node knows whether it would store such an id as a number.
+        if part or (own is not None and own.get("id") is None and id.lstrip("-").isdigit()):
             document = (await self._snapshot.read({"path": path, **part, "overlay": overlay}))["document"]
         else:
             document = self._db._parse(_stringify(overlay[0]).encode())["document"]
         if document is not None:
-            self._note_read(name, document := {"id": id, **document}, part)
+            self._note_read(name, document := {"id": id, **document}, part, {path: own})
         return document
 
     @_call
@@ -152,10 +159,10 @@ class _Transaction:
     @_call
     async def first(
         self, collection: _Source, filter: Filter, *, sort: Fields = None, collation: Collation = None,
-        offset: int | None = None, fields: Fields = None, q: str | None = None, search: Fields = None,
-        only_fields: Fields = None,
+        offset: int | None = None, fields: Fields = None, expand: Expand | None = None, q: str | None = None,
+        search: Fields = None, only_fields: Fields = None,
     ) -> Any:
-        query = _first_query(self._db, collection, filter, sort, collation, offset, fields, None, q, search)
+        query = _first_query(self._db, collection, filter, sort, collation, offset, fields, expand, q, search)
         return next(iter((await self._list(query, _part_parameters(collection, only_fields, fields))).documents), None)
 
     @_call
@@ -172,17 +179,21 @@ class _Transaction:
 
     async def _list(self, query: _Query, part: Document, written: int | None = None) -> Page[Any]:
         def note(row: Document) -> Any:
-            self._note_read(query.collection, row["document"] if query.expanded else row, part)
+            self._note_read(query.collection, row["document"] if query.expanded else row, part, own)
             return query.load(row) if query.load else row
 
+        overlay = await self._overlay(query, written)
+        own = {each["path"]: each["document"] for each in overlay}
         has_fields = query.parameters.get("fields") is not None
-        return await self._read(query if has_fields else query.with_parameters(**part)._replace(load=note), written)
+        return await self._read(query if has_fields else query.with_parameters(**part)._replace(load=note), overlay)
 
-    def _note_read(self, name: str, document: Document, part: Document) -> None:
+    def _note_read(self, name: str, document: Document, part: Document, own: dict[str, Document]) -> None:
+        """`own` has the documents of the read's overlay, by their paths."""
         id = str(document["id"])
         self._is_partial[name, id] = bool(part) and self._is_partial.get((name, id), True)
         if part:
-            self._partial_elements.note_read(_document_path(name, id), part["fields"], document)
+            path = _document_path(name, id)
+            self._partial_elements.note_read(path, part["fields"], document, own.get(path))
 
     @_call
     async def count(
@@ -203,14 +214,18 @@ class _Transaction:
         )
         return (await self._read(query)).documents
 
-    async def _read(self, query: _Query, written: int | None = None) -> Page[Any]:
-        """The read shows the first `written` writes, or all."""
-        if query.limit == 0 and query.parameters.get("count") is False:  # No write can change this result.
-            self._snapshot.require_open()
-            return Page([], 0)
+    async def _overlay(self, query: _Query, written: int | None = None) -> builtins.list[Document]:
+        """Returns the overlay with which the read shows the first `written` writes, or all."""
         names = [name for name in (query.collection, *query.expanded) if name in self._targets]
         steps = [step for step in self._writes.steps(written) if step.collection in names] if names else []
-        own = {"overlay": await self._writes.overlay(steps)} if steps else {}
+        return await self._writes.overlay(steps) if steps and not _asks_for_nothing(query) else []
+
+    async def _read(self, query: _Query, overlay: builtins.list[Document] | None = None) -> Page[Any]:
+        if _asks_for_nothing(query):  # No write can change this result.
+            self._snapshot.require_open()
+            return Page([], 0)
+        overlay = await self._overlay(query) if overlay is None else overlay
+        own = {"overlay": overlay} if overlay else {}
         return await _Pages(self._db, query, _LONG_PAGE_MAX).all(lambda page: self._snapshot.read(page.as_read() | own))
 
     # ---- Writes
@@ -262,14 +277,14 @@ class _Transaction:
         query = _matches_to_change(self._db, collection, filter, q, search, sort, collation, changes)
         patch, options = _encode_patch(self._db, collection, changes), _write_options(expires_in, renew)
         query = query.with_parameters(fields=_fields_for_paths(patch), guard=patch.body)
-        documents = await self._list_to_change(query, limit)
-        for document in documents:
+
+        def write(document: Document) -> None:
             for name in patch.dotted:
                 name.check(document)
             self._append("patch", collection, document["id"], body=patch.body, **options)
             self._partial_elements.note_patch(_document_path(query.collection, document["id"]), changes)
-        self._unfinished_changes -= 1
-        return len(documents)
+
+        return await self._change_all(query, limit, write)
 
     @_call
     @_required
@@ -280,34 +295,48 @@ class _Transaction:
         """Like patch_all(). An empty filter is an error."""
         query = _matches_to_change(self._db, collection, filter, q, search, sort, collation)
         _check_delete(query.selection.whole)
-        documents = await self._list_to_change(query.with_parameters(fields="id", guard="delete"), limit)
-        for document in documents:
-            self.delete(collection, document["id"])
-        self._unfinished_changes -= 1
+        query = query.with_parameters(fields="id", guard="delete")
+        return await self._change_all(query, limit, lambda document: self.delete(collection, document["id"]))
+
+    async def _change_all(self, query: _Query, limit: object, write: Callable[[Document], None]) -> int:
+        """Changes that begin together choose their matches from the same state. But a match that was written meanwhile
+        may match no longer, so the change then chooses again. Without combine_writes the commit refuses such a pair."""
+        most = _WRITES_MAX + 1 if limit == "all" else min(_count("limit", limit, "all"), _WRITES_MAX + 1)
+        written = len(self._operations)
+        await _check_unstored(self._db, query)
+        query = query.with_parameters(count=False, etag="content")._replace(limit=most)
+        documents = await self._list_to_change(query, written)
+        async with self._change_mutex:
+            ids = self._targets.get(query.collection, {})
+            while self._combines and any(ids.get(str(each["id"]), -1) >= written for each in documents):
+                written = len(self._operations)
+                documents = await self._list_to_change(query, written)
+            self._require_few_writes(query.collection, documents)
+            for document in documents:
+                write(document)
+            self._unfinished_changes -= 1
         return len(documents)
 
-    async def _list_to_change(self, query: _Query, limit: object) -> builtins.list[Document]:
-        most = _WRITES_MAX + 1 if limit == "all" else min(_count("limit", limit, "all"), _WRITES_MAX + 1)
-        written = len(self._operations)  # Changes that begin together choose their matches from the same state.
-        await _check_unstored(self._db, query)
+    async def _list_to_change(self, query: _Query, written: int) -> builtins.list[Document]:
         try:
-            page = await self._read(query.with_parameters(count=False, etag="content")._replace(limit=most), written)
+            return (await self._read(query, await self._overlay(query, written))).documents
         except CoracleError as error:
             # A strict schema may have "example.com", but no field "example".
             if error.code == "invalid_field" and "," in str(query.parameters.get("fields")):
-                return await self._list_to_change(query.with_parameters(fields=None), limit)
+                return await self._list_to_change(query.with_parameters(fields=None), written)
             if 'unknown field "guard"' in str(error):
                 raise _too_old("A change by filter in a transaction", "0.4.0") from error
             raise
-        ids = self._targets.get(query.collection, {})
-        saved = self._repeats + sum(str(each["id"]) in ids for each in page.documents) if self._combines else 0
-        if len(self._operations) + len(page.documents) - saved > _WRITES_MAX:
+
+    def _require_few_writes(self, name: str, matches: builtins.list[Document]) -> None:
+        ids = self._targets.get(name, {})
+        saved = self._repeats + sum(str(each["id"]) in ids for each in matches) if self._combines else 0
+        if len(self._operations) + len(matches) - saved > _WRITES_MAX:
             detail = (
-                f'With the matches in "{query.collection}", the transaction would have more than {_WRITES_MAX} writes, '
+                f'With the matches in "{name}", the transaction would have more than {_WRITES_MAX} writes, '
                 "so it has no effect. Change them in several transactions, with a limit."
             )
             raise CoracleError({"code": "transaction_too_large", "detail": detail})
-        return page.documents
 
     def push(self, queue: Id, data: object, *, id: str | None = None, delay_seconds: float = 0) -> str:
         """Adds a job to the queue, and returns its id."""

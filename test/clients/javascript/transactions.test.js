@@ -230,6 +230,42 @@ test('reads and writes take effect in the order of their calls', async () => {
   assert.deepEqual(documents.map(({ side }) => side), ['up', 'left', 'down', undefined]);
 });
 
+test('a change by filter chooses again if an earlier one has written its match', async () => {
+  const db = connect();
+  const stock = db.collection('stock');
+  const take = (tx) => tx.patchAll(stock, { n: { gte: 1 } }, { n: increment(-1) });
+  const drop = (tx) => tx.deleteAll(stock, { n: 2 });
+  const reset = (tx) => tx.put(stock, 1, { n: 0 });
+  const count = (tx) => tx.count(stock, { n: 2 });
+  for (const [calls, results, left] of [
+    [[take, drop, count], [1, 0, 1], 1],
+    [[drop, take], [1, 0], undefined],
+    [[take, take, take, take], [1, 1, 0, 0], 0],
+    [[take, take, reset], [1, 1, undefined], 0],
+  ]) {
+    await stock.put(1, { n: 2 });
+    const together = (tx) => Promise.all(calls.map((call) => call(tx)));
+    await assert.rejects(db.transaction(together), { code: 'duplicate_operation' });
+    assert.deepEqual(await db.transaction(together, { combineWrites: true }), results);
+    assert.equal((await stock.get(1))?.n, left);
+  }
+});
+
+test('a patch keeps the fields of elements that the transaction has written itself', async () => {
+  const [db, part] = [connect(), { onlyFields: 'lines.*.qty' }];
+  await db.collection('own').put(1, {});
+  for (const write of ['put', 'patch']) {
+    for (const [read, which] of [['get', 1], ['first', {}]]) {
+      const rewrite = (line) => async (tx) => {
+        tx[write]('own', 1, { lines: [line] });
+        tx.patch('own', 1, { lines: (await tx[read]('own', which, part)).lines });
+      };
+      await assert.rejects(db.transaction(rewrite({ qty: 1, sku: 2 }), { combineWrites: true }), /remove "lines.\*.sku"/);
+      await db.transaction(rewrite({ qty: 1 }), { combineWrites: true });
+    }
+  }
+});
+
 test('the quick copy of a document equals the copy through its text', () => {
   const values = [
     { a: [1, -0, 0.1, null, 'é', { b: undefined, c: false }] }, { large: 2 ** 60 }, { when: new Date(0) }, [10n],

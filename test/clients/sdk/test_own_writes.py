@@ -53,6 +53,26 @@ def test_a_transfer_to_oneself_is_refused_without_the_option(connect, cluster, n
     assert stored(cluster, name) == ACCOUNTS
 
 
+def test_get_gives_the_id_that_the_commit_stores(connect, cluster, name):
+    fill(cluster.leader, name, [{"id": 1}, {"id": "2"}])
+    client = begin(connect(combine_writes=True))
+    for id in (1, 2, 3, "a"):
+        client.tx("put", name, id, {"n": 5})
+    client.tx("patch", name, 4, {"n": 5}, create=True)
+    found = [client.tx("get", name, id) for id in (1, 2, 3, 4, "a")]
+    client.tx("put", name, 1, found[0])
+    assert end(client) == DONE
+    assert [each["id"] for each in found[:2]] == [1, "2"] and found == stored(cluster, name)
+
+
+def test_first_expands_an_own_document(connect, cluster, name):
+    fill(cluster.leader, name, [{"id": "a", "to": "b"}])
+    client = begin(connect())
+    client.tx("put", name, "b", {"n": 1})
+    assert client.tx("first", name, {"id": "a"}, expand={"to": name})["expanded"] == {"to": {"id": "b", "n": 1}}
+    assert end(client) == DONE
+
+
 def test_each_write_keeps_its_conditions(connect, cluster, name):
     fill(cluster.leader, name, ACCOUNTS)
     client = connect(combine_writes=True)

@@ -12,7 +12,7 @@ from decimal import Decimal
 import pytest
 from test_python import run
 
-from coracle import AsyncCoracle, Conflict, Coracle, CoracleError, Row
+from coracle import AsyncCoracle, Conflict, Coracle, CoracleError, Row, increment
 from coracle.turns import _Turn
 
 
@@ -90,6 +90,44 @@ def test_gathered_reads_share_a_request(db, proxy, name):
 
     first, second, count = run(main())
     assert (first, second, count) == ({"id": "a"}, {"id": "a"}, 1) and first is not second
+
+
+def test_a_change_by_filter_chooses_again_if_its_match_was_written(db, cluster, name):
+    def take(tx):
+        return tx.patch_all(name, {"n": {"gte": 1}}, {"n": increment(-1)})
+
+    def drop(tx):
+        return tx.delete_all(name, {"n": 2})
+
+    async def reset(tx):
+        tx.put(name, 1, {"n": 0})
+
+    async def together(calls):
+        async with AsyncCoracle(cluster.leader.url, combine_writes=True) as client:
+            return await client.transaction(lambda tx: asyncio.gather(*(call(tx) for call in calls)))
+
+    for calls, results, left in (
+        ([take, drop, lambda tx: tx.count(name, {"n": 2})], [1, 0, 1], [1]),
+        ([drop, take], [1, 0], []),
+        ([take] * 4, [1, 1, 0, 0], [0]),
+        ([take, reset], [0, None], [0]),
+    ):
+        db[name].put(1, {"n": 2})
+        assert (run(together(calls)), [each["n"] for each in db[name].list()]) == (results, left)
+
+
+@pytest.mark.parametrize("write", ["put", "patch"])
+@pytest.mark.parametrize("read, which", [("get", 1), ("first", {})])
+def test_a_patch_keeps_the_fields_of_own_elements(db, name, write, read, which):
+    def rewrite(line):
+        with db.transaction(combine_writes=True) as tx:
+            getattr(tx, write)(name, 1, {"lines": [line]})
+            tx.patch(name, 1, {"lines": getattr(tx, read)(name, which, only_fields="lines.*.qty")["lines"]})
+
+    db[name].put(1, {})
+    with pytest.raises(TypeError, match=r'remove "lines.\*.sku"'):
+        rewrite({"qty": 1, "sku": 2})
+    rewrite({"qty": 1})
 
 
 def test_writes_of_a_task_that_was_not_awaited(db, cluster, name):
