@@ -118,7 +118,7 @@ static void write_schema(struct fuzz_input *in, struct bytes *out, unsigned leve
 static void check_strictly(struct schema_validator *validator, const struct schema *strict, const char *text,
                            struct slice document, enum schema_result plain, size_t slice_units) {
   struct verdict verdict = check_in_slices(validator, strict, document, slice_units);
-  const bool may_close = strstr(text, "\"properties") != NULL ||
+  const bool may_close = strstr(text, "\"properties") != NULL || strstr(text, "patternProperties") != NULL ||
                          (strstr(text, "unevaluatedProperties") != NULL && strstr(text, "\"if") != NULL);
   FUZZ_CHECK(verdict.result == plain || (plain == SCHEMA_VALID && (may_close || document.at[0] != '{')));
   bytes_close(&verdict.words);

@@ -242,6 +242,7 @@ void outliner_free(struct outliner *);
 struct outline_walk {
   const struct outline *outline; /* of the last value */
   uint32_t token, depth;
+  bool checks_only_removals; /* of a merge patch */
   struct outline_level {
     const struct outline *outline;
     uint32_t container, index;

@@ -17,18 +17,26 @@ const struct outline *schema_outline(const struct schema *s) {
   return &s->outlines.at[OUTLINE_DOCUMENT];
 }
 
-const struct outline *outline_of_field(const struct schema *s, const struct outline *of, struct slice name) {
-  if (of == &s->outlines.at[OUTLINE_DOCUMENT] && slice_is(name, "id")) return &s->outlines.at[OUTLINE_ID];
+static uint32_t edge_of_field(const struct schema *s, const struct outline *of, struct slice name) {
   for (uint32_t low = 0, high = of->n_fields; low < high;) {
     const uint32_t middle = (low + high) / 2;
     const int order = outline_compare_names(field_name_at(s, of, middle), name);
-    if (order == 0) return follow_edge(s, of, middle);
+    if (order == 0) return middle;
     if (order < 0)
       low = middle + 1;
     else
       high = middle;
   }
-  return follow_edge(s, of, of->n_fields + of->n_leading + EDGE_OTHER_FIELDS);
+  return of->n_fields + of->n_leading + EDGE_OTHER_FIELDS;
+}
+
+bool outline_lists_field(const struct schema *s, const struct outline *of, struct slice name) {
+  return edge_of_field(s, of, name) < of->n_fields;
+}
+
+const struct outline *outline_of_field(const struct schema *s, const struct outline *of, struct slice name) {
+  if (of == &s->outlines.at[OUTLINE_DOCUMENT] && slice_is(name, "id")) return &s->outlines.at[OUTLINE_ID];
+  return follow_edge(s, of, edge_of_field(s, of, name));
 }
 
 const struct outline *outline_of_element(const struct schema *s, const struct outline *of, size_t index) {
@@ -81,6 +89,113 @@ void outline_append_fields(const struct schema *s, const struct outline *of, str
   if (i < of->n_fields) bytes_append_string(out, " and more");
 }
 
+/* ---- Declared times that are none ---- */
+
+/* The search walks the subschemas and the outline side by side. It gives up at these limits. */
+enum { SEARCH_VISITS_MAX = 16 * 1024, SEARCH_DEPTH_MAX = 128, SHOWN_NAME_BYTES = 64 };
+
+struct time_search {
+  const struct schema *schema;
+  const struct outline **visited; /* for each node, its last outline */
+  uint32_t visits, depth;
+  struct bytes path; /* with a dot before each step */
+};
+
+static bool finds_lost_time(struct time_search *, uint32_t subschema, const struct outline *);
+
+static bool finds_below(struct time_search *t, uint32_t subschema, const struct outline *at,
+                        struct slice step) {
+  if (subschema == 0) return false;
+  const size_t before = t->path.n;
+  bytes_append_string(&t->path, ".");
+  text_append_cut(&t->path, step, SHOWN_NAME_BYTES);
+  if (finds_lost_time(t, subschema, at)) return true;
+  t->path.n = before;
+  return false;
+}
+
+static const struct outline *other_fields(const struct schema *s, const struct outline *of) {
+  return follow_edge(s, of, of->n_fields + of->n_leading + EDGE_OTHER_FIELDS);
+}
+
+/* Searches the array or object of subschemas that is the keyword's value. */
+static bool finds_among(struct time_search *t, enum keyword keyword, uint32_t container,
+                        const struct outline *at) {
+  const struct schema *s = t->schema;
+  const struct tape *tape = &s->tape;
+  const bool is_map = tape_type(tape, container) == JSON_OBJECT;
+  bool found = false;
+  for (uint32_t item = container + 1, i = 0;
+       container != 0 && item < tape_next(tape, container) && !found && t->visits < SEARCH_VISITS_MAX;
+       item = tape_next(tape, item + is_map), i++) {
+    if (keyword == KEYWORD_PROPERTIES)
+      found = finds_below(t, item + 1, outline_of_field(s, at, tape_text(tape, item)), tape_text(tape, item));
+    else if (keyword == KEYWORD_PATTERN_PROPERTIES)
+      found = finds_below(t, item + 1, other_fields(s, at), slice_of("KEY"));
+    else if (keyword == KEYWORD_PREFIX_ITEMS)
+      found = finds_below(t, item, outline_of_element(s, at, i), slice_of("*"));
+    else
+      found = finds_lost_time(t, item + is_map, at);
+  }
+  return found;
+}
+
+static bool finds_in_rule(struct time_search *t, const struct rule *rule, const struct outline *at) {
+  switch (rule->keyword) {
+  case KEYWORD_REF:
+    return finds_lost_time(t, rule->target, at);
+  case KEYWORD_ALL_OF:
+  case KEYWORD_ANY_OF:
+  case KEYWORD_ONE_OF:
+  case KEYWORD_DEPENDENT_SCHEMAS:
+    return finds_among(t, rule->keyword, rule->operand, at);
+  case KEYWORD_IF:
+    return (rule->condition.then != 0 && finds_lost_time(t, rule->condition.then, at)) ||
+           (rule->condition.otherwise != 0 && finds_lost_time(t, rule->condition.otherwise, at));
+  case KEYWORD_PROPERTIES:
+    return finds_among(t, KEYWORD_PROPERTIES, rule->operand, at) ||
+           finds_among(t, KEYWORD_PATTERN_PROPERTIES, rule->properties.patterns, at) ||
+           finds_below(t, rule->properties.additional, other_fields(t->schema, at), slice_of("KEY"));
+  case KEYWORD_ITEMS:
+    return finds_among(t, KEYWORD_PREFIX_ITEMS, rule->prefix, at) ||
+           finds_below(t, rule->operand, outline_of_element(t->schema, at, at->n_leading), slice_of("*"));
+  default:
+    return false;
+  }
+}
+
+static bool finds_lost_time(struct time_search *t, uint32_t subschema, const struct outline *at) {
+  const struct schema *s = t->schema;
+  const struct node *node = schema_node(s, subschema);
+  const struct outline **last = &t->visited[node - s->nodes.at];
+  if (++t->visits > SEARCH_VISITS_MAX || t->depth == SEARCH_DEPTH_MAX || *last == at ||
+      at == &s->outlines.at[OUTLINE_ID])
+    return false;
+  *last = at;
+  const uint32_t format = schema_find(s, subschema, slice_of("format"));
+  bool found = (at->kinds & KIND_TEXT) != 0 && format != 0 &&
+               tape_type(&s->tape, format + 1) == JSON_STRING &&
+               slice_is(tape_text(&s->tape, format + 1), "date-time");
+  t->depth++;
+  for (uint32_t i = 0; i < node->n_rules && !found; i++)
+    found = finds_in_rule(t, &s->rules.at[node->first_rule + i], at);
+  t->depth--;
+  return found;
+}
+
+bool outline_warn_of_lost_time(const struct schema *s, struct bytes *out) {
+  struct time_search t = {.schema = s, .visited = memory_zalloc(s->nodes.n * sizeof(const struct outline *))};
+  const bool found = finds_lost_time(&t, 0, schema_outline(s));
+  if (found)
+    bytes_printf(out,
+                 "The field \"%s\" is checked and compared as text, not as a time, since the schema also "
+                 "allows other strings there. Declare it as a time in every alternative that allows it.",
+                 bytes_text(&t.path) + 1);
+  free(t.visited);
+  bytes_close(&t.path);
+  return found;
+}
+
 /* ---- Checking a value ---- */
 
 static bool fits(const struct outline *outline, const struct tape *tape, uint32_t value) {
@@ -106,8 +221,15 @@ bool outline_walk_step(struct outline_walk *walk, const struct schema *s, const 
     }
   }
   *work += VALUE_UNITS;
-  if (!fits(walk->outline, tape, walk->token)) return false;
-  if (tape_type(tape, walk->token) < JSON_ARRAY || walk->outline == &s->outlines.at[OUTLINE_FREE])
+  const enum json_type type = tape_type(tape, walk->token);
+  bool enters = type >= JSON_ARRAY;
+  if (walk->checks_only_removals) {
+    if (type == JSON_NULL && walk->outline->kinds == 0) return false;
+    enters = type == JSON_OBJECT && (walk->outline->kinds & KIND_OBJECT) != 0;
+  } else if (!fits(walk->outline, tape, walk->token)) {
+    return false;
+  }
+  if (!enters || walk->outline == &s->outlines.at[OUTLINE_FREE])
     walk->token = tape_next(tape, walk->token);
   else
     walk->levels[walk->depth++] = (struct outline_level){walk->outline, walk->token++, 0};

@@ -46,6 +46,11 @@ const struct outline *outline_of_element(const struct schema *, const struct out
 const struct outline *outline_of_step(const struct schema *, const struct outline *, const struct json_step *,
                                       bool takes_star);
 
+/* Returns true if the schema lists that name there, which it does not for the keys of a map. */
+bool outline_lists_field(const struct schema *, const struct outline *, struct slice name);
+/* If a declared time is no time in the outline, appends a warning about the first one and returns true. */
+bool outline_warn_of_lost_time(const struct schema *, struct bytes *out);
+
 /* Returns the field that an unknown name is likely a misspelling of, or an empty slice. */
 struct slice outline_nearest_field(const struct schema *, const struct outline *, struct slice unknown);
 /* Appends the names of the first fields, with commas. */
@@ -56,5 +61,7 @@ void kinds_append(unsigned kinds, struct bytes *out);
 /* Like schema_validator_begin(), but checks only the names, types and times of any value. */
 void schema_validator_begin_outline(struct schema_validator *, const struct schema *, const struct outline *,
                                     struct slice value);
+/* Likewise, but checks only that the fields which a merge patch removes are known. */
+void schema_validator_begin_removals(struct schema_validator *, const struct schema *, struct slice patch);
 
 #endif

@@ -25,7 +25,7 @@ enum { NOTHING = OUTLINE_NOTHING, FREE = OUTLINE_FREE };
 struct successor {
   uint32_t term; /* from the branches that declare it */
   /* A branch that does not declare it leaves it to the subschemas beside it. If none of those declares it, it
-   * is unknown beside `properties`, and free otherwise. */
+   * is unknown beside `properties` or `patternProperties`, and free otherwise. */
   enum omission { OMITTED_NEVER, OMITTED_UNKNOWN, OMITTED_FREE } omission;
 };
 
@@ -235,7 +235,7 @@ static uint32_t term_of(struct outliner *o, uint32_t subschema) {
   struct term own = {.type = TERM_KINDS, .kinds = own_kinds(o, subschema)};
   for (uint32_t i = node->first_rule; i < node->first_rule + node->n_rules; i++) {
     const enum keyword keyword = s->rules.at[i].keyword;
-    if (keyword == KEYWORD_PROPERTIES || keyword == KEYWORD_ITEMS ||
+    if (keyword == KEYWORD_PROPERTIES || keyword == KEYWORD_ITEMS || keyword == KEYWORD_PROPERTY_NAMES ||
         keyword == KEYWORD_UNEVALUATED_PROPERTIES)
       own.type = TERM_NODE;
     add_part(o, TERM_ALL, term_of_rule(o, &s->rules.at[i]));
@@ -248,11 +248,67 @@ static uint32_t term_of(struct outliner *o, uint32_t subschema) {
   return *known - 1;
 }
 
+/* ---- The names that `propertyNames` lists ---- */
+
+static bool is_combination(enum keyword keyword) {
+  return keyword == KEYWORD_ALL_OF || keyword == KEYWORD_ANY_OF || keyword == KEYWORD_ONE_OF;
+}
+
+/* Returns false if `const` or `enum` rule the name out. Name 0 is one that no subschema lists. */
+static bool allows_name(struct outliner *o, uint32_t subschema, uint32_t name) {
+  const struct schema *s = o->schema;
+  const struct tape *tape = &s->tape;
+  const struct node *node = schema_node(s, subschema);
+  bool allows = true;
+  o->work += TERM_UNITS + (name != 0 ? tape_size(tape, name) / 8 : 0);
+  for (uint32_t i = 0; i < node->n_rules && allows && !has_failed(o); i++) {
+    const struct rule *rule = &s->rules.at[node->first_rule + i];
+    const uint32_t value = rule->operand;
+    if (rule->keyword == KEYWORD_REF) {
+      allows = allows_name(o, rule->target, name);
+    } else if (rule->keyword == KEYWORD_ENUM) {
+      allows = name != 0 && schema_find(s, value, tape_text(tape, name)) != 0;
+    } else if (rule->keyword == KEYWORD_CONST) {
+      allows = name != 0 && tape_type(tape, value) == JSON_STRING &&
+               slice_equal(tape_text(tape, value), tape_text(tape, name));
+    } else if (is_combination(rule->keyword)) {
+      const bool needs_all = allows = rule->keyword == KEYWORD_ALL_OF;
+      for (uint32_t item = value + 1; item < tape_next(tape, value) && allows == needs_all;
+           item = tape_next(tape, item))
+        allows = allows_name(o, item, name);
+    }
+  }
+  return allows;
+}
+
+/* Adds an edge for each name that allows_name() compares with. */
+static void collect_names(struct outliner *o, uint32_t subschema) {
+  struct schema *s = o->schema;
+  const struct node *node = schema_node(s, subschema);
+  o->work += TERM_UNITS;
+  for (uint32_t i = 0; i < node->n_rules && !has_failed(o); i++) {
+    const struct rule *rule = &s->rules.at[node->first_rule + i];
+    if (rule->keyword == KEYWORD_REF) collect_names(o, rule->target);
+    if (rule->keyword != KEYWORD_CONST && rule->keyword != KEYWORD_ENUM && !is_combination(rule->keyword))
+      continue;
+    for (uint32_t item = rule->operand + (rule->keyword != KEYWORD_CONST);
+         item < tape_next(&s->tape, rule->operand); item = tape_next(&s->tape, item)) {
+      o->work += TERM_UNITS;
+      if (is_combination(rule->keyword))
+        collect_names(o, item);
+      else if (tape_type(&s->tape, item) == JSON_STRING)
+        *ARRAY_PUSH(s->edges) = (struct outline_edge){.name = (uint16_t)item};
+    }
+  }
+}
+
 /* ---- Following a field or an element ---- */
 
 static struct successor follow_field(struct outliner *o, uint32_t subschema, uint32_t name) {
   const struct schema *s = o->schema;
   const struct rule *rule = rule_of(s, subschema, KEYWORD_PROPERTIES);
+  const uint32_t names = rule_of(s, subschema, KEYWORD_PROPERTY_NAMES)->operand;
+  if (names != 0 && !allows_name(o, names, name)) return (struct successor){NOTHING, OMITTED_NEVER};
   if (name != 0 && rule->operand != 0) {
     const uint32_t property = schema_find(s, rule->operand, tape_text(&s->tape, name));
     o->work += TERM_UNITS + tape_size(&s->tape, name) / 8;
@@ -264,7 +320,8 @@ static struct successor follow_field(struct outliner *o, uint32_t subschema, uin
       additional != 0 ? additional : rule_of(s, subschema, KEYWORD_UNEVALUATED_PROPERTIES)->operand;
   if (rule->properties.patterns != 0) add_subschemas(o, TERM_ANY, rule->properties.patterns);
   if (rest != 0) add_part(o, TERM_ANY, term_of(o, rest));
-  const enum omission omission = rule->operand != 0 || rest != 0 ? OMITTED_UNKNOWN : OMITTED_FREE;
+  const enum omission omission =
+      rule->operand != 0 || rest != 0 || o->stack.n > base ? OMITTED_UNKNOWN : OMITTED_FREE;
   return (struct successor){join(o, TERM_ANY, base), additional != 0 ? OMITTED_NEVER : omission};
 }
 
@@ -341,7 +398,7 @@ static uint32_t add_outline(struct outliner *o, uint32_t term) {
   return o->outlined.n - 1;
 }
 
-/* Adds an edge for each name in the term's `properties`, and finds its longest tuple. */
+/* Adds an edge for each name in the term's `properties` and `propertyNames`, and finds its longest tuple. */
 static void collect_items(struct outliner *o, uint32_t number, struct outline *outline) {
   struct schema *s = o->schema;
   struct term *term = &o->terms.at[number];
@@ -354,7 +411,9 @@ static void collect_items(struct outliner *o, uint32_t number, struct outline *o
   }
   const uint32_t subschema = o->parts.at[term->first_part];
   const uint32_t map = rule_of(s, subschema, KEYWORD_PROPERTIES)->operand,
-                 prefix = rule_of(s, subschema, KEYWORD_ITEMS)->prefix;
+                 prefix = rule_of(s, subschema, KEYWORD_ITEMS)->prefix,
+                 names = rule_of(s, subschema, KEYWORD_PROPERTY_NAMES)->operand;
+  if (names != 0) collect_names(o, names);
   for (uint32_t name = map + 1; map != 0 && name < tape_next(&s->tape, map);
        name = tape_next(&s->tape, name + 1))
     *ARRAY_PUSH(s->edges) = (struct outline_edge){.name = (uint16_t)name};

@@ -751,6 +751,7 @@ void schema_validator_begin(struct schema_validator *v, const struct schema *sch
   assert(schema->result == SCHEMA_VALID);
   v->schema = schema;
   v->phase = PHASE_READ;
+  v->walk.checks_only_removals = false;
   v->result = SCHEMA_MORE;
   v->work = 0;
   v->work_max = SCHEMA_WORK_MAX * ((uint64_t)document.n + EXTRA_BYTES);
@@ -770,6 +771,12 @@ void schema_validator_begin_outline(struct schema_validator *v, const struct sch
   v->walk.outline = outline;
   v->skips_rules = true;
   tape_begin(&v->tape, value, false);
+}
+
+void schema_validator_begin_removals(struct schema_validator *v, const struct schema *schema,
+                                     struct slice patch) {
+  schema_validator_begin_outline(v, schema, schema_outline(schema), patch);
+  v->walk.checks_only_removals = true;
 }
 
 enum schema_result schema_validator_step(struct schema_validator *v, size_t *budget) {

@@ -268,7 +268,7 @@ static enum api_action respond_violated(const struct exchange *x, const struct s
   return respond_problem_body(&x->response, PROBLEM_DOCUMENTS_VIOLATE_SCHEMA, &body);
 }
 
-/* An index or a search whose field has left the schema stays. */
+/* Warns of a time that is none, and of an index or a search whose field has left the schema. Those stay. */
 static void warn_of_misfits(const struct exchange *x, struct schema_change *c) {
   const struct store *store = replica_store(x->replica);
   const struct store_record *search = store_search_declaration(store, c->collection);
@@ -281,6 +281,7 @@ static void warn_of_misfits(const struct exchange *x, struct schema_change *c) {
                  (int)index.member.n, index.member.at);
     append_item(&c->warnings, slice_of_bytes(&text));
   }
+  if (outline_warn_of_lost_time(c->schema, &text)) append_item(&c->warnings, slice_of_bytes(&text));
   bytes_close(&text);
   if (search != NULL && !paths_fit_search(&check, store_record_body(search)))
     append_item(&c->warnings,

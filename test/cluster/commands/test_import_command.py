@@ -149,6 +149,8 @@ def test_keys_are_not_lost_in_silence(shared_trio, tmp_path):
     assert b"warning" not in run(leader, file, "--documents=.", *re.findall(r"--\w+=\w+", told), status=0).stderr
     assert {one["_key"]: one["id"] for one in leader.get("/v1/collections/uids").json()} == {
         "1": 1, "uidA": 17, "uidB": "uidB"}
+    file.write_text('{"uidC": {"n": 1}}')
+    assert b'"uidC" are not stored in n' in run(leader, file, "--documents=.", "--keys=n", status=0).stderr
 
 
 def test_an_empty_export(shared_trio, tmp_path):

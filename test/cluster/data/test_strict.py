@@ -125,6 +125,58 @@ def test_a_patch_compares_only_stored_times(leader):
     assert send(leader, "PATCH", "kept/a", [{"op": "test", "path": "/created", "value": 1}]).code == "patch_test_failed"
 
 
+def test_a_patch_removes_only_known_fields(leader):
+    declare(leader, "parts", line=LINE, tags=FIELDS["tags"], free=True)
+    send(leader, "PUT", "parts/a", {"line": {"sku": "oar"}})
+    for target in ("parts/a", "parts?id:eq=a&limit=all"):
+        for patch in ({"tagz": None}, ' {"tagz": null} ', {"line": {"at": None, "skuu": None}},
+                      [{"op": "exclude", "path": "/tagz", "value": "a"}]):
+            assert send(leader, "PATCH", target, patch).code == "invalid_field", patch
+        assert send(leader, "PATCH", target, {"tags": None, "line": {"sku": None}, "free": {"x": None}}).status == 200
+        assert send(leader, "PATCH", target, {"line": None, "tags": [None]}).code == "schema_violated"
+
+
+def test_paths_into_maps(leader):
+    counts = {"type": "object", "additionalProperties": NUMBER}
+    declare(leader, "maps", v=counts, listed={**counts, "propertyNames": {"enum": ["a"]}},
+            star={**counts, "properties": {"*": NUMBER}}, both={**counts, "type": ["object", "array"]})
+    for path, status in {"v.*": 400, "listed.typo": 400, "v.a": 200, "listed.a": 200, "star.*": 200,
+                         "both.*": 200}.items():
+        assert send(leader, "DELETE", f"maps?{path}:ne=1&limit=all").status == status, path
+
+
+def test_a_time_that_is_text_gets_a_warning(leader):
+    def warnings(*branches):
+        report = declare(leader, "unions", "?strict=true&dry_run=true", v={"anyOf": branches}, next={"$ref": "#"})
+        return [text.split('"')[1] for text in report.json().get("warnings", [])]
+
+    assert warnings(TIME, FIELDS["day"]) == warnings({"const": "never"}, TIME) == ["v"]
+    assert warnings({"properties": {"lines": FIELDS["lines"]}}, {"additionalProperties": {}}) == ["v.lines.*.at"]
+    assert warnings(TIME, NUMBER, LINE, FIELDS["seen"]) == []
+
+
+def test_an_import_names_the_option_for_text(leader, tmp_path):
+    (tmp_path / "zips.csv").write_text("id,zip\na,12345\n")
+    words = ("import", tmp_path / "zips.csv", "--node", leader.address)
+    for strict in ("true", "false"):
+        declare(leader, "zips", f"?strict={strict}", zip=TEXT)
+        assert "--text=COLUMN" in run(tmp_path, *words).stderr
+    run(tmp_path, *words, "--text=zip", status=0)
+
+
+def test_apply_checks_new_fields_before_any_change(leader, tmp_path):
+    def apply(status, **more):
+        file = {"collections": {"whole": {"strict": True, "schema": schema, **more}}}
+        return run(tmp_path, "declarations", "apply", "-", "--node", leader.address, input=json.dumps(file),
+                   status=status).stderr
+
+    schema = {"properties": {"at": {"anyOf": [TIME, TEXT]}}}
+    for more in ({"indexes": {"at": {}, "old": {}}}, {"search": {"fields": {"old": 1}}}):
+        assert "nothing was changed" in apply(2, **more) and "whole" not in strict_names(leader)
+    assert send(leader, "PUT", "whole/indexes/old").status == 201
+    assert '"at" is checked and compared as text' in apply(0, indexes={"old": {"unique": True}})
+
+
 def test_kept_documents_skip_only_the_other_rules(leader):
     send(leader, "PUT", "old/a", {"n": 1, "at": OFFSET})
     assert send(leader, "PUT", "old/indexes/at").status == 201

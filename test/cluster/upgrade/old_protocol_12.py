@@ -213,6 +213,9 @@ def test_a_strict_schema_needs_every_node(make_cluster):
         assert new.request("PUT", strict, schema).code == "cluster_too_old"
         assert old.request("PUT", strict, schema).code == "invalid_parameter"
         assert leader.request(*backup).code == ("invalid_backup" if leader is old else "cluster_too_old")
+    told = process.run(old.folder, "schema", "items", "--set", "-", "--strict", "--node", old.address,
+                       input=schema, status=2)
+    assert "need 0.6.0" in told.stderr
     restart_as(cluster, old, BINARY)
     assert new.put("a", '{"m":1}').status == 201
     wait_until("all are known", lambda: new.request("PUT", strict, schema).code == "documents_violate_schema")

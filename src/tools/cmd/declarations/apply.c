@@ -1,7 +1,9 @@
 /* Carries out a plan: dry runs first, then the steps by their phases, and the wait for the builds. */
 #include "cmd/declarations/declarations.h"
 #include "cmd/schema/schema.h"
+#include "endpoints/strict/paths.h"
 #include "terminal/clock.h"
+#include "terminal/terminal.h"
 
 #include <stdio.h>
 
@@ -134,6 +136,51 @@ static enum outcome try_schemas(struct applier *a) {
   return outcome;
 }
 
+/* Returns the strict schema that the item's collection will have, compiled, or NULL. */
+static struct schema *future_strict_schema(const struct applier *a, const struct declared *item) {
+  struct declared like = {.kind = DECLARED_SCHEMA};
+  memcpy(like.collection, item->collection, sizeof like.collection);
+  const struct declared *wanted = declarations_find(a->plan->file, &like),
+                        *present = declarations_find(a->plan->cluster, &like);
+  const bool stays_strict = present != NULL && present->is_strict && !a->options->prune;
+  if (!stays_strict && (wanted == NULL || !wanted->is_strict)) return NULL;
+  struct schema *schema = schema_new_strict(slice_of_bytes(wanted != NULL ? &wanted->json : &present->json));
+  if (schema_compile(schema, &(size_t){SIZE_MAX}) == SCHEMA_VALID) return schema;
+  schema_release(schema);
+  return NULL;
+}
+
+/* Runs the node's checks of a strict schema's fields. An index that stays is not checked. */
+static enum outcome try_fields(struct applier *a, const struct step *step) {
+  if (!is_allowed(a, step) ||
+      (step->action != STEP_ADD && step->action != STEP_REPLACE && step->action != STEP_RECREATE))
+    return OUTCOME_DONE;
+  const struct declared *item = step->wanted;
+  struct schema *schema = future_strict_schema(a, item);
+  if (schema == NULL) return OUTCOME_DONE;
+  struct error error;
+  const struct path_check check = {schema, slice_of(item->collection), &error};
+  struct bytes warning = {0}, shown = {0};
+  bool fits = true;
+  turn_to(a, item);
+  if (item->kind == DECLARED_INDEX) {
+    fits = paths_fit_index(&check, slice_of(item->name));
+  } else if (item->kind == DECLARED_SEARCH) {
+    fits = paths_fit_search(&check, slice_of_bytes(&item->json));
+  } else if (outline_warn_of_lost_time(schema, &warning)) {
+    terminal_show(slice_of_bytes(&warning), SIZE_MAX, &shown);
+    fprintf(stderr, "coracle declarations: warning: %s: %s\n", item->collection, bytes_text(&shown));
+  }
+  if (!fits) {
+    terminal_show(slice_of(error.detail), SIZE_MAX, &shown);
+    client_fail(a->client, "nothing was changed. %s", bytes_text(&shown));
+  }
+  bytes_close(&warning);
+  bytes_close(&shown);
+  schema_release(schema);
+  return fits ? OUTCOME_DONE : OUTCOME_INVALID;
+}
+
 static enum outcome await_build(struct applier *a, bool must_be_ready) {
   for (uint64_t polls = 1;; polls++) {
     const enum outcome outcome = get_path(a->client, a->options, bytes_text(&a->path));
@@ -195,7 +242,10 @@ enum outcome plan_apply(struct client *client, const struct document_options *op
   if (!plan_fit_limits(client, plan, options->prune)) return OUTCOME_CONFLICT;
   struct applier a = {.client = client, .options = options, .plan = plan};
   const size_t planned_n = print_steps(&a, true, SIZE_MAX, "Plan:");
-  enum outcome outcome = try_schemas(&a);
+  enum outcome outcome = OUTCOME_DONE;
+  for (size_t i = 0; i < plan->steps.n && outcome == OUTCOME_DONE; i++)
+    outcome = try_fields(&a, &plan->steps.at[i]);
+  if (outcome == OUTCOME_DONE) outcome = try_schemas(&a);
   for (enum phase phase = 0; phase < PHASE_NEVER && outcome == OUTCOME_DONE; phase++) {
     /* An index that lacks memory may get it from the removals. */
     if (phase == PHASE_REMOVE && a.done_n < planned_n) outcome = await_builds(&a, false);

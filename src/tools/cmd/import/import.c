@@ -341,9 +341,12 @@ static void warn_of_lost_keys(struct import_source *source, struct bytes *out) {
   if (source->lost_key.n == 0) return;
   bytes_append_string(out, "warning: keys such as ");
   terminal_show(source->lost_key, KEY_COLUMNS_MAX, out);
-  bytes_append_string(
-      out, " are not stored, since their documents have other ids. To keep them, name a new field, as in "
-           "--keys=_key. If the documents are stored already, add --existing=replace\n");
+  if (source->reading->keys != NULL)
+    bytes_printf(out, " are not stored in %s, which has other values", source->reading->keys);
+  else
+    bytes_append_string(out, " are not stored, since their documents have other ids");
+  bytes_append_string(out, ". To keep them, name a new field, as in --keys=_key. If the documents are stored "
+                           "already, add --existing=replace\n");
 }
 
 /* Tells what will be stored where, and asks at a terminal. */
@@ -421,7 +424,11 @@ static void count(struct import *import) {
                   import_slice(batch, item->source), import_slice(batch, item->why));
     if (import->refused.n > REASONS_SHOWN) continue;
     bytes_printf(&import->reasons, "  line %" PRIu64 ": ", item->line);
+    const size_t begin = import->reasons.n;
     terminal_show(import_slice(batch, item->why), SIZE_MAX, &import->reasons);
+    if (import->source.form == IMPORT_TABLE &&
+        strstr(bytes_text(&import->reasons) + begin, "must be a string"))
+      bytes_append_string(&import->reasons, " To read a column as text, pass --text=COLUMN.");
     bytes_append_string(&import->reasons, "\n");
   }
 }

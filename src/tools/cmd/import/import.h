@@ -59,7 +59,7 @@ struct import_source {
   const struct import_reading *reading; /* not owned */
   struct json_cursor elements;          /* VALUES: the rest of an array, or of an object of documents */
   bool has_keys;                        /* VALUES: it is such an object */
-  struct slice lost_key;                /* VALUES: the first key that is nowhere in its document */
+  struct slice lost_key;                /* VALUES: the first key that is not stored as asked */
   bool is_empty;                        /* an export of no documents, in any form */
   struct bytes document, row;           /* the last one, if it is not so in the file, and its row; owned */
   struct bytes unwrapped;               /* the last one without its wrappers; owned */

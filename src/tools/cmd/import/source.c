@@ -449,18 +449,18 @@ static struct slice with_key(struct import_source *source, struct slice key, str
   struct bytes *out = &source->document;
   struct bytes quoted = {0};
   struct slice name, value;
+  bool is_stored = false; /* in the last of these fields */
   out->n = 0;
   for (size_t i = 0; i < sizeof fields / sizeof *fields; i++, quoted.n = 0) {
     if (fields[i] == NULL) continue;
     name_quote(slice_of(fields[i]), &quoted);
-    if (!import_member(object, slice_of_bytes(&quoted), &name, &value))
+    is_stored = !import_member(object, slice_of_bytes(&quoted), &name, &value);
+    if (is_stored)
       bytes_printf(out, "%c%s:%.*s", out->n == 0 ? '{' : ',', bytes_text(&quoted), (int)key.n, key.at);
   }
   bytes_close(&quoted);
-  if (out->n == 0) {
-    if (source->lost_key.n == 0 && !has_key_as_value(object, key)) source->lost_key = key;
-    return object;
-  }
+  if (!is_stored && source->lost_key.n == 0 && !has_key_as_value(object, key)) source->lost_key = key;
+  if (out->n == 0) return object;
   const struct slice rest = json_trim((struct slice){object.at + 1, object.n - 1});
   if (rest.n > 1) bytes_append_string(out, ",");
   bytes_append_slice(out, rest);

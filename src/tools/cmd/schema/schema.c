@@ -61,6 +61,8 @@ enum outcome request_schema(struct client *client, const char *collection, uint6
   bytes_close(&path);
 
   if (reply_has_error_code(&client->reply, "not_found")) client_fail_node_too_old(client, "schemas");
+  if (reply_has_error_code(&client->reply, "invalid_parameter") && strstr(query, "strict=") != NULL)
+    client_fail_node_too_old(client, "strict schemas, which need 0.6.0 on every node");
   if (!reply_has_error_code(&client->reply, "schema_not_found")) return outcome;
   client_fail(client, "%s has no schema; --propose makes one from its documents", collection);
   return OUTCOME_MISSING;

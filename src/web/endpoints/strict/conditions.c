@@ -196,6 +196,20 @@ static void advise(const struct leaf *leaf, const struct operand *o, unsigned ki
 
 /* ---- Conditions ---- */
 
+/* In a map, * would be the name of one key. A negated condition would then match every document. */
+static bool stars_fit(const struct path_check *p, const struct outline *at, struct json_path path) {
+  for (size_t i = 0; i < path.n; i++) {
+    const struct json_step *step = &path.steps[i];
+    if (i > 0 && slice_is(step->name, "*") && (at->kinds & KIND_ARRAY) == 0 &&
+        !outline_lists_field(p->schema, at, step->name))
+      return path_refuse(p, (struct json_path){path.steps, i}, at->kinds,
+                         "Name one of its keys, since * is for arrays. If a key is really named \"*\", add "
+                         "it to the schema's properties.");
+    at = outline_of_step(p->schema, at, step, i > 0);
+  }
+  return true;
+}
+
 static bool fits_alone(const struct path_check *p, const struct leaf *leaves, size_t n, size_t at,
                        const uint8_t *seed, size_t *budget) {
   const struct leaf *leaf = &leaves[at];
@@ -205,6 +219,7 @@ static bool fits_alone(const struct path_check *p, const struct leaf *leaves, si
     path_follow(p, leaf->scope, c->field, true);
     return false;
   }
+  if (!stars_fit(p, leaf->scope, c->field)) return false;
   const unsigned kinds = operand_kinds(p->schema, leaf);
   if (use_of(c) == USE_FILTER)
     return (kinds & KIND_ARRAY) != 0 ||

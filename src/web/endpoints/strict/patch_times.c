@@ -26,19 +26,50 @@ static const struct outline *outline_at(const struct schema *schema, struct slic
   return outline;
 }
 
-static void begin_operation(struct patch_times *t, struct slice operation, const uint8_t *seed) {
+/* Returns false if the operation excludes from an unknown field. */
+static bool begin_operation(struct patch_times *t, struct slice operation, const uint8_t *seed,
+                            struct error *error) {
   struct slice op, path, value;
-  if (json_type(operation) != JSON_OBJECT || !string_field(operation, "op", &op)) return;
+  if (json_type(operation) != JSON_OBJECT || !string_field(operation, "op", &op)) return true;
   const bool is_on_element =
       json_strings_equal(op, slice_of("\"include\"")) || json_strings_equal(op, slice_of("\"exclude\""));
-  if (!is_on_element && !json_strings_equal(op, slice_of("\"test\""))) return;
-  if (!string_field(operation, "path", &path) || !json_member(operation, "value", &value)) return;
+  if (!is_on_element && !json_strings_equal(op, slice_of("\"test\""))) return true;
+  if (!string_field(operation, "path", &path) || !json_member(operation, "value", &value)) return true;
   const struct outline *outline = outline_at(t->strict.schema, path);
+  if (outline->kinds == 0 && json_strings_equal(op, slice_of("\"exclude\"")))
+    return error_set(error, PROBLEM_INVALID_FIELD,
+                     "In the strict schema, %.*s is unknown. Correct that path, or add it to the schema.",
+                     (int)smaller_of(path.n, PATH_TEXT_BYTES), path.at);
   if (is_on_element) outline = outline_of_element(t->strict.schema, outline, OUTLINE_ANY_ELEMENT);
-  if ((outline->kinds & (KIND_TIME | KIND_DATE | KIND_ARRAY | KIND_OBJECT)) == 0) return;
+  if ((outline->kinds & (KIND_TIME | KIND_DATE | KIND_ARRAY | KIND_OBJECT)) == 0) return true;
   if (t->validator == NULL) t->validator = schema_validator_new(seed);
   schema_validator_begin_outline(t->validator, t->strict.schema, outline, value);
   t->path = path;
+  return true;
+}
+
+static enum schema_result refuse_operation(const struct patch_times *t, struct error *error) {
+  error->has_operation = true;
+  error->operation = t->begun_n - 1;
+  return SCHEMA_INVALID;
+}
+
+static enum schema_result check_removals(struct patch_times *t, struct slice patch, const uint8_t *seed,
+                                         size_t *budget, struct error *error) {
+  if (t->validator == NULL) {
+    t->is_done = memmem(patch.at, patch.n, "null", strlen("null")) == NULL;
+    if (t->is_done) return SCHEMA_VALID;
+    t->validator = schema_validator_new(seed);
+    schema_validator_begin_removals(t->validator, t->strict.schema, json_trim(patch));
+  }
+  const enum schema_result result = schema_validator_step(t->validator, budget);
+  if (result == SCHEMA_INVALID) {
+    const struct slice detail = schema_violation(t->validator).detail;
+    error_set(error, PROBLEM_INVALID_FIELD, "The patch removes an unknown field. %.*s", (int)detail.n,
+              detail.at);
+  }
+  t->is_done = result == SCHEMA_VALID;
+  return result;
 }
 
 enum schema_result patch_times_step(struct patch_times *t, const struct exchange *x, struct slice collection,
@@ -47,9 +78,11 @@ enum schema_result patch_times_step(struct patch_times *t, const struct exchange
     const enum schema_result loaded = strict_schema_load(&t->strict, x, collection, budget, error);
     if (loaded != SCHEMA_VALID) return loaded;
     t->has_begun = true;
-    t->is_done = t->strict.schema == NULL || json_type(patch) != JSON_ARRAY;
+    t->is_done = t->strict.schema == NULL;
     if (!t->is_done) t->operations = json_open(patch);
   }
+  if (!t->is_done && json_type(patch) == JSON_OBJECT)
+    return check_removals(t, patch, x->api->secret, budget, error);
   for (struct slice operation; !t->is_done && *budget > 0;) {
     if (t->path.n > 0) {
       const enum schema_result result = schema_validator_step(t->validator, budget);
@@ -57,14 +90,12 @@ enum schema_result patch_times_step(struct patch_times *t, const struct exchange
       if (result == SCHEMA_INVALID && strcmp(fault.rule, "format") == 0) {
         error_set(error, PROBLEM_INVALID_FIELD, "At %.*s: %.*s", (int)smaller_of(t->path.n, PATH_TEXT_BYTES),
                   t->path.at, (int)fault.detail.n, fault.detail.at);
-        error->has_operation = true;
-        error->operation = t->begun_n - 1;
-        return SCHEMA_INVALID;
+        return refuse_operation(t, error);
       }
       if (result != SCHEMA_MORE) t->path.n = 0;
     } else if (t->begun_n++ < JSON_PATCH_OPERATIONS_MAX && json_next_element(&t->operations, &operation)) {
       budget_spend(budget, OPERATION_UNITS + operation.n / PASSED_PER_UNIT);
-      begin_operation(t, operation, x->api->secret);
+      if (!begin_operation(t, operation, x->api->secret, error)) return refuse_operation(t, error);
     } else {
       t->is_done = true;
     }

@@ -1,5 +1,6 @@
 /* The operations test, include and exclude of a JSON patch compare values as they are written. Under a strict
- * schema, a time in another form would silently differ from the stored one, so it is refused. */
+ * schema, a time in another form would silently differ from the stored one, so it is refused. So is a
+ * merge patch or an exclude that removes from an unknown field, since the result would not show that. */
 #ifndef CORACLE_ENDPOINTS_STRICT_PATCH_TIMES_H
 #define CORACLE_ENDPOINTS_STRICT_PATCH_TIMES_H
 
@@ -15,8 +16,8 @@ struct patch_times {
   struct schema_validator *validator; /* owned, or NULL */
 };
 
-/* Continues to check a JSON patch, which is validated JSON, and must stay in place. Other mistakes in it are
- * left to the patcher. SCHEMA_INVALID sets *error. */
+/* Continues to check a patch, which is a validated array or object, and must stay in place. Other mistakes in
+ * it are left to the patcher. SCHEMA_INVALID sets *error. */
 enum schema_result patch_times_step(struct patch_times *, const struct exchange *, struct slice collection,
                                     struct slice patch, size_t *budget, struct error *);
 void patch_times_close(struct patch_times *);

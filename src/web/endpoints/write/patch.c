@@ -173,7 +173,7 @@ enum json_patch_progress patcher_step(struct patcher *p, const struct exchange *
     patcher_open(p, x->api, input);
   }
   assert(p->text_bytes == input->document.n + input->patch.n);
-  if (input->kind == JSON_PATCH) {
+  if (json_type(input->patch) == (input->kind == JSON_PATCH ? JSON_ARRAY : JSON_OBJECT)) {
     const enum schema_result times =
         patch_times_step(&p->times, x, input->collection, input->patch, budget, error);
     if (times == SCHEMA_INVALID) patcher_close(p);
