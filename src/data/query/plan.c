@@ -401,6 +401,7 @@ static struct plan_choice choose_sources(const struct plan *plan, bool counts, s
   }
   c.cost = c.counts_with_page ? whole_cost : page_cost + count_cost;
   c.searches_offset = !c.counts_with_page && searches_offset(plan, c.page);
+  assert(c.page != NULL); /* the collection is always a source */
   c.walk_budget = (uint64_t)whole_cost / cost_per_document(c.page) * cost_per_document(c.page);
   /* Drop the fallback if, at the point of switching, finishing the first choice would cost no more. */
   if (c.page == c.fallback || goal->is_unordered || c.skipped > 0 ||
