@@ -136,6 +136,7 @@ CONSTANTS = {
     "Imports and restores": ("IMPORTS_MAX", 1),
     "Bytes of a schema": ("SCHEMA_BYTES_MAX", 1),
     "Subschemas that apply to one value": ("SCHEMA_BRANCHES_MAX", 1),
+    "Combinations of subschemas that the paths of a strict schema lead to": ("TERMS_MAX", 1),
     "Bytes of a `pattern`": ("SCHEMA_PATTERN_BYTES_MAX", 1),
     "Steps of a `pattern`: characters, classes and operators, with `{9}` written out": ("SCHEMA_PATTERN_STEPS_MAX", 1),
     "Significant digits of `multipleOf`": ("SCHEMA_DIVISOR_DIGITS_MAX", 1),

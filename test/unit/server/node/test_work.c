@@ -343,13 +343,14 @@ TEST(a_scan_gives_way_after_a_short_request) {
   struct talk t;
   import(w, 3000, 2000);
   /* The first list of a shape begins the advice, which works beside the next. */
-  assert_int_equal(world_status(w, 0, "GET", "/v1/collections/c?y:exists=false&q=d&limit=1", NULL), 200);
+  assert_int_equal(world_status(w, 0, "GET", "/v1/collections/c?y:exists=false&q=d&search=id&limit=1", NULL),
+                   200);
   talk_open(&t, w, 0);
   assert_int_equal(world_status(w, 0, "GET", "/v1/collections/c/d000001", NULL), 200);
-  say(&t, "GET /v1/collections/c?y:exists=false&q=d&limit=1 HTTP/1.1\r\nHost: x\r\n\r\n");
+  say(&t, "GET /v1/collections/c?y:exists=false&q=d&search=id&limit=1 HTTP/1.1\r\nHost: x\r\n\r\n");
   assert_in_range(answer_all(w, &t, 1, 1), SLICE_UNITS, 3 * SLICE_UNITS);
   talk_open(&t, w, 0);
-  say(&t, "GET /v1/collections/c?y:exists=false&q=d&limit=1 HTTP/1.1\r\nHost: x\r\n\r\n");
+  say(&t, "GET /v1/collections/c?y:exists=false&q=d&search=id&limit=1 HTTP/1.1\r\nHost: x\r\n\r\n");
   assert_true(answer_all(w, &t, 1, 1) >= NODE_TURN_UNITS);
   world_free(w);
 }

@@ -264,7 +264,7 @@ static const struct slice_request imports[] = {
     {200, "POST", ITEMS "?dry_run=true&rows=2&decimal=auto&separator=auto&quotes=auto&short=refuse", CSV,
      TABLE},
     {200, "POST",
-     ITEMS "?id=sku&text=zip&numbers=price&missing=N/"
+     ITEMS "?id=sku&text=zip&numbers=price&null=NULL&missing=N/"
            "A&decimal=comma&separator=semicolon&quotes=double&short=allow&header=3&last=8&encoding=utf-8",
      CSV, TABLE},
     {200, "POST", ITEMS "?id=id&existing=merge&separator=tab&decimal=point", CSV,
@@ -292,6 +292,7 @@ static const struct slice_request imports[] = {
 static const struct slice_request schemas[] = {
     {200, "PUT", SCHEMA "?dry_run=true", JSON, TEXTS("8")},
     {200, "PUT", SCHEMA "?dry_run=true&nullable=true", JSON, "{$SPACE\"nullable\":true,\"tpye\":1}"},
+    {200, "PUT", SCHEMA "?dry_run=true&strict=true", JSON, TEXTS("8")},
     {409, "PUT", SCHEMA "?existing=check", JSON, TEXTS("8")},
     {400, "PUT", SCHEMA, JSON, "{$SPACE\"properties\":{\"n\":{\"maximum\":\"$JSON\"}}}"},
     {201, "PUT", SCHEMA "?existing=check&wait_ms=5", "Content-Type: application/schema+json\r\n",
