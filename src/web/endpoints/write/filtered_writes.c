@@ -138,9 +138,9 @@ struct change {
 
   struct store_record **documents; /* references to the changed documents; owned; NULL if not wanted */
   size_t documents_n, written_n;
-  size_t documents_bytes; /* what they count for, once the response has begun */
-  struct selected_row row;
-  struct bytes body; /* the unsent part of the response; owned */
+  size_t documents_bytes;   /* what they count for, once the response has begun */
+  struct selected_row *row; /* owned; NULL until the response, since hundreds of claims may wait */
+  struct bytes body;        /* the unsent part of the response; owned */
 };
 
 static bool is_claim(const struct change *c) {
@@ -248,9 +248,10 @@ static void write_head(struct exchange *x, const struct change *c) {
 /* Writes the response in steps. Many large documents are streamed, so that they need no memory. */
 static enum api_action write_response(struct exchange *x, struct change *c, size_t *budget) {
   const struct response *r = &x->response;
+  if (c->row == NULL) c->row = memory_zalloc(sizeof *c->row);
   for (; c->written_n < c->documents_n; c->written_n++) {
     const struct store_record *document = c->documents[c->written_n];
-    if (!c->row.has_begun && c->body.n >= API_STREAM_BYTES) {
+    if (!c->row->has_begun && c->body.n >= API_STREAM_BYTES) {
       if (!x->call->streams) {
         write_head(x, c);
         response_begin_stream(r, media_name(MEDIA_JSON));
@@ -259,8 +260,8 @@ static enum api_action write_response(struct exchange *x, struct change *c, size
       response_write_chunk(r, &c->body);
       return API_WORKING;
     }
-    if (!c->row.has_begun && c->written_n > 0) bytes_append_string(&c->body, ",");
-    if (!selected_row_write(&c->row, c->selection, document, seconds_until_expiry(document, r->clock_ms),
+    if (!c->row->has_begun && c->written_n > 0) bytes_append_string(&c->body, ",");
+    if (!selected_row_write(c->row, c->selection, document, seconds_until_expiry(document, r->clock_ms),
                             &c->body, budget))
       return API_WORKING;
   }
@@ -629,7 +630,8 @@ static enum api_action step(struct exchange *x, struct job *job, size_t *budget)
   if (action == API_WORKING && c->phase == PHASE_RESPONDING) action = write_response(x, c, budget);
   /* A batch counts twice, because it is also copied into the log. */
   job->bytes = sizeof *c + c->patch.capacity + writer_memory_bytes(&c->writer) + c->writer.bytes +
-               c->documents_bytes + c->body.capacity + (c->is_scanning ? scan_memory_bytes(&c->scan) : 0);
+               c->documents_bytes + c->body.capacity + (c->row != NULL ? sizeof *c->row : 0) +
+               (c->is_scanning ? scan_memory_bytes(&c->scan) : 0);
   return action;
 }
 
@@ -639,6 +641,7 @@ static void release(struct job *job) {
   discard_candidates(job->replica, c);
   while (c->documents_n > 0) store_record_unref(c->documents[--c->documents_n]);
   free(c->documents);
+  free(c->row);
   judge_close(&c->judge);
   refusal_close(&c->refusal);
   for (size_t i = 0; i < sizeof buffers / sizeof *buffers; i++) bytes_close(buffers[i]);
