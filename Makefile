@@ -119,8 +119,8 @@ $(PYDANTIC)/bin/pytest:
 	  python=3.13 pydantic=2.13 pytest cryptography
 
 test-pydantic: build $(PYDANTIC)/bin/pytest
-	CORACLE_BIN=$(abspath $(CORACLE)) CORACLE_PYDANTIC=2 $(PYDANTIC)/bin/python3 -B -m pytest -q -p no:cacheprovider \
-	  test/clients/sdk/test_*model*.py test/cluster/data/test_strict_models.py
+	for files in 'test/clients/sdk/test_*model*.py' test/cluster/data/test_strict_models.py; do CORACLE_PYDANTIC=2 \
+	  CORACLE_BIN=$(abspath $(CORACLE)) $(PYDANTIC)/bin/python3 -B -m pytest -q -p no:cacheprovider $$files || exit; done
 
 MODELS = 2000
 test-random-models: build $(PYDANTIC)/bin/pytest | setup

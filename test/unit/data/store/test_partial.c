@@ -231,8 +231,8 @@ TEST(test_random_commands_have_the_outcomes_of_a_whole_store) {
       }
       const struct command command = random_command(&run, revision);
       entries[revision] = encoded(&command);
-      expected[revision] = apply_and_describe(run.whole, revision, &entries[revision]);
       if (revision > start) foresee(partial, revision, &command);
+      expected[revision] = apply_and_describe(run.whole, revision, &entries[revision]);
     }
     struct store *store = load_partially(view, partial);
     for (uint64_t revision = start + 1; revision <= REVISIONS; revision++) {
