@@ -322,6 +322,7 @@ void declared_indexes_clear_entries(struct declared_indexes *m, struct slice col
   declared_indexes_unshare(m);
   const size_t first = find_index_position(m, collection, (struct slice){0});
   for (size_t i = first; is_index_on_collection(m, i, collection); i++) discard_index_entries(m, &m->all[i]);
+  if (CONTAINER_OF(m, struct store, indexes)->partial != NULL) return; /* its stubs are no JSON */
   for (size_t i = first; is_index_on_collection(m, i, collection); i++) {
     declared_index_attach_numbers(m, &m->all[i]);
     m->all[i].is_ready = true;

@@ -242,6 +242,8 @@ TEST(test_random_commands_have_the_outcomes_of_a_whole_store) {
       outcomes |= 1u << found.data[0];
       bytes_close(&found);
     }
+    struct store_index index;
+    for (size_t i = 0; store_index_at(store, i, &index); i++) assert_false(index.is_ready);
     omitted += store_count_omitted(store, slice_of(""));
     for (size_t i = 1; i <= REVISIONS; i++) bytes_close(&entries[i]), bytes_close(&expected[i]);
     store_free(store);
