@@ -95,13 +95,13 @@ class Dice(random.Random):
                          f'(("{column}" {test}) is {"not " * (operator in OPPOSITES)}true)',
                          (f"{column}:{operator}", ",".join(texts)))
 
-    def filter(self, mistake: str) -> Condition:
-        if self.random() < 0.65:
+    def filter(self, mistake: str, levels: int = 16) -> Condition:
+        if self.random() < 0.65 or levels == 0:  # A node takes no deeper filter.
             return self.condition(mistake)
-        word, first = self.choice(("and", "or", "not")), self.filter(mistake)
+        word, first = self.choice(("and", "or", "not")), self.filter(mistake, levels - 1)
         if word == "not":
             return Condition({"$not": first.tree}, f"(not {first.sql})")
-        a, b = self.sample([first, self.filter("")], 2)
+        a, b = self.sample([first, self.filter("", levels - 1)], 2)
         return Condition({f"${word}": [a.tree, b.tree]}, f"({a.sql} {word} {b.sql})")
 
     def query(self) -> tuple[str, str, str]:
