@@ -1,4 +1,4 @@
-/* What the simulator needs inside the code that it tests: constants to draw, and marks on rare paths.
+/* The simulator needs two things inside the code that it tests: constants to draw, and marks on rare paths.
  * The linker gathers both in sections of their own, which only test/sim/ reads. */
 #ifndef CORACLE_BASE_SIMULATED_H
 #define CORACLE_BASE_SIMULATED_H

@@ -15,7 +15,7 @@ from .models import _is_model, _Path
 
 _ABSENT: Any = object()
 
-# What can make a read differ from the instance. A "raw validator" is a validator that gets the JSON before it is
+# These traits can make a read differ from the instance. A "raw validator" gets the JSON before it is
 # converted. An "unstored input" is an excluded field or an InitVar.
 _Trait = Literal["validator", "raw validator", "serializer", "union", "unstored input"]
 

@@ -107,7 +107,8 @@ bool replica_is_storing_snapshot(const struct replica *);
 
 /* ---- Memory ---- */
 
-/* What the replica needs beyond the measured memory, and what it could free. */
+/* The replica reports the memory that it will need beyond the measurement, and the memory that it could free.
+ */
 struct replica_demand {
   uint64_t evicted_bytes;   /* a start would need so much for log entries that are on the disk alone */
   uint64_t shrunk_bytes;    /* and so much for documents that only the snapshot on the disk still has */

@@ -268,6 +268,15 @@ struct ranked best_take_last(struct best *b, size_t *budget) {
   return last;
 }
 
+/* Heapsort: the last document moves into the array element that the heap frees. */
+bool best_sort(struct best *b, size_t *budget) {
+  while (b->n > 0 && *budget > 0) {
+    const struct ranked last = best_take_last(b, budget);
+    b->ranked[b->n] = last;
+  }
+  return b->n == 0;
+}
+
 void best_close(struct best *b) {
   free(b->ranked);
   b->ranked = NULL;

@@ -72,6 +72,8 @@ static inline const struct ranked *best_last(const struct best *b) {
 }
 /* Takes out the last document; there must be one. */
 struct ranked best_take_last(struct best *, size_t *budget);
+/* Sorts `ranked` in place, while `n` counts down to 0. Returns false if the budget ran out. */
+bool best_sort(struct best *, size_t *budget);
 void best_close(struct best *);
 
 /* ---- Keys for an index ----

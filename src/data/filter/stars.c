@@ -24,13 +24,8 @@ void path_append_with_stars(const struct json_path *path, uint64_t stars, struct
   for (size_t i = 0; i < path->n; i++) {
     const struct slice name = path->steps[i].name;
     if ((stars >> i & 1) != 0) bytes_append_string(out, is_pointer ? "/*" : ".*");
-    if (is_pointer || i > 0) bytes_append_string(out, is_pointer ? "/" : ".");
-    for (const char *at = name.at; at < name.at + name.n; at++) {
-      if (is_pointer && (*at == '~' || *at == '/'))
-        bytes_append_string(out, *at == '~' ? "~0" : "~1");
-      else
-        bytes_append(out, at, 1);
-    }
+    if (!is_pointer && i > 0) bytes_append_string(out, ".");
+    (is_pointer ? pointer_append_token : bytes_append_slice)(out, name);
   }
 }
 

@@ -1,6 +1,7 @@
 /* Recognises mistakes in patches that would otherwise go unnoticed, and writes advice that shows the correct
  * patch. patch.c decides when to check. */
 #include "json/internal.h"
+#include "json/paths.h"
 
 #include <ctype.h>
 
@@ -104,13 +105,7 @@ static void append_step(struct slice step, struct bytes *nested, struct bytes *p
   bytes_append_string(nested, "{");
   name_quote(step, nested);
   bytes_append_string(nested, ":");
-  bytes_append_string(pointer, "/");
-  for (size_t i = 0; i < step.n; i++) {
-    if (step.at[i] == '~' || step.at[i] == '/')
-      bytes_append_string(pointer, step.at[i] == '~' ? "~0" : "~1");
-    else
-      bytes_append(pointer, &step.at[i], 1);
-  }
+  pointer_append_token(pointer, step);
 }
 
 void mistake_explain_path(const struct walker *walkers, size_t depth, struct bytes *advice) {

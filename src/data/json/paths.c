@@ -33,6 +33,16 @@ void pointer_next_token(struct slice *rest, struct bytes *token) {
   *rest = (struct slice){at, (size_t)(end - at)};
 }
 
+void pointer_append_token(struct bytes *pointer, struct slice token) {
+  bytes_append_string(pointer, "/");
+  for (size_t i = 0; i < token.n; i++) {
+    if (token.at[i] == '~' || token.at[i] == '/')
+      bytes_append_string(pointer, token.at[i] == '~' ? "~0" : "~1");
+    else
+      bytes_append(pointer, &token.at[i], 1);
+  }
+}
+
 bool pointer_token_index(struct slice token, size_t *index) {
   uint64_t value;
   if (!slice_to_u64(token, &value) || value > SIZE_MAX) return false;

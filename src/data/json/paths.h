@@ -91,6 +91,8 @@ bool json_finder_copy(struct json_finder *, struct bytes *out, size_t *budget);
 bool pointer_is_valid(struct slice pointer);
 /* Takes the next token off the front of a valid pointer, and decodes it (RFC 6901, section 4). */
 void pointer_next_token(struct slice *rest, struct bytes *token);
+/* Appends a slash and the escaped token (RFC 6901, section 3). */
+void pointer_append_token(struct bytes *pointer, struct slice token);
 /* False: the token is no index of an array. */
 bool pointer_token_index(struct slice token, size_t *index);
 

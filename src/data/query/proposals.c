@@ -17,13 +17,8 @@ static void append_path(struct bytes *out, const struct json_path *path) {
   }
   for (size_t i = 0; i < path->n; i++) {
     const struct slice name = path->steps[i].name;
-    if (is_pointer || i > 0) bytes_append_string(out, is_pointer ? "/" : ".");
-    for (size_t at = 0; at < name.n; at++) {
-      if (is_pointer && (name.at[at] == '~' || name.at[at] == '/'))
-        bytes_append_string(out, name.at[at] == '~' ? "~0" : "~1");
-      else
-        bytes_append(out, &name.at[at], 1);
-    }
+    if (!is_pointer && i > 0) bytes_append_string(out, ".");
+    (is_pointer ? pointer_append_token : bytes_append_slice)(out, name);
   }
 }
 

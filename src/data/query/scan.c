@@ -485,12 +485,9 @@ __attribute__((hot)) enum scan_result scan_next(struct scan *scan, size_t *budge
     case SCAN_LOOKS:
       if (examine_next_candidate(scan, budget) == SCAN_MATCH) return SCAN_MATCH;
       break;
-    case SCAN_SORTS: { /* heapsort: move the greatest match into the array element that the heap frees */
-      const struct ranked last = best_take_last(best, budget);
-      best->ranked[best->n] = last;
-      if (best->n == 0) scan->stage = SCAN_GIVES;
+    case SCAN_SORTS:
+      if (best_sort(best, budget)) scan->stage = SCAN_GIVES;
       break;
-    }
     case SCAN_GIVES:
       budget_spend(budget, 1);
       if (scan->sorted_at < scan->report.kept_n) return return_match(scan, &best->ranked[scan->sorted_at++]);

@@ -1,5 +1,6 @@
 #include "schema/tape.h"
 
+#include "json/paths.h"
 #include "json/scan.h"
 
 enum { STEP_BYTES = 1024, TOKEN_UNITS = 4, ESCAPE_UNITS = 6 };
@@ -151,14 +152,8 @@ void trail_append(struct trail *trail, struct slice name) {
   if (trail->pointer.n > 0) bytes_append_string(&trail->dotted, ".");
   const size_t from = trail->dotted.n;
   text_append_cut(&trail->dotted, name, NAME_BYTES_MAX);
-  bytes_append_string(&trail->pointer, "/");
-  for (size_t i = from; i < trail->dotted.n; i++) {
-    const uint8_t c = trail->dotted.data[i];
-    if (c == '~' || c == '/')
-      bytes_append_string(&trail->pointer, c == '~' ? "~0" : "~1");
-    else
-      bytes_append(&trail->pointer, &c, 1);
-  }
+  pointer_append_token(&trail->pointer,
+                       (struct slice){bytes_text(&trail->dotted) + from, trail->dotted.n - from});
 }
 
 bool trail_step(struct trail *trail, const struct tape *tape, size_t *budget) {

@@ -32,7 +32,7 @@ struct memory_need {
   unsigned failures; /* in short succession */
 };
 
-/* What a node can free and build again, in the order of eviction. */
+/* A node can free these and build them again. It evicts them in this order. */
 enum rebuildable {
   REBUILDABLE_BUILD,  /* holds old versions of documents, and nothing depends on it yet */
   REBUILDABLE_ARRAYS, /* an index falls back to arrays of SHORT_ARRAY_ELEMENTS_MAX elements */

@@ -97,11 +97,7 @@ static void append_path(struct bytes *list, const struct json_path *path, bool t
   struct bytes pointer = {0};
   for (const struct json_step *step = path->steps; step < path->steps + path->n; step++) {
     if (takes_arrays && pointer.n > 0 && (step->index != SIZE_MAX || slice_is(step->name, "*"))) break;
-    bytes_append_string(&pointer, "/");
-    for (const char *c = step->name.at; c < step->name.at + step->name.n; c++)
-      bytes_append_slice(&pointer, *c == '~'   ? slice_of("~0")
-                                   : *c == '/' ? slice_of("~1")
-                                               : (struct slice){c, 1});
+    pointer_append_token(&pointer, step->name);
   }
   if (pointer.n > 0) {
     bytes_append_string(list, ",");

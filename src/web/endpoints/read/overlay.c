@@ -180,11 +180,7 @@ static bool find_matches(struct overlay *o, const struct named_read *read, const
     }
     budget_spend(budget, SEARCH_UNITS);
   }
-  while (o->rows.n > 0 && *budget > 0) { /* heapsort */
-    const struct ranked last = best_take_last(&o->rows, budget);
-    o->rows.ranked[o->rows.n] = last;
-  }
-  return o->rows.n == 0;
+  return best_sort(&o->rows, budget);
 }
 
 bool overlay_step(struct overlay *o, const struct named_read *read, struct reading *r,
