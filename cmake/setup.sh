@@ -56,6 +56,7 @@ python3-yaml
 python3-pydantic
 groff-base
 jq
+sqlite3
 openssl
 iproute2
 nftables
@@ -71,7 +72,6 @@ spin
 systemd
 wrk
 slowhttptest
-sqlite3
 '
 package='
 file
@@ -210,11 +210,11 @@ This system has no apt, so make cannot install what is missing:$missing
 To build the program on Fedora:
   sudo dnf install gcc make cmake ninja-build pkgconf-pkg-config libuv-devel jansson-devel llhttp-devel \\
     libsodium-devel xxhash-devel utf8proc-devel libstemmer-devel openssl-devel curl
-  sudo dnf install libcmocka-devel python3-pytest python3-pynacl python3-cryptography python3-pyyaml jq  # for tests
+  sudo dnf install libcmocka-devel python3-pytest python3-pynacl python3-cryptography python3-pyyaml jq sqlite  # for tests
 On Alpine, as root:
   apk add build-base linux-headers cmake samurai pkgconf libuv-dev jansson-dev llhttp-dev \\
     libsodium-dev xxhash-dev utf8proc-dev libstemmer-dev openssl-dev curl
-  apk add cmocka-dev py3-pytest py3-pynacl py3-cryptography py3-yaml jq bash  # for tests
+  apk add cmocka-dev py3-pytest py3-pynacl py3-cryptography py3-yaml jq sqlite bash  # for tests
 Install them, and run make again. SETUP=no skips this check.
 END
     ;;
