@@ -442,8 +442,10 @@ static bool choice_fails_by_bytes(const struct condition *choice, struct slice d
   return true;
 }
 
-/* `is_far`: a walk would probably pass much of the document, so one search of its bytes is cheaper. */
-static bool fails_by_bytes(const struct query *q, struct slice document, bool is_far, size_t *budget) {
+__attribute__((hot)) bool judge_fails_by_bytes(const struct judge *j, struct slice document, size_t *budget) {
+  const struct query *q = j->query;
+  /* If the latest walk has passed much of its document, one search of the bytes is probably cheaper. */
+  const bool is_far = j->finder.walked_bytes > SIFTED_FIELD_BYTES_MAX;
   if (document.n > SIFTED_BYTES_MAX) return false;
   for (size_t i = 0; i < q->words_n && i < SIFTED_TESTS_MAX; i++)
     if (lacks_text(document, q->words[i], budget)) return true;
@@ -458,10 +460,8 @@ static bool fails_by_bytes(const struct query *q, struct slice document, bool is
 /* Returns false if the document fails. Sifting is wasted on documents that pass, so it pauses after some. */
 static bool sift(struct judge *j, size_t *budget) {
   enum { PASSED_MAX = 8, PAUSE = 56 };
-  const bool is_far =
-      j->finder.walked_bytes > SIFTED_FIELD_BYTES_MAX; /* in the last document that had a walk */
   j->sifted_n++;
-  if (j->passed < PASSED_MAX && fails_by_bytes(j->query, j->document, is_far, budget)) {
+  if (j->passed < PASSED_MAX && judge_fails_by_bytes(j, j->document, budget)) {
     j->passed = 0;
     j->rejected_n++;
     return false;

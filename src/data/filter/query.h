@@ -322,6 +322,8 @@ void judge_begin_match(struct judge *, struct slice document);
 void judge_begin_with_fields(struct judge *, struct slice document);
 /* Any budget but 0 makes progress. The finder has the fields only after JUDGEMENT_HOLDS. */
 enum judgement judge_step(struct judge *, size_t *budget);
+/* Returns true if a search of the document's bytes proves that it fails. judge_step() tries that too. */
+bool judge_fails_by_bytes(const struct judge *, struct slice document, size_t *budget);
 /* After JUDGEMENT_HOLDS: returns true if the filter is the first alternative of its choice that holds, and so
  * is each alternative around it. */
 bool judge_chose(const struct judge *, const struct filter *);

@@ -14,11 +14,14 @@ enum {
   DOCUMENT_UNITS = 16, /* for parsing a document, apart from its fields and bytes */
   FIELD_UNITS = 8,
   PARSED_BYTES_PER_UNIT = 8,
+  PREFETCHED_ROWS = 6,
 };
 /* A batch cannot pause, so parsing it and testing it each get this much. */
 TUNABLE(BATCH_UNITS, 8192, 64, 8192);
 /* The end of a record with such a body has an offset of 16 bits. */
 TUNABLE(PARSED_BYTES_MAX, 60000, 100, 60000);
+/* A scan has this budget for filling the cache beside the sieve, and an eighth of its documents more. */
+TUNABLE(FILL_BUDGET_MIN, 65536, 64, 65536);
 
 struct leaf_scan {
   struct column_cache *cache;
@@ -29,6 +32,7 @@ struct leaf_scan {
   uint8_t of_query[COLUMNS_MAX], of_groups[COLUMNS_MAX]; /* the column of each of their paths */
   bool has_new_path;                                     /* no scan has lately wanted one of them */
   bool are_matches_rare;                                 /* among the latest documents */
+  uint64_t fill_budget;                                  /* its unit is the time to sift one document */
   size_t replaced, replaced_max;                         /* see choose_direction() */
   size_t usual_bytes;                                    /* that the parser passes in a document */
   size_t rows_max;                                       /* of a batch; fewer while tests take long */
@@ -37,7 +41,7 @@ struct leaf_scan {
   /* The batch. */
   struct store_record *const *records;
   bool is_backwards;
-  uint64_t left, decided, matches, too_long; /* sets of rows */
+  uint64_t left, decided, matches, unparsed; /* sets of rows */
   size_t row;                                /* the latest that went to the scan */
   /* These columns have the positions of the rows that are not decided. They also stand in for columns that
    * the cache refuses. */
@@ -49,14 +53,16 @@ bool leaf_scan_suits(const struct query *query, const struct groups *groups) {
   return paths_n > 0 && paths_n <= COLUMNS_MAX && query->words_n == 0 && !query->has_match;
 }
 
-struct leaf_scan *leaf_scan_new(const struct store_view *view, struct slice collection, struct judge *judge,
-                                struct groups *groups) {
+struct leaf_scan *leaf_scan_new(const struct store_view *view, struct slice collection, uint64_t documents_n,
+                                struct judge *judge, struct groups *groups) {
   assert(leaf_scan_suits(judge->query, groups));
   struct leaf_scan *l = memory_zalloc(sizeof *l);
   l->cache = store_view_column_cache(view);
   l->judge = judge;
   l->groups = groups;
   l->rows_max = COLUMN_ROWS_MAX;
+  l->are_matches_rare = judge->rejected_n > judge->sifted_n / 3 * 2;
+  l->fill_budget = FILL_BUDGET_MIN + documents_n / 8;
   field_set_init(&l->fields);
   for (size_t i = 0; i < judge->query->paths.n; i++)
     l->of_query[i] = (uint8_t)field_set_add(&l->fields, &judge->query->paths.paths[i]);
@@ -95,7 +101,7 @@ static uint64_t rows_before(const struct leaf_scan *l, uint64_t rows) {
 
 /* Finds the positions of all paths in these rows. The batch ends early if that takes long. */
 static void parse_rows(struct leaf_scan *l, uint64_t rows, size_t *budget) {
-  enum { AHEAD = 6, LINE_BYTES = 64, PREFETCHED_BYTES_MAX = 1024, HEADER_BYTES = 96 };
+  enum { LINE_BYTES = 64, PREFETCHED_BYTES_MAX = 1024, HEADER_BYTES = 96 };
   const size_t prefetched_bytes = HEADER_BYTES + (size_t)smaller_of(l->usual_bytes, PREFETCHED_BYTES_MAX);
   const size_t columns_n = l->fields.paths.n;
   uint64_t unfetched = rows;
@@ -104,11 +110,12 @@ static void parse_rows(struct leaf_scan *l, uint64_t rows, size_t *budget) {
     const char *ahead = unfetched != 0 ? (const char *)l->records[take_first_row(l, &unfetched)] : NULL;
     for (size_t at = 0; ahead != NULL && at < prefetched_bytes; at += LINE_BYTES)
       __builtin_prefetch(ahead + at);
-    if (step < AHEAD) continue;
+    if (step < PREFETCHED_ROWS) continue;
     const size_t row = take_first_row(l, &rows);
     const struct store_record *record = l->records[row];
     if (record->body_bytes > PARSED_BYTES_MAX) {
-      l->too_long |= bit_at(row);
+      RARE("a document is too long for columns");
+      l->unparsed |= bit_at(row);
       continue;
     }
     const size_t bytes = field_set_find(&l->fields, store_record_body(record));
@@ -123,14 +130,14 @@ static void parse_rows(struct leaf_scan *l, uint64_t rows, size_t *budget) {
 }
 
 /* The judge's sieve rejects a document sooner than it can be parsed. So while matches are rare, parsing pays
- * only if the columns are kept and will be read again. */
+ * only if the columns are kept and will be read again. Even then a scan spends little more on it than the
+ * cache has saved it, so that several scans share the cost. */
 static bool is_worth_parsing(struct leaf_scan *l) {
-  struct judge *j = l->judge;
-  if (j->sifted_n >= READER_BATCH_MAX) {
-    l->are_matches_rare = j->rejected_n >= j->sifted_n / 3 * 2;
-    j->sifted_n = j->rejected_n = 0;
-  }
-  return !l->are_matches_rare || (column_cache_offers_space(l->cache) && !l->has_new_path);
+  if (!l->are_matches_rare) return true;
+  const size_t cost = bits_count(l->left) * (3 + l->fields.paths.n) / 2;
+  if (!column_cache_offers_space(l->cache) || l->has_new_path || l->fill_budget < cost) return false;
+  l->fill_budget -= cost;
+  return true;
 }
 
 /* Sets columns that know all rows of the batch. Returns false if that is not worth the time. */
@@ -139,15 +146,16 @@ static bool load_columns(struct leaf_scan *l, const struct record_leaf *leaf, st
   struct cached_leaf *cached = column_cache_open(l->cache, leaf, budget);
   uint64_t known = UINT64_MAX;
   bool lacks_column = false;
-  l->too_long = 0;
+  l->unparsed = 0;
   for (size_t c = 0; c < l->fields.paths.n; c++) {
     columns[c] = column_cache_find(cached, l->keys[c]);
     lacks_column |= columns[c] == NULL;
     known &= columns[c] != NULL ? columns[c]->rows[ROWS_KNOWN] : 0;
-    if (columns[c] != NULL) l->too_long |= columns[c]->rows[ROWS_TOO_LONG];
+    if (columns[c] != NULL) l->unparsed |= columns[c]->rows[ROWS_TOO_LONG];
     budget_spend(budget, COLUMN_UNITS);
   }
   RARE_IF((l->left & ~known) == 0, "the cache has a whole batch");
+  l->fill_budget += bits_count(l->left & known);
   if ((l->left & ~known) == 0) return true;
   if (lacks_column && !is_worth_parsing(l)) return false;
   parse_rows(l, l->left & ~known, budget);
@@ -155,14 +163,14 @@ static bool load_columns(struct leaf_scan *l, const struct record_leaf *leaf, st
     const struct value_position *positions = l->own[c]->positions;
     if (columns[c] == NULL)
       columns[c] = column_cache_add(l->cache, cached, l->keys[c],
-                                    column_choose_width(positions, l->left & ~l->too_long));
+                                    column_choose_width(positions, l->left & ~l->unparsed));
     if (columns[c] == NULL) {
       RARE("the cache refuses a column");
       columns[c] = l->own[c];
       *columns[c] = (struct json_column){.capacity = COLUMN_ROWS_MAX};
     }
-    columns[c]->rows[ROWS_TOO_LONG] |= l->too_long;
-    columns[c]->rows[ROWS_KNOWN] |= l->too_long;
+    columns[c]->rows[ROWS_TOO_LONG] |= l->unparsed;
+    columns[c]->rows[ROWS_KNOWN] |= l->unparsed;
     column_fill(columns[c], (const void *)l->records, positions, l->left & ~columns[c]->rows[ROWS_KNOWN]);
   }
   return true;
@@ -195,7 +203,7 @@ static void decide_rows(struct leaf_scan *l, struct json_column *const all[], bo
                         const struct batch_goal *goal, size_t *budget) {
   const struct json_column *by_path[COLUMNS_MAX];
   const struct json_columns columns = {by_path, (const void *)l->records};
-  const uint64_t rows = l->left & ~l->too_long;
+  const uint64_t rows = l->left & ~l->unparsed;
   size_t units = BATCH_UNITS;
   for (size_t i = 0; i < l->judge->query->paths.n; i++) by_path[i] = all[l->of_query[i]];
   l->decided = goal->counts ? 0 : rows_outside_page(l, columns, rows, goal, &units);
@@ -219,6 +227,25 @@ static void decide_rows(struct leaf_scan *l, struct json_column *const all[], bo
   l->decided |= groups_add_rows(l->groups, columns, l->matches & rows, budget);
 }
 
+/* Decides a batch without columns. The rows that the sieve cannot reject are left to the judge. */
+static void sift_rows(struct leaf_scan *l, size_t *budget) {
+  uint64_t rows = l->left, unfetched = rows, begun = rows;
+  size_t units = BATCH_UNITS;
+  l->decided = l->matches = 0;
+  for (size_t step = 0; rows != 0 && units > 0; step++) {
+    if (unfetched != 0) reader_prefetch(l->records[take_first_row(l, &unfetched)]);
+    if (step + 2 >= PREFETCHED_ROWS && begun != 0)
+      reader_prefetch_more(l->records[take_first_row(l, &begun)]);
+    if (step < PREFETCHED_ROWS) continue;
+    const size_t row = take_first_row(l, &rows);
+    if (judge_fails_by_bytes(l->judge, store_record_body(l->records[row]), &units)) l->decided |= bit_at(row);
+    budget_spend(&units, DOCUMENT_UNITS);
+  }
+  l->unparsed = l->left = rows_before(l, rows);
+  l->are_matches_rare = bits_count(l->decided) > bits_count(l->left) / 3 * 2;
+  budget_spend(budget, BATCH_UNITS - units);
+}
+
 /* A range without an order may be read from either end. If documents keep replacing those on the page, the
  * best ones are probably at the other end. */
 static void choose_direction(struct leaf_scan *l, struct range_reader *r) {
@@ -229,7 +256,7 @@ static void choose_direction(struct leaf_scan *l, struct range_reader *r) {
   l->replaced_max = 2 * l->replaced;
 }
 
-bool leaf_scan_take_batch(struct leaf_scan *l, struct range_reader *r, const struct batch_goal *goal,
+void leaf_scan_take_batch(struct leaf_scan *l, struct range_reader *r, const struct batch_goal *goal,
                           size_t *budget) {
   struct json_column *columns[COLUMNS_MAX];
   assert(reader_is_in_leaves(r) &&
@@ -241,19 +268,21 @@ bool leaf_scan_take_batch(struct leaf_scan *l, struct range_reader *r, const str
   const size_t n = (size_t)smaller_of(smaller_of(rest_of_leaf, r->end - r->at), l->rows_max);
   l->records = leaf.records;
   l->left = bits_below(n) << (l->is_backwards ? row + 1 - n : row);
-  if (!load_columns(l, &leaf, columns, budget)) return false;
+  if (r->range->is_sure) l->are_matches_rare = false;
+  const bool has_columns = load_columns(l, &leaf, columns, budget);
+  if (!has_columns) sift_rows(l, budget);
   reader_advance(r, bits_count(l->left));
+  if (!has_columns) return;
   decide_rows(l, columns, r->range->is_sure, goal, budget);
   if (goal->last != NULL) choose_direction(l, r);
 
-  FOR_EACH_BIT (i, l->left & ~l->decided & ~l->too_long) {
+  FOR_EACH_BIT (i, l->left & ~l->decided & ~l->unparsed) {
     __builtin_prefetch(l->records[i]);
     for (size_t c = 0; c < l->fields.paths.n; c++) {
       l->own[c]->positions[i] = columns[c]->positions[i];
       __builtin_prefetch((const char *)l->records[i] + columns[c]->positions[i].offset);
     }
   }
-  return true;
 }
 
 /* ---- Single documents ---- */
@@ -275,8 +304,7 @@ struct batch_step leaf_scan_next(struct leaf_scan *l) {
   if (l->left == 0) return step;
   l->row = take_first_row(l, &l->left);
   step.record = l->records[l->row];
-  if ((l->too_long >> l->row & 1) != 0) {
-    RARE("a document is too long for columns");
+  if ((l->unparsed >> l->row & 1) != 0) {
     ((l->matches >> l->row & 1) != 0 ? judge_begin_match : judge_begin)(l->judge,
                                                                         store_record_body(step.record));
     return step;
@@ -288,6 +316,6 @@ struct batch_step leaf_scan_next(struct leaf_scan *l) {
 }
 
 void leaf_scan_give_fields(const struct leaf_scan *l) {
-  if ((l->too_long >> l->row & 1) == 0)
+  if ((l->unparsed >> l->row & 1) == 0)
     give_fields(l, l->of_groups, l->groups->grouping->paths.n, &l->groups->finder);
 }

@@ -23,15 +23,15 @@ struct batch_goal {
 /* Returns true if columns can serve the query. `groups` is NULL, or takes all its matches. */
 bool leaf_scan_suits(const struct query *, const struct groups *);
 /* The view, the judge and the groups must outlive the result. */
-struct leaf_scan *leaf_scan_new(const struct store_view *, struct slice collection, struct judge *,
-                                struct groups *);
+struct leaf_scan *leaf_scan_new(const struct store_view *, struct slice collection, uint64_t documents_n,
+                                struct judge *, struct groups *);
 /* These two accept NULL. */
 void leaf_scan_free(struct leaf_scan *);
 size_t leaf_scan_memory_bytes(const struct leaf_scan *);
 
 /* Takes the next batch from a reader for which reader_is_in_leaves(). It replaces the rest of the last one.
- * Returns false, and takes nothing, if the judge would be faster. */
-bool leaf_scan_take_batch(struct leaf_scan *, struct range_reader *, const struct batch_goal *,
+ */
+void leaf_scan_take_batch(struct leaf_scan *, struct range_reader *, const struct batch_goal *,
                           size_t *budget);
 
 struct batch_step {

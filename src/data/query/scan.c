@@ -389,7 +389,7 @@ static bool can_use_columns(const struct scan *scan) {
          range->alternative == NULL && !range->may_repeat && leaf_scan_suits(query, scan->groups);
 }
 
-static bool take_batch(struct scan *scan, size_t *budget) {
+static void take_batch(struct scan *scan, size_t *budget) {
   const struct scan_report *report = &scan->report;
   struct batch_goal goal = {.counts = scan->is_counting,
                             .only_counts = scan->stage == SCAN_COUNTS || report->given == report->goal.first};
@@ -399,11 +399,13 @@ static bool take_batch(struct scan *scan, size_t *budget) {
     if (scan->best.n > 0 && scan->best.n == scan->best.max) goal.last = &best_last(&scan->best)->place;
   }
   if (scan->leaves == NULL)
-    scan->leaves = leaf_scan_new(report->view, report->collection, &scan->judge, scan->groups);
-  return leaf_scan_take_batch(scan->leaves, &scan->reader, &goal, budget);
+    scan->leaves = leaf_scan_new(report->view, report->collection, scan->reader.end - scan->reader.at,
+                                 &scan->judge, scan->groups);
+  leaf_scan_take_batch(scan->leaves, &scan->reader, &goal, budget);
 }
 
 static enum scan_result examine_batch(struct scan *scan, size_t *budget) {
+  if (!scan->has_batch) take_batch(scan, budget);
   const struct batch_step step = leaf_scan_next(scan->leaves);
   scan->has_batch = step.record != NULL;
   scan->report.examined += step.skipped + scan->has_batch;
@@ -418,8 +420,7 @@ static enum scan_result examine_batch(struct scan *scan, size_t *budget) {
 
 static enum scan_result examine_next_candidate(struct scan *scan, size_t *budget) {
   if (!scan->is_judging) {
-    if (scan->has_batch || (can_use_columns(scan) && take_batch(scan, budget)))
-      return examine_batch(scan, budget);
+    if (scan->has_batch || can_use_columns(scan)) return examine_batch(scan, budget);
     if (scan->stage == SCAN_LOOKS && scan->intersects_after == 0) {
       scan->stage = SCAN_INTERSECTS;
       return SCAN_MORE;

@@ -328,6 +328,18 @@ TEST(rare_matches_fill_the_cache_only_when_asked_again) {
   store_free(w.store);
 }
 
+TEST(rare_matches_fill_the_cache_of_a_large_collection_over_several_scans) {
+  struct world w = open_table(PLENTY);
+  for (size_t i = 0; i < (size_t)7 * TABLE_DOCUMENTS; i++)
+    apply(&w, COMMAND_PUT, ITEMS, (size_t)10 * TABLE_DOCUMENTS + i, ROW);
+  store_limit_column_cache(w.store, PLENTY);
+  const size_t sifted = units_of_count(&w, "a:eq");
+  size_t scans = 0;
+  while (units_of_count(&w, "a:eq") > sifted / 10) assert_true(++scans < 8);
+  assert_true(scans >= 3);
+  store_free(w.store);
+}
+
 TEST(the_cache_shrinks_with_the_documents) {
   struct world w = open_table(PLENTY);
   units_of_count(&w, "a:gt");
