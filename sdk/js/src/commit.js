@@ -1,7 +1,7 @@
 // Sends a transaction's operations, and finds out what has become of them if the leader is too old for a content check.
 //
 // Such a leader answers 400 before it looks up the idempotency key. A newer leader may have committed the request
-// already, even at the client's first attempt, since a follower resends requests by itself. docs/reads.md has the rule.
+// already, even at the client's first attempt, since a follower resends requests by itself. See docs/internals/http.md.
 
 import { MINIMAL } from './cluster.js';
 import { Unavailable, hasCode } from './errors.js';

@@ -6,7 +6,7 @@
  *     proposal_free(proposal);
  *
  * The schema has the types of each field, requires the fields that are always there, and forbids all others.
- * It guesses no formats or ranges. Its size and depth are bounded whatever the documents are: an object with
+ * It guesses no ranges. Its size and depth are bounded whatever the documents are: an object with
  * too many different names is taken for a map, and may have any fields beside its required ones. */
 #ifndef CORACLE_CMD_SCHEMA_PROPOSAL_H
 #define CORACLE_CMD_SCHEMA_PROPOSAL_H
