@@ -19,6 +19,7 @@ const cluster = withCluster();
 
 test('the recipe for node --test', { timeout: 60000 }, async (t) => {
   const cwd = newProject(t);
+  writeFileSync(join(cwd, 'coracle.json'), /^```json\n([^]*?)^```$/m.exec(page)[1]);
   writeFileSync(join(cwd, 'shop.test.mjs'), /^```javascript\n([^]*?)^```$/m.exec(page)[1]);
   const words = ['--test', 'shop.test.mjs'];
   const { stdout } = await promisify(execFile)(process.execPath, words, { cwd, env, signal: t.signal });

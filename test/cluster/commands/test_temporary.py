@@ -168,6 +168,8 @@ def test_beside_the_other_run(db):
     with open_terminal(tmp_path / "here") as here:
         recipe = re.search(r"^```py\n(.*?)^```", RECIPES.read_text(), re.M | re.S)[1]
         (tmp_path / "here/test_shop.py").write_text(recipe + meeting)
+        declarations = re.search(r"^```json\n(.*?)^```", RECIPES.read_text(), re.M | re.S)[1]
+        (tmp_path / "here/coracle.json").write_text(declarations)
         here.run("coracle serve 2>log & until grep -qs 'ready: open' log; do sleep 0.02; done")
         here.run(f"curl -so coracle.py {node}/client.py; curl -sX PUT --json '{{}}' {node}/v1/collections/orders/mine")
         here.run("export PYTEST_DISABLE_PLUGIN_AUTOLOAD=1")
