@@ -53,6 +53,10 @@ bool leaf_scan_suits(const struct query *query, const struct groups *groups) {
   return paths_n > 0 && paths_n <= COLUMNS_MAX && query->words_n == 0 && !query->has_match;
 }
 
+static bool sieve_pays(uint64_t rejected_n, uint64_t sifted_n) {
+  return rejected_n > sifted_n / 3 * 2;
+}
+
 struct leaf_scan *leaf_scan_new(const struct store_view *view, struct slice collection, uint64_t documents_n,
                                 struct judge *judge, struct groups *groups) {
   assert(leaf_scan_suits(judge->query, groups));
@@ -61,7 +65,7 @@ struct leaf_scan *leaf_scan_new(const struct store_view *view, struct slice coll
   l->judge = judge;
   l->groups = groups;
   l->rows_max = COLUMN_ROWS_MAX;
-  l->are_matches_rare = judge->rejected_n > judge->sifted_n / 3 * 2;
+  l->are_matches_rare = sieve_pays(judge->rejected_n, judge->sifted_n);
   l->fill_budget = FILL_BUDGET_MIN + documents_n / 8;
   field_set_init(&l->fields);
   for (size_t i = 0; i < judge->query->paths.n; i++)
@@ -134,6 +138,7 @@ static void parse_rows(struct leaf_scan *l, uint64_t rows, size_t *budget) {
  * cache has saved it, so that several scans share the cost. */
 static bool is_worth_parsing(struct leaf_scan *l) {
   if (!l->are_matches_rare) return true;
+  /* Filling one column takes about twice the time of sifting, and each further column adds a half. */
   const size_t cost = bits_count(l->left) * (3 + l->fields.paths.n) / 2;
   if (!column_cache_offers_space(l->cache) || l->has_new_path || l->fill_budget < cost) return false;
   l->fill_budget -= cost;
@@ -242,7 +247,7 @@ static void sift_rows(struct leaf_scan *l, size_t *budget) {
     budget_spend(&units, DOCUMENT_UNITS);
   }
   l->unparsed = l->left = rows_before(l, rows);
-  l->are_matches_rare = bits_count(l->decided) > bits_count(l->left) / 3 * 2;
+  l->are_matches_rare = sieve_pays(bits_count(l->decided), bits_count(l->left));
   budget_spend(budget, BATCH_UNITS - units);
 }
 
