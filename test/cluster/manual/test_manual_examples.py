@@ -103,7 +103,8 @@ def test_readme(tmp_path):
         assert len(steps) == 8 and [step for step in steps if not re.search(step + "\n", logs)] == []
         terminal.run("kill $node8001; wait $node8001")
         for port in 8002, 8003:
-            wait_until(f"{port} has a new leader", lambda: terminal.run(ready % port)[1] == 0)
+            read = f"curl -fs http://127.0.0.1:{port}/v1/collections/items"  # only a live leader can confirm a read
+            wait_until(f"{port} has a new leader", lambda: terminal.run(read)[1] == 0)
         follow([], failover, len(lines))
 
 
