@@ -65,11 +65,14 @@ static const struct subcommand *find_subcommand(const char *name) {
   return NULL;
 }
 
-/* A shell that reads a file of settings with CRLF leaves the CR in each value. systemd drops it. */
+/* A shell that reads a file of settings with CRLF leaves the CR in each value. systemd drops it.
+ * A path that exists with its CR keeps it, since an older version may have stored its data there. */
 static void trim_variables(void) {
   for (char **variable = environ; *variable != NULL; variable++) {
     char *end = strchr(*variable, '\0');
-    if (strncmp(*variable, "CORACLE_", strlen("CORACLE_")) == 0 && end[-1] == '\r') end[-1] = '\0';
+    if (strncmp(*variable, "CORACLE_", strlen("CORACLE_")) != 0 || end[-1] != '\r') continue;
+    const char *equals = strchr(*variable, '=');
+    if (equals == NULL || access(equals + 1, F_OK) != 0) end[-1] = '\0';
   }
 }
 

@@ -144,6 +144,21 @@ def test_the_environment_sets_options(make_cluster):
     assert "CORACLE_STORGE" in warning and "CORACLE_STORAGE?" in warning
 
 
+def test_a_data_directory_whose_name_ends_with_a_carriage_return_is_kept(make_cluster):
+    """Goal: settings with CRLF lose their CR, but not where 0.5.0 has made a directory with it."""
+    cluster = make_cluster(1)
+    (node,) = cluster.nodes
+    with_return = node.data_dir.with_name(node.data_dir.name + "\r")
+    with_return.mkdir(mode=0o700)
+    node.environment = {
+        "CORACLE_ELECTION": f"127.0.0.1:{cluster.election_port}\r", "CORACLE_HTTP": node.address + "\r",
+        "CORACLE_DATA_DIR": str(with_return),
+    }  # fmt: skip
+    node.arguments = lambda: [BINARY, "serve"]
+    wait_until("it answers", node.start().about)
+    assert any(with_return.iterdir()) and not node.data_dir.exists()
+
+
 def test_a_taken_http_port_is_one_line_and_exit_1_before_any_datagram(make_cluster):
     """Goal: a mistake in the set-up disturbs no cluster. Method: the test holds the HTTP port and the
     election address, and hears nothing."""
