@@ -9,13 +9,17 @@ enum { OTHER_DATE_BYTES_MAX = 100 };
 
 struct other_date {
   int64_t first_s, last_s; /* the midnights of its earliest and latest reading, since 1970 */
-  bool has_time;           /* the time and its zone are not read */
+  bool has_time, has_zone;
+  bool has_unknown_month; /* its name is in another language, so the readings span the year */
+  int64_t time_s;         /* from midnight in UTC; valid only with a zone */
 };
 
-/* Returns false if the text is no whole date, or begins with one in ISO form. */
+/* Returns false if the text is no whole date, or is in ISO form. */
 bool other_date_read(struct slice text, struct other_date *);
-/* Compares an ISO date or time with the earliest and the latest moment that the date may mean. Each
- * difference is negative if the ISO text is earlier. Returns false if that is another text. */
-bool other_date_compare(const struct other_date *, struct slice iso, int64_t differences[2]);
+/* Compares an ISO date or time with the earliest and the latest moment that the date may mean.
+ * With `includes_day`, a date without a time may mean the end of its day. Each difference is negative if the
+ * ISO text is earlier. Returns false if that is another text. */
+bool other_date_compare(const struct other_date *, bool includes_day, struct slice iso,
+                        int64_t differences[2]);
 
 #endif

@@ -572,20 +572,23 @@ static bool is_decimal(struct slice text) {
 static void set_doubt(struct judge *strict, const struct condition *c, uint64_t stars) {
   strict->doubt = c;
   strict->doubt_stars = stars;
+  strict->doubts_date = false;
 }
 
-/* Returns true if the text is an ISO time, and some reading of the bound has another result than its text. */
+/* Returns true if the text is an ISO time, and no reading of the bound has the same result as its text.
+ * An unknown month would excuse a whole year, so then one reading with another result is enough. */
 static bool differs_as_date(enum query_operator op, const struct other_date *bound, struct slice text,
                             bool meets_as_text) {
   int64_t differences[2];
-  if (!other_date_compare(bound, text, differences)) return false;
+  if (!other_date_compare(bound, op == OPERATOR_LTE || op == OPERATOR_GT, text, differences)) return false;
+  size_t differing_n = 0;
   for (size_t i = 0; i < 2; i++) {
     const bool meets_as_date = differences[i] == 0
                                    ? op == OPERATOR_LTE || op == OPERATOR_GTE
                                    : (differences[i] < 0) == (op == OPERATOR_LT || op == OPERATOR_LTE);
-    if (meets_as_date != meets_as_text) return true;
+    differing_n += meets_as_date != meets_as_text;
   }
-  return false;
+  return differing_n >= (bound->has_unknown_month ? 1 : 2);
 }
 
 /* Tests a string against a doubtful condition. Sets the doubt if the usual test has another result. */
@@ -601,11 +604,13 @@ static bool meets_strictly(const struct condition *c, struct slice string, struc
   struct other_date date;
   if (other_date_read(slice_of_bytes(&c->operands[0].text), &date)) {
     budget_spend(budget, OTHER_DATE_BYTES_MAX);
-    if (!differs_as_date(c->op, &date, text, meets_as_text)) return meets_as_text;
-    set_doubt(strict, c, 0);
-    return !meets_as_text;
+    if (differs_as_date(c->op, &date, text, meets_as_text)) {
+      set_doubt(strict, c, 0);
+      strict->doubts_date = true;
+      return !meets_as_text;
+    }
   }
-  if (!is_decimal(text)) return meets_as_text;
+  if (!c->is_number_as_text || !is_decimal(text)) return meets_as_text;
   struct operand number = {.type = JSON_NUMBER, .scalar = json_trim(slice_of_bytes(&c->operands[0].text))};
   const struct condition numeric = {.op = c->op, .operands = &number, .operands_n = 1};
   const bool meets_as_number = meets(&numeric, json_trim(text), budget);

@@ -135,11 +135,11 @@ void judge_explain_doubt(const struct judge *judge, struct bytes *message) {
   }
   const struct slice bound = slice_of_bytes(&c->operands[0].text);
   struct other_date date;
-  if (other_date_read(bound, &date)) {
+  if (judge->doubts_date && other_date_read(bound, &date)) {
     bytes_printf(message,
                  " is an ISO date or time, which the filter compares with \"%.*s\" as text. As a date it "
-                 "might not match. Write the bound as %s, or with a time in UTC as YYYY-MM-DDThh:mm:ss.000Z.",
-                 (int)bound.n, bound.at,
+                 "%s not match. Write the bound as %s, or with a time in UTC as YYYY-MM-DDThh:mm:ss.000Z.",
+                 (int)bound.n, bound.at, date.has_unknown_month ? "might" : "would",
                  date.first_s == date.last_s ? UTC_TEXT(date.first_s * 1000, "YYYY-MM-DD") : "YYYY-MM-DD");
     return;
   }

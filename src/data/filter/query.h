@@ -61,9 +61,10 @@ enum query_operator {
 struct condition {
   const struct operator_row *row; /* the operator that the client has named; NULL for a choice */
   enum query_operator op;
-  bool is_negated;  /* it holds if no value of the field meets the operator, or the field is missing */
-  bool is_plain;    /* it comes from MEMBER=VALUE, and the same parameter adds more operands */
-  bool is_doubtful; /* strings may meet it by accident: see struct judge. Set by query_finish() */
+  bool is_negated;        /* it holds if no value of the field meets the operator, or the field is missing */
+  bool is_plain;          /* it comes from MEMBER=VALUE, and the same parameter adds more operands */
+  bool is_doubtful;       /* strings may meet it by accident: see struct judge. Set by query_finish() */
+  bool is_number_as_text; /* one cause of that: strings are compared with the text of a number */
   bool widens_without_star; /* a missing * can only add matches. Set with `stars` */
   uint64_t stars;           /* the steps before which a strict judge implies a *; see filter/stars.h */
   struct json_path field;   /* all steps; not owned. It has none for a choice, or for an element itself */
@@ -311,6 +312,7 @@ struct judge {
   bool checks_doubts;
   const struct condition *doubt; /* after JUDGEMENT_HOLDS: a condition that was met by accident, or NULL */
   uint64_t doubt_stars;          /* the steps of its path that lack a *, or 0 for the other kinds */
+  bool doubts_date;              /* the doubt is about a date in another spelling */
   struct judge *strict; /* during the strict evaluation, the judge of the whole document; else NULL */
 };
 

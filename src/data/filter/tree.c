@@ -173,7 +173,8 @@ static void mark_doubtful_conditions(struct query *q, struct filter *filter,
     if (c->op == OPERATOR_CONTAINS) {
       c->is_doubtful = c->operands_n == 1 && c->operands[0].text.n == 0;
     } else if (c->op != OPERATOR_OR && c->row->form == TAKES_ORDERED) {
-      c->is_doubtful = compares_number_as_text(c, *previous) ||
+      c->is_number_as_text = compares_number_as_text(c, *previous);
+      c->is_doubtful = c->is_number_as_text ||
                        (c->operands[0].is_text &&
                         other_date_read(slice_of_bytes(&c->operands[0].text), &(struct other_date){0}));
       *previous = c;
