@@ -126,10 +126,11 @@ struct change {
   struct store_result replay; /* the outcome of the original request with this idempotency key */
 
   struct scan scan;
-  bool is_scanning;   /* `scan` is open */
-  bool is_exhausted;  /* the scan has no more matches */
-  size_t view_bytes;  /* size of the matches in the scan's view */
-  struct bytes after; /* the id after which an unsorted scan or a replay's search continues; owned */
+  bool is_scanning;     /* `scan` is open */
+  bool is_exhausted;    /* the scan has no more matches */
+  size_t view_bytes;    /* size of the matches in the scan's view */
+  struct queue matches; /* of references to records; see collects_matches() */
+  struct bytes after;   /* the id after which an unsorted scan or a replay's search continues; owned */
 
   struct bulk_writer writer; /* has the *candidates*: documents that have matched, and are not written yet */
   size_t cut_n; /* after a failed transaction, the next one has at most so many writes; otherwise 0 */
@@ -153,6 +154,12 @@ static bool skips_pending_writes(const struct change *c) {
 
 static bool is_delete(const struct change *c) {
   return c->patch.n == 0;
+}
+
+/* While a view lives, each write copies leaves of all indexes. So an unsorted change of all matches takes
+ * them out of its view, and frees the view before it writes them. With a limit, it could collect too many. */
+static bool collects_matches(const struct change *c) {
+  return c->limit == UINT64_MAX && c->selection->query.keys_n == 0;
 }
 
 static bool has_lost_race(enum store_outcome outcome) {
@@ -185,6 +192,8 @@ static void discard_candidates(struct replica *replica, struct change *c) {
   claim_permit_release(&c->permit);
   writer_clear(&c->writer);
   close_scan(replica, c);
+  for (struct store_record **match; (match = queue_at(&c->matches, 0)) != NULL; queue_pop(&c->matches))
+    store_record_unref(*match);
 }
 
 static enum api_action await(struct exchange *x, struct change *c, enum awaited what) {
@@ -520,8 +529,25 @@ static void open_scan(struct exchange *x, struct change *c) {
   c->view_bytes = 0;
 }
 
+static void add_candidate(struct exchange *x, struct change *c, const struct store_record *match,
+                          size_t *budget) {
+  writer_add(&c->writer, &(struct write){.kind = is_delete(c) ? WRITE_DELETE : WRITE_PATCH,
+                                         .collection = slice_of_bytes(&c->collection),
+                                         .id = store_record_id(match),
+                                         .text = slice_of_bytes(&c->patch),
+                                         .lasts_ms = c->lasts_ms});
+  update_candidate(x, c, match->revision, budget);
+}
+
 static enum api_action find_candidate(struct exchange *x, struct change *c, size_t *budget) {
   const bool is_sorted = c->selection->query.keys_n > 0;
+  if (!c->is_scanning && c->matches.n > 0) {
+    struct store_record *match = *(struct store_record **)queue_at(&c->matches, 0);
+    queue_pop(&c->matches);
+    add_candidate(x, c, match, budget);
+    store_record_unref(match);
+    return API_WORKING;
+  }
   if (!c->is_scanning && c->writer.n == 0 && store_hides_indexes(replica_store(x->replica)))
     return await(x, c, AWAITED_ENTRY);
   if (!c->is_scanning && skips_pending_writes(c) &&
@@ -540,20 +566,22 @@ static enum api_action find_candidate(struct exchange *x, struct change *c, size
                              " documents match, and a sorted change can have at "
                              "most %d. Leave out sort, or use a lower limit.",
                              c->scan.report.total, SELECTION_SORTED_MAX);
-    writer_add(&c->writer, &(struct write){.kind = is_delete(c) ? WRITE_DELETE : WRITE_PATCH,
-                                           .collection = slice_of_bytes(&c->collection),
-                                           .id = store_record_id(c->scan.report.record),
-                                           .text = slice_of_bytes(&c->patch),
-                                           .lasts_ms = c->lasts_ms});
     c->view_bytes += c->scan.report.record->body_bytes;
-    update_candidate(x, c, c->scan.report.record->revision, budget);
+    if (!collects_matches(c)) {
+      add_candidate(x, c, c->scan.report.record, budget);
+      break;
+    }
+    *(struct store_record **)queue_push(&c->matches) =
+        store_record_ref((struct store_record *)(uintptr_t)c->scan.report.record);
+    if (c->view_bytes > VIEW_BYTES_MAX) suspend_scan(x->replica, c);
     break;
   case SCAN_END:
-    if (c->scan.report.given < c->scan.report.goal.first)
-      c->is_exhausted = true;
-    else if (is_sorted)
+    c->is_exhausted = c->scan.report.given < c->scan.report.goal.first;
+    if (collects_matches(c))
+      suspend_scan(x->replica, c);
+    else if (!c->is_exhausted && is_sorted)
       scan_want_more(&c->scan, matches_wanted(x, c));
-    else
+    else if (!c->is_exhausted)
       open_scan(x, c);
   }
   return API_WORKING;
@@ -602,7 +630,8 @@ static enum api_action change_documents(struct exchange *x, struct change *c, si
   case WRITER_READY:
     break;
   }
-  if (!writer_is_full(w, 0) && c->progress->changed_n + w->n < c->limit && !c->is_exhausted)
+  if (!writer_is_full(w, 0) && c->progress->changed_n + w->n < c->limit &&
+      (!c->is_exhausted || c->matches.n > 0))
     return find_candidate(x, c, budget);
   if (w->n > 0) return propose(x, c);
   if (is_claim(c) && c->progress->changed_n == 0) {
@@ -629,9 +658,9 @@ static enum api_action step(struct exchange *x, struct job *job, size_t *budget)
                                           : find_claimed_document(x, c, budget);
   if (action == API_WORKING && c->phase == PHASE_RESPONDING) action = write_response(x, c, budget);
   /* A batch counts twice, because it is also copied into the log. */
-  job->bytes = sizeof *c + c->patch.capacity + writer_memory_bytes(&c->writer) + c->writer.bytes +
-               c->documents_bytes + c->body.capacity + (c->row != NULL ? sizeof *c->row : 0) +
-               (c->is_scanning ? scan_memory_bytes(&c->scan) : 0);
+  job->bytes = sizeof *c + c->patch.capacity + c->matches.capacity * c->matches.item_bytes +
+               writer_memory_bytes(&c->writer) + c->writer.bytes + c->documents_bytes + c->body.capacity +
+               (c->row != NULL ? sizeof *c->row : 0) + (c->is_scanning ? scan_memory_bytes(&c->scan) : 0);
   return action;
 }
 
@@ -640,6 +669,7 @@ static void release(struct job *job) {
   struct bytes *const buffers[] = {&c->collection, &c->patch, &c->after, &c->body};
   discard_candidates(job->replica, c);
   while (c->documents_n > 0) store_record_unref(c->documents[--c->documents_n]);
+  queue_close(&c->matches);
   free(c->documents);
   free(c->row);
   judge_close(&c->judge);
@@ -694,6 +724,7 @@ enum api_action filtered_write(struct exchange *x) {
   c->writer.spans_entries = true;
   if (!is_delete(c)) c->lasts_ms = parameter_ttl_ms(x);
   c->limit = limit;
+  c->matches = QUEUE_OF(struct store_record *);
   c->stops_at_doubt = !is_claim(c);
   if (limit == 1 || (limit <= CHANGE_LISTED_MAX && !x->call->minimal))
     c->documents = memory_alloc((size_t)limit * sizeof(struct store_record *));

@@ -73,13 +73,17 @@ static void run_to_end(struct client *c) {
   ask_end(c);
 }
 
-/* The old versions in its own view would make the node reject the rest of the change. */
-TEST(a_change_keeps_no_view_while_memory_is_short) {
+/* The old versions in its own view would make the node reject the rest of the change. An unsorted change
+ * of all matches needs no view while it writes, however much memory is free. */
+TEST(a_change_keeps_no_view_that_it_can_do_without) {
   static const char *const cases[][4] = {
       {"PATCH", ITEMS "?due:gt=0&limit=all", COUNT, "{\"changed\":900}"},
       {"DELETE", READY "&limit=all", NULL, "{\"changed\":900}"},
       {"DELETE", READY "&sort=-due&limit=700", NULL, "{\"changed\":700}"},
+      {"PATCH", ITEMS "?due:gt=0&limit=all", COUNT, "{\"changed\":900}"},
+      {"DELETE", READY "&limit=all", NULL, "{\"changed\":900}"},
   };
+  enum { CASES_SHORT_OF_MEMORY = 3 };
   for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
     struct client c;
     open_with_jobs(&c, 900);
@@ -87,7 +91,7 @@ TEST(a_change_keeps_no_view_while_memory_is_short) {
     fake_replica_write(c.replica, &(struct command){.type = COMMAND_DECLARE_INDEX,
                                                     .collection = slice_of("items"),
                                                     .id = slice_of("due")});
-    store_set_account(store, memory_account_of(0, UINT32_MAX, UINT64_MAX));
+    if (i < CASES_SHORT_OF_MEMORY) store_set_account(store, memory_account_of(0, UINT32_MAX, UINT64_MAX));
     struct store_record *first = store_record_ref(store_get(store, slice_of("items"), slice_of("j0")));
     run_to_proposal(&c, cases[i][0], cases[i][1], cases[i][2] != NULL ? PATCH : "Prefer: return=minimal\r\n",
                     cases[i][2]);

@@ -190,11 +190,12 @@ static void apply_other_write(struct client *c) {
   store_result_close(&result.store);
 }
 
-/* Begins to set c=1 in all documents, and stops when the writer holds the 100th, in the fourth entry. */
+/* Begins to set c=1 in all documents, and stops when the writer holds the 100th, in the fourth entry. With
+ * limit=all, the change would hold references to the matches before its writer does. */
 static void open_and_prepare(struct client *c) {
   open_filled(c, 0);
   c->budget = 1000;
-  begin(c, "PATCH", ALL, JSON, "{\"c\":1}");
+  begin(c, "PATCH", ITEMS "?id:exists=true&limit=5000", JSON, "{\"c\":1}");
   while (stored(c, "0100")->references == stored(c, "0500")->references) assert_true(ask_on(c));
   assert_true(api_job_has_no_effect(&c->call));
 }
