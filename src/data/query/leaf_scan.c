@@ -40,8 +40,9 @@ struct leaf_scan {
 
   /* The batch. */
   struct store_record *const *records;
-  bool is_backwards;
+  bool is_backwards, is_sifted;
   uint64_t left, decided, matches, unparsed; /* sets of rows */
+  uint64_t rejected;                         /* the rows that the sieve has decided; no column knows them */
   size_t row;                                /* the latest that went to the scan */
   /* These columns have the positions of the rows that are not decided. They also stand in for columns that
    * the cache refuses. */
@@ -145,13 +146,18 @@ static bool is_worth_parsing(struct leaf_scan *l) {
   return true;
 }
 
+static struct json_column *empty_own_column(struct leaf_scan *l, size_t c) {
+  *l->own[c] = (struct json_column){.capacity = COLUMN_ROWS_MAX};
+  return l->own[c];
+}
+
 /* Sets columns that know all rows of the batch. Returns false if that is not worth the time. */
 static bool load_columns(struct leaf_scan *l, const struct record_leaf *leaf, struct json_column *columns[],
                          size_t *budget) {
   struct cached_leaf *cached = column_cache_open(l->cache, leaf, budget);
   uint64_t known = UINT64_MAX;
   bool lacks_column = false;
-  l->unparsed = 0;
+  l->unparsed = l->rejected = 0;
   for (size_t c = 0; c < l->fields.paths.n; c++) {
     columns[c] = column_cache_find(cached, l->keys[c]);
     lacks_column |= columns[c] == NULL;
@@ -171,14 +177,40 @@ static bool load_columns(struct leaf_scan *l, const struct record_leaf *leaf, st
                                     column_choose_width(positions, l->left & ~l->unparsed));
     if (columns[c] == NULL) {
       RARE("the cache refuses a column");
-      columns[c] = l->own[c];
-      *columns[c] = (struct json_column){.capacity = COLUMN_ROWS_MAX};
+      columns[c] = empty_own_column(l, c);
     }
     columns[c]->rows[ROWS_TOO_LONG] |= l->unparsed;
     columns[c]->rows[ROWS_KNOWN] |= l->unparsed;
     column_fill(columns[c], (const void *)l->records, positions, l->left & ~columns[c]->rows[ROWS_KNOWN]);
   }
   return true;
+}
+
+/* Sets columns that know only the rows which the sieve cannot reject. The cache gets none of them. */
+static void sift_rows(struct leaf_scan *l, struct json_column *columns[], size_t *budget) {
+  uint64_t rows = l->left, unfetched = rows, begun = rows;
+  size_t units = BATCH_UNITS;
+  l->judge->finder.walked_bytes = l->usual_bytes; /* the sieve tests more where the fields come late */
+  for (size_t step = 0; rows != 0 && units > 0; step++) {
+    if (unfetched != 0) reader_prefetch(l->records[take_first_row(l, &unfetched)]);
+    if (step + 2 >= PREFETCHED_ROWS && begun != 0)
+      reader_prefetch_more(l->records[take_first_row(l, &begun)]);
+    if (step < PREFETCHED_ROWS) continue;
+    const size_t row = take_first_row(l, &rows);
+    if (judge_fails_by_bytes(l->judge, store_record_body(l->records[row]), &units))
+      l->rejected |= bit_at(row);
+    budget_spend(&units, DOCUMENT_UNITS);
+  }
+  budget_spend(budget, BATCH_UNITS - units);
+  l->left = rows_before(l, rows);
+  l->are_matches_rare = sieve_pays(bits_count(l->rejected), bits_count(l->left));
+  l->unparsed = 0;
+  parse_rows(l, l->left & ~l->rejected, budget);
+  for (size_t c = 0; c < l->fields.paths.n; c++) {
+    columns[c] = empty_own_column(l, c);
+    column_fill(columns[c], (const void *)l->records, l->own[c]->positions,
+                l->left & ~l->rejected & ~l->unparsed);
+  }
 }
 
 /* ---- Deciding a batch ---- */
@@ -208,16 +240,16 @@ static void decide_rows(struct leaf_scan *l, struct json_column *const all[], bo
                         const struct batch_goal *goal, size_t *budget) {
   const struct json_column *by_path[COLUMNS_MAX];
   const struct json_columns columns = {by_path, (const void *)l->records};
-  const uint64_t rows = l->left & ~l->unparsed;
+  const uint64_t rows = l->left & ~l->unparsed & ~l->rejected;
   size_t units = BATCH_UNITS;
   for (size_t i = 0; i < l->judge->query->paths.n; i++) by_path[i] = all[l->of_query[i]];
   l->decided = goal->counts ? 0 : rows_outside_page(l, columns, rows, goal, &units);
   struct filtered_rows filtered = {.matches = l->left};
   if (!is_sure) filtered = columns_filter(l->judge, columns, l->is_costly ? 0 : rows & ~l->decided, &units);
   l->matches = filtered.matches;
-  if (filtered.failures != 0)
+  if (filtered.failures != 0 && !l->is_sifted)
     l->are_matches_rare = bits_count(filtered.failures) >= bits_count(rows & ~l->decided) / 4 * 3;
-  l->decided |= filtered.failures;
+  l->decided |= filtered.failures | l->rejected;
   if (goal->counts)
     l->decided |=
         goal->only_counts ? l->matches : rows_outside_page(l, columns, l->matches & rows, goal, &units);
@@ -230,25 +262,6 @@ static void decide_rows(struct leaf_scan *l, struct json_column *const all[], bo
   if (l->groups == NULL) return;
   for (size_t i = 0; i < l->groups->grouping->paths.n; i++) by_path[i] = all[l->of_groups[i]];
   l->decided |= groups_add_rows(l->groups, columns, l->matches & rows, budget);
-}
-
-/* Decides a batch without columns. The rows that the sieve cannot reject are left to the judge. */
-static void sift_rows(struct leaf_scan *l, size_t *budget) {
-  uint64_t rows = l->left, unfetched = rows, begun = rows;
-  size_t units = BATCH_UNITS;
-  l->decided = l->matches = 0;
-  for (size_t step = 0; rows != 0 && units > 0; step++) {
-    if (unfetched != 0) reader_prefetch(l->records[take_first_row(l, &unfetched)]);
-    if (step + 2 >= PREFETCHED_ROWS && begun != 0)
-      reader_prefetch_more(l->records[take_first_row(l, &begun)]);
-    if (step < PREFETCHED_ROWS) continue;
-    const size_t row = take_first_row(l, &rows);
-    if (judge_fails_by_bytes(l->judge, store_record_body(l->records[row]), &units)) l->decided |= bit_at(row);
-    budget_spend(&units, DOCUMENT_UNITS);
-  }
-  l->unparsed = l->left = rows_before(l, rows);
-  l->are_matches_rare = sieve_pays(bits_count(l->decided), bits_count(l->left));
-  budget_spend(budget, BATCH_UNITS - units);
 }
 
 /* A range without an order may be read from either end. If documents keep replacing those on the page, the
@@ -274,10 +287,9 @@ void leaf_scan_take_batch(struct leaf_scan *l, struct range_reader *r, const str
   l->records = leaf.records;
   l->left = bits_below(n) << (l->is_backwards ? row + 1 - n : row);
   if (r->range->is_sure) l->are_matches_rare = false;
-  const bool has_columns = load_columns(l, &leaf, columns, budget);
-  if (!has_columns) sift_rows(l, budget);
+  l->is_sifted = !load_columns(l, &leaf, columns, budget);
+  if (l->is_sifted) sift_rows(l, columns, budget);
   reader_advance(r, bits_count(l->left));
-  if (!has_columns) return;
   decide_rows(l, columns, r->range->is_sure, goal, budget);
   if (goal->last != NULL) choose_direction(l, r);
 

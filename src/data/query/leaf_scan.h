@@ -30,7 +30,7 @@ void leaf_scan_free(struct leaf_scan *);
 size_t leaf_scan_memory_bytes(const struct leaf_scan *);
 
 /* Takes the next batch from a reader for which reader_is_in_leaves(). It replaces the rest of the last one.
- * If columns are not worth their time, the judge's sieve decides the batch. */
+ * If whole columns are not worth their time, the judge's sieve first rejects the rows that it can. */
 void leaf_scan_take_batch(struct leaf_scan *, struct range_reader *, const struct batch_goal *,
                           size_t *budget);
 
