@@ -1,9 +1,10 @@
 // The elections, told term by term, and the eight steps in which nodes find each other.
 
 import { collect, refusalOfEvents, stories } from './election.js';
-import { fill, make, say } from './dom.js';
+import { make, renew, say } from './dom.js';
 import { fold } from './fold.js';
 import { lanes } from './lanes.js';
+import { rights } from './rights.js';
 import { MINUTE, SECOND, timeOf } from './written.js';
 
 const STEPS = [
@@ -53,14 +54,12 @@ function short(names) {
 export class ElectionView {
   constructor() {
     this.stories = make('div', { class: 'stories' });
-    this.latest = make('small');
     const steps = make('ol', { class: 'steps' }, ...STEPS.map((text) => make('li', {}, text)));
-    this.told = fold('Elections', this.latest, this.stories);
     this.element = make(
       'div',
       { class: 'election' },
-      this.told,
-      fold('How nodes find each other', '', steps),
+      make('section', {}, make('h2', {}, 'Elections'), this.stories),
+      fold('How nodes find each other', steps),
     );
     /** Which terms the user has opened or closed. @type {Map<number, boolean>} */
     this.isOpen = new Map();
@@ -69,10 +68,10 @@ export class ElectionView {
   /** @param {Cluster} cluster */
   async update({ members, term, leader }) {
     const names = members.map(({ name }) => name);
-    const state = [term, leader?.id, ...names].join();
+    const state = JSON.stringify([term, leader?.id, rights(), names]);
     const isSame = state === this.state;
     this.state = state;
-    if (isSame && !this.told.open) return; // the latest one stands beside the title already
+    if (isSame && refusalOfEvents()) return; // the nodes would refuse again, every second
     const isNew = await collect();
     if (refusalOfEvents()) say(this.stories, refusalOfEvents());
     else if (isNew || !isSame) this.show(names);
@@ -87,8 +86,7 @@ export class ElectionView {
       const nodes = [...new Set([...names, ...story.moments.flatMap((moment) => moment.nodes)])].sort();
       return this.tell(story, all[all.length - place], nodes, lives, place === all.length - 1);
     });
-    fill(this.stories, ...told.reverse());
-    if (all.length > 0) say(this.latest, `${titleOf(all[0], all[1])}, ${dayOf(all[0].moments[0].at)}`);
+    renew(this.stories, ...told.reverse());
   }
 
   /** @param {Story} story @param {Story | undefined} before @param {string[]} names
@@ -113,7 +111,7 @@ export class ElectionView {
       make('span'),
       ...labels.map((name) => make('span', {}, name)),
     );
-    const summary = make('summary', {}, titleOf(story, before), ' ', make('small', {}, dayOf(began)));
+    const summary = make('summary', { 'data-key': term }, titleOf(story, before), ' ', make('small', {}, dayOf(began)));
     const list = make('ol', { class: 'moments' }, ...rows);
     const element = make('details', { open: this.isOpen.get(term) ?? isLatest }, summary, heads, list);
     element.style.setProperty('--lanes', String(names.length));

@@ -11,10 +11,10 @@ function wasOpen(key) {
   }
 }
 
-/** @param {string} title @param {Child} about beside the title @param {Child[]} children */
-export function fold(title, about, ...children) {
+/** @param {string} title @param {Child[]} children */
+export function fold(title, ...children) {
   const key = `fold ${title}`;
-  const summary = make('summary', {}, make('h2', {}, title), ' ', about);
+  const summary = make('summary', {}, make('h2', {}, title));
   const element = make('details', { class: 'fold', open: wasOpen(key) }, summary, ...children);
   element.addEventListener('toggle', () => {
     try {

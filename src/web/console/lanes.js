@@ -16,13 +16,13 @@ const LIVES = {
   voted: 'follower',
 };
 
-/** Takes a moment into the lives; a leader has fallen silent when others ask for votes.
- * @param {Map<string, Life>} lives @param {Moment} moment */
-function live(lives, { name, nodes, peer }) {
+/** Takes a moment into the lives; a leader has fallen silent when others begin an election.
+ * @param {Map<string, Life>} lives @param {Moment} moment @param {boolean} isFirst of its election */
+function live(lives, { name, nodes, peer }, isFirst) {
   if (name === 'lost' && peer) lives.set(peer, 'away');
   if (name === 'following' && peer) lives.set(peer, 'leader');
   if (name === 'back' && peer) lives.set(peer, 'follower');
-  if (name === 'leading' || name === 'candidate')
+  if (isFirst || name === 'leading' || name === 'candidate')
     for (const [node, life] of lives) if (life === 'leader' && !nodes.includes(node)) lives.set(node, 'away');
   for (const node of nodes) {
     const life = lives.get(node);
@@ -59,9 +59,9 @@ function arrow([from, to], names) {
 /** One drawing for each moment. @param {Moment[]} moments @param {string[]} names of the lanes
  * @param {Map<string, Life>} lives before them */
 export function lanes(moments, names, lives) {
-  return moments.map((moment) => {
+  return moments.map((moment, n) => {
     const before = new Map(lives);
-    live(lives, moment);
+    live(lives, moment, n === 0);
     const parts = names.flatMap((name, lane) => {
       const x = { x1: middle(lane, names), x2: middle(lane, names) };
       return [

@@ -21,7 +21,6 @@ for (const colorScheme of ['light', 'dark']) {
     await page.getByText(/^healthy/).waitFor();
     await page.getByRole('link', { name: 'items 1' }).waitFor();
     await examine(page, 'cluster');
-    await page.getByRole('heading', { name: 'Elections' }).click();
     await page.getByRole('heading', { name: 'How nodes find each other' }).click();
     await page.getByText('following').first().waitFor();
     await examine(page, 'elections');
@@ -91,12 +90,11 @@ for (const [width, height] of SCREENS) {
     const fifth = await page.locator('#collections a').nth(4).boundingBox();
     const foot = await page.locator('#curl').boundingBox();
     assert.ok(fifth.y + fifth.height < foot.y, `the fifth collection is at ${fifth.y} px`);
-    await page.getByRole('heading', { name: 'Elections' }).click();
     await page.getByRole('heading', { name: 'How nodes find each other' }).click();
     await page.getByText('following').first().waitFor();
     await fits('elections');
     await page.reload();
-    await page.getByText('following').first().waitFor(); // they stay open
+    await page.getByText('Every node tries to bind').waitFor(); // the steps stay open
     await page.goto(`${cluster.leader.url}/#/c/${LONG}?n:gte=0`);
     await shows(page, ['a']);
     await fits('documents');

@@ -119,7 +119,6 @@ test('what a token may do is done, and what it may not do is said', { timeout: L
   const line = page.getByLabel('The same request with curl');
   assert.match(await line.textContent(), /^curl -H "Authorization: Bearer \$CORACLE_TOKEN" '?http/);
   await page.goto(`${cluster.leader.url}/#/`);
-  await page.getByRole('heading', { name: 'Elections' }).click();
   await page.getByText('this needs the right to watch, for all collections.').waitFor();
   await keepsSecret(tokens.shop);
 
