@@ -221,6 +221,7 @@ export class CollectionView {
     const { query } = this.route;
     // Rows of the former list may have been chosen while this one was loading.
     if (queryText(conditionsOf(this.page?.query ?? [])) !== queryText(conditionsOf(page.query))) this.selection.reset();
+    if (this.shown !== rowsKey(query)) this.scroll.scrollTop = 0;
     this.page = page;
     this.shown = rowsKey(query);
     this.matches = page.total;

@@ -290,6 +290,33 @@ test('wide documents, and long ones', { timeout: LIMIT_MS }, async (t) => {
   assert.ok(last.x + last.width <= 360, 'on a phone, a row wraps');
 });
 
+for (const [width, height] of [[1366, 650], [768, 1024]]) { // prettier-ignore
+  test(`a table's headings and scroll bar stay in view, ${width} px`, { timeout: LIMIT_MS }, async (t) => {
+    const fields = Object.fromEntries(Array.from({ length: 10 }, (_, i) => [`measurement_${i}`, i]));
+    await put('measured', ids(0, 99).map((name) => ({ id: name, ...fields })));
+    for (const name of ids(0, 29)) await put(`z-${name}`, [{ id: 'a' }]); // more collections than the window shows
+    const page = await open(t, `${cluster.leader.url}/#/c/measured`, { viewport: { width, height } });
+    await shows(page, ids(0, 49));
+    await page.locator('#collections a', { hasText: `z-${id(29)}` }).waitFor({ state: 'attached' });
+    const table = label(page, 'The documents');
+    const heading = (name) => page.getByRole('columnheader', { name, exact: true });
+    const isUncovered = (element) => {
+      const { x, right, bottom } = element.getBoundingClientRect();
+      return element.contains(document.elementFromPoint((x + right) / 2, bottom - 2));
+    };
+    assert.ok(await table.evaluate(isUncovered), 'the lower edge of the table, which has the scroll bar');
+
+    await row(page, id(39)).getByRole('cell').last().evaluate((cell) => cell.scrollIntoView({ block: 'center' }));
+    assert.ok(await table.evaluate(({ scrollLeft }) => scrollLeft > 0), 'the table is wider than the window');
+    for (const part of [table, heading('id'), heading('measurement_9')])
+      assert.ok(await part.evaluate(isUncovered), `${part}`);
+
+    await page.getByRole('link', { name: 'Next' }).click();
+    await shows(page, ids(50, 99));
+    assert.ok(await row(page, id(50)).getByRole('link').evaluate(isUncovered), 'the next page begins at its top');
+  });
+}
+
 test('a million documents', { timeout: 2 * LIMIT_MS }, async (t) => {
   const lines = ['{"coracle_backup":1,"revision":1,"documents":1000000}'];
   for (let i = 0; i < 1e6; i++) lines.push(`{"collection":"many","document":{"id":"${i + 1e6}","n":${i}}}`);
