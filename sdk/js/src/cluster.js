@@ -16,7 +16,7 @@ import { backoffMs, environment, now, pause } from './time.js';
 /** @import { Lane, Options, Prepared, Received, Transport } from './request.js' */
 
 /** @typedef {{signal?: AbortSignal, isRepeatable: boolean, callerRepeats?: boolean, retrySeconds: number,
- *    attemptSeconds: number}} Limits */
+ *    attemptSeconds: number, onLeave?: () => void, isExtended?: boolean}} Limits */
 
 export const MINIMAL = { Prefer: 'return=minimal' };
 // Slow calls of one shape leave room for others, so that a lookup does not wait for a burst of reports.
@@ -46,6 +46,22 @@ function checkedTransport(name, ca) {
     throw new TypeError('ca needs the sockets of Node.js. For fetch(), set NODE_EXTRA_CA_CERTS instead.');
   }
   return ca ? 'sockets' : name;
+}
+
+/** After this time, a call keeps waiting for a silent node.
+ *  @param {Prepared} request @param {Limits} limits @param {number} began */
+function leavesUntil(request, { callerRepeats, isRepeatable, retrySeconds }, began) {
+  if (callerRepeats) return Infinity;
+  return isRepeatable || !request.isWrite ? began + retrySeconds * 1000 : began;
+}
+
+/** A silent node may only have paused, so a call that leaves it gets the time of one more attempt.
+ *  @param {Limits} limits */
+function extendRetries(limits) {
+  if (limits.isExtended || limits.retrySeconds <= 0) return;
+  limits.isExtended = true;
+  limits.retrySeconds += limits.attemptSeconds;
+  limits.onLeave?.();
 }
 
 export class Cluster {
@@ -118,8 +134,6 @@ export class Cluster {
       await places.wait(limits.signal);
     }
     const began = now();
-    const repeatSeconds = limits.isRepeatable || !request.isWrite ? limits.retrySeconds : 0;
-    const leavesUntil = limits.callerRepeats ? Infinity : began + repeatSeconds * 1000;
     try {
       if (places?.outage) this.#failAfterOutage(places.outage, arrived, request, limits);
       for (let failures; ; ) {
@@ -128,7 +142,7 @@ export class Cluster {
         limits.signal?.throwIfAborted();
         const node = this.#nodes.choose(request);
         const monitor = this.#nodes.monitorOf(node);
-        const attempt = monitor.add(transport, leavesUntil);
+        const attempt = monitor.add(transport, leavesUntil(request, limits, began));
         try {
           const response = await transport.send(node, request, limits.attemptSeconds, limits.signal, attempt);
           monitor.noteResponse();
@@ -137,6 +151,7 @@ export class Cluster {
           return this.#replyOf(response, node, request, isRaw);
         } catch (error) {
           monitor.remove(attempt);
+          if (attempt?.isLeft) extendRetries(limits);
           failures ??= new Failures();
           await this.#beforeRetry(error, failures, node, request, limits, began);
         }
@@ -147,7 +162,9 @@ export class Cluster {
   }
 
   /** @param {Options} options */
-  #limitsOf({ signal, retry, callerRepeats, retrySeconds = this.retrySeconds, attemptSeconds = this.attemptSeconds }) {
+  #limitsOf({
+    signal, retry, callerRepeats, onLeave, retrySeconds = this.retrySeconds, attemptSeconds = this.attemptSeconds,
+  }) {
     if (signal && typeof signal.throwIfAborted !== 'function') {
       throw new TypeError('signal must be an AbortSignal, such as controller.signal.');
     }
@@ -156,6 +173,7 @@ export class Cluster {
       signal,
       isRepeatable: retry !== 'never',
       callerRepeats,
+      onLeave,
       retrySeconds: checkedSeconds('retrySeconds', retrySeconds),
       attemptSeconds: checkedSeconds('attemptSeconds', attemptSeconds),
     };

@@ -15,13 +15,17 @@ export const unknownOutcome = (detail, cause) =>
  *  @returns {Promise<{reply: api.Reply, isRepeat: boolean}>} */
 export async function sendNotingDoubt(db, method, path, options) {
   const callerRepeats = db.retrySeconds > 0;
+  const repeat = { ...options };
+  // The repeat gets the time that the first attempt has given up.
+  const onLeave = () => (repeat.retrySeconds = Number(db.retrySeconds) + Number(db.attemptSeconds));
   try {
-    return { reply: await db.request(method, path, { ...options, retry: 'never', callerRepeats }), isRepeat: false };
+    const reply = await db.request(method, path, { ...options, retry: 'never', callerRepeats, onLeave });
+    return { reply, isRepeat: false };
   } catch (error) {
     if (!(error instanceof Unavailable && error.outcomeUnknown && callerRepeats)) throw error;
   }
   try {
-    return { reply: await db.request(method, path, { ...options, retry: 'plain' }), isRepeat: true };
+    return { reply: await db.request(method, path, { ...repeat, retry: 'plain' }), isRepeat: true };
   } catch (error) {
     if (!(error instanceof CoracleError) || error.outcomeUnknown) throw error;
     // An older leader's refusal says nothing about what a newer one has done.

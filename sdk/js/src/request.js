@@ -13,11 +13,12 @@ import { environment, newId } from './time.js';
  *
  *  @typedef {'read' | 'write' | 'slow' | 'poll' | 'urgent'} Lane */
 
-/** The client's own calls have five more options. `lane` overrides the lane that method and path suggest. `encoded`
+/** The client's own calls have six more options. `lane` overrides the lane that method and path suggest. `encoded`
  *  is a body that is sent as it is. With `raw`, the body of a successful response stays text. `shape` overrides
  *  shapeOf(). With `callerRepeats`, a request leaves a silent node although it has no retries of its own.
+ *  `onLeave` is called when it does so.
  *  @typedef {api.RequestOptions & {lane?: Lane, encoded?: string, raw?: boolean, shape?: string,
- *    callerRepeats?: boolean}} Options */
+ *    callerRepeats?: boolean, onLeave?: () => void}} Options */
 
 /** The names of `headers` are spelled like Content-Type. No path or header holds anything that could end a line.
  *  @typedef {object} Prepared
@@ -31,7 +32,7 @@ import { environment, newId } from './time.js';
 /** @typedef {{status: number, headers: Headers, text: string}} Received */
 
 /** The transport sets `abandon`, which makes the attempt fail. A signal for each attempt would cost more.
- *  @typedef {{index: number, leavesUntil: number, abandon?: (cause: Error) => void}} Attempt */
+ *  @typedef {{index: number, leavesUntil: number, isLeft: boolean, abandon?: (cause: Error) => void}} Attempt */
 
 /** `send` makes one attempt. It rejects with `NoResponse`, also after an abort.
  *  @typedef {object} Transport

@@ -58,7 +58,7 @@ export class Monitor {
    *  @param {Transport} transport @param {number} leavesUntil @returns {Attempt | undefined} */
   add(transport, leavesUntil) {
     if (this.#others.length === 0) return undefined; // there is no node to turn to
-    const attempt = { index: this.#attempts.length, leavesUntil, abandon: undefined };
+    const attempt = { index: this.#attempts.length, leavesUntil, abandon: undefined, isLeft: false };
     if (this.#attempts.push(attempt) > 1) return attempt;
     this.#busySince = now();
     if (!isNodeJs || this.#timerAt <= this.#busySince) this.#checkIn(OVERDUE_MS, transport);
@@ -102,7 +102,10 @@ export class Monitor {
     this.#patience.noteDeparture();
     this.#moveTo(other);
     const error = new Error('The node is silent, while another one responds.');
-    for (const { leavesUntil, abandon } of this.#attempts.splice(0)) if (now() < leavesUntil) abandon?.(error);
+    for (const attempt of this.#attempts.splice(0)) {
+      attempt.isLeft = now() < attempt.leavesUntil;
+      if (attempt.isLeft) attempt.abandon?.(error);
+    }
     return undefined;
   }
 

@@ -23,7 +23,7 @@ from .errors import (
 from .leaders import _LeaderSearch
 from .messages import Reply, _header_lines, _Headers, _Lane, _Node, _Request, _Response, _tls_with_authority
 from .runtime import _Runtime
-from .silence import _Monitor
+from .silence import _Monitor, _Silence
 from .values import _Encoded, _json_parser, _parse_exactly, _stringify, _TimeFormat
 
 _MINIMAL = {"Prefer": "return=minimal"}
@@ -136,6 +136,7 @@ class _Cluster:
 
     async def _try_nodes(self, request: _Request) -> Reply:
         deadline = time.monotonic() + request.retry_seconds
+        extended = deadline + request.attempt_seconds if request.retry_seconds else deadline
         may_repeat = request.may_repeat or not request.is_write
         request.leaves_until = math.inf if request.caller_repeats else deadline if may_repeat else -math.inf
         failures, foreign_redirects, outcome_unknown = 0, 0, False
@@ -161,6 +162,8 @@ class _Cluster:
                 outcome_unknown |= request.is_write and not isinstance(error, _NotSent)
                 self._leave(node)
                 cause: Exception = error.args[0] if isinstance(error, _NotSent) else error
+                if isinstance(cause, _Silence):
+                    deadline, request.leaves_until = extended, max(request.leaves_until, extended)
             except CoracleError as error:
                 if error.code in _NOT_RUN:
                     self._leave(node, error.problem.get("location", ""), is_alive=error.code == "busy")

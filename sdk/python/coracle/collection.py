@@ -42,6 +42,7 @@ from .queries import (
 from .reads import _explain, _read_together
 from .schemas import Schema, SchemaCheck, _declare_schema, _request_schema
 from .signatures import _First, _Get, _Later, _List, _Paginate, _Stream
+from .silence import _Silence
 from .turns import _Turn
 
 
@@ -384,6 +385,7 @@ class _Collection(_Named[T]):
     async def _send_claim(self, path: str, body: object) -> tuple[T, int] | None:
         key = {"Idempotency-Key": os.urandom(16).hex()}
         deadline, failures = time.monotonic() + self._db.retry_seconds, 0
+        extended = deadline + self._db.attempt_seconds
         while True:  # request() would repeat it too, but would not tell that it has.
             left = max(deadline - time.monotonic(), 0)
             try:
@@ -393,6 +395,8 @@ class _Collection(_Named[T]):
                 break
             except CoracleError as error:
                 error.outcome_unknown |= failures > 0 and not _is_final(error)
+                if isinstance(error.__cause__, _Silence):
+                    deadline = extended
                 if not (isinstance(error, Unavailable) and error.outcome_unknown and time.monotonic() < deadline):
                     raise
             await self._db._runtime.sleep(_backoff_seconds(failures))

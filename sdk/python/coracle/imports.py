@@ -17,6 +17,7 @@ from .matches import _collection_path
 from .merges import _Merge
 from .models import _is_model
 from .patches import _EncodedPatch, _has_change
+from .silence import _Silence
 from .values import _Encoded, _stringify
 
 _BATCH_LINES_MAX, _BATCH_CHARACTERS_MAX = 1000, 512 * 1024
@@ -115,13 +116,15 @@ class _Import:
 
     async def _store(self, batch: list[_Line]) -> None:
         deadline, failures = time.monotonic() + self._db.retry_seconds, 0
+        extended = deadline + self._db.attempt_seconds
         while True:
             body = _Encoded("".join(line.text for line in batch), is_ndjson=True)
             cause: Exception = ConnectionError("The response has ended early.")
+            left = deadline - time.monotonic()
             try:
                 reply = await self._db._request(
                     "POST", self._url, body, headers=self._headers, retry="never",
-                    caller_repeats=time.monotonic() < deadline,
+                    retry_seconds=max(left, self._db.retry_seconds), caller_repeats=left > 0,
                 )
                 results = {result.get("line"): result for result in reply.body}
             except Unavailable as error:
@@ -129,6 +132,8 @@ class _Import:
                     error.outcome_unknown = any(line.number in self._in_doubt for line in batch)
                     raise
                 results, cause = {}, error.__cause__ if isinstance(error.__cause__, Exception) else error
+                if isinstance(cause, _Silence):
+                    deadline = extended
             again = []
             for number, line in enumerate(batch, 1):
                 result = results.get(number)

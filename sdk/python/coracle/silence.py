@@ -24,6 +24,10 @@ _DETOUR_SECONDS = 1
 _CHECK_EVERY_SECONDS = 0.05  # while a probe is under way
 
 
+class _Silence(TimeoutError):
+    """Ends an attempt early. The node may only have paused, so the call gets the time of one more attempt."""
+
+
 class _Suspicion:
     """A probe of one node, and those of the others if it is overdue."""
 
@@ -77,7 +81,7 @@ class _Monitor:
         if node.silent_at < request.sent_at:
             return due - now if now < due else _CHECK_EVERY_SECONDS
         if now < request.leaves_until:
-            raise TimeoutError("The node is silent, while another one responds.")
+            raise _Silence("The node is silent, while another one responds.")
         return math.inf
 
     def _advance(self, node: _Node, now: float) -> None:

@@ -3,6 +3,8 @@ frozen, and proxies hold requests back. An attempt may last an hour, so only a p
 
 import socket
 import threading
+import time
+from http.server import BaseHTTPRequestHandler
 from types import SimpleNamespace
 
 import pytest
@@ -11,7 +13,7 @@ from client import DEADLINE_S, LOOPBACK, wait_until
 from cluster import STEADY
 from frozen import ADD_ONE, VARIANTS, check_single_effects, seconds_to_continue
 from process import free_port
-from test_live import proxy_of
+from test_live import Interrupting, proxy_of
 
 PROBE = "GET /livez"
 
@@ -89,6 +91,27 @@ def holding(held, released, is_held):
     return lambda request: is_held(request) and (held.append(request), released.wait(DEADLINE_S))
 
 
+class HoldingPatches(Interrupting):
+    do_PATCH = Interrupting.handle_any
+
+
+class Leaderless(BaseHTTPRequestHandler):
+    """Answers probes, and refuses all else. The server's `seen` gets the time of each refusal."""
+
+    def refuse(self) -> None:
+        self.rfile.read(int(self.headers.get("Content-Length", 0)))
+        is_probe, body = self.path == "/livez", b'{"code": "no_leader", "status": 503}'
+        if not is_probe:
+            self.server.seen.append(time.monotonic())
+        self.send_response_only(200 if is_probe else 503)
+        self.send_header("Content-Length", str(len(body)))
+        self.send_header("Connection", "close")
+        self.end_headers()
+        self.wfile.write(body)
+
+    do_GET = do_POST = do_PATCH = refuse
+
+
 def test_a_slow_call_is_sent_once(patient, cluster, proxy, name):
     held, released = [], threading.Event()
     with proxy_of(cluster.leader, holding(held, released, lambda request: request != PROBE)) as slow:
@@ -128,3 +151,22 @@ def test_calls_that_cannot_go_elsewhere_keep_waiting(patient, cluster, name):
         for client in (keyless, once, alone):
             client.result()
         assert len(held) - held.count(PROBE) == 3
+
+
+@pytest.mark.parametrize("call", [("add", {}), ("add_all", [{}]), ("claim", {"n": 0}, {"n": 1})], ids=lambda c: c[0])
+def test_a_call_that_has_left_a_paused_leader_outlasts_its_retries(patient, cluster, name, call):
+    """The other node knows no leader during the pause, which ends once the call has outlasted its retry_seconds."""
+    held, released, is_silent = [], threading.Event(), threading.Event()
+    with proxy_of(cluster.leader, holding(held, released, lambda _: is_silent.is_set())) as paused:
+        with proxy_of(cluster.leader) as other:
+            paused.RequestHandlerClass, other.RequestHandlerClass = HoldingPatches, Leaderless
+            client = patient([paused, other], retry_seconds=1.5)
+            client.collection(name, "add", {"n": 0})
+            is_silent.set()
+            client.begin("collection", name, *call)
+            try:
+                wait_until("a retry after the deadline", lambda: other.seen and other.seen[-1] - other.seen[0] > 1.6)
+            finally:
+                other.RequestHandlerClass = HoldingPatches
+                released.set()
+            assert client.result()
