@@ -20,7 +20,7 @@ from .calls import _Awaiting, _Blocking, _call, _loop
 from .clock import _backoff_seconds
 from .cluster import _MINIMAL, _Cluster
 from .cursors import _paginate
-from .documents import _document, _dump_in_patch, _updated
+from .documents import _dump_in_patch, _returned_document, _updated
 from .errors import Conflict, CoracleError, Document, Unavailable, _ignoring, _is_final, _unavailable
 from .filters import Filter
 from .guards import _check_delete, _pass_on_warning
@@ -107,7 +107,7 @@ class _Collection(_Named[T]):
     @_call
     async def add(self, document: T, *, expires_in: int | None = None) -> T:
         """Stores a new document, and returns it. The cluster makes an id if it has none."""
-        body = _document(self._db, self._model, document)
+        body = _returned_document(self._db, self._model, document)
         reply = await self._db._request("POST", self._path + _query(**_write_options(expires_in)), body)
         if reply.body:
             return self._load(reply.body)
@@ -125,7 +125,7 @@ class _Collection(_Named[T]):
 
     async def _put(self, id: Id, document: object, options: Document, conditions: dict[str, str]) -> T:
         path = f"{self._path}/{_segment(id)}{_query(**options) if options else ''}"
-        body = _document(self._db, self._model, document, id)
+        body = _returned_document(self._db, self._model, document, id)
         reply = await self._db._request("PUT", path, body, headers=conditions)
         return self._load(reply.body or {"id": _name(id), **body})
 

@@ -2,7 +2,7 @@
 Reads would show the new value, but filters and sums would have the old one.
 
 That a read gives another value does not make the given one stale: a validator may have hashed, masked or cleared what
-it was derived from. So only a write that knows the stored document renews values, and all others warn."""
+it was derived from. So only update(), which knows the stored document, renews values. Other writes warn."""
 
 from __future__ import annotations
 
@@ -67,6 +67,16 @@ def _warn_of_differences(model: type, values: dict[_Path, Any]) -> None:
             "value is outdated, set it before the write. A validator that hashes must leave its own result unchanged."
         )
         _warn_once(message, model.__name__, ".".join(map(str, next(iter(values)))), key=model.__name__)
+
+
+def _warn_of_read(model: type, given: _Facts, found: _Facts) -> None:
+    """Compares only facts, and so runs none of the model's code. Another type is a conversion, such as to text."""
+    if "validator" in _layout_of(model).deep_traits:
+        pairs = {path: (given[path], new) for path, new in found.items() if path in given and path != ("id",)}
+        _warn_of_differences(model, {
+            path: new for path, (old, new) in pairs.items()
+            if old != new and not isinstance(new, type) and isinstance(old, str) == isinstance(new, str)
+        })
 
 
 def _changed_values(document: Document, found: object, through_json: _ThroughJson) -> dict[_Path, Any]:

@@ -12,33 +12,63 @@ from typing import Any
 from .arguments import _name, _wrong
 from .clock import _new_id
 from .cluster import _Cluster
-from .derived import _derived_values, _read_differently, _warn_of_differences, _with_values
-from .errors import Document, _is_from_signal
+from .derived import _derived_values, _read_differently, _warn_of_differences, _warn_of_read, _with_values
+from .errors import Document, _is_from_signal, _warn_once
 from .layouts import _ABSENT, _NO_LAYOUT, _Field, _Layout, _layout_of, _value_at, _with_value
 from .loading import _has_id_alias, _load_document
 from .models import _SCALARS, _dump_model, _is_model, _Path, _pydantic_dumps, _with_own_forms
 from .patches import _has_change
-from .round_trips import _checked_dump, _dump_and_misreads, _Facts, _fields_of, _Judge, _Misread, _report, _ThroughJson
+from .round_trips import (
+    _checked_dump, _dump_and_misreads, _Facts, _fields_of, _Judge, _Misread, _OnRead, _report, _ThroughJson,
+)
 from .values import _THROUGH_JSON, _Change, _stringify
 
 
-def _document(
-    db: _Cluster, model: Any, document: object, id: object = None, is_merged: bool = False
-) -> Mapping[str, Any]:
-    """Returns the body that stores a document in a collection with this model, or none. A new document has no `id`."""
+def _document(db: _Cluster, model: Any, document: object, id: object = None) -> Mapping[str, Any]:
+    """Returns the body that stores a document in a collection with this model, or none. A new document has no `id`.
+
+    A program may use its model only to write. So an unreadable instance is stored, and no read is made just to warn."""
+    if type(document) is not model or isinstance(document, Mapping):
+        return _returned_document(db, None, document, id)
+    if _is_simple(_layout_of(model)) and not dataclasses.is_dataclass(model):
+        fields = _dump_document(db, document, id, False)[0]
+        _drop_null_id(fields)
+        with suppress(TypeError, ValueError):
+            _load_document(model, _with_id(fields, id))
+            return fields
+    reads: list[tuple[_Facts, _Facts]] = []
+    fields, misreads = _dump_document(db, document, id, True, lambda given, found: reads.append((given, found)))
+    is_readable = all(found for _, found in reads)
+    if _drop_null_id(fields):
+        found = _try_read(db, model, _with_id(fields, id))
+        _check_id(db, model, fields, id, found)
+        is_readable = not isinstance(found, Exception)
+    _report(misreads, True)
+    if not is_readable:
+        message = "%s cannot read one of its instances back. It is stored, but reads with this model may fail."
+        _warn_once(message, model.__name__, key=model.__name__)
+    for read in reads:
+        _warn_of_read(model, *read)
+    return fields
+
+
+def _returned_document(db: _Cluster, model: Any, document: object, id: object = None) -> Mapping[str, Any]:
+    """Like _document(), for a call that returns an instance. It would fail after the write if it could not read it."""
     if isinstance(document, (dict, Mapping)):
         return document
-    is_own = type(document) is model
-    fields, misreads = _dump_document(db, document, id, is_own and is_merged)
-    _report(misreads, is_own)
-    if is_own and not (is_merged and "id" in fields):  # _Merge reads the result of the merge.
+    fields, misreads = _dump_document(db, document, id, False)
+    _drop_null_id(fields)
+    _report(misreads, type(document) is model)
+    if type(document) is model:
         _read_back(db, document, fields, id)
     return fields
 
 
-def _dump_document(db: _Cluster, document: object, id: object, checks: bool) -> tuple[Document, list[_Misread]]:
+def _dump_document(
+    db: _Cluster, document: object, id: object, checks: bool, on_read: _OnRead | None = None
+) -> tuple[Document, list[_Misread]]:
     cls, through_json = type(document), _THROUGH_JSON[db._time_format]
-    fields, misreads = _dump_and_misreads(document, through_json, checks) if _is_model(cls) else (None, [])
+    fields, misreads = _dump_and_misreads(document, through_json, checks, on_read) if _is_model(cls) else (None, [])
     if not isinstance(fields, dict):
         advice = ". add_all() stores several" if cls is list else ""
         raise _wrong("The document", document, f"a dict, or an instance of a dataclass or a pydantic model{advice}")
@@ -46,9 +76,29 @@ def _dump_document(db: _Cluster, document: object, id: object, checks: bool) -> 
         with suppress(TypeError):
             _name(fields.get("_id"))
             fields["id"] = fields["_id"]
-    if fields.get("id", _ABSENT) is None:
-        del fields["id"]
     return fields, misreads
+
+
+def _drop_null_id(fields: Document) -> bool:
+    is_null = fields.get("id", _ABSENT) is None
+    if is_null:
+        del fields["id"]
+    return is_null
+
+
+def _with_id(fields: Document, id: object) -> Document:
+    return fields if "id" in fields else {"id": _new_id() if id is None else _name(id), **fields}
+
+
+def _is_simple(layout: _Layout) -> bool:
+    return not layout.is_ambiguous and "validator" not in layout.deep_traits
+
+
+def _check_id(db: _Cluster, model: Any, fields: Document, id: object, found: object) -> None:
+    """Refuses an id that is the only reason why a read has given the error `found`."""
+    if isinstance(found, (TypeError, ValueError)) and isinstance(_try_read(db, model, fields), model):
+        which = "A generated id is a string, which" if id is None else f'The id "{_name(id)}"'
+        raise ValueError(f"{which} does not fit {model.__name__}. Nothing was written. Give another id.") from found
 
 
 def _try_read(db: _Cluster, model: Any, document: Mapping[str, Any]) -> Any:
@@ -80,8 +130,7 @@ def _read_back(db: _Cluster, instance: object, fields: Document, id: object) -> 
     def read(document: Document) -> Any:
         return _try_read(db, model, {**known_id, **document})
 
-    with_id = {"id": _new_id(), **fields} if has_new_id else {**known_id, **fields}
-    is_simple = not layout.is_ambiguous and "validator" not in layout.deep_traits
+    with_id, is_simple = _with_id(fields, id), _is_simple(layout)
     if is_simple and layout.kind != "dataclass":
         with suppress(TypeError, ValueError):  # pydantic's own rules take times and numbers as they are, without JSON.
             _load_document(model, with_id)
@@ -89,10 +138,8 @@ def _read_back(db: _Cluster, instance: object, fields: Document, id: object) -> 
     found = read(with_id)
     if isinstance(found, Exception):
         _checked_dump(instance, through_json, True)  # It explains an error that the client's own forms have caused.
-        is_refused = isinstance(found, (TypeError, ValueError))
-        if is_refused and "id" not in fields and isinstance(_try_read(db, model, fields), model):
-            which = "A generated id is a string, which" if id is None else f'The id "{_name(id)}"'
-            raise ValueError(f"{which} does not fit {model.__name__}. Nothing was written. Give another id.") from found
+        if "id" not in fields:
+            _check_id(db, model, fields, id, found)
         _refuse_unreadable(found)
         return
     if is_simple:
@@ -116,7 +163,11 @@ def _read_back(db: _Cluster, instance: object, fields: Document, id: object) -> 
 def _updated(db: _Cluster, model: Any, stored: Document, before: Any, new: object) -> Document:
     """Returns a document that reads as `new`, and keeps as much of the stored one as it can."""
     through_json = _THROUGH_JSON[db._time_format]
-    after, misreads = (new, []) if isinstance(new, Mapping) else _dump_document(db, new, stored["id"], True)
+    after: Any = new
+    misreads: list[_Misread] = []
+    if not isinstance(new, Mapping):
+        after, misreads = _dump_document(db, new, stored["id"], True)
+        _drop_null_id(after)
 
     def read(document: Document) -> Any:
         return _load_document(model, through_json({"id": stored["id"], **document}))

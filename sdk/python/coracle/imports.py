@@ -18,7 +18,7 @@ from .merges import _Merge
 from .models import _is_model
 from .patches import _EncodedPatch, _has_change
 from .silence import _Silence
-from .values import _Encoded, _stringify
+from .values import _THROUGH_JSON, _Encoded, _stringify
 
 _BATCH_LINES_MAX, _BATCH_CHARACTERS_MAX = 1000, 512 * 1024
 
@@ -38,11 +38,10 @@ async def _import(
         raise _wrong("The argument of add_all()", documents, "a list or another iterable of documents")
     lines: list[_Line] = []
     merging: list[tuple[_Line, _Merge]] = []
-    is_merged = options["existing"] == "merge"
     for number, each in enumerate(documents):  # Each is encoded at once, since a generator may reuse its document.
-        lines.append(line := _encode_line(db, number, body := _document(db, model, each, None, is_merged)))
-        if is_merged and _is_model(type(each)) and not line.has_new_id:
-            merging.append((line, _Merge(db, model, each, body)))
+        lines.append(line := _encode_line(db, number, body := _document(db, model, each)))
+        if options["existing"] == "merge" and _is_model(type(each)) and not line.has_new_id:
+            merging.append((line, _Merge(model, each, body, _THROUGH_JSON[db._time_format])))
     found = await _get_by_ids(db, collection, [line.id for line, _ in merging], lambda query: _Pages(db, query).all())
     earlier: Document = {}  # A document may be merged into one that the same call stores.
     for (line, merge), stored in zip(merging, found):

@@ -7,16 +7,13 @@ from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from typing import Any, Literal, NamedTuple, get_args, get_origin
 
-from .cluster import _Cluster
-from .derived import _derived_values, _with_values
-from .documents import _refuse_unreadable, _stored_fields, _try_read
+from .documents import _stored_fields
 from .errors import Document, _warn_once
 from .layouts import _ABSENT, _Layout, _layout_of, _value_at, _with_value
 from .loading import _load_document
 from .models import _is_model, _key_text, _Path
 from .patches import set_to
-from .round_trips import _Judge
-from .values import _THROUGH_JSON
+from .round_trips import _Judge, _ThroughJson
 
 
 class _UnsetField(NamedTuple):
@@ -29,19 +26,15 @@ class _UnsetField(NamedTuple):
 class _Merge:
     """It takes all that it needs from the instance at once, since a generator may change the instance afterwards."""
 
-    def __init__(self, db: _Cluster, model: Any, instance: object, body: Mapping[str, Any]) -> None:
-        self._db, self._through_json = db, _THROUGH_JSON[db._time_format]
-        self._model, self._body = model or type(instance), body
-        self._is_whole = type(instance) is model and all(
-            field.stored in body for field in _layout_of(model).own_fields if field.inputs
-        )
+    def __init__(self, model: Any, instance: object, body: Mapping[str, Any], through_json: _ThroughJson) -> None:
+        self._model, self._body, self._through_json = model or type(instance), body, through_json
         self._unset: list[_UnsetField] = []
         self._nulls: list[_Path] = []  # These fields are None, but a missing field is not read as None.
         self._find_fields(_layout_of(type(instance)), instance, body, (), ())
         if model is None or not isinstance(instance, model):
             self._nulls.clear()  # The instance is only a patch, in which None removes a field.
         self._stored: Document = {}
-        self._judge = _Judge(instance, self._through_json, lambda: self._read(self._merged([], self._nulls)))
+        self._judge = _Judge(instance, through_json, lambda: self._read(self._merged([], self._nulls)))
 
     def _find_fields(self, layout: _Layout, value: Any, form: Any, path: _Path, at: _Path) -> None:
         if isinstance(form, dict) and isinstance(value, Mapping):
@@ -66,24 +59,13 @@ class _Merge:
             with_nulls = self._facts(self._merged(kept, nulls))
             if not with_nulls or with_nulls == self._facts(self._merged(kept, [])):
                 nulls = []
-        patch, merged = self._patch(kept), self._merged(kept, nulls)
-        derived = self._read_back(patch, merged) if self._is_whole else {}
-        patch = _with_values(patch, derived)
+        patch = self._patch(kept)
         self._warn_of(kept)
         for path in nulls:
             if _value_at(patch, path) is None:
                 is_null = _value_at(stored, path) is None
                 patch = _without(patch, path) if is_null else _with_value(patch, path, set_to(None))
-        return patch, _with_values(merged, derived)
-
-    def _read_back(self, patch: Document, merged: Document) -> dict[_Path, Any]:
-        """Refuses an instance that makes its document unreadable. Returns the derived values that a merge can set."""
-        found = _try_read(self._db, self._model, merged)
-        if isinstance(found, Exception):
-            _refuse_unreadable(_try_read(self._db, self._model, self._body))
-            return {}
-        derived = _derived_values(self._judge.given, patch, self._stored, merged, found, self._read, self._through_json)
-        return {path: value for path, value in derived.items() if value is not None and not isinstance(value, dict)}
+        return patch, self._merged(kept, nulls)
 
     def _warn_of(self, kept: Sequence[_UnsetField]) -> None:
         """Version 0.4.0 wrote the defaults, and a program may rely on that."""

@@ -23,6 +23,7 @@ from .models import _dump_model, _is_model, _key_text, _Path, _pydantic_dumps, _
 
 _Facts = dict[_Path, Any]  # Each value within an instance, in a form that can be compared. It is empty after an error.
 _ThroughJson = Callable[[Any], Any]  # It writes a value as the client does, and parses the text.
+_OnRead = Callable[[_Facts, _Facts], None]  # It gets the facts of the instance, and those of its read.
 
 
 def _fields_of(instance: Any) -> dict[str, Any]:
@@ -133,13 +134,16 @@ def _checked_dump(instance: Any, through_json: _ThroughJson, is_required: bool =
     return form
 
 
-def _dump_and_misreads(instance: Any, through_json: _ThroughJson, checks: bool = False) -> tuple[Any, list[_Misread]]:
+def _dump_and_misreads(
+    instance: Any, through_json: _ThroughJson, checks: bool = False, on_read: _OnRead | None = None
+) -> tuple[Any, list[_Misread]]:
     """Like _dump_model(), but chooses the forms that read back best. Validators may be slow or have effects, so without
-    `checks` it reads only the models that have a choice of forms."""
+    `checks` it reads only the models that have a choice of forms. `on_read` learns of a read that may differ through
+    the model's own doing."""
     misreads: list[_Misread] = []
 
     def dump_pydantic(value: Any) -> Any:
-        form, wrong, is_minor = _best_form(value, through_json, checks)
+        form, wrong, is_minor = _best_form(value, through_json, checks, on_read if value is instance else None)
         advice = (
             "Check its aliases, unions and validators: they get a time in UTC and to milliseconds, a Decimal as a "
             "number, and a UUID as text. In a union with a dict, put the model first, with union_mode='left_to_right'."
@@ -148,15 +152,22 @@ def _dump_and_misreads(instance: Any, through_json: _ThroughJson, checks: bool =
         return form
 
     form, model = _dump_model(instance, dump_pydantic), type(instance)
-    if checks and dataclasses.is_dataclass(instance) and _layout_of(model).is_ambiguous:
+    if checks and dataclasses.is_dataclass(instance) and _has_nested_model(_layout_of(model)):
         # Other differences come from __post_init__(), or from a value that has another type than its hint.
         judge = _Judge(instance, through_json, lambda: instance)
-        for path, found in judge.facts(lambda: _load_value(model, through_json(form))).items():
+        facts = judge.facts(lambda: _load_value(model, through_json(form)))
+        if on_read:
+            on_read(judge.given, facts)
+        for path, found in facts.items():
             given: Any = judge.given.get(path)
             if _is_model(found) and _is_model(given) and found is not given:
                 advice = "Name both classes in a union, and give each a field with a Literal of its own."
                 misreads.append(_Misread(model, path, f"{given.__name__} would become {found.__name__}. {advice}"))
     return form, misreads
+
+
+def _has_nested_model(layout: _Layout) -> bool:
+    return any(field.layout.deep_fields for field in layout.own_fields)
 
 
 def _form_matters(layout: _Layout, written: Any, value: Any) -> bool:
@@ -172,7 +183,9 @@ def _is_serialized(written: Any, value: Any) -> bool:
     return not (_is_iso_text(written, value) or written == str(value) or written == value)
 
 
-def _best_form(instance: Any, through_json: _ThroughJson, checks: bool) -> tuple[Any, list[_Path], bool]:
+def _best_form(
+    instance: Any, through_json: _ThroughJson, checks: bool, on_read: _OnRead | None
+) -> tuple[Any, list[_Path], bool]:
     """Returns the form in which to store a model of pydantic, the paths that still read back wrong, and whether they
     are minor."""
     model, (dumped, native) = type(instance), _pydantic_dumps(instance)
@@ -215,6 +228,8 @@ def _best_form(instance: Any, through_json: _ThroughJson, checks: bool) -> tuple
     if (found := judge.facts(lambda: _load_pydantic(model, stored, is_lenient=False))) == judge.given:
         return own, [], False
     if not (wrong := wrong_paths(judge, own)):
+        if on_read:
+            on_read(judge.given, found)
         return own, [], False
     if (form := _form_with_serializers(layout, dumped, native, functools.partial(wrong_paths, judge))) is not _ABSENT:
         return form, [], False
