@@ -74,7 +74,9 @@ class Story:
         elif body is not None:
             body = json.dumps(body)
         answer = self.node.request(method, path if path[0] == "/" else f"/v1/collections/{path}", body, headers)
-        if not (may_fail and answer.status in (503, 504)):
+        # A change by filter whose leader steps down between two batches wraps its 503 in a 409.
+        is_interrupted = answer.status == 409 and answer.json().get("problem", {}).get("status") == 503
+        if not (may_fail and (answer.status in (503, 504) or is_interrupted)):
             assert answer.status < 300 and b'"code"' not in answer.body, answer
         return answer
 
