@@ -8,13 +8,14 @@
 enum { OTHER_DATE_BYTES_MAX = 100 };
 
 struct other_date {
-  int64_t first_s, last_s; /* the midnights of its earliest and latest reading, since 1970 */
+  int64_t first_ms, last_ms; /* the midnights of its earliest and latest reading, since 1970 */
   bool has_time, has_zone;
-  bool has_unknown_month; /* its name is in another language, so the readings span the year */
-  int64_t time_s;         /* from midnight in UTC; valid only with a zone */
+  bool has_iso_day; /* only the space before its time differs, and that matters only beside a T */
+  bool is_vague;    /* its day or its month is unknown, so the readings span a month or a year */
+  int64_t time_ms;  /* from midnight in UTC; valid only with a zone */
 };
 
-/* Returns false if the text is no whole date, or is in ISO form. */
+/* Returns false if the text is no date, or is in ISO form. */
 bool other_date_read(struct slice text, struct other_date *);
 /* Compares an ISO date or time with the earliest and the latest moment that the date may mean.
  * With `includes_day`, a date without a time may mean the end of its day. Each difference is negative if the

@@ -576,7 +576,7 @@ static void set_doubt(struct judge *strict, const struct condition *c, uint64_t 
 }
 
 /* Returns true if the text is an ISO time, and no reading of the bound has the same result as its text.
- * An unknown month would excuse a whole year, so then one reading with another result is enough. */
+ * A vague bound would excuse up to a whole year, so then one reading with another result is enough. */
 static bool differs_as_date(enum query_operator op, const struct other_date *bound, struct slice text,
                             bool meets_as_text) {
   int64_t differences[2];
@@ -588,7 +588,7 @@ static bool differs_as_date(enum query_operator op, const struct other_date *bou
                                    : (differences[i] < 0) == (op == OPERATOR_LT || op == OPERATOR_LTE);
     differing_n += meets_as_date != meets_as_text;
   }
-  return differing_n >= (bound->has_unknown_month ? 1 : 2);
+  return differing_n >= (bound->is_vague ? 1 : 2);
 }
 
 /* Tests a string against a doubtful condition. Sets the doubt if the usual test has another result. */

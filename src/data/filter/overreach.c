@@ -139,8 +139,8 @@ void judge_explain_doubt(const struct judge *judge, struct bytes *message) {
     bytes_printf(message,
                  " is an ISO date or time, which the filter compares with \"%.*s\" as text. As a date it "
                  "%s not match. Write the bound as %s, or with a time in UTC as YYYY-MM-DDThh:mm:ss.000Z.",
-                 (int)bound.n, bound.at, date.has_unknown_month ? "might" : "would",
-                 date.first_s == date.last_s ? UTC_TEXT(date.first_s * 1000, "YYYY-MM-DD") : "YYYY-MM-DD");
+                 (int)bound.n, bound.at, date.is_vague ? "might" : "would",
+                 date.first_ms == date.last_ms ? UTC_TEXT(date.first_ms, "YYYY-MM-DD") : "YYYY-MM-DD");
     return;
   }
   bytes_printf(
