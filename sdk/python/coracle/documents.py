@@ -112,15 +112,6 @@ def _try_read(db: _Cluster, model: Any, document: Mapping[str, Any]) -> Any:
         return error
 
 
-def _refuse_unreadable(found: object) -> None:
-    """A document that does not fit its model would make every list of the collection fail. The error stays the model's
-    own, since programs catch pydantic's ValidationError."""
-    if isinstance(found, (TypeError, ValueError)):
-        if hasattr(found, "add_note"):  # since Python 3.11
-            found.add_note("The collection's model could not read this instance back, so nothing was written.")
-        raise found
-
-
 def _read_back(db: _Cluster, instance: object, fields: Document, id: object) -> None:
     """Refuses an unreadable instance, and warns if it reads differently. Most instances need only one read."""
     model, through_json = type(instance), _THROUGH_JSON[db._time_format]
@@ -140,8 +131,11 @@ def _read_back(db: _Cluster, instance: object, fields: Document, id: object) -> 
         _checked_dump(instance, through_json, True)  # It explains an error that the client's own forms have caused.
         if "id" not in fields:
             _check_id(db, model, fields, id, found)
-        _refuse_unreadable(found)
-        return
+        # The document would make every list of the collection fail. The error stays the model's own, since programs
+        # catch pydantic's ValidationError.
+        if hasattr(found, "add_note"):  # since Python 3.11
+            found.add_note("The collection's model could not read this instance back, so nothing was written.")
+        raise found
     if is_simple:
         return
     judge = _Judge(instance, through_json, lambda: instance)

@@ -82,6 +82,27 @@ def test_a_changed_instance_is_validated(db, of, plain, model, write, caplog):
     assert caplog.text.count('reads another "lines.0.price"') == len(caplog.messages) == (not knows_stored)
 
 
+@pytest.mark.parametrize("write", ["add", "put", "update"])
+@pytest.mark.parametrize("error", [AssertionError, KeyError])
+def test_any_error_of_a_model_comes_before_the_write(db, of, plain, write, error):
+    @dataclass
+    class Stock:
+        left: int
+        id: Optional[str] = None
+
+        def __post_init__(self):
+            if self.left < 0:
+                raise error("left")
+
+    stock = of(Stock).put("a", Stock(0))
+    stock.left = -1
+    with pytest.raises(error):
+        WRITES[write](db, of(Stock), stock)
+    with pytest.raises(error):
+        of(Stock).add(changed_id(stock, None))
+    assert list(plain.list()) == [{"id": "a", "left": 0}]
+
+
 def consuming(derive, replace):
     """Returns a model that derives a value from a secret, and then replaces the secret."""
     @dataclass
