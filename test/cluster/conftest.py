@@ -15,9 +15,9 @@ import signal
 
 import hosts
 import pytest
-from cluster import STEADY, Maker
+from cluster import Maker
 from fake_node import FakeNode
-from process import BINARY
+from process import BINARY, common_variables
 
 TEST_LIMIT_S = 300  # for one test; @pytest.mark.limit_s(N) sets another
 
@@ -27,9 +27,18 @@ _failed = set()  # ids of tests
 
 def pytest_configure(config):
     config.addinivalue_line("markers", "limit_s(seconds): how long the test may take before it is stopped")
-    config.addinivalue_line("markers", "elections: leaders are lost, so followers wait no longer than by default")
+    config.addinivalue_line("markers", "elections: the nodes have the default election timeout")
     if not BINARY or not os.access(BINARY, os.X_OK):
         pytest.exit("set CORACLE_BIN to the coracle binary to test", returncode=2)
+
+
+@pytest.hookimpl(tryfirst=True)
+def pytest_runtest_setup(item):
+    """With the default timeout, a machine that stands still for a second elects another leader, and most tests keep
+    asking the old one. So only the tests that wait for this timeout have it."""
+    common_variables.clear()
+    if not item.get_closest_marker("elections"):
+        common_variables["CORACLE_ELECTION_TIMEOUT_MS"] = "10000"
 
 
 @pytest.hookimpl(hookwrapper=True)
@@ -79,15 +88,9 @@ def make_cluster(tmp_path, request):
 
 
 @pytest.fixture
-def patience(request):
-    """Options for how long a silent leader is waited for."""
-    return [] if request.node.get_closest_marker("elections") else STEADY
-
-
-@pytest.fixture
-def trio(make_cluster, patience):
+def trio(make_cluster):
     """Three nodes that have formed a cluster."""
-    cluster = make_cluster(3, patience).start()
+    cluster = make_cluster(3).start()
     cluster.wait_formed()
     return cluster
 
@@ -113,9 +116,9 @@ def storage(request):
 
 
 @pytest.fixture
-def stored_trio(make_cluster, storage, patience):
+def stored_trio(make_cluster, storage):
     """The same, once with each kind of storage."""
-    cluster = make_cluster(3, [*storage, *patience]).start()
+    cluster = make_cluster(3, storage).start()
     cluster.wait_formed()
     return cluster
 
@@ -124,7 +127,7 @@ def stored_trio(make_cluster, storage, patience):
 def shared_trio(tmp_path_factory):
     """The same for all tests of a file: for those that must leave no trace."""
     maker = Maker(tmp_path_factory.mktemp("shared"))
-    cluster = maker(3, STEADY).start()
+    cluster = maker(3).start()
     cluster.wait_formed()
     yield cluster
     maker.close()

@@ -25,6 +25,7 @@ LOG_LINES_SHOWN = 200  # the last lines of each file, after a failure
 # The program's fixed deadlines are stretched, so that a busy machine misses none. A read's 5 s stay below DEADLINE_S.
 LONG_DEADLINES = {"CORACLE_DEADLINE_FACTOR": "10"}
 ORDINARY_DEADLINES = {"CORACLE_DEADLINE_FACTOR": "1"}  # for a test in which such a deadline must pass
+common_variables = {}  # variables for every process of the current test
 
 _ports_given = set()
 # Test files run side by side, each in a process. A port looks free while its node is down, so each process locks its
@@ -60,7 +61,7 @@ def die_with_parent():
 def clean_environment(home):
     """Leaves out the caller's variables that could set an option, and keeps those of the sanitizers."""
     kept = {k: v for k, v in os.environ.items() if k in ("PATH", "LANG") or k.endswith("SAN_OPTIONS")}
-    return kept | LONG_DEADLINES | {"HOME": str(home)}
+    return kept | LONG_DEADLINES | common_variables | {"HOME": str(home)}
 
 
 @contextlib.contextmanager

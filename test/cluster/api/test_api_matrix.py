@@ -105,6 +105,7 @@ def survivor(tmp_path_factory):
     maker.close()
 
 
+@pytest.mark.elections
 @pytest.mark.parametrize("row", ROWS, ids=lambda row: row.name)
 def test_row_without_a_leader(survivor, row):
     """Goal: stale reads are answered; other reads, and writes, are 503 with the reason."""

@@ -27,7 +27,6 @@ def test_statuses(shared_trio, status, method, query, body, headers):
     assert follower.request(method, READS + query, body, headers).status == status
 
 
-@pytest.mark.elections
 def test_only_stale_reads_work_without_a_leader(trio):
     leader, (follower, other) = trio.wait_formed()
     leader.put("a", "{}")

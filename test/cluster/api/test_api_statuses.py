@@ -205,6 +205,7 @@ def test_too_large(make_cluster):
     assert node.request("DELETE", DOCUMENT).status == 204
 
 
+@pytest.mark.elections
 @pytest.mark.long
 def test_followers_that_hang(make_cluster):
     """Goal: while the followers of a leader do not answer, the same key is refused as under way; and what
@@ -270,6 +271,7 @@ def test_leadership_is_refused(shared_trio):
     assert shared_trio.wait_formed()[0] is leader
 
 
+@pytest.mark.elections
 def test_leadership_without_others(make_cluster):
     """Goal: a leader that hangs and dies with the request, no leader, and one that is alone."""
     cluster = make_cluster(3, ["--follower-writes", "forward"]).start()
@@ -342,6 +344,7 @@ def test_changes_of_tokens_are_refused(shared_trio):
         assert leader.request(method, path, body).code == again
 
 
+@pytest.mark.elections
 def test_members_and_tokens_without_others(make_cluster):
     """Goal: a leader that hangs and dies with the requests is taken out by the next; and then there is none."""
     cluster = make_cluster(3, ["--follower-writes", "forward"]).start()

@@ -11,7 +11,6 @@ from collections import Counter
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
-from cluster import STEADY
 from lines import NDJSON
 from process import is_sanitized
 
@@ -105,7 +104,7 @@ def send(node, method, target, body, headers):
 @pytest.mark.limit_s(150 * AT_ONCE)
 @pytest.mark.skipif(is_sanitized(), reason="sanitizers map terabytes")
 def test_every_route_at_its_limits(make_cluster):
-    cluster = make_cluster(3, [*STEADY, "--follower-writes", "forward"])
+    cluster = make_cluster(3, ["--follower-writes", "forward"])
     for node in cluster.nodes:
         node.wrapper = ["prlimit", f"--data={128 << 20}:"]
     leader, followers = cluster.start().wait_formed()

@@ -11,9 +11,9 @@ ITEMS = "/v1/collections/items"
 
 
 @pytest.fixture
-def nodes(make_cluster, patience):
+def nodes(make_cluster):
     """A cluster, its leader and a follower."""
-    cluster = make_cluster(3, [*patience, "--follower-writes", "forward"]).start()
+    cluster = make_cluster(3, ["--follower-writes", "forward"]).start()
     cluster.wait_formed()
     leader = cluster.wait_leader()
     return cluster, leader, next(node for node in cluster.running if node is not leader)

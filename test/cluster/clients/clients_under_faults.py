@@ -29,6 +29,7 @@ LOCK_S = 3  # a holder that is told has a fifth of this to report it
 FAULTS = ("kill", "pause", "cut")
 
 pytestmark = [
+    pytest.mark.elections,
     pytest.mark.skipif(hosts.why_not() is not None, reason=str(hosts.why_not())),
     pytest.mark.limit_s(120 + 20 * ROUNDS),
 ]

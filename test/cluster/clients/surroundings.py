@@ -15,7 +15,6 @@ from pathlib import Path
 import hosts
 import pytest
 from client import request, wait_until
-from cluster import STEADY
 from process import Process, clean_environment, free_port
 
 ROOT = Path(__file__).resolve().parents[3]
@@ -75,7 +74,7 @@ def project(installed):
 
 @pytest.fixture
 def node(project, make_cluster):
-    node, _ = make_cluster(1, STEADY).start().wait_formed()
+    node, _ = make_cluster(1).start().wait_formed()
     project.nodes = node.address
     return node
 

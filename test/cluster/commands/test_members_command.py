@@ -25,8 +25,8 @@ def b(fake_node):
 
 
 @pytest.mark.limit_s(60)
-def test_two_nodes(make_cluster, patience, tmp_path):
-    cluster = make_cluster(2, patience).start()
+def test_two_nodes(make_cluster, tmp_path):
+    cluster = make_cluster(2).start()
     leader, (follower,) = cluster.wait_formed()
     for node in (leader, follower):
         done = run(tmp_path, "members", "--node", node.address)

@@ -6,7 +6,6 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 from client import wait_until
-from cluster import STEADY
 from filtered_work import JOBS, claim_all, count, job_lines, patch_all_beside_others
 
 NDJSON = {"Content-Type": "application/x-ndjson", "Prefer": "return=minimal"}
@@ -16,7 +15,7 @@ INCREMENT = '[{"op":"increment","path":"/n","value":1,"from":0}]'
 @pytest.fixture
 def nodes(make_cluster):
     """The leader, and two followers that forward."""
-    leader, followers = make_cluster(3, [*STEADY, "--follower-writes", "forward"]).start().wait_formed()
+    leader, followers = make_cluster(3, ["--follower-writes", "forward"]).start().wait_formed()
     return [leader, *followers]
 
 

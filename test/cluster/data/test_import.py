@@ -229,6 +229,7 @@ def check_not_tried_again(importer):
     return statuses.count(503)
 
 
+@pytest.mark.elections
 @pytest.mark.parametrize("trouble", [kill, pause, leave_alone])
 @pytest.mark.long
 def test_the_lead_is_lost(make_cluster, trouble):

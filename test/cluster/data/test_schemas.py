@@ -102,6 +102,7 @@ def raise_minimum(cluster, work, declared):
     work.wait_more()
 
 
+@pytest.mark.elections
 @pytest.mark.limit_s(120 + 30 * ROUNDS)
 def test_writes_while_schemas_change_and_leaders_are_killed(make_cluster, measured):
     """Goal: no document violates the schema that it was written behind, and no refused write takes effect."""

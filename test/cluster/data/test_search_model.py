@@ -14,7 +14,6 @@ from urllib.parse import urlencode
 
 import pytest
 from client import wait_until
-from cluster import STEADY
 from lost_members import numbered
 from process import run
 
@@ -244,7 +243,7 @@ def compact_log(leader):
 @pytest.mark.parametrize("seed", SEEDS)
 def test_all_nodes_agree_with_the_model(make_cluster, seed):
     dice = random.Random(seed)
-    cluster = make_cluster(3, [*STEADY, "--compact-bytes", "20000"]).start()
+    cluster = make_cluster(3, ["--compact-bytes", "20000"]).start()
     leader, (restarted, late) = cluster.wait_formed()
     collections = make_collections(leader, dice)
 

@@ -6,7 +6,7 @@ from urllib.parse import quote
 
 import pytest
 from client import Connection, request_bytes
-from cluster import STEADY, Maker
+from cluster import Maker
 from lines import NDJSON, ChunkedAnswer
 from process import run
 
@@ -35,7 +35,7 @@ def strict_names(node):
 @pytest.fixture(scope="module")
 def shared_trio(tmp_path_factory):
     maker = Maker(tmp_path_factory.mktemp("strict"))
-    yield maker(3, [*STEADY, "--follower-writes", "forward"]).start()
+    yield maker(3, ["--follower-writes", "forward"]).start()
     maker.close()
 
 

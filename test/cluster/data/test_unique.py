@@ -89,6 +89,7 @@ class SignUps(Background):
             assert name != other == owners.get(address), (way, name, address, other)
 
 
+@pytest.mark.elections
 @pytest.mark.long
 @pytest.mark.limit_s(120 + 30 * ROUNDS)
 def test_sign_ups_while_leaders_are_killed(make_cluster, measured):

@@ -9,7 +9,6 @@ from client import wait_until
 from pages import ULID, commands_of, open_terminal, run_page
 
 ROOT = Path(__file__).resolve().parents[3]
-TRIES = 3
 START = [
     "coracle serve --name a --http 127.0.0.1:8001 2>a.log &",
     "curl -fs -o /dev/null --retry 20 --retry-connrefused http://127.0.0.1:8001/readyz",
@@ -18,10 +17,6 @@ START = [
     """until [ "$(curl -s http://127.0.0.1:8001/v1/cluster | grep -o '"voter"' | wc -l)" = 3 ]; do :; done""",
     "curl -fs -o /dev/null --retry 20 http://127.0.0.1:8002/readyz http://127.0.0.1:8003/readyz",
 ]
-
-
-def leads(terminal):
-    return '"role":"leader"' in terminal.run("curl -s http://127.0.0.1:8001/")[0]
 
 
 @pytest.mark.parametrize(
@@ -48,21 +43,13 @@ def leads(terminal):
     ],
 )
 def test_page(tmp_path, page, least):
-    """Goal: whoever types what a page about the API says sees what it shows, with `a` as the leader; where a
-    slow machine has made another one lead, all is done again."""
+    """Goal: whoever types what a page about the API says sees what it shows, with `a` as the leader."""
     shown = commands_of(ROOT / "docs" / page)
     assert len(shown) >= least
-    for number in range(TRIES):
-        with open_terminal(tmp_path / str(number)) as terminal:
-            for command in START:
-                terminal.run(command)
-            try:
-                run_page(terminal, shown)
-                return
-            except AssertionError:
-                if leads(terminal):
-                    raise
-    pytest.fail(f"a did not lead in {TRIES} tries")
+    with open_terminal(tmp_path / "here") as terminal:
+        for command in START:
+            terminal.run(command)
+        run_page(terminal, shown)
 
 
 def prints(output, shown):
@@ -81,7 +68,6 @@ def test_readme(tmp_path):
     ready = "curl -fs http://127.0.0.1:%d/readyz"
     with open_terminal(tmp_path / "here") as terminal:
         terminal.run('mkdir -p build/release && ln -s "$(command -v coracle)" build/release/')
-        terminal.run("export CORACLE_ELECTION_TIMEOUT_MS=10000")  # the first node stays the leader on a busy machine
 
         def follow(ports, begin, end):
             for port in ports:

@@ -18,7 +18,6 @@ from urllib.parse import quote
 
 import pytest
 from client import DEADLINE_S, LOOPBACK, request, wait_until
-from cluster import STEADY
 from process import BINARY, Process, clean_environment, free_port
 
 ROOT = Path(__file__).resolve().parents[3]
@@ -80,7 +79,7 @@ class User:
 
 @pytest.fixture
 def user(make_cluster, tmp_path):
-    node, _ = make_cluster(1, STEADY).start().wait_formed()
+    node, _ = make_cluster(1).start().wait_formed()
     return User(tmp_path / "user", node)
 
 

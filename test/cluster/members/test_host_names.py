@@ -17,6 +17,7 @@ def named(network, make_cluster, tmp_path):
     return make_cluster.adopt(NamedCluster(tmp_path / "named", network))
 
 
+@pytest.mark.elections
 def test_hosts_come_later_and_move(named, measured):
     """Goal: a name without an address is named in the log and at /readyz, and is no obstacle once it has one;
     clients see names; a host that gets another address is a member again, and nobody is started anew."""
@@ -46,6 +47,7 @@ def test_hosts_come_later_and_move(named, measured):
         assert time.monotonic() - began < 20  # else a connection of before was waited for
 
 
+@pytest.mark.elections
 def test_all_come_back_elsewhere(named):
     """Goal: three hosts that were stopped and come back on each other's addresses are the same cluster."""
     named.start().wait_formed()
@@ -72,6 +74,7 @@ def test_a_name_that_others_cannot_reach(named):
     assert node.logged(r"a\.test resolves to 127\.0\.1\.1:8001 .* --http 0\.0\.0\.0:8001 --advertise a\.test")
 
 
+@pytest.mark.elections
 def test_a_name_server_that_never_answers(named):
     """Goal: look-ups that hang hold up neither clients nor the end. Method: the test is the name server."""
     node = named.nodes[0]

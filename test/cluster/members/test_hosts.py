@@ -15,7 +15,7 @@ from documents import Writer, put_until_accepted, wait_same
 from history import Clients, History
 from named_hosts import NamedCluster
 
-pytestmark = pytest.mark.skipif(hosts.why_not() is not None, reason=str(hosts.why_not()))
+pytestmark = [pytest.mark.elections, pytest.mark.skipif(hosts.why_not() is not None, reason=str(hosts.why_not()))]
 
 ELECTION_TIMEOUT_S = 0.5  # the default
 TROUBLES = 8

@@ -2,12 +2,9 @@
 
 import shutil
 
-import pytest
 from client import wait_until
 from node import Node
 from process import run
-
-pytestmark = pytest.mark.elections
 
 
 def roles(node):

@@ -55,6 +55,7 @@ def test_started_at_the_same_instant(make_peers, hosts):
             assert kernel.udp_ports_of(node.pid) == [node.election_port]
 
 
+@pytest.mark.elections
 @pytest.mark.parametrize("order", ["abc", "cba"])
 def test_one_after_the_other(make_peers, order):
     """Goal: nobody founds before all are there, whichever is the last; until then each says whom it waits for.
@@ -106,6 +107,7 @@ def test_a_node_without_a_list(make_peers):
 # ---- Comings and goings
 
 
+@pytest.mark.elections
 @pytest.mark.parametrize("who, hosts", [("leader", "three"), ("follower", "hosts"), ("leader", "ipv6")])
 def test_a_wiped_node_comes_back(make_peers, who, hosts, storage):
     """Goal: the rest go on, and the one that has lost everything joins them again at its old address, the
@@ -124,6 +126,7 @@ def test_a_wiped_node_comes_back(make_peers, who, hosts, storage):
     assert cluster.founders() == ["a"]
 
 
+@pytest.mark.elections
 def test_leaders_fall_and_follow(make_peers, measured):
     """Goal: without a port to be won a fallen leader is replaced within a heartbeat or two; a stopped one
     follows when it goes on."""
@@ -147,6 +150,7 @@ def test_leaders_fall_and_follow(make_peers, measured):
 # ---- Expecting voters
 
 
+@pytest.mark.elections
 def test_writes_wait_for_the_voters_that_are_expected(make_peers):
     """Goal: with --expect 4 a cluster of three reads and does not write, and says why; a fourth node, which has
     a longer list, makes it write; and when one is gone again, and no member any more, it goes on."""
@@ -170,6 +174,7 @@ def test_writes_wait_for_the_voters_that_are_expected(make_peers):
     put_until_accepted([n for n in cluster.running], "another leader", "{}")
 
 
+@pytest.mark.elections
 def test_founders_that_get_their_peers_later(make_peers):
     """Goal: the package starts a node on each host, and each founds a cluster. Restarted with --peers, none of them
     takes a write before the three have met: it would keep that node from ever joining the others."""

@@ -3,7 +3,6 @@
 import json
 import shutil
 
-import pytest
 from client import wait_until
 from documents import wait_same
 from process import run
@@ -38,7 +37,6 @@ def test_a_follower_gets_what_its_copy_lacks(trio):
     assert leader.put("after", "{}").status == 201
 
 
-@pytest.mark.elections
 def test_a_survivor_keeps_its_history_after_the_leader_has_compacted(make_cluster):
     """Goal: a node that has seen two histories takes no snapshot, from another leader or after its own restart."""
     cluster = make_cluster(3, ["--compact-bytes", "65536"]).start()

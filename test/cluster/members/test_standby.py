@@ -5,7 +5,6 @@ import json
 
 import pytest
 from client import wait_until
-from cluster import STEADY
 from peers import PeerCluster
 from process import kill_together, run
 
@@ -63,7 +62,7 @@ def test_it_is_shown_with_its_lag_and_never_gets_a_vote(trio):
 
 
 def test_recover_makes_it_the_cluster(make_cluster, tmp_path):
-    cluster = make_cluster.adopt(PeerCluster(tmp_path / "sites", ["127.0.0.2"] * 3, STEADY))
+    cluster = make_cluster.adopt(PeerCluster(tmp_path / "sites", ["127.0.0.2"] * 3))
     voters = list(cluster.nodes)
     standby = add_standby(cluster).start()  # it has the lowest address
     cluster.start_together(voters)

@@ -68,6 +68,7 @@ def test_a_signal_while_it_reads_its_data_ends_with_0(make_cluster):
     assert node.stop() == 0
 
 
+@pytest.mark.elections
 def test_a_data_directory_that_goes_while_the_node_runs(make_cluster):
     """Goal: the node ends with a status after which a service manager starts it again, and then it has everything that
     the others have. Meanwhile the cluster takes writes."""

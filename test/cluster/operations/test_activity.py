@@ -82,8 +82,8 @@ def test_an_older_node_is_named_and_a_field_name_stays_text(fake_node, tmp_path)
     assert first_row(page)["MISSING INDEX"] == "$(id)" and "index add" not in page and "\x1b" not in page
 
 
-def test_requests_and_replicated_writes_are_logged(make_cluster, patience):
-    cluster = make_cluster(3, [*patience, "--log-requests", "--log-level", "warn"]).start()
+def test_requests_and_replicated_writes_are_logged(make_cluster):
+    cluster = make_cluster(3, ["--log-requests", "--log-level", "warn"]).start()
     leader, (follower, other) = cluster.wait_formed()
     for node in (follower, other):
         node.wait_ready()  # A node that is still catching up logs no writes.

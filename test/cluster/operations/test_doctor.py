@@ -217,6 +217,7 @@ def test_what_the_unit_allows(service):
         assert ("keeps a node from binding --http 127.0.0.1:443" in done.stdout) == is_kept, done.stdout
 
 
+@pytest.mark.elections
 def test_variables_that_a_node_refuses_or_ignores(host):
     """Also those of options that the doctor does not have."""
     host.check_wrong("settings", "CORACLE_MAX_DATA_BYTES=1X is not a size", CORACLE_MAX_DATA_BYTES="1X")
@@ -274,9 +275,9 @@ def test_disks_without_room(host, tmp_path):
 
 
 @pytest.mark.limit_s(60)
-def test_beside_nodes_that_run(make_cluster, patience, tmp_path):
+def test_beside_nodes_that_run(make_cluster, tmp_path):
     """Goal: their ports and data count as taken by the right ones, and the cluster is looked at."""
-    cluster = make_cluster(3, patience).start()
+    cluster = make_cluster(3).start()
     leader, _ = cluster.wait_formed()
     host = Host(tmp_path)
     host.options |= {"http": leader.address, "data-dir": str(leader.data_dir)}

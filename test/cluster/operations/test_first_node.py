@@ -44,6 +44,7 @@ def test_a_node_that_expects_others_warns_and_is_not_ready(make_cluster):
         assert not node.logged(ALONE)
 
 
+@pytest.mark.elections
 def test_a_cluster_that_has_lost_a_voter_warns(make_cluster):
     """Method: members with memory storage are removed when they stop, which leaves no size in the log."""
     cluster = make_cluster(3, ["--storage=memory"]).start()

@@ -120,7 +120,6 @@ def test_text_is_as_it_was(make_cluster):
     assert "anyone who can reach" not in node.log()
 
 
-@pytest.mark.elections
 def test_who_leads_and_why(make_cluster):
     """Goal: a leader that crashes, and returns, is told by the next one, with its name and for how long; a follower
     that is stopped is no warning."""
@@ -148,7 +147,6 @@ def test_who_leads_and_why(make_cluster):
     assert line(leader, f"{other.name} is back after ")["away_ms"] > 0
 
 
-@pytest.mark.elections
 def test_nodes_that_were_renamed(make_cluster):
     """Goal: others call a node by its new name from then on, also the leader that has led since before they knew."""
     cluster = make_cluster(3).start()

@@ -46,6 +46,7 @@ def manager_of(tmp_path):
         manager.socket.close()
 
 
+@pytest.mark.elections
 def test_ready_status_watchdog_and_end(make_cluster, manager_of):
     """Goal: READY comes when clients are answered; then each node tells what it is, and goes on to say that it lives;
     at the end it says that it stops."""

@@ -32,11 +32,10 @@ def status(folder, node, *options, **environment):
 # ---- real nodes
 
 
-@pytest.mark.elections
 @pytest.mark.limit_s(60)
-def test_three_nodes_then_two_then_one(make_cluster, patience, tmp_path):
+def test_three_nodes_then_two_then_one(make_cluster, tmp_path):
     """Goal: the first line and the exit status are right at each step, and what is to be done is told."""
-    cluster = make_cluster(3, patience).start()
+    cluster = make_cluster(3).start()
     leader, followers = cluster.wait_formed()
     leader.put("x", "{}")
     for node in cluster.nodes:
@@ -67,8 +66,8 @@ def test_three_nodes_then_two_then_one(make_cluster, patience, tmp_path):
 
 
 @pytest.mark.limit_s(60)
-def test_leadership_is_handed_on(make_cluster, patience, tmp_path):
-    cluster = make_cluster(3, patience).start()
+def test_leadership_is_handed_on(make_cluster, tmp_path):
+    cluster = make_cluster(3).start()
     leader, followers = cluster.wait_formed()
     node = ["--node", followers[0].address]
     done = run(tmp_path, "lead", followers[1].name, *node)
@@ -87,10 +86,9 @@ def test_leadership_is_handed_on(make_cluster, patience, tmp_path):
 # ---- the terminal
 
 
-@pytest.mark.elections
 @pytest.mark.limit_s(60)
-def test_watch_outlives_the_node_that_it_asks(make_cluster, patience, tmp_path):
-    cluster = make_cluster(3, patience).start()
+def test_watch_outlives_the_node_that_it_asks(make_cluster, tmp_path):
+    cluster = make_cluster(3).start()
     leader, _ = cluster.wait_formed()
     terminal = Terminal(tmp_path, "status", "--watch", "--node", leader.address)
     seen = terminal.wait("healthy")
@@ -225,7 +223,7 @@ def test_nobody_says_who_leads_next(a, tmp_path):
     """Goal: the node that was asked has passed it on, and lost the leader by that: the command looks for itself."""
     before, after = (
         a.view([a.member(), member("b"), member("c")], term=term, commit=7)
-        | {"leader": {"id": name * 16, "name": name, "http": f"http://{name}.example:8001"}}
+        | {"leader": {"id": name * 16, "name": name, "http": f"http://127.0.0.1:{free_port()}"}}
         for name, term in (("b", 1), ("c", 2))
     )
     a.replies["GET", VIEW] = each_look(before, after)

@@ -54,10 +54,10 @@ ODD = {
 }
 
 
-def test_there_and_back_under_load(make_cluster, patience, tmp_path):
+def test_there_and_back_under_load(make_cluster, tmp_path):
     """Goal: a backup taken while a transaction moves amounts between documents all the time has the right sum, by a
     follower too; restored into a new cluster through a follower it is the same documents, byte for byte."""
-    old = make_cluster(3, patience).start()
+    old = make_cluster(3).start()
     leader, followers = old.wait_formed()
     for document_id, text in ODD.items():
         assert leader.put(document_id, text, collection="odd").status == 201
@@ -94,7 +94,7 @@ def test_there_and_back_under_load(make_cluster, patience, tmp_path):
 
     done = run(tmp_path, "backup", "--node", leader.address, "--output", "json", tmp_path / "last")
     assert json.loads(done.stdout)["documents"] == 10_000 + ACCOUNTS + len(ODD)
-    new = make_cluster(3, patience).start()
+    new = make_cluster(3).start()
     _, followers = new.wait_formed()
     done = run(tmp_path, "restore", "--node", followers[0].address, tmp_path / "last")
     assert (done.returncode, done.stdout) == (0, "10,044 documents are restored.\n"), done

@@ -6,14 +6,13 @@ import socket
 
 import pytest
 from client import DEADLINE_S, LOOPBACK, wait_until
-from cluster import STEADY
 from process import run
 from members.test_standby import command
 
 
 @pytest.fixture
 def source(make_cluster):
-    cluster = make_cluster(1, STEADY).start()
+    cluster = make_cluster(1).start()
     node, _ = cluster.wait_formed()
     for name in "a", "b":
         assert node.put(name, "{}").status == 201
@@ -38,7 +37,7 @@ def test_a_restore_closes_the_cluster_first(source, make_cluster, tmp_path, end,
     command(*source, "token", "set", "anyone", "--may", "nothing", "--yes")
     command(*source, "backup", "--tokens", tmp_path / "all")
     lines = (tmp_path / "all").read_bytes().splitlines(keepends=True)
-    cluster = make_cluster(3 if end == "at a follower" else 1, STEADY).start()
+    cluster = make_cluster(3 if end == "at a follower" else 1).start()
     leader, followers = cluster.wait_formed()
     with socket.create_connection((LOOPBACK, [*followers, leader][0].port), DEADLINE_S) as upload:
         upload.sendall(

@@ -169,7 +169,6 @@ def last_backup(node):
     return (node.view()["last_backup"] or {}).get("time")
 
 
-@pytest.mark.elections
 def test_every_node_knows_the_last_backup(make_cluster, tmp_path):
     """Goal: the time reaches all nodes, outlives the node that served the backup and restarts, and is not that of a
     backup which could not be stored. A damaged or unwritable file does not stop a node."""

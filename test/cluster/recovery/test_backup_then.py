@@ -105,9 +105,9 @@ def test_the_next_node_is_asked(node, tmp_path, response):
     assert last_backup(node) is not None
 
 
-def test_another_node_records_the_backup(make_cluster, patience, tmp_path):
+def test_another_node_records_the_backup(make_cluster, tmp_path):
     """Goal: the node that served the backup may die while the command runs."""
-    leader, (asked, _) = make_cluster(3, patience).start().wait_formed()
+    leader, (asked, _) = make_cluster(3).start().wait_formed()
     script = "touch begun; for i in $(seq 3000); do test -e killed && exit; sleep 0.01; done; false"
     command = begin(tmp_path, "backup", "--node", f"{asked.address},{leader.address}", "--then", script, "all")
     wait_until("the command runs", (tmp_path / "begun").exists)
@@ -117,7 +117,6 @@ def test_another_node_records_the_backup(make_cluster, patience, tmp_path):
     assert last_backup(leader) is not None
 
 
-@pytest.mark.elections
 def test_copies_do_not_end_in_silence(make_cluster, tmp_path):
     """Goal: the others warn when the host that copied the backups is lost, also after restarts, until copies resume."""
     cluster = make_cluster(3).start()

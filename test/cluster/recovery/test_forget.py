@@ -54,9 +54,9 @@ def forget(node, *options, status=0):
 
 
 @pytest.mark.parametrize("returns_by", ["log", "snapshot"])
-def test_grep_finds_the_address_on_no_node(make_cluster, patience, tmp_path, returns_by):
+def test_grep_finds_the_address_on_no_node(make_cluster, tmp_path, returns_by):
     """Goal: it leaves the log, the snapshots and the history, and an absent node when that returns."""
-    cluster = make_cluster(3, [*patience, "--compact-bytes", "100000"]).start()
+    cluster = make_cluster(3, ["--compact-bytes", "100000"]).start()
     leader, (follower, absent) = cluster.wait_formed()
     write_address(leader)
     assert claim_address(leader).json()["changed"] == 1
@@ -85,9 +85,9 @@ def test_grep_finds_the_address_on_no_node(make_cluster, patience, tmp_path, ret
 
 
 @pytest.mark.parametrize("storage", ["disk", "memory"])
-def test_no_node_serves_a_deleted_id(make_cluster, patience, storage):
+def test_no_node_serves_a_deleted_id(make_cluster, storage):
     """Goal: a reader of changes that has not seen the deletion gets a reset instead. A learner forgets too."""
-    cluster = make_cluster(3, [*patience, f"--storage={storage}"]).start()
+    cluster = make_cluster(3, [f"--storage={storage}"]).start()
     leader, _ = cluster.wait_formed()
     cluster.nodes.append(cluster.new_node("d").start().wait_ready())
     write_address(leader)

@@ -221,6 +221,7 @@ def by_undo(_, node, when, __):
 WAYS = by_recover, by_history, by_undo
 
 
+@pytest.mark.elections
 @pytest.mark.limit_s(300 + 5 * MOMENTS)
 def test_the_state_of_a_moment_existed_then(make_cluster, tmp_path, measured):
     can_jump, can_cut = can_fake_time(tmp_path), MOMENTS > 0 and hosts.why_not() is None

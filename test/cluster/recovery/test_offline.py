@@ -286,6 +286,7 @@ def test_the_survivor_goes_on(make_cluster, options):
     assert ("items", "later") in wait_same(cluster.nodes)
 
 
+@pytest.mark.elections
 def test_the_other_survivor_does_not_mix(make_cluster):
     """Goal: a node of the old cluster that is started beside the recovered one is told so, by both ids; it keeps
     what it has and gives nothing; and the recovered one keeps taking writes."""

@@ -3,7 +3,6 @@ is used twice. Method: real nodes lose their site. The unit test test_node_fenci
 
 import pytest
 from client import wait_until
-from cluster import STEADY
 from peers import PeerCluster
 from process import kill_together, run
 from members.test_standby import add_standby, command, wait_copied
@@ -41,6 +40,7 @@ def revision_of(response):
     return int(response.header("ETag").strip('"'))
 
 
+@pytest.mark.elections
 def test_the_old_voter_stops_keeps_its_data_and_can_be_unfenced(site, tmp_path):
     _, voter, standby = site
     old_cluster = voter.view()["cluster_id"]
@@ -63,6 +63,7 @@ def test_the_old_voter_stops_keeps_its_data_and_can_be_unfenced(site, tmp_path):
     assert voter.get(BOAT).json()["guest"] == 1
 
 
+@pytest.mark.elections
 def test_a_drill_does_not_disturb_the_cluster(site):
     cluster, voter, standby = site
     drill = cluster.new_peer("d", "127.0.0.3")
@@ -104,7 +105,7 @@ def test_a_standby_that_was_left_behind_is_reported(trio):
 
 
 def test_the_history_replaces_a_damaged_snapshot_and_continues_after_the_jump(make_cluster, tmp_path):
-    cluster = make_cluster(1, [*STEADY, "--compact-bytes", "100000"]).start()
+    cluster = make_cluster(1, ["--compact-bytes", "100000"]).start()
     old, _ = cluster.wait_formed()
     for number in range(15):
         assert old.put(str(number), '{"text":"%s"}' % ("x" * 10000)).status == 201

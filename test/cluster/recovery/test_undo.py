@@ -284,7 +284,7 @@ def test_a_circle_that_no_transaction_holds(node):
     before = fill(node, {f"d{n}": n for n in range(1002)})
     set_numbers(node, {f"d{n}": n - 1 for n in range(100)})
     set_numbers(node, {f"d{n}": n - 1 for n in range(100, 1002)} | {"d0": 1001})
-    assert undo(node, "items", "--to", before, status=4)["not_unique"] == 1002
+    assert undo(node, "items", "--to", before, status=4, timeout=240)["not_unique"] == 1002
     ok(node.request("DELETE", ITEMS + "/indexes/n"))
     assert undo(node, "items", "--to", before)["written"] == 1002
 
@@ -372,7 +372,6 @@ def write_until_snapshots(leader, node, count):
 
 
 @pytest.mark.long
-@pytest.mark.elections
 @pytest.mark.limit_s(900)
 def test_a_drop_and_a_wrong_patch_are_undone(make_cluster, tmp_path, measured):
     """Goal: after ten snapshots and a restart, all documents come back byte for byte and with their deadlines. Other

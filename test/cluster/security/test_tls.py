@@ -34,9 +34,9 @@ def context(authority):
 
 
 @pytest.fixture
-def sealed_trio(make_cluster, authority, patience):
+def sealed_trio(make_cluster, authority):
     """Three nodes with one certificate."""
-    cluster = make_cluster(3, [*patience, *authority.options(LOOPBACK)]).start()
+    cluster = make_cluster(3, [*authority.options(LOOPBACK)]).start()
     cluster.wait_formed()
     return cluster
 

@@ -18,8 +18,6 @@ from client import document_path, request_bytes, wait_until
 from documents import Writer, documents, put_until_accepted, wait_same
 from process import ORDINARY_DEADLINES, kill_together, run
 
-pytestmark = pytest.mark.elections
-
 KILLED_EARLY = 15
 META_CHECKSUM_AT = 88
 
@@ -84,6 +82,7 @@ def test_all_end_and_come_back(trio, number):
     assert new.put("more", "{}").status == 201
 
 
+@pytest.mark.elections
 def test_killed_together_under_load(trio):
     """Goal: the same while clients write: whatever was acknowledged is there, with its bytes and its ETag."""
     dice = random.Random(4)
@@ -116,6 +115,7 @@ def test_a_member_stays_one_while_it_is_away(trio):
     assert ("items", "meanwhile") in wait_same(trio.nodes)
 
 
+@pytest.mark.elections
 def test_a_lost_majority_comes_back(trio):
     """Goal: a survivor serves stale reads, also after a restart, and continues when the others are back."""
     leader, followers = trio.wait_formed()
@@ -151,6 +151,7 @@ def test_on_other_ports_under_another_name(trio):
     assert wait_same(trio.nodes) == kept and set(ids(trio).values()) == before
 
 
+@pytest.mark.elections
 def test_killed_early_at_its_first_start(make_cluster, measured):
     """Goal: a directory whose making was interrupted at any point is made, or gone on with, at the next start.
     Method: SIGKILL at a random moment of the first 50 ms, each time on a new directory, and then a start."""
@@ -173,6 +174,7 @@ def test_killed_early_at_its_first_start(make_cluster, measured):
     measured(f"first starts killed early: {len(found)} different states of the directory in {KILLED_EARLY}")
 
 
+@pytest.mark.elections
 def test_killed_again_and_again_while_it_starts(make_cluster):
     """Goal: a start that is interrupted harms nothing. Method: the same on a directory with documents."""
     cluster = make_cluster(1).start()
@@ -247,6 +249,7 @@ def test_memory_leaves_nothing_behind(make_cluster):
     assert ids(cluster) != before and documents(node) == {}
 
 
+@pytest.mark.elections
 @pytest.mark.parametrize("forgetful", [1, 2])
 def test_disks_and_memory_in_one_cluster(make_cluster, forgetful):
     """Goal: nodes of both kinds are one cluster; those with a disk keep their place, the others come back as new
@@ -269,6 +272,7 @@ def test_disks_and_memory_in_one_cluster(make_cluster, forgetful):
     assert {key: found[key] for key in kept} == kept
 
 
+@pytest.mark.elections
 def test_back_to_a_disk_that_was_left(trio):
     """Goal: a node that ran without its disk has been replaced by itself. With its old directory it is told so, does
     no harm and says what to do; emptied, it joins."""

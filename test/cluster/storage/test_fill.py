@@ -17,7 +17,6 @@ from concurrent.futures import ThreadPoolExecutor
 import fill_requests
 import pytest
 from client import NETWORK_ERRORS
-from cluster import STEADY
 from fill_client import PATIENCE_S, Client
 from fill_plan import MIB, RANKS, SCHEMA, Plan, compact
 from fill_requests import READS, WRITES, SlowExport
@@ -242,7 +241,7 @@ def run(client, plan):
 def test_full_nodes_survive_every_request(make_cluster, measured, seed):
     began = os.times()
     plan = Plan(seed)
-    cluster = make_cluster(3, [*STEADY, *plan.options])
+    cluster = make_cluster(3, [*plan.options])
     for node, cap_mib in zip(cluster.nodes, plan.caps_mib):
         node.wrapper = ["prlimit", f"--data={cap_mib * MIB}:"]
         node.environment["CORACLE_DEADLINE_FACTOR"] = "3"  # a request that waits gets its 503 within PATIENCE_S

@@ -6,7 +6,6 @@ import resource
 
 import pytest
 from client import wait_until
-from cluster import STEADY
 from full_nodes import ARTICLES, MIB, article, cap, check_indexes, count, declare, fill, findings
 from lines import check_created, import_lines, make_lines, wait_settled
 from process import is_sanitized, run
@@ -100,7 +99,7 @@ def tiny(number):
 )
 def test_the_advice_of_a_full_node_works(make_cluster, size, make, deletes):
     """Method: the deleted documents are spread over all slabs. Of three nodes, only the followers are full."""
-    cluster = make_cluster(size, STEADY)
+    cluster = make_cluster(size)
     leader, *followers = cluster.nodes
     for node in followers or [leader]:
         cap(node, 32)
@@ -170,7 +169,7 @@ def test_a_follower_says_how_much_memory_a_snapshot_needs(make_cluster, has_toke
 
 def test_a_smaller_follower_survives_large_transactions(make_cluster):
     """Method: each transaction of 1 KB makes an entry of 4 MB, and the follower has less free than its copies need."""
-    cluster = make_cluster(3, ["--compact-bytes", str(4 * MIB), *STEADY])
+    cluster = make_cluster(3, ["--compact-bytes", str(4 * MIB)])
     leader, larger, smaller = cluster.nodes
     for node, mebibytes in zip(cluster.nodes, (256, 256, 40)):
         cap(node, mebibytes)

@@ -62,7 +62,6 @@ def test_documents_do_not_grow_beyond_memory(make_cluster, host):
     wait_until("there is room again", lambda: node.put("newer", "{}").status == 201)
 
 
-@pytest.mark.elections
 @pytest.mark.skipif(shutil.which("unshare") is None, reason="unshare is not installed")
 def test_a_follower_without_memory_does_not_count(make_cluster, host, tmp_path):
     """Goal: who asks before a restart how many nodes may fail is told the truth, with the reason, by all that tell it.

@@ -53,7 +53,6 @@ def test_the_log_leaves_room_for_updates(make_cluster):
 
 
 @pytest.mark.long
-@pytest.mark.elections
 def test_a_follower_outlives_the_sender_of_its_snapshot(make_cluster):
     """Method: the follower has no room for the snapshot, so the transfer stands until its limit is raised. Only the
     first leader compacts its log, so the second sends entries."""

@@ -84,6 +84,7 @@ def cluster_on(make_cluster, disks):
         cluster.kill_all()
 
 
+@pytest.mark.elections
 @pytest.mark.limit_s(120 + 20 * CUTS)
 def test_the_power_of_the_room(make_cluster, tmp_path, measured):
     """Goal: no acknowledged write is lost when all three nodes lose their power at once."""
@@ -96,6 +97,7 @@ def test_the_power_of_the_room(make_cluster, tmp_path, measured):
         torture(cluster, CUTS - CUTS // 3, SEED, power_cut, measured)
 
 
+@pytest.mark.elections
 @pytest.mark.limit_s(120 + 20 * CUTS)
 def test_the_power_of_one(make_cluster, tmp_path, measured):
     """Goal: the same when one node or two lose it, each on a disk of its own."""
@@ -110,6 +112,7 @@ def test_the_power_of_one(make_cluster, tmp_path, measured):
         torture(cluster, CUTS // 3, SEED, power_cut, measured)
 
 
+@pytest.mark.elections
 @pytest.mark.limit_s(120 + 20 * CUTS)
 def test_the_power_at_the_founding(make_cluster, tmp_path, measured):
     """Goal: new nodes whose power fails while they found a cluster and join it are one cluster afterwards, with

@@ -5,7 +5,7 @@ import pytest
 from client import document_path, wait_until
 from documents import Writer, wait_same
 
-pytestmark = [pytest.mark.elections, pytest.mark.long]
+pytestmark = pytest.mark.long
 
 DOCUMENTS = 30
 SMALL = 500

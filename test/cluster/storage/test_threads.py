@@ -21,11 +21,11 @@ def write(leader, rounds, first=0):
             assert {answer.status for answer in connection.pipeline(puts)} <= {200, 201}
 
 
-def test_snapshots_under_writes(make_cluster, patience):
+def test_snapshots_under_writes(make_cluster):
     """Goal: the loop writes to its log and its documents while the disk's thread writes one snapshot after the other,
     and neither changes what belongs to the other. Method: hundreds of snapshots, and a follower that is emptied and
     gets one. All nodes have the same documents then, also when they have read them from their disks."""
-    cluster = make_cluster(3, [*SMALL_LOGS, *patience]).start()
+    cluster = make_cluster(3, SMALL_LOGS).start()
     leader, (follower, _) = cluster.wait_formed()
     write(leader, ROUNDS)
     assert follower.stop() == 0

@@ -14,6 +14,7 @@ SEED = int(os.environ.get("CORACLE_TORTURE_SEED", "1"))
 pytestmark = pytest.mark.long
 
 
+@pytest.mark.elections
 @pytest.mark.limit_s(120 + 20 * ROUNDS)
 @pytest.mark.parametrize("writes", ["redirect", "forward"])
 def test_killed_under_load(make_cluster, measured, writes):

@@ -6,7 +6,6 @@ import resource
 
 import pytest
 from client import document_path, wait_until
-from cluster import STEADY
 from process import is_sanitized
 from storage.test_memory_cap import MIB, cap
 
@@ -70,7 +69,7 @@ def start_unequal_nodes(cluster):
 
 
 def test_the_leader_takes_what_a_majority_holds(make_cluster):
-    cluster = make_cluster(3, STEADY)
+    cluster = make_cluster(3)
     leader, (_, larger) = start_unequal_nodes(cluster)
     refusal = write(leader, 0, 1000)
     assert refusal.status == 507 and f"which {larger.name} does not have" in refusal.json()["detail"]

@@ -218,6 +218,7 @@ def faults_of(cluster, leader):
     return faults
 
 
+@pytest.mark.elections
 @pytest.mark.limit_s(120 + 20 * ROUNDS)
 def test_bookings_while_leaders_are_lost(cluster, measured):
     """Goal: no booking overlaps another, and no hours are refused that were free throughout the request. Meanwhile

@@ -11,7 +11,6 @@ from contextlib import ExitStack
 
 import pytest
 from client import document_path, request_bytes
-from cluster import STEADY
 from process import is_sanitized
 
 ROUNDS = int(os.environ.get("CORACLE_BUSY_ROUNDS", "3"))
@@ -39,7 +38,7 @@ def crowd(node, connections_n, request, rounds):
 def cluster(make_cluster):
     hard = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
     resource.setrlimit(resource.RLIMIT_NOFILE, (hard, hard))
-    return make_cluster(3, [*STEADY, "--follower-writes", "forward"]).start()
+    return make_cluster(3, ["--follower-writes", "forward"]).start()
 
 
 def test_a_thousand_connections_and_a_transaction_over_two_documents(cluster):

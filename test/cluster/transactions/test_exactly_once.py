@@ -33,6 +33,7 @@ def kill_in_mid_request(work, leader, dice):
     return under_way
 
 
+@pytest.mark.elections
 @pytest.mark.limit_s(120 + 10 * ROUNDS)
 @pytest.mark.parametrize("writes", ["redirect", "forward"])
 def test_each_key_takes_effect_once(make_cluster, measured, writes):

@@ -2,7 +2,6 @@
 
 import json
 
-from cluster import STEADY
 from documents import wait_same
 from lines import export_lines
 from recovery.test_undo import ITEMS, fill, ok, undo
@@ -20,7 +19,7 @@ def transact(node, operations, key=None):
 
 
 def test_outcomes_and_their_replays_through_a_follower(make_cluster):
-    cluster = make_cluster(3, [*STEADY, "--follower-writes", "forward"]).start()
+    cluster = make_cluster(3, ["--follower-writes", "forward"]).start()
     leader, (follower, _) = cluster.wait_formed()
     ok(leader.request("PUT", ITEMS + "/indexes/n?unique=true"))
     ok(leader.request("PUT", ITEMS + "/schema/current", '{"properties":{"n":{"type":"integer"}}}'))

@@ -19,6 +19,7 @@ def test_one_stock(make_cluster, measured):
     measured(f"seed {SEED}, {sale.run()}")
 
 
+@pytest.mark.elections
 @pytest.mark.long
 @pytest.mark.limit_s(120 + 10 * KILLS)
 def test_leaders_die_as_lots_sell_out(make_cluster, measured):

@@ -9,7 +9,7 @@ import subprocess
 
 import pytest
 from client import wait_until
-from cluster import STEADY, Maker
+from cluster import Maker
 from documents import put_until_accepted, wait_same
 from old_nodes import OLD_BINARY, of_old_nodes, restart_as
 from process import BINARY, clean_environment
@@ -28,7 +28,7 @@ from commands.test_lock_command import hold, test_holders_take_turns, test_it_re
 @pytest.fixture(scope="module")
 def shared_trio(tmp_path_factory):
     maker = Maker(tmp_path_factory.mktemp("old"))
-    cluster = of_old_nodes(maker(3, STEADY)).start()
+    cluster = of_old_nodes(maker(3)).start()
     cluster.wait_formed()
     yield cluster
     maker.close()
