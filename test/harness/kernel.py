@@ -2,15 +2,22 @@
 what came there, and which connections no process has accepted yet."""
 
 import os
+from contextlib import suppress
 from pathlib import Path
 
 TCP_ESTABLISHED = "01"
 
 
+def _lines(name):
+    """The fields of each line of /proc/net/NAME. The kernel writes the file a page at a time, and repeats or skips a
+    line if a socket before it comes or goes in between. So this reads it twice, and keeps one line for each socket."""
+    lines = [line.split() for _ in range(2) for line in Path(f"/proc/net/{name}").read_text().splitlines()[1:]]
+    return {(field[1], field[2], field[9]): field for field in lines}.values()
+
+
 def _table(name):
     """Rows of /proc/net/NAME as (local port, remote port, state, inode); IPv4 only, as the tests are."""
-    for line in Path(f"/proc/net/{name}").read_text().splitlines()[1:]:
-        field = line.split()
+    for field in _lines(name):
         yield (int(field[1].split(":")[1], 16), int(field[2].split(":")[1], 16), field[3], int(field[9]))
 
 
@@ -21,21 +28,17 @@ def udp_inodes(port):
 
 def is_read(port):
     """No socket of that UDP port holds a datagram that its process has not read."""
-    lines = Path("/proc/net/udp").read_text().splitlines()[1:]
-    fields = [line.split() for line in lines]
-    return all(f[4].endswith(":00000000") for f in fields if int(f[1].split(":")[1], 16) == port)
+    return all(f[4].endswith(":00000000") for f in _lines("udp") if int(f[1].split(":")[1], 16) == port)
 
 
 def _socket_inodes(pid):
     inodes = set()
     folder = f"/proc/{pid}/fd"
-    try:
+    with suppress(OSError):  # The process has ended.
         for descriptor in os.listdir(folder):
-            target = os.readlink(f"{folder}/{descriptor}")
-            if target.startswith("socket:["):
-                inodes.add(int(target[8:-1]))
-    except OSError:
-        pass  # it ended, or closed one, while we looked
+            with suppress(OSError):  # It has closed this one meanwhile.
+                if (target := os.readlink(f"{folder}/{descriptor}")).startswith("socket:["):
+                    inodes.add(int(target[8:-1]))
     return inodes
 
 
