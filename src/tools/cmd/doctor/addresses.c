@@ -278,8 +278,9 @@ static void find_holder(enum protocol protocol, const struct place *place, struc
   char path[60];
   *holder = (struct holder){0};
   if (place->found == NULL) return;
-  unsigned long inode = find_socket(tables[protocol][0], protocol, place);
-  if (inode == 0) inode = find_socket(tables[protocol][1], protocol, place);
+  /* The kernel skips a line if a socket before it closes between two reads, so each table gets two looks. */
+  unsigned long inode = 0;
+  for (int i = 0; i < 4 && inode == 0; i++) inode = find_socket(tables[protocol][i % 2], protocol, place);
   holder->is_taken = inode != 0;
   DIR *processes = holder->is_taken ? opendir("/proc") : NULL;
   if (processes == NULL) return;
