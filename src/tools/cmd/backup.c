@@ -407,11 +407,14 @@ static bool save(struct client *client, const struct backup_options *options, st
 /* Backups often share their disk with a node's data. */
 static void warn_of_full_disk(const char *path) {
   struct statvfs disk;
-  if (statvfs(path, &disk) != 0 || !disk_is_nearly_full(disk.f_bavail, disk.f_blocks)) return;
+  if (statvfs(path, &disk) != 0) return;
+  const uint64_t free_bytes = (uint64_t)disk.f_bavail * disk.f_frsize;
+  const uint64_t size_bytes = (uint64_t)disk.f_blocks * disk.f_frsize;
+  if (!disk_is_nearly_full(free_bytes, size_bytes)) return;
   fprintf(stderr,
           "coracle backup: the disk of the backup has only %" PRIu64 " of %" PRIu64
           " MiB free; free some space, keep fewer backups, or save them on another disk\n",
-          (uint64_t)disk.f_bavail * disk.f_frsize >> 20, (uint64_t)disk.f_blocks * disk.f_frsize >> 20);
+          free_bytes >> 20, size_bytes >> 20);
 }
 
 static bool run(struct client *client, const void *values) {
