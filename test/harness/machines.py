@@ -221,7 +221,8 @@ class Machines(dict):
         self[original].type("systemctl start coracle")
         self.replace(name).type("apt install ./coracle_*.deb; systemctl stop coracle")
         self[name].type(f"cd /; rm -r {files}; tar -xf $MACHINES/image.tar")
-        self[name].run("systemctl start coracle")
+        # A copy of a sole voter asks only for two election timeouts, and a busy original may need longer to answer.
+        self[name].run("CORACLE_ELECTION_TIMEOUT_MS=10000 systemctl start coracle")
         wait_until("the copy has stopped itself", lambda: name not in self.running())
         assert "this node is a copy" in self[name].log()
         return self[name]

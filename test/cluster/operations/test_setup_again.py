@@ -46,6 +46,8 @@ def test_copies_of_a_host(machines):
     early image of db1."""
     db1 = machines["db1"]
     db1.type("apt install; coracle setup db1; coracle put items oar {}")
+    # A copy asks for its original at the address in its log, which is a loopback address until this line.
+    wait_until("db1 has logged its new address", lambda: "membership: voters db1\n" in db1.log())
     db2 = machines.clone("db1", "db2")
     db1.type("cp $MACHINES/image.tar $MACHINES/early.tar")
     db1.type("coracle setup db1 db2 db3")
