@@ -35,7 +35,7 @@ def pytest_configure(config):
 @pytest.hookimpl(tryfirst=True)
 def pytest_runtest_setup(item):
     """With the default timeout, a machine that stands still for a second elects another leader, and most tests keep
-    asking the old one. So only the tests that wait for this timeout have it."""
+    asking the old one. So only the tests whose subject needs this timeout have it."""
     common_variables.clear()
     if not item.get_closest_marker("elections"):
         common_variables["CORACLE_ELECTION_TIMEOUT_MS"] = "10000"

@@ -70,6 +70,7 @@ def reset(connection):
     connection.socket.close()
 
 
+@pytest.mark.elections
 def test_connections_over_the_limit(make_cluster):
     """Goal: while --max-connections clients wait for answers, one beyond them is refused, and none of them. When one
     goes another may come. Probes are answered in any case, however many others connect and send half a request. A

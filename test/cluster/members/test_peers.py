@@ -88,6 +88,7 @@ def test_a_list_that_names_only_a_follower(make_peers):
     assert list(wait_same(cluster.nodes)) == [("items", "one")]
 
 
+@pytest.mark.elections
 def test_a_node_without_a_list(make_peers):
     """Goal: one that was started without --peers is no peer, and is named."""
     cluster = make_peers()

@@ -45,6 +45,7 @@ def check_one_cluster(cluster):
     return leader
 
 
+@pytest.mark.elections
 @pytest.mark.limit_s(ROUND_LIMIT_S * RACES)
 def test_races(make_cluster, measured):
     """Goal: one leader every time, one cluster, all three with the same documents."""
@@ -66,6 +67,7 @@ def test_races(make_cluster, measured):
     )
 
 
+@pytest.mark.elections
 @pytest.mark.limit_s(ROUND_LIMIT_S * RACES)
 @pytest.mark.long
 def test_races_with_the_winner_killed(make_cluster, measured):
@@ -103,6 +105,7 @@ def test_races_with_the_winner_killed(make_cluster, measured):
     )
 
 
+@pytest.mark.elections
 def test_storm_of_restarts(make_cluster, storage):
     """Goal: every node killed and started three times within about one election timeout, at the very
     beginning, and there is one cluster in the end."""

@@ -36,7 +36,7 @@ def context(authority):
 @pytest.fixture
 def sealed_trio(make_cluster, authority):
     """Three nodes with one certificate."""
-    cluster = make_cluster(3, [*authority.options(LOOPBACK)]).start()
+    cluster = make_cluster(3, authority.options(LOOPBACK)).start()
     cluster.wait_formed()
     return cluster
 

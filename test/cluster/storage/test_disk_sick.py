@@ -24,6 +24,7 @@ def traced_trio(make_cluster):
     return cluster
 
 
+@pytest.mark.elections
 @pytest.mark.long
 def test_the_leaders_disk_hangs(traced_trio, measured):
     """Goal: a leader whose log makes no progress gives up its place, writes go on with another, and when the
@@ -46,6 +47,7 @@ def test_the_leaders_disk_hangs(traced_trio, measured):
     measured(f"the leader's disk hangs: another leads after {took:.1f} s")
 
 
+@pytest.mark.elections
 def test_a_followers_disk_hangs(traced_trio):
     """Goal: nobody waits for it, and no election is held."""
     leader, (slow, _) = traced_trio.wait_formed()

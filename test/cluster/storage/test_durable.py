@@ -99,6 +99,7 @@ def test_killed_together_under_load(trio):
     writer.check_kept(wait_same(trio.nodes))
 
 
+@pytest.mark.elections
 def test_a_member_stays_one_while_it_is_away(trio):
     """Goal: whoever may come back is not removed, and takes its place again under its id; meanwhile the others go
     on."""

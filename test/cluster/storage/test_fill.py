@@ -241,7 +241,7 @@ def run(client, plan):
 def test_full_nodes_survive_every_request(make_cluster, measured, seed):
     began = os.times()
     plan = Plan(seed)
-    cluster = make_cluster(3, [*plan.options])
+    cluster = make_cluster(3, plan.options)
     for node, cap_mib in zip(cluster.nodes, plan.caps_mib):
         node.wrapper = ["prlimit", f"--data={cap_mib * MIB}:"]
         node.environment["CORACLE_DEADLINE_FACTOR"] = "3"  # a request that waits gets its 503 within PATIENCE_S

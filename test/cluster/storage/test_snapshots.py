@@ -45,6 +45,7 @@ def wait_removed(cluster, leader):
         wait_until("the dead one is out", lambda: len(leader.view()["members"]) == 2)
 
 
+@pytest.mark.elections
 def test_a_late_node_gets_an_image(stored_trio, measured):
     """Goal: a follower that is killed and started again (with memory storage as a new node) after the others have
     compacted their logs has the same documents soon, by an image of some tens of megabytes; meanwhile writes go
