@@ -6,7 +6,7 @@ this.
 Prints a line of JSON when the nodes, with these options, are one cluster, and obeys until its standard
 input ends; then it ends them, and exits with 0 if each of them ended well and no sanitizer or assertion
 had anything to say. Its commands are lines: "kill NAME" and "start NAME [OPTION...]", where the
-options are for this start alone. Each is answered with such a line.
+options are for this start alone. Each is answered with such a line, and so is an empty line.
 
 Clients that come by another ADDRESS of this machine than those of loopback are on other hosts, as the nodes see it."""
 
@@ -46,9 +46,10 @@ def serve(folder):
         cluster.wait_formed()
         say(cluster)
         for line in sys.stdin:
-            command, name, *options = line.split()
-            by_name[name].options = [*usual[name], *options]
-            {"kill": by_name[name].kill, "start": by_name[name].start}[command]()
+            if line.strip():
+                command, name, *options = line.split()
+                by_name[name].options = [*usual[name], *options]
+                {"kill": by_name[name].kill, "start": by_name[name].start}[command]()
             say(cluster)
         cluster.check_alive()
         return cluster.shut_down() + cluster.complaints()

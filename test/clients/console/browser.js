@@ -50,13 +50,15 @@ export const label = (page, text) => page.getByLabel(text, { exact: true });
 export const see = (page, text) => page.getByText(text).first().waitFor();
 export const press = (page, name) => button(page, name).click();
 export const type = (page, name, text) => label(page, name).fill(text);
+export const dialog = (page) => page.getByRole('dialog');
 export const editor = (page) => page.getByLabel('The document as JSON');
 export const row = (page, id) =>
   page.getByRole('row').filter({ has: page.getByRole('link', { name: id, exact: true }) });
 
-/** Runs the last curl line of the page, which is that of its dialog if it has one. Returns the output. */
-export async function runLine(page, variables = {}, name = 'The same request with curl') {
-  const line = await page.getByLabel(name).last().textContent();
+/** Runs the only curl line of a page or a dialog, and returns the output. A dialog opens some time after the click, so
+ *  a test must name it: until then the page has only its own line. */
+export async function runLine(place, variables = {}, name = 'The same request with curl') {
+  const line = await label(place, name).textContent();
   const options = { encoding: 'utf8', timeout: LIMIT_MS, env: { ...process.env, ...variables } };
   return execFileSync('sh', ['-c', `${line} --silent --show-error`], options);
 }

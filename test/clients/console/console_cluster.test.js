@@ -245,6 +245,7 @@ test('a node that is restarted with a certificate', { timeout: LIMIT_MS }, async
 
 test('a proxy that does not reach its node for a while', { timeout: LIMIT_MS }, async (t) => {
   await put(4);
+  await cluster.findLeader(); // through a follower alone, the page would have a partial view
   const proxy = await startProxy(t, cluster.leader);
   // The nodes themselves do not know the page's origin, so it reaches them through the proxy only.
   const page = await open(t, `${proxy.url}/#/c/prices`, {}, /Failed to load resource|blocked by CORS policy/);

@@ -6,7 +6,7 @@ import { readFileSync } from 'node:fs';
 import { test } from 'node:test';
 import { ask } from '../lib/client.js';
 import { withCluster } from '../lib/cluster.js';
-import { label, LIMIT_MS, open, press, row, runLine, see, shows, type } from './browser.js';
+import { dialog, label, LIMIT_MS, open, press, row, runLine, see, shows, type } from './browser.js';
 
 const cluster = withCluster();
 const NDJSON = { 'content-type': 'application/x-ndjson' };
@@ -245,7 +245,7 @@ test('texts stay texts, whatever is in them', { timeout: LIMIT_MS }, async (t) =
       .evaluateAll((links, text) => links.find(({ title }) => title === text).click(), document.id);
     await page.getByText(/As of revision/).waitFor();
     assert.deepEqual(JSON.parse(await page.getByLabel('The document as JSON').inputValue()), document);
-    assert.deepEqual(JSON.parse(await runLine(page)), document);
+    assert.deepEqual(JSON.parse(await runLine(dialog(page))), document);
     await press(page, 'Close');
   }
   for (const text of NASTY.slice(0, 3)) {

@@ -6,7 +6,7 @@ import { readFileSync } from 'node:fs';
 import { test } from 'node:test';
 import { ask } from '../lib/client.js';
 import { withCluster } from '../lib/cluster.js';
-import { button, editor, label, LIMIT_MS, open, press, row, runLine, see, shows, type } from './browser.js';
+import { button, dialog, editor, label, LIMIT_MS, open, press, row, runLine, see, shows, type } from './browser.js';
 
 const cluster = withCluster();
 const ITEMS = '/v1/collections/items';
@@ -101,12 +101,12 @@ test('the line for curl saves the same', { timeout: LIMIT_MS }, async (t) => {
   await editor(page).fill(JSON.stringify({ id, n: 2, text: '\'\n" $HOME !!' }));
   const line = page.getByLabel('The same request with curl').last();
   await line.getByText('-X PUT').waitFor();
-  assert.deepEqual(JSON.parse(await runLine(page)), { id, n: 2, text: '\'\n" $HOME !!' });
+  assert.deepEqual(JSON.parse(await runLine(dialog(page))), { id, n: 2, text: '\'\n" $HOME !!' });
   await editor(page).fill(JSON.stringify({ id, n: 3 }));
   await line.getByText('-X PATCH').waitFor();
-  assert.equal(JSON.parse(await runLine(page)).code, 'patch_test_failed');
+  assert.equal(JSON.parse(await runLine(dialog(page))).code, 'patch_test_failed');
   await put(encodeURIComponent(id), { n: 1, more: true });
-  assert.deepEqual(JSON.parse(await runLine(page)), { id, n: 3, more: true });
+  assert.deepEqual(JSON.parse(await runLine(dialog(page))), { id, n: 3, more: true });
 });
 
 test('a schema is made strict, and plain again', { timeout: LIMIT_MS }, async (t) => {
@@ -210,6 +210,7 @@ test('import, export and drop', { timeout: LIMIT_MS }, async (t) => {
   await press(page, 'Close');
 
   await page.goto(`${cluster.followers[1].url}/#/c/fleet?n:lt=3`);
+  await button(page, 'Remove: n is less than 3').waitFor();
   await press(page, 'Export');
   const [download] = await Promise.all([page.waitForEvent('download'), press(page, 'Download')]);
   assert.equal(download.suggestedFilename(), 'fleet.ndjson');

@@ -6,7 +6,7 @@ import { test } from 'node:test';
 import { ask } from '../lib/client.js';
 import { withCluster } from '../lib/cluster.js';
 import { examine } from './axe.js';
-import { button, fillWith, label, LIMIT_MS, open, press, row, runLine, see, shows, type } from './browser.js';
+import { button, dialog, fillWith, label, LIMIT_MS, open, press, row, runLine, see, shows, type } from './browser.js';
 import { HANDS } from './hands.js';
 
 const cluster = withCluster();
@@ -18,7 +18,6 @@ const count = async (path) => Number((await send('GET', `${path}&limit=1`)).head
 const range = (from, to) => Array.from({ length: to - from + 1 }, (_, i) => String(from + i));
 const view = (t, address, node = cluster.leader) => open(t, `${node.url}/#/c/${address}`);
 const box = (page, id) => label(page, `Choose ${id}`);
-const dialog = (page) => page.getByRole('dialog');
 
 /** Runs the command that the page shows, on the leader's files. */
 async function undo(page) {
@@ -118,7 +117,7 @@ test('ids sort as numbers, and chosen rows stay chosen from page to page', OPTIO
   await undo(page);
   assert.equal(await count('numbers?id:exists=true'), 159);
   await press(page, 'Delete 1 chosen');
-  await runLine(page);
+  await runLine(dialog(page));
   assert.equal((await send('GET', 'numbers/11')).status, 404);
   await press(page, 'Close');
   await press(page, 'Drop');
@@ -188,7 +187,7 @@ test('a change has the filters and the count that it shows', OPTIONS, async (t) 
   await see(page, 'The count has changed from 3 to 4.');
   assert.equal(await count('counted?id:exists=true'), 12);
   await send('PATCH', 'counted/9', { tags: ['bug'] }); // the line has the count as its limit
-  assert.deepEqual(JSON.parse(await runLine(page)).documents.map(({ id }) => id), [1, 12, 4, 8]);
+  assert.deepEqual(JSON.parse(await runLine(dialog(page))).documents.map(({ id }) => id), [1, 12, 4, 8]);
   await press(page, 'Close');
 
   await page.goto(`${cluster.leader.url}/#/c/counted?status:ne=`); // as if a variable was not set
@@ -273,7 +272,7 @@ test('a slow list offers an index; the leader is killed in the middle of a chang
   await page.reload();
   await shows(page, range(1, 50));
   await page.goto(`${cluster.followers[0].url}/#/c/large?status:eq=open`);
-  await see(page, /This list is slow: it read 45,\d+ documents in \d+ ms. An index on status,id would help./);
+  await see(page, /This list is slow: it read 45,\d+ documents in [\d,]+ ms. An index on status,id would help./);
 
   // The leader is killed as soon as it has changed the first document. If it has finished by then, that is repeated.
   const safe = page.getByText('It is safe to continue.');
@@ -323,6 +322,6 @@ test('a token is offered only what it may do', OPTIONS, async (t) => {
     await shows(page, ['2']);
     await press(page, 'Delete all 1');
     await button(page, 'Delete 1 document').waitFor();
-    assert.match(await runLine(page, { CORACLE_TOKEN: token }), /^{"changed":1,/);
+    assert.match(await runLine(dialog(page), { CORACLE_TOKEN: token }), /^{"changed":1,/);
   }
 });

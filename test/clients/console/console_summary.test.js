@@ -13,7 +13,8 @@ const cluster = withCluster();
 const OPTIONS = { timeout: LIMIT_MS };
 
 const address = (rest) => `${cluster.leader.url}/#/c/${rest}`;
-const groups = (page) => label(page, 'The groups');
+/** While the summary is busy, its bars belong to other filters and ignore clicks. */
+const groups = (page) => label(page.locator('.charts:not([aria-busy])'), 'The groups');
 const put = (path, body) => ask(cluster.leader, 'PUT', `/v1/collections/${path}`, { body });
 
 /** Waits until the table of groups has a row with these cells. */

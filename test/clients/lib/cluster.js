@@ -36,6 +36,12 @@ class Cluster {
     await this.listen();
   }
 
+  /** Learns who leads now, which may be another node after a pause. */
+  async findLeader() {
+    this.process.stdin.write('\n');
+    await this.listen();
+  }
+
   async stop() {
     this.process.stdin.end();
     const [status] = await this.ended;
