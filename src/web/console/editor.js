@@ -52,7 +52,7 @@ export class Editor {
     this.saver = new Saver(collection, id);
     this.window = new Dialog(id ?? 'New document', 'editor');
     this.window.mayLeave = () => this.mayLeave();
-    this.window.hasUnsaved = () => this.isLoaded && this.isDirty;
+    this.window.hasUnsaved = () => this.isDirty;
     this.field = new JsonField('The document as JSON', () => this.look());
     this.field.text.addEventListener('input', () => this.showForm());
     this.links = make('ul', { class: 'links', 'aria-label': 'Documents that this one names' });
@@ -90,13 +90,13 @@ export class Editor {
 
   /** Changes that are not saved keep their button, which asks for another token if this one has ended. */
   showRights() {
-    this.actions.hidden = !may('write', this.collection) && !(this.isLoaded && this.isDirty);
+    this.actions.hidden = !may('write', this.collection) && !this.isDirty;
     this.field.text.readOnly = this.actions.hidden || !this.isLoaded; // what is typed too early would be lost
     if (this.form?.isReadOnly !== this.field.text.readOnly) this.form?.show();
   }
 
   get isDirty() {
-    return this.field.value !== this.opened || Boolean(this.form?.mistyped.size);
+    return this.isLoaded && (this.field.value !== this.opened || Boolean(this.form?.mistyped.size));
   }
 
   /** Does something, and says what went wrong. @param {() => Promise<void>} work */

@@ -81,6 +81,18 @@ test('two pages change the same document', { timeout: LIMIT_MS }, async (t) => {
   assert.equal(await stored(`${ITEMS}/sail`), '{"id":"sail","price":1}');
 });
 
+test('a document that has not arrived has no changes to lose', { timeout: LIMIT_MS }, async (t) => {
+  await put('anchor', { kg: 12 });
+  const page = await open(t, `${cluster.leader.url}/#/c/items`);
+  await page.route(`**${ITEMS}/anchor*`, () => {}); // it gets no answer
+  for (const leave of [() => press(page, 'Close'), () => page.keyboard.press('Escape'), () => page.goBack()]) {
+    await openItem(page, 'anchor');
+    await editor(page).waitFor();
+    await leave();
+    await dialog(page).waitFor({ state: 'detached' });
+  }
+});
+
 test('a document that expires keeps its time', { timeout: LIMIT_MS }, async (t) => {
   await put('lamp?expires_in=3600', { lit: true });
   const page = await open(t, `${cluster.leader.url}/#/c/items/lamp`);
