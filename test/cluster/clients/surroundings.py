@@ -22,7 +22,7 @@ FILES = ROOT / "test/clients/surroundings"
 QUIET = {"NEXT_TELEMETRY_DISABLED": "1", "npm_config_update_notifier": "false"}
 
 needs_hosts = pytest.mark.skipif(hosts.why_not() is not None, reason=str(hosts.why_not()))
-pytestmark = pytest.mark.limit_s(600)
+pytestmark = [pytest.mark.limit_s(600), pytest.mark.elections]
 
 
 class Project:
