@@ -15,6 +15,11 @@ def add_token(node, name, may):
     return node.request("POST", "/v1/tokens", json.dumps({"name": name, "may": may})).json()["token"]
 
 
+def noted_commit(node):
+    found = re.search(r"up to (\d+) are known to be committed", run(node.folder, "inspect", node.data_dir).stdout)
+    return int(found[1]) if found else 0
+
+
 def bearer(token):
     return {"Authorization": f"Bearer {token}"}
 
@@ -115,6 +120,9 @@ def test_requests_and_replicated_writes_are_logged(make_cluster):
     assert not any(node.logged(f"private|{token}|/readyz: 200") for node in cluster.nodes)
     assert not leader.logged("replicated rev")
 
+    # The commit file lags behind, and a killed node logs the writes after it again.
+    last = leader.view()["commit"]
+    wait_until("the commit file has the last write", lambda: noted_commit(other) >= last)
     other.kill()
     other.start().wait_ready()
     assert leader.request("DELETE", "/v1/collections/items/0").status == 204
