@@ -5,6 +5,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <inttypes.h>
 #include <stdio.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -12,6 +13,7 @@
 enum {
   LINE_BYTES_MAX = 2 * API_DOCUMENT_BYTES_LIMIT + BACKUP_FRAME_BYTES_MAX, /* no node accepts a longer line */
   READ_BYTES = 64 * 1024,
+  HEADER_LINES_MAX = 100, /* a header that is not the first line is looked for in so many lines */
 };
 
 /* Reads what the first line says of the backup. */
@@ -31,8 +33,19 @@ static void read_first(struct backup_text *text, struct slice line, const struct
   text->is_of_token = json_member(first, "rights_of", &value) && !slice_is(value, "\"anyone\"");
 }
 
-static bool is_no_backup(const struct backup_text *text) {
-  return text->verdict > BACKUP_EMPTY && text->verdict < BACKUP_TRUNCATED;
+/* Whether more lines cannot change the verdict. */
+static bool is_decided(const struct backup_text *text) {
+  switch (text->verdict) {
+  case BACKUP_COMPRESSED:
+  case BACKUP_UTF_16:
+  case BACKUP_TEXT_BEFORE:
+  case BACKUP_TEXT_AFTER:
+    return true;
+  case BACKUP_NO_HEADER:
+    return text->lines >= HEADER_LINES_MAX || text->bytes > LINE_BYTES_MAX;
+  default:
+    return false;
+  }
 }
 
 static bool begins_with(struct slice line, const char two[2]) {
@@ -43,8 +56,17 @@ static void take_line(struct backup_text *text, struct slice line) {
   static const uint8_t seed[JSON_SEED_BYTES];
   struct backup_line parsed;
   line = body_without_bom(line);
-  if (json_trim(line).n == 0 || is_no_backup(text)) return;
+  if (json_trim(line).n == 0 || is_decided(text)) return;
+  if (text->last_line != 0) {
+    text->verdict = BACKUP_TEXT_AFTER;
+    return;
+  }
   backup_line_read(line, seed, &parsed);
+  if (parsed.kind == BACKUP_FIRST && text->header_line == 0) text->header_line = text->lines + 1;
+  if (text->verdict == BACKUP_NO_HEADER) {
+    if (parsed.kind == BACKUP_FIRST) text->verdict = BACKUP_TEXT_BEFORE;
+    return;
+  }
   if (text->verdict == BACKUP_EMPTY && parsed.kind != BACKUP_FIRST) {
     text->verdict = begins_with(line, "\x1f\x8b")                                    ? BACKUP_COMPRESSED
                     : begins_with(line, "\xff\xfe") || begins_with(line, "\xfe\xff") ? BACKUP_UTF_16
@@ -54,12 +76,13 @@ static void take_line(struct backup_text *text, struct slice line) {
   if (text->verdict == BACKUP_EMPTY) read_first(text, line, &parsed);
   backup_verifier_take(&text->verifier, line, &parsed);
   text->counted += parsed.kind == BACKUP_DOCUMENT || parsed.kind == BACKUP_TEXT;
+  if (parsed.kind == BACKUP_LAST) text->last_line = text->lines + 1;
   /* A newer format may have documents in lines that this version does not know. */
   const bool is_miscounted = text->counted != parsed.documents && text->version <= BACKUP_VERSION;
-  text->verdict = parsed.kind != BACKUP_LAST                                       ? BACKUP_TRUNCATED
-                  : text->verifier.is_mismatch || text->verdict > BACKUP_TRUNCATED ? BACKUP_MISMATCH
-                  : is_miscounted                                                  ? BACKUP_MISCOUNTED
-                                                                                   : BACKUP_INTACT;
+  text->verdict = parsed.kind != BACKUP_LAST   ? BACKUP_TRUNCATED
+                  : text->verifier.is_mismatch ? BACKUP_MISMATCH
+                  : is_miscounted              ? BACKUP_MISCOUNTED
+                                               : BACKUP_INTACT;
 }
 
 void backup_text_feed(struct backup_text *text, struct slice piece) {
@@ -74,6 +97,7 @@ void backup_text_feed(struct backup_text *text, struct slice piece) {
       line = slice_of_bytes(&text->line);
     }
     take_line(text, line);
+    if (end != NULL) text->lines++;
     text->line.n = 0;
   }
 }
@@ -87,7 +111,7 @@ void backup_text_end(struct backup_text *text) {
 int backup_text_read(struct backup_text *text, int fd, uint64_t bytes_max) {
   char piece[READ_BYTES];
   int error = 0;
-  while (error == 0 && text->bytes < bytes_max && !is_no_backup(text)) {
+  while (error == 0 && text->bytes < bytes_max && !is_decided(text)) {
     const ssize_t n = read(fd, piece, sizeof piece);
     if (n == 0) break;
     if (n > 0) backup_text_feed(text, (struct slice){piece, (size_t)n});
@@ -97,7 +121,7 @@ int backup_text_read(struct backup_text *text, int fd, uint64_t bytes_max) {
   return error;
 }
 
-const char *backup_verdict_text(enum backup_verdict verdict) {
+struct backup_fault backup_text_fault(const struct backup_text *text) {
 #define IF_EDITED "Restore another backup. If you edited this one on purpose, restore it with --edited"
   static const char *const texts[BACKUP_INTACT + 1] = {
       [BACKUP_EMPTY] = "is empty",
@@ -113,7 +137,21 @@ const char *backup_verdict_text(enum backup_verdict verdict) {
       [BACKUP_MISCOUNTED] =
           "was changed or damaged: it has more or fewer documents than its last line says. " IF_EDITED,
   };
-  return texts[verdict];
+  struct backup_fault fault = {""};
+  if (text->verdict == BACKUP_TEXT_BEFORE)
+    snprintf(fault.text, sizeof fault.text,
+             "has other text before the backup, which begins in line %" PRIu64 ". Cut that text off with "
+             "'tail -n +%" PRIu64 " FILE >NEW', and check NEW",
+             text->header_line, text->header_line);
+  else if (text->verdict == BACKUP_TEXT_AFTER)
+    snprintf(fault.text, sizeof fault.text,
+             "has more text after the end of the backup, from line %" PRIu64 " on. Cut that text off with "
+             "'head -n %" PRIu64
+             " FILE >NEW', and check NEW. If the text is another backup, restore it separately",
+             text->last_line + 1, text->last_line);
+  else if (text->verdict != BACKUP_INTACT)
+    snprintf(fault.text, sizeof fault.text, "%s", texts[text->verdict]);
+  return fault;
 }
 
 struct backup_text backup_file_peek(const char *name) {

@@ -10,7 +10,9 @@ enum backup_verdict {
   BACKUP_COMPRESSED,
   BACKUP_UTF_16,
   BACKUP_NO_HEADER,
+  BACKUP_TEXT_BEFORE, /* other lines precede the header, such as the output of a wrapper */
   BACKUP_TRUNCATED,
+  BACKUP_TEXT_AFTER, /* other lines follow the last line */
   BACKUP_MISMATCH,   /* the checksum is wrong or was removed */
   BACKUP_MISCOUNTED, /* the number of documents is not the one in the last line */
   BACKUP_INTACT,
@@ -20,7 +22,9 @@ enum backup_verdict {
 struct backup_text {
   enum backup_verdict verdict; /* as if the backup ended behind the last complete line */
   uint64_t bytes;
-  uint64_t counted; /* documents so far */
+  uint64_t counted;                /* documents so far */
+  uint64_t lines;                  /* complete lines so far, also blank ones */
+  uint64_t header_line, last_line; /* the numbers of the backup's first and last line, from 1; 0: not seen */
   struct backup_verifier verifier;
   struct bytes line; /* the start of a line that continues in the next piece; owned */
 
@@ -38,8 +42,12 @@ void backup_text_end(struct backup_text *);
 /* Feeds the rest of a file or pipe, and ends the text. Stops early if that is no backup, or after `bytes_max`
  * bytes. Returns 0 or an errno value. */
 int backup_text_read(struct backup_text *, int fd, uint64_t bytes_max);
-/* Returns what is wrong and what to do, as a text that follows the file's name, or NULL if it is intact. */
-const char *backup_verdict_text(enum backup_verdict);
+
+struct backup_fault {
+  char text[320]; /* follows the file's name; empty if the backup is intact */
+};
+/* Returns what is wrong with the backup, and what to do. */
+struct backup_fault backup_text_fault(const struct backup_text *);
 
 /* Returns what the first line of a backup file says. A pipe can be read only once, so it yields all zero. */
 struct backup_text backup_file_peek(const char *name);

@@ -120,13 +120,18 @@ static bool open_backup_source(struct client *client, const char *file, struct b
   return true;
 }
 
-/* Returns what is wrong with the backup, as a text that follows its name, or NULL. */
-static const char *fault_of(const struct backup_text *text, const struct restore_options *options) {
-  return options->edited && text->verdict > BACKUP_TRUNCATED ? NULL : backup_verdict_text(text->verdict);
+static bool is_acceptable(const struct backup_text *text, const struct restore_options *options) {
+  const bool is_changed = text->verdict == BACKUP_MISMATCH || text->verdict == BACKUP_MISCOUNTED;
+  return text->verdict == BACKUP_INTACT || (is_changed && options->edited);
 }
 
 static bool fail_on_source(struct client *client, const char *file, const char *text, int error) {
   return client_fail_on_file(client, strcmp(file, "-") == 0 ? "standard input" : file, text, error);
+}
+
+static bool fail_on_text(struct client *client, const char *file, const struct backup_text *text) {
+  const struct backup_fault fault = backup_text_fault(text);
+  return fail_on_source(client, file, fault.text, 0);
 }
 
 /* Reads a file once before it is sent, so that nothing of a damaged one is stored. A pipe cannot be read
@@ -140,9 +145,8 @@ static bool check_in_advance(struct client *client, const struct backup_source *
   int error = backup_text_read(&text, source->fd, UINT64_MAX);
   if (error == 0 && lseek(source->fd, start, SEEK_SET) < 0) error = errno;
   if (error != 0) return fail_on_source(client, options->file, "cannot be read", error);
-  const char *fault = fault_of(&text, options);
-  if (fault == NULL || (!source->is_file && text.verdict == BACKUP_TRUNCATED)) return true;
-  return fail_on_source(client, options->file, fault, 0);
+  if (is_acceptable(&text, options) || (!source->is_file && text.verdict == BACKUP_TRUNCATED)) return true;
+  return fail_on_text(client, options->file, &text);
 }
 
 /* --check */
@@ -150,8 +154,8 @@ static bool check_only(struct client *client, struct backup_source *source,
                        const struct restore_options *options) {
   const struct backup_text *text = &source->text;
   const int error = backup_text_read(&source->text, source->fd, UINT64_MAX);
-  const char *fault = error != 0 ? "cannot be read" : fault_of(text, options);
-  if (fault != NULL) return fail_on_source(client, options->file, fault, error);
+  if (error != 0) return fail_on_source(client, options->file, "cannot be read", error);
+  if (!is_acceptable(text, options)) return fail_on_text(client, options->file, text);
   if (text->version > BACKUP_VERSION)
     return fail_on_source(client, options->file,
                           "was made by a newer version of Coracle; check it with that version", 0);
@@ -258,7 +262,7 @@ static bool send_backup_with_retries(struct client *client, struct backup_source
                                "backup instead: grep -v '^{\"token\"' FILE | coracle restore --edited -");
   /* A pipe was not checked in advance. For input that is no backup, the node would advise HTTP requests. */
   if (reply_has_error_code(&client->reply, "invalid_backup") && source->text.verdict < BACKUP_TRUNCATED)
-    return fail_on_source(client, options->file, fault_of(&source->text, options), 0);
+    return fail_on_text(client, options->file, &source->text);
   client_print_error(client);
   if ((client->reply.status == 0 || reply_leaves_doubt(&client->reply)) && source->text.bytes > 0)
     fputs("Some documents may be stored. Restore the backup again with --existing replace.\n", stderr);
@@ -391,9 +395,9 @@ static bool restore(struct client *client, const void *values) {
   if (!has_leader || !confirm_overwrite(options, client) ||
       !send_backup_with_retries(client, &source, options, is_leader_old))
     return false;
-  if (fault_of(&source.text, options) != NULL) { /* a leader of 0.1.0 has accepted a wrong checksum */
+  if (!is_acceptable(&source.text, options)) { /* a leader of 0.1.0 has accepted a wrong checksum */
     report(client, options->client.output);
-    return fail_on_source(client, options->file, fault_of(&source.text, options), 0);
+    return fail_on_text(client, options->file, &source.text);
   }
   if (source.text.is_partial)
     fputs("coracle restore: this backup is partial: it has only the collections that the token used for the "

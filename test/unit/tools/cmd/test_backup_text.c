@@ -69,7 +69,12 @@ TEST(files_and_what_is_wrong_with_them) {
       {FIRST LINES "{\"end\":tr", "truncated"},
       {FIRST, "truncated"},
       {FIRST LAST, "fewer documents"},
-      {FIRST LINES LAST LAST, "changed"},
+      {FIRST LINES LAST LAST, "from line 5 on"},
+      {FIRST LINES LAST "exit code: 0", "'head -n 4 FILE"},
+      {"\n" FIRST "\r\n" LINES LAST "\ndone\n", "'head -n 6 FILE"},
+      {FIRST LINES LAST FIRST LINES LAST, "'head -n 4 FILE"},
+      {FIRST LINES "exit code: 1\n", "truncated"},
+      {"starting\n\n" FIRST LINES LAST, "'tail -n +3 FILE"},
       {LINES LAST, "not a backup"},
       {"{\"id\":1}\n", "not a backup"},
       {"[{\"id\":1}]", "not a backup"},
@@ -78,8 +83,9 @@ TEST(files_and_what_is_wrong_with_them) {
       {"\xff\xfe{", "UTF-16"},
   };
   for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
-    const char *fault = backup_verdict_text(scan(slice_of(cases[i].text), 7).verdict);
-    if (cases[i].fault == NULL ? fault != NULL : fault == NULL || strstr(fault, cases[i].fault) == NULL)
-      fail_msg("%s: %s", cases[i].text, fault != NULL ? fault : "nothing");
+    const struct backup_text text = scan(slice_of(cases[i].text), 7);
+    const struct backup_fault fault = backup_text_fault(&text);
+    if (cases[i].fault == NULL ? fault.text[0] != '\0' : strstr(fault.text, cases[i].fault) == NULL)
+      fail_msg("%s: '%s'", cases[i].text, fault.text);
   }
 }
