@@ -252,6 +252,7 @@ static void put(struct storage *s, struct node_persist persist) {
     copy->persist.id = s->id;
     memcpy(copy->persist.cluster, s->cluster, CLUSTER_ID_BYTES);
     copy->persist.own_image = persist.own_image;
+    copy->persist.may_take_spare = persist.may_take_spare;
     copy->persist.forget_revision = persist.forget_revision;
     struct node_effect *effect = outbox_push(s->outbox, NODE_PERSIST, NULL);
     effect->persist = &copy->persist;
@@ -273,7 +274,7 @@ static uint64_t last_core_sequence(const struct storage *s) {
 uint64_t storage_persist_image(struct storage *s, const struct coracle_raft_persist *chunk) {
   struct coracle_raft_persist raft = *chunk;
   raft.sequence = last_core_sequence(s);
-  put(s, (struct node_persist){.raft = &raft, .own_image = true});
+  put(s, (struct node_persist){.raft = &raft, .own_image = true, .may_take_spare = s->full});
   return s->sequence;
 }
 

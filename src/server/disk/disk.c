@@ -259,7 +259,7 @@ static bool is_refused(const struct disk *disk, const struct batch_step *step) {
 }
 
 static int write_chunk(struct disk *disk, const struct batch_step *step, const uint8_t *bytes,
-                       struct disk_fault *fault) {
+                       bool may_take_spare, struct disk_fault *fault) {
   const struct coracle_raft_snapshot *snapshot = step->snapshot;
   if (step->offset == 0) {
     snapshot_writer_free(disk->writer);
@@ -268,6 +268,8 @@ static int write_chunk(struct disk *disk, const struct batch_step *step, const u
     int error;
     do error = snapshot_writer_new(disk->files, &disk->meta.stamp, snapshot, &disk->writer, fault);
     while (error == CORACLE_EFULL && (error = make_room(disk, fault)) == 0);
+    if (error == CORACLE_EFULL && may_take_spare && log_give_up_spare(disk->log))
+      error = snapshot_writer_new(disk->files, &disk->meta.stamp, snapshot, &disk->writer, fault);
     if (error == CORACLE_EFULL && step->own_image) {
       disk->refused_index = snapshot->index;
       disk->image_refused = true;
@@ -398,7 +400,7 @@ static int write_steps(struct disk *disk, const struct batch *batch, struct disk
       error = log_append(disk->log, arena + step->at, step->n, fault);
       break;
     case BATCH_CHUNK:
-      error = write_chunk(disk, step, step->n > 0 ? arena + step->at : NULL, fault);
+      error = write_chunk(disk, step, step->n > 0 ? arena + step->at : NULL, batch->offers_spare, fault);
       break;
     case BATCH_INSTALL:
       error = install(disk, step, fault);

@@ -173,6 +173,8 @@ struct bulk_range {
 void bulk_range_add(struct bulk_range *, struct bulk_range other);
 /* Marks entries of the batch, so that the history keeps the moment before them even beyond its bound. */
 void batch_add_bulk(struct batch *, struct bulk_range);
+/* Lets an image of the batch take the space of the spare segment, if it does not fit otherwise. */
+void batch_offer_spare(struct batch *);
 
 bool batch_is_empty(const struct batch *);
 uint64_t batch_sequence(const struct batch *); /* added last; 0: none */

@@ -334,6 +334,7 @@ struct batch {
   struct bytes arena;
   uint64_t sequence;
   struct bulk_range bulk;
+  bool offers_spare; /* see batch_offer_spare() */
 };
 
 /* ---- snapshot.c ---- */

@@ -138,6 +138,7 @@ void batch_clear(struct batch *batch) {
   for (struct batch_step *first; (first = queue_at(&batch->steps, 0)) != NULL; queue_pop(&batch->steps))
     free(first->snapshot);
   batch->sequence = 0;
+  batch->offers_spare = false;
   batch->arena.n = 0;
   if (batch->arena.capacity > KEPT_BYTES) bytes_close(&batch->arena);
 }
@@ -247,6 +248,10 @@ void bulk_range_add(struct bulk_range *range, struct bulk_range other) {
 
 void batch_add_bulk(struct batch *batch, struct bulk_range bulk) {
   bulk_range_add(&batch->bulk, bulk);
+}
+
+void batch_offer_spare(struct batch *batch) {
+  batch->offers_spare = true;
 }
 
 /* ---- The log as a whole ---- */

@@ -95,6 +95,7 @@ struct disk_thread {
   struct log log;
   const char *path;      /* of the directory, from the first look on */
   bool writes_in_place;  /* its file system needs no free space to write into an allocated file */
+  bool has_no_inodes;    /* its file system counts inodes, and none is free */
   struct batch *writing; /* owned */
   size_t untidied_bytes; /* written since it last tidied */
   bool tidy_due;
@@ -137,6 +138,7 @@ static void measure_file_system(struct disk_thread *t) {
   struct statfs room;
   if (t->path == NULL || statfs(t->path, &room) != 0) return;
   t->writes_in_place = room.f_type == TYPE_EXT4 || room.f_type == TYPE_XFS || room.f_type == TYPE_TMPFS;
+  t->has_no_inodes = room.f_files > 0 && room.f_ffree == 0;
   uv_mutex_lock(&t->mutex);
   t->disk_bytes = (uint64_t)room.f_blocks * (uint64_t)room.f_frsize;
   t->disk_free_bytes = (uint64_t)room.f_bavail * (uint64_t)room.f_frsize;
@@ -152,7 +154,10 @@ static void update_space(struct disk_thread *t) {
       space.is_measured != t->space.is_measured || space.has_spare != t->space.has_spare ||
       space.closed_bytes != t->space.closed_bytes || space.disposable_bytes != t->space.disposable_bytes;
   if (has_changed) measure_file_system(t);
+  space.volume_bytes = t->disk_bytes;
   space.free_bytes = t->disk_free_bytes;
+  /* XFS and ZFS make inodes from free space, so they also report none when they only lack space. */
+  space.lacks_inodes = t->has_no_inodes && space.free_bytes >= space.segment_bytes;
   if (!t->writes_in_place) space.unwritten_bytes = smaller_of(space.unwritten_bytes, space.free_bytes);
   uv_mutex_lock(&t->mutex);
   t->space = space;
@@ -328,6 +333,7 @@ static bool write_batch(struct disk_thread *t) {
   /* If this segment is the last that fits, the node must learn it before more writes use up the reserve. */
   const bool may_be_full = !t->space.has_spare && t->space.free_bytes < t->space.segment_bytes;
   if (t->space.is_measured && may_be_full && !t->full) t->untidied_bytes += UNTIDIED_BYTES_MAX;
+  if (t->full && !t->space.is_measured) t->next_tidy_ns = 0; /* a new snapshot has made files needless */
   t->tidy_due = true;
   batch_clear(t->writing);
   return true;
@@ -469,6 +475,8 @@ static void run(void *argument) {
       t->untidied_bytes = 0;
       t->tidy_due = !is_tidy;
       t->next_tidy_ns = is_tidy ? 0 : tidy_rest_end_ns(begun_ns);
+      /* An allocation that fails can be slow, so it is not repeated after each chunk of a snapshot. */
+      if (error == CORACLE_EFULL) t->next_tidy_ns = uv_hrtime() + RETRY_MS * 1000000ull;
       break;
     case WORK_END:
       goes_on = false;
@@ -561,6 +569,7 @@ void disk_thread_add(struct disk_thread *t, const struct node_persist *persist) 
   uv_mutex_lock(&t->mutex);
   if (persist->identity) batch_add_identity(t->gathered, persist->id, persist->cluster);
   batch_add(t->gathered, persist->sequence, persist->raft, persist->own_image);
+  if (persist->may_take_spare) batch_offer_spare(t->gathered);
   if (persist->forget_revision != 0) batch_add_forget(t->gathered, persist->forget_revision);
   uv_mutex_unlock(&t->mutex);
   t->added = true;

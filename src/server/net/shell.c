@@ -77,7 +77,8 @@ static void on_disk_news(void *argument, const struct disk_news *news) {
   if (news->full != shell->disk_full) {
     shell->disk_full = news->full;
     if (news->full)
-      log_printf(&shell->log, NODE_LOG_WARN, "the disk is full: %s", news->why);
+      log_printf(&shell->log, NODE_LOG_WARN, "the disk is full: %s%s", news->why,
+                 news->space.lacks_inodes ? " (the file system has no free inodes)" : "");
     else
       log_printf(&shell->log, NODE_LOG_INFO, "the disk has free space again");
     shell_step(shell, (struct node_event){.type = NODE_STORAGE, .full = news->full});

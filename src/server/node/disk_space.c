@@ -6,9 +6,16 @@
  *
  * A disk counts as full when the spare segment does not fit. The rest of the current segment is then the
  * reserve. Deletes leave a part of it for drops, and drops leave a part for elections, tokens, changes of
- * members, and the record of the snapshot. */
+ * members, and the record of the snapshot.
+ *
+ * A drop frees nothing unless a snapshot of the remaining data fits. So once no whole snapshot fits, the disk
+ * also counts as full if the next segment would take the space for a snapshot without the largest collection.
+ * That snapshot may use the spare segment's space. A follower reports such a disk as full, but keeps
+ * appending: the drop could not reach it otherwise. */
 #include "node/internal.h"
+#include "store/image.h"
 
+#include <assert.h>
 #include <inttypes.h>
 #include <stdio.h>
 
@@ -16,10 +23,13 @@ enum {
   MIB = 1024 * 1024,
   DELETES_LEAVE_PART = 4, /* of a segment */
   DROPS_LEAVE_PART = 16,
-  UNREPORTED_PART = 8,   /* a follower is assumed to have used this part when it reports a full disk */
-  OVERHEAD_PART = 256,   /* for a snapshot's header and checksums, and the blocks of the file system */
-  GROWTH_PART = 8,       /* the advice lets the documents grow by this part */
-  DELETE_LOG_BYTES = 96, /* a delete by filter logs about so much for a document with long names */
+  UNREPORTED_PART = 8,       /* a follower is assumed to have used this part when it reports a full disk */
+  OVERHEAD_PART = 256,       /* for a snapshot's header and checksums, and the blocks of the file system */
+  GROWTH_PART = 8,           /* the advice lets the documents grow by this part */
+  DELETE_LOG_BYTES = 96,     /* a delete by filter logs about so much for a document with long names */
+  KEPT_PART = 5,             /* at most this part of the volume is kept free for a snapshot */
+  KEPT_MARGIN_PART = 2,      /* of a segment; see decide_kept_space() */
+  COLLECTIONS_PER_STEP = 32, /* of the search for the largest one */
 };
 
 static uint64_t mib_of(uint64_t bytes) {
@@ -39,17 +49,24 @@ struct forecast {
   uint64_t gained_bytes;    /* by that exchange */
 };
 
+static uint64_t snapshot_file_bytes(const struct disk_space *space, uint64_t image_bytes) {
+  return image_bytes + (image_bytes + space->segment_bytes) / OVERHEAD_PART;
+}
+
+/* Returns the space that a snapshot can get if the log does without a spare segment. */
+static uint64_t usable_bytes(const struct disk_space *space) {
+  return space->free_bytes + space->disposable_bytes + (space->has_spare ? space->segment_bytes : 0);
+}
+
 /* False: the disk was not measured since the last snapshot, or the store is not there. */
 static bool make_forecast(const struct node *node, struct forecast *f) {
   const struct disk_space *space = &node->disk_space;
   if (!node->member || !space->is_measured || replica_is_emptied(node->replica)) return false;
   const struct coracle_raft_snapshot *last = coracle_raft_snapshot(replica_raft(node->replica));
   if (last->index != space->snapshot_index && !space->is_blocked) return false;
-  const uint64_t image_bytes = replica_image_bytes(node->replica);
-  const bool spare_comes_first = !space->has_spare && !node->storage.full;
-  f->needed_bytes = image_bytes + (image_bytes + space->segment_bytes) / OVERHEAD_PART;
-  f->available_bytes =
-      beyond(space->free_bytes + space->disposable_bytes, spare_comes_first ? space->segment_bytes : 0);
+  f->needed_bytes = snapshot_file_bytes(space, replica_image_bytes(node->replica));
+  /* A node that takes writes needs its spare segment. */
+  f->available_bytes = beyond(usable_bytes(space), node->storage.full ? 0 : space->segment_bytes);
   f->replaced_bytes = last->bytes + space->closed_bytes;
   f->gained_bytes = beyond(f->replaced_bytes, f->needed_bytes);
   return true;
@@ -78,6 +95,118 @@ bool disk_space_wants_snapshot(const struct node *node) {
   if (node->storage.full && f.available_bytes < f.needed_bytes && f.needed_bytes < segment_bytes)
     f.available_bytes = f.needed_bytes;
   return snapshot_helps(node, f);
+}
+
+/* ---- Space for the snapshot after a drop ---- */
+
+static uint64_t collection_image_bytes(const struct store *store, struct slice name) {
+  return store_collection_bytes(store, name) + IMAGE_RECORD_BYTES * store_count(store, name);
+}
+
+/* Continues the search for the largest collection, and returns the image bytes of the largest one so far. A
+ * store may have any number of collections, so each call compares only a few. */
+static uint64_t find_largest_collection(struct largest_collection *largest, const struct store *store) {
+  uint64_t largest_bytes = collection_image_bytes(store, slice_of(largest->name));
+  for (int i = 0; i < COLLECTIONS_PER_STEP; i++) {
+    struct slice name;
+    uint64_t documents;
+    if (!store_collection_after(store, slice_of(largest->cursor), &name, &documents)) {
+      largest->cursor[0] = '\0';
+      break;
+    }
+    snprintf(largest->cursor, sizeof largest->cursor, "%.*s", (int)name.n, name.at);
+    const uint64_t bytes = collection_image_bytes(store, name);
+    if (bytes <= largest_bytes) continue;
+    largest_bytes = bytes;
+    memcpy(largest->name, largest->cursor, sizeof largest->name);
+  }
+  return largest_bytes;
+}
+
+/* The disk as it will be when the queued writes are stored. Under load they can fill whole segments. */
+struct settled_space {
+  uint64_t usable_bytes;    /* see usable_bytes() */
+  uint64_t replaced_bytes;  /* as in struct forecast */
+  uint64_t unwritten_bytes; /* of the segment that is current then */
+};
+
+static struct settled_space settled_space_of(const struct node *node, const struct forecast *f) {
+  const struct disk_space *space = &node->disk_space;
+  const uint64_t overflow_bytes = beyond(node->storage.unstored_bytes, space->unwritten_bytes);
+  const uint64_t new_segments = (overflow_bytes + space->segment_bytes - 1) / space->segment_bytes;
+  const uint64_t new_bytes = new_segments * space->segment_bytes;
+  return (struct settled_space){.usable_bytes = beyond(usable_bytes(space), new_bytes),
+                                .replaced_bytes = f->replaced_bytes + new_bytes,
+                                .unwritten_bytes =
+                                    space->unwritten_bytes + new_bytes - node->storage.unstored_bytes};
+}
+
+/* A snapshot must free a whole segment. Then the next one fits beside the spare, and writes resume. */
+static bool is_worth_keeping(const struct disk_space *space, const struct settled_space *settled,
+                             uint64_t snapshot_bytes) {
+  return snapshot_bytes <= space->volume_bytes / KEPT_PART && snapshot_bytes <= settled->usable_bytes &&
+         snapshot_bytes + space->segment_bytes <= settled->replaced_bytes;
+}
+
+static enum kept_space decide_kept_space(struct node *node, const struct forecast *f) {
+  const struct disk_space *space = &node->disk_space;
+  const uint64_t segment_bytes = space->segment_bytes;
+  if (f->needed_bytes + segment_bytes <= usable_bytes(space)) return KEPT_NOTHING;
+  /* The superuser can still write when no free space is reported, and nothing says how much. */
+  if (space->free_bytes == 0) return KEPT_NOTHING;
+  const struct settled_space settled = settled_space_of(node, f);
+
+  /* After the drop, writes wait for the snapshot, since it needs the spare segment's space. */
+  const bool has_applied_log = replica_applied(node->replica) >= space->closed_index;
+  if (has_applied_log && f->gained_bytes >= segment_bytes &&
+      is_worth_keeping(space, &settled, f->needed_bytes))
+    return KEPT_FOR_SNAPSHOT;
+
+  const uint64_t image_bytes = replica_image_bytes(node->replica);
+  const uint64_t largest_bytes =
+      find_largest_collection(&node->largest_collection, replica_store(node->replica));
+  assert(largest_bytes <= image_bytes);
+  const uint64_t rest_bytes = snapshot_file_bytes(space, image_bytes - largest_bytes);
+  /* Other collections and idempotency keys grow too. The margin anticipates their growth in the segment's
+   * second half, so that the node stops while it has a reserve for deletes. A small rest gets a small margin.
+   */
+  const uint64_t margin_bytes =
+      smaller_of(rest_bytes, smaller_of(settled.unwritten_bytes, segment_bytes / KEPT_MARGIN_PART));
+  if (rest_bytes + margin_bytes + segment_bytes <= settled.usable_bytes) return KEPT_NOTHING;
+
+  const bool can_log_drop = settled.unwritten_bytes > segment_bytes / DROPS_LEAVE_PART;
+  if (can_log_drop && is_worth_keeping(space, &settled, rest_bytes)) return KEPT_FOR_DROP;
+
+  /* If a follower reported space again because it has even less, a full leader would hand over to it. */
+  if (node->kept_space == KEPT_NOTHING) return KEPT_NOTHING;
+  struct coracle_raft_status status;
+  node_status(node, &status);
+  return status.role == CORACLE_RAFT_LEADER ? KEPT_NOTHING : KEPT_USED_UP;
+}
+
+static void update_storage(struct node *node) {
+  const bool is_full = node->disk_reports_full || node->kept_space != KEPT_NOTHING;
+  if (storage_set_full(&node->storage, is_full) && !is_full && node->member)
+    replica_storage_has_room(node->replica);
+}
+
+void disk_space_set_full(struct node *node, bool is_full) {
+  node->disk_reports_full = is_full;
+  update_storage(node);
+}
+
+void disk_space_watch(struct node *node) {
+  enum kept_space kept = KEPT_NOTHING;
+  if (node->member) {
+    struct forecast f;
+    /* The decision stands until a snapshot that is under way has been stored and measured. */
+    if (replica_is_storing_snapshot(node->replica) || !make_forecast(node, &f)) return;
+    kept = decide_kept_space(node, &f);
+  }
+  if (kept == node->kept_space) return;
+  node->kept_space = kept;
+  update_storage(node);
+  handover_consider(node);
 }
 
 /* ---- The reserve ---- */
@@ -156,8 +285,17 @@ static uint64_t bytes_to_delete(const struct node *node, const struct forecast *
 /* Says what this node needs, if its disk is full or no snapshot fits. */
 static void fill_own_advice(struct node *node, struct forecast f, struct api_view *view) {
   const struct disk_space *space = &node->disk_space;
+  if (space->lacks_inodes) {
+    snprintf(node->snapshot_advice, sizeof node->snapshot_advice,
+             "The file system of %s has no free inodes. Delete other programs' files there; 'df -i' counts "
+             "the inodes.",
+             node->name);
+    view->snapshot_advice = node->snapshot_advice;
+    return;
+  }
   /* A disk that is full with so much free space has a quota, whose rest is not known. */
-  if (node->storage.full && space->free_bytes >= 2 * space->segment_bytes)
+  const bool has_quota = node->disk_reports_full && space->free_bytes >= 2 * space->segment_bytes;
+  if (has_quota)
     f.available_bytes = 0;
   else if (node->storage.full ? snapshot_helps(node, f) : f.needed_bytes <= f.available_bytes)
     return;
@@ -169,8 +307,19 @@ static void fill_own_advice(struct node *node, struct forecast f, struct api_vie
   if (deleted_bytes > 0)
     snprintf(alternative, sizeof alternative, ", or %s %" PRIu64 " MiB of documents",
              needs_drop ? "drop collections with" : "delete", mib_of(deleted_bytes));
-  snprintf(node->snapshot_advice, sizeof node->snapshot_advice, "Add %" PRIu64 " MiB of disk space on %s%s.",
-           bytes_to_add(node, &f) / MIB + 1, node->name, alternative);
+  char remark[COLLECTION_BYTES_MAX + 128] = "";
+  const char *largest = node->largest_collection.name;
+  const bool may_drop = view->disk_full == NULL || view->has_drop_reserve;
+  if (has_quota)
+    snprintf(remark, sizeof remark,
+             " The file system has %" PRIu64 " MiB free, so check its quotas of space and of files.",
+             space->free_bytes / MIB);
+  else if (node->kept_space == KEPT_FOR_DROP && may_drop &&
+           store_count(replica_store(node->replica), slice_of(largest)) > 0)
+    snprintf(remark, sizeof remark, " Dropping the largest collection, %s, is also enough.", largest);
+  snprintf(node->snapshot_advice, sizeof node->snapshot_advice,
+           "Add %" PRIu64 " MiB of disk space on %s%s.%s", bytes_to_add(node, &f) / MIB + 1, node->name,
+           alternative, remark);
   view->snapshot_advice = node->snapshot_advice;
 }
 
@@ -188,8 +337,11 @@ void disk_space_fill_view(struct node *node, const struct coracle_raft_status *s
   const char *own = view->snapshot_advice;
   view->disk_advice = own != NULL ? own : "A snapshot is about to free some.";
   if (!others_are_full) return;
-  /* The leader does not know how much a follower has left, so it assumes nothing. */
-  snprintf(node->disk_advice, sizeof node->disk_advice, "%s%sAdd %" PRIu64 " MiB on each full follower.%s",
+  /* The leader does not know how much a follower has left, so it assumes nothing. Nor does it know whether
+   * the follower lacks inodes instead. */
+  snprintf(node->disk_advice, sizeof node->disk_advice,
+           "%s%sAdd %" PRIu64
+           " MiB on each full follower. If it has that much free, 'coracle status' says what it lacks.%s",
            own != NULL ? own : "", own != NULL ? " " : "",
            mib_of(f.needed_bytes + 2 * f.needed_bytes / GROWTH_PART + 3 * node->disk_space.segment_bytes),
            view->has_drop_reserve

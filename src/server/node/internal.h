@@ -294,6 +294,17 @@ struct node {
   struct forks forks;
   struct capacity capacity;
   struct disk_space disk_space;
+  bool disk_reports_full; /* storage.full is also true while space is kept */
+  enum kept_space {
+    KEPT_NOTHING,
+    KEPT_FOR_DROP, /* the next segment would take the space for a snapshot without the largest collection */
+    KEPT_FOR_SNAPSHOT, /* a whole snapshot fits, but only with the spare segment's space */
+    KEPT_USED_UP,      /* this follower's log has taken the space that was kept */
+  } kept_space;
+  struct largest_collection {
+    char name[COLLECTION_BYTES_MAX + 1];   /* of the largest one found so far; empty: none */
+    char cursor[COLLECTION_BYTES_MAX + 1]; /* the search continues after this name */
+  } largest_collection;
   struct full_follower {
     uint64_t id, term;       /* id 0: the member at this position is not full */
     uint64_t appended_bytes; /* of this leader's disk_space, when it learned of that */
@@ -329,6 +340,10 @@ static inline void node_status(const struct node *node, struct coracle_raft_stat
 }
 
 /* disk_space.c */
+/* Takes the disk's report that it is full, or has space again. */
+void disk_space_set_full(struct node *, bool is_full);
+/* Decides whether the disk counts as full already, to keep space for a snapshot. */
+void disk_space_watch(struct node *);
 /* Whether a snapshot fits and frees space, on a disk that is full or will soon have no space for one. */
 bool disk_space_wants_snapshot(const struct node *);
 /* Adds the reserve and the advice to a view that has its members and refusals. */

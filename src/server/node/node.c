@@ -339,6 +339,7 @@ static void tick(struct node *node) {
   }
   integrity_restart_if_documents_dropped(node);
   resources_detect_pause(node);
+  disk_space_watch(node);
   leaders_watch(node);
   followers_watch(node);
   voters_watch(node);
@@ -437,8 +438,7 @@ void node_step(struct node *node, const struct node_event *event) {
     forks_on_loaded(node);
     break;
   case NODE_STORAGE:
-    if (storage_set_full(&node->storage, event->full) && !event->full && node->member)
-      replica_storage_has_room(node->replica);
+    disk_space_set_full(node, event->full);
     handover_consider(node);
     break;
   case NODE_FOLDER:

@@ -41,7 +41,11 @@ static void check_room(struct examination *e, const char *folder) {
   }
   const uint64_t mib = (uint64_t)room.f_bavail * room.f_frsize / MIB;
   const bool has_no_inodes = room.f_files > 0 && room.f_favail == 0;
-  if (mib < ROOM_LEAST_MIB || has_no_inodes)
+  if (mib >= ROOM_LEAST_MIB && has_no_inodes)
+    findings_add(&e->findings, VERDICT_WRONG, "disk room",
+                 "Delete other programs' files on that file system; 'df -i' counts its inodes.",
+                 "%s is full: it has %" PRIu64 " MiB left and no free inodes", folder, mib);
+  else if (mib < ROOM_LEAST_MIB)
     findings_add(&e->findings, VERDICT_WRONG, "disk room",
                  "Free some disk space: a node needs about 16 MiB per log segment, and twice the size of its "
                  "documents for snapshots.",
