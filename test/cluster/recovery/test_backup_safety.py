@@ -12,6 +12,7 @@ from process import run
 ALL = "/v1/collections"
 NDJSON = {"Accept": "application/x-ndjson"}
 CHANGED = "was changed or damaged"
+REFUSED = f"{CHANGED}|is not a backup|is truncated|text before the backup|text after the end"
 
 
 def command_at(folder, node):
@@ -38,7 +39,7 @@ def check_refused(saved, folder, files):
     for data in files:
         (folder / "changed").write_bytes(data)
         done = coracle("restore", "--existing=replace", folder / "changed")
-        assert done.returncode == 1 and re.search(f"{CHANGED}|is not a backup|is truncated", done.stderr), (data, done)
+        assert done.returncode == 1 and re.search(REFUSED, done.stderr), (data, done)
     assert node.view()["commit"] == revision and node.get(ALL).json() == []
 
 

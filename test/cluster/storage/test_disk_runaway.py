@@ -104,6 +104,7 @@ def test_many_writers_and_collections_and_a_crash_after_the_drop(make_cluster: M
         fill(cluster, "keep", KEPT)
         with ThreadPoolExecutor(8) as pool:
             assert not all(list(pool.map(lambda number: store(node, "logs", number), range(100))))
+        fill(cluster, "logs")  # in case the node had overestimated its queued writes
         wait_for_hint([node])
         assert node.request("DELETE", "/v1/collections/logs").status == 204
         node.kill()
