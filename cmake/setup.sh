@@ -13,6 +13,7 @@
 #     setup.sh clients    for `make test-clients`; content with any Node.js that is new enough
 #     setup.sh servers    the proxies and frameworks of `make test-surroundings`
 #     setup.sh old        for the older version that `make test-clients` builds
+#     setup.sh podman     for `make test-containers`
 #     setup.sh toolchain  for `make test-old-toolchain`
 #
 # With --list behind that word it only prints the packages, a line for each need.
@@ -140,6 +141,16 @@ varnish
 python3-fastapi
 python3-uvicorn
 '
+podman='
+podman
+podman-compose
+crun
+netavark
+aardvark-dns
+iptables
+curl
+python3-pytest
+'
 node='
 nodejs
 npm
@@ -166,10 +177,11 @@ clients)
   fi
   ;;
 servers) needs=$servers ;;
+podman) needs=$debian$podman ;;
 old) needs=$old ;;
 toolchain) needs=$program${tests}gcc-11 ;;
 *)
-  echo "usage: setup.sh program | tests | all | package | static | dist | images | debian | lint | clients | servers | old | toolchain" >&2
+  echo "usage: setup.sh program | tests | all | package | static | dist | images | debian | lint | clients | servers | podman | old | toolchain" >&2
   exit 2
   ;;
 esac

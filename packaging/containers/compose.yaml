@@ -3,6 +3,8 @@
 # IF YOU HAVE RUN THIS FILE FROM 0.2.0, your documents are in the volumes of the project "containers". To keep using
 # them, first add the line COMPOSE_PROJECT_NAME=containers to the file .env in this folder.
 #
+# The file needs Docker Compose 2 or later, also with Podman. docs/install.md says how to move from podman-compose.
+#
 # In the folder of the source. The second command makes the cluster's secret, and is needed only once:
 #
 #     docker build -t localhost/coracle -f packaging/containers/Containerfile .

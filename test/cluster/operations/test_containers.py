@@ -261,8 +261,8 @@ class Compose(Engine):
             case ["compose", "exec", "-T", name, *command] | ["compose", "exec", name, *command]:
                 assert self.containers[name].is_running
                 return self.containers[name].run(command, stdin)
-            case ["compose", "run", "--rm", name, *arguments]:
-                return self.containers[name].run(image()[0] + arguments)
+            case ["run", "--rm", "-v", mount, "localhost/coracle", *arguments]:
+                return self.volumes[mount.removesuffix(f":{image()[4]}")].run(image()[0] + arguments)
             case ["compose", "up", "--detach", "--force-recreate", name]:
                 self.stop([name])
                 self.containers[name].start()
@@ -484,7 +484,7 @@ def test_the_page(start, kind):
 
     def follow(blocks_n=1, voters=3):
         for line in "".join(blocks.pop(0) for _ in range(blocks_n)).splitlines():
-            engine.type(line)
+            engine.type(line.strip().removesuffix(" &&"))  # any line that fails ends the test
         leader, followers = cluster.wait_formed()
         assert len(followers) + 1 == leader.view()["size"] == voters
         assert all(node.get("/v1/collections/items/oar").status == 200 for node in cluster.running)
