@@ -4,6 +4,7 @@
 
 #include "api/access.h"
 #include "api/activity.h"
+#include "api/attempts.h"
 #include "api/call.h"
 #include "api/content.h"
 #include "api/idempotency.h"
@@ -280,6 +281,7 @@ enum api_action api_request(struct api *api, const struct api_view *view, struct
     if (!require_leader(&x, &action)) return action;
     if (will_accept_writes_soon(view) && try_wait_for_leader(&x, &action)) return action;
     if (access == ACCESS_ASK_LEADER) break;
+    if (!attempt_admit(&x, &action)) return action;
     write_note_origin(&x);
     if (!leader_accepts_write(&x)) return API_RESPONDED;
     if ((request->body.n > 0 || !(route->flags & ROUTE_OPTIONAL_BODY)) && !content_check_type(&x))
@@ -289,6 +291,7 @@ enum api_action api_request(struct api *api, const struct api_view *view, struct
   case BY_LEADER:
     if (!require_leader(&x, &action)) return action;
     if (access == ACCESS_ASK_LEADER) break;
+    if (!attempt_admit(&x, &action)) return action;
     if (request->body.n > 0 && !content_check_type(&x)) return API_RESPONDED;
     break;
   case BY_ANY:

@@ -4,6 +4,7 @@
 #include <inttypes.h>
 #include <sodium.h>
 
+#include "api/attempts.h"
 #include "api/content.h"
 #include "api/idempotency.h"
 #include "api/leader.h"
@@ -233,6 +234,7 @@ static void add_origin(const struct exchange *x, struct command *command) {
 
 bool writes_try_propose(struct exchange *x, const struct command *command, uint64_t growth_bytes,
                         struct error *error) {
+  if (!attempt_may_propose(x, error)) return false;
   struct command whole = *command;
   idempotency_add_key_to_command(x, &whole);
   add_origin(x, &whole);

@@ -7,7 +7,8 @@
  * 1. checks the origin of a web page (source_checks.c), and finds the route (router.c);
  * 2. chooses the response's media type (content.c), and checks the client's rights (access.c);
  * 3. validates the query parameters (parameters.c) and the path, and calls the route's `check`;
- * 4. lets a read wait until the store is current (reads.c), or sends a write to the leader (forwarding.c).
+ * 4. lets a read wait until the store is current (reads.c), or sends a write to the leader (forwarding.c);
+ * 5. refuses a write that its client may have abandoned (attempts.c).
  *
  * The endpoint then responds (response.h), proposes a write (proposals.h), or starts a job (job.h). */
 #ifndef CORACLE_API_ROUTE_H

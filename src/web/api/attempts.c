@@ -1,0 +1,206 @@
+#include "api/attempts.h"
+
+#include <assert.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "api/call.h"
+#include "api/content.h"
+#include "api/job.h"
+#include "base/array.h"
+#include "base/memory.h"
+
+enum {
+  STAMP_BYTES = 17,            /* 64 bits in hexadecimal, and a NUL */
+  TOKENS_MAX = GRANTS_MAX + 2, /* "anyone" and the cluster's secret count as tokens too */
+  RUNNING_BUCKETS = 64,
+  DISCARDED_BYTES_MAX = 64 * 1024, /* a refused import buffers this much of its body at a time */
+};
+
+struct attempt {
+  uint64_t id; /* the hash of the client's id and its token's name */
+  uint64_t number;
+};
+
+struct token_attempts {
+  uint64_t token; /* the hash of the token's name */
+  char stamp[STAMP_BYTES];
+  struct attempt *newest; /* one for each id that was admitted with this stamp; owned */
+  size_t newest_n, newest_capacity;
+};
+
+/* An admitted attempt. It does not depend on the stamp, so a long request outlives the forgetting of ids. */
+struct running_attempt {
+  struct attachment attachment;
+  struct list_link link;
+  uint64_t id;
+  uint64_t term;      /* the term in which it was admitted */
+  bool is_superseded; /* a later attempt was admitted */
+};
+
+struct attempts {
+  uint64_t term;                 /* the term of all stamps */
+  uint64_t stamps_n;             /* the number of stamps that this process has drawn */
+  struct token_attempts *tokens; /* owned */
+  size_t tokens_n, tokens_capacity;
+  struct list running[RUNNING_BUCKETS]; /* of struct running_attempt, hashed by their ids */
+};
+
+/* ---- The leader's memory ---- */
+
+static void forget_tokens(struct attempts *all) {
+  for (size_t i = 0; i < all->tokens_n; i++) free(all->tokens[i].newest);
+  all->tokens_n = 0;
+}
+
+static void attempts_init(const struct api *api, void *state) {
+  struct attempts *all = state;
+  (void)api;
+  for (size_t i = 0; i < RUNNING_BUCKETS; i++) list_init(&all->running[i]);
+}
+
+static void attempts_close(void *state) {
+  struct attempts *all = state;
+  forget_tokens(all);
+  free(all->tokens);
+}
+
+/* Forgets the token's ids. The hash has a random key, so no other process draws the same stamps. */
+static void draw_stamp(const struct api *api, struct attempts *all, struct token_attempts *token) {
+  const uint64_t unique[] = {all->term, all->stamps_n++};
+  snprintf(token->stamp, sizeof token->stamp, "%016" PRIx64, api_keyed_hash(api, unique, sizeof unique));
+  token->newest_n = 0;
+}
+
+static struct token_attempts *find_or_add_token(const struct exchange *x, struct attempts *all) {
+  /* Between two terms of this node, another leader may have admitted later attempts. */
+  if (all->term != x->view->term) {
+    forget_tokens(all);
+    all->term = x->view->term;
+  }
+  const char *name = x->call->grant->name;
+  const uint64_t hash = api_keyed_hash(x->api, name, strlen(name));
+  for (size_t i = 0; i < all->tokens_n; i++)
+    if (all->tokens[i].token == hash) return &all->tokens[i];
+
+  if (all->tokens_n == TOKENS_MAX) forget_tokens(all); /* some of them no longer exist */
+  struct token_attempts *token = ARRAY_APPEND(all->tokens, all->tokens_n, all->tokens_capacity);
+  *token = (struct token_attempts){.token = hash};
+  draw_stamp(x->api, all, token);
+  return token;
+}
+
+/* Returns false if the id has had this number or a higher one. A proxy may have sent one attempt twice. */
+static bool remember_if_newest(struct token_attempts *token, struct attempt attempt) {
+  for (size_t i = 0; i < token->newest_n; i++) {
+    struct attempt *known = &token->newest[i];
+    if (known->id != attempt.id) continue;
+    if (known->number >= attempt.number) return false;
+    known->number = attempt.number;
+    return true;
+  }
+  assert(token->newest_n < ATTEMPT_IDS_MAX);
+  *ARRAY_APPEND(token->newest, token->newest_n, token->newest_capacity) = attempt;
+  return true;
+}
+
+/* ---- Running attempts ---- */
+
+static void running_release(struct attachment *attachment) {
+  struct running_attempt *running = CONTAINER_OF(attachment, struct running_attempt, attachment);
+  if (!running->is_superseded) list_remove(&running->link);
+  free(running);
+}
+
+static const struct attachment_type running_type = {.release = running_release};
+
+static void begin_running(struct exchange *x, struct attempts *all, uint64_t id) {
+  struct list *bucket = &all->running[id % RUNNING_BUCKETS];
+  LIST_FOR_EACH (struct running_attempt, earlier, bucket, link) {
+    if (earlier->id != id) continue;
+    earlier->is_superseded = true;
+    list_remove(&earlier->link);
+    break;
+  }
+  struct running_attempt *running = memory_alloc(sizeof *running);
+  *running = (struct running_attempt){.attachment.bytes = sizeof *running, .id = id, .term = x->view->term};
+  list_append(bucket, &running->link);
+  attachment_add(x->call, &running->attachment, &running_type);
+}
+
+bool attempt_may_propose(const struct exchange *x, struct error *error) {
+  struct attachment *attachment = attachment_find(x->call, &running_type);
+  if (attachment == NULL) return true;
+  const struct running_attempt *running = CONTAINER_OF(attachment, struct running_attempt, attachment);
+  if (running->is_superseded)
+    return error_set(error, PROBLEM_NOT_READY,
+                     "This attempt has ended, because a later attempt with its id has arrived. Requests that "
+                     "run at the same time need different ids.");
+  if (running->term != x->view->term)
+    return error_set(error, PROBLEM_NOT_READY, "An election has ended this attempt; try again.");
+  return true;
+}
+
+/* ---- Refusing ---- */
+
+static enum api_action respond_stale(const struct exchange *x, const char *stamp) {
+  struct bytes body = {0};
+  problem_begin_body(&body, PROBLEM_STALE_ATTEMPT,
+                     "The request was not run, because it may be an abandoned attempt. Repeat it with this "
+                     "stamp and a higher number in the preference \"attempt\".");
+  field_text(&body, "stamp", stamp);
+  return respond_problem_body(&x->response, PROBLEM_STALE_ATTEMPT, &body);
+}
+
+static struct attempts *attempts_of(struct api *api) {
+  static const struct endpoint_state_type type = {sizeof(struct attempts), attempts_init, attempts_close};
+  return api_endpoint_state(api, &type);
+}
+
+static enum api_action discard_body(struct exchange *x, struct job *job, size_t *budget) {
+  (void)job, (void)budget;
+  x->call->body.n = 0;
+  if (!x->call->body_ended) return API_NEEDS_BODY;
+  return respond_stale(x, find_or_add_token(x, attempts_of(x->api))->stamp);
+}
+
+static void discard_release(struct job *job) {
+  free(job);
+}
+
+/* A client may read no response until it has sent its whole body. If the node closed the connection before
+ * that, the client would never learn the stamp. */
+static enum api_action refuse_after_body(struct exchange *x) {
+  static const struct job_type type = {discard_body, NULL, discard_release};
+  x->call->job_kind = JOB_IMPORT;
+  x->call->keep_alive = x->request->keep_alive;
+  x->call->body_bytes_max = DISCARDED_BYTES_MAX;
+  return job_begin(x, memory_zalloc(sizeof(struct job)), &type);
+}
+
+/* ---- Admitting ---- */
+
+bool attempt_admit(struct exchange *x, enum api_action *action) {
+  assert(x->view->role == CORACLE_RAFT_LEADER);
+  struct attempt attempt;
+  struct slice rest = preference_value(x->request, "attempt");
+  if (rest.n == 0) return true;
+  const struct slice id = header_split_off(&rest, '.');
+  const struct slice number = header_split_off(&rest, '.');
+  const struct slice stamp = rest;
+  /* A server ignores a preference that it does not understand (RFC 7240, 2). */
+  if (id.n == 0 || !slice_to_u64(number, &attempt.number) || stamp.n == 0) return true;
+
+  struct attempts *all = attempts_of(x->api);
+  struct token_attempts *token = find_or_add_token(x, all);
+  const uint64_t names[] = {token->token, api_keyed_hash(x->api, id.at, id.n)};
+  attempt.id = api_keyed_hash(x->api, names, sizeof names);
+  if (!slice_is(stamp, token->stamp) || !remember_if_newest(token, attempt)) {
+    *action = x->request->streams ? refuse_after_body(x) : respond_stale(x, token->stamp);
+    return false;
+  }
+  begin_running(x, all, attempt.id);
+  if (token->newest_n == ATTEMPT_IDS_MAX) draw_stamp(x->api, all, token);
+  return true;
+}

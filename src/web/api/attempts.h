@@ -1,0 +1,28 @@
+/* Keeps an abandoned attempt of a write from taking effect after a later attempt.
+ *
+ * A frozen node or a proxy may deliver a write long after its client has repeated it elsewhere. Imports and
+ * declarations have no idempotency key, so their clients number the attempts instead:
+ *
+ *     Prefer: attempt=ID.NUMBER.STAMP
+ *
+ * The leader remembers the highest number of each id, and admits only a higher one. It keeps these numbers in
+ * bounded memory, and not in the log, so it forgets them at times. The stamp makes that safe: the leader
+ * draws a new one whenever it forgets, and admits only the current one. A refusal has that stamp. A client
+ * that still waits repeats its request at once, but nobody repeats an abandoned attempt.
+ *
+ * Each access token has its own ids and stamp, so that it cannot disturb the attempts of another. */
+#ifndef CORACLE_API_ATTEMPTS_H
+#define CORACLE_API_ATTEMPTS_H
+
+#include "api/route.h"
+
+/* The leader forgets a token's ids when it has this many, which take 16 KiB. */
+enum { ATTEMPT_IDS_MAX = 1024 };
+
+/* The leader calls this before a write has any effect. Returns true if the write may run, and then ends its
+ * earlier attempts. Otherwise it refuses the write, and sets *action. */
+bool attempt_admit(struct exchange *, enum api_action *action);
+/* Returns false if the request must propose nothing more, because a later attempt may have run. */
+bool attempt_may_propose(const struct exchange *, struct error *);
+
+#endif
