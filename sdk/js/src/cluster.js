@@ -1,5 +1,6 @@
 // Sends a request to the nodes, and retries it.
 
+import { Attempts } from './attempts.js';
 import { segment } from './encode.js';
 import { Failures, Redirect, errorOfResponse, unavailable } from './failures.js';
 import { fetchTransport, hasPlainNodeFetch } from './fetch.js';
@@ -23,6 +24,8 @@ export const MINIMAL = { Prefer: 'return=minimal' };
 const SLOW_CALLS_MAX = 48;
 const SHAPE_CALLS_MAX = 16;
 const PREDECESSORS_MAX = 8;
+// A new stamp is no failure, so a call is repeated at once for it, even without retries. But it does so only this often.
+const NEW_STAMPS_MAX = 3;
 
 /** Text of a number counts too, since settings often come from the environment.
  *  @param {string} name @param {unknown} value */
@@ -68,6 +71,7 @@ export class Cluster {
   #nodes;
   #transportName;
   #sockets;
+  #attempts = new Attempts();
   /** @type {Partial<Record<Lane, Places>>} */
   #places = { read: new Places(), write: new Places(), slow: new Places() };
   /** Only for the shapes of slow calls that are under way. @type {Map<string, Places>} */
@@ -136,9 +140,10 @@ export class Cluster {
     const began = now();
     try {
       if (places?.outage) this.#failAfterOutage(places.outage, arrived, request, limits);
-      for (let failures; ; ) {
+      for (let failures, newStamps = 0; ; ) {
         authorize(request, typeof this.token === 'function' ? await this.token() : this.token);
         if (this.#predecessors) request.headers.set('Coracle-Predecessor', this.#predecessors);
+        if (request.isWrite) this.#attempts.number(request, limits.isRepeatable);
         limits.signal?.throwIfAborted();
         const node = this.#nodes.choose(request);
         const monitor = this.#nodes.monitorOf(node);
@@ -151,6 +156,7 @@ export class Cluster {
           return this.#replyOf(response, node, request, isRaw);
         } catch (error) {
           monitor.remove(attempt);
+          if (this.#attempts.learnStamp(error) && ++newStamps <= NEW_STAMPS_MAX) continue;
           if (attempt?.isLeft) extendRetries(limits);
           failures ??= new Failures();
           await this.#beforeRetry(error, failures, node, request, limits, began);

@@ -60,7 +60,8 @@ function classify(error) {
   if (error instanceof Redirect) return { isUnknown: error.isUntrusted, retry: 'elsewhere' };
   if (NOT_WRITTEN.includes(code)) return { isUnknown: false, retry: 'elsewhere' };
   if (isTemporary(status)) return { isUnknown: true, retry: 'elsewhere' };
-  if (code === 'idempotency_key_in_flight') return { isUnknown: true, retry: 'here' };
+  // A stale attempt may be a proxy's second copy of one that has run.
+  if (code === 'idempotency_key_in_flight' || code === 'stale_attempt') return { isUnknown: true, retry: 'here' };
   return { isUnknown: false, retry: code === 'write_conflict' ? 'here' : undefined };
 }
 

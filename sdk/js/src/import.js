@@ -1,8 +1,9 @@
 // Stores many documents as an import.
 //
 // An import takes no idempotency key. So every document has its id before it is sent, and a repeated line cannot store
-// a second copy.
+// a second copy. The attempts are numbered, so that an abandoned one cannot undo later writes.
 
+import { newAttemptId } from './attempts.js';
 import { sendNotingDoubt, unknownOutcome } from './doubt.js';
 import { newDocumentOf, query } from './encode.js';
 import { Conflict, CoracleError, Unavailable } from './errors.js';
@@ -17,8 +18,8 @@ import { backoffMs, newId, now, pause } from './time.js';
 /** `result` is the node's last word on the line. With `isInDoubt`, an attempt may have stored it unnoticed.
  *  @typedef {{id: api.Id, text: string, hasNewId: boolean, isInDoubt: boolean, result?: any}} ImportLine */
 
-/** All requests of one call have the same `changeId`, so that one undo takes back all its batches.
- *  @typedef {{path: string, changeId: string}} Import */
+/** All requests of one call have the same header Prefer. By its change id, one undo takes back all batches.
+ *  @typedef {{path: string, prefer: string}} Import */
 
 // A batch must fit into the time of one attempt.
 const BATCH_LINES = 1000;
@@ -59,9 +60,9 @@ const needsRetry = (/** @type {ImportLine} */ { result }) =>
 
 /** Sends the lines, and gives each its result.
  *  @param {Coracle} db @param {Import} target @param {ImportLine[]} lines @param {AbortSignal} [signal] */
-async function sendLines(db, { path, changeId }, lines, signal) {
+async function sendLines(db, { path, prefer }, lines, signal) {
   const encoded = lines.map(({ text }) => `${text}\n`).join('');
-  const headers = { 'Content-Type': 'application/x-ndjson', Prefer: `change=${changeId}` };
+  const headers = { 'Content-Type': 'application/x-ndjson', Prefer: prefer };
   const { reply, isRepeat } = await sendNotingDoubt(db, 'POST', path, { encoded, headers, raw: true, signal });
   for (const line of lines) line.result = undefined;
   // If a proxy has cut the response, its last line is incomplete.
@@ -118,7 +119,8 @@ export async function importDocuments(db, collection, documents, options) {
     throw new TypeError(`addAll() has got ${describeValue(documents)}, but takes an array of documents.`);
   }
   const lines = Array.from(documents, lineOf);
-  const target = { path: collection.path + query({ expires_in: expiresIn, existing }), changeId: newId() };
+  const prefer = `change=${newId()}, ${newAttemptId()}`;
+  const target = { path: collection.path + query({ expires_in: expiresIn, existing }), prefer };
   try {
     for (const batch of batchesOf(lines)) await storeBatch(db, collection, target, batch, signal);
   } catch (error) {

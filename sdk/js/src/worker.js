@@ -1,5 +1,6 @@
 // Claims the jobs of a queue and runs them, by the rules of docs/internals/clients.md.
 
+import { newAttemptId } from './attempts.js';
 import { Claim, doesNotFit } from './claim.js';
 import { encodePatch, increment, query } from './encode.js';
 import { CoracleError, hasCode, revisionOf } from './errors.js';
@@ -163,7 +164,8 @@ export class QueueWorker {
       const filter = { ...this.#claimable(), ...(!takesSuspects && { error: { ne: UNFINISHED } }) };
       const body = encodePatch({ ...changes, tries: increment(1) });
       const path = this.#jobs.path + query({ sort: 'due', limit: 1 }, encodeFilter(filter).conditions);
-      const reply = await this.#db.request('PATCH', path, { body, signal });
+      // A node does not remember that a key has found nothing, so a late copy could claim a job that nobody runs.
+      const reply = await this.#db.request('PATCH', path, { body, headers: { Prefer: newAttemptId() }, signal });
       if (reply.body.changed === 0) return undefined;
       return new Claim(this.#db, this.#jobs, reply.body.documents[0], revisionOf(reply));
     };

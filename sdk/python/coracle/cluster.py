@@ -15,6 +15,7 @@ from typing import Any, Literal, Protocol
 from weakref import WeakValueDictionary
 
 from .arguments import _flag, _function, _seconds, _timeout, _wrong
+from .attempts import _Attempts
 from .calls import _call
 from .clock import _backoff_seconds
 from .errors import (
@@ -31,6 +32,8 @@ _REDIRECTS = (301, 302, 303, 307, 308)
 _GREETING_SECONDS = 1  # A node that was never asked gets this long to show that it is alive.
 _PREDECESSOR = re.compile(r"\n(?i:coracle-predecessor): *([0-9a-f]{32})\b")
 _PREDECESSORS_MAX = 8
+# A new stamp is no failure, so a call is repeated at once for it, even without retries. But it does so only this often.
+_NEW_STAMPS_MAX = 3
 
 # A program's replacement of request() takes no private option. So this has the method and path for `caller_repeats`.
 _repeated_by_caller: ContextVar[tuple[str, ...]] = ContextVar("coracle", default=())
@@ -74,6 +77,7 @@ class _Cluster:
         self._node = self._nodes[0]  # Requests that are not for the leader go here until it fails.
         self._turn = 0
         self._predecessors: list[str] = []  # Clusters that recoveries have replaced refuse a request that names them.
+        self._attempts = _Attempts()
         self._moving = threading.Lock()
         self._combines_writes = bool(_flag("combine_writes", combine_writes))
         self._parse_float, self._parse = parse_float, _json_parser(parse_float)
@@ -139,12 +143,14 @@ class _Cluster:
         extended = deadline + request.attempt_seconds if request.retry_seconds else deadline
         may_repeat = request.may_repeat or not request.is_write
         request.leaves_until = math.inf if request.caller_repeats else deadline if may_repeat else -math.inf
-        failures, foreign_redirects, outcome_unknown = 0, 0, False
+        failures, foreign_redirects, new_stamps, outcome_unknown = 0, 0, 0, False
         while True:
             if token := await self._runtime.resolve(self.token()) if callable(self.token) else self.token:
                 _authorize(request, token)
             if self._predecessors:
                 request.headers["coracle-predecessor"] = f"Coracle-Predecessor: {','.join(self._predecessors)}\r\n"
+            if request.is_write:
+                self._attempts.number(request)
             node = self._leader_search.node_for(request) or self._node
             if (better := self._monitor.instead_of(node)) is not node:
                 self._leave(node)
@@ -165,7 +171,12 @@ class _Cluster:
                 if isinstance(cause, _Silence):
                     deadline, request.leaves_until = extended, max(request.leaves_until, extended)
             except CoracleError as error:
-                if error.code in _NOT_RUN:
+                if self._attempts.learn_stamp(error):
+                    new_stamps += 1
+                    if new_stamps <= _NEW_STAMPS_MAX:
+                        continue
+                    outcome_unknown = True  # This may be a proxy's second copy of an attempt that has run.
+                elif error.code in _NOT_RUN:
                     self._leave(node, error.problem.get("location", ""), is_alive=error.code == "busy")
                 elif _is_peer_failure(error.status or 0):
                     outcome_unknown |= request.is_write

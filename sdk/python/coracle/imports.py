@@ -1,4 +1,5 @@
-"""Stores many documents as imports. An import takes no idempotency key, so the ids make its repetition safe."""
+"""Stores many documents as imports. An import takes no idempotency key, so the ids make its repetition safe.
+The attempts are numbered, so that an abandoned one cannot undo later writes."""
 
 from __future__ import annotations
 
@@ -7,6 +8,7 @@ from collections.abc import Awaitable, Iterable, Iterator, Mapping
 from typing import Any, NamedTuple
 
 from .arguments import _name, _query, _segment, _wrong
+from .attempts import _new_attempt_id
 from .clock import _backoff_seconds, _new_id
 from .cluster import _MINIMAL, _Cluster
 from .documents import _document
@@ -62,7 +64,8 @@ class _Import:
         self._ids: list[str | int | None] = [None] * len(self._lines)  # The ids of the documents that are stored.
         self._failures: list[Document] = []
         self._in_doubt: set[int] = set()  # An attempt may have stored these lines.
-        self._headers = {"Prefer": f"change={_new_id()}"}  # With this id, an undo takes all batches back together.
+        self._change = f"change={_new_id()}"  # With this id, an undo takes all batches back together.
+        self._headers = {"Prefer": f"{self._change}, {_new_attempt_id()}"}
 
     async def run(self) -> list[str | int]:
         try:
@@ -99,7 +102,7 @@ class _Import:
 
     async def _patch(self, line: _Line) -> None:
         url = f"{self._path}/{_segment(line.id)}{self._patch_query}"
-        headers = {"Prefer": f"{_MINIMAL['Prefer']}, {self._headers['Prefer']}"}
+        headers = {"Prefer": f"{_MINIMAL['Prefer']}, {self._change}"}
         try:
             await self._db._request("PATCH", url, _Encoded(line.text), headers=headers)
             self._ids[line.number] = line.id

@@ -9,6 +9,7 @@ import time
 from typing import Any
 
 from .arguments import _query
+from .attempts import _new_attempt_id
 from .claim import _NO_FIT, _Claim
 from .clock import _new_id, _now_ms
 from .cluster import _Cluster
@@ -143,7 +144,9 @@ class _Worker:
         wanted = {**self._claimable(), **({} if self._has_turn else {"error": {"ne": _UNFINISHED}})}
         filters = _encode_filter(wanted).conditions
         patch = _EncodedPatch({**changes, "tries": increment(1)})
-        reply = await self._db._request("PATCH", self._jobs._path + _query(filters, sort="due", limit=1), patch.body)
+        path = self._jobs._path + _query(filters, sort="due", limit=1)
+        # A node does not remember that a key has found nothing, so a late copy could claim a job that nobody runs.
+        reply = await self._db._request("PATCH", path, patch.body, headers={"Prefer": _new_attempt_id()})
         if not reply.body["changed"]:
             return None
         return _Claim(self._db, self._jobs.name, reply.body["documents"][0], reply.revision)

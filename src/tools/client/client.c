@@ -4,7 +4,9 @@
 #include "terminal/terminal.h"
 
 #include <errno.h>
+#include <inttypes.h>
 #include <jansson.h>
+#include <sodium.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <strings.h>
@@ -14,6 +16,7 @@ enum {
   READ_TIMEOUT_MS = 5000,
   WRITE_TIMEOUT_MS = 30000, /* a node may wait for the next leader before it answers */
   REDIRECTS_MAX = 5,
+  NEW_STAMPS_MAX = 3, /* a write is repeated at once for this many new stamps */
 };
 
 static const char CLUSTER_PATH[] = "/v1/cluster";
@@ -74,7 +77,8 @@ void client_choose_node(struct client *client) {
 }
 
 void client_open(struct client *client, const char *command, const struct client_options *options) {
-  *client = (struct client){.command = command, .options = options, .http = http_client_new(options->ca)};
+  *client = (struct client){
+      .command = command, .options = options, .attempts.stamp = "0", .http = http_client_new(options->ca)};
   client->nodes_n = parse_nodes(options->node, client->nodes); /* not 0: the option was validated */
   use_node(client, 0);
   credentials_open(&client->credentials, options->secret_file);
@@ -233,7 +237,7 @@ static bool keeps_path(const char *location, const char *path) {
   return location_n >= path_n && memcmp(location + location_n - path_n, path, path_n) == 0;
 }
 
-bool client_send(struct client *client, struct http_client_call call) {
+static bool send_following_redirects(struct client *client, struct http_client_call call) {
   struct http_client_reply *reply = &client->reply;
   const char *path = call.url;
   bool is_final = false;
@@ -306,6 +310,41 @@ bool client_send(struct client *client, struct http_client_call call) {
   return false;
 }
 
+/* Takes the stamp, and returns true, if the last response is the leader's refusal of an attempt. */
+static bool learn_stamp(struct client *client) {
+  if (!reply_has_error_code(&client->reply, "stale_attempt")) return false;
+  json_t *problem = json_loadb((const char *)client->reply.body.data, client->reply.body.n, 0, NULL);
+  const char *stamp = string_field(problem, "stamp");
+  const size_t n = strspn(stamp, "0123456789abcdef"); /* other characters could end the header */
+  const bool is_valid = n > 0 && n < sizeof client->attempts.stamp && stamp[n] == '\0';
+  if (is_valid) memcpy(client->attempts.stamp, stamp, n + 1);
+  json_decref(problem);
+  return is_valid;
+}
+
+static bool send_next_attempt(struct client *client, struct http_client_call call) {
+  struct client_attempts *attempts = &client->attempts;
+  struct bytes headers = {0};
+  if (attempts->id == 0) randombytes_buf(&attempts->id, sizeof attempts->id);
+  attempts->sent_n++;
+  bytes_printf(&headers, "%sPrefer: attempt=%016" PRIx64 ".%" PRIu64 ".%s\r\n",
+               call.headers != NULL ? call.headers : "", attempts->id, attempts->sent_n, attempts->stamp);
+  call.headers = bytes_text(&headers);
+  const bool is_done = send_following_redirects(client, call);
+  bytes_close(&headers);
+  return is_done;
+}
+
+bool client_send(struct client *client, struct http_client_call call) {
+  const bool has_key = call.headers != NULL && strstr(call.headers, "Idempotency-Key") != NULL;
+  if (strcmp(call.method, "GET") == 0 || has_key) return send_following_redirects(client, call);
+  for (int new_stamps = 0; !send_next_attempt(client, call); new_stamps++) {
+    if (!learn_stamp(client) || new_stamps == NEW_STAMPS_MAX) return false;
+    client->error[0] = '\0';
+  }
+  return true;
+}
+
 bool client_request(struct client *client, const char *method, const char *path, const char *json) {
   const long timeout_ms = clock_stretch_ms(strcmp(method, "GET") == 0 ? READ_TIMEOUT_MS : WRITE_TIMEOUT_MS);
   return client_send(client, (struct http_client_call){
@@ -314,10 +353,9 @@ bool client_request(struct client *client, const char *method, const char *path,
 
 bool client_request_streamed(struct client *client, const char *method, const char *path,
                              const struct http_client_stream *stream) {
-  return client_send(client, (struct http_client_call){.method = method,
-                                                       .url = path,
-                                                       .timeout_ms = clock_stretch_ms(WRITE_TIMEOUT_MS),
-                                                       .stream = stream});
+  const struct http_client_call call = {
+      .method = method, .url = path, .timeout_ms = clock_stretch_ms(WRITE_TIMEOUT_MS), .stream = stream};
+  return send_following_redirects(client, call);
 }
 
 bool client_request_cluster_view(struct client *client, const char *method, const char *path,

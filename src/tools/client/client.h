@@ -63,6 +63,14 @@ struct client_options {
 /* Returns NULL if the value of --node is valid, or else an error message. */
 const char *client_validate_node_option(const void *field);
 
+/* The writes without an idempotency key are numbered as attempts of one id (api/attempts.h). So each of them
+ * ends all earlier ones, and copies of a client must not send such writes at the same time. */
+struct client_attempts {
+  uint64_t id; /* random; 0 before the first attempt */
+  uint64_t sent_n;
+  char stamp[65]; /* from the leader's last refusal */
+};
+
 struct client {
   const char *command; /* the subcommand's name, which prefixes error messages */
   const struct client_options *options;
@@ -72,6 +80,7 @@ struct client {
   char current[HTTP_NODE_MAX];     /* the address that the next request goes to */
   char unreachable[HTTP_NODE_MAX]; /* the address of a leader that this host could not reach, or empty */
   struct credentials credentials;
+  struct client_attempts attempts;
   struct http_client *http;         /* owned */
   struct http_client_reply reply;   /* the response to the last request */
   char error[HTTP_CLIENT_TEXT_MAX]; /* the last error message, in printable ASCII */
@@ -91,7 +100,8 @@ void client_close(struct client *);
 /* Sends a request, without a body if `json` is NULL, and follows redirects within the cluster. Returns true
  * for a 2xx status. The response is in client->reply. */
 bool client_request(struct client *, const char *method, const char *path, const char *json);
-/* Like client_request(), but streams the bodies, which may be too large for memory. */
+/* Like client_request(), but streams the bodies, which may be too large for memory. Such a write is not
+ * numbered as an attempt, since its body may come from a pipe. So the caller must not repeat it. */
 bool client_request_streamed(struct client *, const char *method, const char *path,
                              const struct http_client_stream *);
 /* Like client_request(), but parses the response into *view. The caller closes it, even after an error. */

@@ -34,7 +34,7 @@ static enum outcome outcome_of(const struct http_client_reply *reply) {
   case 404:
     return reply_has_error_code(reply, "document_not_found") ? OUTCOME_MISSING : OUTCOME_FAILED;
   case 409:
-    if (reply_has_error_code(reply, "write_conflict") ||
+    if (reply_has_error_code(reply, "write_conflict") || reply_has_error_code(reply, "stale_attempt") ||
         reply_has_error_code(reply, "idempotency_key_in_flight"))
       return OUTCOME_UNAVAILABLE;
     return reply_has_error_code(reply, "not_unique") ? OUTCOME_CONFLICT : OUTCOME_FAILED;

@@ -3,7 +3,8 @@
  *     const struct http_client_call call = {.method = "GET", .url = path, .timeout_ms = RETRY_ATTEMPT_MS};
  *     if (retry_request(client, call, 30000) == OUTCOME_MISSING) ...
  *
- * A write must be safe to repeat, as it is with an Idempotency-Key. */
+ * A write must be safe to repeat, as it is with an Idempotency-Key. client_send() keeps an earlier attempt
+ * from taking effect after a later one. */
 #ifndef CORACLE_CLIENT_RETRY_H
 #define CORACLE_CLIENT_RETRY_H
 

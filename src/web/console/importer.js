@@ -122,7 +122,7 @@ export class Importer {
   async post(items, signal) {
     const headers = { 'Content-Type': 'application/x-ndjson', Prefer: `return=minimal, change=${this.changeId}` };
     const body = new Blob([items.map(({ text }) => text).join('\n')]); // which takes less time than a text
-    const response = await ask(this.path, { method: 'POST', headers, body, signal });
+    const response = await ask(this.path, { method: 'POST', headers, body, signal, attemptId: this.changeId });
     const answers = (await response.text())
       .trim()
       .split('\n')

@@ -1,5 +1,6 @@
 // Requests to the cluster. One that finds its node gone is sent to the next one; writes carry a key by
-// which the cluster knows them again, so they take effect once.
+// which the cluster knows them again, so they take effect once. Imports and declarations take no key, so their
+// attempts are numbered, and the leader refuses one that arrives after a later one.
 
 import { make } from './dom.js';
 import { departure, here, leave } from './nodes.js';
@@ -14,7 +15,12 @@ const AGAIN = [
   'leader_unreachable',
   'not_leader',
   'not_ready',
+  'stale_attempt',
 ];
+const DECLARATION_PATH = /^\/v1\/(?:tokens\/|collections\/[^/?]+\/(?:indexes|schema|search)\/)/;
+
+let attemptsSent = 0;
+let stamp = '0'; // the leader tells its stamp when it refuses another
 
 /** An answer that says no, or none at all (status 0). The message is for people. */
 export class Problem extends Error {
@@ -111,6 +117,25 @@ function withDoubt(problem, earlier) {
   return new Problem(problem.status, message, { ...problem.body, code: 'outcome_unknown' });
 }
 
+/** Returns the headers of the request's next attempt. @param {Asking} request @param {string} [attemptId] */
+function nextHeaders(request, attemptId) {
+  const headers = signed(request.headers);
+  if (attemptId) headers.append('Prefer', `attempt=${attemptId}.${++attemptsSent}.${stamp}`);
+  return headers;
+}
+
+/** @param {string} path @param {Asking} request */
+function attemptIdOf(path, { attemptId, method = 'GET', isOnce }) {
+  const isDeclaration = method !== 'GET' && !isOnce && DECLARATION_PATH.test(path);
+  return isDeclaration ? newKey() : attemptId;
+}
+
+/** Waits until the next attempt is due. @param {Problem} problem of the last @param {boolean} isSameNode */
+async function prepareRetry(problem, isSameNode) {
+  if (problem.code === 'stale_attempt' && problem.body.stamp !== stamp) stamp = problem.body.stamp;
+  else if (isSameNode) await pause(PAUSE_MS);
+}
+
 /**
  * The answer of the first node that gives one. Its body is still to be read. Where a node wants a token, the user is
  * asked for it, and the request sent again.
@@ -123,13 +148,14 @@ export async function ask(path, request = {}) {
   let until = performance.now() + PATIENCE_MS;
   /** @type {Problem[]} */
   const earlier = [];
+  const attemptId = attemptIdOf(path, request);
   for (;;) {
     const node = here();
     const signal = request.signal ? AbortSignal.any([request.signal, departure()]) : departure();
     const used = token();
     let problem;
     try {
-      const headers = signed(request.headers);
+      const headers = nextHeaders(request, attemptId);
       const response = await fetch(node.url + path, { cache: 'no-store', ...request, headers, signal });
       if (isOtherPage(response, path)) throw new Error('A proxy has redirected the request');
       if (response.ok) return response;
@@ -149,7 +175,7 @@ export async function ask(path, request = {}) {
     }
     if (givesUp(request, problem, until)) throw withDoubt(problem, earlier);
     earlier.push(problem);
-    if (here() === node) await pause(PAUSE_MS);
+    await prepareRetry(problem, here() === node);
   }
 }
 

@@ -15,6 +15,8 @@ interface Asking extends RequestInit {
   isQuiet?: boolean;
   /** It is not repeated if it may have taken effect. */
   isOnce?: boolean;
+  /** Its attempts are numbered with this id, and each ends the earlier ones. */
+  attemptId?: string;
 }
 
 /** Of what this token may not do, or nobody without one. */

@@ -5,7 +5,6 @@ are killed and frozen; directly, and through the nginx.conf of packaging/proxies
     CORACLE_CALLS_AT_ONCE='100000 10'    calls and faults (3000 and 2 if not set; make torture NAME=calls)"""
 
 import contextlib
-import getpass
 import json
 import os
 import socketserver
@@ -16,8 +15,8 @@ from pathlib import Path
 import pytest
 from client import LOOPBACK, request, wait_until
 from cluster import Maker
-from nginx import NGINX, TEMPORARY, replaced
-from process import Process, die_with_parent, free_port
+from nginx import shipped_nginx
+from process import die_with_parent
 
 HERE = Path(__file__).resolve().parent
 CALLS, FAULTS = map(int, os.environ.get("CORACLE_CALLS_AT_ONCE", "3000 2").split())
@@ -33,16 +32,7 @@ def cluster(tmp_path):
 
 @pytest.fixture
 def nginx(tmp_path, cluster):
-    port = free_port()
-    changes = {f"127.0.0.1:800{i + 1}": f"{LOOPBACK}:{node.port}" for i, node in enumerate(cluster.nodes)}
-    changes |= {"listen 80;": f"listen {LOOPBACK}:{port};", "listen [::]:80;": ""}
-    site = replaced((HERE.parents[2] / "packaging/proxies/nginx.conf").read_text(), changes)
-    paths = "".join(f"{name}_temp_path {tmp_path}/{name};" for name in TEMPORARY)
-    (tmp_path / "nginx.conf").write_text(
-        f"user {getpass.getuser()}; daemon off; master_process off; pid {tmp_path}/pid;"
-        f"events {{ worker_connections 768; }} http {{ access_log off; {paths}\n{site} }}"
-    )
-    server = Process(tmp_path / "nginx", "nginx", port, [NGINX, "-e", "stderr", "-c", str(tmp_path / "nginx.conf")])
+    server = shipped_nginx(tmp_path, [node.port for node in cluster.nodes])
     yield server
     server.kill()
 

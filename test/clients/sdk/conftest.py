@@ -171,6 +171,9 @@ class ProxyHandler(http.server.BaseHTTPRequestHandler):
         if fault == 403:
             return self.send_error(403)
         answer = forward()
+        if rule and b'"code":"stale_attempt"' in answer.body:  # The fault is for the attempt that runs.
+            proxy.rules.insert(0, rule)
+            fault = None
         if callable(fault):
             fault()
         elif fault == 504:

@@ -289,7 +289,8 @@ static bool send_documents(struct import_target *target) {
     bytes_append_slice(&target->body, import_slice(batch, item->text));
     bytes_append_string(&target->body, "\n");
   }
-  if (target->sent_n == 0) return true;
+  /* Only a later attempt ends an abandoned one, so it is sent even if all documents were found stored. */
+  if (target->sent_n == 0 && !target->has_abandoned_attempt) return true;
   bytes_printf(&path, "/v1/collections/%s?existing=%s", target->collection, words[target->existing]);
   if (target->change_id[0] == '\0') retry_make_key(target->change_id);
   char prefer[sizeof "Prefer: change=\r\n" + RETRY_KEY_BYTES];
@@ -300,6 +301,7 @@ static bool send_documents(struct import_target *target) {
                                         .timeout_ms = STEP_TIMEOUT_MS,
                                         .stream = &stream};
   const bool is_answered = client_send(target->client, call);
+  target->has_abandoned_attempt = !is_answered;
   for (size_t i = 0; i < target->sent_n; i++) {
     struct import_item *item = &batch->items[target->sent[i]];
     item->may_be_stored = item->may_be_stored || !item->is_answered;
@@ -317,8 +319,9 @@ bool import_store(struct import_target *target, struct import_batch *batch) {
     const uint64_t done = target->done;
     const bool is_answered = (target->existing != IMPORT_REPLACE || look_up(target)) &&
                              send_documents(target) && (target->existing != IMPORT_FAIL || look_up(target));
-    const bool is_refused = !is_answered && client->reply.status / 100 == 4;
-    if (count_waiting(batch) == 0) return true;
+    const bool is_refused = !is_answered && client->reply.status / 100 == 4 &&
+                            !reply_has_error_code(&client->reply, "stale_attempt");
+    if (count_waiting(batch) == 0 && !target->has_abandoned_attempt) return true;
     if (target->done > done) moved_ms = clock_now_ms();
     if (is_refused || import_is_ended() || clock_now_ms() > moved_ms + PATIENCE_MS) return false;
     progress_end(&target->progress);

@@ -170,6 +170,7 @@ struct import_target {
   struct progress progress;
   char cluster_id[40];
   char change_id[RETRY_KEY_BYTES]; /* it makes all batches one change for `coracle undo` */
+  bool has_abandoned_attempt;      /* the last attempt has no response, and may still arrive */
 
   /* The batch under way. */
   struct import_batch *batch;          /* not owned */
