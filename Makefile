@@ -18,7 +18,7 @@ CTEST_OPTIONS = -j$$((3 * $(JOBS))) --output-on-failure --no-tests=error
 # The tests find only the programs that the set-up installs. `-C all` adds the long tests.
 CTEST_SHORT = python3 test/programs.py tests ctest $(CTEST_OPTIONS) --progress --no-label-summary --test-dir $(BUILD)/release
 CTEST = python3 test/programs.py all ctest $(CTEST_OPTIONS) -C all
-# LEFT_OUT is a pattern for the whole names of tests that test-rest and test-clients shall not run.
+# LEFT_OUT is a pattern for the whole names of tests that test-medium, test-rest and test-clients shall not run.
 WITHOUT = $(if $(LEFT_OUT),-E '^($(LEFT_OUT))$$')
 # ThreadSanitizer ends at once where the kernel spreads addresses wider than it knows. setarch forbids that, if it may.
 FIXED_ADDRESSES = $$(setarch -R true 2>/dev/null && echo setarch -R)
@@ -26,7 +26,7 @@ FIXED_ADDRESSES = $$(setarch -R true 2>/dev/null && echo setarch -R)
 .DEFAULT_GOAL := help
 .PHONY: help setup setup-all setup-program setup-ci demo build install uninstall package everything check test test-medium test-all \
   test-release test-rest test-asan build-tsan test-tsan test-clients lint asan tsan jitter coverage coverage-sim mutants model fuzz torture bench pictures format clean \
-  test-surroundings test-pydantic test-random-models test-old-toolchain screenshots dist test-dist $(TORTURES:%=torture-%) $(BENCHES:%=bench-%)
+  test-paused list-exempt test-surroundings test-pydantic test-random-models test-old-toolchain screenshots dist test-dist $(TORTURES:%=torture-%) $(BENCHES:%=bench-%)
 
 help:
 	@echo 'make demo          runs three nodes on this machine and shows them at work; without a terminal it exits after the tour'
@@ -40,6 +40,8 @@ help:
 	@echo 'make test-medium   runs the other tests with processes, the heavy unit tests, and those of library and packaging'
 	@echo 'make test-all      runs both, the long tests and the models, and some tests under sanitizers'
 	@echo 'make test-clients  tests with third-party clients, test suites, proxies and Chromium'
+	@echo 'make test-paused   runs test-medium and test-clients, and freezes them for 2 s now and then; needs root'
+	@echo 'make list-exempt   lists the tests of elections and deadlines, which test-paused skips'
 	@echo 'make test-surroundings  tests the clients in Next.js, Jest and FastAPI, and behind HAProxy and Varnish'
 	@echo "make test-pydantic tests Python's models with pydantic 2.13; needs micromamba"
 	@echo "make test-random-models  tries MODELS=2000 generated models with Debian's pydantic and with 2.13"
@@ -172,7 +174,7 @@ test: $(BUILD)/release/CTestTestfile.cmake
 	@echo 'the packaging, the long tests, the models, and runs under sanitizers.'
 
 test-medium: everything
-	$(CTEST_SHORT) -L '^medium$$'
+	$(CTEST_SHORT) -L '^medium$$' $(WITHOUT) $(ARGS)
 
 # One stage after the other, also after a failure.
 test-all: setup-all
@@ -213,6 +215,20 @@ $(NODE_MODULES) $(FRAMEWORKS) $(BENCH_DATA): %/node_modules/.package-lock.json: 
 test-clients: everything $(NODE_MODULES)
 	@sh cmake/setup.sh debian
 	ctest --test-dir $(BUILD)/release -C clients -L clients -j$$((2 * $(JOBS))) --output-on-failure --no-tests=error $(WITHOUT) $(ARGS)
+
+# Runs PAUSED while all its processes are frozen for two seconds, about every EVERY seconds. Pytest skips the exempt
+# cases by their marks. The suite of statuses needs the responses that those cases provoke.
+PAUSED = test-medium test-clients
+EVERY = 20
+EXEMPT_FILES = $(shell grep -l 'elections: true' test/clients/*/*.test.js)
+EXEMPT_SUITES = $(patsubst %.test.js,clients_%,$(notdir $(EXEMPT_FILES))) clients_statuses
+test-paused: everything
+	test/jitter/paused.py --every $(EVERY) $(MAKE) --no-print-directory -j1 --keep-going $(PAUSED) \
+	  LEFT_OUT="$$(printf '%s|' $(EXEMPT_SUITES))"'$(or $(LEFT_OUT),none)'
+
+list-exempt:
+	@python3 -B test/jitter/exempt.py test/cluster test/clients
+	@printf 'elections %s\n' $(EXEMPT_SUITES)
 
 test-surroundings: everything $(FRAMEWORKS)
 	@sh cmake/setup.sh servers

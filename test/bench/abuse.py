@@ -301,4 +301,4 @@ def measure(make_cluster, options):
 if __name__ == "__main__":
     parser = parser_of(__doc__, seconds=30)
     parser.add_argument("--only", choices=KINDS, help="one kind of abuse")
-    run_benchmark(measure, parser.parse_args())
+    run_benchmark(measure, parser.parse_args(), elections=True)

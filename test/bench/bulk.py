@@ -76,4 +76,4 @@ def measure(make_cluster, options):
 if __name__ == "__main__":
     parser = parser_of(__doc__, documents=1_000_000)
     parser.add_argument("kind", choices=("export", "backup"))
-    run_benchmark(measure, parser.parse_args())
+    run_benchmark(measure, parser.parse_args(), elections=True)

@@ -14,7 +14,6 @@ from measure import (
     ClusterMaker, Failure, ask, identifier, import_documents, in_turns, parser_of, run_benchmark, wait, write_documents,
 )  # fmt: skip
 
-from cluster import STEADY
 from filtered_work import CLAIM, JOBS, claim_all, count, job_lines, patch_all_beside_others
 from lines import wait_settled
 from load_clients import wrk
@@ -27,7 +26,7 @@ REQUESTS = {
 
 
 def measure_claims(make_cluster: ClusterMaker, options: argparse.Namespace) -> None:
-    cluster = make_cluster(3, [*STEADY, "--follower-writes", "forward"]).start()
+    cluster = make_cluster(3, ["--follower-writes", "forward"]).start()
     leader, followers = cluster.wait_formed()
     lines = make_cluster.folder / "jobs"
     lines.write_text(job_lines(options.jobs, "done") + job_lines(options.jobs, "ready", options.jobs))
@@ -60,7 +59,7 @@ def measure_patch(make_cluster: ClusterMaker, options: argparse.Namespace) -> No
     ids = [identifier(number) for number in range(options.documents)]
     imports, patches, others = [], [], 0
     for _ in range(options.rounds):
-        cluster = make_cluster(3, STEADY).start()
+        cluster = make_cluster(3).start()
         leader, _ = cluster.wait_formed()
         begin = time.perf_counter()
         import_documents(leader, lines)

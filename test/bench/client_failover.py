@@ -100,4 +100,4 @@ def measure(make_cluster: ClusterMaker, options: argparse.Namespace) -> None:
 
 
 if __name__ == "__main__":
-    run_benchmark(measure, parser_of(__doc__, rounds=5).parse_args())
+    run_benchmark(measure, parser_of(__doc__, rounds=5).parse_args(), elections=True)

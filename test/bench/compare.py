@@ -428,4 +428,4 @@ def measure(make_cluster: ClusterMaker, options: argparse.Namespace) -> None:
 
 
 if __name__ == "__main__":
-    run_benchmark(measure, read_options())
+    run_benchmark(measure, read_options(), elections=True)

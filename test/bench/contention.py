@@ -20,7 +20,6 @@ from statistics import median
 
 from measure import ClusterMaker, Failure, ask, in_turns, parser_of, run_benchmark
 
-from cluster import STEADY
 from contention_tpcc import measure_tpcc
 
 HERE = Path(__file__).resolve().parent
@@ -48,7 +47,7 @@ def run_case(leader: object, processes: list[subprocess.Popen], count: int, call
 
 
 def measure_counter(make_cluster: ClusterMaker, options: argparse.Namespace) -> None:
-    cluster = make_cluster(3, STEADY).start()
+    cluster = make_cluster(3).start()
     leader, _ = cluster.wait_formed()
     total, share = options.transactions, options.transactions // PROCESSES
     cases = {  # the processes, and the transactions and callers of each

@@ -16,7 +16,7 @@ from typing import Any, NamedTuple
 
 from measure import ClusterMaker, Failure, in_turns
 
-from cluster import STEADY, Cluster
+from cluster import Cluster
 from postgres import running_postgres
 from process import die_with_parent
 
@@ -49,7 +49,7 @@ FAULT_ROWS = {f"{style}-20-faults": Row(style, 20, clients=3, nodes=3) for style
 
 @contextlib.contextmanager
 def running_nodes(make_cluster: ClusterMaker, row: Row, options: argparse.Namespace) -> Iterator[Cluster]:
-    cluster = make_cluster(row.nodes, QUICK_ELECTIONS if options.kill else STEADY)
+    cluster = make_cluster(row.nodes, QUICK_ELECTIONS if options.kill else [])
     if options.old:
         cluster.nodes[0].binary = options.old
     cluster.start().wait_formed()

@@ -21,7 +21,6 @@ from measure import ClusterMaker, ask, compare_rates, import_documents, in_turns
 
 import orders
 from client import Connection, request_bytes
-from cluster import STEADY
 from lines import wait_settled
 from load_clients import write_until, wrk
 from node import Node
@@ -51,7 +50,7 @@ ORDER = {"type": "object", "properties": PROPERTIES, "required": list(PROPERTIES
 
 def start(make_cluster: ClusterMaker, lines: Path, collection: str) -> list[Node]:
     """Imports the orders into that collection and into `plain`. Returns the nodes, the leader first."""
-    leader, followers = make_cluster(3, STEADY).start().wait_formed()
+    leader, followers = make_cluster(3).start().wait_formed()
     for name in ("plain", collection):
         import_documents(leader, lines, name)
     wait_settled([leader, *followers])

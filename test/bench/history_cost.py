@@ -29,7 +29,7 @@ def segments_written(leader):
 
 
 def measure(make_cluster, options):
-    common = ["--compact-bytes", str(16 << 20), "--election-timeout-ms", "5000"]
+    common = ["--compact-bytes", str(16 << 20)]
     plain, leader = (
         make_cluster(3, [*common, *setting]).start().wait_formed()[0]
         for setting in (["--history", "off"], ["--history-bytes", str(options.megabytes << 20)])

@@ -24,6 +24,7 @@ sys.path.append(str(Path(__file__).resolve().parents[1] / "harness"))
 from client import LOOPBACK, wait_until  # noqa: E402
 from cluster import Maker  # noqa: E402
 from lines import NDJSON, curl, import_file  # noqa: E402
+from process import use_default_election_timeout  # noqa: E402
 
 DOCUMENT_BYTES = 140
 DEADLINE_S = 120.0
@@ -198,8 +199,10 @@ def parser_of(description, **defaults):
     return parser
 
 
-def run_benchmark(measure, options):
-    """Calls measure(make_cluster, options), and exits. No node and no file is left behind."""
+def run_benchmark(measure, options, elections=False):
+    """Calls measure(make_cluster, options), and exits. No node and no file is left behind. With `elections`, the nodes
+    have the default election timeout, so that failovers and needless elections show in the figures."""
+    use_default_election_timeout(elections)
     for number in (signal.SIGTERM, signal.SIGHUP):
         signal.signal(number, lambda *_: sys.exit(1))
     with tempfile.TemporaryDirectory(prefix="coracle-bench-") as folder:

@@ -13,7 +13,6 @@ from typing import Any, NamedTuple
 from measure import DEADLINE_S, ClusterMaker, Failure, ask, import_documents, wait
 
 from client import LOOPBACK, Answer, Connection
-from cluster import STEADY
 from process import Process, free_port
 
 try:
@@ -120,7 +119,7 @@ class Coracle:
     """A cluster that holds the orders. Requests go to its leader."""
 
     def __init__(self, maker: ClusterMaker, nodes: int, lines: Path) -> None:
-        self.cluster = maker(nodes, STEADY).start()
+        self.cluster = maker(nodes).start()
         self.leader = self.cluster.wait_formed(deadline_s=DEADLINE_S)[0]
         import_documents(self.leader, lines, "orders")
         self.reconnect()

@@ -85,4 +85,5 @@ def measure(make_cluster: ClusterMaker, options: argparse.Namespace) -> None:
 
 
 if __name__ == "__main__":
-    run_benchmark(measure, parser_of(__doc__, burst=2000, documents=40_000, seconds=6.0, rounds=2).parse_args())
+    parser = parser_of(__doc__, burst=2000, documents=40_000, seconds=6.0, rounds=2)
+    run_benchmark(measure, parser.parse_args(), elections=True)

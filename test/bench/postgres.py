@@ -20,7 +20,6 @@ from typing import NamedTuple
 from measure import ClusterMaker, Failure, logs_of, parser_of, run_benchmark, wait
 
 from client import LOOPBACK
-from cluster import STEADY
 from process import Process, die_with_parent, free_port
 
 # All data and each sort fit into memory, as in Coracle. Compiling these queries takes longer than it saves.
@@ -81,7 +80,7 @@ def run_script(name: str, make_cluster: ClusterMaker, options: argparse.Namespac
     """Runs a script with servers of its own, and returns its exit status."""
     with contextlib.nullcontext() if options.growth else running_postgres() as postgres:
         connection = postgres and postgres.connection
-        cluster = make_cluster(1, STEADY).start()
+        cluster = make_cluster(1).start()
         leader, _ = cluster.wait_formed()
         settings = json.dumps(vars(options) | {"url": leader.url, "pid": leader.pid, "connection": connection})
         command = ["node", Path(__file__).with_name(name)]

@@ -150,4 +150,4 @@ def measure(make_cluster, options):
 if __name__ == "__main__":
     parser = parser_of(__doc__, documents=1_000_000, restarts=5)
     parser.add_argument("--nodes", type=int, choices=(1, 3), action="append", help="default: one, then three")
-    run_benchmark(measure, parser.parse_args())
+    run_benchmark(measure, parser.parse_args(), elections=True)

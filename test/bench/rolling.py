@@ -219,4 +219,4 @@ def measure(make_cluster, arguments):
 
 
 if __name__ == "__main__":
-    run_benchmark(measure, parser_of(__doc__, megabytes=400, clients=20, rounds=1).parse_args())
+    run_benchmark(measure, parser_of(__doc__, megabytes=400, clients=20, rounds=1).parse_args(), elections=True)

@@ -32,7 +32,6 @@ from measure import write_documents
 
 from certificates import Authority
 from client import LOOPBACK
-from cluster import STEADY
 from process import Process, free_port
 
 HERE = Path(__file__).resolve().parent
@@ -185,7 +184,7 @@ def measure(make_cluster: ClusterMaker, options: argparse.Namespace) -> None:
     make_cluster.end(cluster)
 
     print("Three nodes, a token and TLS", flush=True)
-    cluster = make_cluster(3, [*STEADY, *authority.options(LOOPBACK)]).start()
+    cluster = make_cluster(3, authority.options(LOOPBACK)).start()
     leader = cluster.wait_leader()
     wait("three voters", lambda: [member["role"] for member in leader.view()["members"]] == 3 * ["voter"])
     import_documents(leader, folder / "large", "large")

@@ -20,7 +20,6 @@ from pathlib import Path
 from known_items import measure_known_items
 from measure import ClusterMaker, Failure, ask, compare_rates, import_documents, parser_of, run_benchmark, wait
 
-from cluster import STEADY
 from load_clients import wrk
 from node import Node
 
@@ -82,7 +81,7 @@ def measure_patches(leader: Node, nodes: list[Node], kind: str, texts: Path, opt
 
 def measure(make_cluster: ClusterMaker, options: argparse.Namespace) -> None:
     texts = read_texts(options)
-    cluster = make_cluster(3, STEADY).start()
+    cluster = make_cluster(3).start()
     leader = cluster.wait_formed()[0]
     import_texts(leader, "prose", texts, len(texts))
     text_bytes, index_bytes = len("".join(texts).encode()), declare(leader, cluster.nodes, "prose")

@@ -151,4 +151,4 @@ def measure(make_cluster, options):
 
 
 if __name__ == "__main__":
-    run_benchmark(measure, parser_of(__doc__, streams=10_000, writes=1000, seconds=20.0).parse_args())
+    run_benchmark(measure, parser_of(__doc__, streams=10_000, writes=1000, seconds=20.0).parse_args(), elections=True)

@@ -17,8 +17,6 @@ from zoneinfo import ZoneInfo
 from measure import ClusterMaker, Failure, ask, parser_of, run_benchmark, wait
 from postgres import find_postgres, running_postgres
 
-from cluster import STEADY
-
 CHANGE = datetime(2026, 3, 29, 1, tzinfo=timezone.utc)
 ZONES = [ZoneInfo(name) for name in ("UTC", "Europe/Berlin", "Europe/London", "Asia/Kathmandu", "America/St_Johns")]
 COLUMNS = {"status": "text", "amount": "numeric", "paid": "boolean", "created": "timestamptz", "due": "date",
@@ -137,7 +135,7 @@ def compare(make_cluster: ClusterMaker, options: argparse.Namespace) -> None:
     queries = [dice.query() for _ in range(options.queries)]
     answers = ask_postgres(rows, [sql for _, _, sql in queries])
 
-    leader, (follower, _) = make_cluster(3, STEADY).start().wait_formed()
+    leader, (follower, _) = make_cluster(3).start().wait_formed()
     fields = {name: {"anyOf": [SCHEMAS.get(kind) or {"type": "array", "items": SCHEMAS[kind[:-2]]}, {"type": "null"}]}
               for name, kind in COLUMNS.items()}
     for name in ("scanned", "indexed"):

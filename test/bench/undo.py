@@ -80,4 +80,4 @@ def measure(make_cluster: ClusterMaker, options: argparse.Namespace) -> None:
 
 
 if __name__ == "__main__":
-    run_benchmark(measure, parser_of(__doc__, documents="100000,1000000").parse_args())
+    run_benchmark(measure, parser_of(__doc__, documents="100000,1000000").parse_args(), elections=True)

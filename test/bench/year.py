@@ -24,7 +24,6 @@ from measure import DEADLINE_S, ClusterMaker, Failure, allow_many_files, ask, pa
 import monitoring
 from arrivals import Arrival, Outcome, arrival_times, print_outcomes, send_by_the_clock
 from client import request_bytes, wait_until
-from cluster import STEADY
 from lines import NDJSON, wait_settled
 from node import Node
 
@@ -53,7 +52,7 @@ class Site:
     """A cluster with its indexes and the application's token."""
 
     def __init__(self, make_cluster: ClusterMaker, cap_mib: int) -> None:
-        self.cluster = make_cluster(3, STEADY)
+        self.cluster = make_cluster(3)
         for node in self.cluster.nodes:
             node.wrapper = ["prlimit", f"--data={cap_mib * MIB}"]
         leader, self.followers = self.cluster.start().wait_formed()

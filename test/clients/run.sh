@@ -14,5 +14,4 @@ cd "$(dirname "$0")"
 CORACLE_BIN=$build/coracle
 CORACLE_PYTHON=$(sed -n 's/^CORACLE_PYTHON:.*=//p' "$build/CMakeCache.txt")
 export CORACLE_BIN CORACLE_PYTHON PYTHONDONTWRITEBYTECODE=1
-export CORACLE_DEADLINE_FACTOR=10 # as in test/harness/process.py, for the commands that the suites run
 exec node --test "${@:?name at least one suite}"

@@ -1,12 +1,14 @@
 """A cluster of three for the JavaScript suites, which cannot start one by themselves: lib/cluster.js runs
 this.
 
-    CORACLE_BIN=BUILD/coracle serve_cluster.py [--advertise ADDRESS] [OPTION...]
+    CORACLE_BIN=BUILD/coracle serve_cluster.py [--advertise ADDRESS] [--elections] [OPTION...]
 
 Prints a line of JSON when the nodes, with these options, are one cluster, and obeys until its standard
 input ends; then it ends them, and exits with 0 if each of them ended well and no sanitizer or assertion
 had anything to say. Its commands are lines: "kill NAME" and "start NAME [OPTION...]", where the
 options are for this start alone. Each is answered with such a line, and so is an empty line.
+
+With --elections the nodes have the default election timeout, and not the long one of the harness.
 
 Clients that come by another ADDRESS of this machine than those of loopback are on other hosts, as the nodes see it."""
 
@@ -19,7 +21,7 @@ from pathlib import Path
 sys.path.insert(0, str(Path(__file__).resolve().parent.parent / "harness"))
 
 from cluster import Cluster  # noqa: E402
-from process import BINARY  # noqa: E402
+from process import BINARY, use_default_election_timeout  # noqa: E402
 
 
 def say(cluster):
@@ -35,7 +37,9 @@ def say(cluster):
 def serve(folder):
     parser = argparse.ArgumentParser(allow_abbrev=False)
     parser.add_argument("--advertise")
+    parser.add_argument("--elections", action="store_true")
     arguments, options = parser.parse_known_args()
+    use_default_election_timeout(arguments.elections)
     cluster = Cluster(folder, 3, options)
     for node in cluster.nodes:
         node.advertised = arguments.advertise

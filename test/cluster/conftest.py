@@ -17,7 +17,7 @@ import hosts
 import pytest
 from cluster import Maker
 from fake_node import FakeNode
-from process import BINARY, common_variables
+from process import BINARY
 
 TEST_LIMIT_S = 300  # for one test; @pytest.mark.limit_s(N) sets another
 
@@ -27,18 +27,8 @@ _failed = set()  # ids of tests
 
 def pytest_configure(config):
     config.addinivalue_line("markers", "limit_s(seconds): how long the test may take before it is stopped")
-    config.addinivalue_line("markers", "elections: the nodes have the default election timeout")
     if not BINARY or not os.access(BINARY, os.X_OK):
         pytest.exit("set CORACLE_BIN to the coracle binary to test", returncode=2)
-
-
-@pytest.hookimpl(tryfirst=True)
-def pytest_runtest_setup(item):
-    """With the default timeout, a machine that stands still for a second elects another leader, and most tests keep
-    asking the old one. So only the tests whose subject needs this timeout have it."""
-    common_variables.clear()
-    if not item.get_closest_marker("elections"):
-        common_variables["CORACLE_ELECTION_TIMEOUT_MS"] = "10000"
 
 
 @pytest.hookimpl(hookwrapper=True)

@@ -6,7 +6,6 @@ import random
 from urllib.parse import quote
 
 from client import wait_until
-from cluster import STEADY
 from documents import wait_same
 from lines import export_lines, import_lines, wait_settled
 
@@ -60,7 +59,7 @@ def responses(cluster):
 
 def test_both_processors_in_one_cluster(make_cluster, unpack, own, tmp_path):
     other, emulator = {"amd64": ("arm64", "qemu-aarch64"), "arm64": ("amd64", "qemu-x86_64")}[own]
-    cluster = make_cluster(3, [*STEADY, "--compact-bytes=65536"])
+    cluster = make_cluster(3, ["--compact-bytes=65536"])
     native, second, foreign = cluster.nodes
     native.binary = second.binary = str(unpack(own, tmp_path / own))
     foreign.binary, foreign.wrapper = str(unpack(other, tmp_path / other)), [emulator]

@@ -125,6 +125,7 @@ def empty(unpack, own, tmp_path):
     return System(root, "/coracle").give_data_folder()
 
 
+@pytest.mark.elections
 def test_an_empty_root(empty, start):
     tour(empty, start(empty))
 
@@ -143,6 +144,7 @@ def test_root_certificates(empty, start):
         empty.path(bundle).unlink()
 
 
+@pytest.mark.elections
 def test_the_image(product, own, start, make_cluster, tmp_path):
     """Goal: its own command gives a healthy node, as its own user, and it serves for a cluster and the demo too."""
     layout = f"{tmp_path}/layout:copy"
@@ -169,6 +171,7 @@ def test_the_image(product, own, start, make_cluster, tmp_path):
 
 @pytest.mark.parametrize("origin", ["archive", "package"])
 @pytest.mark.parametrize("root", DEBIAN_ROOTS, ids=lambda root: root.name)
+@pytest.mark.elections
 def test_debian(unpack, own, start, root, origin):
     """run.sh has installed the package."""
     if origin == "archive":

@@ -5,14 +5,12 @@ import os
 import re
 import shutil
 import subprocess
-import time
 from pathlib import Path
 
 from client import DEADLINE_S, wait_until
 from node import Node
 from process import free_port
 
-STEADY = ["--election-timeout-ms", "10000"]  # nobody is taken for dead because the machine is busy
 SANITIZER = re.compile(r"ERROR: (Address|Leak)Sanitizer|WARNING: ThreadSanitizer|runtime error:|Assertion .* failed")
 
 
@@ -65,7 +63,8 @@ class Cluster:
         for node in nodes or self.nodes:
             node.start(gate=read_end)
         os.close(read_end)
-        time.sleep(0.05)  # for the shells to come as far as the pipe
+        for node in nodes or self.nodes:
+            node.wait_state("S")  # its shell sleeps only when it reads the pipe
         os.close(write_end)
 
     def formed(self, nodes):

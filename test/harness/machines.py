@@ -12,7 +12,7 @@ from pathlib import Path
 import hosts
 import pytest
 from client import DEADLINE_S, wait_until
-from process import BINARY, LONG_DEADLINES, die_with_parent
+from process import BINARY, LONG_DEADLINES, die_with_parent, election_variables
 
 ROOT = Path(__file__).resolve().parents[2]
 DEBIAN = os.environ.get("CORACLE_DEBIAN")
@@ -132,7 +132,7 @@ class Machine:
         path = "/var/lib/bin:/usr/sbin:/usr/bin:/sbin:/bin"
         return subprocess.run(
             ["nsenter", "--target", str(self.pid), *self.namespaces, "bash", "-c", TERMINAL + command],
-            env={"PATH": path, "HOME": self.home, "MACHINES": str(self.folder)} | LONG_DEADLINES,
+            env={"PATH": path, "HOME": self.home, "MACHINES": str(self.folder)} | LONG_DEADLINES | election_variables(),
             input=stdin, text=True, capture_output=True, timeout=4 * DEADLINE_S, check=False,
         )  # fmt: skip
 

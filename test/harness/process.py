@@ -25,8 +25,11 @@ LOG_LINES_SHOWN = 200  # the last lines of each file, after a failure
 # The program's fixed deadlines are stretched, so that a busy machine misses none. A read's 5 s stay below DEADLINE_S.
 LONG_DEADLINES = {"CORACLE_DEADLINE_FACTOR": "10"}
 ORDINARY_DEADLINES = {"CORACLE_DEADLINE_FACTOR": "1"}  # for a test in which such a deadline must pass
-common_variables = {}  # variables for every process of the current test
+# With the default timeout, a machine that stands still for a second elects another leader, and most tests keep asking
+# the old one. Nodes on one host still replace a killed leader at once.
+LONG_ELECTION_TIMEOUT = {"CORACLE_ELECTION_TIMEOUT_MS": "10000"}
 
+_has_default_election_timeout = False
 _ports_given = set()
 # Test files run side by side, each in a process. A port looks free while its node is down, so each process locks its
 # ports' bytes of this empty file until it ends.
@@ -58,10 +61,20 @@ def die_with_parent():
     LIBC.prctl(PR_SET_PDEATHSIG, signal.SIGKILL, 0, 0, 0)
 
 
+def use_default_election_timeout(is_default: bool = True) -> None:
+    """Gives the nodes that start from now on the program's own timeout. Tests use the mark `elections` for this."""
+    global _has_default_election_timeout
+    _has_default_election_timeout = is_default
+
+
+def election_variables() -> dict[str, str]:
+    return {} if _has_default_election_timeout else LONG_ELECTION_TIMEOUT
+
+
 def clean_environment(home):
     """Leaves out the caller's variables that could set an option, and keeps those of the sanitizers."""
     kept = {k: v for k, v in os.environ.items() if k in ("PATH", "LANG") or k.endswith("SAN_OPTIONS")}
-    return kept | LONG_DEADLINES | common_variables | {"HOME": str(home)}
+    return kept | LONG_DEADLINES | election_variables() | {"HOME": str(home)}
 
 
 @contextlib.contextmanager
@@ -184,8 +197,12 @@ class Process:
     def pause(self):
         """Sends SIGSTOP, and waits until the process has stopped."""
         self.send_signal(signal.SIGSTOP)
+        self.wait_state("T")
+
+    def wait_state(self, state: str) -> None:
+        """Waits for a state as ps shows it: S is sleeping, and T is stopped."""
         stat = Path(f"/proc/{self.pid}/stat")
-        wait_until(f"{self} stopped", lambda: stat.read_text().rsplit(")", 1)[1].split()[0] == "T")
+        wait_until(f"{self} is in state {state}", lambda: stat.read_text().rsplit(")", 1)[1].split()[0] == state)
 
     def resume(self):
         self.send_signal(signal.SIGCONT)

@@ -10,7 +10,7 @@ import { ask } from '../lib/client.js';
 import { withCluster } from '../lib/cluster.js';
 import { editor, LIMIT_MS, open, press, row, shows, whole } from './browser.js';
 
-const cluster = withCluster();
+const cluster = withCluster([], { elections: true });
 
 test('a leader dies that had served the page', { timeout: LIMIT_MS }, async (t) => {
   const old = cluster.leader;

@@ -48,6 +48,7 @@ def nginx(tmp_path, cluster):
 
 
 @pytest.mark.parametrize("way, options", [("direct", {}), ("direct", HASTY), ("nginx", HASTY)])
+@pytest.mark.elections
 def test_calls_at_once(cluster, nginx, tmp_path, way, options):
     leader, followers = cluster.wait_formed()
     ports = [node.port for node in (leader, *followers)]

@@ -9,7 +9,7 @@ import { withCluster } from '../lib/cluster.js';
 
 const ROUNDS = Number(process.env.CORACLE_CASCADE_ROUNDS ?? 3);
 const COMMENTS = 900;
-const cluster = withCluster();
+const cluster = withCluster([], { elections: true });
 const connect = () => new Coracle(cluster.nodes.map((node) => node.url), { retrySeconds: 120 });
 
 /** Returns false if the node is down, or not ready. */

@@ -16,7 +16,7 @@ const example = (name) => new URL(`../../../docs/examples/${name}`, import.meta.
 const HANGS_MS = 8000; // that both wait for a node
 const ADDRESSES = ['127.0.0.1:8001', '127.0.0.1:8002', '127.0.0.1:8003'];
 
-const cluster = withCluster(['--cors-origin', '*']);
+const cluster = withCluster(['--cors-origin', '*'], { elections: true });
 /** From an origin of its own, with the nodes' addresses. */
 async function serve(t, name = 'inventory.html') {
   let html = await readFile(example(name), 'utf8');

@@ -11,7 +11,7 @@ import { withCluster } from '../lib/cluster.js';
 const DOCUMENTS = Number(process.env.CORACLE_LIVE_DOCUMENTS ?? 200);
 const LARGE_DOCUMENTS = 4 + Math.floor(DOCUMENTS / 500);
 const DEADLINE_MS = 120000;
-const cluster = withCluster();
+const cluster = withCluster([], { elections: true });
 
 /** The wanted fields stand on both sides of the text, so copying them takes several of a node's slices. */
 function ticket(number, title) {

@@ -17,7 +17,7 @@ import { certify } from '../lib/certificates.js';
 import { withCluster } from '../lib/cluster.js';
 import { newProject, runNode } from '../lib/project.js';
 
-const cluster = withCluster(['--election-timeout-ms', '10000']);
+const cluster = withCluster();
 const SIGN = 'Connection: keep-alive\r\nKeep-Alive: timeout=60, pipeline=256\r\n';
 const TRANSPORTS = ['sockets', 'fetch'];
 const PATIENT = { attemptSeconds: 600, token: null };

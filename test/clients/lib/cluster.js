@@ -12,9 +12,11 @@ import { after, before } from 'node:test';
 export const PYTHON = process.env.CORACLE_PYTHON ?? '/usr/bin/python3';
 const SCRIPT = fileURLToPath(new URL('../serve_cluster.py', import.meta.url));
 
+process.env.CORACLE_DEADLINE_FACTOR = '10'; // as in test/harness/process.py, for the commands that the suites run
+
 class Cluster {
-  async start(options) {
-    this.process = spawn(PYTHON, ['-B', SCRIPT, ...options], {
+  async start(options, elections) {
+    this.process = spawn(PYTHON, ['-B', SCRIPT, ...(elections ? ['--elections'] : []), ...options], {
       stdio: ['pipe', 'pipe', 'inherit'],
     });
     this.ended = once(this.process, 'exit');
@@ -49,10 +51,11 @@ class Cluster {
   }
 }
 
-/** `options` of each node, or a promise of them. */
-export function withCluster(options = []) {
+/** `options` of each node, or a promise of them. A suite about failover passes `{ elections: true }`: its nodes get the
+ * default election timeout in place of the harness's long one, and `make test-paused` leaves it out. */
+export function withCluster(options = [], { elections = false } = {}) {
   const cluster = new Cluster();
-  before(async () => cluster.start(await options));
+  before(async () => cluster.start(await options, elections));
   after(() => cluster.stop());
   return cluster;
 }

@@ -38,7 +38,9 @@ after(async () => {
 });
 
 const authority = join(folder, 'authority.pem');
-const cluster = withCluster(['--advertise', OTHER_HOST, ...certify(folder, OTHER_HOST, 'coracle')]);
+const cluster = withCluster(['--advertise', OTHER_HOST, ...certify(folder, OTHER_HOST, 'coracle')], {
+  elections: true,
+});
 before(() => {
   mkdirSync(site);
   const wanted = ['-x509', '-nodes', '-newkey', 'rsa:2048', '-subj', '/CN=shop.example', '-days', '2'];

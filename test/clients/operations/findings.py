@@ -14,7 +14,7 @@ import hosts
 import mounts
 import pytest
 from client import wait_until
-from cluster import STEADY, Maker
+from cluster import Maker
 from monitoring import NAME, RULES, parse
 from process import run
 
@@ -161,7 +161,7 @@ def test_an_index_that_does_not_fit(make_cluster):
 
 
 def test_a_node_waits_for_memory(make_cluster):
-    cluster = make_cluster(3, STEADY).start()
+    cluster = make_cluster(3).start()
     leader, (poor, _) = cluster.wait_formed()
     assert poor.stop() == 0
     fields = ["slots", *(f"slots,owner{n}" for n in range(15))]
@@ -184,7 +184,7 @@ def test_a_node_waits_for_memory(make_cluster):
 @pytest.mark.skipif(hosts.why_not() is not None, reason=str(hosts.why_not()))
 def test_followers_that_cannot_connect(make_cluster, tmp_path):
     with hosts.Network(3) as network:
-        cluster = make_cluster.adopt(hosts.HostCluster(tmp_path / "hosts", network, STEADY)).start()
+        cluster = make_cluster.adopt(hosts.HostCluster(tmp_path / "hosts", network)).start()
         leader, (one, other) = cluster.wait_formed()
         nodes = [leader, one, other]
         network.partition([one.place], [other.place])
@@ -206,6 +206,7 @@ def test_followers_that_cannot_connect(make_cluster, tmp_path):
         make_cluster.end(cluster)
 
 
+@pytest.mark.elections
 def test_two_restored_voters(make_cluster):
     cluster = make_cluster(3).start()
     cluster.wait_formed()

@@ -181,6 +181,7 @@ def test_a_rolling_restart_is_no_trouble(trio, authority, tmp_path):
         assert not prometheus.fired
 
 
+@pytest.mark.elections
 def test_nodes_that_are_lost(make_cluster, tmp_path):
     """Goal: leaders that change again and again, one node of three killed, then two; and one that ends all
     the time, and has a cluster of its own."""

@@ -21,8 +21,8 @@ ROOT = HERE.parents[2]
 sys.path.append(str(ROOT / "test/harness"))
 
 from client import DEADLINE_S, LOOPBACK, request  # noqa: E402
-from cluster import STEADY, Maker  # noqa: E402
-from process import die_with_parent  # noqa: E402
+from cluster import Maker  # noqa: E402
+from process import LONG_ELECTION_TIMEOUT, die_with_parent  # noqa: E402
 
 # The variables choose other versions of the languages, such as the oldest that are supported.
 DRIVERS = {
@@ -41,7 +41,11 @@ def make_cluster(tmp_path_factory):
 
 @pytest.fixture(scope="session")
 def cluster(make_cluster):
-    cluster = make_cluster(3, STEADY).start()
+    """It serves many tests, so it has the long election timeout even if the first of them is marked `elections`."""
+    cluster = make_cluster(3)
+    for node in cluster.nodes:
+        node.environment |= LONG_ELECTION_TIMEOUT
+    cluster.start()
     cluster.leader, cluster.followers = cluster.wait_formed()
     return cluster
 

@@ -6,7 +6,6 @@ import os
 
 import pytest
 from client import wait_until
-from cluster import STEADY
 from test_cases import increment, kind, stored
 from test_reads import fill
 from test_transactions import begin, end
@@ -17,7 +16,7 @@ COMMIT = "POST /v1/transactions"
 @pytest.fixture(scope="module")
 def cluster(make_cluster):
     """`leader` is the node behind the proxy. While it follows, it forwards writes."""
-    cluster = make_cluster(3, [*STEADY, "--follower-writes", "forward"])
+    cluster = make_cluster(3, ["--follower-writes", "forward"])
     cluster.leader, _, cluster.old = cluster.nodes
     cluster.old.binary = os.environ["CORACLE_OLD_BIN"]
     cluster.start().wait_formed()

@@ -47,6 +47,7 @@ def test_add_all_tells_how_far_it_came(connect, proxy, name):
     assert error["problem"]["ids"] == ["a", None]
 
 
+@pytest.mark.elections
 def test_add_all_and_changes_outlive_the_leader(connect, make_cluster, name):
     leader, followers = make_cluster(3).start().wait_formed()
     writer, reader = connect([leader, *followers]), connect([leader, *followers])

@@ -8,7 +8,6 @@ from types import SimpleNamespace
 
 import pytest
 from client import document_path, wait_until
-from cluster import STEADY
 from lines import import_lines
 from process import free_port
 
@@ -244,7 +243,7 @@ def test_dead_and_hanging_nodes(connect, cluster, proxy, name, options):
 @pytest.fixture(scope="module")
 def closed(make_cluster):
     """A closed cluster whose followers redirect, with a token for the collections mail*, and one that has expired."""
-    leader, followers = make_cluster(3, [*STEADY, "--follower-writes", "redirect"]).start().wait_formed()
+    leader, followers = make_cluster(3, ["--follower-writes", "redirect"]).start().wait_formed()
 
     def new_token(**rights):
         body = json.dumps({"may": "write", **rights})

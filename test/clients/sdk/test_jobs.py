@@ -12,7 +12,6 @@ from urllib.parse import parse_qs, urlsplit
 import conftest
 import pytest
 from client import document_path, wait_until
-from cluster import STEADY
 from lines import import_lines
 from process import free_port
 
@@ -145,7 +144,7 @@ def test_a_job_waits_while_a_unique_index_rejects_its_claim(connect, cluster, na
 
 def test_a_full_store_is_worked_off(connect, make_cluster):
     limit = 4000
-    node, _ = make_cluster(1, [*STEADY, "--max-data-bytes", str(limit)]).start().wait_formed()
+    node, _ = make_cluster(1, ["--max-data-bytes", str(limit)]).start().wait_formed()
     put_job(node, "mail", "a-short-due", due=0)
     for id in "bc":
         put_job(node, "mail", id)
@@ -279,7 +278,7 @@ def test_more_live_collections_than_one_poll_takes(connect, cluster):
 
 
 def test_a_bad_list_does_not_stop_the_others(connect, make_cluster):
-    node, _ = make_cluster(1, STEADY).start().wait_formed()
+    node, _ = make_cluster(1).start().wait_formed()
 
     def allow(*collections):
         body = json.dumps({"may": "read", "collections": collections})

@@ -9,7 +9,6 @@ from contextlib import ExitStack, contextmanager
 
 import pytest
 from client import wait_until
-from cluster import STEADY
 from conftest import Proxy, ProxyHandler
 from test_reads import fill
 
@@ -142,7 +141,7 @@ def wait_for_poll(node, proxy):
 @pytest.fixture
 def node(make_cluster):
     """Nothing else writes to this node, not even by expiring."""
-    return make_cluster(1, STEADY).start().wait_formed()[0]
+    return make_cluster(1).start().wait_formed()[0]
 
 
 def changed_lists(client, count):
@@ -225,7 +224,7 @@ def is_sent_to(proxy, client, *call):
 
 
 def test_calls_go_to_the_leader_and_come_back(connect, make_cluster, name):
-    leader, followers = make_cluster(3, STEADY).start().wait_formed()
+    leader, followers = make_cluster(3).start().wait_formed()
     body = '{"name":"a","may":"manage"}'
     token = wait_until("a token", lambda: leader.request("POST", "/v1/tokens", body).json()["token"])
     admin = {"Authorization": f"Bearer {token}"}

@@ -25,7 +25,6 @@ from decimal import Decimal
 import pytest
 from certificates import Authority
 from client import DEADLINE_S, LOOPBACK, document_path
-from cluster import STEADY
 from conftest import DRIVERS, ROOT
 from test_cases import stored
 
@@ -305,7 +304,7 @@ def test_a_frozen_first_node_does_not_cost_a_whole_attempt(ask, cluster, proxy, 
 
 def test_tls(ask, make_cluster, tmp_path):
     authority = Authority(tmp_path)
-    node = make_cluster(1, [*STEADY, *authority.options(LOOPBACK)]).start().nodes[0]
+    node = make_cluster(1, authority.options(LOOPBACK)).start().nodes[0]
     url, trusting = f"https://{LOOPBACK}:{node.port}", {"tls": ssl.create_default_context(cafile=authority.file)}
     document = {"id": "a", "text": "x" * 500_000}
     assert ask(url, trusting, "PUT", document_path("c", "a"), document).body == document
@@ -490,6 +489,7 @@ def test_many_locks_share_few_connections(cluster, name):
 
 
 @pytest.mark.parametrize("fault", ["kill", "pause"])
+@pytest.mark.elections
 def test_many_calls_outlast_failures_and_cancellations(make_cluster, fault):
     leader, followers = make_cluster(3).start().wait_formed()
 

@@ -281,6 +281,7 @@ def replay_round(model, runs, commits, expiries):
     assert unexplained == []
 
 
+@pytest.mark.elections
 def test_sql_gives_the_same(make_cluster, request):
     model, cluster = Model(request.getfixturevalue(DATABASE)), make_cluster(3).start()
     leader, _ = cluster.wait_formed()

@@ -10,7 +10,6 @@ from types import SimpleNamespace
 import pytest
 from certificates import Authority
 from client import DEADLINE_S, LOOPBACK, wait_until
-from cluster import STEADY
 from frozen import ADD_ONE, VARIANTS, check_single_effects, seconds_to_continue
 from process import free_port
 from test_live import Interrupting, proxy_of
@@ -33,6 +32,7 @@ def patient(connect, variant):
     return lambda nodes, **options: connect(nodes, attempt_seconds=3600, **variant[1], **options)
 
 
+@pytest.mark.elections
 def test_every_kind_of_call_leaves_a_frozen_leader(patient, make_cluster):
     cluster = make_cluster(3).start()
     leader, followers = cluster.wait_formed()
@@ -76,7 +76,7 @@ def test_a_frozen_node_with_tls_is_left(patient, make_cluster, tmp_path, monkeyp
     authority = Authority(tmp_path)
     for variable in ("CORACLE_CA", "NODE_EXTRA_CA_CERTS"):
         monkeypatch.setenv(variable, str(authority.file))
-    cluster = make_cluster(2, [*STEADY, *authority.options(LOOPBACK)]).start()
+    cluster = make_cluster(2, authority.options(LOOPBACK)).start()
     wait_until("the nodes listen", lambda: all(node.get("/livez") for node in cluster.nodes))
     clients = [patient(cluster.nodes), patient(cluster.nodes)]
     clients[0].request("GET", "/livez")

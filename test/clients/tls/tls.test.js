@@ -33,7 +33,9 @@ process.env.HOME = folder;
 after(() => rmSync(folder, { recursive: true }));
 certify(folder, ADDRESS);
 const authority = join(folder, 'authority.key');
-const cluster = withCluster(['--advertise', ADDRESS, '--cors-origin', '*', '--tls-authority', authority]);
+const cluster = withCluster(['--advertise', ADDRESS, '--cors-origin', '*', '--tls-authority', authority], {
+  elections: true,
+});
 
 // The file has two authorities, as it does while one is replaced. The one in use comes last.
 const former = join(folder, 'former');

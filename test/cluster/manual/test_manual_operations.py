@@ -61,6 +61,7 @@ def check_document(host, token):
 
 @pytest.mark.long
 @pytest.mark.parametrize("early", [["A standby", "Every night"], []] if DEBIAN else [["A standby", "Every night"]])
+@pytest.mark.elections
 def test_the_life_of_a_cluster(tmp_path, early):
     """One cluster goes through all sections in order. Those in `early` come right after the set-up, so that each later
     step meets them. In the end, both the standby and the backup have given back the first document and token."""
@@ -80,6 +81,7 @@ def test_the_life_of_a_cluster(tmp_path, early):
 
 
 @pytest.mark.long
+@pytest.mark.elections
 def test_a_cluster_by_hand(tmp_path):
     """It gets TLS while it runs. Its backups continue, and `coracle setup` can then add a standby."""
     with Machines(tmp_path, 4) as machines, client_without_token(machines):
