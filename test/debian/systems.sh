@@ -92,6 +92,7 @@ copy_system() {
       exit 1
     }
     echo "$settings" >"$folder/$1/etc/apt/apt.conf.d/90host"
+    echo force-unsafe-io >"$folder/$1/etc/dpkg/dpkg.cfg.d/90unsynced" # these systems need not survive a power cut
     touch "$folder/$1.complete"
   fi
   rm -rf "$2"
