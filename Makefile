@@ -18,6 +18,7 @@ CTEST_OPTIONS = -j$$((3 * $(JOBS))) --output-on-failure --no-tests=error
 # The tests find only the programs that the set-up installs. `-C all` adds the long tests.
 CTEST_SHORT = python3 test/programs.py tests ctest $(CTEST_OPTIONS) --progress --no-label-summary --test-dir $(BUILD)/release
 CTEST = python3 test/programs.py all ctest $(CTEST_OPTIONS) -C all
+TEST_PYTHON = $$(sed -n 's/^CORACLE_PYTHON:.*=//p' $(BUILD)/release/CMakeCache.txt)
 # LEFT_OUT is a pattern for the whole names of tests that test-medium, test-rest and test-clients shall not run.
 WITHOUT = $(if $(LEFT_OUT),-E '^($(LEFT_OUT))$$')
 # ThreadSanitizer ends at once where the kernel spreads addresses wider than it knows. setarch forbids that, if it may.
@@ -53,10 +54,10 @@ help:
 	@echo 'make jitter        runs the tests with processes, with random pauses; ARGS go to ctest'
 	@echo 'make coverage      measures the line coverage of src/cluster/raft/ and src/cluster/join/'
 	@echo 'make coverage-sim  measures how many lines of the indexes, queries and memory rules the simulator reaches'
-	@echo 'make mutants       puts known bugs back in, and checks that the tests find them; ARGS="--sample 6" tries six'
+	@echo 'make mutants       puts every known bug back in, and checks that a test finds it; ARGS="--sample 6" tries six'
 	@echo 'make model         checks every state of the Spin models of founding, joining and membership'
 	@echo 'make fuzz          runs each fuzz target for MINUTES=10; needs clang'
-	@echo 'make torture       runs the long fault tests, or one of them, such as NAME=sim'
+	@echo 'make torture       runs the long fault tests, or one of them, such as NAME=sim; SCALE=0.1 runs a tenth'
 	@echo 'make bench         compares Coracle with Redis and etcd, or runs another benchmark, such as NAME=lists'
 	@echo "make screenshots   takes screenshots of the console's views, into $(BUILD)/screenshots/"
 	@echo "make pictures      redraws the manual's pictures in docs/pictures/"
@@ -228,11 +229,13 @@ test-paused: everything
 
 list-exempt:
 	@python3 -B test/jitter/exempt.py test/cluster test/clients
+	@grep -o 'test(.*, DEADLINES' test/clients/*/*.test.js | sed -E 's/(.*):test\((.*), DEADLINES/deadlines \1 \2/'
 	@printf 'elections %s\n' $(EXEMPT_SUITES)
 
 test-surroundings: everything $(FRAMEWORKS)
 	@sh cmake/setup.sh servers
-	$(CLUSTER_TEST) test/cluster/clients/surroundings.py $(ARGS)
+	CORACLE_BIN=$(abspath $(CORACLE)) CORACLE_TORTURE_SEED=$(SEED) \
+	  $(TEST_PYTHON) -B -m pytest -x -q -rs test/cluster/clients/surroundings.py $(ARGS)
 
 setup-ci: setup-all
 	@for list in clients old debian lint; do sh cmake/setup.sh $$list || exit; done
@@ -292,94 +295,21 @@ fuzz: $(BUILD)/fuzz/CTestTestfile.cmake
 	done
 
 # The long fault tests. Each run has a new SEED, which a failure prints.
-MINUTES ?= 40
-ROUNDS ?= 300
-KILLS ?= 200
-CLIENTS ?= 50
-CUTS ?= 50
-ITEMS ?= 100000
 SEED ?= $(shell date +%s)
-CLUSTER_TEST = CORACLE_BIN=$(abspath $(CORACLE)) CORACLE_TORTURE_SEED=$(SEED) \
-  $$(sed -n 's/^CORACLE_PYTHON:.*=//p' $(BUILD)/release/CMakeCache.txt) -B -m pytest -x -q -rs -p no:cacheprovider
 # $(call chosen,NAMES,DEFAULT) is NAME, or DEFAULT without one. A name that is not among NAMES is an error.
 chosen = $(if $(filter-out $1,$(NAME)),$(error Unknown NAME=$(NAME). Choose one of: $1),$(or $(NAME),$2))
 
 torture:
 	@$(MAKE) --no-print-directory -j1 $(addprefix torture-,$(call chosen,$(TORTURES),$(TORTURES)))
 
-torture-processes: everything
-	CORACLE_TORTURE_ROUNDS=$(ROUNDS) $(CLUSTER_TEST) test/cluster/storage/test_torture.py
-	CORACLE_CALLS=all $(CLUSTER_TEST) test/cluster/storage/test_disk_calls.py
-
-torture-once: everything
-	CORACLE_TORTURE_ROUNDS=$(KILLS) $(CLUSTER_TEST) test/cluster/transactions/test_exactly_once.py
-
-torture-sale: KILLS = 50
-torture-sale: CLIENTS = 256
-torture-sale: everything
-	CORACLE_SALE='$(ITEMS) $(CLIENTS) $(KILLS)' $(CLUSTER_TEST) test/cluster/transactions/test_sale.py
-
-torture-bookings: KILLS = 50
-torture-bookings: everything
-	CORACLE_TORTURE_ROUNDS=$(KILLS) $(CLUSTER_TEST) test/cluster/transactions/test_bookings.py
-
-torture-schemas: KILLS = 20
-torture-schemas: everything
-	CORACLE_TORTURE_ROUNDS=$(KILLS) CORACLE_SCHEMA_CLIENTS=64 $(CLUSTER_TEST) test/cluster/data/test_schemas.py -k killed
-
-torture-strict: QUERIES = 5000
-torture-strict: build
-	$(BENCH_PYTHON) test/bench/strict_queries.py $(CORACLE) --queries $(QUERIES) --seed $(SEED)
-
-torture-search: everything
-	CORACLE_SEARCH_SEEDS=30 $(CLUSTER_TEST) test/cluster/data/test_search_model.py
-
-torture-limits: everything
-	CORACLE_AT_ONCE=32 $(CLUSTER_TEST) -s test/cluster/api/test_routes_at_limits.py
-
-torture-fill: everything
-	CORACLE_FILL_SEEDS=$${CORACLE_FILL_SEEDS:-1..30} $(CLUSTER_TEST) --maxfail=0 test/cluster/storage/test_fill.py
-
-torture-unique: KILLS = 20
-torture-unique: everything
-	CORACLE_TORTURE_ROUNDS=$(KILLS) CORACLE_UNIQUE_CLIENTS=64 CORACLE_UNIQUE_ADDRESSES=1000 \
-	  $(CLUSTER_TEST) test/cluster/data/test_unique.py -k sign_ups
-
-torture-locks: KILLS = 20
-torture-locks: everything
-	CORACLE_TORTURE_ROUNDS=$(KILLS) CORACLE_LOCK_CLIENTS=$(CLIENTS) $(CLUSTER_TEST) test/cluster/transactions/test_locks.py
-
-torture-desk: PART = help_desk
-torture-holders: PART = shared_lock
-torture-desk torture-holders: KILLS = 50
-torture-desk torture-holders: everything $(NODE_MODULES)
-	CORACLE_TORTURE_ROUNDS=$(KILLS) $(CLUSTER_TEST) test/cluster/clients/clients_under_faults.py -k $(PART)
-
-torture-calls: CALLS = 100000
-torture-calls: KILLS = 10
-torture-calls: everything $(NODE_MODULES)
-	CORACLE_CALLS_AT_ONCE='$(CALLS) $(KILLS)' $(CLUSTER_TEST) -s test/clients/javascript/calls_at_once.py
-
-torture-replay: TRANSACTIONS = 5000
-torture-replay: everything
-	CORACLE_REPLAY='$(TRANSACTIONS) postgres' $(CLUSTER_TEST) -s test/clients/sdk/test_random_transactions.py
-
-torture-undo: DOCUMENTS = 1000000
-torture-undo: everything
-	CORACLE_UNDO_DOCUMENTS=$(DOCUMENTS) $(CLUSTER_TEST) test/cluster/recovery/test_undo.py -k wrong_patch
-	CORACLE_UNDO_SEEDS=1..500 $(CLUSTER_TEST) test/cluster/recovery/test_undo_model.py
-	CORACLE_CHANGE_SEEDS=1..300 $(CLUSTER_TEST) test/cluster/recovery/test_undo_change_model.py
-	CORACLE_SERIES_SEEDS=1..500 $(CLUSTER_TEST) test/cluster/recovery/test_undo_series_model.py
-
-torture-moments: MOMENTS = 200
-torture-moments: everything
-	CORACLE_MOMENTS=$(MOMENTS) $(CLUSTER_TEST) test/cluster/recovery/test_moments.py
-
-torture-power: everything
-	CORACLE_POWER_CUTS=$(CUTS) $(CLUSTER_TEST) test/cluster/storage/test_power_cuts.py
-
-torture-sim: everything
-	$(BUILD)/release/coracle-sim --minutes $(MINUTES) --jobs $(JOBS)
+# SCALE multiplies the length of every run. The variables that it replaces are refused, so that none is ignored.
+SCALE = 1
+FORMER_SIZES = MINUTES ROUNDS KILLS CLIENTS CUTS ITEMS QUERIES CALLS TRANSACTIONS DOCUMENTS MOMENTS
+GIVEN_SIZES = $(strip $(foreach size,$(FORMER_SIZES),$(if $($(size)),$(size))))
+torture-desk torture-holders torture-calls: $(NODE_MODULES)
+$(TORTURES:%=torture-%): torture-%: everything
+	$(if $(GIVEN_SIZES),$(error make torture no longer takes $(GIVEN_SIZES). Use SCALE, such as SCALE=0.1 for a tenth))
+	JOBS=$(JOBS) $(TEST_PYTHON) -B test/long_runs.py $(BUILD)/release $* --scale $(SCALE) --seed $(SEED)
 
 # Debian's Python comes first, since the set-up installs the modules for it.
 BENCH_PYTHON = PYTHONPATH=test/harness $(or $(wildcard /usr/bin/python3),python3) -B

@@ -1,0 +1,104 @@
+"""Runs one of the long fault tests of `make torture`. Most are ordinary tests with larger numbers.
+
+The scale multiplies rounds, seeds, documents and minutes, but not the number of clients. Each test's variables are
+printed before it runs. One that is already set in the environment keeps its value."""
+
+import argparse
+import math
+import os
+import shlex
+import subprocess
+import sys
+from pathlib import Path
+from typing import NamedTuple
+
+HERE = Path(__file__).resolve().parent
+
+
+class Step(NamedTuple):
+    command: list[str]
+    variables: dict[str, str]
+
+
+def pytest(file: str, *options: str, **sizes: object) -> Step:
+    """The sizes are the test's variables, without their prefix CORACLE_."""
+    command = [sys.executable, "-B", "-m", "pytest", "-x", "-q", "-rs", str(HERE / file), *options]
+    return Step(command, {f"CORACLE_{name}": str(size) for name, size in sizes.items()})
+
+
+def all_runs(build: Path, scale: float, seed: int) -> dict[str, list[Step]]:
+    def scaled(full: int, least: int = 1) -> int:
+        return max(least, round(full * scale))
+
+    def rounds(full: int) -> int:
+        return scaled(full, least=3)  # some tests take turns with three kinds of fault
+
+    faults = "cluster/clients/clients_under_faults.py"
+    strict = [sys.executable, "-B", str(HERE / "bench/strict_queries.py"), str(build / "coracle"), "--seed", str(seed)]
+    simulator = [str(build / "coracle-sim"), "--jobs", os.environ.get("JOBS", "2")]
+    return {
+        "processes": [
+            pytest("cluster/storage/test_torture.py", TORTURE_ROUNDS=scaled(300, least=8)),
+            pytest("cluster/storage/test_disk_calls.py", CALLS="all"),
+        ],
+        "once": [pytest("cluster/transactions/test_exactly_once.py", TORTURE_ROUNDS=scaled(200, least=8))],
+        "sale": [pytest("cluster/transactions/test_sale.py", SALE=f"{2000 * rounds(50)} 256 {rounds(50)}")],
+        "bookings": [pytest("cluster/transactions/test_bookings.py", TORTURE_ROUNDS=rounds(50))],
+        "unique": [
+            pytest(
+                "cluster/data/test_unique.py", "-k", "sign_ups",
+                TORTURE_ROUNDS=rounds(20), UNIQUE_CLIENTS=64, UNIQUE_ADDRESSES=1000,
+            ),
+        ],
+        "schemas": [
+            pytest("cluster/data/test_schemas.py", "-k", "killed", TORTURE_ROUNDS=rounds(20), SCHEMA_CLIENTS=64),
+        ],
+        "strict": [Step([*strict, "--queries", str(scaled(5000))], {})],
+        "search": [pytest("cluster/data/test_search_model.py", SEARCH_SEEDS=scaled(30))],
+        "limits": [pytest("cluster/api/test_routes_at_limits.py", "-s", AT_ONCE=32)],
+        "fill": [pytest("cluster/storage/test_fill.py", "--maxfail=0", FILL_SEEDS=f"1..{scaled(30)}")],
+        "locks": [pytest("cluster/transactions/test_locks.py", TORTURE_ROUNDS=rounds(20), LOCK_CLIENTS=50)],
+        "desk": [pytest(faults, "-k", "help_desk", TORTURE_ROUNDS=rounds(50))],
+        "holders": [pytest(faults, "-k", "shared_lock", TORTURE_ROUNDS=rounds(50))],
+        "calls": [
+            pytest("clients/javascript/calls_at_once.py", "-s", CALLS_AT_ONCE=f"{10_000 * scaled(10)} {scaled(10)}"),
+        ],
+        "replay": [pytest("clients/sdk/test_random_transactions.py", "-s", REPLAY=f"{scaled(5000)} postgres")],
+        "undo": [
+            pytest("cluster/recovery/test_undo.py", "-k", "wrong_patch", UNDO_DOCUMENTS=2000 * scaled(500)),
+            pytest("cluster/recovery/test_undo_model.py", UNDO_SEEDS=f"1..{scaled(500)}"),
+            pytest("cluster/recovery/test_undo_change_model.py", CHANGE_SEEDS=f"1..{scaled(300)}"),
+            pytest("cluster/recovery/test_undo_series_model.py", SERIES_SEEDS=f"1..{scaled(500)}"),
+        ],
+        "moments": [pytest("cluster/recovery/test_moments.py", MOMENTS=scaled(200))],
+        "power": [pytest("cluster/storage/test_power_cuts.py", POWER_CUTS=rounds(50))],
+        "sim": [Step([*simulator, "--minutes", str(scaled(40))], {})],
+    }
+
+
+def main() -> int:
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("build", metavar="BUILD", type=Path)
+    parser.add_argument("name", metavar="NAME")
+    parser.add_argument("--scale", type=float, default=1)
+    parser.add_argument("--seed", type=int, default=1)
+    options = parser.parse_args()
+    if not 0 < options.scale < math.inf:
+        parser.error("the scale must be a number above 0, such as 0.1 or 10")
+    build = options.build.resolve()
+    runs = all_runs(build, options.scale, options.seed)
+    if options.name not in runs:
+        parser.error(f"there is no run {options.name}. Choose one of: {' '.join(runs)}")
+
+    for step in runs[options.name]:
+        variables = {name: os.environ.get(name, value) for name, value in step.variables.items()}
+        variables |= {"CORACLE_BIN": str(build / "coracle"), "CORACLE_TORTURE_SEED": str(options.seed)}
+        assignments = [f"{name}={shlex.quote(value)}" for name, value in variables.items()]
+        print(*assignments, shlex.join(step.command), flush=True)
+        if subprocess.run(step.command, env=os.environ | variables, check=False).returncode != 0:
+            return 1
+    return 0
+
+
+if __name__ == "__main__":
+    sys.exit(main())
