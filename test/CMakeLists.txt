@@ -123,6 +123,8 @@ if(CORACLE_JITTER)
   target_sources(coracle PRIVATE jitter/jitter.c)
 endif()
 
+coracle_pytest(paused jitter jitter/test_paused.py)
+
 add_subdirectory(sim)
 add_subdirectory(unit)
 add_subdirectory(scenario)

@@ -9,7 +9,7 @@ from pathlib import Path
 
 from client import DEADLINE_S, wait_until
 from node import Node
-from process import free_port
+from process import free_port, wait_state
 
 SANITIZER = re.compile(r"ERROR: (Address|Leak)Sanitizer|WARNING: ThreadSanitizer|runtime error:|Assertion .* failed")
 
@@ -64,7 +64,7 @@ class Cluster:
             node.start(gate=read_end)
         os.close(read_end)
         for node in nodes or self.nodes:
-            node.wait_state("S")  # its shell sleeps only when it reads the pipe
+            wait_state(node.pid, "S")  # its shell sleeps only when it reads the pipe
         os.close(write_end)
 
     def formed(self, nodes):

@@ -111,6 +111,12 @@ def begin(home, *arguments):
     )  # fmt: skip
 
 
+def wait_state(pid: int, state: str) -> None:
+    """Waits for a state as ps shows it: S is sleeping, and T is stopped."""
+    stat = Path(f"/proc/{pid}/stat")
+    wait_until(f"process {pid} is in state {state}", lambda: stat.read_text().rsplit(")", 1)[1].split()[0] == state)
+
+
 def kill_together(processes):
     """Sends SIGKILL to all before it waits for any."""
     for process in processes:
@@ -197,12 +203,7 @@ class Process:
     def pause(self):
         """Sends SIGSTOP, and waits until the process has stopped."""
         self.send_signal(signal.SIGSTOP)
-        self.wait_state("T")
-
-    def wait_state(self, state: str) -> None:
-        """Waits for a state as ps shows it: S is sleeping, and T is stopped."""
-        stat = Path(f"/proc/{self.pid}/stat")
-        wait_until(f"{self} is in state {state}", lambda: stat.read_text().rsplit(")", 1)[1].split()[0] == state)
+        wait_state(self.pid, "T")
 
     def resume(self):
         self.send_signal(signal.SIGCONT)

@@ -14,7 +14,7 @@ import { createServer as createTlsServer } from 'node:tls';
 import { Coracle } from '../../../sdk/js/coracle.js';
 import { ResponseReader } from '../../../sdk/js/src/response.js';
 import { certify } from '../lib/certificates.js';
-import { withCluster } from '../lib/cluster.js';
+import { DEADLINES, withCluster } from '../lib/cluster.js';
 import { newProject, runNode } from '../lib/project.js';
 
 const cluster = withCluster();
@@ -110,7 +110,7 @@ for (const transport of TRANSPORTS) {
     await Promise.all(held);
   });
 
-  test(`${transport}: calls that wait through an outage fail unsent`, async (t) => {
+  test(`${transport}: calls that wait through an outage fail unsent`, DEADLINES, async (t) => {
     const server = await scriptedServer(t);
     server.holds = () => true;
     const db = new Coracle(server.url, { transport, retrySeconds: 0, attemptSeconds: 0.1 });
@@ -121,7 +121,7 @@ for (const transport of TRANSPORTS) {
   });
 }
 
-test('the time of a call counts from when it is sent', async (t) => {
+test('the time of a call counts from when it is sent', DEADLINES, async (t) => {
   const server = await scriptedServer(t);
   const db = new Coracle(server.url, PATIENT);
   server.holds = () => true;

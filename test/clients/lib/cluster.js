@@ -14,6 +14,9 @@ const SCRIPT = fileURLToPath(new URL('../serve_cluster.py', import.meta.url));
 
 process.env.CORACLE_DEADLINE_FACTOR = '10'; // as in test/harness/process.py, for the commands that the suites run
 
+/** The options of a test whose subject is a deadline that a pause of two seconds would miss. */
+export const DEADLINES = { skip: 'CORACLE_PAUSED' in process.env && 'a test of deadlines cannot be paused' };
+
 class Cluster {
   async start(options, elections) {
     this.process = spawn(PYTHON, ['-B', SCRIPT, ...(elections ? ['--elections'] : []), ...options], {

@@ -1,6 +1,7 @@
 """One cluster for all tests of this folder, the clients as processes, and a proxy that loses what it is told to."""
 
 import atexit
+import compileall
 import functools
 import http.server
 import json
@@ -61,6 +62,7 @@ def clients_of(root):
     for source, joined in (("python/coracle/__init__.py", "coracle.py"), ("js/coracle.js", "coracle.mjs")):
         files = [f"-DINPUT=sdk/{source}", f"-DOUTPUT={folder}/{joined}"]
         subprocess.run(["cmake", *files, "-P", "cmake/join_sources.cmake"], cwd=root, check=True)
+    compileall.compile_dir(folder, quiet=1)  # or each driver would spend most of its time on that
     return {"PYTHONPATH": folder, "CORACLE_CLIENT_JS": f"{folder}/coracle.mjs"}
 
 

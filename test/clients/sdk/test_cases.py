@@ -222,6 +222,7 @@ def test_an_error_says_that_an_earlier_attempt_may_still_arrive(connect, proxy, 
 
 
 @pytest.mark.parametrize("options", [{}, {"attempt_seconds": 0.3}])
+@pytest.mark.deadlines
 def test_dead_and_hanging_nodes(connect, cluster, proxy, name, options):
     dead, paused = SimpleNamespace(url=f"127.0.0.1:{free_port()}"), cluster.followers[0]
     client = connect([dead, paused, cluster.followers[1]], **options)
@@ -289,6 +290,7 @@ def test_a_lock_passes_from_one_holder_to_the_next(connect, cluster, proxy, name
     assert cluster.leader.get(document_path("locks", name)).status == 404
 
 
+@pytest.mark.deadlines
 def test_a_holder_that_is_cut_off_is_told_before_another_begins(connect, cluster, proxy, name):
     first, second = connect([proxy]), connect(other=True)
     token = first.begin("lock", name, seconds=2).event()["token"]
@@ -327,6 +329,7 @@ def test_jobs_run_in_order_and_fail_after_their_tries(connect, cluster, name):
     assert stored(cluster, f"{name}.workers") == []
 
 
+@pytest.mark.deadlines
 def test_the_job_of_a_killed_worker_is_done_by_another(connect, cluster, name):
     first, second = connect(), connect(other=True)
     first.push(name, "mail")
@@ -337,6 +340,7 @@ def test_the_job_of_a_killed_worker_is_done_by_another(connect, cluster, name):
     assert stored(cluster, name) == []
 
 
+@pytest.mark.deadlines
 def test_the_job_of_a_paused_worker_is_finished_once(connect, cluster, name):
     first, second = connect(), connect(other=True)
     first.push(name, "mail")
@@ -349,6 +353,7 @@ def test_the_job_of_a_paused_worker_is_finished_once(connect, cluster, name):
     assert (stored(cluster, name), stored(cluster, f"{name}.sent")) == ([], [{"id": "second"}])
 
 
+@pytest.mark.deadlines
 def test_lost_and_late_claims_leave_no_job_behind(connect, cluster, proxy, name):
     worker, claim = connect([proxy]), rf"PATCH /v1/collections/{name}\?"
     worker.push(name, "lost")

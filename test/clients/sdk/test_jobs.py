@@ -142,6 +142,7 @@ def test_a_job_waits_while_a_unique_index_rejects_its_claim(connect, cluster, na
     assert started(worker.begin("release", "first").begin("release", "third"), 1) == ["second"]
 
 
+@pytest.mark.deadlines
 def test_a_full_store_is_worked_off(connect, make_cluster):
     limit = 4000
     node, _ = make_cluster(1, ["--max-data-bytes", str(limit)]).start().wait_formed()
@@ -167,6 +168,7 @@ def test_a_full_store_is_worked_off(connect, make_cluster):
 # ---- Several jobs at once
 
 
+@pytest.mark.deadlines
 def test_a_worker_runs_several_jobs_at_once(connect, cluster, name):
     node, worker = cluster.leader, connect()
     for id in "abcd":
@@ -214,6 +216,7 @@ def test_the_wait_for_a_lock_ends_while_no_node_answers(connect, name):
     assert client.begin("lock", name, wait_seconds=0).error()["code"] == "unavailable"
 
 
+@pytest.mark.deadlines
 def test_one_try_for_a_lock_gets_past_a_hanging_node(connect, cluster, proxy, name):
     proxy.cut()
     client = connect([proxy, cluster.leader], attempt_seconds=3600)
@@ -341,6 +344,7 @@ def test_wrong_arguments_are_refused_before_anything_is_sent(connect, proxy, nam
 
 
 @pytest.mark.skipif("CORACLE_OLD_TREE" not in os.environ, reason="old_clients.sh provides the released clients")
+@pytest.mark.deadlines
 def test_released_and_new_workers_share_a_queue(connect, cluster, language, name, monkeypatch):
     node, old_tree, count = cluster.leader, Path(os.environ["CORACLE_OLD_TREE"]), 30
     job = b'{"id":"%02d","data":%d,"state":"ready","due":1000000000000,"tries":0}\n'

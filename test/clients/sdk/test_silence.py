@@ -112,6 +112,7 @@ class Leaderless(BaseHTTPRequestHandler):
     do_GET = do_POST = do_PATCH = refuse
 
 
+@pytest.mark.deadlines
 def test_a_slow_call_is_sent_once(patient, cluster, proxy, name):
     held, released = [], threading.Event()
     with proxy_of(cluster.leader, holding(held, released, lambda request: request != PROBE)) as slow:
@@ -154,6 +155,7 @@ def test_calls_that_cannot_go_elsewhere_keep_waiting(patient, cluster, name):
 
 
 @pytest.mark.parametrize("call", [("add", {}), ("add_all", [{}]), ("claim", {"n": 0}, {"n": 1})], ids=lambda c: c[0])
+@pytest.mark.deadlines
 def test_a_call_that_has_left_a_paused_leader_outlasts_its_retries(patient, cluster, name, call):
     """The other node knows no leader during the pause, which ends once the call has outlasted its retry_seconds."""
     held, released, is_silent = [], threading.Event(), threading.Event()

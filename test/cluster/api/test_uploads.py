@@ -41,6 +41,7 @@ def test_refused_in_the_middle_of_an_upload(trio, tmp_path):
         assert answer.status == status and answer.closes
 
 
+@pytest.mark.deadlines
 def test_refused_while_it_comes_slowly(trio):
     """Goal: for many times as long as a connection lingers, as long as bytes come: the answer is read behind them."""
     leader, _ = trio.wait_formed()

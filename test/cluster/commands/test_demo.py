@@ -14,13 +14,12 @@ import signal
 import socket
 import subprocess
 import termios
-import time
 from pathlib import Path
 
 import client
 import pytest
 from client import wait_until
-from process import BINARY, clean_environment, die_with_parent
+from process import BINARY, clean_environment, die_with_parent, wait_state
 
 END_S = 120  # for a demo to end: its own deadlines are far below
 GOES_ON = "See the cluster in a browser: "  # the last line of the tour
@@ -292,7 +291,7 @@ def test_its_reader_stops(start_demo):
     one page, which takes the first line and no second."""
     demo = start_demo(pipe_bytes=4096)
     wait_until("a first line", lambda: select.select([demo.reader], [], [], 0)[0])
-    time.sleep(0.2)  # for the demo to come to its second
+    wait_state(demo.process.pid, "S")  # nothing but the full pipe makes it sleep before its second line
     demo.process.send_signal(signal.SIGINT)
     assert demo.process.wait(END_S) == 128 + signal.SIGINT
     demo.assert_nothing_left()

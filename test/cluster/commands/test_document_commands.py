@@ -310,6 +310,7 @@ def test_a_write_whose_response_is_504_takes_effect_once(coracle, shared_trio, f
 
 
 @pytest.mark.parametrize("is_silent", [True, False])
+@pytest.mark.deadlines
 def test_a_silent_node_is_left_but_not_a_slow_one(coracle, fake_node, is_silent):
     first, second, path = fake_node("a"), fake_node("b"), "/v1/collections/c/a"
 

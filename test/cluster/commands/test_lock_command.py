@@ -154,7 +154,7 @@ def test_a_signal_for_every_process_arrives_once(hold):
 def test_a_child_gets_no_second_sigterm_when_the_script_exits(hold):
     """The script exits only when its child has taken the first signal, since two pending ones count as one."""
     script = f"trap : TERM; trap 'exit 9' USR1; {sys.executable} -c {shlex.quote(COUNTER)} & while :; do wait; done"
-    holder, (shell, _) = hold("second", script, "--seconds", 4)
+    holder, (shell, _) = hold("second", script, "--seconds", 9)
     holder.terminate()
     assert holder.stdout.readline() == "TERM\n"
     os.kill(int(shell), signal.SIGUSR1)
@@ -166,6 +166,7 @@ def test_the_guard_does_not_look_like_the_holder(hold):
     wait_until("it is renamed", lambda: Path(f"/proc/{guard}/cmdline").read_text().rstrip("\0") == "lock-guard")
 
 
+@pytest.mark.deadlines
 def test_it_renews_until_the_lock_is_replaced(hold, shared_trio):
     holder, (_, child) = hold("replaced", STUBBORN, "--seconds", 2)
     first = document(shared_trio, "replaced").headers["etag"]
@@ -178,6 +179,7 @@ def test_it_renews_until_the_lock_is_replaced(hold, shared_trio):
 
 @pytest.mark.long
 @pytest.mark.parametrize("fault", [signal.SIGKILL, signal.SIGSTOP])
+@pytest.mark.deadlines
 def test_the_command_ends_before_the_next_begins(tmp_path, nodes, hold, fault):
     holder, (_, child) = hold(fault.name, STUBBORN, "--seconds", 2)
     holder.send_signal(fault)
@@ -196,6 +198,7 @@ def test_the_guard_is_killed(hold, wrapper):
 
 
 @pytest.mark.long
+@pytest.mark.deadlines
 def test_a_node_hangs(hold, shared_trio):
     """The holder's only node stops without closing a connection."""
     leader = shared_trio.wait_leader()

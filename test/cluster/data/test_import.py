@@ -188,11 +188,17 @@ class Importer:
             self.broken = True
 
 
+def wait_more_results(importer):
+    """Waits for the result of a line that has not been sent yet."""
+    sent = len(importer.sent)
+    wait_until("a later line has its result", lambda: len(importer.results) > sent)
+
+
 def wait_told(importer):
     """Until lines fail for it."""
     results = importer.results
     wait_until("it is told of", lambda: any(r["status"] >= 500 for r in list(results.values())))
-    time.sleep(0.1)
+    wait_more_results(importer)
 
 
 def kill(trio, leader, importer):
@@ -214,7 +220,7 @@ def leave_alone(trio, leader, importer):
     for node in followers:
         node.resume()
     trio.wait_leader()  # if it is the same again, it tries no line of this import all the same
-    time.sleep(0.1)
+    wait_more_results(importer)
 
 
 def check_not_tried_again(importer):

@@ -86,6 +86,7 @@ def renumber(machines, first_number, domain=""):
 
 
 @pytest.mark.long
+@pytest.mark.elections
 def test_the_second_year_of_a_cluster(tmp_path):
     """All hosts are replaced, the site is lost, the standby takes over, and the cluster moves back."""
     with Machines(tmp_path, 7) as machines:
@@ -125,6 +126,7 @@ def test_the_second_year_of_a_cluster(tmp_path):
 
 
 @pytest.mark.long
+@pytest.mark.elections
 def test_a_host_behind_nat(tmp_path):
     """`setup` and `doctor` name the remedy. With it, the host joins and can lead."""
     with Machines(tmp_path, 4) as machines:
@@ -152,6 +154,7 @@ def wait_for_three(host):
 
 
 @pytest.mark.long
+@pytest.mark.elections
 def test_a_copy_for_staging(tmp_path):
     with Machines(tmp_path, 6) as machines:
         follow(machines, "Set up")
@@ -173,6 +176,7 @@ def test_a_copy_for_staging(tmp_path):
 
 @pytest.mark.long
 @pytest.mark.parametrize("heading, kept", [("Keep the leader's history", "after"), ("Keep the other history", "lost")])
+@pytest.mark.elections
 def test_two_restored_machines(tmp_path, heading, kept):
     with Machines(tmp_path, 3) as machines:
         follow(machines, "Set up")

@@ -132,6 +132,10 @@ def test_keyed_writes_through_a_follower_outlive_their_leaders(trio, measured):
         answer = follower.request("POST", "/v1/collections/posts", '{"key":%s}' % key, headers)
         answers.append((answer.status, time.monotonic() - began))
 
+    def wait_more_answers():
+        before = len(answers)
+        wait_until("more writes are answered", lambda: len(answers) >= before + 20)
+
     with Background([post] * 20, pause_s=0.2):  # a hundred writes a second, as a proxy would send them
         for _ in range(int(os.environ.get("KILLS", "2"))):
             leader, _ = trio.wait_formed()
@@ -139,9 +143,9 @@ def test_keyed_writes_through_a_follower_outlive_their_leaders(trio, measured):
                 handed = leader.request("POST", "/v1/cluster/leader")  # to one that is in contact again
                 assert handed.status == 200, handed
                 leader, _ = trio.wait_formed()
-            time.sleep(0.2)
+            wait_more_answers()
             leader.kill()
-            time.sleep(0.2)
+            wait_more_answers()
             leader.start()
     trio.wait_formed()
     assert {status for status, _ in answers} == {201}

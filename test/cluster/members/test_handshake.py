@@ -83,7 +83,7 @@ def test_http_waits_for_the_handshake(make_cluster):
     """Goal: steps 4 to 8 of a follower in slow motion: its port is bound from the start, but a connection is
     accepted only after SAVED. Method: the leader is stopped, so that it holds the address and answers
     nothing; the kernel shows that the follower has left the connection in its backlog."""
-    cluster = make_cluster(2, ["--election-timeout-ms", "8000"])
+    cluster = make_cluster(2)
     leader, follower = cluster.nodes
     leader.start()
     cluster.wait_leader([leader])

@@ -85,7 +85,7 @@ def test_a_live_members_name_is_refused(trio):
     trio.nodes.append(double)
     double.start()
     double.wait_logged(rf"name|{followers[0].name}.*(taken|in use)")
-    time.sleep(1)
+    time.sleep(1)  # two election timeouts, in which the first must not be replaced
     view = leader.view()
     assert sorted(m["http"] for m in view["members"]) == sorted(n.url for n in trio.nodes if n is not double)
     assert trio.formed([leader, *followers])[0]

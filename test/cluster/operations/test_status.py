@@ -137,6 +137,7 @@ def a(fake_node):
     return node
 
 
+@pytest.mark.deadlines
 def test_the_leader_sees_it_and_this_host_does_not(a, tmp_path):
     """One refuses, the other says nothing: both are told, and a dead host costs no half minute."""
     with socket.create_server(("127.0.0.1", 0)) as mute:
@@ -152,6 +153,7 @@ def test_the_leader_sees_it_and_this_host_does_not(a, tmp_path):
 
 
 @pytest.mark.skipif(os.geteuid() != 0, reason="being the name server takes root")
+@pytest.mark.deadlines
 def test_a_slow_name_server(a, tmp_path, fake_node):
     """Goal: a node is not taken for dead because its name takes longer than a node may. Method: the test is the name
     server, and says after two seconds that the name is 127.0.0.1."""

@@ -28,7 +28,7 @@ STREAMS = int(os.environ.get("CORACLE_STREAMS", "50"))  # open when their token 
 ROUTES = Path(__file__).parents[3] / "src/web/endpoints/routes.c"
 NDJSON, JSON = "application/x-ndjson", "application/json"
 MERGE = "application/merge-patch+json"
-OPTIONS = ["--follower-writes", "forward", "--compact-bytes", "20000", "--election-timeout-ms", "2000"]
+OPTIONS = ["--follower-writes", "forward", "--compact-bytes", "20000"]
 NAMES = ("anna-1", "bert-1", "carl-1")  # words that are in no other text
 RIGHTS = ("nothing", "watch", "read", "write", "manage")
 
@@ -402,7 +402,7 @@ def test_streams_end_with_their_token(guarded):
     manager, nodes = guarded.manager, guarded.cluster.nodes
     token, kept = manager.add("follower", Rights("read", ["items"])), manager.add("kept", Rights("read"))
     term = Client(guarded.leader, kept).ask("GET", "/v1/cluster").json()["term"]
-    brief = manager.add("brief", Rights("read"), expires_in=1)
+    brief = manager.add("brief", Rights("read"), expires_in=4)
     expiring, others = [Stream(node, brief) for node in nodes], [Stream(node, kept) for node in nodes]
     streams = [Stream(nodes[i % 3], token) for i in range(STREAMS)]
     manager.set("follower", Rights("read", ["i*", "carts-*"]))  # more
@@ -617,6 +617,7 @@ class Visitor(threading.Thread):
         return route in NEEDS and NEEDS[route][0] != "nothing" and answer.status not in (401, 503)
 
 
+@pytest.mark.elections
 def test_a_closed_node_tells_nothing(guarded):
     """Goal: once a cluster is closed, no node tells anything without a token: not while it starts, alone or not, and
     not while it has lost its disk and gets a snapshot. Its tokens are good meanwhile. Method: threads ask each node for
@@ -640,7 +641,6 @@ def test_a_closed_node_tells_nothing(guarded):
 
     for each in cluster.nodes:
         each.kill()
-        each.options = [word.replace("2000", "500") for word in each.options]  # they wait for each other
     node.start()  # alone
     stale, path = "/v1/collections/items?consistency=stale", "/v1/collections/items/waits?wait_ms=60000"
     wait_until("it knows its tokens", lambda: Client(node, guarded.token).ask("GET", stale).status == 200)

@@ -57,7 +57,7 @@ def test_a_followers_disk_hangs(traced_trio):
         with strace.tampering(slow, HANGS, strace.log_paths(slow)):
             for _ in range(4):
                 writer.wait_more()
-                time.sleep(0.5)
+                time.sleep(0.5)  # an election timeout, in which no election may begin
         writer.wait_more()
     writer.check_kept(wait_same(traced_trio.nodes))
     assert traced_trio.leaders_of_terms() == terms

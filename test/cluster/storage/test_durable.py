@@ -106,7 +106,7 @@ def test_a_member_stays_one_while_it_is_away(trio):
     leader, followers = trio.wait_formed()
     away, before = followers[0], ids(trio)
     away.kill()
-    time.sleep(2)
+    time.sleep(2)  # four election timeouts, in which it must not be removed
     assert leader.put("meanwhile", "{}").status == 201
     members = {m["name"]: (m["id"], m["role"]) for m in leader.view()["members"]}
     assert members[away.name] == (before[away.name], "voter")
@@ -226,7 +226,7 @@ def test_the_end_does_not_wait_for_a_disk_that_hangs(make_cluster):
     tracer = strace.attach(node, "fdatasync:delay_enter=600000000", strace.log_paths(node))
     with node.connect() as connection:
         connection.send(request_bytes("PUT", document_path("items", "hangs"), "{}"))
-        time.sleep(0.5)
+        wait_until("the sync hangs", lambda: "fdatasync(" in strace.trace_file(node).read_text())
         node.terminate()
         node.wait_logged("ERROR .* exiting: the disk has not finished .* within 5 s")
     tracer.kill()  # which lets go of it
