@@ -1,6 +1,7 @@
 """One cluster for all tests of this folder, the clients as processes, and a proxy that loses what it is told to."""
 
 import atexit
+import compileall
 import functools
 import http.server
 import json
@@ -21,8 +22,8 @@ ROOT = HERE.parents[2]
 sys.path.append(str(ROOT / "test/harness"))
 
 from client import DEADLINE_S, LOOPBACK, request  # noqa: E402
-from cluster import STEADY, Maker  # noqa: E402
-from process import die_with_parent  # noqa: E402
+from cluster import Maker  # noqa: E402
+from process import LONG_ELECTION_TIMEOUT, die_with_parent  # noqa: E402
 
 # The variables choose other versions of the languages, such as the oldest that are supported.
 DRIVERS = {
@@ -41,7 +42,11 @@ def make_cluster(tmp_path_factory):
 
 @pytest.fixture(scope="session")
 def cluster(make_cluster):
-    cluster = make_cluster(3, STEADY).start()
+    """It serves many tests, so it has the long election timeout even if the first of them is marked `elections`."""
+    cluster = make_cluster(3)
+    for node in cluster.nodes:
+        node.environment |= LONG_ELECTION_TIMEOUT
+    cluster.start()
     cluster.leader, cluster.followers = cluster.wait_formed()
     return cluster
 
@@ -57,6 +62,7 @@ def clients_of(root):
     for source, joined in (("python/coracle/__init__.py", "coracle.py"), ("js/coracle.js", "coracle.mjs")):
         files = [f"-DINPUT=sdk/{source}", f"-DOUTPUT={folder}/{joined}"]
         subprocess.run(["cmake", *files, "-P", "cmake/join_sources.cmake"], cwd=root, check=True)
+    compileall.compile_dir(folder, quiet=1)  # or each driver would spend most of its time on that
     return {"PYTHONPATH": folder, "CORACLE_CLIENT_JS": f"{folder}/coracle.mjs"}
 
 

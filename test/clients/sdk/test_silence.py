@@ -10,7 +10,6 @@ from types import SimpleNamespace
 import pytest
 from certificates import Authority
 from client import DEADLINE_S, LOOPBACK, wait_until
-from cluster import STEADY
 from frozen import ADD_ONE, VARIANTS, check_single_effects, seconds_to_continue
 from process import free_port
 from test_live import Interrupting, proxy_of
@@ -33,6 +32,7 @@ def patient(connect, variant):
     return lambda nodes, **options: connect(nodes, attempt_seconds=3600, **variant[1], **options)
 
 
+@pytest.mark.elections
 def test_every_kind_of_call_leaves_a_frozen_leader(patient, make_cluster):
     cluster = make_cluster(3).start()
     leader, followers = cluster.wait_formed()
@@ -76,7 +76,7 @@ def test_a_frozen_node_with_tls_is_left(patient, make_cluster, tmp_path, monkeyp
     authority = Authority(tmp_path)
     for variable in ("CORACLE_CA", "NODE_EXTRA_CA_CERTS"):
         monkeypatch.setenv(variable, str(authority.file))
-    cluster = make_cluster(2, [*STEADY, *authority.options(LOOPBACK)]).start()
+    cluster = make_cluster(2, authority.options(LOOPBACK)).start()
     wait_until("the nodes listen", lambda: all(node.get("/livez") for node in cluster.nodes))
     clients = [patient(cluster.nodes), patient(cluster.nodes)]
     clients[0].request("GET", "/livez")
@@ -112,6 +112,7 @@ class Leaderless(BaseHTTPRequestHandler):
     do_GET = do_POST = do_PATCH = refuse
 
 
+@pytest.mark.deadlines
 def test_a_slow_call_is_sent_once(patient, cluster, proxy, name):
     held, released = [], threading.Event()
     with proxy_of(cluster.leader, holding(held, released, lambda request: request != PROBE)) as slow:
@@ -154,6 +155,7 @@ def test_calls_that_cannot_go_elsewhere_keep_waiting(patient, cluster, name):
 
 
 @pytest.mark.parametrize("call", [("add", {}), ("add_all", [{}]), ("claim", {"n": 0}, {"n": 1})], ids=lambda c: c[0])
+@pytest.mark.deadlines
 def test_a_call_that_has_left_a_paused_leader_outlasts_its_retries(patient, cluster, name, call):
     """The other node knows no leader during the pause, which ends once the call has outlasted its retry_seconds."""
     held, released, is_silent = [], threading.Event(), threading.Event()
