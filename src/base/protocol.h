@@ -73,7 +73,7 @@ enum {
 
   PROTOCOL_STRICT_SCHEMAS = 13, /* commands and snapshots hold strict schemas */
 
-  PROTOCOL_VERSION = 13, /* the protocol version of this build */
+  PROTOCOL_VERSION = 14, /* the protocol version of this build */
   /* A new cluster starts at this version if one of its first voters is older than PROTOCOL_ORIGINS. */
   PROTOCOL_OF_NEW_CLUSTERS = 10,
 };

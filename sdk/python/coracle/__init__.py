@@ -25,7 +25,7 @@ from .reads import Read as Read, View as View  # noqa: F401
 from .schemas import Schema as Schema, SchemaCheck as SchemaCheck  # noqa: F401
 from .transaction import AsyncTransaction, Transaction
 
-__version__ = "0.6.0"
+__version__ = "0.7.0"
 # merge_patch and the names of types, such as Document, are public too. They are left out here, since programs have such
 # names as well.
 __all__ = [

@@ -33,7 +33,7 @@ def test_each_version_leads_and_sends_its_snapshot(make_cluster, founder, other)
         for part, leader, emptied in (("first", a, c), ("second", c, a)):
             make_leader(cluster, leader)
             refusal = command(leader, "upgrade", "--finish", status=1).stderr
-            assert ("leader is too old for 13" if leader.binary == OLD_BINARY else "(older version)") in refusal
+            assert ("leader is too old for 14" if leader.binary == OLD_BINARY else "(older version)") in refusal
             parts.append(use_every_feature(leader, part, keyed))
             for node in cluster.nodes:
                 write_in_every_way(node)
@@ -163,7 +163,7 @@ def test_only_finishing_closes_the_way_back(make_cluster, tmp_path):
     upgrade --finish` that release refuses the directory without harming it, and cannot join."""
     source = make_cluster(1).start().wait_leader()
     parts = [use_every_feature(source, "first", [])]
-    assert version(source) == 13
+    assert version(source) == 14
     command(source, "backup", "--tokens", tmp_path / "backup", status=0)
 
     cluster = of_old_nodes(make_cluster(1)).start()
@@ -173,7 +173,7 @@ def test_only_finishing_closes_the_way_back(make_cluster, tmp_path):
         assert restore(node, (tmp_path / "backup").read_bytes(), "?existing=replace").status == 200
         assert version(node) == 12
     assert HINT in command(node, "status").stdout
-    assert "finished: the cluster has protocol version 13" in command(node, "upgrade", "--finish", status=0).stdout
+    assert "finished: the cluster has protocol version 14" in command(node, "upgrade", "--finish", status=0).stdout
 
     assert node.stop() == 0
     node.binary = OLD_BINARY
