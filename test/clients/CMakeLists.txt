@@ -28,7 +28,7 @@ set(upgrade ../cluster/upgrade)
 foreach(commit 229a7cd16eea11ed7bfa739fa89012bf5a7d0bd5 69435ae02df2983bc9675d74591e11168df30c8a
     e6aa1d3800cfe67668da38a831c79bd56bcda1b5 5e7177867a0fa613fda4c4633909c9f52ca4cedd
     507965b31faf81428d21f9bb298a391c29ab7c55 fbb55ecb0a5851a8408a01134e5578232893d89c
-    bbb03b63718f0c196da976ac9de6c83c7e1bce0f)
+    bbb03b63718f0c196da976ac9de6c83c7e1bce0f 3e7bfdd43b3b6520a7975afd90a913dcc1255def)
   string(SUBSTRING ${commit} 0 7 release)
   set(commit_${release} ${commit})
   coracle_suite(build_${release} COMMAND ${upgrade}/old_binary.sh ${PROJECT_BINARY_DIR} ${commit})
@@ -48,15 +48,15 @@ coracle_suite(old_5e71778 OLD 5e71778
     "${nodes}::test_upgraded_and_back[forward]")
 coracle_suite(old_507965b OLD 507965b
   COMMAND ${pytest} ${upgrade}/old_protocol_11.py ${upgrade}/old_large_transactions.py)
+set(way_back ${upgrade}/old_way_back.py "${nodes}::test_upgraded_and_back[forward]")
 coracle_suite(old_fbb55ec OLD fbb55ec
-  COMMAND ${pytest} ${upgrade}/old_protocol_12.py ${upgrade}/old_content_etags.py
-    "${nodes}::test_upgraded_and_back[forward]")
+  COMMAND ${pytest} ${way_back} ${upgrade}/old_protocol_12.py ${upgrade}/old_content_etags.py)
 coracle_suite(old_matches OLD fbb55ec COMMAND ${pytest} ${upgrade}/old_matches.py)
 coracle_suite(old_full_nodes OLD fbb55ec COMMAND ${pytest} ${upgrade}/old_full_nodes.py)
 coracle_suite(old_commits OLD fbb55ec COMMAND ${pytest} sdk/old_commits.py)
-coracle_suite(old_bbb03b6 OLD bbb03b6
-  COMMAND ${pytest} ${upgrade}/old_protocol_12.py "${nodes}::test_upgraded_and_back[forward]" -k "not 0_4_0")
-foreach(release 5e71778 507965b fbb55ec bbb03b6)
+coracle_suite(old_bbb03b6 OLD bbb03b6 COMMAND ${pytest} ${way_back} ${upgrade}/old_protocol_12.py -k "not 0_4_0")
+coracle_suite(old_3e7bfdd OLD 3e7bfdd COMMAND ${pytest} ${way_back} ${upgrade}/old_protocol_13.py)
+foreach(release 5e71778 507965b fbb55ec bbb03b6 3e7bfdd)
   coracle_suite(old_clients_${release} OLD ${release} COMMAND ${upgrade}/old_clients.sh ${commit_${release}})
 endforeach()
 foreach(release bookworm trixie)
@@ -98,5 +98,5 @@ coracle_suite(other_processors COMMAND ../fuzz/other_processors.sh)
 set_tests_properties(clients_package_bookworm clients_package_trixie clients_py_metrics clients_py_sdk_jobs
   clients_py_sdk_cases clients_old_clients_5e71778 clients_old_clients_507965b clients_old_clients_fbb55ec
   clients_console_manage clients_console_rows PROPERTIES COST 100)
-# This one runs all files of sdk/ in a row, so it needs a longer limit too.
-set_tests_properties(clients_old_clients_bbb03b6 PROPERTIES COST 200 TIMEOUT 2400)
+# These run all files of sdk/ in a row, so they need a longer limit too.
+set_tests_properties(clients_old_clients_bbb03b6 clients_old_clients_3e7bfdd PROPERTIES COST 200 TIMEOUT 2400)

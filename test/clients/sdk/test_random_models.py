@@ -27,7 +27,11 @@ CHOSEN = os.environ.get("CORACLE_MODELS", "60")
 SEEDS = [int(seed) for seed in CHOSEN.split(",") if seed] if "," in CHOSEN else range(int(CHOSEN))
 if "CORACLE_MODELS" not in os.environ:
     SEEDS = [89, 973, 1715, *SEEDS]  # These have unions that are hard to read with pydantic 2.13.
-RELEASES = {"0_4_0": "fbb55ecb0a5851a8408a01134e5578232893d89c", "0_5_0": "bbb03b63718f0c196da976ac9de6c83c7e1bce0f"}
+RELEASES = {
+    "0_4_0": "fbb55ecb0a5851a8408a01134e5578232893d89c",
+    "0_5_0": "bbb03b63718f0c196da976ac9de6c83c7e1bce0f",
+    "0_6_0": "3e7bfdd43b3b6520a7975afd90a913dcc1255def",
+}
 
 
 def comparable(value):
@@ -238,7 +242,8 @@ def test_the_forms_of_0_4_0_stay(db, released):
     assert each_program(check)["same"] >= len(SEEDS) // 5
 
 
-def test_the_bytes_of_0_5_0_stay(node, db, tmp_path):
+@pytest.mark.parametrize("release", ["0_5_0", "0_6_0"])
+def test_the_bytes_of_a_release_stay(node, db, tmp_path, release):
     """Each kind of write stores the same text with both clients, until the older one refuses an instance."""
     def texts(client, generated, name):
         first, second = generated.first, with_unset_defaults(generated.second)
@@ -253,11 +258,12 @@ def test_the_bytes_of_0_5_0_stay(node, db, tmp_path):
             yield request(node.port, "GET", f"/v1/collections/{name}/a").body
 
     def check(generated, name):
-        wanted, result = [], "refused in 0.5.0"
+        wanted, result = [], "refused by the release"
         with suppress(TypeError, ValueError):
             wanted.extend(texts(old, generated, name))
             result = "same"
-        if name == "m1798" and IS_NEW:  # 0.5.0 reads the result of its merge as another member of the union.
+        if (release, name) == ("0_5_0", "m1798") and IS_NEW:
+            # 0.5.0 reads the result of its merge as another member of the union.
             assert comparable(old.collection(name, model=generated.Model).get("a")) != comparable(generated.second)
             wanted.pop()
         for number, (expected, found) in enumerate(zip(wanted, texts(db, generated, name))):
@@ -266,5 +272,5 @@ def test_the_bytes_of_0_5_0_stay(node, db, tmp_path):
         return result
 
     seeds = SEEDS if "CORACLE_MODELS" in os.environ else SEEDS[:24]
-    with client_of("0_5_0", tmp_path).Coracle(node.url) as old:
+    with client_of(release, tmp_path).Coracle(node.url) as old:
         assert each_program(check, seeds)["same"] >= len(seeds) // 2

@@ -25,7 +25,11 @@ run_cases() {
 
 status=0
 # One case of 0.5.0 expects a corrected fault: a claim was refused at an accidental match, though another document matched.
-run_cases old-clients "$CORACLE_BIN" 'not test_a_change_stops_and_shows_both_paths' &
+case $commit in
+bbb03b63*) still_right='not test_a_change_stops_and_shows_both_paths' ;;
+*) still_right= ;;
+esac
+run_cases old-clients "$CORACLE_BIN" "$still_right" &
 old_clients=$!
 run_cases new-clients "$CORACLE_OLD_BIN" || status=1
 wait "$old_clients" || status=1
@@ -37,11 +41,12 @@ echo "Today's cases for older releases, with the nodes and the workers of $commi
 case $commit in # most of these cases are about what a release lacks
 5e717786*) chosen=released ;;
 507965b3*) chosen=released_and_new ;;
+3e7bfdd4*) chosen=released_and_new_workers ;;
 *) chosen='released_and_new_workers or released_nodes_take_no_overlay' ;;
 esac
 CORACLE_OLD_TREE=$folder/old-clients CORACLE_BIN=$CORACLE_OLD_BIN "${CORACLE_PYTHON:-python3}" -B -m pytest -q \
   -p no:cacheprovider "$source/test/clients/sdk" -k "$chosen" || status=1
-case $commit in bbb03b63*)
+case $commit in bbb03b63* | 3e7bfdd4*)
   echo "Strict schemas, with the clients of $commit:"
   export CORACLE_OLD_TREE="$folder/old-clients"
   node --test "$source/test/clients/api/strict.test.js" || status=1

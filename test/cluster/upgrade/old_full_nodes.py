@@ -6,7 +6,7 @@ from full_nodes import ARTICLES, PATIENCE_S, article, cap, check_documents, chec
 from full_nodes import index_states
 from old_nodes import OLD_BINARY
 from old_protocol_10 import PATIENT
-from old_protocol_12 import replace_all
+from old_way_back import replace_all
 from process import BINARY
 
 pytestmark = pytest.mark.limit_s(900)

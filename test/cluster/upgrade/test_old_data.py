@@ -9,7 +9,8 @@ from certificates import Authority
 from client import LOOPBACK, document_path, wait_until
 from documents import documents, wait_same
 from lines import export_lines
-from old_data.make import ARTICLES, BINS, MANAGER, SCHEMA, TOKEN, add_standby, matches, send
+from node import Node
+from old_data.make import ARTICLES, BINS, MANAGER, SCHEMA, STRICT_SCHEMA, TOKEN, add_standby, matches, send
 from process import run
 from recovery.test_undo import undo
 
@@ -160,8 +161,8 @@ def undo_mistakes(node, parts):
         assert comparable(matches(node, part)) == comparable(noted["intact"])
 
 
-@pytest.mark.parametrize("name", ["search", "undos"])
-def test_a_directory_with_searches_and_origins(make_cluster, name):
+@pytest.mark.parametrize("name, protocol", [("search", 12), ("undos", 12), ("strict", 13)])
+def test_a_directory_with_searches_and_origins(make_cluster, name, protocol):
     """Goal: searches find what they found then, and mistakes are undone from the history and from the log."""
     cluster = make_cluster(1, ["--history", "3650d"])
     (node,) = cluster.nodes
@@ -170,11 +171,11 @@ def test_a_directory_with_searches_and_origins(make_cluster, name):
     found = inspect(node)
     assert first["emptied"] < found["segments"][0]["first_index"] <= found["snapshots"][0]["index"] < second["before"]
     cluster.start().wait_formed()
-    assert documents(node) == expected and node.view()["protocol_version"] == 12
+    assert documents(node) == expected and node.view()["protocol_version"] == protocol
     check_keys(node, then["keyed"])
     check_declarations(node, then["parts"])
     undo_mistakes(node, then["parts"])
-    assert node.view()["protocol_version"] == 12
+    assert node.view()["protocol_version"] == protocol
 
 
 def test_a_directory_with_undos(make_cluster):
@@ -187,12 +188,34 @@ def test_a_directory_with_undos(make_cluster):
     assert undo(node, "--change", imported["undo"]) == {"restore": 2, "written": 2}
 
 
+def check_strict_schemas(node: Node) -> None:
+    """Checks both collections of declare_strict_schema()."""
+    for name in ("bills-first", "bills-second"):
+        bills = f"/v1/collections/{name}"
+        assert node.get(f"{bills}/schema/current").json() == STRICT_SCHEMA
+        assert node.get(f"{bills}?due:gt=2026-03-01T12:00%2B03&fields=id").json() == [{"id": "late"}]
+        assert node.get(f"{bills}?lines.*.day:lt=2026-03&fields=id").json() == [{"id": "early"}]
+        assert node.get(f"{bills}?stat:ne=paid").code == "invalid_field"
+        assert node.put("new", '{"stat": "paid"}', name).code == "schema_violated"
+        assert node.put("new", "{}", name).json() == {"id": "new"}
+
+
+def test_a_directory_with_strict_schemas(make_cluster):
+    """Goal: the schemas of the snapshot and of the log are still strict."""
+    cluster = make_cluster(1)
+    (node,) = cluster.nodes
+    unpack("strict", node.data_dir)
+    cluster.start().wait_formed()
+    check_strict_schemas(node)
+
+
 @pytest.mark.parametrize("name, check", [
     ("history", check_unique_index),
     ("standby", check_schemas),
     ("search", lambda node: check_declarations(node, noted_of("search")["parts"])),
     ("undos", lambda node: check_declarations(node, noted_of("undos")["parts"])),
-], ids=["history", "standby", "search", "undos"])
+    ("strict", check_strict_schemas),
+], ids=["history", "standby", "search", "undos", "strict"])
 def test_a_backup(make_cluster, name, check):
     node, _ = make_cluster(1).start().wait_formed()
     run(node.folder, "restore", "--node", node.address, FOLDER / f"{name}.backup", status=0)

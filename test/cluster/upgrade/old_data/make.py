@@ -16,6 +16,7 @@ Writes to this folder, of a node that was alone:
     search     of fbb55ecb: likewise, with all that use_every_feature() writes, once in the history and the snapshot,
                and once in the log. search.backup is a backup of it
     undos      of bbb03b63: like search, and its log ends with undos, whose change ids have a mark
+    strict     of 3e7bfdd4: like search, with one strict schema in the snapshot, and one in the log
 
 and of three nodes with certificates, each in a folder of its name:
 
@@ -28,7 +29,7 @@ and of a voter and its standby:
 A node of 69435ae that wrote snapshots under load left members_lost.tar.xz behind: see test_damaged_member_list.py.
 
 NAME.tar.xz is the directory; NAME.json has each document with its bytes and ETag, and each write with an idempotency
-key and how that version answers it when it is sent again. search.json and undos.json also have the matches of
+key and how that version answers it when it is sent again. From search on, it also has the matches of
 searches, and the revisions of the changes that the tests undo."""
 
 import json
@@ -51,7 +52,8 @@ from process import run  # noqa: E402
 SMALL_LOG = ["--compact-bytes", "16384"]
 OPTIONS: dict[str, list[str]] = {"log": [], "snapshot": SMALL_LOG, "indexes": SMALL_LOG, "expiring": SMALL_LOG}
 OPTIONS["tokens"] = OPTIONS["closed"] = OPTIONS["history"] = OPTIONS["standby"] = SMALL_LOG
-OPTIONS["search"] = OPTIONS["undos"] = SMALL_LOG
+OPTIONS["search"] = OPTIONS["undos"] = OPTIONS["strict"] = SMALL_LOG
+WITH_EVERY_FEATURE = ("search", "undos", "strict")
 TOKEN = "made-elsewhere-for-a-test-of-old-data"
 MANAGER = "made-elsewhere-to-manage-the-old-data"
 TEN_YEARS_S = 315_360_000
@@ -59,6 +61,19 @@ FILLER = "x" * 400  # of documents that make the log long enough for a snapshot
 NDJSON = {"Content-Type": "application/x-ndjson"}
 PATCH = {"Content-Type": "application/json-patch+json"}
 SCHEMA = '{"required": ["price"], "properties": {"price": {"minimum": 0.10}}}'
+STRICT_SCHEMA = {
+    "properties": {
+        "due": {"type": ["string", "null"], "format": "date-time"},
+        "state": {"enum": ["open", "paid"], "default": "open"},
+        "lines": {"type": "array", "items": {"$ref": "#/$defs/line"}},
+    },
+    "$defs": {"line": {"type": "object", "properties": {"day": {"type": "string", "format": "date"}}}},
+}
+BILLS = {
+    "early": {"due": "2026-03-01T08:00:00.000Z", "state": "paid", "lines": [{"day": "2026-02-28"}]},
+    "late": {"due": "2026-03-01T11:00:00.000Z", "lines": []},
+    "never": {"due": None},
+}
 IDS: list[str | int] = [17, -4, 12345678901234567890, "0017", "a b/c%2F?#&+", "ä€😀", "..a", "x" * 512, '"\\']
 SEARCH = '{"fields": {"title": 3, "body": 1, "comments.*.text": 1}, "language": "english"}'
 # Text as people paste it: markup, stray spaces, ligatures, combining accents, several scripts, and fields of any type.
@@ -188,6 +203,14 @@ def declare_schema(node: Node, collection: str) -> None:
     assert node.put("a", '{"price": 1.50}', collection).status == 201
 
 
+def declare_strict_schema(node: Node, part: str) -> None:
+    bills = f"/v1/collections/bills-{part}"
+    assert node.request("PUT", f"{bills}/schema/current?strict=true", json.dumps(STRICT_SCHEMA)).status == 201
+    assert node.request("PUT", f"{bills}/indexes/due").status == 201
+    for name, bill in BILLS.items():
+        assert node.put(name, json.dumps(bill), f"bills-{part}").status == 201
+
+
 def use_every_feature(node: Node, part: str, keyed: list[dict[str, object]]) -> dict[str, object]:
     """Writes what fill() leaves out, up to protocol version 12, and ends with mistakes. `part` is first or second.
     Adds the writes with a key to `keyed`. Returns the revisions of the mistakes, and the matches before and after."""
@@ -279,7 +302,9 @@ def make(name: str, folder: Path) -> None:
         assert node.put("ada", '{"mail": "ada@example.org"}', "users").status == 201
         keyed += claim(node, "first")
         move_log_to_history(node)
-    if name in ("search", "undos"):
+    if name == "strict":
+        declare_strict_schema(node, "first")
+    if name in WITH_EVERY_FEATURE:
         parts = [use_every_feature(node, "first", keyed)]
         move_log_to_history(node)
     if name == "standby":
@@ -301,10 +326,12 @@ def make(name: str, folder: Path) -> None:
         keyed += claim(node, "second")
     if name == "standby":
         declare_schema(node, "oars")
-    if name in ("search", "undos"):
+    if name in WITH_EVERY_FEATURE:
         parts.append(use_every_feature(node, "second", keyed))
+    if name == "strict":
+        declare_strict_schema(node, "second")
     undone = make_and_undo_mistakes(node) if name == "undos" else []
-    if name in ("history", "standby", "search", "undos"):
+    if name in ("history", "standby", *WITH_EVERY_FEATURE):
         run(folder, "backup", "--node", node.address, "--overwrite", HERE / f"{name}.backup", status=0)
     wait_same(cluster.nodes)
     found: list[dict[str, object]] = [
