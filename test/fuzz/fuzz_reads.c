@@ -1,17 +1,12 @@
-/* POST /v1/reads, with bodies made of the input. The response is 200 or 400, its body is valid JSON, and it
- * is the same in slices of any size as at once.
+/* POST /v1/reads, with bodies made of the input. Each response is valid JSON, and is the same in slices of
+ * any size as at once. An input is one of two kinds:
  *
- * An input chooses reads from right and wrong fields; then some bytes of the text are changed. */
-#include "fuzz_api.h"
+ * - Reads with right and wrong fields get 200 or 400.
+ * - A read with an overlay has the result that it has without one, once the overlay's writes are made. Its
+ *   checks hold, and fail after another client's write has changed its result. */
+#include "fuzz_request.h"
 
-#include "json/text.h"
-
-#define CHOOSE(in, texts) (texts)[fuzz_byte(in) % (sizeof(texts) / sizeof *(texts))]
-
-/* The JSON in this file has ' for ". */
-static void append_json(struct bytes *out, const char *text) {
-  for (; *text != '\0'; text++) bytes_append(out, *text == '\'' ? "\"" : text, 1);
-}
+#define LIKELY_BYTES "\"\\{}[],:/%*.a7 \xff"
 
 static void store(struct node *node, const char *id, const char *document) {
   struct bytes body = {0};
@@ -22,6 +17,8 @@ static void store(struct node *node, const char *id, const char *document) {
                                                       .body = slice_of_bytes(&body)});
   bytes_close(&body);
 }
+
+/* ---- Any reads ---- */
 
 static void write_body(struct fuzz_input *in, struct bytes *out) {
   static const char *const paths[] = {"c", "c", "c", "c", "c", "d", "c/a", "c/%37", "/v1/collections/c",
@@ -34,7 +31,7 @@ static void write_body(struct fuzz_input *in, struct bytes *out) {
       "'group':'l.*.r'", "'sum':'n'", "'max':[]", "'explain':true", "'\\u0061vg':null", "'min':{}",
       "'expand':'r:c'", "'expand':['l.*.r:c','l.*.*:c','/l/0:d']", "'expand':'\\'a,:\\':c,l.*.r.*:c'"};
   /* clang-format on */
-  const unsigned reads_n = 1 + fuzz_byte(in) % 3u, changes = fuzz_byte(in);
+  const unsigned reads_n = 1 + fuzz_byte(in) % 3u;
   append_json(out, "{'reads':[");
   for (unsigned i = 0; i < reads_n; i++) {
     append_json(out, i > 0 ? ",{'path':'" : "{'path':'");
@@ -47,33 +44,161 @@ static void write_body(struct fuzz_input *in, struct bytes *out) {
     append_json(out, "}");
   }
   append_json(out, "]}");
-  for (unsigned i = 0; changes >= 192 && i < changes % 4; i++)
-    out->data[fuzz_u16(in) % out->n] = (uint8_t) "\"\\{}[],:/%*.a7 \xff"[fuzz_byte(in) % 16];
+  maybe_damage(in, out, LIKELY_BYTES);
+}
+
+static void fuzz_any_reads(struct fuzz_input *in, struct node *node, size_t slice_units) {
+  struct bytes body = {0};
+  write_body(in, &body);
+  struct reply reply = post_reads(node, &body, slice_units);
+  FUZZ_CHECK(reply.status == 200 || reply.status == 400);
+  bytes_close(&reply.text);
+  bytes_close(&body);
+}
+
+/* ---- Overlays ---- */
+
+/* Writes the fields of a read whose result has no revisions, since an overlay's documents have none. */
+static void write_read(struct fuzz_input *in, struct bytes *out) {
+  /* clang-format off */
+  static const char *const documents[] = {"'path':'c/a'", "'path':'c/new'", "'path':'c/7','expand':'r:c'"};
+  static const char *const filters[] = {
+      "", "", ",'where':['n:gt=1']", ",'where':['id:in=a,new']", ",'filter':{'$or':[{'n':1},{'r':'a'}]}",
+      ",'q':'a'", ",'where':['l.*.r:ne=a']"};
+  static const char *const shapes[] = {
+      "", ",'sort':'-n'", ",'sort':'r,n','collation':'caseless'", ",'after':'7'", ",'fields':'n'",
+      ",'sort':'n','after':'[1,\\'a\\']'", ",'expand':'r:c,l.*.r:c'", ",'group':'r'", ",'group':'l.*.r'",
+      ",'sum':'n'", ",'group':'r','avg':'n'", ",'min':'n','max':'n'", ",'count':false"};
+  static const char *const pages[] = {"", "", ",'limit':0", ",'limit':1", ",'limit':2,'offset':1"};
+  /* clang-format on */
+  if (fuzz_byte(in) % 8 == 7) {
+    append_json(out, CHOOSE(in, documents));
+    return;
+  }
+  append_json(out, "'path':'c'");
+  append_json(out, CHOOSE(in, filters));
+  append_json(out, CHOOSE(in, shapes));
+  append_json(out, CHOOSE(in, pages));
+}
+
+static void write_document(struct fuzz_input *in, struct bytes *out) {
+  static const char *const values[] = {
+      "1", "2.5", "-3", "7", "'a'", "'A'", "'new'", "null", "[{'r':'b'},{'r':7}]"};
+  static const char *const names[] = {"{'n':", ",'r':", ", 'l' : "};
+  for (unsigned i = 0, n = 1 + fuzz_byte(in) % 3u; i < n; i++) {
+    append_json(out, names[i]);
+    append_json(out, CHOOSE(in, values));
+  }
+  append_json(out, "}");
+}
+
+/* Writes a valid overlay of n different documents. */
+static void write_overlay(struct fuzz_input *in, size_t n, struct bytes *out) {
+  static const char *const paths[] = {"c/a", "c/new", "c/%37", "/v1/collections/c/b", "c/0"};
+  const size_t first = fuzz_byte(in), paths_n = sizeof paths / sizeof *paths;
+  FUZZ_CHECK(n <= paths_n);
+  append_json(out, "[");
+  for (size_t i = 0; i < n; i++) {
+    bytes_printf(out, "%s{\"path\":\"%s\",\"document\":", i > 0 ? "," : "", paths[(first + i) % paths_n]);
+    if (fuzz_byte(in) % 4 == 0)
+      append_json(out, "null");
+    else
+      write_document(in, out);
+    append_json(out, fuzz_byte(in) % 4 == 0 ? ",'checked':false}" : "}");
+  }
+  append_json(out, "]");
+}
+
+/* Returns the status of a transaction with this array of operations. */
+static long commit(struct node *node, struct slice operations) {
+  struct bytes body = {0};
+  bytes_printf(&body, "{\"operations\":%.*s}", (int)operations.n, operations.at);
+  struct reply reply = post_json(node, "/v1/transactions", &body, AT_ONCE);
+  bytes_close(&reply.text);
+  bytes_close(&body);
+  return reply.status;
+}
+
+static void make_writes(struct node *node, const struct bytes *overlay) {
+  struct slice entry;
+  struct json_cursor entries = json_open(json_trim(slice_of_bytes(overlay)));
+  while (json_next_element(&entries, &entry)) {
+    const struct slice path = field_of(entry, "path"), document = field_of(entry, "document");
+    const bool is_deletion = slice_is(document, "null");
+    struct bytes operations = {0};
+    bytes_printf(&operations, "[{\"path\":%.*s,", (int)path.n, path.at);
+    if (is_deletion)
+      append_json(&operations, "'method':'delete'}]");
+    else
+      bytes_printf(&operations, "\"method\":\"put\",\"body\":%.*s}]", (int)document.n, document.at);
+    const long status = commit(node, slice_of_bytes(&operations));
+    FUZZ_CHECK(status == 200 || (is_deletion && status == 409)); /* the document may be missing */
+    bytes_close(&operations);
+  }
+}
+
+static bool checks_hold(struct node *node, const struct reply *reply) {
+  const struct slice checks = result_field(reply, "checks");
+  return slice_is(checks, "[]") || commit(node, checks) == 200;
+}
+
+static bool results_equal(const struct reply *a, const struct reply *b) {
+  static const char *const names[] = {"status", "document", "documents", "expanded", "count", "next"};
+  if (a->status != 200 || b->status != 200) return a->status == b->status;
+  for (size_t i = 0; i < sizeof names / sizeof *names; i++)
+    if (!slice_equal(result_field(a, names[i]), result_field(b, names[i]))) return false;
+  return true;
+}
+
+static void fuzz_overlay(struct fuzz_input *in, struct node *node, size_t slice_units) {
+  struct bytes plain = {0}, overlaid = {0}, overlay = {0}, other_write = {0};
+  write_overlay(in, fuzz_byte(in) % 6, &overlay);
+  const bool is_damaged = maybe_damage(in, &overlay, LIKELY_BYTES);
+  append_json(&plain, "{'reads':[{");
+  write_read(in, &plain);
+  bytes_printf(&overlaid, "%s,\"overlay\":", bytes_text(&plain));
+  bytes_append_slice(&overlaid, slice_of_bytes(&overlay));
+  append_json(&overlaid, "}]}");
+  append_json(&plain, "}]}");
+
+  struct reply first = post_reads(node, &overlaid, slice_units);
+  FUZZ_CHECK(first.status == 200 || first.status / 100 == 4);
+  if (first.status == 200) FUZZ_CHECK(checks_hold(node, &first));
+
+  /* Another client writes. */
+  write_overlay(in, 1, &other_write);
+  make_writes(node, &other_write);
+  struct reply second = post_reads(node, &overlaid, slice_units);
+  if (first.status == 200 && !results_equal(&first, &second)) FUZZ_CHECK(!checks_hold(node, &first));
+
+  /* The overlay's client commits. A damaged overlay is known to be valid only if the node has taken it. */
+  if (!is_damaged || second.status == 200) {
+    make_writes(node, &overlay);
+    struct reply committed = post_reads(node, &plain, slice_units);
+    FUZZ_CHECK(results_equal(&second, &committed));
+    bytes_close(&committed.text);
+  }
+
+  bytes_close(&first.text);
+  bytes_close(&second.text);
+  bytes_close(&plain);
+  bytes_close(&overlaid);
+  bytes_close(&overlay);
+  bytes_close(&other_write);
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n) {
-  static const uint8_t seed[JSON_SEED_BYTES];
   struct fuzz_input in = {data, data + n};
   const size_t slice_units = 1u + fuzz_byte(&in);
-  struct bytes body = {0}, at_once = {0}, sliced = {0};
-  struct json_error error;
   struct node node;
   node_open(&node, 4096);
   store(&node, "a", "{'id':'a','n':1,'r':7,'l':[{'r':'\\u0061'},[7,'b'],{'r':['a',null]},3]}");
   store(&node, "7", "{ 'id' : 7 , 'n' : 2.5 , 'r' : 'a' , 'l' : { '*' : 'a' } , 'a,:' : 'a' }");
   store(&node, "b", "{'id':'b'}");
-  write_body(&in, &body);
-
-  post_as("application/json", &node, "/v1/reads", slice_of_bytes(&body), SIZE_MAX, SIZE_MAX / 4, &at_once);
-  post_as("application/json", &node, "/v1/reads", slice_of_bytes(&body), SIZE_MAX, slice_units, &sliced);
-  FUZZ_CHECK(slice_equal(slice_of_bytes(&at_once), slice_of_bytes(&sliced)));
-  const char *text = bytes_text(&at_once);
-  FUZZ_CHECK(strncmp(text, "HTTP/1.1 200 ", 13) == 0 || strncmp(text, "HTTP/1.1 400 ", 13) == 0);
-  FUZZ_CHECK(json_check(slice_of(strstr(text, "\r\n\r\n")), seed, &error));
-
+  if (fuzz_byte(&in) % 2 == 0)
+    fuzz_any_reads(&in, &node, slice_units);
+  else
+    fuzz_overlay(&in, &node, slice_units);
   node_close(&node);
-  bytes_close(&body);
-  bytes_close(&at_once);
-  bytes_close(&sliced);
   return 0;
 }
