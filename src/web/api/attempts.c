@@ -7,7 +7,6 @@
 
 #include "api/call.h"
 #include "api/content.h"
-#include "api/job.h"
 #include "base/array.h"
 #include "base/memory.h"
 
@@ -15,7 +14,6 @@ enum {
   STAMP_BYTES = 17,            /* 64 bits in hexadecimal, and a NUL */
   TOKENS_MAX = GRANTS_MAX + 2, /* "anyone" and the cluster's secret count as tokens too */
   RUNNING_BUCKETS = 64,
-  DISCARDED_BYTES_MAX = 64 * 1024, /* a refused import buffers this much of its body at a time */
 };
 
 struct attempt {
@@ -64,6 +62,11 @@ static void attempts_close(void *state) {
   struct attempts *all = state;
   forget_tokens(all);
   free(all->tokens);
+}
+
+static struct attempts *attempts_of(struct api *api) {
+  static const struct endpoint_state_type type = {sizeof(struct attempts), attempts_init, attempts_close};
+  return api_endpoint_state(api, &type);
 }
 
 /* Forgets the token's ids. The hash has a random key, so no other process draws the same stamps. */
@@ -142,46 +145,9 @@ bool attempt_may_propose(const struct exchange *x, struct error *error) {
   return true;
 }
 
-/* ---- Refusing ---- */
-
-static enum api_action respond_stale(const struct exchange *x, const char *stamp) {
-  struct bytes body = {0};
-  problem_begin_body(&body, PROBLEM_STALE_ATTEMPT,
-                     "The request was not run, because it may be an abandoned attempt. Repeat it with this "
-                     "stamp and a higher number in the preference \"attempt\".");
-  field_text(&body, "stamp", stamp);
-  return respond_problem_body(&x->response, PROBLEM_STALE_ATTEMPT, &body);
-}
-
-static struct attempts *attempts_of(struct api *api) {
-  static const struct endpoint_state_type type = {sizeof(struct attempts), attempts_init, attempts_close};
-  return api_endpoint_state(api, &type);
-}
-
-static enum api_action discard_body(struct exchange *x, struct job *job, size_t *budget) {
-  (void)job, (void)budget;
-  x->call->body.n = 0;
-  if (!x->call->body_ended) return API_NEEDS_BODY;
-  return respond_stale(x, find_or_add_token(x, attempts_of(x->api))->stamp);
-}
-
-static void discard_release(struct job *job) {
-  free(job);
-}
-
-/* A client may read no response until it has sent its whole body. If the node closed the connection before
- * that, the client would never learn the stamp. */
-static enum api_action refuse_after_body(struct exchange *x) {
-  static const struct job_type type = {discard_body, NULL, discard_release};
-  x->call->job_kind = JOB_IMPORT;
-  x->call->keep_alive = x->request->keep_alive;
-  x->call->body_bytes_max = DISCARDED_BYTES_MAX;
-  return job_begin(x, memory_zalloc(sizeof(struct job)), &type);
-}
-
 /* ---- Admitting ---- */
 
-bool attempt_admit(struct exchange *x, enum api_action *action) {
+bool attempt_admit(struct exchange *x) {
   assert(x->view->role == CORACLE_RAFT_LEADER);
   struct attempt attempt;
   struct slice rest = preference_value(x->request, "attempt");
@@ -196,11 +162,17 @@ bool attempt_admit(struct exchange *x, enum api_action *action) {
   struct token_attempts *token = find_or_add_token(x, all);
   const uint64_t names[] = {token->token, api_keyed_hash(x->api, id.at, id.n)};
   attempt.id = api_keyed_hash(x->api, names, sizeof names);
-  if (!slice_is(stamp, token->stamp) || !remember_if_newest(token, attempt)) {
-    *action = x->request->streams ? refuse_after_body(x) : respond_stale(x, token->stamp);
-    return false;
-  }
+  if (!slice_is(stamp, token->stamp) || !remember_if_newest(token, attempt)) return false;
   begin_running(x, all, attempt.id);
   if (token->newest_n == ATTEMPT_IDS_MAX) draw_stamp(x->api, all, token);
   return true;
+}
+
+enum api_action attempt_respond_stale(const struct exchange *x) {
+  struct bytes body = {0};
+  problem_begin_body(&body, PROBLEM_STALE_ATTEMPT,
+                     "The request was not run, because it may be an abandoned attempt. Repeat it with this "
+                     "stamp and a higher number in the preference \"attempt\".");
+  field_text(&body, "stamp", find_or_add_token(x, attempts_of(x->api))->stamp);
+  return respond_problem_body(&x->response, PROBLEM_STALE_ATTEMPT, &body);
 }

@@ -20,8 +20,9 @@
 enum { ATTEMPT_IDS_MAX = 1024 };
 
 /* The leader calls this before a write has any effect. Returns true if the write may run, and then ends its
- * earlier attempts. Otherwise it refuses the write, and sets *action. */
-bool attempt_admit(struct exchange *, enum api_action *action);
+ * earlier attempts. Otherwise the caller refuses the write with attempt_respond_stale(). */
+bool attempt_admit(struct exchange *);
+enum api_action attempt_respond_stale(const struct exchange *);
 /* Returns false if the request must propose nothing more, because a later attempt may have run. */
 bool attempt_may_propose(const struct exchange *, struct error *);
 

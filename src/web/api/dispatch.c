@@ -147,6 +147,31 @@ static enum api_action large_body_begin(struct exchange *x) {
   return job_begin(x, &large->job, &type);
 }
 
+/* ---- Refusing a stale attempt ---- */
+
+/* Releases a job that has no state of its own. */
+static void plain_job_release(struct job *job) {
+  free(job);
+}
+
+static enum api_action discard_body_and_refuse(struct exchange *x, struct job *job, size_t *budget) {
+  (void)job, (void)budget;
+  x->call->body.n = 0;
+  return x->call->body_ended ? attempt_respond_stale(x) : API_NEEDS_BODY;
+}
+
+/* A client may read no response until it has sent its whole import. If the node closed the connection before
+ * that, the client would never learn the stamp. */
+static enum api_action refuse_attempt(struct exchange *x) {
+  enum { BUFFER_BYTES = 64 * 1024 };
+  static const struct job_type type = {discard_body_and_refuse, NULL, plain_job_release};
+  if (!x->request->streams) return attempt_respond_stale(x);
+  x->call->job_kind = JOB_IMPORT;
+  x->call->keep_alive = x->request->keep_alive;
+  x->call->body_bytes_max = BUFFER_BYTES;
+  return job_begin(x, memory_zalloc(sizeof(struct job)), &type);
+}
+
 /* ---- Starting a request ---- */
 
 /* Initializes the call of a new request, and returns its first exchange. */
@@ -281,7 +306,7 @@ enum api_action api_request(struct api *api, const struct api_view *view, struct
     if (!require_leader(&x, &action)) return action;
     if (will_accept_writes_soon(view) && try_wait_for_leader(&x, &action)) return action;
     if (access == ACCESS_ASK_LEADER) break;
-    if (!attempt_admit(&x, &action)) return action;
+    if (!attempt_admit(&x)) return refuse_attempt(&x);
     write_note_origin(&x);
     if (!leader_accepts_write(&x)) return API_RESPONDED;
     if ((request->body.n > 0 || !(route->flags & ROUTE_OPTIONAL_BODY)) && !content_check_type(&x))
@@ -291,7 +316,7 @@ enum api_action api_request(struct api *api, const struct api_view *view, struct
   case BY_LEADER:
     if (!require_leader(&x, &action)) return action;
     if (access == ACCESS_ASK_LEADER) break;
-    if (!attempt_admit(&x, &action)) return action;
+    if (!attempt_admit(&x)) return refuse_attempt(&x);
     if (request->body.n > 0 && !content_check_type(&x)) return API_RESPONDED;
     break;
   case BY_ANY:
@@ -342,10 +367,6 @@ void api_shed_job(struct api *api, const struct api_view *view, struct replica *
   respond_problem(&r, PROBLEM_BUSY, "%s", detail);
 }
 
-static void postponed_read_release(struct job *job) {
-  free(job);
-}
-
 static enum api_action postponed_read_step(struct exchange *x, struct job *job, size_t *budget) {
   (void)job, (void)budget;
   job_close(x->replica, x->call);
@@ -354,7 +375,7 @@ static enum api_action postponed_read_step(struct exchange *x, struct job *job, 
 
 void api_postpone_job(struct api *api, const struct api_view *view, struct replica *replica,
                       struct api_call *call, void *waiter, struct bytes *out) {
-  static const struct job_type type = {postponed_read_step, NULL, postponed_read_release};
+  static const struct job_type type = {postponed_read_step, NULL, plain_job_release};
   struct exchange x = exchange_new(api, view, replica, call, waiter, out);
   if (call->job->postpone != NULL) call->job->postpone(&x, call->job);
   if (call->route->responder != BY_READER) return;
