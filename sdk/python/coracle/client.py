@@ -11,10 +11,11 @@ from .arguments import Id, _function, _name, _positive, _seconds
 from .calls import _R, _Awaiting, _block, _Blocking, _call
 from .cluster import _Cluster, _repeated_by_caller
 from .collection import AsyncCollection, Collection
-from .errors import Document
+from .errors import Document, _warn_once
 from .jobs import AsyncQueue, Queue, _Queue
 from .lock import _L, AsyncLock, Lock, _wait_for_lock
 from .messages import Reply
+from .models import _is_model
 from .pipelines import _Pipelines
 from .queries import T
 from .reads import View, _read_together
@@ -25,6 +26,13 @@ from .transaction import AsyncTransaction, Transaction, _run_transaction, _Trans
 
 _Q = TypeVar("_Q", bound=_Queue[Any])
 _Shape = TypeVar("_Shape", bound=Mapping[str, Any])
+
+
+def _warn_of_model_as_shape(shape: Any, model: object) -> None:
+    """A program may rely on the dicts that it gets, so the shape does not become the model."""
+    if model is None and _is_model(shape):
+        message = "collection() ignores %s as its second argument, and gives dicts. To get instances, write model=%s."
+        _warn_once(message, shape.__name__, shape.__name__, key=shape.__name__)
 
 
 class _Client(_Cluster, Generic[_L, _Q]):
@@ -133,6 +141,7 @@ class Coracle(_Client[Lock, Queue], _Blocking):
     def collection(self, name: Id, shape: object = None, *, model: type[Any] | None = None) -> Collection[Any]:
         """Like db[name]. With a TypedDict as `shape`, a type checker knows the documents' fields. With a dataclass or
         a pydantic model as `model`, documents are returned as its instances."""
+        _warn_of_model_as_shape(shape, model)
         return Collection(self, name, model)
 
     @overload
@@ -185,6 +194,7 @@ class AsyncCoracle(_Client[AsyncLock, AsyncQueue], _Awaiting):
     def collection(self, name: Id, shape: object = None, *, model: type[Any] | None = None) -> AsyncCollection[Any]:
         """Like db[name]. With a TypedDict as `shape`, a type checker knows the documents' fields. With a dataclass or
         a pydantic model as `model`, documents are returned as its instances."""
+        _warn_of_model_as_shape(shape, model)
         return AsyncCollection(self, name, model)
 
     @overload

@@ -24,6 +24,7 @@ from .documents import _dump_in_patch, _returned_document, _updated
 from .errors import Conflict, CoracleError, Document, Unavailable, _ignoring, _is_final, _unavailable
 from .filters import Filter
 from .guards import _check_delete, _pass_on_warning
+from .hidden import _InstanceState
 from .ids import _get_by_ids
 from .imports import _import
 from .lists import Changes, _check_unstored, _DistinctPages, _find_current_node, _follow, _Pages
@@ -187,11 +188,11 @@ class _Collection(_Named[T]):
     async def _changed(self, stored: Document, change: Callable[[T], object]) -> object:
         """Returns the document that update() stores. It keeps the fields that a model does not know."""
         old = self._load(copy.deepcopy(stored) if self._model else stored)
-        before = _dump_model(old) if self._model else None
+        before = _InstanceState(old, _dump_model(old)) if self._model else None
         new = await self._db._runtime.resolve(change(old))
         if new is None:
             raise TypeError("The function of update() must return the new document.")
-        return _updated(self._db, self._model, stored, before, new) if self._model else new
+        return _updated(self._db, self._model, stored, before, new) if before else new
 
     @_call
     async def delete(self, id: Id, *, if_revision: int | None = None) -> bool:

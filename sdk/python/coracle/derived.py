@@ -2,7 +2,8 @@
 Reads would show the new value, but filters and sums would have the old one.
 
 That a read gives another value does not make the given one stale: a validator may have hashed, masked or cleared what
-it was derived from. So only update(), which knows the stored document, renews values. Other writes warn."""
+it was derived from. So only update(), which knows the stored document, renews values. Other writes warn.
+A value that depends on its own stored value, as under a mask or a cap, is not derived, and stays."""
 
 from __future__ import annotations
 
@@ -10,15 +11,9 @@ from collections.abc import Callable, Iterator
 from typing import Any
 
 from .errors import Document, _is_from_signal, _warn_once
-from .layouts import _ABSENT, _Layout, _layout_of, _value_at, _with_value
+from .layouts import _ABSENT, _Layout, _layout_of, _value_at, _with_values
 from .models import _is_model, _Path
-from .round_trips import _dump_and_misreads, _Facts, _facts_of, _ThroughJson
-
-
-def _with_values(document: Document, values: dict[_Path, Any]) -> Document:
-    for path, value in values.items():
-        document = _with_value(document, path, value)
-    return document
+from .round_trips import _dump_and_misreads, _Facts, _facts_of, _Judge, _ThroughJson, _without_keys
 
 
 def _read_differently(given: _Facts, dump: Document, found: object, through_json: _ThroughJson) -> dict[_Path, Any]:
@@ -40,24 +35,52 @@ def _derived_values(
     given: _Facts, dump: Document, stored: Document, document: Document, found: object,
     read: Callable[[Document], object], through_json: _ThroughJson,
 ) -> dict[_Path, Any]:
-    """Returns the values to set in `document`, which replaces `stored` and reads as `found`. It renews all values or
-    none, since one may be derived from another."""
+    """Returns the values to set in `document`, which replaces `stored` and reads as `found`. It renews none if the
+    program has set one of them, since the others may be derived from that one."""
     values = _read_differently(given, dump, found, through_json)
-    values = {path: value for path, value in values.items() if _value_at(document, path) is not _ABSENT}
+    values = {path: value for path, value in values.items() if _value_at(document, path) not in (_ABSENT, value)}
+    renewed: dict[_Path, Any] = {}
     try:
         if values and "unstored input" not in _layout_of(type(found)).deep_traits:
             old = read(stored)
             before, after = through_json(_dump_and_misreads(old, through_json)[0]), through_json(dump)
-            are_left_over = all(_value_at(before, path) == _value_at(after, path) for path in values)
-            if are_left_over and not _changed_values(stored, old, through_json):
-                again = read(_with_values(document, values))
+            if all(_value_at(before, path) == _value_at(after, path) for path in values):
+                lossless = _lossless_values(values, stored, old, before, read, through_json)
+                again = read(_with_values(document, lossless))
                 if _facts_of(again, through_json) == _facts_of(found, through_json):
-                    return values
+                    renewed = lossless
     except Exception as error:  # A validator may refuse the stored document, or its own result.
         if _is_from_signal(error):
             raise
-    _warn_of_differences(type(found), values)
-    return {}
+    _warn_of_differences(type(found), {path: value for path, value in values.items() if path not in renewed})
+    return renewed
+
+
+def _lossless_values(
+    values: dict[_Path, Any], stored: Document, old: object, before: Document, read: Callable[[Document], object],
+    through_json: _ThroughJson,
+) -> dict[_Path, Any]:
+    """Returns the new values that overwrite nothing but blanks, or what the model can compute again. The test puts
+    them into the stored document, which must still read as `old`: a total comes back, and a masked number does not."""
+    layout, judge = _layout_of(type(old)), _Judge(old, through_json, lambda: old)
+    misread = {_without_keys(layout, path) for path in _changed_values(stored, old, through_json)}
+    fields: dict[_Path, dict[_Path, Any]] = {}  # All elements of an array share one read.
+    for path, value in values.items():
+        fields.setdefault(_without_keys(layout, path), {})[path] = value
+    lossless: dict[_Path, Any] = {}
+    for field, candidates in fields.items():
+        if any(field[:len(other)] == other[:len(field)] for other in misread):
+            continue
+        tried = {**lossless, **candidates}
+        overwriting = {path: value for path, value in tried.items() if not _is_blank(_value_at(before, path))}
+        if judge.facts(lambda: read(_with_values(stored, overwriting))) == judge.given:
+            lossless = tried
+    return lossless
+
+
+def _is_blank(value: object) -> bool:
+    """A validator may leave a field blank until it can derive it, such as the average of no ratings."""
+    return not value and value is not False
 
 
 def _warn_of_differences(model: type, values: dict[_Path, Any]) -> None:

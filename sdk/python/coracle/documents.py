@@ -12,9 +12,10 @@ from typing import Any
 from .arguments import _name, _wrong
 from .clock import _new_id
 from .cluster import _Cluster
-from .derived import _derived_values, _read_differently, _warn_of_differences, _warn_of_read, _with_values
+from .derived import _derived_values, _read_differently, _warn_of_differences, _warn_of_read
 from .errors import Document, _is_from_signal, _warn_once
-from .layouts import _ABSENT, _NO_LAYOUT, _Field, _Layout, _layout_of, _value_at, _with_value
+from .hidden import _HiddenValues, _InstanceState
+from .layouts import _ABSENT, _NO_LAYOUT, _Field, _Layout, _layout_of, _value_at, _with_value, _with_values
 from .loading import _has_id_alias, _load_document
 from .models import _SCALARS, _dump_model, _is_model, _Path, _pydantic_dumps, _with_own_forms
 from .patches import _has_change
@@ -154,7 +155,7 @@ def _read_back(db: _Cluster, instance: object, fields: Document, id: object) -> 
 # ---- update()
 
 
-def _updated(db: _Cluster, model: Any, stored: Document, before: Any, new: object) -> Document:
+def _updated(db: _Cluster, model: Any, stored: Document, before: _InstanceState, new: object) -> Document:
     """Returns a document that reads as `new`, and keeps as much of the stored one as it can."""
     through_json = _THROUGH_JSON[db._time_format]
     after: Any = new
@@ -167,7 +168,7 @@ def _updated(db: _Cluster, model: Any, stored: Document, before: Any, new: objec
         return _load_document(model, through_json({"id": stored["id"], **document}))
 
     try:
-        result = _edited(_layout_of(model), through_json, read, stored, before, _dump_model(after), new)
+        result = _edited(model, through_json, read, stored, before, _dump_model(after), new)
     except (TypeError, ValueError):
         _report(misreads, type(new) is model)
         raise
@@ -180,10 +181,11 @@ def _updated(db: _Cluster, model: Any, stored: Document, before: Any, new: objec
 
 
 def _edited(
-    layout: _Layout, through_json: _ThroughJson, read: Callable[[Document], Any], stored: Document, before: Any,
+    model: type, through_json: _ThroughJson, read: Callable[[Document], Any], stored: Document, before: _InstanceState,
     after: Document, new: object,
 ) -> Document:
-    def renewed(document: Document, found: object) -> Document:
+    def renewed(document: Document) -> Document:
+        found = read(document)  # An invalid result must fail before it is stored.
         if type(found) is not type(new):
             return document
         derived = _derived_values(judge.given, after, stored, document, found, read, through_json)
@@ -192,7 +194,8 @@ def _edited(
             document = _with_computed(layout, document, [stored], _dump_with_computed(found))
         return document
 
-    merged: Document = _merge_edits(layout, stored, before, after)
+    layout, hidden = _layout_of(model), _HiddenValues(model, stored, before, new, after, read, through_json)
+    merged: Document = _merge_edits(layout, stored, before.dump, after)
     computed = {field.stored for field in layout.deep_fields if not field.inputs}
     has_computed = bool(computed) and not computed.isdisjoint(_names_within(stored))
     if has_computed:
@@ -200,16 +203,16 @@ def _edited(
         merged = _with_computed(layout, merged, [stored], full)
     judge = _Judge(new, through_json, lambda: read(kept))
     if judge.given and judge.facts(lambda: read(merged)) == judge.given:
-        return merged
+        return hidden.restore(merged)
     # The model may need a stored field that it does not write.
     kept: Document = after if judge.facts(lambda: read(after)) else {**merged, **after}
     if not judge.wrong_paths(lambda: read(merged)):
-        return renewed(merged, read(merged))  # An invalid result must fail before it is stored.
+        return renewed(hidden.restore(merged))
     # A validator converts old documents, and takes something that was kept for a sign of one.
     for path, value in _differences(after, merged):
         if not judge.wrong_paths(lambda: read(_with_value(kept, path, value))):
             kept = _with_value(kept, path, value)
-    return renewed(kept, read(kept))
+    return renewed(hidden.restore(kept))
 
 
 def _merge_edits(layout: _Layout, stored: Any, before: Any, after: Any) -> Any:

@@ -11,7 +11,9 @@ from collections.abc import Callable, Iterable, Iterator
 from contextlib import suppress
 from typing import Any, Literal, NamedTuple, get_args, get_origin, get_type_hints
 
+from .errors import Document
 from .models import _is_model, _Path
+from .sqlmodels import _is_sql_table
 
 _ABSENT: Any = object()
 
@@ -47,6 +49,7 @@ class _Layout:
         self.kind: str | None = None  # its type in a core schema of pydantic 2
         self.extra = "ignore"  # or "allow" or "forbid"
         self.traits: set[_Trait] = set()
+        self.sql_table: type | None = None  # its class, if that is a table of SQLModel
         self._children: dict[object, _Layout] = {}
 
     def add_validator(self, is_raw: bool) -> None:
@@ -80,6 +83,10 @@ class _Layout:
     @functools.cached_property
     def deep_traits(self) -> set[_Trait]:
         return {trait for layout in self._reach(True) for trait in layout.traits}
+
+    @functools.cached_property
+    def deep_sql_tables(self) -> list[type]:
+        return [layout.sql_table for layout in self._reach(True) if layout.sql_table]
 
     @functools.cached_property
     def is_ambiguous(self) -> bool:
@@ -181,6 +188,7 @@ def _layout_of_hint(hint: Any, known: dict[Any, _Layout]) -> _Layout:
     if hasattr(cls, "model_validate"):
         cls.model_rebuild(raise_errors=False)  # A model may have deferred its schema.
         layout.options.append(_CoreSchema(cls, known).layout(cls.__pydantic_core_schema__, {}))
+        layout.sql_table = cls if _is_sql_table(cls) else None
     elif hasattr(cls, "parse_obj"):
         by_name = cls.__config__.allow_population_by_field_name
         for name, field in cls.__fields__.items():
@@ -191,7 +199,7 @@ def _layout_of_hint(hint: Any, known: dict[Any, _Layout]) -> _Layout:
         has_init = any("__init__" in vars(each) for each in cls.__mro__[:-1] if not _is_of_pydantic(each))
         if has_init or cls.__pre_root_validators__ or cls.__post_root_validators__:
             layout.add_validator(has_init or bool(cls.__pre_root_validators__))
-        if cls.__exclude_fields__:
+        if getattr(cls, "__exclude_fields__", None):  # since pydantic 1.9
             layout.traits.add("unstored input")
     else:
         hints = {}
@@ -309,6 +317,12 @@ def _with_value(holder: Any, path: _Path, value: object) -> Any:
     elements += [None] * (max(step + 1, -step) - len(elements))
     elements[step] = inner
     return elements
+
+
+def _with_values(document: Document, values: dict[_Path, Any]) -> Document:
+    for path, value in values.items():
+        document = _with_value(document, path, value)
+    return document
 
 
 def _as_input(layout: _Layout, value: Any) -> Any:

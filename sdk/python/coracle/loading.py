@@ -18,6 +18,7 @@ from typing import Any, Final, Literal, TypeVar, Union, get_args, get_origin, ge
 from .errors import Document, _warn_once
 from .layouts import _as_input, _layout_of
 from .models import _dump_model, _is_model, _key_text, _pydantic_dumps, _with_own_forms
+from .sqlmodels import _load_sql_table
 
 _UNIONS = (Union, getattr(types, "UnionType", Union))  # Python 3.9 has no `int | None`.
 _ARRAYS: dict[Any, type] = {
@@ -59,6 +60,11 @@ def _load_pydantic(model: Any, value: Any, is_lenient: bool = True) -> Any:
         return model.parse_obj(value)
     layout = _layout_of(model)
     renamed = _as_input(layout, value)
+    if layout.sql_table:
+        return _load_sql_table(model, renamed)
+    if layout.deep_sql_tables:
+        message = "SQLModel does not validate %s within %s, so a date is read as text. Nest a class without table=True."
+        _warn_once(message, layout.deep_sql_tables[0].__name__, model.__name__, key=model.__name__)
     if layout.mixes_days_and_times:  # Only from JSON does pydantic read a day as a date, and not as midnight.
         with suppress(TypeError, ValueError):
             return model.model_validate_json(json.dumps(renamed, default=str))

@@ -68,13 +68,21 @@ class _Merge:
         return patch, self._merged(kept, nulls)
 
     def _warn_of(self, kept: Sequence[_UnsetField]) -> None:
-        """Version 0.4.0 wrote the defaults, and a program may rely on that."""
-        for field in kept:
+        """Version 0.4.0 wrote the defaults, and a program may rely on that. Others rely on the stored values."""
+        for field in self._unset:
             stored, name = _value_at(self._stored, field.stored), self._model.__name__
-            if stored is not _ABSENT and self._through_json(stored) != self._through_json(field.default):
+            if stored is _ABSENT or self._through_json(stored) == self._through_json(field.default):
+                continue
+            if field in kept:
                 message = 'A merging add_all() keeps the stored "%s", which this %s has not set. To reset it, set it.'
-                _warn_once(message, ".".join(field.stored), name, key=name)
-                return
+            elif self._facts(self._stored).get(field.path, _ABSENT) == self._through_json(field.default):
+                continue  # It was read as the default already, such as the version of an upgraded document.
+            else:
+                message = (
+                    'A merging add_all() resets the stored "%s" to its default, since %s would otherwise read the '
+                    "document differently. To keep the value, pass a dict."
+                )
+            _warn_once(message, ".".join(field.stored), name, key=name)
 
     def _fields_to_keep(self) -> list[_UnsetField]:
         """An unset field keeps its stored value if it then reads as before, and all else as if it were written."""

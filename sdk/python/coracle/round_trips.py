@@ -20,6 +20,7 @@ from .errors import _is_from_signal, _warn_once
 from .layouts import _ABSENT, _as_input, _Layout, _layout_of
 from .loading import _load_pydantic, _load_value
 from .models import _dump_model, _is_model, _key_text, _Path, _pydantic_dumps, _with_own_forms
+from .sqlmodels import _warn_of_relationships
 
 _Facts = dict[_Path, Any]  # Each value within an instance, in a form that can be compared. It is empty after an error.
 _ThroughJson = Callable[[Any], Any]  # It writes a value as the client does, and parses the text.
@@ -190,6 +191,8 @@ def _best_form(
     are minor."""
     model, (dumped, native) = type(instance), _pydantic_dumps(instance)
     layout = _layout_of(model)
+    if layout.sql_table:
+        _warn_of_relationships(instance)
 
     def own_form(_: _Path, written: Any, value: Any) -> Any:
         nonlocal checks

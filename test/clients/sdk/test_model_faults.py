@@ -20,13 +20,14 @@ from typing_extensions import TypedDict
 
 sys.path.append(str(ROOT / "sdk/python"))
 
-from coracle import Coracle, CoracleError, errors, increment  # noqa: E402
+from coracle import AsyncCoracle, Coracle, CoracleError, errors, increment  # noqa: E402
 from pydantic import BaseModel, Field  # noqa: E402
 
 assert pydantic.VERSION.startswith(os.environ.get("CORACLE_PYDANTIC", "")), "Debian 12 has pydantic 1, and 13 has 2"
 
 IS_NEW = pydantic.VERSION >= "2"
 needs_pydantic_2 = pytest.mark.skipif(not IS_NEW, reason="it needs pydantic 2")
+needs_exclude = pytest.mark.skipif(pydantic.VERSION.startswith("1.8."), reason="Field(exclude=True) needs pydantic 1.9")
 BY_NAME = {"populate_by_name" if IS_NEW else "allow_population_by_field_name": True}
 before_validation = pydantic.model_validator(mode="before") if IS_NEW else pydantic.root_validator(pre=True)
 
@@ -51,6 +52,17 @@ def of(db, name):
 
 def changed(instance, **values):
     return instance.model_copy(update=values) if IS_NEW else instance.copy(update=values)
+
+
+@pytest.mark.parametrize("client", [Coracle, AsyncCoracle])
+def test_a_model_in_place_of_a_shape_is_warned_of(cluster: Any, db: Any, name: str, client: type, caplog: Any) -> None:
+    other = client(cluster.leader.url)
+    other.collection(name, TypedDict("Shape", {"price": int}))
+    other.collection(name, Item, model=Item)
+    assert not caplog.messages
+    other.collection(name, Item)
+    assert "write model=Item" in caplog.text
+    assert db.collection(name, Item).put("a", {"price": 1}) == {"id": "a", "price": 1} and len(caplog.messages) == 1
 
 
 # ---- update()
@@ -126,6 +138,7 @@ def test_an_update_is_judged_by_what_it_stores(of, plain, stored, caplog):
     assert plain.get("a")["n"] == 1
 
 
+@needs_exclude
 def test_a_model_may_change_and_omit_values(of, plain):
     class Login(BaseModel):
         n: int
@@ -480,7 +493,9 @@ def test_a_merging_import_writes_the_defaults_that_mean_something(of, plain):
         kind: Literal["bank"] = "bank"
         fee: int = 0
 
-    class Account(Item):
+    class Account(BaseModel):
+        version: int = 2
+        price: int
         id: str
         pay: Union[ByCard, ByBank]
         token: str = Field(default_factory=lambda: os.urandom(8).hex())

@@ -10,7 +10,7 @@ from typing import Optional, Union
 import pydantic
 import pytest
 from pydantic import BaseModel, Field
-from test_model_faults import IS_NEW, Customer, changed, db, needs_pydantic_2, of, plain
+from test_model_faults import IS_NEW, Customer, changed, db, needs_exclude, needs_pydantic_2, of, plain
 
 from coracle import include, increment, set_to
 
@@ -37,8 +37,12 @@ def derives(name, compute):
     """Returns a validator that sets a field from the dict of all fields."""
     if IS_NEW:
         return pydantic.model_validator(mode="after")(lambda self: setattr(self, name, compute(vars(self))) or self)
-    validator = pydantic.root_validator(skip_on_failure=True, allow_reuse=True)
-    return validator(lambda cls, values: {**values, name: compute(values)})
+
+    def derive(cls: type, values: dict[str, object]) -> dict[str, object]:
+        return {**values, name: compute(values)}
+
+    derive.__name__ = f"derive_{name}"  # pydantic 1.10 keeps only one validator of each name.
+    return pydantic.root_validator(skip_on_failure=True, allow_reuse=True)(derive)
 
 
 class Line(BaseModel):
@@ -164,6 +168,7 @@ def test_only_whole_instances_of_the_own_model_are_refused(of, plain):
 
 
 @pytest.mark.parametrize("write", ONLY_WRITES)
+@needs_exclude
 def test_a_call_that_only_writes_stores_an_unreadable_instance(db, of, plain, write, caplog):
     class Hidden(BaseModel):
         id: str
@@ -253,6 +258,7 @@ def test_no_password_is_hashed_twice(db, of, plain, write, caplog):
     assert "User reads another" in caplog.text
 
 
+@needs_exclude
 def test_a_value_from_an_input_that_is_not_stored_stays(of, plain, caplog):
     class User(BaseModel):
         password: str = Field("", exclude=True)

@@ -1,0 +1,193 @@
+"""Keeps the stored values that a model hides from the function of update().
+
+A validator may mask, cap or round a value on each read. The function returns that output, although it has not touched
+the value. update() would store it within a changed array, and where the stored value would now read differently."""
+
+from __future__ import annotations
+
+import re
+from collections import defaultdict
+from collections.abc import Callable, Iterator, Mapping
+from typing import Any, NamedTuple
+
+from .derived import _is_blank
+from .errors import Document, _is_from_signal, _warn_once
+from .layouts import _ABSENT, _Layout, _layout_of, _value_at, _with_value, _with_values
+from .models import _dump_model, _is_model, _key_text, _Path
+from .round_trips import _fields_of, _Judge, _ThroughJson, _without_keys
+
+_find_mask = re.compile("[*\N{BULLET}]{2}").search
+
+
+class _InstanceState:
+    """An instance at one moment. update() takes this before and after its function, which may change the instance."""
+
+    def __init__(self, instance: object, dump: Any) -> None:
+        self.dump = dump
+        self.elements: dict[_Path, object] = {}  # the objects within arrays, by their stored paths
+        layout = _layout_of(type(instance))
+        if "validator" in layout.deep_traits:
+            self._find_elements(layout, instance, dump, ())
+
+    def _find_elements(self, layout: _Layout, value: Any, form: Any, path: _Path) -> None:
+        children: dict[Any, Any] = {}
+        if isinstance(form, list) and isinstance(value, (list, tuple)):
+            children = dict(enumerate(value))
+        elif isinstance(form, dict) and isinstance(value, Mapping):
+            children = {_key_text(key): child for key, child in value.items()}
+        elif isinstance(form, dict) and _is_model(type(value)):
+            values = _fields_of(value)
+            children = {field.stored: values.get(field.name) for field in layout.choice_for(form).fields}
+        for step, child in children.items():
+            if isinstance(child_form := _value_at(form, (step,)), (dict, list)):
+                if isinstance(form, list):
+                    self.elements[(*path, step)] = child
+                self._find_elements(layout.child(step), child, child_form, (*path, step))
+
+
+class _HiddenValue(NamedTuple):
+    old_path: _Path
+    path: _Path  # An element of an array may have moved.
+    stored: Any
+    shown: Any
+
+    @property
+    def is_masked(self) -> bool:
+        return isinstance(self.shown, str) and bool(_find_mask(self.shown)) and not _find_mask(str(self.stored))
+
+
+class _HiddenValues:
+    def __init__(
+        self, model: type, stored: Document, before: _InstanceState, new: object, after: Document,
+        read: Callable[[Document], object], through_json: _ThroughJson,
+    ) -> None:
+        self._model, self._stored, self._before, self._new, self._after = model, stored, before, new, after
+        self._read, self._through_json = read, through_json
+        self._new_elements = _InstanceState(new, after).elements
+
+    def restore(self, document: Document) -> Document:
+        """Returns the document with the hidden values in place of the validators' output, and warns of the others."""
+        layout = _layout_of(self._model)
+        if "validator" not in layout.deep_traits:
+            return document
+        try:
+            before, after = self._through_json([self._before.dump, self._after])
+        except (TypeError, ValueError):  # The function may have replaced a value that JSON cannot hold.
+            return document
+        fields = defaultdict(list)  # All elements of an array share their reads.
+        for value in self._find(layout, self._through_json(self._stored), before, after, (), ()):
+            if not _is_blank(value.stored) and _value_at(document, value.path) not in (value.stored, _ABSENT):
+                fields[_without_keys(layout, value.path)].append(value)
+        for values in fields.values():
+            if not self._have_old_format(values):
+                document = self._restore_field(document, values)
+        return document
+
+    def _have_old_format(self, values: list[_HiddenValue]) -> bool:
+        """Tells whether the values mean something else in a document that the model has written, such as euros where
+        it has cents. update() must store their conversion."""
+        written = self._before.dump
+        mixed = _with_values(written, {value.old_path: value.stored for value in values})
+        return not self._reads_alike(mixed, written, self._read(self._stored))
+
+    def _restore_field(self, document: Document, values: list[_HiddenValue]) -> Document:
+        def restored(chosen: list[_HiddenValue]) -> Document:
+            return _with_values(document, {value.path: value.stored for value in chosen})
+
+        # If a stored value would show again, the function's value wins: a cap that is lifted cannot be told from a
+        # lowest price so far. Only a mask is never meant to be stored.
+        masked = [value for value in values if value.is_masked]
+        if masked and self._shown(restored(masked)) is not _ABSENT:
+            document = restored(masked)
+        without, with_all = self._shown(document), self._shown(restored(values))
+        unseen = [
+            each for each in values if _value_at(with_all, each.path) in (each.shown, _value_at(without, each.path))
+        ]
+        if self._reads_alike(restored(unseen), document, self._new):
+            document = restored(unseen)
+        if any(_value_at(document, value.path) != value.stored for value in values):
+            self._warn(values[0].path)
+        return document
+
+    def _find(
+        self, layout: _Layout, stored: Any, before: Any, after: Any, old_path: _Path, path: _Path
+    ) -> Iterator[_HiddenValue]:
+        """Yields the stored values that the function has got in another form, and has not changed."""
+        if not _is_altered(layout, stored, before):
+            return
+        steps: list[tuple[Any, Any]] = []
+        are_dicts = all(isinstance(each, dict) for each in (stored, before, after))
+        if are_dicts and (before != after or layout.own_fields or stored.keys() == before.keys()):
+            steps = [(name, name) for name in stored if name in before and name in after]
+        elif before == after:
+            yield _HiddenValue(old_path, path, _value_at(self._stored, old_path), before)
+        elif all(isinstance(each, list) for each in (stored, before, after)) and after:
+            steps = self._kept_elements(stored, before, after, old_path, path)
+        for old, new in steps:
+            inner = stored[old], before[old], after[new]
+            yield from self._find(layout.child(new), *inner, (*old_path, old), (*path, new))
+
+    def _kept_elements(
+        self, stored: list[Any], before: list[Any], after: list[Any], old_path: _Path, path: _Path
+    ) -> list[tuple[int, int]]:
+        """Returns the old and the new position of each element that is still there: as the same object, or else with
+        the same values. It never guesses, since an element must not get the hidden values of another."""
+        if len(stored) != len(before) or not self._keeps_order(stored, before, old_path):
+            self._warn(path)
+            return []
+        objects = {old: self._before.elements.get((*old_path, old)) for old in range(len(before))}
+        positions = {id(each): old for old, each in objects.items() if each is not None}
+        pairs, old_by_value, new_by_value = [], defaultdict(list), defaultdict(list)
+        for new, element in enumerate(after):
+            if (position := positions.get(id(self._new_elements.get((*path, new))))) is not None:
+                pairs.append((position, new))
+            else:
+                new_by_value[repr(element)].append(new)
+        for old in sorted(objects.keys() - dict(pairs).keys()):
+            old_by_value[repr(before[old])].append(old)
+        for text, olds in old_by_value.items():
+            news = new_by_value[text]
+            if len(olds) == len(news) or (olds == news[:len(olds)] and after[:len(before)] == before):
+                pairs += zip(olds, news)
+        if len(pairs) < len(after) and any(stored[old] != before[old] for old in objects.keys() - dict(pairs).keys()):
+            self._warn(path)  # A new element may be a changed copy of one that is gone.
+        return pairs
+
+    def _keeps_order(self, stored: list[Any], before: list[Any], path: _Path) -> bool:
+        """Tells whether a read leaves each element of the array in its place. A validator may sort them."""
+        rotated = _with_value(self._stored, path, stored[1:] + stored[:1])
+        return bool(_value_at(self._shown(rotated), path) == before[1:] + before[:1])
+
+    def _shown(self, document: Document) -> Any:
+        """Returns the JSON of the instance that a read gives, or _ABSENT."""
+        try:
+            return self._through_json(_dump_model(self._read(document)))
+        except Exception as error:  # A validator may raise anything.
+            if _is_from_signal(error):
+                raise
+            return _ABSENT
+
+    def _reads_alike(self, document: Document, other: Document, instance: object) -> bool:
+        """Tells whether each value of the document reads as in the other one, or as the instance has it."""
+        judge = _Judge(instance, self._through_json, lambda: self._read(other))
+        return not judge.wrong_paths(lambda: self._read(document))
+
+    def _warn(self, path: _Path) -> None:
+        message = (
+            'update() replaces the stored "%s" with what the validators of %s have made of it. To keep stored values '
+            "as they are, use patch()."
+        )
+        name = self._model.__name__
+        _warn_once(message, ".".join(_without_keys(_layout_of(self._model), path)), name, key=name)
+
+
+def _is_altered(layout: _Layout, stored: Any, shown: Any) -> bool:
+    """Compares JSON. It skips the order of an array, defaults, and the fields that a model lacks."""
+    if stored == shown:
+        return False
+    if isinstance(stored, dict) and isinstance(shown, dict) and (layout.own_fields or stored.keys() == shown.keys()):
+        return any(_is_altered(layout.child(name), stored[name], shown[name]) for name in stored if name in shown)
+    if isinstance(stored, list) and isinstance(shown, list) and len(stored) == len(shown):
+        is_reordered = sorted(map(repr, stored)) == sorted(map(repr, shown))
+        return not is_reordered and any(_is_altered(layout.child("*"), *pair) for pair in zip(stored, shown))
+    return True
