@@ -1,5 +1,5 @@
 #!/bin/sh
-# Runs `make demo` and `make test` with the versions of tools and libraries that Ubuntu 22.04 has:
+# Runs `make demo`, `make test` and the tests of Python's models with Ubuntu 22.04's versions of tools and libraries:
 #
 #     old_toolchain.sh FOLDER
 #
@@ -9,6 +9,8 @@ set -eu
 
 tools='cmake=3.22 ninja=1.10 pkg-config=0.29 curl=7.81 python=3.10 pytest=6.2 cryptography=3.4 pynacl=1.5 pyyaml=5.4'
 libraries='libuv=1.43 libutf8proc=2.7'
+# conda-forge has pydantic 1.8 only up to Python 3.9. With a recent typing_extensions, it refuses every Literal.
+models='python=3.9 pydantic=1.8 typing_extensions=3.10 pytest=6.2 cryptography=3.4'
 
 mkdir -p "$1"
 folder=$(cd "$1" && pwd)
@@ -39,15 +41,16 @@ install_jansson() (
 
 # The tools have a prefix of their own, since they bring libraries and programs that must not replace the machine's.
 # shellcheck disable=SC2086 # one argument per word
-if [ "$(cat "$prefix/wanted" 2>/dev/null)" != "$tools $libraries" ]; then
-  rm -rf "$prefix" "$folder/tools" "$folder/release"
+if [ "$(cat "$prefix/wanted" 2>/dev/null)" != "$tools $libraries $models" ]; then
+  rm -rf "$prefix" "$folder/tools" "$folder/models" "$folder/release"
   micromamba create --yes --quiet --override-channels -c conda-forge -p "$folder/tools" $tools
+  micromamba create --yes --quiet --override-channels -c conda-forge -p "$folder/models" $models
   micromamba create --yes --quiet --override-channels -c conda-forge -p "$prefix" --no-deps $libraries
   install_jansson
   mkdir -p "$prefix/bin"
   for program in cmake ctest ninja curl python3; do ln -s "$folder/tools/bin/$program" "$prefix/bin/"; done
   ln -s "$folder/tools/bin/pkg-config.bin" "$prefix/bin/pkg-config" # without its wrapper
-  echo "$tools $libraries" >"$prefix/wanted"
+  echo "$tools $libraries $models" >"$prefix/wanted"
 fi
 
 # Debian 12's sources of llhttp, laid out as in a release.
@@ -84,3 +87,10 @@ if ! grep -q 'GET /llhttp-release.tar.gz' "$folder/server.log" ||
   exit 1
 fi
 make --no-print-directory test BUILD="$folder" SETUP=no
+
+test_models() {
+  CORACLE_PYDANTIC=1.8 CORACLE_BIN=$folder/release/coracle "$folder/models/bin/python3" -B -m pytest -q -p no:cacheprovider "$@"
+}
+# Each folder has its own conftest.py, and so needs its own run.
+test_models test/clients/sdk/test_*model*.py
+test_models test/cluster/data/test_strict_models.py

@@ -109,7 +109,9 @@ if IS_NEW:
     CONFIGS[1] += [f"alias_generator=AliasGenerator({kind}_alias=camel)" for kind in ("serialization", "validation")]
     CONFIGS += [["populate_by_name=True"], ["strict=True", "ser_json_timedelta='float'"]]
 else:
-    CONFIGS += [["allow_population_by_field_name=True"], ["smart_union=True"]]
+    CONFIGS += [["allow_population_by_field_name=True"]]
+    if hasattr(pydantic.BaseConfig, "smart_union"):  # since pydantic 1.9
+        CONFIGS += [["smart_union=True"]]
 
 # A document of version 1 has its amount in euros. The field "old" marks a document from before the versions.
 # The field "hour" is derived from a time as it is stored, with its offset.

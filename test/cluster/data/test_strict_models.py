@@ -7,7 +7,7 @@ import sys
 from datetime import date, datetime, timedelta, timezone
 from decimal import Decimal
 from pathlib import Path
-from typing import Any, Literal, Optional, Union
+from typing import Any, List, Literal, Optional, Union
 from uuid import UUID
 
 import pytest
@@ -35,7 +35,11 @@ class Bill(pydantic.BaseModel):
 
 class Topic(pydantic.BaseModel):
     since: date
-    below: list["Topic"] = []
+    below: List["Topic"] = []  # pydantic 1.8 does not resolve a name within list[].
+
+
+if IS_OLD:
+    Topic.update_forward_refs()
 
 
 class Order(pydantic.BaseModel):
@@ -85,11 +89,13 @@ def test_every_path_and_value_can_be_asked_for(make_cluster):
     with Coracle(node.address) as db:
         plain = db["orders"]
         schema = json.loads(Order.schema_json()) if IS_OLD else Order
+        if pydantic.VERSION.startswith("1.8."):  # It omits a tuple's length, which allows further elements of any type.
+            schema["properties"]["place"]["maxItems"] = 2
         if OLD_TREE:
             assert node.request("PUT", "/v1/collections/orders/schema/current?strict=true", "true").status == 201
         assert plain.schema(schema, **({} if OLD_TREE else {"strict": True}))["strict"]
         for order in orders():
-            db.collection("orders", Order).put("a", Order(**order))
+            plain.put("a", Order(**order))
             for name, value in plain.get("a").items():
                 for one in filters_for(f"/{name}", value):
                     assert plain.count(one) == 1, one
