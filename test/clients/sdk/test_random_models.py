@@ -245,6 +245,9 @@ def test_the_forms_of_0_4_0_stay(db, released):
 @pytest.mark.parametrize("release", ["0_5_0", "0_6_0"])
 def test_the_bytes_of_a_release_stay(node, db, tmp_path, release):
     """Each kind of write stores the same text with both clients, until the older one refuses an instance."""
+    if release == "0_6_0" and pydantic.VERSION.startswith("1.8."):
+        pytest.skip("the client of 0.6.0 fails with pydantic 1.8")
+
     def texts(client, generated, name):
         first, second = generated.first, with_unset_defaults(generated.second)
         models, holders = (client.collection(name, model=each) for each in (generated.Model, generated.Holder))
