@@ -44,7 +44,7 @@ help:
 	@echo 'make test-paused   runs test-medium and test-clients, and freezes them for 2 s now and then; needs root'
 	@echo 'make list-exempt   lists the tests of elections and deadlines, which test-paused skips'
 	@echo 'make test-surroundings  tests the clients in Next.js, Jest and FastAPI, and behind HAProxy and Varnish'
-	@echo "make test-pydantic tests Python's models with pydantic 2.13; needs micromamba"
+	@echo "make test-pydantic tests Python's models with pydantic 2.13 and SQLModel; needs micromamba"
 	@echo "make test-random-models  tries MODELS=2000 generated models with Debian's pydantic and with 2.13"
 	@echo 'make test-old-toolchain runs `make demo` and `make test` with the versions of Ubuntu 22.04; needs micromamba'
 	@echo 'make test-dist     runs the tests of `make dist` again'
@@ -116,10 +116,10 @@ package: build
 	@ls -l $(BUILD)/package/*.deb
 
 # Some faults show only with a newer pydantic than Debian's.
-PYDANTIC = $(abspath $(BUILD))/pydantic-2.13
+PYDANTIC = $(abspath $(BUILD))/pydantic-2.13-sqlmodel
 $(PYDANTIC)/bin/pytest:
 	micromamba create --yes --quiet --override-channels -c conda-forge -p $(PYDANTIC) \
-	  python=3.13 pydantic=2.13 pytest cryptography
+	  python=3.13 pydantic=2.13 sqlmodel=0.0.37 pytest cryptography
 
 test-pydantic: build $(PYDANTIC)/bin/pytest
 	for files in 'test/clients/sdk/test_*model*.py' test/cluster/data/test_strict_models.py; do CORACLE_PYDANTIC=2 \
