@@ -8,7 +8,7 @@ NAME =
 # ROOM is the former name of MODULE.
 MODULE = $(ROOM)
 
-TORTURES = processes once sale bookings unique schemas strict search limits fill locks desk holders calls replay undo moments power sim
+TORTURES = processes once sale bookings unique schemas strict search limits fill locks desk holders calls late replay undo moments power sim
 PYTHON_BENCHES = abuse change contention groups history_cost index_build lists overload postgres previous reads restart rolling sdk search small_host standby streams tls undo year
 BENCHES = $(sort backup busy checks compare distance export failover page schemas static strict turns unique validator $(PYTHON_BENCHES))
 
@@ -306,7 +306,7 @@ torture:
 SCALE = 1
 FORMER_SIZES = MINUTES ROUNDS KILLS CLIENTS CUTS ITEMS QUERIES CALLS TRANSACTIONS DOCUMENTS MOMENTS
 GIVEN_SIZES = $(strip $(foreach size,$(FORMER_SIZES),$(if $($(size)),$(size))))
-torture-desk torture-holders torture-calls: $(NODE_MODULES)
+torture-desk torture-holders torture-calls torture-late: $(NODE_MODULES)
 $(TORTURES:%=torture-%): torture-%: everything
 	$(if $(GIVEN_SIZES),$(error make torture no longer takes $(GIVEN_SIZES). Use SCALE, such as SCALE=0.1 for a tenth))
 	JOBS=$(JOBS) $(TEST_PYTHON) -B test/long_runs.py $(BUILD)/release $* --scale $(SCALE) --seed $(SEED)

@@ -63,6 +63,7 @@ def all_runs(build: Path, scale: float, seed: int) -> dict[str, list[Step]]:
         "calls": [
             pytest("clients/javascript/calls_at_once.py", "-s", CALLS_AT_ONCE=f"{10_000 * scaled(10)} {scaled(10)}"),
         ],
+        "late": [pytest("clients/sdk/test_late_attempts.py", "-s", "-k", "random", LATE_SECONDS=scaled(60, least=6))],
         "replay": [pytest("clients/sdk/test_random_transactions.py", "-s", REPLAY=f"{scaled(5000)} postgres")],
         "undo": [
             pytest("cluster/recovery/test_undo.py", "-k", "wrong_patch", UNDO_DOCUMENTS=2000 * scaled(500)),
