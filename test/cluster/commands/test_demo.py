@@ -151,6 +151,8 @@ def assert_whole_tour(text, nodes):
     assert f"ok: {nodes} voters" in text
     assert re.search(r"307 Temporary Redirect   Location: http://127\.0\.0\.1:\d+/v1/collections/", text)
     assert re.search(r"accepted a write \d+\.\d ms after the old leader was killed", text)
+    assert re.search(r'403 Forbidden\n.*"code":"not_leader"', text)
+    assert "token for writes" in text
     summary = text[text.index("== Summary"):]
     assert len(re.findall(r"has 20 of 20 documents, byte for byte", summary)) == nodes
 
@@ -192,6 +194,7 @@ def test_goes_on_until_stopped(start_demo, number):
     for port in addresses:
         found = client.request(int(port), "GET", "/v1/collections/boats/boat-01")
         assert found.status == 200 and found.json()["name"] == "Boat 1"
+        assert client.request(int(port), "DELETE", "/v1/collections/boats/none").status in (307, 404)
     (page,) = re.findall(rf"{GOES_ON}http://127\.0\.0\.1:(\d+)/$", demo.text, re.M)
     assert page in addresses
     assert b"<html" in client.request(int(page), "GET", "/", headers={"Accept": "application/xhtml+xml"}).body

@@ -53,6 +53,8 @@ bool demo_cluster_start(struct demo_cluster *cluster, struct demo_node *node) {
                         node->name,
                         "--data-dir",
                         node->data_dir,
+                        "--follower-writes",
+                        node->rejects_writes ? "reject" : "auto",
                         cluster->nodes_n != 3 ? "--expect" : NULL, /* three are the default */
                         expect,
                         NULL};

@@ -165,9 +165,10 @@ struct demo_node {
   char url[sizeof "http://" + ADDRESS_TEXT_MAX]; /* with that port */
   char data_dir[DEMO_PATH_MAX + 4];
   struct process process;
-  bool wanted;      /* to run: its end would be a surprise */
-  bool answered;    /* a request since its last start */
-  unsigned retries; /* new starts because the port was taken */
+  bool rejects_writes; /* as a follower, from its next start on */
+  bool wanted;         /* to run: its end would be a surprise */
+  bool answered;       /* a request since its last start */
+  unsigned retries;    /* new starts because the port was taken */
 };
 
 /* The nodes of the demo have their data under one temporary directory. Every function that waits also reads

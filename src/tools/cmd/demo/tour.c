@@ -12,6 +12,7 @@ enum {
   FORM_DEADLINE_MS = 15000,     /* until all nodes are voters under one leader */
   CATCH_UP_DEADLINE_MS = 5000,  /* until a follower has applied the last write through the leader */
   FAILOVER_DEADLINE_MS = 15000, /* from the leader's death to the next accepted write */
+  STOP_DEADLINE_MS = 5000,      /* until a node has ended after SIGTERM */
   REQUEST_TIMEOUT_MS = 5000,
   POLL_TIMEOUT_MS = 1000, /* of a request that is made again and again */
   POLL_PAUSE_MS = 10,
@@ -35,7 +36,8 @@ struct tour {
   size_t nodes_n;
   size_t leader; /* index of the node that leads */
   size_t killed; /* index of the leader before */
-  bool has_killed;
+  bool has_killed, has_returned;
+  bool goes_on;                              /* the cluster keeps running after the tour */
   struct cluster_view views[DEMO_NODES_MAX]; /* the last response of each node to GET /v1/cluster */
   char ids[DEMO_NODES_MAX][TEXT_MAX];        /* of the nodes, as they formed the cluster */
   struct http_client_reply reply;            /* to the last request */
@@ -233,9 +235,9 @@ static bool show_election(struct tour *tour) {
       "the node that binds the UDP port becomes the leader",
       "the others become followers",
       "each follower offers to follow the leader (ACCEPT message)",
-      "the leader sends its HTTP address to each follower",
-      "each follower sends its own HTTP address to the leader",
-      "the leader stores the followers' addresses",
+      "the leader sends its HTTP address and its token for writes to each follower",
+      "each follower sends its own HTTP address and token to the leader",
+      "the leader stores the followers' addresses and tokens",
       "the HTTP servers open",
   };
   char missing[TEXT_MAX] = "";
@@ -328,7 +330,7 @@ static void show_document(struct tour *tour) {
            leader);
 }
 
-static void show_refusal(struct tour *tour) {
+static void show_redirect(struct tour *tour) {
   const char *path = "/v1/collections/boats/refused", *leader_url = tour->nodes[tour->leader].url;
   const size_t follower = (tour->leader + 1) % tour->nodes_n;
   narrator_print(tour->narrator, NARRATOR_HEADING, "A follower redirects writes to the leader");
@@ -428,6 +430,7 @@ static void show_failover(struct tour *tour) {
 }
 
 static void show_return(struct tour *tour) {
+  if (!tour->has_killed) return;
   const size_t back = tour->killed;
   struct demo_node *node = &tour->nodes[back];
   demo_cluster_relay(tour->cluster);
@@ -435,12 +438,13 @@ static void show_return(struct tour *tour) {
                  node->name);
   const uint64_t start_us = clock_now_us();
   node->retries = 0;
+  node->rejects_writes = true; /* for show_refusal() */
   if (!demo_cluster_start(tour->cluster, node)) {
     (void)failed(tour, "the node's process starts again", "none");
     return;
   }
-  narrator_print(tour->narrator, NARRATOR_TEXT, "%s restarted: %s, process %d", node->name, node->url,
-                 (int)node->process.pid);
+  narrator_print(tour->narrator, NARRATOR_TEXT, "%s restarted with --follower-writes reject: %s, process %d",
+                 node->name, node->url, (int)node->process.pid);
   const bool is_formed = wait_until_formed(tour);
   const double took_ms = ms_since(start_us);
   demo_cluster_relay(tour->cluster);
@@ -453,8 +457,37 @@ static void show_return(struct tour *tour) {
   } else {
     achieved(tour, "%s has rejoined with its old id and follows %s, %.0f ms after its start", node->name,
              tour->nodes[tour->leader].name, took_ms);
+    tour->has_returned = true;
     check_documents(tour, back);
   }
+}
+
+/* Restarts the follower that rejects writes, so that the user can write at any node. */
+static void end_refusals(struct tour *tour, struct demo_node *node) {
+  narrator_print(tour->narrator, NARRATOR_TEXT,
+                 "%s restarts without that option, so that you can write at any node:", node->name);
+  const uint64_t start_us = clock_now_us();
+  node->wanted = false;
+  process_signal(&node->process, SIGTERM);
+  while (node->process.running && !is_stopped(tour) &&
+         ms_since(start_us) < clock_stretch_ms(STOP_DEADLINE_MS))
+    demo_cluster_pause(tour->cluster, POLL_PAUSE_MS);
+  if (is_stopped(tour)) return;
+  node->rejects_writes = false;
+  if (!demo_cluster_start(tour->cluster, node) || !wait_until_formed(tour)) (void)failed_to_form(tour);
+}
+
+static void show_refusal(struct tour *tour) {
+  if (!tour->has_returned) return;
+  const char *path = "/v1/collections/boats/refused";
+  struct demo_node *node = &tour->nodes[tour->killed];
+  demo_cluster_relay(tour->cluster);
+  narrator_print(tour->narrator, NARRATOR_HEADING,
+                 "With --follower-writes reject, the follower %s refuses a write", node->name);
+  if (exchange(tour, tour->killed, "PUT", path, "{\"name\":\"Nobody\"}", 403) &&
+      exchange(tour, tour->leader, "GET", path, NULL, 404))
+    achieved(tour, "the follower %s refused a client's write with 403, and nothing was stored", node->name);
+  if (tour->goes_on && !is_stopped(tour)) end_refusals(tour, node);
 }
 
 /* ---- The tour ---- */
@@ -503,15 +536,16 @@ static void invite(struct tour *tour) {
 }
 
 bool demo_tour(struct demo_cluster *cluster, bool goes_on) {
-  static void (*const parts[])(struct tour *) = {show_document, show_refusal, show_failover, show_return,
-                                                 show_summary};
+  static void (*const parts[])(struct tour *) = {show_document, show_redirect, show_failover,
+                                                 show_return,   show_refusal,  show_summary};
   struct tour tour = {.cluster = cluster,
+                      .goes_on = goes_on,
                       .narrator = cluster->narrator,
                       .nodes = cluster->nodes,
                       .nodes_n = cluster->nodes_n};
   const bool has_leader = show_election(&tour);
   for (size_t i = 0; has_leader && i < sizeof parts / sizeof parts[0] && !is_stopped(&tour); i++)
-    if (parts[i] != show_return || tour.has_killed) parts[i](&tour);
+    parts[i](&tour);
   const bool is_fine = !tour.failed && !is_stopped(&tour);
   if (is_fine && goes_on) invite(&tour);
   http_client_reply_close(&tour.reply);
