@@ -79,7 +79,7 @@ void bind_tick(struct join *j, const struct join_situation *s) {
   }
   if (!join_is_fresh(j) && join_hears_leader(s)) {
     j->bind_announced = join_leads(s) && j->bind_announced;
-    j->taken_announced = false;
+    j->found_taken = false;
     j->bind_eager_until_ms = 0;
   }
   if (j->holding) {
@@ -90,6 +90,9 @@ void bind_tick(struct join *j, const struct join_situation *s) {
       if (!join_is_fresh(j) && !join_hears_leader(s))
         j->rest_until_ms = j->now_ms + j->options.election_timeout_ms +
                            random_below(&j->random, j->options.election_timeout_ms);
+      else if (join_hears_leader(s) && s->raft.term != j->told_term)
+        join_event(j, EVENT_STEP_3, NODE_LOG_INFO, NULL,
+                   "step 3: another node has won the vote, so this node releases the election address and becomes a follower");
       bind_release(j);
     } else if (join_is_fresh(j) &&
                join_elapsed(j, since_ms, LISTEN_HEARTBEATS * (uint64_t)j->options.heartbeat_ms)) {
@@ -116,6 +119,8 @@ void join_bound(struct join *j, const struct join_situation *s, uint64_t now_ms)
   j->holding = true;
   j->holding_since_ms = now_ms;
   j->taken_since_ms = 0;
+  j->step_3_pending = false;
+  j->bound_as_candidate = is_asking_for_votes(s);
   j->answered_ms = now_ms;
   address_format(&j->options.election, address);
   if (!wants_address(j, s)) {
@@ -125,8 +130,7 @@ void join_bound(struct join *j, const struct join_situation *s, uint64_t now_ms)
                "step 2: bound the election address %s; waiting %u ms to see whether a cluster already exists",
                address, (unsigned)(LISTEN_HEARTBEATS * j->options.heartbeat_ms));
   } else if (join_leads(s)) {
-    join_event(j, EVENT_STEP_2, NODE_LOG_INFO, NULL,
-               "step 2: bound the election address %s, so that new nodes can find this leader", address);
+    join_log(j, NODE_LOG_INFO, "bound the election address %s, so that new nodes can find this leader", address);
   } else if (!is_asking_for_votes(s)) {
     join_event(j, EVENT_STEP_2, NODE_LOG_INFO, NULL,
                "step 2: bound the election address %s; asking for votes", address);
@@ -135,18 +139,26 @@ void join_bound(struct join *j, const struct join_situation *s, uint64_t now_ms)
   }
 }
 
-/* Step 3. The next ACCEPT tells the holder where this node is, whether it leads or not. */
-void join_taken(struct join *j, const struct join_situation *s, uint64_t now_ms) {
+void bind_log_victory(struct join *j) {
   char address[ADDRESS_TEXT_MAX];
+  if (j->across_hosts || j->options.is_temporary) return;
+  address_format(&j->options.election, address);
+  if (!j->holding)
+    join_event(j, EVENT_STEP_2, NODE_LOG_INFO, NULL,
+               "step 2: won the vote, which decides in a running cluster; this node binds the election address %s as soon as it is free", address);
+  else if (j->bound_as_candidate)
+    join_event(j, EVENT_STEP_2, NODE_LOG_INFO, NULL, "step 2: bound the election address %s, and won the vote", address);
+}
+
+/* Step 3, which handshake.c logs. The next ACCEPT tells the holder where this node is, whether it leads or not. */
+void join_taken(struct join *j, const struct join_situation *s, uint64_t now_ms) {
   j->now_ms = now_ms;
   assert(j->bind_pending && !j->holding);
   j->bind_pending = false;
   if (j->taken_since_ms == 0) j->taken_since_ms = now_ms;
-  if (!j->taken_announced && !join_leads(s) && !join_hears_leader(s)) {
-    j->taken_announced = true;
-    join_event(j, EVENT_STEP_3, NODE_LOG_INFO, NULL,
-               "step 3: the election address %s is taken by another node, so this node becomes a follower",
-               address_format(&j->options.election, address));
+  if (!j->found_taken && !join_leads(s) && !join_hears_leader(s)) {
+    j->found_taken = true;
+    j->step_3_pending = true;
     j->accept_next_ms = now_ms;
   }
   handshake_tick(j, s);
@@ -173,7 +185,7 @@ void bind_yield(struct join *j, const char *why) {
   memset(j->table, 0, sizeof j->table);
   j->rest_until_ms = 0;
   j->campaign_pending = false;
-  j->bind_announced = j->taken_announced = j->peers_announced = false;
+  j->bind_announced = j->found_taken = j->peers_announced = false;
   j->bind_next_ms = j->now_ms;
   j->accept_next_ms = j->now_ms;
   j->removed = false;

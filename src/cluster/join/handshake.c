@@ -28,16 +28,36 @@ static enum node_log_level level_of_step(const struct join *j, uint64_t leader, 
   return leader != 0 && leader == j->told_leader && term == j->told_term ? NODE_LOG_DEBUG : NODE_LOG_INFO;
 }
 
+/* A voter without a leader may win the election even though the address is taken: the holder may be the old
+ * leader, which is dying or hangs. So it logs a follower's steps only once it votes for another node, or hears a leader. */
+static bool may_become_leader(const struct join *j, const struct join_situation *s) {
+  if (!s->member || !s->raft.voter || join_hears_leader(s)) return false;
+  const bool is_new_term = j->told_term != 0 && s->raft.term > j->told_term;
+  return !is_new_term || s->raft.voted_for == 0 || s->raft.voted_for == j->options.id;
+}
+
+/* Logs steps 3 and 4, each once. The ACCEPT went to `to` or, if that is NULL, to where leaders are sought. */
+static void log_accept(struct join *j, enum node_log_level level, const struct address *to) {
+  char address[ADDRESS_TEXT_MAX];
+  const char *receiver = address_format(&j->options.election, address);
+  if (j->step_3_pending)
+    join_event(j, EVENT_STEP_3, level, NULL,
+               "step 3: the election address %s is taken by another node, so this node becomes a follower", address);
+  j->step_3_pending = false;
+  if (j->accept_announced) return;
+  j->accept_announced = true;
+  if (to != NULL)
+    receiver = address_format(to, address);
+  else if (j->across_hosts)
+    receiver = "all other --peers";
+  join_event(j, EVENT_STEP_4, level, NULL, "step 4: sent ACCEPT to %s, a message that offers to follow the leader", receiver);
+}
+
 static void send_accept(struct join *j, const struct join_situation *s, const struct address *to,
                         uint64_t id) {
-  char address[ADDRESS_TEXT_MAX];
   struct join_message accept = {.type = JOIN_ACCEPT, .card = join_card(j, s)};
   join_send(j, to, id, &accept);
-  if (!j->accept_announced)
-    join_event(j, EVENT_STEP_4, level_of_step(j, s->raft.leader, s->raft.term), NULL,
-               "step 4: sent ACCEPT to %s, a message that offers to follow the leader",
-               address_format(to, address));
-  j->accept_announced = true;
+  if (!may_become_leader(j, s)) log_accept(j, level_of_step(j, s->raft.leader, s->raft.term), to);
 }
 
 static void send_credentials(struct join *j, const struct join_situation *s, const struct address *to,
@@ -58,10 +78,8 @@ static void send_accept_around(struct join *j, const struct join_situation *s) {
   struct join_message accept = {.type = JOIN_ACCEPT, .card = join_card(j, s)};
   struct address address;
   if (j->across_hosts) {
-    if (!j->accept_announced && peers->n > 1)
-      join_event(j, EVENT_STEP_4, level_of_step(j, s->raft.leader, s->raft.term), NULL,
-                 "step 4: sent ACCEPT to all other --peers, a message that offers to follow the leader");
-    j->accept_announced = true;
+    if (peers->n > 1 && !may_become_leader(j, s))
+ log_accept(j, level_of_step(j, s->raft.leader, s->raft.term), NULL);
     for (size_t i = 0; i < peers->n; i++)
       if (probes_address(j, i) != NULL) join_send(j, probes_address(j, i), 0, &accept);
     return;
@@ -109,9 +127,13 @@ static void correct_own_entry(struct join *j, const struct join_situation *s) {
 static void follow(struct join *j, const struct join_situation *s) {
   const bool hears = join_hears_leader(s);
   struct address leader;
+  if (j->step_3_pending && !j->removed && !may_become_leader(j, s))
+    log_accept(j, level_of_step(j, s->raft.leader, s->raft.term), NULL);
   if (hears && (j->handshake == HANDSHAKE_NONE || j->handshake_leader != s->raft.leader ||
                 j->handshake_term != s->raft.term)) {
+    const bool is_logged = j->handshake == HANDSHAKE_NONE && j->accept_announced; /* during the election */
     handshake_reset(j);
+    j->accept_announced = is_logged;
     j->handshake = HANDSHAKE_ACCEPT;
     j->handshake_leader = s->raft.leader;
     j->handshake_term = s->raft.term;
@@ -186,13 +208,15 @@ static void receive_leader_credentials(struct join *j, const struct join_situati
   j->campaign_at_ms = 0;
   if (is_news) {
     const enum node_log_level level = level_of_step(j, datagram->from, datagram->term);
+    if (j->handshake == HANDSHAKE_SAVED) j->accept_announced = false; /* that was for the leader before */
+    log_accept(j, level, NULL);
     j->handshake = HANDSHAKE_CREDENTIALS;
     j->credentials_since_ms = j->now_ms;
     join_event(j, EVENT_STEP_5, level, message->card.name,
-               "step 5: received CREDENTIALS from leader %s: its HTTP address is %s, term %" PRIu64,
+               "step 5: received CREDENTIALS from leader %s: its HTTP address %s and its token for writes, term %" PRIu64,
                message->card.name, address_format(&message->card.http, http), datagram->term);
     join_event(j, EVENT_STEP_6, level, message->card.name,
-               "step 6: sent CREDENTIALS to leader %s: this node's HTTP address is %s", message->card.name,
+               "step 6: sent CREDENTIALS to leader %s: this node's HTTP address %s and its token for writes", message->card.name,
                address_format(&j->options.http, http));
   }
   j->accept_next_ms = j->now_ms + j->options.heartbeat_ms;
@@ -291,7 +315,7 @@ static void lead_accept(struct join *j, const struct join_situation *s,
                "), which offers to follow this leader",
                card->name, datagram->from);
     join_event(j, EVENT_STEP_5, NODE_LOG_INFO, card->name,
-               "step 5: sent CREDENTIALS to follower %s: this leader's HTTP address is %s, term %" PRIu64,
+               "step 5: sent CREDENTIALS to follower %s: this leader's HTTP address %s and its token for writes, term %" PRIu64,
                card->name, address_format(&j->options.http, http), s->raft.term);
   }
   send_credentials(j, s, &datagram->source, datagram->from, true);
@@ -344,10 +368,11 @@ static void receive_follower_credentials(struct join *j, const struct join_situa
   struct table_entry *entry = members_note(j, s, datagram);
   if (!entry->has_token) {
     join_event(j, EVENT_STEP_6, NODE_LOG_INFO, entry->card.name,
-               "step 6: received CREDENTIALS from follower %s: its HTTP address is %s", entry->card.name,
+               "step 6: received CREDENTIALS from follower %s: its HTTP address %s and its token for writes", entry->card.name,
                address_format(&entry->card.http, http));
     join_event(j, EVENT_STEP_7, NODE_LOG_INFO, entry->card.name,
-               "step 7: saved the HTTP address and access token of follower %s", entry->card.name);
+               "step 7: saved the HTTP address and token of follower %s", entry->card.name);
+    j->step_8_pending = true;
   } else if (memcmp(entry->token, message->token, WRITE_TOKEN_BYTES) != 0) {
     entry->token_is_new = true;
     entry->has_host = false; /* it was restarted, and says so if clients reach it in another way now */
@@ -411,7 +436,7 @@ void handshake_receive(struct join *j, const struct join_situation *s, const str
     j->handshake = HANDSHAKE_SAVED;
     if (j->options.is_standby) j->refused[0] = '\0';
     join_event(j, EVENT_STEP_7, level_of_step(j, j->handshake_leader, j->handshake_term), j->handshake_name,
-               "step 7: leader %s saved this node's HTTP address and access token", j->handshake_name);
+               "step 7: leader %s saved this node's HTTP address and token", j->handshake_name);
     j->told_leader = j->handshake_leader;
     j->told_term = j->handshake_term;
     return;

@@ -120,9 +120,11 @@ struct join {
 
   /* The election address. */
   bool holding;
-  bool bind_pending;   /* asked for, not answered */
-  bool bind_announced; /* the attempt was logged since the last leader */
-  bool taken_announced;
+  bool bound_as_candidate;      /* that logs no step 2, since it repeats while there is no majority */
+  bool bind_pending;            /* asked for, not answered */
+  bool bind_announced;          /* the attempt was logged since the last leader */
+  bool found_taken;             /* an attempt has failed since the last leader */
+  bool step_3_pending;          /* that is not logged yet, because this node may still become the leader */
   uint64_t bind_next_ms;        /* no attempt before */
   uint64_t bind_eager_until_ms; /* until then every BIND_EAGER_MS */
   uint64_t rest_until_ms;       /* until then a candidate that could not win leaves the address to others */
@@ -180,6 +182,7 @@ struct join {
   uint64_t leading_term; /* 0: not leading */
   uint64_t announce_next_ms;
   struct table_entry table[TABLE_MAX];
+  bool step_8_pending;     /* credentials were saved since the serving nodes were last logged */
   uint64_t blocked_logged; /* the voter last named as blocking a promotion */
 
   /* How many members vote. */
@@ -268,6 +271,8 @@ bool size_shrink(const struct join *, const struct join_situation *, struct cora
 void bind_tick(struct join *, const struct join_situation *);
 void bind_found(struct join *);
 void bind_release(struct join *);
+/* Logs step 2 for a new leader whose campaign did not begin with binding the address, as in a hand-over. */
+void bind_log_victory(struct join *);
 /* Drops the log, takes a new id and starts fresh: under the old id nothing is promised any more. */
 void bind_yield(struct join *, const char *why);
 /* A cluster was heard of. A fresh node founds nothing for a while then, for that cluster may only be without

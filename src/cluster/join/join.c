@@ -84,9 +84,15 @@ static void tick(struct join *j, const struct join_situation *s, uint64_t now_ms
     char http[ADDRESS_TEXT_MAX];
     j->http_open = true;
     join_act(j, JOIN_DO_OPEN_HTTP);
-    join_event(j, EVENT_STEP_8, NODE_LOG_INFO, NULL, "step 8: HTTP open on %s%s%s",
-               address_format(&j->options.http, http), serves ? "" : ": no leader yet; ",
-               serves ? "" : join_no_leader_reason(j, s, now_ms));
+    address_format(&j->options.http, http);
+    if (!serves)
+      join_event(j, EVENT_STEP_8, NODE_LOG_INFO, NULL, "step 8: HTTP open on %s: no leader yet; %s", http,
+                 join_no_leader_reason(j, s, now_ms));
+    else if (join_leads(s) && !j->options.is_temporary)
+      join_event(j, EVENT_STEP_8, NODE_LOG_INFO, NULL,
+                 "step 8: HTTP open on %s already; a leader takes steps 4 to 7 whenever a follower arrives", http);
+    else
+      join_event(j, EVENT_STEP_8, NODE_LOG_INFO, NULL, "step 8: HTTP open on %s", http);
   }
   size_tick(j, s);
   members_tick(j, s);

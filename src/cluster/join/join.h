@@ -312,6 +312,8 @@ uint32_t join_size(const struct join *, const struct join_situation *);
 /* Tells whether the size is only the default for a young cluster: nobody has asked for more than its one
  * voter, and it has never had more. */
 bool join_is_forming(const struct join *, const struct join_situation *);
+/* Tells a leader whether any node has offered to follow it, even one that is no member yet. */
+bool join_knows_followers(const struct join *);
 /* Tells a leader whether three nodes or more have one vote, although nobody has chosen that size. */
 bool join_needs_resize(const struct join *, const struct join_situation *);
 /* Returns how many members are to be voters now, which may be fewer: see coracle_raft_want_voters(). */

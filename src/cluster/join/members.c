@@ -110,6 +110,12 @@ struct table_entry *members_find(struct join *j, uint64_t id) {
   return NULL;
 }
 
+bool join_knows_followers(const struct join *j) {
+  for (size_t i = 0; i < TABLE_MAX; i++)
+    if (j->table[i].id != 0) return true;
+  return false;
+}
+
 struct table_entry *members_note(struct join *j, const struct join_situation *s,
                                  const struct join_datagram *datagram) {
   struct table_entry *entry = members_find(j, datagram->from);
@@ -464,7 +470,32 @@ static bool add_learners(const struct join *j, const struct join_situation *s,
                  info.is_standby ? ", a standby" : "");
     any_added = true;
   }
+  if (any_added) bytes_append_string(text, "; a learner is a follower without a vote");
   return any_added;
+}
+
+/* Ends the eight steps in the leader's log, once no handshake is under way. A stream goes to the follower's
+ * HTTP port, so it proves that this port is open. */
+static void log_serving_nodes(struct join *j, const struct join_situation *s) {
+  struct bytes names = {0};
+  unsigned followers_n = 0;
+  bool is_under_way = false;
+  for (size_t i = 0; i < TABLE_MAX; i++) {
+    const struct table_entry *entry = &j->table[i];
+    if (entry->id == 0) continue;
+    const struct coracle_raft_peer_status *status = members_status(s, entry->id);
+    if (status != NULL && status->link)
+      bytes_printf(&names, "%s%s", followers_n++ > 0 ? ", " : "", entry->card.name);
+    else if (!join_elapsed(j, entry->heard_ms, j->options.election_timeout_ms))
+      is_under_way = true;
+  }
+  if (followers_n > 0 && !is_under_way) {
+    j->step_8_pending = false;
+    join_event(j, EVENT_STEP_8, NODE_LOG_INFO, NULL,
+               "step 8: %u nodes serve HTTP; this leader sends every write to its follower%s %s", followers_n + 1,
+               followers_n == 1 ? "" : "s", bytes_text(&names));
+  }
+  bytes_close(&names);
 }
 
 void members_tick(struct join *j, const struct join_situation *s) {
@@ -479,6 +510,8 @@ void members_tick(struct join *j, const struct join_situation *s) {
     memcpy(asked, j->table, sizeof asked);
     memset(j->table, 0, sizeof j->table);
     j->leading_term = s->raft.term;
+    j->step_3_pending = j->step_8_pending = j->accept_announced = false;
+    bind_log_victory(j);
     for (size_t i = 0; i < TABLE_MAX; i++)
       if (asked[i].id != 0 &&
           !join_elapsed(j, asked[i].heard_ms, LATE_HEARTBEATS * (uint64_t)j->options.heartbeat_ms))
@@ -494,6 +527,7 @@ void members_tick(struct join *j, const struct join_situation *s) {
     bytes_close(&text);
   }
   links_tick(j, s);
+  if (j->step_8_pending) log_serving_nodes(j, s);
 
   if (s->raft.blocked_by == j->blocked_logged) return;
   j->blocked_logged = s->raft.blocked_by;

@@ -316,7 +316,8 @@ enum node_readiness node_readiness(struct node *node) {
     return NODE_STARTING;
   if (view->leader->self) {
     if (!view->committed_own_term || view->writes_stopped != NULL) return NODE_STARTING;
-    return view->report.is_forming && view->members_n == 1 ? NODE_READY_ALONE : NODE_READY_LEADER;
+    const bool is_alone = view->members_n == 1 && !join_knows_followers(node->join);
+    return view->report.is_forming && is_alone ? NODE_READY_ALONE : NODE_READY_LEADER;
   }
   for (size_t i = 0; view->leader_linked && i < view->members_n; i++)
     if (view->members[i].self) return view->members[i].voter ? NODE_READY_VOTER : NODE_READY_LEARNER;

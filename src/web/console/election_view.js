@@ -12,10 +12,10 @@ const STEPS = [
   'One node binds the UDP port. That node starts a new cluster as leader or, in an existing cluster, asks for votes.',
   'The other nodes find the port in use, and become followers.',
   'Each follower offers to follow the leader (an ACCEPT message to the UDP port) until the leader answers.',
-  'The leader answers with its credentials: its HTTP address and an access token.',
-  'The follower sends its own HTTP address and access token to the leader.',
+  'The leader answers with its credentials: its HTTP address and a token for writes.',
+  'The follower sends its own HTTP address and token to the leader.',
   'The leader stores the follower\'s credentials, and starts to replicate its log to the follower.',
-  'The nodes serve HTTP. The leader accepts writes; followers answer reads and forward writes to the leader.',
+  'The nodes serve HTTP. The leader accepts writes; followers answer reads, and take writes only from the leader.',
 ];
 const LABEL_MAX = 4; // letters over a lane; longer names stand upright
 

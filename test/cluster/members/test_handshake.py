@@ -37,9 +37,10 @@ def test_three_processes_take_the_eight_steps(make_cluster):
             rf"step 1: .*{election}",
             rf"step 3: the election address {election} is taken by another node, so this node becomes a follower",
             rf"step 4: sent ACCEPT to {election}",
-            rf"step 5: received CREDENTIALS from leader {leader.name}: .* is {re.escape(leader.address)}, term 1",
+            rf"step 5: received CREDENTIALS from leader {leader.name}: "
+            rf".* {re.escape(leader.address)} and its token for writes, term 1",
             rf"step 6: sent CREDENTIALS to leader {leader.name}",
-            rf"step 7: leader {leader.name} saved this node's HTTP address and access token",
+            rf"step 7: leader {leader.name} saved this node's HTTP address and token",
             rf"step 8: HTTP open on {http}",
         ]
         places = [position(node, step) for step in steps]
@@ -47,14 +48,18 @@ def test_three_processes_take_the_eight_steps(make_cluster):
         leaders_steps = [
             rf"step 4: received ACCEPT from follower {name} ",
             rf"step 5: sent CREDENTIALS to follower {name}",
-            rf"step 6: received CREDENTIALS from follower {name}: its HTTP address is {http}",
-            rf"step 7: saved the HTTP address and access token of follower {name}",
+            rf"step 6: received CREDENTIALS from follower {name}: its HTTP address {http} and its token for writes",
+            rf"step 7: saved the HTTP address and token of follower {name}",
         ]
         places = [position(leader, step) for step in leaders_steps]
         assert places == sorted(places), f"{leader} took the steps with {node} out of order"
     # 8: a founder accepts at once, before it has heard of anybody.
     opened = position(leader, rf"step 8: HTTP open on {re.escape(leader.address)}")
     assert opened < position(leader, "step 4: received ACCEPT from")
+    leader.wait_logged("step 8: 3 nodes serve HTTP")
+    assert re.findall(r": step (\d)", leader.log())[-1] == "8"
+    leader.wait_logged("ready: open")
+    assert "runs alone" not in leader.log().split("step 4: ", 1)[1]
 
     # 7: the peer table is what /v1/cluster shows, and its credentials are good: the stream carries a write.
     view = leader.view()
@@ -114,5 +119,5 @@ def test_the_election_address_moves_with_the_lead(trio):
     wait_until("the address is the new leader's", lambda: new.holds_election_port)
     assert len(kernel.udp_inodes(trio.election_port)) == 1
     (other,) = [n for n in followers if n is not new]
-    new.wait_logged(rf"step 7: saved the HTTP address and access token of follower {other.name}")
+    new.wait_logged(rf"step 7: saved the HTTP address and token of follower {other.name}")
     other.wait_logged(rf"following leader {new.name} in term")

@@ -28,8 +28,8 @@ TEST(the_handshake_of_a_fresh_follower) {
                     "0 ACCEPT to election\n");
   assert_null(join_leader_token(s.join, scene_id('b')));
   scene_hear(&s, JOIN_CREDENTIALS, leader);
-  assert_logged(&s, "step 5: received CREDENTIALS from leader b: its HTTP address is 127.0.0.1:8002, term 3");
-  assert_logged(&s, "step 6: sent CREDENTIALS to leader b: this node's HTTP address is 127.0.0.1:8001");
+  assert_logged(&s, "step 5: received CREDENTIALS from leader b: its HTTP address 127.0.0.1:8002 and its token for writes, term 3");
+  assert_logged(&s, "step 6: sent CREDENTIALS to leader b: this node's HTTP address 127.0.0.1:8001 and its token for writes");
   assert_script(&s, "0 adopt x\n"
                     "0 CREDENTIALS to b\n");
   assert_true(s.sent.has_token);
@@ -38,7 +38,7 @@ TEST(the_handshake_of_a_fresh_follower) {
   assert_int_equal(join_leader_token(s.join, scene_id('b'))[0], 2);
   assert_null(join_leader_token(s.join, scene_id('c')));
   scene_hear(&s, JOIN_SAVED, leader);
-  assert_logged(&s, "step 7: leader b saved this node's HTTP address and access token");
+  assert_logged(&s, "step 7: leader b saved this node's HTTP address and token");
   assert_logged(&s, "step 8: HTTP open on 127.0.0.1:8001");
   assert_script(&s, "0 open http\n");
   scene_close(&s);
@@ -161,7 +161,7 @@ TEST(it_runs_again_with_every_new_leader) {
   assert_script(&s, "50 ACCEPT to c\n");
   scene_hear(&s, JOIN_CREDENTIALS, new_leader);
   scene_hear(&s, JOIN_SAVED, new_leader);
-  assert_logged(&s, "step 7: leader c saved this node's HTTP address and access token");
+  assert_logged(&s, "step 7: leader c saved this node's HTTP address and token");
   assert_script(&s, "0 CREDENTIALS to c\n");
   assert_int_equal(join_leader_token(s.join, scene_id('c'))[0], 3);
   scene_close(&s);
@@ -261,13 +261,13 @@ TEST(the_handshake_of_a_leader) {
   assert_logged(
       &s, "step 4: received ACCEPT from follower d (0000000000000004), which offers to follow this leader");
   assert_logged(
-      &s, "step 5: sent CREDENTIALS to follower d: this leader's HTTP address is 127.0.0.1:8001, term 3");
+      &s, "step 5: sent CREDENTIALS to follower d: this leader's HTTP address 127.0.0.1:8001 and its token for writes, term 3");
   assert_script(&s, "0 CREDENTIALS to d\n");
   assert_true(s.sent.card.leader);
   assert_int_equal(s.sent.token[0], 1);
   scene_hear(&s, JOIN_CREDENTIALS, follower);
-  assert_logged(&s, "step 6: received CREDENTIALS from follower d: its HTTP address is 127.0.0.1:8004");
-  assert_logged(&s, "step 7: saved the HTTP address and access token of follower d");
+  assert_logged(&s, "step 6: received CREDENTIALS from follower d: its HTTP address 127.0.0.1:8004 and its token for writes");
+  assert_logged(&s, "step 7: saved the HTTP address and token of follower d");
   assert_script(&s, "0 SAVED to d\n"
                     "0 change +d\n");
   assert_int_equal(s.sent.round, 3); /* of which start */

@@ -50,7 +50,7 @@ TEST(a_voter_that_does_not_win_it_looks_for_the_leader) {
   assert_script(&s, "0 ACCEPT to b\n");
   scene_hear(&s, JOIN_CREDENTIALS, leader);
   scene_hear(&s, JOIN_SAVED, leader);
-  assert_logged(&s, "step 7: leader b saved this node's HTTP address and access token");
+  assert_logged(&s, "step 7: leader b saved this node's HTTP address and token");
   assert_script(&s, "0 CREDENTIALS to b\n"
                     "0 open http\n");
   assert_int_equal(join_id(s.join), 1);
