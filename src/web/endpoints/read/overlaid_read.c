@@ -24,6 +24,7 @@ struct overlaid_read {
   const struct named_read *read; /* not owned */
   enum { PREPARES, EVALUATES, CHECKS_MATCHES, CHECKS_DOCUMENTS } stage;
   struct overlay overlay;
+  bool subtraction_failed; /* the groups could not be computed with the hidden matches among them */
   uint64_t examined;
 
   struct bytes text;          /* of the derived read; owned */
@@ -49,6 +50,7 @@ static bool has_column(const struct overlaid_read *o, enum column_kind kind) {
 
 /* A hidden match can be subtracted from a count or a sum, but not from a minimum. */
 static bool must_exclude_hidden(const struct overlaid_read *o) {
+  if (o->subtraction_failed) return true;
   return o->overlay.hidden.n > 0 && (has_column(o, COLUMN_MIN) || has_column(o, COLUMN_MAX));
 }
 
@@ -233,6 +235,22 @@ static void begin_own_result(struct overlaid_read *o, struct reading *r, const s
   parse_derived_read(o, r, x, budget);
 }
 
+/* A hidden match may have a value that cannot be grouped, or make one group too many. That must not fail the
+ * read, so it begins again without the hidden matches. It does not begin that way, since the filter of their
+ * ids keeps an index from counting the groups. Returns false if hidden matches cannot be the cause of a
+ * failure. */
+static bool retry_without_hidden(struct overlaid_read *o, struct reading *r, const struct exchange *x,
+                                 size_t *budget) {
+  if (o->stage != EVALUATES || o->overlay.hidden.n == 0 || o->overlay.is_excluded ||
+      !read_result_failed_grouping(o->result))
+    return false;
+  end_result(o);
+  r->has_failed = false;
+  o->subtraction_failed = true;
+  begin_own_result(o, r, x, budget);
+  return true;
+}
+
 static void begin_checks(struct overlaid_read *o, struct reading *r) {
   const struct scan_report *scan = read_result_scan(o->result);
   r->overlay = NULL;
@@ -293,7 +311,10 @@ bool overlaid_read_step(struct overlaid_read *o, struct reading *r, const struct
                         size_t *budget) {
   while (*budget > 0 && !r->has_failed) {
     if (o->result != NULL) {
-      if (!read_result_step(o->result, r, x, budget)) break;
+      if (!read_result_step(o->result, r, x, budget)) {
+        if (r->has_failed && retry_without_hidden(o, r, x, budget)) continue;
+        break;
+      }
       const struct scan_report *scan = read_result_scan(o->result);
       o->examined += scan != NULL ? scan->examined : 1;
       (o->stage == EVALUATES ? begin_checks : write_check)(o, r);

@@ -281,6 +281,10 @@ bool read_result_failed_guard(const struct read_result *result) {
   return result->guard != NULL && !result->guard->is_within && result->guard->judge.doubt != NULL;
 }
 
+bool read_result_failed_grouping(const struct read_result *result) {
+  return result->kind == RESULT_GROUPS && result->groups.groups.error.n > 0;
+}
+
 size_t read_result_memory_bytes(const struct read_result *result) {
   return sizeof *result + (result->kind == RESULT_PAGE     ? page_memory_bytes(&result->page)
                            : result->kind == RESULT_GROUPS ? group_page_memory_bytes(&result->groups)

@@ -27,6 +27,9 @@ const struct scan_report *read_result_scan(const struct read_result *);
 size_t read_result_rows(const struct read_result *);
 /* Returns true if the reading has failed because the read's guard has refused a document. */
 bool read_result_failed_guard(const struct read_result *);
+/* Tells whether the matches could not be grouped. The result has then written nothing, so the reading may go
+ * on. */
+bool read_result_failed_grouping(const struct read_result *);
 size_t read_result_memory_bytes(const struct read_result *);
 size_t read_result_growth_bytes(const struct read_result *); /* see page_growth_bytes(); accepts NULL */
 void read_result_free(struct read_result *);                 /* accepts NULL */

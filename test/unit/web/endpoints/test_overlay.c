@@ -153,6 +153,41 @@ TEST(indexes_serve_the_read_and_its_checks) {
   client_close(&c);
 }
 
+TEST(a_hidden_value_that_cannot_be_grouped_does_not_count) {
+  static const char *const groupings[] = {"'path':'items','group':'g'", "'path':'items','sum':'n'",
+                                          "'path':'items','avg':'n'", "'path':'items','group':'g','limit':1"};
+  static const char overlay[] = "[{'path':'items/1','document':{'g':'a','n':1}}]";
+  struct bytes bad = {0}, checks = {0};
+  bytes_printf(&bad, "{\"id\":1,\"g\":\"%2000s\",\"n\":1e99}", "long");
+  for (int variant = 0; variant < 4; variant++) {
+    for (size_t i = 0; i < sizeof groupings / sizeof *groupings; i++) {
+      struct client c;
+      client_open(&c, LEADER, API_REDIRECT);
+      if (variant >= 2) ask(&c, "PUT", ITEMS "/indexes/g,n", NULL, NULL);
+      c.budget = variant % 2 == 1;
+      store(&c, 1, bytes_text(&bad));
+      store(&c, 2, "{\"id\":2,\"g\":\"a\",\"n\":2}");
+      send_read(&c, groupings[i], "[{'path':'items/2','document':null}]");
+      assert_problem(&c, 400, "invalid_parameter");
+
+      checks.n = 0;
+      json_t *overlaid = result_of(&c, groupings[i], overlay, &checks);
+      assert_true(checks_hold(&c, &checks));
+      store(&c, 3, "{\"id\":3,\"g\":\"a\",\"n\":7}");
+      assert_false(checks_hold(&c, &checks));
+      store(&c, 3, "null");
+      store(&c, 1, "{\"id\":1,\"g\":\"a\",\"n\":1}");
+      json_t *committed = result_of(&c, groupings[i], "null", NULL);
+      assert_true(json_equal(overlaid, committed));
+      json_decref(overlaid);
+      json_decref(committed);
+      client_close(&c);
+    }
+  }
+  bytes_close(&bad);
+  bytes_close(&checks);
+}
+
 TEST(mistakes_are_refused) {
   static const char *const rows[][3] = {
       {"'path':'items'", "{}", "invalid_read"},
