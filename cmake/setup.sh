@@ -127,6 +127,8 @@ libnss3-tools
 caddy
 prometheus
 rclone
+zsh
+fish
 python3-requests
 tzdata
 python3-pip

@@ -5,6 +5,7 @@
 
 #include "base/array.h"
 #include "base/memory.h"
+#include "base/shell_word.h"
 #include "csv/internal.h"
 
 enum {
@@ -529,7 +530,7 @@ void csv_append_note(const struct csv *csv, const struct csv_column *column, str
     if (csv->options.is_request)
       bytes_append_string(out, column->null_word);
     else
-      csv_shell_word(slice_of(column->null_word), out);
+      shell_word_append(out, slice_of(column->null_word));
     if (column->has_other_times) bytes_append_string(out, "; ");
   }
   if (column->has_other_times) {

@@ -204,8 +204,6 @@ void csv_explain(const struct csv *, struct bytes *out);
 void csv_describe(const struct csv *, struct bytes *out);
 /* Appends advice on the column's ids, times or NULLs, as a sentence in lower case, if there is any. */
 void csv_append_note(const struct csv *, const struct csv_column *, struct bytes *out);
-/* Appends the text as one shell word, quoted if necessary. */
-void csv_shell_word(struct slice, struct bytes *out);
 /* Returns "comma", "semicolon", "tab" or "bar"; "other" if the file has named another with sep=. */
 const char *csv_separator_name(const struct csv *);
 

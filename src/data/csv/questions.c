@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "base/memory.h"
+#include "base/shell_word.h"
 #include "base/utf8.h"
 
 /* ---- Options ---- */
@@ -106,10 +107,8 @@ struct csv_shown csv_show(struct slice whole) {
   char *to = shown.text + strlen(shown.text);
   for (size_t i = 0, n; i < text.n; i += n) {
     bool is_valid;
-    const uint8_t c = (uint8_t)text.at[i];
     n = utf8_take(text.at + i, text.n - i, &is_valid);
-    /* U+0080 to U+009F are control characters, too. */
-    if (!is_valid || c < ' ' || c == 0x7F || (c == 0xC2 && (uint8_t)text.at[i + 1] < 0xA0))
+    if (!is_valid || utf8_is_control(utf8_code_point(text.at + i, n)))
       *to++ = is_valid ? ' ' : '?';
     else
       to = mempcpy(to, text.at + i, n);
@@ -168,17 +167,6 @@ void csv_question_close(struct csv_question *question) {
   question->answers_n = 0;
 }
 
-void csv_shell_word(struct slice word, struct bytes *out) {
-  static const char plain[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_./:,+@%";
-  bool is_plain = word.n > 0;
-  for (size_t i = 0; i < word.n; i++)
-    is_plain = is_plain && memchr(plain, word.at[i], sizeof plain - 1) != NULL;
-  if (!is_plain) bytes_append_string(out, "'");
-  for (size_t i = 0; i < word.n; i++)
-    bytes_append_slice(out, word.at[i] == '\'' ? slice_of("'\\''") : (struct slice){&word.at[i], 1});
-  if (!is_plain) bytes_append_string(out, "'");
-}
-
 void csv_explain(const struct csv *csv, struct bytes *out) {
   enum { OPTION_COLUMNS = 26 };
   const bool is_request = csv->options.is_request;
@@ -198,7 +186,7 @@ void csv_explain(const struct csv *csv, struct bytes *out) {
       if (is_request)
         bytes_append_slice(out, slice_of_bytes(&answer->value));
       else
-        csv_shell_word(slice_of_bytes(&answer->value), out);
+        shell_word_append(out, slice_of_bytes(&answer->value));
       bytes_printf(out, "  %*s", (int)(OPTION_COLUMNS - smaller_of(out->n - begin, OPTION_COLUMNS)), "");
       bytes_append_slice(out, slice_of_bytes(&answer->effect));
       adds = adds || answer->kind == CSV_ADDS;

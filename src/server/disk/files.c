@@ -2,6 +2,7 @@
  * which say what went wrong. */
 #include "disk/internal.h"
 
+#include "base/printable.h"
 #include "base/array.h"
 #include "base/memory.h"
 
@@ -26,9 +27,9 @@ void disk_fault_set(struct disk_fault *fault, const char *format, ...) {
   va_start(args, format);
   vsnprintf(fault->text, sizeof fault->text, format, args);
   va_end(args);
-  for (char *at = fault->text; *at != '\0';
-       at++) /* other programs may have made names with control characters */
-    if ((unsigned char)*at < ' ' || *at == 127) *at = '?';
+  char *shown = printable_copy(fault->text); /* other programs may have made names with control characters */
+  snprintf(fault->text, sizeof fault->text, "%s", shown);
+  free(shown);
 }
 
 int disk_fault_system(struct disk_fault *fault, int error, const char *doing, const char *name) {

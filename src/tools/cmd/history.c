@@ -3,6 +3,7 @@
  * ordinary writes. */
 #include "api/response.h"
 #include "base/memory.h"
+#include "base/shell_word.h"
 #include "client/client.h"
 #include "cmd/commands.h"
 #include "cmd/local_node.h"
@@ -247,9 +248,14 @@ static void add_change(void *argument, const struct past_change *reported) {
   if (change.kind <= PAST_EXPIRED) row->counts[change.kind]++;
 }
 
-/* Returns the row for which an undo is proposed: the drop or bulk change that has ended last, or else the
- * last change. An undo is seldom the mistake, so it does not count. Returns NULL if there is none. */
-static const struct row *last_change(const struct listing *listing) {
+/* The rows for which an undo is proposed. Each may be NULL. */
+struct proposals {
+  const struct row *bulk;  /* the drop or bulk change that has ended last */
+  const struct row *write; /* the newest ordinary write, if it came after that */
+};
+
+/* An undo is seldom the mistake, so it does not count. */
+static struct proposals find_proposals(const struct listing *listing) {
   const struct row *bulk = NULL, *ordinary = NULL;
   for (const struct row *row = listing->rows; row < listing->rows + listing->n; row++) {
     if (row->kind > ROW_DROP || row->is_sum || row->counts[PAST_EXPIRED] == row->documents) continue;
@@ -259,7 +265,8 @@ static const struct row *last_change(const struct listing *listing) {
     else if (bulk == NULL || row->last > bulk->last)
       bulk = row;
   }
-  return bulk != NULL ? bulk : ordinary;
+  if (bulk != NULL && ordinary != NULL && ordinary->last < bulk->last) ordinary = NULL;
+  return (struct proposals){.bulk = bulk, .write = ordinary};
 }
 
 /* ---- Text ---- */
@@ -310,26 +317,21 @@ static void append_undo_command(const struct history_options *options, const str
   struct bytes words = {0};
   if (is_undone_alone(listing, row)) {
     looks_like_option = subject->collection.at[0] == '-' || subject->id.at[0] == '-';
-    append_shell_word(&words, subject->collection);
-    append_shell_word(&words, subject->id);
+    shell_argument_append(&words, subject->collection);
+    shell_argument_append(&words, subject->id);
   }
   bytes_printf(out, "coracle undo%s --change %" PRIu64, looks_like_option ? "" : bytes_text(&words),
                row->first);
   if (options->local.data_dir != NULL) {
     bytes_append_string(out, " --data-dir");
-    append_shell_word(out, slice_of(options->local.data_dir));
+    shell_argument_append(out, slice_of(options->local.data_dir));
   }
   if (looks_like_option) bytes_printf(out, " --%s", bytes_text(&words));
   bytes_close(&words);
 }
 
 static void append_proposal(const struct history_options *options, const struct listing *listing,
-                            struct bytes *out) {
-  const struct row *row = last_change(listing);
-  if (row == NULL) {
-    bytes_append_string(out, "\nThis part of the history has no single change to undo.\n");
-    return;
-  }
+                            const struct row *row, struct bytes *out) {
   if (row->request == ORIGIN_NONE && row->has_operations) {
     bytes_printf(
         out,
@@ -394,7 +396,11 @@ static void append_text(const struct history_options *options, const struct loca
   if (listing->omitted > 0)
     bytes_printf(out, "\nOlder changes are left out. To see them, pass --until %" PRIu64 ".\n",
                  listing->rows[0].first - (listing->rows[0].kind != ROW_STATE));
-  append_proposal(options, listing, out);
+  const struct proposals proposals = find_proposals(listing);
+  if (proposals.write != NULL) append_proposal(options, listing, proposals.write, out);
+  if (proposals.bulk != NULL) append_proposal(options, listing, proposals.bulk, out);
+  if (proposals.write == NULL && proposals.bulk == NULL)
+    bytes_append_string(out, "\nThis part of the history has no single change to undo.\n");
 }
 
 /* ---- JSON ---- */

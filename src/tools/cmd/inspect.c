@@ -1,10 +1,12 @@
 /* `coracle inspect`: prints the contents of a data directory, as text or as JSON. */
 #include "cmd/inspect.h"
 
+#include "base/printable.h"
 #include "cmd/commands.h"
 #include "join/join.h"
 #include "offline/past.h"
 #include "terminal/options.h"
+#include "terminal/terminal.h"
 
 #include <assert.h>
 #include <errno.h>
@@ -83,10 +85,10 @@ static bool has_revision(const struct command *command) {
 /* Prints text with '?' for each control character, because file names may contain them and the output may go
  * to a terminal. */
 static void print(struct slice text, FILE *out) {
-  for (size_t i = 0; i < text.n; i++) {
-    const unsigned char c = (unsigned char)text.at[i];
-    fputc(c < 0x20 || c == 0x7f ? '?' : c, out);
-  }
+  struct bytes shown = {0};
+  printable_append_slice(&shown, text);
+  fputs(bytes_text(&shown), out);
+  bytes_close(&shown);
 }
 
 static void print_members(const struct coracle_raft_configuration *configuration, FILE *out) {
@@ -206,7 +208,9 @@ static void print_history(const struct history_contents *history, FILE *out) {
 static void inspect_text(const struct inspection *inspection, FILE *out) {
   const struct directory_report *report = inspection->report;
   struct bytes start = {0};
-  fprintf(out, "data          %s\n", inspection->options->path);
+  fputs("data          ", out);
+  print(slice_of(inspection->options->path), out);
+  fputs("\n", out);
   if (inspection->in_use)
     fputs("in use by a running process, so a write in progress may look like damage\n", out);
   print_identity(report, out);
@@ -716,12 +720,12 @@ static enum inspect_status inspect(const struct inspect_options *options) {
   }
   randombytes_buf(key, sizeof key);
   if (data_dir_look(options->path, &in_use, message, sizeof message) != 0) {
-    fprintf(stderr, "coracle inspect: %s\n", message);
+    terminal_error("coracle inspect: %s", message);
     return INSPECT_FAILED;
   }
   int error = files_open(options->path, &files);
   if (error != 0) {
-    fprintf(stderr, "coracle inspect: cannot open %s: %s\n", options->path, strerror(-error));
+    terminal_error("coracle inspect: cannot open %s: %s", options->path, strerror(-error));
     return INSPECT_FAILED;
   }
   const enum inspect_status status = inspect_data_directory(&files, options, in_use, key, stdout, stderr);

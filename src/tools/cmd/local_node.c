@@ -205,17 +205,3 @@ bool local_node_read_subject(const struct option_arguments *arguments, struct pa
                  COLLECTION_BYTES_MAX);
   return false;
 }
-
-void append_shell_word(struct bytes *out, struct slice text) {
-  struct bytes shown = {0};
-  terminal_show(text, SIZE_MAX, &shown);
-  bytes_append_string(out, " ");
-  if (slice_equal(text, slice_of_bytes(&shown))) {
-    csv_shell_word(text, out);
-  } else {
-    bytes_append_string(out, "$'");
-    for (size_t i = 0; i < text.n; i++) bytes_printf(out, "\\x%02x", (unsigned char)text.at[i]);
-    bytes_append_string(out, "'");
-  }
-  bytes_close(&shown);
-}

@@ -60,8 +60,4 @@ MUST_CHECK int local_node_find_revision(struct past *, const struct moment *, co
 /* Checks the arguments COLLECTION [ID]. Returns false, and appends the reason, if they are not valid. */
 bool local_node_read_subject(const struct option_arguments *, struct past_subject *, struct bytes *why);
 
-/* Appends a space and the text as one word of a shell command. It is quoted if necessary, and characters that
- * could control a terminal are escaped. */
-void append_shell_word(struct bytes *out, struct slice text);
-
 #endif

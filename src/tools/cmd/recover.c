@@ -3,6 +3,7 @@
 #include "cmd/recover.h"
 
 #include "base/memory.h"
+#include "base/shell_word.h"
 #include "client/client.h"
 #include "cmd/commands.h"
 #include "cmd/local_node.h"
@@ -13,6 +14,7 @@
 #include "store/image.h"
 #include "terminal/clock.h"
 #include "terminal/options.h"
+#include "terminal/terminal.h"
 
 #include <assert.h>
 #include <errno.h>
@@ -400,7 +402,8 @@ static void append_data_summary(const struct recover_options *options, const str
   const struct coracle_raft_configuration *configuration = &recovery->configuration;
   const struct coracle_raft_member *self = coracle_raft_configuration_find(configuration, recovery->id);
   char cluster[CLUSTER_ID_TEXT_BYTES];
-  bytes_printf(out, "%s contains\n  node       %016" PRIx64 " of cluster %s\n", options->path, recovery->id,
+  printable_append(out, options->path);
+  bytes_printf(out, " contains\n  node       %016" PRIx64 " of cluster %s\n", recovery->id,
                cluster_id_to_hex(recovery->cluster, cluster));
   for (uint32_t i = 0; i < configuration->members_n; i++) {
     const struct coracle_raft_member *member = &configuration->members[i];
@@ -506,13 +509,15 @@ void recovery_append_description(const struct recover_options *options, const st
                                  struct bytes *out) {
   append_data_summary(options, recovery, out);
   append_rolled_back_changes(recovery, out);
-  if (options->into == NULL)
+  if (options->into == NULL) {
     append_recovery_consequences(recovery, out);
-  else
-    bytes_printf(out,
-                 "\n"
-                 "%s stays unchanged. The data listed above will be written to %s.\n",
-                 options->path, options->into);
+  } else {
+    bytes_append_string(out, "\n");
+    printable_append(out, options->path);
+    bytes_append_string(out, " stays unchanged. The data listed above will be written to ");
+    printable_append(out, options->into);
+    bytes_append_string(out, ".\n");
+  }
   if (fence_is_copy(&recovery->fence)) {
     bytes_append_string(out, "The new cluster will never stop the original's cluster.\n");
     return;
@@ -667,6 +672,7 @@ static int confirm_and_run_recovery(const struct files *files, const struct reco
   if (error != 0) goto done;
   bytes_printf(&text, "\nNode %016" PRIx64 " is the only voter of cluster %s.\n", identity.id,
                cluster_id_to_hex(identity.cluster, cluster));
+  char *directory = shell_word_copy(request.uses_new_directory ? options->into : options->path);
   if (fence_is_copy(&recovery.fence))
     bytes_append_string(
         &text, "Give the node another secret, other peers and another backup target before you start it.\n"
@@ -674,12 +680,13 @@ static int confirm_and_run_recovery(const struct files *files, const struct reco
   else if (request.fences)
     bytes_printf(&text, "Start the node with its previous options%s: coracle serve --data-dir %s\n",
                  is_of_standby(&recovery) ? ", but without --standby and the lost nodes in --peers" : "",
-                 request.uses_new_directory ? options->into : options->path);
+                 directory);
   else
     bytes_printf(&text,
                  "To run the new cluster next to the old cluster, start the node with different addresses:\n"
                  "  coracle serve --data-dir %s --election 127.0.0.1:9000 --http 127.0.0.1:9001\n",
-                 options->into);
+                 directory);
+  free(directory);
   client_print(&text);
   status = 0;
 done:
@@ -735,9 +742,9 @@ static bool check_directory_is_empty(const char *path) {
   }
   if (error == 0) return true;
   if (error > 0)
-    fprintf(stderr, "coracle recover: --into %s is not empty: give an empty or new directory\n", path);
+    terminal_error("coracle recover: --into %s is not empty: give an empty or new directory", path);
   else
-    fprintf(stderr, "coracle recover: cannot use --into %s: %s\n", path, strerror(-error));
+    terminal_error("coracle recover: cannot use --into %s: %s", path, strerror(-error));
   return false;
 }
 
@@ -752,18 +759,18 @@ static int lock_and_recover(const struct files *files, const struct recover_opti
     has_meta = file != -ENOENT;
   }
   if (!has_meta) { /* check this first, so that no lock file is created in an unrelated directory */
-    fprintf(stderr, "coracle recover: %s is not a data directory: it has neither meta-1 nor meta-2\n",
-            options->path);
+    terminal_error("coracle recover: %s is not a data directory: it has neither meta-1 nor meta-2",
+                   options->path);
     return 1;
   }
   if (options->into != NULL)
     return check_directory_is_empty(options->into) ? confirm_and_run_recovery(files, options) : 1;
   const int lock = data_dir_open(options->path, message, sizeof message);
   if (lock < 0) {
-    fprintf(stderr, "coracle recover: %s%s\n", message,
-            lock == CORACLE_EBUSY && !options->unfence
-                ? ": stop the node, or pass --into DIR, which leaves this directory unchanged"
-                : "");
+    terminal_error("coracle recover: %s%s", message,
+                   lock == CORACLE_EBUSY && !options->unfence
+                       ? ": stop the node, or pass --into DIR, which leaves this directory unchanged"
+                       : "");
     return 1;
   }
   const int status =
@@ -796,7 +803,7 @@ static int recover(const struct recover_options *options) {
   }
   const int error = files_open(options->path, &files);
   if (error != 0) {
-    fprintf(stderr, "coracle recover: cannot open %s: %s\n", options->path, strerror(-error));
+    terminal_error("coracle recover: cannot open %s: %s", options->path, strerror(-error));
     return 1;
   }
   switch_to_directory_owner(options);

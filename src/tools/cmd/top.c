@@ -1,5 +1,6 @@
 /* `coracle top` asks every node for GET /v1/activity, merges the responses into one report, and shows it. */
 #include "base/memory.h"
+#include "base/shell_word.h"
 #include "client/client.h"
 #include "client/survey.h"
 #include "cmd/commands.h"
@@ -276,10 +277,10 @@ static void append_shapes(const json_t *shapes, size_t rows_max, struct bytes *o
     collation = string_field(row, "missing_collation");
   }
   end_table(&table, shapes, i, out);
-  const char *quote = strchr(index, '*') != NULL ? "'" : "";
-  if (is_plain_word(collection) && strchr(collection, '*') == NULL && is_plain_word(index))
-    bytes_printf(out, "To add the first missing index: coracle index add %s %s%s%s%s\n", collection, quote,
-                 index, quote, strcmp(collation, "caseless") == 0 ? " --caseless-order" : "");
+  if (!is_plain_word(collection) || strchr(collection, '*') != NULL || !is_plain_word(index)) return;
+  bytes_printf(out, "To add the first missing index: coracle index add %s", collection);
+  shell_argument_append(out, slice_of(index));
+  bytes_printf(out, "%s\n", strcmp(collation, "caseless") == 0 ? " --caseless-order" : "");
 }
 
 static void append_running(const json_t *running, size_t rows_max, struct bytes *out) {

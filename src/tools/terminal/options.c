@@ -1,5 +1,6 @@
 #include "terminal/options.h"
 
+#include "base/printable.h"
 #include "base/address.h"
 #include "base/memory.h"
 #include "terminal/manual.h"
@@ -39,8 +40,9 @@ void options_show(const char *given, struct bytes *out) {
   options_hide_tokens(value);
   size_t n = strlen(value);
   if (n == 0) bytes_append_string(out, "''");
-  for (size_t i = 0; i < n && i < SHOWN_BYTES_MAX; i++)
-    bytes_append(out, isprint((unsigned char)value[i]) ? &value[i] : "?", 1);
+  size_t shown_n = smaller_of(n, SHOWN_BYTES_MAX);
+  while (shown_n > 0 && ((uint8_t)value[shown_n] & 0xC0) == 0x80) shown_n--; /* cuts between characters */
+  printable_append_slice(out, (struct slice){value, shown_n});
   if (n > SHOWN_BYTES_MAX) bytes_append_string(out, "...");
   free(value);
 }

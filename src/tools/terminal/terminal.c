@@ -1,9 +1,11 @@
 #include "terminal/terminal.h"
 
+#include "base/memory.h"
 #include "base/utf8.h"
 #include "terminal/clock.h"
 
 #include <assert.h>
+#include <locale.h>
 #include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -28,20 +30,6 @@ enum {
 #define HOME "\x1b[H"
 #define CLEAR_LINE "\x1b[K"
 #define CLEAR_BELOW "\x1b[J"
-
-void printable_append(struct bytes *out, const char *text) {
-  for (const char *c = text; *c != '\0'; c++) {
-    const unsigned char byte = (unsigned char)*c;
-    const bool continues = (byte & 0xc0) == 0x80; /* the character before, in UTF-8 */
-    if (!continues) bytes_append(out, byte >= ' ' && byte <= '~' ? c : "?", 1);
-  }
-}
-
-char *printable_copy(const char *text) {
-  struct bytes printable = {0};
-  if (text != NULL) printable_append(&printable, text);
-  return bytes_text(&printable);
-}
 
 /* ---- Users' text ---- */
 
@@ -97,6 +85,18 @@ size_t terminal_width(struct slice text) {
   const size_t width = terminal_show(text, SIZE_MAX, &unused);
   bytes_close(&unused);
   return width;
+}
+
+void terminal_error(const char *format, ...) {
+  char *text;
+  va_list arguments;
+  va_start(arguments, format);
+  if (vasprintf(&text, format, arguments) < 0) memory_exhausted();
+  va_end(arguments);
+  char *line = printable_copy(text);
+  fprintf(stderr, "%s\n", line);
+  free(line);
+  free(text);
 }
 
 /* ---- Tables ---- */
@@ -200,6 +200,18 @@ void screen_print(const struct screen_text *text) {
   bytes_close(&out);
 }
 
+/* Returns the bytes of the whole characters that fit into `columns`, but at least those of the first. */
+static size_t bytes_that_fit(struct slice line, size_t columns) {
+  size_t at = 0;
+  for (size_t used = 0, n; at < line.n; at += n) {
+    used += printable_take((struct slice){line.at + at, line.n - at}, &n)
+                ? (size_t)width_of(utf8_code_point(line.at + at, n))
+                : 1;
+    if (used > columns && at > 0) break;
+  }
+  return at;
+}
+
 /* Appends one line of the text in as many rows as it needs. Returns the number of rows that are left on the
  * screen. */
 static size_t append_line(struct bytes *out, struct slice line, size_t marked_n, const char *colour,
@@ -207,14 +219,15 @@ static size_t append_line(struct bytes *out, struct slice line, size_t marked_n,
   /* A row of a table is cut, and a sentence is wrapped. Only rows have wide gaps. */
   const bool is_cut = memmem(line.at, line.n, "  ", 2) != NULL;
   do {
-    size_t n = line.n < columns ? line.n : columns;
-    if (!is_cut && line.n > columns) {
+    const size_t fitting_n = bytes_that_fit(line, columns);
+    size_t n = fitting_n;
+    if (!is_cut && line.n > n) {
       while (n > 0 && line.at[n] != ' ') n--;
-      if (n == 0) n = columns; /* one long word */
+      if (n == 0) n = fitting_n; /* one long word */
     }
     append_marked(out, (struct slice){line.at, n}, marked_n, colour);
     /* Behind a full line the cursor still stands on its last character. */
-    if (n < columns) bytes_append_string(out, CLEAR_LINE);
+    if (terminal_width((struct slice){line.at, n}) < columns) bytes_append_string(out, CLEAR_LINE);
     /* A line end in the last row would move all of them up. */
     if (--rows > 0) bytes_append_string(out, "\n");
     const size_t taken = n < line.n && line.at[n] == ' ' ? n + 1 : n;
@@ -273,6 +286,7 @@ void screen_open(struct screen *screen, bool in_place) {
   static const int numbers[] = {SIGINT, SIGTERM, SIGHUP, SIGQUIT, SIGTSTP, SIGWINCH};
   struct epoll_event event = {.events = EPOLLIN};
   *screen = (struct screen){.is_terminal = in_place && is_terminal()};
+  setlocale(LC_CTYPE, "C.UTF-8"); /* for the width of letters */
   sigemptyset(&screen->caught);
   for (size_t i = 0; i < sizeof numbers / sizeof *numbers; i++) sigaddset(&screen->caught, numbers[i]);
   sigprocmask(SIG_BLOCK, &screen->caught, NULL);

@@ -4,15 +4,10 @@
 #define CORACLE_TERMINAL_TERMINAL_H
 
 #include "base/bytes.h"
+#include "base/printable.h"
 
 #include <signal.h>
 #include <termios.h>
-
-/* Appends a foreign text with a '?' for each character that is not printable ASCII: control characters could
- * make a terminal do anything. Names of nodes have none. */
-void printable_append(struct bytes *out, const char *text);
-/* Returns such a text, empty for NULL. The caller's to free. */
-char *printable_copy(const char *text);
 
 /* ---- Users' text ---- */
 
@@ -24,6 +19,9 @@ size_t terminal_show(struct slice text, size_t columns, struct bytes *out);
 size_t terminal_width(struct slice text);
 /* Appends valid JSON as one line with the same meaning, in which such characters are escaped. */
 void terminal_show_json(struct slice json, struct bytes *out);
+
+/* Prints a message that names a user's file as one printable line on standard error. */
+__attribute__((format(printf, 1, 2))) void terminal_error(const char *format, ...);
 
 /* ---- Tables ---- */
 
@@ -94,7 +92,7 @@ struct screen {
 #define SCREEN_YELLOW "\x1b[1;33m"
 
 struct screen_text {
-  struct bytes lines; /* printable ASCII, each with its newline */
+  struct bytes lines; /* printable UTF-8, each with its newline */
   size_t marked_n;    /* the first bytes, which have the colour: "healthy" */
   const char *colour; /* SCREEN_GREEN and so on */
 };

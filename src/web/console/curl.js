@@ -4,9 +4,21 @@ import { token } from './token.js';
 
 const ARGUMENT_MAX = 100000; // bytes that a shell passes on in one argument, with room to spare
 
-/** As a shell reads it: one word, whatever is in it. @param {string} text */
+// Between single quotes, only fish takes a backslash as an escape. It is safe there before a letter, a digit or ".
+const SPECIAL = /'|\\(?![A-Za-z\d"])/g;
+// Line breaks and tabs stay, so that JSON keeps its layout.
+const CONTROL = /(?![\n\t])[\p{Cc}\p{Bidi_Control}\u2028\u2029]/gu;
+
+/** The shells have no escape for control characters in common, so printf writes them. @param {string} character */
+function byPrintf(character) {
+  const octal = [...new TextEncoder().encode(character)].map((byte) => `\\${byte.toString(8).padStart(3, '0')}`);
+  return `'"$(printf '${octal.join('')}')"'`;
+}
+
+/** Returns the text as one word for sh, bash, zsh and fish, like base/shell_word.c. @param {string} text */
 export function quote(text) {
-  return /^[\w@%+=:,./-]+$/.test(text) ? text : `'${text.replaceAll("'", "'\\''")}'`;
+  if (/^(?![=%])[\w@%+=:,./-]+$/.test(text)) return text;
+  return `'${text.replace(SPECIAL, "'\\$&'").replace(CONTROL, byPrintf)}'`;
 }
 
 /**

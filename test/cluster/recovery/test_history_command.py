@@ -32,7 +32,7 @@ def wait_noted(node, collection, revision):
 
 def test_many_changes_are_few_rows(make_cluster):
     """Goal: an import, a change by filter and a drop are a row each, and later writes do not push them out. The
-    output ends with the command that undoes the drop."""
+    output ends with the commands that undo the newest write and the drop."""
     node = make_cluster(1).start().wait_leader()
     lines = "".join(f'{{"id":"d{number}","price":1}}\n' for number in range(1000))
     assert node.request("POST", ITEMS, lines, {"Content-Type": NDJSON}).status == 200
@@ -47,6 +47,8 @@ def test_many_changes_are_few_rows(make_cluster):
         "29 created", "created n29",
     ], text  # fmt: skip
     assert text.endswith(f"  coracle undo --change {drop} --data-dir {node.data_dir}\n")
+    assert re.findall(r"coracle undo --change (\d+)", text) == [str(last), str(drop)]
+    assert re.findall(r"coracle undo --change (\d+)", history(node, "--until", drop).stdout) == [str(drop)]
     assert f"pass --until {drop - 1}." in history(node, "items", "--limit", 2).stdout
     rows = changes(node, "items", "--since", drop - 1, "--until", drop)
     assert [(row["kind"], row["documents"]) for row in rows] == [("state", 1000), ("drop", 1000)]

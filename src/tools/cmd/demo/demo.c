@@ -1,6 +1,7 @@
 #include "cmd/demo/demo.h"
 
 #include "base/memory.h"
+#include "base/shell_word.h"
 #include "cmd/commands.h"
 #include "cmd/local_node.h"
 #include "terminal/clock.h"
@@ -352,7 +353,7 @@ static const struct option_command COMMAND = {
 
 static void tell_how_to_keep_nodes(struct demo_cluster *cluster) {
   struct bytes line = {0};
-  append_shell_word(&line, slice_of(cluster->program));
+  shell_argument_append(&line, slice_of(cluster->program));
   bytes_append_string(&line, " demo");
   if (cluster->nodes_n != 3) bytes_printf(&line, " --nodes %zu", cluster->nodes_n);
   narrator_print(cluster->narrator, NARRATOR_TEXT,

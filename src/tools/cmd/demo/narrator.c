@@ -3,6 +3,8 @@
 #include "cmd/demo/demo.h"
 
 #include "base/memory.h"
+#include "base/shell_word.h"
+#include "terminal/terminal.h"
 
 #include <assert.h>
 #include <errno.h>
@@ -48,10 +50,9 @@ static struct demo_line *decode_line(struct slice output) {
   line->is_warning = strcmp(level, "info") != 0 && strcmp(level, "debug") != 0;
   for (enum event_kind kind = 0; kind < EVENT_KINDS_COUNT; kind++)
     if (strcmp(string_field(record, "event"), event_name(kind)) == 0) line->event = kind;
-  line->text = memory_strndup(output.at, output.n);
-  /* Control characters are replaced, because a terminal would interpret them. */
-  for (size_t i = 0; i < output.n; i++)
-    if ((unsigned char)line->text[i] < ' ' || line->text[i] == 127) line->text[i] = ' ';
+  struct bytes text = {0};
+  terminal_show(output, SIZE_MAX, &text);
+  line->text = bytes_text(&text);
   json_decref(record);
   return line;
 }
@@ -242,12 +243,13 @@ void narrator_exchange(struct narrator *narrator, const struct http_client_call 
                        const struct http_client_reply *reply) {
   struct bytes curl = {0}, out = {0};
   const bool is_default_method = strcmp(call->method, call->json != NULL ? "POST" : "GET") == 0;
-  const bool is_quoted = strpbrk(call->url, "?&") != NULL; /* a shell interprets these characters */
-  /* No escaping is needed, because the demo's bodies and URLs contain no single quotes. */
   bytes_append_string(&curl, "curl");
   if (!is_default_method) bytes_printf(&curl, " -X %s", call->method);
-  if (call->json != NULL) bytes_printf(&curl, " -H 'Content-Type: application/json' -d '%s'", call->json);
-  bytes_printf(&curl, is_quoted ? " '%s'" : " %s", call->url);
+  if (call->json != NULL) {
+    bytes_append_string(&curl, " -H 'Content-Type: application/json' -d");
+    shell_argument_append(&curl, slice_of(call->json));
+  }
+  shell_argument_append(&curl, slice_of(call->url));
   bytes_append_string(&out, "  $ ");
   append_coloured(&out, narrator, BOLD, slice_of_bytes(&curl));
 
@@ -262,10 +264,7 @@ void narrator_exchange(struct narrator *narrator, const struct http_client_call 
     const struct bytes *body = &reply->body;
     const size_t n = body->n < NARRATOR_BODY_BYTES_MAX ? body->n : NARRATOR_BODY_BYTES_MAX;
     bytes_append_string(&out, "       ");
-    for (size_t i = 0; i < n; i++) {
-      const bool is_control = body->data[i] < ' ' || body->data[i] == 127;
-      bytes_append(&out, is_control ? " " : (const char *)&body->data[i], 1);
-    }
+    terminal_show((struct slice){(const char *)body->data, n}, SIZE_MAX, &out);
     if (n < body->n) bytes_printf(&out, " ... (%zu bytes)", body->n);
     bytes_append_string(&out, "\n");
   }

@@ -1,5 +1,6 @@
 #include "cmd/demo/demo.h"
 
+#include "base/shell_word.h"
 #include "terminal/clock.h"
 
 #include <assert.h>
@@ -526,10 +527,15 @@ static void invite(struct tour *tour) {
       tour->narrator, NARRATOR_TEXT,
       "From another terminal, kill the leader and start it again, and watch the other nodes react here:");
   narrator_print(tour->narrator, NARRATOR_TEXT, "  kill -9 %d", (int)leader->process.pid);
-  narrator_print(tour->narrator, NARRATOR_TEXT,
-                 "  %s serve --election %s --http %s --name %s --data-dir %s --secret-file %s",
-                 cluster->program, cluster->election, leader->url + strlen("http://"), leader->name,
-                 leader->data_dir, cluster->secret_file);
+  struct bytes line = {0};
+  shell_word_append(&line, slice_of(cluster->program));
+  bytes_printf(&line, " serve --election %s --http %s --name %s --data-dir", cluster->election,
+               leader->url + strlen("http://"), leader->name);
+  shell_argument_append(&line, slice_of(leader->data_dir));
+  bytes_append_string(&line, " --secret-file");
+  shell_argument_append(&line, slice_of(cluster->secret_file));
+  narrator_print(tour->narrator, NARRATOR_TEXT, "  %s", bytes_text(&line));
+  bytes_close(&line);
   narrator_print(tour->narrator, NARRATOR_TEXT, "Ctrl-C stops all nodes and removes %s.", cluster->directory);
   /* This is a follower's address, so the page stays there when the user kills the leader. */
   narrator_print(tour->narrator, NARRATOR_TEXT, "See the cluster in a browser: %s/", url);

@@ -1,6 +1,7 @@
 #include "cmd/doctor/doctor.h"
 
 #include "base/memory.h"
+#include "base/shell_word.h"
 #include "disk/disk.h"
 #include "net/net.h"
 #include "terminal/clock.h"
@@ -234,8 +235,10 @@ static bool check_files(struct examination *e, const char *path) {
   if (refused.n == 0) return true;
   user_name(geteuid(), user);
   user_name(refused.owner, owner);
+  char *word = shell_word_copy(path);
   snprintf(remedy, sizeof remedy, "As root: chown -R %lu:%lu %s", (unsigned long)geteuid(),
-           (unsigned long)getegid(), path);
+           (unsigned long)getegid(), word);
+  free(word);
   findings_add(&e->findings, VERDICT_WRONG, "data directory", remedy,
                "%s may not open %s/%s, which belongs to %s%s", user, path, refused.name, owner,
                refused.n > 1 ? "; other files are affected too" : "");
@@ -261,15 +264,17 @@ static void check_folder(struct examination *e, const char *path, const char *ex
   const unsigned long uid = geteuid(), gid = getegid();
   const bool is_found = stat(existing, &about) == 0;
   user_name(uid, user);
+  char *word = shell_word_copy(path);
   if (error == EROFS) {
     snprintf(remedy, sizeof remedy, "Mount the file system read-write, or give another --data-dir.");
   } else if (!is_found || (about.st_uid != 0 && about.st_uid != uid)) {
     snprintf(remedy, sizeof remedy, "Run this command as the user who runs the node, or as root.");
   } else if (exists) {
-    snprintf(remedy, sizeof remedy, "As root: chown -R %lu:%lu %s", uid, gid, path);
+    snprintf(remedy, sizeof remedy, "As root: chown -R %lu:%lu %s", uid, gid, word);
   } else {
-    snprintf(remedy, sizeof remedy, "As root: install -d -m 750 -o %lu -g %lu %s", uid, gid, path);
+    snprintf(remedy, sizeof remedy, "As root: install -d -m 750 -o %lu -g %lu %s", uid, gid, word);
   }
+  free(word);
 
   if (is_found && !S_ISDIR(about.st_mode))
     findings_add(&e->findings, VERDICT_WRONG, "data directory", "Give another --data-dir.",

@@ -1,6 +1,7 @@
 /* `coracle import` stores the documents of a file. */
 #include "cmd/import/import.h"
 
+#include "base/shell_word.h"
 #include "cmd/commands.h"
 #include "cmd/table_options.h"
 #include "terminal/clock.h"
@@ -113,7 +114,8 @@ static const struct option OPTIONS[] = {
     },
     {
         FLAG_OPTION("allow-empty", offsetof(struct import_options, allow_empty)),
-        .help = "Accept an empty pipe, which otherwise counts as a failure of the command that writes to it.",
+        .help = "Accept an empty pipe, which otherwise counts as a failure of the command that writes to it. "
+                "Do not warn of an empty file.",
     },
     {
         FLAG_OPTION("extended-json", offsetof(struct import_options, extended_json)),
@@ -163,12 +165,16 @@ struct import {
   struct bytes reasons;               /* owned; the first lines that were not taken */
 };
 
-static bool refuse_file(const struct import *import, const char *why) {
+static void tell_about_file(const struct import *import, const char *text) {
   struct bytes name = {0};
   terminal_show(slice_of(strcmp(import->options.file, "-") == 0 ? "standard input" : import->options.file),
                 SIZE_MAX, &name);
-  fprintf(stderr, "coracle import: %s: %s\n", bytes_text(&name), why);
+  fprintf(stderr, "coracle import: %s: %s\n", bytes_text(&name), text);
   bytes_close(&name);
+}
+
+static bool refuse_file(const struct import *import, const char *why) {
+  tell_about_file(import, why);
   return false;
 }
 
@@ -458,9 +464,8 @@ static bool is_plausible(const struct import *import) {
 
 /* Appends the command with all options that are not as they are by default. */
 static void append_command(const struct import_options *options, struct bytes *out) {
-  struct bytes line = {0};
-  bytes_append_string(&line, "  coracle import ");
-  csv_shell_word(slice_of(options->file), &line);
+  bytes_append_string(out, "  coracle import ");
+  shell_word_append(out, slice_of(options->file));
   for (size_t i = 0; i < COMMAND.options_n; i++) {
     const struct option *option = &OPTIONS[i];
     const void *field = (const char *)options + option->offset;
@@ -481,13 +486,11 @@ static void append_command(const struct import_options *options, struct bytes *o
       is_set = text != NULL && (option->initial == NULL || strcmp(text, option->initial) != 0);
       if (is_set) bytes_append_string(&value, text);
     }
-    if (is_set) bytes_printf(&line, " --%s%s", option->name, value.n > 0 ? "=" : "");
-    if (is_set && value.n > 0) csv_shell_word(slice_of_bytes(&value), &line);
+    if (is_set) bytes_printf(out, " --%s%s", option->name, value.n > 0 ? "=" : "");
+    if (is_set && value.n > 0) shell_word_append(out, slice_of_bytes(&value));
     bytes_close(&value);
   }
-  terminal_show(slice_of_bytes(&line), SIZE_MAX, out); /* names may have characters that move the cursor */
   bytes_append_string(out, "\n");
-  bytes_close(&line);
 }
 
 /* Adds the column to a list that ends with a NUL: by its name, or by its place if a list cannot have that. */
@@ -646,6 +649,10 @@ int import_command(int argc, char **argv) {
   import.asks = !import.options.yes && strcmp(import.options.file, "-") != 0 && isatty(STDIN_FILENO) &&
                 isatty(STDERR_FILENO);
   if (!open_file(&import)) goto done;
+  if (import.source.is_empty && !import.options.allow_empty)
+    tell_about_file(
+        &import,
+        "warning: the file is empty, so nothing is imported. If that is expected, pass --allow-empty");
   import.asks = import.asks && import.source.is_file;
   import.target.client = &import.client;
   import.target.existing = import.options.existing;

@@ -1,6 +1,8 @@
 #include "cmd/import/import.h"
 
+#include "base/shell_word.h"
 #include "cmd/documents/index.h"
+#include "store/command.h"
 
 #include <ctype.h>
 #include <errno.h>
@@ -236,35 +238,49 @@ struct offers {
   struct bytes path, text; /* owned */
   unsigned n;
   bool names_collections;
+  char collections[OFFERS_MAX][COLLECTION_BYTES_MAX + 1]; /* that are offered so far */
+  size_t collections_n;
 };
 
-/* Appends a collection's name that is made of the path. */
-static void append_collection(const struct bytes *path, struct bytes *out) {
-  for (size_t i = 0; i < path->n; i++) {
-    const int c = path->data[i];
+static bool is_offered(const struct offers *offers, const char *collection) {
+  for (size_t i = 0; i < offers->collections_n; i++)
+    if (strcmp(offers->collections[i], collection) == 0) return true;
+  return false;
+}
+
+/* Returns a valid collection name that is made of the path. It ends with a number if an earlier offer has
+ * that name. */
+static const char *name_collection(struct offers *offers) {
+  struct bytes whole = {0};
+  for (size_t i = 0; i < offers->path.n; i++) {
+    const int c = offers->path.data[i];
     if (c >= 0x80)
-      bytes_printf(out, "%02x", (unsigned)c);
+      bytes_printf(&whole, "%02x", (unsigned)c);
     else
-      bytes_printf(out, "%c", isalnum(c) || c == '-' ? c : '_');
+      bytes_printf(&whole, "%c", isalnum(c) || c == '-' ? c : '_');
   }
+  if (whole.n == 0) bytes_append_string(&whole, "documents");
+  char *name = offers->collections[offers->collections_n];
+  snprintf(name, COLLECTION_BYTES_MAX + 1, "%s", bytes_text(&whole));
+  for (uint8_t number = 2; is_offered(offers, name); number++)
+    snprintf(name, COLLECTION_BYTES_MAX + 1, "%.*s_%u", COLLECTION_BYTES_MAX - (int)strlen("_255"),
+             bytes_text(&whole), (unsigned)number);
+  offers->collections_n++;
+  bytes_close(&whole);
+  return name;
 }
 
 static void offer_path(struct offers *offers, struct slice value, unsigned depth) {
   struct bytes *path = &offers->path, *out = &offers->text;
   const uint64_t n = is_from_phpmyadmin(value) ? 0 : count_objects(value);
   if (n > 0 && offers->n++ < OFFERS_MAX) {
-    struct bytes word = {0};
-    csv_shell_word(depth == 0 ? slice_of(".") : slice_of_bytes(path), &word);
     bytes_append_string(out, "\n ");
-    if (offers->names_collections && depth > 0) {
-      bytes_append_string(out, " --collection=");
-      append_collection(path, out);
-    }
+    if (offers->names_collections && depth > 0)
+      bytes_printf(out, " --collection=%s", name_collection(offers));
     bytes_append_string(out, " --documents=");
-    terminal_show(slice_of_bytes(&word), SIZE_MAX, out);
+    shell_word_append(out, depth == 0 ? slice_of(".") : slice_of_bytes(path));
     bytes_printf(out, "  %" PRIu64 " document%s%s", n, n == 1 ? "" : "s",
                  json_type(value) == JSON_OBJECT ? ", with the keys as ids" : "");
-    bytes_close(&word);
   }
   /* Below the top, what could be documents is not searched for further ones. */
   struct parts parts;

@@ -2,6 +2,7 @@
 #include "cmd/undo/undo.h"
 
 #include "api/response.h"
+#include "base/shell_word.h"
 #include "cmd/undo/fields.h"
 #include "terminal/terminal.h"
 
@@ -254,11 +255,11 @@ void undo_append_advice(const struct undo *undo, struct bytes *out) {
     bytes_append_string(out, " --split-transactions");
   if (rules->token != NULL) {
     bytes_append_string(out, " --token");
-    append_shell_word(out, slice_of(rules->token));
+    shell_argument_append(out, slice_of(rules->token));
   }
   if (rules->where != NULL) {
     bytes_append_string(out, " --where");
-    append_shell_word(out, slice_of(undo->options->where));
+    shell_argument_append(out, slice_of(undo->options->where));
   }
   bytes_append_string(out, "\n");
 }

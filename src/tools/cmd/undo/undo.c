@@ -3,6 +3,7 @@
  * the running cluster (writer.h). */
 #include "cmd/undo/undo.h"
 
+#include "base/shell_word.h"
 #include "cmd/commands.h"
 #include "cmd/timeout_option.h"
 #include "filter/overreach.h"
@@ -120,7 +121,7 @@ static void point_to_history(const struct option_arguments *arguments, struct by
                            ". To see the changes and their revisions, run: coracle history");
   if (arguments->n > 0 && (arguments->at[0][0] == '-' || arguments->at[arguments->n - 1][0] == '-'))
     bytes_append_string(why, " --");
-  for (size_t i = 0; i < arguments->n; i++) append_shell_word(why, slice_of(arguments->at[i]));
+  for (size_t i = 0; i < arguments->n; i++) shell_argument_append(why, slice_of(arguments->at[i]));
 }
 
 static bool check_options(const void *values, struct bytes *why) {
