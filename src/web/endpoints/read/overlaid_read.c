@@ -89,7 +89,7 @@ static void begin_read_of_matches(struct overlaid_read *o, bool excludes_hidden)
   field_open_nested(&o->text, "filter", "{\"$and\":[{\"id\":{\"notIn\":[");
   for (size_t i = 0; i < o->overlay.hidden.n; i++) append_id(&o->text, o->overlay.hidden.at[i]);
   bytes_append_string(&o->text, filter.at != NULL ? "]}}," : "]}}");
-  bytes_append_slice(&o->text, filter);
+  if (filter.at != NULL) bytes_append_slice(&o->text, filter);
   bytes_append_string(&o->text, "]}");
 }
 
