@@ -1,5 +1,6 @@
 #include "client/client.h"
 
+#include "base/shell_word.h"
 #include "terminal/clock.h"
 #include "terminal/terminal.h"
 
@@ -279,19 +280,23 @@ static bool send_following_redirects(struct client *client, struct http_client_c
     }
     http_node_of(&next, node);
     if (!http_node_may_lead_to(client->current, node)) {
+      char *word = shell_word_copy(node);
       client_fail(
           client,
           "%s redirected the request to %s, which does not use TLS, so the redirect was not followed. Give "
           "the second node a TLS certificate too, or connect to that node directly with --node %s",
-          client->current, node, node);
+          client->current, node, word);
+      free(word);
       break;
     }
     if (!may_send_credentials(client, &next, call.timeout_ms)) {
+      char *word = shell_word_copy(node);
       client_fail(
           client,
           "%s redirected the request to %s, which is not a member of its cluster, so your credentials were "
           "not sent there. If you trust that address, connect to it directly with --node %s",
-          client->current, node, node);
+          client->current, node, word);
+      free(word);
       break;
     }
     memcpy(client->current, node, sizeof client->current);

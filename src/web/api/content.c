@@ -1,6 +1,8 @@
 /* Parses header values, and negotiates the media types of request and response bodies. */
 #include "api/content.h"
 
+#include "base/shell_word.h"
+
 #include <ctype.h>
 #include <strings.h>
 
@@ -230,17 +232,7 @@ void request_append_url(const struct exchange *x, struct bytes *out) {
   bytes_append_slice(&url, authority.n > 0 ? authority : slice_of(x->api->http_text));
   bytes_append_slice(&url, x->response.prefix);
   bytes_append_slice(&url, x->request->path);
-  bool is_plain = true;
-  for (size_t i = 0; i < url.n; i++)
-    is_plain = is_plain && (isalnum(url.data[i]) || strchr("-._~:/%@+,=[]", url.data[i]) != NULL);
-  if (!is_plain) bytes_append_string(out, "'");
-  for (size_t i = 0; i < url.n; i++) {
-    if (url.data[i] == '\'')
-      bytes_append_string(out, "%27");
-    else
-      bytes_append(out, &url.data[i], 1);
-  }
-  if (!is_plain) bytes_append_string(out, "'");
+  shell_word_append(out, slice_of_bytes(&url));
   bytes_close(&url);
 }
 

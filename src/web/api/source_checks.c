@@ -4,8 +4,18 @@
 #include "api/access.h"
 #include "api/content.h"
 #include "api/origin.h"
+#include "base/shell_word.h"
 
 /* ---- Web pages ---- */
+
+static void advise_first_origin(struct exchange *x, struct slice origin) {
+  struct bytes word = {0};
+  shell_word_append(&word, origin);
+  access_warn(
+      x, "a web page of %.*s was refused: to allow this origin (CORS), start each node with --cors-origin %s",
+      (int)origin.n, origin.at, bytes_text(&word));
+  bytes_close(&word);
+}
 
 bool require_allowed_origin_and_host(struct exchange *x) {
   enum { WARNED_NAME_BYTES_MAX = 160 }; /* longer hosts and origins are not logged */
@@ -48,10 +58,7 @@ bool require_allowed_origin_and_host(struct exchange *x) {
   else if (origin.n > WARNED_NAME_BYTES_MAX || !origin_is_well_formed(origin))
     return false;
   else if (x->api->origins.text.n == 0)
-    access_warn(x,
-                "a web page of %.*s was refused: to allow this origin (CORS), start each node with "
-                "--cors-origin %.*s",
-                n, origin.at, n, origin.at);
+    advise_first_origin(x, origin);
   else
     access_warn(
         x,

@@ -300,7 +300,7 @@ TEST(a_refused_page_is_warned_of_once) {
                 " of " ALLOWED
                 " was refused: to allow this origin (CORS), start each node with --cors-origin " ALLOWED);
   assert_warned(&c, NULL, FROM(ALLOWED), NULL);
-  assert_warned(&c, NULL, FROM("http://[::1]:3000"), "--cors-origin http://[::1]:3000");
+  assert_warned(&c, NULL, FROM("http://[::1]:3000"), "--cors-origin 'http://[::1]:3000'");
   assert_warned(&c, NULL, FROM("null"), "--cors-origin '*'");
   assert_warned(&c, "db.example:8001", "", "the Host header db.example was refused");
   assert_warned(&c, "db.example", FROM(ALLOWED), NULL);
