@@ -67,6 +67,15 @@ static bool may_keep_address(const struct join *j, const struct join_situation *
          !join_elapsed(j, j->holding_since_ms, j->options.election_timeout_ms);
 }
 
+/* Logs step 3 if the holder gives up the address for another candidate, or for a new leader. */
+static void log_defeat(struct join *j, const struct join_situation *s) {
+  if (!s->member || is_asking_for_votes(s) || s->raft.term == j->told_term) return;
+  if (!join_hears_leader(s) && (s->raft.voted_for == 0 || s->raft.voted_for == j->options.id)) return;
+  join_event(j, EVENT_STEP_3, NODE_LOG_INFO, NULL,
+             "step 3: another node %s, so this node releases the election address and becomes a follower",
+             join_hears_leader(s) ? "has won the vote" : "got this node's vote");
+}
+
 void bind_tick(struct join *j, const struct join_situation *s) {
   char address[ADDRESS_TEXT_MAX];
   if (j->options.is_temporary) {
@@ -90,9 +99,7 @@ void bind_tick(struct join *j, const struct join_situation *s) {
       if (!join_is_fresh(j) && !join_hears_leader(s))
         j->rest_until_ms = j->now_ms + j->options.election_timeout_ms +
                            random_below(&j->random, j->options.election_timeout_ms);
-      else if (join_hears_leader(s) && s->raft.term != j->told_term)
-        join_event(j, EVENT_STEP_3, NODE_LOG_INFO, NULL,
-                   "step 3: another node has won the vote, so this node releases the election address and becomes a follower");
+      log_defeat(j, s);
       bind_release(j);
     } else if (join_is_fresh(j) &&
                join_elapsed(j, since_ms, LISTEN_HEARTBEATS * (uint64_t)j->options.heartbeat_ms)) {

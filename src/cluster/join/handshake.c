@@ -207,7 +207,9 @@ static void receive_leader_credentials(struct join *j, const struct join_situati
    * was the only voter would elect itself beside that leader. */
   j->campaign_at_ms = 0;
   if (is_news) {
-    const enum node_log_level level = level_of_step(j, datagram->from, datagram->term);
+    /* A leader that hands over may still answer its successor, and that datagram has the new term. */
+    const bool is_late = s->raft.role == CORACLE_RAFT_CANDIDATE && datagram->from == j->told_leader;
+    const enum node_log_level level = is_late ? NODE_LOG_DEBUG : level_of_step(j, datagram->from, datagram->term);
     if (j->handshake == HANDSHAKE_SAVED) j->accept_announced = false; /* that was for the leader before */
     log_accept(j, level, NULL);
     j->handshake = HANDSHAKE_CREDENTIALS;

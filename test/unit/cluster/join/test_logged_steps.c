@@ -58,6 +58,19 @@ TEST(a_holder_that_loses_the_vote_says_so) {
   scene_close(&s);
 }
 
+TEST(a_holder_that_votes_for_another_node_says_so) {
+  struct scene s;
+  open_election(&s);
+  s.address = ADDRESS_FREE;
+  scene_run(&s, 1);
+  scene_lose_leader(&s);
+  s.situation.raft.term = 4;
+  s.situation.raft.voted_for = scene_id('c');
+  scene_tick(&s);
+  assert_logged(&s, "step 3: another node got this node's vote");
+  scene_close(&s);
+}
+
 TEST(a_vote_for_another_node_makes_a_follower) {
   struct scene s;
   open_election(&s);
