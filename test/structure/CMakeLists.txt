@@ -2,7 +2,7 @@
 
 coracle_test(NAME structure LABEL structure
   COMMAND ${CORACLE_PYTHON} ${CMAKE_CURRENT_SOURCE_DIR}/structure.py ${PROJECT_SOURCE_DIR} ${PROJECT_BINARY_DIR})
-coracle_test(NAME structure_finds_violations LABEL structure
+coracle_test(NAME structure_finds_violations LABEL structure MEDIUM
   COMMAND ${CORACLE_PYTHON} ${CMAKE_CURRENT_SOURCE_DIR}/test_structure.py)
 # The documentation lists every route, parameter, problem code and option.
 coracle_test(NAME structure_docs LABEL structure

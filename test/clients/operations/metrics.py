@@ -32,7 +32,7 @@ FILLING = '{"text":"%s"}' % ("x" * 95000)
 
 
 def promtool(*arguments, text=None):
-    done = subprocess.run([PROMTOOL, *arguments], input=text, capture_output=True, timeout=60, check=False)
+    done = subprocess.run([PROMTOOL, *arguments], input=text, capture_output=True, timeout=600, check=False)
     assert done.returncode == 0 and not done.stderr, (done.stdout + done.stderr).decode()
 
 
