@@ -228,8 +228,7 @@ test-paused: everything
 	  LEFT_OUT="$$(printf '%s|' $(EXEMPT_SUITES))"'$(or $(LEFT_OUT),none)'
 
 list-exempt:
-	@python3 -B test/jitter/exempt.py test/cluster test/clients
-	@grep -o 'test(.*, DEADLINES' test/clients/*/*.test.js | sed -E 's/(.*):test\((.*), DEADLINES/deadlines \1 \2/'
+	@python3 -B test/jitter/exempt.py test/unit test/cluster test/clients
 	@printf 'elections %s\n' $(EXEMPT_SUITES)
 
 test-surroundings: everything $(FRAMEWORKS)

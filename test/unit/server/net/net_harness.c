@@ -48,16 +48,32 @@ int net_connect(const struct address *to) {
   return fd;
 }
 
+ssize_t net_read(int fd, void *buffer, size_t n) {
+  for (;;) {
+    const ssize_t got = recv(fd, buffer, n, 0);
+    if (got >= 0 || errno != EINTR) return got;
+  }
+}
+
+void net_write(int fd, const char *data, size_t n) {
+  for (size_t at = 0; at < n;) {
+    const ssize_t sent = send(fd, data + at, n - at, MSG_NOSIGNAL);
+    if (sent < 0 && errno == EINTR) continue;
+    assert_true(sent > 0);
+    at += (size_t)sent;
+  }
+}
+
 void net_say(int fd, const char *line) {
   char text[512];
   int n = snprintf(text, sizeof text, "%s\n", line);
-  assert_int_equal(send(fd, text, (size_t)n, MSG_NOSIGNAL), n);
+  net_write(fd, text, (size_t)n);
 }
 
 const char *net_hear(int fd) {
   static char line[1024];
   size_t n = 0;
-  while (n < sizeof line - 1 && recv(fd, line + n, 1, 0) == 1 && line[n] != '\n') n++;
+  while (n < sizeof line - 1 && net_read(fd, line + n, 1) == 1 && line[n] != '\n') n++;
   line[n] = '\0';
   return line;
 }
@@ -68,7 +84,7 @@ void net_expect(int fd, const char *line) {
 
 void net_expect_end(int fd) {
   char byte;
-  assert_int_equal(recv(fd, &byte, 1, 0), 0);
+  assert_int_equal(net_read(fd, &byte, 1), 0);
 }
 
 int net_udp(const struct address *bind_to) {

@@ -36,6 +36,9 @@ void server_stop(struct server *);
 
 /* Blocking sockets, with NET_TIMEOUT_MS on everything. */
 int net_connect(const struct address *);
+/* A pause of the process interrupts calls on a socket that has a timeout (signal(7)). These two continue. */
+ssize_t net_read(int fd, void *buffer, size_t n);
+void net_write(int fd, const char *data, size_t n);
 void net_say(int fd, const char *line); /* adds the newline */
 /* Reads a line and returns it without its newline, until the next call. "" at the end of the stream. */
 const char *net_hear(int fd);
@@ -47,5 +50,11 @@ void net_send(int fd, const struct address *to, const void *data, size_t n);
 
 uint64_t net_now_ms(void);
 void net_sleep_ms(unsigned ms);
+
+/* Begins a test whose subject is a deadline that a pause of two seconds would miss. */
+#define DEADLINES()                                                                                          \
+  do {                                                                                                       \
+    if (getenv("CORACLE_PAUSED") != NULL) SKIP("a test of deadlines cannot be paused");                      \
+  } while (0)
 
 #endif

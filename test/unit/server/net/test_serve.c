@@ -142,7 +142,7 @@ TEST(test_sigterm_lets_answers_leave) {
   assert_int_equal(recv(fd, buffer, 1, MSG_PEEK), 1); /* it has read both, and answers */
   assert_return_code(kill(a.pid, SIGTERM), errno);
   size_t total = 0;
-  for (ssize_t n; (n = recv(fd, buffer, sizeof buffer, 0)) > 0;) total += (size_t)n;
+  for (ssize_t n; (n = net_read(fd, buffer, sizeof buffer)) > 0;) total += (size_t)n;
   assert_int_equal(total, 8388608 + 5);
   net_expect_end(idle);
   close(fd);

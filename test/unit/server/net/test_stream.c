@@ -84,7 +84,7 @@ static void expect_pattern(int fd, size_t n) {
   static char buffer[64 * 1024], pattern[sizeof buffer + PERIOD];
   for (size_t i = 0; i < sizeof pattern; i++) pattern[i] = (char)('a' + i % PERIOD);
   for (size_t at = 0; at < n;) {
-    ssize_t got = recv(fd, buffer, n - at < sizeof buffer ? n - at : sizeof buffer, 0);
+    ssize_t got = net_read(fd, buffer, n - at < sizeof buffer ? n - at : sizeof buffer);
     assert_true(got > 0);
     assert_true(memcmp(buffer, pattern + at % PERIOD, (size_t)got) == 0);
     at += (size_t)got;
@@ -115,7 +115,7 @@ TEST_WITH(test_a_busy_node_reads_little_in_a_turn, start_server, stop_server) {
   int fd = net_connect(&server.http);
   memset(text, 'x', sizeof text);
   net_say(fd, "busy\npause 100");
-  assert_int_equal(send(fd, text, sizeof text, MSG_NOSIGNAL), sizeof text);
+  net_write(fd, text, sizeof text);
   net_say(fd, "\nmost");
   net_expect(fd, "resumed");
   assert_in_range(atoi(net_hear(fd)), 1000, 64 * 1024);
@@ -129,7 +129,7 @@ TEST_WITH(test_endless_stream_leaves_the_others_their_turn, start_server, stop_s
   int endless = net_connect(&server.http), other = net_connect(&server.http);
   net_say(endless, "endless");
   for (size_t total = 0; total < 16 * 1024 * 1024;) {
-    ssize_t n = recv(endless, buffer, sizeof buffer, 0);
+    ssize_t n = net_read(endless, buffer, sizeof buffer);
     assert_true(n > 0);
     total += (size_t)n;
     net_say(other, "echo here");
@@ -156,12 +156,13 @@ TEST_WITH(test_close_lets_writes_leave, start_server, stop_server) {
 
 /* RFC 9112, 9.6: closing while the client still sends would reset the connection and may lose the answer. */
 TEST_WITH(test_close_does_not_reset_a_client_that_still_sends, start_server, stop_server) {
+  DEADLINES();
   static char body[1024 * 1024];
   memset(body, 'x', sizeof body);
   for (int i = 0; i < 5; i++) {
     int fd = net_connect(&server.http);
     net_say(fd, "close");
-    for (int j = 0; j < 8; j++) assert_int_equal(send(fd, body, sizeof body, MSG_NOSIGNAL), sizeof body);
+    for (int j = 0; j < 8; j++) net_write(fd, body, sizeof body);
     net_expect(fd, "bye");
     net_expect_end(fd);
     close(fd);
@@ -170,12 +171,13 @@ TEST_WITH(test_close_does_not_reset_a_client_that_still_sends, start_server, sto
 
 /* ... however long it goes on sending, within half a minute. */
 TEST_WITH(test_close_waits_for_a_client_that_sends_for_long, start_server, stop_server) {
+  DEADLINES();
   static char body[64 * 1024];
   memset(body, 'x', sizeof body);
   int fd = net_connect(&server.http);
   net_say(fd, "close");
   for (int i = 0; i < 5; i++) {
-    assert_int_equal(send(fd, body, sizeof body, MSG_NOSIGNAL), sizeof body);
+    net_write(fd, body, sizeof body);
     net_sleep_ms(500);
   }
   net_expect(fd, "bye");
@@ -303,7 +305,7 @@ TEST_WITH(test_more_than_the_node_takes, start_server, stop_server) {
   for (size_t i = 0; i < 500; i++) fds[i] = net_connect(&server.http);
   expect_streams(fds[0], 500);
   int refused = net_connect(&server.http);
-  assert_true(recv(refused, &byte, 1, 0) <= 0);
+  assert_true(net_read(refused, &byte, 1) <= 0);
   close(refused);
   for (size_t i = 1; i < 500; i++) close(fds[i]);
   expect_streams(fds[0], 1);
