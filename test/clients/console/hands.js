@@ -13,9 +13,9 @@ const mouse = () => ({
 
 function keyboard({ keyboard: keys }) {
   /** Presses a key until `isThere` holds for the control. */
-  const repeat = async (key, control, isThere) => {
+  const repeat = async (key, control, isThere, argument) => {
     await control.waitFor();
-    for (let presses = 0; !(await control.evaluate(isThere)); presses++) {
+    for (let presses = 0; !(await control.evaluate(isThere, argument)); presses++) {
       assert.ok(presses < TABS_MAX, `${key} does not lead to ${control}`);
       await keys.press(key);
     }
@@ -36,7 +36,14 @@ function keyboard({ keyboard: keys }) {
       const isRadio = (await box.getAttribute('type')) === 'radio';
       await repeat(isRadio ? 'ArrowDown' : 'Space', box, (element) => element.checked);
     },
-    select: (list, label) => reach(list).then(() => keys.type(label)),
+    // Typing the label would depend on the clock: a list forgets the letters after a second.
+    async select(list, label) {
+      await reach(list);
+      const [from, labels] = await list.evaluate((each) => [each.selectedIndex, [...each.options].map(({ text }) => text)]);
+      const to = labels.indexOf(label);
+      assert.ok(to >= 0, `${list} has no ${label}`);
+      await repeat(to > from ? 'ArrowDown' : 'ArrowUp', list, (element, index) => element.selectedIndex === index, to);
+    },
   };
 }
 

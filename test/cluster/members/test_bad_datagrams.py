@@ -2,6 +2,7 @@
 test/unit/cluster/peers and test/unit/server/node have each kind of invalid content."""
 
 import random
+import re
 import socket
 import time
 
@@ -14,6 +15,7 @@ from sealing import ACCEPT
 
 HUGE = (1 << 64) - 1
 STRANGER = 0x5757575757575757
+EXPECTED_LINE = re.compile(r"dropped a datagram|took \d+ ms")  # any request is slow if the machine pauses
 
 
 class Stranger:
@@ -75,7 +77,7 @@ def stranger(shared_trio):
     assert shared_trio.wait_formed()[0] is leader
     assert state() == before
     lines = [line for n in shared_trio.nodes for line in n.log()[logged[n]:].splitlines()]
-    assert len(lines) < 30 and all("dropped a datagram" in line for line in lines), lines
+    assert len(lines) < 30 and all(EXPECTED_LINE.search(line) for line in lines), lines
     assert leader.put("kept", "{}").status == 200
 
 
