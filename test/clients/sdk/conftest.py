@@ -71,6 +71,7 @@ class Client:
 
     def __init__(self, language):
         environment = {**os.environ, **clients_of(ROOT), "CORACLE_TOKEN": ""}
+        environment.pop("PYTHONUNBUFFERED", None)  # with it, print() loses the rest of a write that a pause interrupts
         self.process = subprocess.Popen(
             DRIVERS[language], stdin=subprocess.PIPE, stdout=subprocess.PIPE, env=environment, text=True,
             preexec_fn=die_with_parent,

@@ -452,10 +452,11 @@ def test_a_proxy_gets_one_request_at_a_time(cluster, proxy, name):
     assert len(stored(cluster, name)) == len(proxy.seen) == 5
 
 
+@pytest.mark.deadlines
 def test_calls_that_hang_hold_back_no_other_lane(cluster, name):
     async def main():
         async with Relay(cluster.leader, rb"/hanging") as relay, AsyncCoracle(relay.url, attempt_seconds=600) as db:
-            async with db.lock(name, seconds=8) as lock:
+            async with db.lock(name, seconds=4) as lock:
                 calls = [call for n in range(1100) for call in (db["hanging"].put(n, {}), db["hanging"].count())]
                 hanging = asyncio.gather(*calls)
                 while (await db["locks"].read(name))[1] == lock.token:  # until a renewal
