@@ -9,7 +9,7 @@ import urllib.request
 from pathlib import Path
 
 import pytest
-from client import LOOPBACK, wait_until
+from client import DEADLINE_S, LOOPBACK, wait_until
 from cluster import Maker
 from nginx import NGINX, TEMPORARY, replaced
 from process import die_with_parent, free_port
@@ -61,14 +61,14 @@ def site(tmp_path, request):
     wait_until("nginx answers", lambda: ask(f"{url}/livez")[0] == 200)
     yield url, leader
     nginx.terminate()
-    nginx.wait(10)
+    nginx.wait(DEADLINE_S)
     maker.close()
 
 
 def ask(url, method="GET", body=None, content_type="application/json", more=None):
     headers = {"Content-Type": content_type} if body else {}
     request = urllib.request.Request(url, body, {**headers, **(more or {})}, method=method)
-    with urllib.request.urlopen(request, timeout=20) as answer:
+    with urllib.request.urlopen(request, timeout=DEADLINE_S) as answer:
         return answer.status, answer.headers, answer.read()
 
 

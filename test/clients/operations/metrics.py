@@ -19,7 +19,7 @@ import pytest
 import strace
 import yaml
 from certificates import Authority
-from client import LOOPBACK, wait_until
+from client import DEADLINE_S, LOOPBACK, wait_until
 from cluster import Maker
 from documents import Writer, put_until_accepted
 from monitoring import RULES, configuration, queries
@@ -131,7 +131,7 @@ class Prometheus:
 
     def get(self, path, **parameters):
         url = f"http://{self.address}/api/v1/{path}?" + urllib.parse.urlencode(parameters)
-        with urllib.request.urlopen(url, timeout=20) as answer:
+        with urllib.request.urlopen(url, timeout=DEADLINE_S) as answer:
             return json.load(answer)["data"]
 
     def ask(self, query):
