@@ -15,12 +15,23 @@ mkdir "$folder/old-clients" "$folder/new-clients"
 git -C "$source" archive --output="$folder/old.tar" "$commit" docs sdk test/clients test/harness
 tar -x -f "$folder/old.tar" -C "$folder/old-clients"
 tar -x -f "$folder/old.tar" -C "$folder/new-clients" docs test
-ln -s "$source/sdk" "$folder/new-clients/sdk"
+cp -R "$source/sdk" "$folder/new-clients/sdk"
+# Hundreds of clients start, and each would compile its sources again.
+"${CORACLE_PYTHON:-python3}" -m compileall -q "$folder"/*-clients/sdk/python
+
+# The release's cases lack the marks by which `make test-paused` skips some, so they take them from today's.
+not_exempt=test_
+if [ -n "${CORACLE_PAUSED:-}" ]; then
+  not_exempt='not test_calls_that_hang_hold_back_no_other_lane' # its lease is longer today
+  for name in $("${CORACLE_PYTHON:-python3}" -B "$source/test/jitter/exempt.py" "$source/test/clients" | sed -n 's/.*:://p'); do
+    not_exempt="$not_exempt and not $name"
+  done
+fi
 
 # run_cases TREE PROGRAM [SELECTION]
 run_cases() {
   CORACLE_BIN=$2 "${CORACLE_PYTHON:-python3}" -B -m pytest -q -p no:cacheprovider "$folder/$1/test/clients/sdk" \
-    -k "${3:-}" >"$folder/$1.log" 2>&1
+    -k "$not_exempt${3:+ and $3}" >"$folder/$1.log" 2>&1
 }
 
 status=0

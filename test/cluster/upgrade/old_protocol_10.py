@@ -13,7 +13,7 @@ from members.test_standby import add_standby, wait_copied
 CLAIM = "/v1/collections/jobs?state:eq=ready&limit=1"
 SELL = '[{"op": "increment", "path": "/left", "value": -1, "min": 0}]'
 EITHER = pytest.mark.parametrize("founder, other", [(OLD_BINARY, BINARY), (BINARY, OLD_BINARY)], ids=["old", "new"])
-# Keeps the chosen leader on a busy machine. STEADY would be slow: replacing a node takes one election timeout.
+# Outlasts a pause of the machine. The harness's timeout would be slow: replacing a node takes one election timeout.
 PATIENT = ["--election-timeout-ms", "3000"]
 
 
