@@ -8,7 +8,7 @@ NAME =
 # ROOM is the former name of MODULE.
 MODULE = $(ROOM)
 
-TORTURES = processes once sale bookings unique schemas strict search limits fill locks desk holders calls replay undo moments power sim
+TORTURES = processes once sale bookings unique schemas strict search limits fill locks desk holders calls late replay undo moments power sim
 PYTHON_BENCHES = abuse change contention groups history_cost index_build lists overload postgres previous reads restart rolling sdk search small_host standby streams tls undo year
 BENCHES = $(sort backup busy checks compare distance export failover page schemas static strict turns unique validator $(PYTHON_BENCHES))
 
@@ -44,7 +44,7 @@ help:
 	@echo 'make test-paused   runs test-medium and test-clients, and freezes them for 2 s now and then; needs root'
 	@echo 'make list-exempt   lists the tests of elections and deadlines, which test-paused skips'
 	@echo 'make test-surroundings  tests the clients in Next.js, Jest and FastAPI, and behind HAProxy and Varnish'
-	@echo "make test-pydantic tests Python's models with pydantic 2.13; needs micromamba"
+	@echo "make test-pydantic tests Python's models with pydantic 2.13 and SQLModel; needs micromamba"
 	@echo "make test-random-models  tries MODELS=2000 generated models with Debian's pydantic and with 2.13"
 	@echo 'make test-old-toolchain runs `make demo` and `make test` with the versions of Ubuntu 22.04; needs micromamba'
 	@echo 'make test-dist     runs the tests of `make dist` again'
@@ -116,10 +116,10 @@ package: build
 	@ls -l $(BUILD)/package/*.deb
 
 # Some faults show only with a newer pydantic than Debian's.
-PYDANTIC = $(abspath $(BUILD))/pydantic-2.13
+PYDANTIC = $(abspath $(BUILD))/pydantic-2.13-sqlmodel
 $(PYDANTIC)/bin/pytest:
 	micromamba create --yes --quiet --override-channels -c conda-forge -p $(PYDANTIC) \
-	  python=3.13 pydantic=2.13 pytest cryptography
+	  python=3.13 pydantic=2.13 sqlmodel=0.0.37 pytest cryptography
 
 test-pydantic: build $(PYDANTIC)/bin/pytest
 	for files in 'test/clients/sdk/test_*model*.py' test/cluster/data/test_strict_models.py; do CORACLE_PYDANTIC=2 \
@@ -306,7 +306,7 @@ torture:
 SCALE = 1
 FORMER_SIZES = MINUTES ROUNDS KILLS CLIENTS CUTS ITEMS QUERIES CALLS TRANSACTIONS DOCUMENTS MOMENTS
 GIVEN_SIZES = $(strip $(foreach size,$(FORMER_SIZES),$(if $($(size)),$(size))))
-torture-desk torture-holders torture-calls: $(NODE_MODULES)
+torture-desk torture-holders torture-calls torture-late: $(NODE_MODULES)
 $(TORTURES:%=torture-%): torture-%: everything
 	$(if $(GIVEN_SIZES),$(error make torture no longer takes $(GIVEN_SIZES). Use SCALE, such as SCALE=0.1 for a tenth))
 	JOBS=$(JOBS) $(TEST_PYTHON) -B test/long_runs.py $(BUILD)/release $* --scale $(SCALE) --seed $(SEED)
