@@ -87,7 +87,10 @@ static void write_document(struct fuzz_input *in, struct bytes *out) {
   static const char *const names[] = {"{'n':", ",'r':", ", 'l' : "};
   for (unsigned i = 0, n = 1 + fuzz_byte(in) % 3u; i < n; i++) {
     append_json(out, names[i]);
-    append_json(out, CHOOSE(in, values));
+    if (fuzz_byte(in) % 16 == 15)
+      bytes_printf(out, "\"%1400s\"", "too long for a group");
+    else
+      append_json(out, CHOOSE(in, values));
   }
   append_json(out, "}");
 }
@@ -137,6 +140,13 @@ static void make_writes(struct node *node, const struct bytes *overlay) {
   }
 }
 
+static void write_as_another_client(struct fuzz_input *in, struct node *node) {
+  struct bytes writes = {0};
+  write_overlay(in, 1, &writes);
+  make_writes(node, &writes);
+  bytes_close(&writes);
+}
+
 static bool checks_hold(struct node *node, const struct reply *reply) {
   const struct slice checks = result_field(reply, "checks");
   return slice_is(checks, "[]") || commit(node, checks) == 200;
@@ -151,7 +161,7 @@ static bool results_equal(const struct reply *a, const struct reply *b) {
 }
 
 static void fuzz_overlay(struct fuzz_input *in, struct node *node, size_t slice_units) {
-  struct bytes plain = {0}, overlaid = {0}, overlay = {0}, other_write = {0};
+  struct bytes plain = {0}, overlaid = {0}, overlay = {0};
   write_overlay(in, fuzz_byte(in) % 6, &overlay);
   const bool is_damaged = maybe_damage(in, &overlay, LIKELY_BYTES);
   append_json(&plain, "{'reads':[{");
@@ -161,13 +171,12 @@ static void fuzz_overlay(struct fuzz_input *in, struct node *node, size_t slice_
   append_json(&overlaid, "}]}");
   append_json(&plain, "}]}");
 
+  write_as_another_client(in, node);
   struct reply first = post_reads(node, &overlaid, slice_units);
   FUZZ_CHECK(first.status == 200 || first.status / 100 == 4);
   if (first.status == 200) FUZZ_CHECK(checks_hold(node, &first));
 
-  /* Another client writes. */
-  write_overlay(in, 1, &other_write);
-  make_writes(node, &other_write);
+  write_as_another_client(in, node);
   struct reply second = post_reads(node, &overlaid, slice_units);
   if (first.status == 200 && !results_equal(&first, &second)) FUZZ_CHECK(!checks_hold(node, &first));
 
@@ -184,14 +193,13 @@ static void fuzz_overlay(struct fuzz_input *in, struct node *node, size_t slice_
   bytes_close(&plain);
   bytes_close(&overlaid);
   bytes_close(&overlay);
-  bytes_close(&other_write);
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n) {
   struct fuzz_input in = {data, data + n};
   const size_t slice_units = 1u + fuzz_byte(&in);
   struct node node;
-  node_open(&node, 4096);
+  node_open(&node, 65536);
   store(&node, "a", "{'id':'a','n':1,'r':7,'l':[{'r':'\\u0061'},[7,'b'],{'r':['a',null]},3]}");
   store(&node, "7", "{ 'id' : 7 , 'n' : 2.5 , 'r' : 'a' , 'l' : { '*' : 'a' } , 'a,:' : 'a' }");
   store(&node, "b", "{'id':'b'}");
