@@ -128,6 +128,8 @@ libnss3-tools
 caddy
 prometheus
 rclone
+zsh
+fish
 python3-requests
 tzdata
 python3-pip
