@@ -27,7 +27,7 @@ FIXED_ADDRESSES = $$(setarch -R true 2>/dev/null && echo setarch -R)
 .DEFAULT_GOAL := help
 .PHONY: help setup setup-all setup-program setup-ci demo build install uninstall package everything check test test-medium test-all \
   test-release test-rest test-asan build-tsan test-tsan test-clients lint asan tsan jitter coverage coverage-sim mutants model fuzz torture bench pictures format clean \
-  test-paused list-exempt test-surroundings test-pydantic test-random-models test-old-toolchain screenshots dist test-dist $(TORTURES:%=torture-%) $(BENCHES:%=bench-%)
+  test-paused list-exempt test-surroundings test-pydantic test-random-models test-old-toolchain test-containers screenshots dist test-dist $(TORTURES:%=torture-%) $(BENCHES:%=bench-%)
 
 help:
 	@echo 'make demo          runs three nodes on this machine and shows them at work; without a terminal it exits after the tour'
@@ -47,6 +47,7 @@ help:
 	@echo "make test-pydantic tests Python's models with pydantic 2.13 and SQLModel; needs micromamba"
 	@echo "make test-random-models  tries MODELS=2000 generated models with Debian's pydantic and with 2.13"
 	@echo 'make test-old-toolchain runs `make demo` and `make test` with the versions of Ubuntu 22.04; needs micromamba'
+	@echo "make test-containers  builds the image, and types the manual's Compose steps into Podman; needs root and micromamba"
 	@echo 'make test-dist     runs the tests of `make dist` again'
 	@echo 'make lint          runs clang-tidy, shellcheck, flake8 and mypy, except on the files in test/lint/older_files.txt'
 	@echo 'make asan          runs all tests with the address and undefined-behaviour sanitizers'
@@ -132,6 +133,16 @@ test-random-models: build $(PYDANTIC)/bin/pytest | setup
 
 test-old-toolchain:
 	test/debian/old_toolchain.sh $(BUILD)/old-toolchain
+
+# Debian 12 has only version 1 of Docker Compose. IMAGE=keep uses the image of the last run.
+COMPOSE = $(abspath $(BUILD))/docker-compose
+$(COMPOSE)/bin/docker-compose:
+	micromamba create --yes --quiet --override-channels -c conda-forge -p $(COMPOSE) docker-compose
+
+test-containers: $(COMPOSE)/bin/docker-compose
+	@sh cmake/setup.sh podman
+	test '$(IMAGE)' = keep || test/containers/podman.sh $(BUILD)/containers build
+	PATH="$(COMPOSE)/bin:$$PATH" test/containers/podman.sh $(BUILD)/containers test $(ARGS)
 
 # Static programs with musl. Their libraries take minutes, so they are kept, and `make clean` leaves them.
 ARCHITECTURES = amd64 arm64

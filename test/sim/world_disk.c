@@ -393,6 +393,7 @@ void world_disk_feed(struct world *w, int node) {
   }
   struct disk_space space = disk_get_space(disk->directory.writer);
   space.free_bytes = fake_files_left(disk->directory.files);
+  space.volume_bytes = space.free_bytes + fake_files_used(disk->directory.files);
   node_set_disk_space(w->processes[node].node, &space);
   if (disk->full != disk->full_told) {
     disk->full_told = disk->full;
