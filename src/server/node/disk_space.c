@@ -290,7 +290,7 @@ static void fill_own_advice(struct node *node, struct forecast f, struct api_vie
              "The file system of %s has no free inodes. Delete other programs' files there; 'df -i' counts "
              "the inodes.",
              node->name);
-    view->snapshot_advice = node->snapshot_advice;
+    view->snapshot_advice = view->unnamed_snapshot_advice = node->snapshot_advice;
     return;
   }
   /* A disk that is full with so much free space has a quota, whose rest is not known. */
@@ -307,20 +307,23 @@ static void fill_own_advice(struct node *node, struct forecast f, struct api_vie
   if (deleted_bytes > 0)
     snprintf(alternative, sizeof alternative, ", or %s %" PRIu64 " MiB of documents",
              needs_drop ? "drop collections with" : "delete", mib_of(deleted_bytes));
-  char remark[COLLECTION_BYTES_MAX + 128] = "";
-  const char *largest = node->largest_collection.name;
-  const bool may_drop = view->disk_full == NULL || view->has_drop_reserve;
+  char remark[128] = "";
   if (has_quota)
     snprintf(remark, sizeof remark,
              " The file system has %" PRIu64 " MiB free, so check its quotas of space and of files.",
              space->free_bytes / MIB);
-  else if (node->kept_space == KEPT_FOR_DROP && may_drop &&
-           store_count(replica_store(node->replica), slice_of(largest)) > 0)
-    snprintf(remark, sizeof remark, " Dropping the largest collection, %s, is also enough.", largest);
   snprintf(node->snapshot_advice, sizeof node->snapshot_advice,
            "Add %" PRIu64 " MiB of disk space on %s%s.%s", bytes_to_add(node, &f) / MIB + 1, node->name,
            alternative, remark);
-  view->snapshot_advice = node->snapshot_advice;
+  view->snapshot_advice = view->unnamed_snapshot_advice = node->snapshot_advice;
+
+  const char *largest = node->largest_collection.name;
+  const bool may_drop = view->disk_full == NULL || view->has_drop_reserve;
+  if (has_quota || node->kept_space != KEPT_FOR_DROP || !may_drop) return;
+  if (store_count(replica_store(node->replica), slice_of(largest)) == 0) return;
+  snprintf(node->named_snapshot_advice, sizeof node->named_snapshot_advice,
+           "%s Dropping the largest collection, %s, is also enough.", node->snapshot_advice, largest);
+  view->snapshot_advice = node->named_snapshot_advice;
 }
 
 void disk_space_fill_view(struct node *node, const struct coracle_raft_status *status,

@@ -156,6 +156,7 @@ struct api_view {
 
   const char *memory_advice; /* how much to add or delete, if memory is short here or stops writes; or NULL */
   const char *snapshot_advice; /* how much to add or delete, if this node cannot compact its log; or NULL */
+  const char *unnamed_snapshot_advice; /* the same without a collection's name, for a `watch` token */
 
   /* These fields say whether the leader accepts writes. Each string is an error message, or else NULL. */
   bool committed_own_term;    /* the leader has committed an entry of its term, so it may serve */

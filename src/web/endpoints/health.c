@@ -230,7 +230,7 @@ static void add_capacity_findings(struct finding_list *out, const struct api_vie
     add_finding(
         out, "no_space_for_snapshot", WARNING, view->name,
         "Node %s lacks the disk space to replace its log with a snapshot, so the log fills the disk. %s",
-        view->name, view->snapshot_advice);
+        view->name, facts->sees_names ? view->snapshot_advice : view->unnamed_snapshot_advice);
   if (facts->sees_memory && memory_percent >= NEARLY_FULL_PERCENT) {
     char keys[128] = "";
     if (facts->key_bytes >> 20 > 0)

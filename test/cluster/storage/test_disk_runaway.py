@@ -86,6 +86,9 @@ def test_a_drop_brings_writes_back(make_cluster: Maker, tmp_path: Path, size: in
         assert fill(cluster, "logs") > 40
         wait_for_hint(cluster.nodes)
         assert HINT in cluster.wait_leader().put("refused", "{}").json()["detail"]
+        token = cluster.wait_leader().request("POST", "/v1/tokens", '{"name":"w","may":"watch"}').json()["token"]
+        watched = cluster.wait_leader().get("/v1/cluster", headers={"Authorization": f"Bearer {token}"}).body
+        assert b"no_space_for_snapshot" in watched and b"collection, logs" not in watched
         drop_and_check(cluster)
 
         assert fill(cluster, "logs") > KEPT

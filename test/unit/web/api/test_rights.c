@@ -378,7 +378,7 @@ TEST(a_full_disk_hides_the_amounts_from_a_limited_token) {
   client_open(&c, LEADER, API_REDIRECT);
   add_tokens(&c);
   c.view.disk_full = "The disk is full.";
-  c.view.disk_advice = c.view.snapshot_advice = "Add 7 MiB.";
+  c.view.disk_advice = c.view.snapshot_advice = c.view.unnamed_snapshot_advice = "Add 7 MiB.";
   ask(&c, "PUT", COLLECTIONS "/news/m", JSON BEARER(ADMIN), "{}");
   assert_true(c.status == 507 && answer_has(&c, "7 MiB"));
   ask(&c, "PUT", COLLECTIONS "/news/m", JSON BEARER(APP), "{}");
