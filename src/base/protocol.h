@@ -73,6 +73,9 @@ enum {
 
   PROTOCOL_STRICT_SCHEMAS = 13, /* commands and snapshots hold strict schemas */
 
+  PROTOCOL_TERM_MARKS =
+      14, /* commands and snapshots hold the marks of terms, and a stream begins with them */
+
   PROTOCOL_VERSION = 14, /* the protocol version of this build */
   /* A new cluster starts at this version if one of its first voters is older than PROTOCOL_ORIGINS. */
   PROTOCOL_OF_NEW_CLUSTERS = 10,

@@ -35,7 +35,7 @@ struct book_entry {
   struct address source;
   uint64_t start, counter; /* of the newest datagram */
   uint64_t heard_ms;
-  bool is_refused;                    /* as a leader, during this start */
+  uint64_t refused_term;              /* in which it was refused as a leader, during this start; or 0 */
   uint8_t asks_for[CLUSTER_ID_BYTES]; /* another cluster, whose founder this node waits for; zero: none */
 };
 

@@ -267,8 +267,11 @@ uint64_t join_start_of(const struct join *, uint64_t id);
 bool join_is_old(struct join *, uint64_t id);
 /* The member refused this token, or any if it is NULL, so a new handshake is needed. */
 void join_token_refused(struct join *, uint64_t id, const uint8_t *token);
-/* Notes that this node will not follow that one, until that one is restarted or the refusals are ended. */
-void join_refuse_leader(struct join *, uint64_t id);
+/* Notes that this node will not follow the leader of that term. The refusal lasts until that node is restarted
+ * or leads a later term, since it may have other data by then, or until the refusals are ended. */
+void join_refuse_leader(struct join *, uint64_t id, uint64_t term);
+/* Ends the refusal of a node if it now leads a later term. */
+void join_reconsider_leader(struct join *, uint64_t id, uint64_t term);
 bool join_refuses_leader(const struct join *, uint64_t id);
 void join_end_refusals(struct join *);
 /* Returns a PROBE. A node that looks for its original gives its own id as the round. */
@@ -324,8 +327,9 @@ bool join_standby_awaits_version(const struct join *, const struct join_situatio
 /* Explains in one sentence why this node must not run: its log has it as a standby and its options do not, or
  * the reverse. NULL: they agree. */
 const char *join_standby_mismatch(const struct join *, const struct join_situation *);
-/* A leader has told this node that it was removed. That leader may have been restored from an old copy, so
- * the core still asks for pre-votes, and hearing a leader ends this. */
+/* A leader has told this node that it was removed, and no other leader was heard for ten election timeouts.
+ * The sender may have been restored from an old copy, so the core still asks for pre-votes, and hearing a
+ * leader ends this. */
 bool join_is_removed(const struct join *);
 
 /* ---- Changes that a person has asked for ---- */

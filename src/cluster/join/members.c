@@ -43,7 +43,7 @@ void join_heard(struct join *j, uint64_t id, const struct address *source, uint6
   const bool is_silent = join_elapsed(j, entry->heard_ms, SENDER_SILENT_MS);
   /* A copied datagram moves nobody. */
   if (!is_silent && (start < entry->start || (start == entry->start && counter <= entry->counter))) return;
-  if (start != entry->start) entry->is_refused = false;
+  if (start != entry->start) entry->refused_term = 0;
   entry->source = *source;
   entry->start = start;
   entry->counter = counter;
@@ -51,18 +51,24 @@ void join_heard(struct join *j, uint64_t id, const struct address *source, uint6
   if (raft) j->cluster_heard_ms = now_ms;
 }
 
-void join_refuse_leader(struct join *j, uint64_t id) {
-  for (size_t i = 0; i < BOOK_MAX; i++) j->book[i].is_refused |= j->book[i].id == id;
+void join_refuse_leader(struct join *j, uint64_t id, uint64_t term) {
+  for (size_t i = 0; i < BOOK_MAX; i++)
+    if (j->book[i].id == id) j->book[i].refused_term = term;
   handshake_reset(j);
+}
+
+void join_reconsider_leader(struct join *j, uint64_t id, uint64_t term) {
+  for (size_t i = 0; i < BOOK_MAX; i++)
+    if (j->book[i].id == id && j->book[i].refused_term < term) j->book[i].refused_term = 0;
 }
 
 bool join_refuses_leader(const struct join *j, uint64_t id) {
   const struct book_entry *entry = book_find(j, id);
-  return entry != NULL && entry->is_refused;
+  return entry != NULL && entry->refused_term != 0;
 }
 
 void join_end_refusals(struct join *j) {
-  for (size_t i = 0; i < BOOK_MAX; i++) j->book[i].is_refused = false;
+  for (size_t i = 0; i < BOOK_MAX; i++) j->book[i].refused_term = 0;
 }
 
 /* When the leader has heard a member at another address than the log had, the log gets the new one. That is

@@ -1,4 +1,4 @@
 coracle_module(peers)
 target_link_libraries(coracle_peers
-  PUBLIC Coracle::base Coracle::join Coracle::outbox Coracle::raft Coracle::replica
+  PUBLIC Coracle::base Coracle::join Coracle::outbox Coracle::raft Coracle::replica Coracle::store
   PRIVATE PkgConfig::libsodium)

@@ -212,6 +212,7 @@ enum frame_type {
   FRAME_BACKUP = 16,        /* either way */
   FRAME_INDEXING = 17,      /* follower to leader */
   FRAME_SAMPLE = 18,        /* leader to follower */
+  FRAME_MARKS = 19,         /* leader to follower */
 };
 
 /* Marks the time in a FRAME_BACKUP as that of a copied backup. Older nodes ignore it as far in the future. */
@@ -326,6 +327,10 @@ MUST_CHECK int state_report_decode(const struct frame *, struct state_report *);
 /* SAMPLE: term, last_index, first_index; then the term and the digest of each entry. */
 void log_sample_encode(const struct log_sample *, struct bytes *out);
 MUST_CHECK int log_sample_decode(const struct frame *, struct log_sample *);
+
+/* MARKS: term, revision; then the list of marks, which a decoded report borrows from the frame. */
+void marks_report_encode(const struct marks_report *, struct bytes *out);
+MUST_CHECK int marks_report_decode(const struct frame *, struct marks_report *);
 
 /* ---- The room's state ---- */
 

@@ -287,6 +287,7 @@ static enum frame_verdict receive_leader_hello(struct peers *p, struct link *lin
   if (older != NULL && older->peer_term > hello.term) return VERDICT_REFUSED;
   event->type = PEERS_LINK_UP;
   event->peer = hello.from;
+  event->term = hello.term;
   event->is_follower = false;
   event->is_again = older != NULL && older->peer == hello.from;
   if (older != NULL) outbox_stream_close(p->outbox, older->stream);
@@ -346,6 +347,10 @@ static enum frame_verdict receive_frame(struct peers *p, struct link *link, cons
     event->type = PEERS_SAMPLE;
     event->peer = link->peer;
     return log_sample_decode(frame, &event->sample) == 0 ? VERDICT_EVENT : VERDICT_REFUSED;
+  case FRAME_MARKS:
+    event->type = PEERS_MARKS;
+    event->peer = link->peer;
+    return marks_report_decode(frame, &event->marks) == 0 ? VERDICT_EVENT : VERDICT_REFUSED;
   case FRAME_STATE:
     if (state_report_decode(frame, &state) != 0) return VERDICT_REFUSED;
     replica_expect_state(p->replica, &(struct replica_state){state.index, {state.low, state.high}});

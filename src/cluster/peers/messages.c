@@ -347,3 +347,9 @@ void peers_send_sample(struct peers *p, uint64_t follower, const struct log_samp
   log_sample_encode(sample, &frame);
   messages_send_frame(p, link_find(p, follower, STREAM_FOLLOWER), &frame);
 }
+
+void peers_send_marks(struct peers *p, uint64_t follower, const struct marks_report *report) {
+  struct bytes frame = {0};
+  marks_report_encode(report, &frame);
+  messages_send_frame(p, link_find(p, follower, STREAM_FOLLOWER), &frame);
+}

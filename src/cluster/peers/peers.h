@@ -60,7 +60,7 @@ const char *peers_older_follower(struct peers *, uint64_t level, struct join_mem
 /* Returns the member's name, which lies in *info; NULL: the configuration does not have it. */
 const char *peers_member_name(const struct peers *, uint64_t id, struct join_member *info);
 
-/* ---- Samples of the log ---- */
+/* ---- Samples and marks of the log ---- */
 
 enum { LOG_SAMPLE_ENTRIES = 16 };
 
@@ -77,6 +77,15 @@ struct log_sample {
 uint64_t peers_commit_of(struct peers *, uint64_t follower);
 void peers_send_sample(struct peers *, uint64_t follower, const struct log_sample *);
 
+/* The marks of a leader's whole log. */
+struct marks_report {
+  uint64_t term; /* of the leader */
+  struct marks marks;
+};
+
+/* The follower must have an open stream, and PROTOCOL_TERM_MARKS. */
+void peers_send_marks(struct peers *, uint64_t follower, const struct marks_report *);
+
 /* ---- Events ---- */
 
 enum peers_event_type {
@@ -86,6 +95,7 @@ enum peers_event_type {
   PEERS_ALIAS,       /* likewise, but it was for or from the id of peers_send_as() */
   PEERS_DOUBLED,     /* likewise, but its sender keeps running beside a newer process with the same id */
   PEERS_SAMPLE,      /* `sample` has come from the leader `peer` */
+  PEERS_MARKS,       /* likewise `marks`, whose list is borrowed until the next call */
   PEERS_LINK_UP,     /* the stream from or to `peer` is open */
   PEERS_LINK_DOWN,   /* this leader's stream to `peer` has ended */
   PEERS_LEADER_LOST, /* the stream from `peer`, which led, has ended */
@@ -98,6 +108,7 @@ struct peers_event {
   uint64_t peer;
   struct node_stream *stream; /* WRITES_UP */
   bool is_follower;           /* LINK_UP, WRITES_UP: the peer is */
+  uint64_t term;              /* LINK_UP from a leader: its term */
   bool is_again;              /* LINK_UP: the leader had given up a stream that is still open here */
   bool has_lasted;            /* LINK_DOWN: a new stream is to be opened at once */
   const char *why;            /* LINK_DOWN: static; NULL: the follower has ended it, and not said why */
@@ -105,6 +116,7 @@ struct peers_event {
   bool is_expected;           /* LINK_DOWN: the follower was stopped or restarted, as far as can be told */
   struct coracle_raft_message message;
   struct log_sample sample;
+  struct marks_report marks;
   struct join_datagram handshake; /* its message is the next field */
   struct join_message handshake_message;
 };

@@ -224,7 +224,7 @@ int frame_next(const void *data, size_t n, size_t *consumed, size_t *needed, str
   const uint8_t *tag = get_raw(&r, SEAL_TAG_BYTES);
   uint8_t type = get_u8(&r);
   if (payload_bytes > FRAME_BYTES_MAX) return CORACLE_ELIMIT;
-  if (type < FRAME_HELLO || type > FRAME_SAMPLE || memcmp(tag, zeros, SEAL_TAG_BYTES) != 0)
+  if (type < FRAME_HELLO || type > FRAME_MARKS || memcmp(tag, zeros, SEAL_TAG_BYTES) != 0)
     return CORACLE_EMALFORMED;
   if (reader_left(&r) < payload_bytes) {
     *needed = FRAME_HEADER_BYTES + payload_bytes;
@@ -254,7 +254,7 @@ static const uint8_t frame_types[] = {
 bool raft_frame_is_leaders(uint8_t frame_type) {
   return frame_type == FRAME_APPEND || frame_type == FRAME_READ_REPLY || frame_type == FRAME_TIMEOUT_NOW ||
          frame_type == FRAME_SNAPSHOT || frame_type == FRAME_STATE || frame_type == FRAME_ACKNOWLEDGED ||
-         frame_type == FRAME_SAMPLE;
+         frame_type == FRAME_SAMPLE || frame_type == FRAME_MARKS;
 }
 
 bool raft_message_is_leaders(const struct coracle_raft_message *message) {
@@ -551,4 +551,20 @@ int log_sample_decode(const struct frame *frame, struct log_sample *sample) {
     sample->entries[i].digest = get_u64(&r);
   }
   return reader_done(&r) ? 0 : CORACLE_EMALFORMED;
+}
+
+void marks_report_encode(const struct marks_report *report, struct bytes *out) {
+  const size_t frame_offset = frame_begin(out, FRAME_MARKS);
+  put_u64(out, report->term);
+  put_u64(out, report->marks.revision);
+  bytes_append_slice(out, report->marks.list);
+  frame_end(out, frame_offset);
+}
+
+int marks_report_decode(const struct frame *frame, struct marks_report *report) {
+  struct reader r = reader_of(frame->payload.at, frame->payload.n);
+  report->term = get_u64(&r);
+  report->marks.revision = get_u64(&r);
+  report->marks.list = (struct slice){(const char *)r.at, reader_left(&r)};
+  return reader_ok(&r) && marks_are_valid(report->marks) ? 0 : CORACLE_EMALFORMED;
 }

@@ -9,11 +9,13 @@
  *   memory.c    whether a proposal or a committed entry fits into memory
  *   expiry.c    the count of milliseconds by which documents expire, and their deletion
  *   protocol.c  the cluster's protocol version
+ *   term_marks.c the marks that give each history an identity
  *   schemas.c   changes of schemas that are not applied yet */
 #ifndef CORACLE_REPLICA_INTERNAL_H
 #define CORACLE_REPLICA_INTERNAL_H
 
 #include "base/bytes.h"
+#include "base/random.h"
 #include "replica/replica.h"
 #include "store/defragment.h"
 #include "store/image.h"
@@ -240,6 +242,25 @@ struct cluster_protocol {
 void protocol_note_raise_in_entry(struct replica *, const struct coracle_raft_entry *);
 /* To be called after the log was truncated, or the store was replaced. */
 void protocol_rescan_log(struct replica *);
+/* Returns the highest version in the store, the log and the queue, or 0. */
+uint64_t protocol_version_from_log(const struct replica *);
+
+/* ---- The marks of terms (term_marks.c) ---- */
+
+struct term_marks {
+  struct random random;
+  uint64_t logged_term;    /* the last term in which this node has logged a mark */
+  bool is_queued;          /* a mark waits for replica_flush() */
+  struct bytes saved_list; /* of the store before it was emptied; owned */
+  uint64_t saved_revision; /* of that store */
+};
+
+/* Returns the mark that the caller must queue before the next command, or NULL if none is due. */
+struct coracle_raft_entry *term_marks_make_due(struct replica *);
+/* To be called when the queue has entered the log. */
+void term_marks_on_flushed(struct replica *);
+/* To be called before the store is emptied. The disk keeps that history, and the node may even lead it. */
+void term_marks_save(struct replica *);
 
 /* ---- Changes of schemas that are not applied yet (schemas.c) ---- */
 
@@ -349,6 +370,7 @@ struct replica {
   struct fresh fresh;
   struct expiry expiry;
   struct cluster_protocol protocol;
+  struct term_marks marks;
   struct schema_changes schemas;
   uint64_t now_ms;         /* of the last event */
   uint64_t restored_index; /* the node had applied at least this before its restart */

@@ -15,7 +15,7 @@ static uint64_t higher(uint64_t a, uint64_t b) {
   return a > b ? a : b;
 }
 
-static uint64_t version_from_log(const struct replica *r) {
+uint64_t protocol_version_from_log(const struct replica *r) {
   return higher(r->protocol.logged, r->protocol.queued);
 }
 
@@ -27,13 +27,13 @@ static uint64_t version_from_features(const struct replica *r) {
 }
 
 uint64_t replica_protocol_version(const struct replica *r) {
-  const uint64_t version = higher(version_from_log(r), r->protocol.assumed);
+  const uint64_t version = higher(protocol_version_from_log(r), r->protocol.assumed);
   return version != 0 ? version : version_from_features(r);
 }
 
 uint64_t replica_version_to_join(const struct replica *r) {
   if (r->protocol.assumed == 0) return replica_protocol_version(r);
-  return higher(version_from_log(r), PROTOCOL_OF_NEW_CLUSTERS);
+  return higher(protocol_version_from_log(r), PROTOCOL_OF_NEW_CLUSTERS);
 }
 
 bool replica_has_any_command(const struct replica *r) {
@@ -51,7 +51,7 @@ void replica_assume_protocol_version(struct replica *r, uint64_t version) {
 
 void replica_raise_protocol_version(struct replica *r, uint64_t version) {
   version = higher(version, r->protocol.assumed);
-  if (version < PROTOCOL_RAISE || version <= version_from_log(r)) return;
+  if (version < PROTOCOL_RAISE || version <= protocol_version_from_log(r)) return;
   const struct command raise = {.type = COMMAND_RAISE_PROTOCOL, .protocol = version};
   struct coracle_raft_entry *entry = coracle_raft_entry_new(CORACLE_RAFT_COMMAND, command_size(&raise));
   if (entry == NULL) memory_exhausted();

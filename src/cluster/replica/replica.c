@@ -22,6 +22,7 @@ struct replica *replica_new(const struct replica_options *options) {
   struct replica *r = memory_zalloc(sizeof *r);
   struct coracle_raft_options raft = options->raft;
   r->id = raft.id;
+  r->marks.random.state = ~raft.seed; /* another sequence than the core's */
   snapshots_init(r, options);
   evicted_init(r, options);
   const uint64_t trailing_bytes = trailing_bytes_of(r->snapshots.compact_bytes);
@@ -74,6 +75,7 @@ void replica_free(struct replica *r) {
   queue_close(&r->results);
   queue_close(&r->schemas.logged);
   queue_close(&r->schemas.queued);
+  bytes_close(&r->marks.saved_list);
   free(r->batch);
   free(r);
 }
@@ -105,6 +107,7 @@ static void refuse_queued(struct replica *r, enum replica_verdict verdict) {
   r->proposal_order += r->queued.n > 0;
   r->queued_bytes = 0;
   r->protocol.queued = 0;
+  r->marks.is_queued = false;
   schemas_drop_entries(&r->schemas.queued, UINT64_MAX);
   for (struct waiter *waiter; (waiter = queue_at(&r->queued, 0)) != NULL;) {
     coracle_raft_entry_unref(waiter->entry);
@@ -137,7 +140,7 @@ bool replica_next_result(struct replica *r, struct replica_result *result) {
 
 /* ---- Proposals ---- */
 
-void replica_propose(struct replica *r, struct coracle_raft_entry *entry, uint64_t growth_bytes, void *tag) {
+static void enqueue(struct replica *r, struct coracle_raft_entry *entry, uint64_t growth_bytes, void *tag) {
   entry->index = r->last_index + r->queued.n + 1;
   *(struct waiter *)queue_push(&r->queued) =
       (struct waiter){.tag = tag, .entry = entry, .growth_bytes = growth_bytes};
@@ -145,6 +148,12 @@ void replica_propose(struct replica *r, struct coracle_raft_entry *entry, uint64
   r->pending_bytes += growth_bytes;
   schemas_note_entry(&r->schemas.queued, entry);
   pending_growth_note_proposal(r, entry);
+}
+
+void replica_propose(struct replica *r, struct coracle_raft_entry *entry, uint64_t growth_bytes, void *tag) {
+  struct coracle_raft_entry *mark = term_marks_make_due(r);
+  if (mark != NULL) enqueue(r, mark, 0, NULL);
+  enqueue(r, entry, growth_bytes, tag);
 }
 
 struct document_version replica_newest_version(struct replica *r, struct slice collection, struct slice id) {
@@ -220,6 +229,7 @@ void replica_flush(struct replica *r, uint64_t now_ms, const struct coracle_raft
   }
   r->queued_bytes = 0;
   r->protocol.queued = 0;
+  term_marks_on_flushed(r);
   schemas_drop_entries(&r->schemas.queued, UINT64_MAX);
   r->flushed_index = r->batch[n - 1]->index;
   assert(r->flushed_index == r->last_index + n); /* queued commands have named these indexes as bases */

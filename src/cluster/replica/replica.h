@@ -20,6 +20,7 @@
 #include "coracle/raft.h"
 #include "replica/pending.h"
 #include "store/account.h"
+#include "store/marks.h"
 #include "store/store.h"
 #include "store/view.h"
 
@@ -246,6 +247,13 @@ bool replica_has_queued_version_raise(const struct replica *);
  * 0 takes that back. */
 void replica_assume_protocol_version(struct replica *, uint64_t version);
 
+/* ---- The marks of terms ---- */
+
+enum replica_marks_extent { MARKS_COMMITTED, MARKS_LOGGED };
+/* Returns the marks that the store will have once it has applied the committed log, or the whole log. They
+ * replace the contents of *list, which the caller owns. */
+struct marks replica_marks(const struct replica *, enum replica_marks_extent, struct bytes *list);
+
 /* ---- Tokens ---- */
 
 /* The log or the images of this node may have tokens. */
@@ -257,7 +265,8 @@ bool replica_knows_tokens(const struct replica *);
 /* ---- Proposals ---- */
 
 /* Queues a command for the next replica_flush(). Takes over the entry. With it, store_bytes() may grow by up
- * to `growth_bytes`. `waiter` comes back in one result; NULL: there is none. */
+ * to `growth_bytes`. `waiter` comes back in one result; NULL: there is none. The term's mark may be queued
+ * before the command. */
 void replica_propose(struct replica *, struct coracle_raft_entry *entry, uint64_t growth_bytes, void *waiter);
 enum unique_verdict {
   UNIQUE_FITS,

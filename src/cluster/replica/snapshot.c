@@ -458,6 +458,7 @@ static void drop_store(struct replica *r) {
   struct snapshots *s = &r->snapshots;
   if (s->own != OWN_NONE) drop_newest(r);
   while (s->images_n > 0) drop_image(r, 0);
+  term_marks_save(r);
   snapshots_replace_store(r, store_new(s->store_key));
   r->is_emptied = true;
   s->emptied_commit = r->committed;

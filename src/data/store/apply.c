@@ -324,6 +324,12 @@ static int apply_command(struct store *store, const struct command *command, str
     if (store_protocol(store) >= PROTOCOL_CLAIMS_WITHOUT_IDS) keys_erase_claimed_ids(store);
     result->outcome = STORE_DONE;
     return 0;
+  case COMMAND_MARK:
+    /* Only an image of this protocol version can hold marks. A leader has raised it already. */
+    store_raise_protocol(store, PROTOCOL_TERM_MARKS, result->revision);
+    store_add_mark(store, command, result->revision);
+    result->outcome = STORE_DONE;
+    return 0;
   case COMMAND_CLOCK:
     result->outcome = STORE_DONE;
     return 0;

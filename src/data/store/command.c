@@ -15,6 +15,7 @@ enum {
   ONCE_BYTES = 1 + 3 * COMMAND_DIGEST_BYTES,
   LASTING_BYTES = 1 + 8,
   CLOCK_BYTES = 1 + 8,
+  MARK_COMMAND_BYTES = 1 + 8 + 8,
   ORIGIN_FIXED_BYTES = 1 + 1 + 1,
   CHANGE_BYTES = 8 + 8,
   HAS_CHANGE = 0x80, /* a bit beside the kind of an origin */
@@ -32,6 +33,7 @@ enum layout {
   LAYOUT_UNIQUE,
   LAYOUT_SETTING,
   LAYOUT_PROTOCOL,
+  LAYOUT_MARK,
   LAYOUT_BARE
 };
 
@@ -169,6 +171,8 @@ size_t command_size(const struct command *c) {
     return 1 + 1 + c->collection.n + c->body.n;
   case LAYOUT_PROTOCOL:
     return 1 + 8;
+  case LAYOUT_MARK:
+    return MARK_COMMAND_BYTES;
   case LAYOUT_BARE:
     return 1;
   case LAYOUT_PREFIX:
@@ -260,6 +264,12 @@ void command_encode(const struct command *c, uint8_t *out) {
   case LAYOUT_PROTOCOL:
     assert(c->once == NULL && protocol_version_is_raise_target(c->protocol));
     out = write_uint(write_uint(out, c->type, 1), c->protocol, 8);
+    break;
+  case LAYOUT_MARK:
+    assert(c->once == NULL);
+    out = write_uint(out, c->type, 1);
+    out = write_uint(out, c->mark.term, 8);
+    out = write_uint(out, c->mark.id, 8);
     break;
   case LAYOUT_BARE:
     assert(c->once == NULL);
@@ -403,6 +413,11 @@ int command_decode(const void *data, size_t bytes, struct command *command, stru
   case LAYOUT_PROTOCOL:
     c.protocol = get_u64(&r);
     is_valid = !is_once && !has_clock && reader_left(&r) == 0 && protocol_version_is_raise_target(c.protocol);
+    break;
+  case LAYOUT_MARK:
+    c.mark.term = get_u64(&r);
+    c.mark.id = get_u64(&r);
+    is_valid = bytes == MARK_COMMAND_BYTES; /* which leaves no room for a prefix */
     break;
   case LAYOUT_BARE:
     is_valid = bytes == 1;

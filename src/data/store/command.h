@@ -58,6 +58,12 @@
  *   0       1      enum command_type
  *   1       8      the version, at least PROTOCOL_RAISE
  *
+ * LAYOUT_MARK, for the mark of a term (store/marks.h); it never has a prefix:
+ *
+ *   0       1      enum command_type
+ *   1       8      the term
+ *   9       8      a random id
+ *
  * LAYOUT_BARE has only the type.
  *
  * The other types are prefixes. COMMAND_LASTING gives a document a time to live:
@@ -141,7 +147,8 @@ enum {
   X(DECLARE_CASELESS_ORDER, 20, LAYOUT_INDEX, PROTOCOL_CASELESS_ORDER, "declare-caseless-order")             \
   X(DECLARE_SEARCH, 21, LAYOUT_SETTING, PROTOCOL_SEARCH, "declare-search")                                   \
   X(REMOVE_SEARCH, 22, LAYOUT_SETTING, PROTOCOL_SEARCH, "remove-search")                                   \
-  X(LARGE_TRANSACTION, 23, LAYOUT_OPERATIONS, PROTOCOL_LARGE_TRANSACTIONS, "large-transaction")
+  X(LARGE_TRANSACTION, 23, LAYOUT_OPERATIONS, PROTOCOL_LARGE_TRANSACTIONS, "large-transaction")              \
+  X(MARK, 24, LAYOUT_MARK, PROTOCOL_TERM_MARKS, "mark")
 
 enum command_type {
 #define X(type, number, layout, protocol, name) COMMAND_##type = (number),
@@ -260,6 +267,9 @@ struct command {
    * owned. Otherwise NULL. */
   const uint8_t *shared_key;
   uint64_t protocol; /* RAISE_PROTOCOL: the cluster's new protocol version */
+  struct {
+    uint64_t term, id;
+  } mark;                 /* MARK */
   enum uniqueness unique; /* DECLARE_UNIQUE, CHECK_UNIQUE */
   uint16_t work;          /* likewise */
   bool has_high_limits;   /* DECLARE_INDEX, DECLARE_UNIQUE: it has the prefix MORE_INDEXES */

@@ -6,6 +6,7 @@
 #include "base/codec.h"
 #include "base/memory.h"
 #include "store/internal.h"
+#include "store/marks.h"
 #include "store/partial.h"
 
 #include <assert.h>
@@ -53,6 +54,7 @@ static void go_to(struct image_encoder *e, struct record_place place) {
 }
 
 static uint32_t version_for(const struct store_view *view) {
+  if (view->marks.n > 0) return IMAGE_VERSION_MARKS;
   if (view->protocol.version >= PROTOCOL_MORE_INDEXES) return IMAGE_VERSION_MORE_INDEXES;
   assert(view->indexes.n <= STORE_OLD_INDEXES_MAX);
   if (view->unique.n > 0) return IMAGE_VERSION_UNIQUE;
@@ -71,6 +73,10 @@ struct image_encoder *image_encoder_new(const struct store_view *view) {
     raised_protocol_encode(&view->protocol, bytes_reserve(&e->rest, RAISED_PROTOCOL_BYTES));
     e->rest.n += RAISED_PROTOCOL_BYTES;
     put_u64(&e->rest, view->forget_revision);
+  }
+  if (version >= IMAGE_VERSION_MARKS) {
+    put_u16(&e->rest, (uint16_t)(view->marks.n / TERM_MARK_BYTES));
+    bytes_append_slice(&e->rest, slice_of_bytes(&view->marks));
   }
   if (version == IMAGE_VERSION_UNIQUE) put_u8(&e->rest, (uint8_t)view->indexes.n);
   if (version >= IMAGE_VERSION_MORE_INDEXES) put_u16(&e->rest, (uint16_t)view->indexes.n);
@@ -245,7 +251,7 @@ static int read_header(struct image_decoder *d) {
   d->state_hash.high = get_u64(&r);
   d->keys = get_u32(&r);
   d->rest_bytes = get_u32(&r);
-  d->has_unique = version == IMAGE_VERSION_UNIQUE || version == IMAGE_VERSION_MORE_INDEXES;
+  d->has_unique = version >= IMAGE_VERSION_UNIQUE && version <= IMAGE_VERSION_MARKS;
   d->has_protocol = version == IMAGE_VERSION_PROTOCOL || d->has_unique;
   d->has_tokens = version == IMAGE_VERSION_TOKENS || d->has_protocol;
   d->has_clock = version == IMAGE_VERSION_EXPIRY || d->has_tokens;
@@ -258,7 +264,9 @@ static int read_header(struct image_decoder *d) {
   if (!d->has_clock && version != (d->rest_bytes > 0 ? IMAGE_VERSION_INDEXES : IMAGE_VERSION))
     return CORACLE_EMALFORMED;
   const size_t unique_bytes_max = d->has_unique ? 2 + UNIQUE_INDEXES_MAX * UNIQUE_INDEX_BYTES_MAX : 0;
-  if (d->rest_bytes < fixed_bytes || d->rest_bytes > fixed_bytes + unique_bytes_max + INDEXES_BYTES_MAX)
+  const size_t marks_bytes_max = version == IMAGE_VERSION_MARKS ? 2 + TERM_MARKS_MAX * TERM_MARK_BYTES : 0;
+  if (d->rest_bytes < fixed_bytes ||
+      d->rest_bytes > fixed_bytes + unique_bytes_max + marks_bytes_max + INDEXES_BYTES_MAX)
     return CORACLE_EMALFORMED;
   return d->keys <= STORE_KEYS_MAX ? 0 : CORACLE_EMALFORMED;
 }
@@ -391,6 +399,7 @@ static int read_clock_and_indexes(struct image_decoder *d) {
     if (forget_revision > (is_raised ? d->store->revision : 0)) return CORACLE_EMALFORMED;
     store_set_forget_revision(d->store, forget_revision);
   }
+  if (d->version >= IMAGE_VERSION_MARKS && !store_read_marks(d->store, &r)) return CORACLE_EMALFORMED;
   return read_indexes(d->store, d->version, &r) ? 0 : CORACLE_EMALFORMED;
 }
 

@@ -7,15 +7,15 @@
  *
  *   offset  bytes
  *   0       4      "CRCI"
- *   4       4      version of the format: 8 from protocol version 12 on; else 7 with unique indexes; else 6
- *                  with a raised protocol version; else 5 with tokens; else 4 with a clock; else 3 with
- *                  indexes; else 2
+ *   4       4      version of the format: 9 with marks; else 8 from protocol version 12 on; else 7 with
+ *                  unique indexes; else 6 with a raised protocol version; else 5 with tokens; else 4 with a
+ *                  clock; else 3 with indexes; else 2
  *   8       8      revision: log index of the last command that was applied; 0: none was
  *   16      8      d = documents
  *   24      8      b = bytes of all documents (collections + ids + bodies + times)
  *   32      16     state hash (store.h), low half first
  *   48      4      e = idempotency keys
- *   52      4      i = bytes of the clock, the protocol version and the indexes
+ *   52      4      i = bytes of the clock, the protocol version, the marks and the indexes
  *   56      8      XXH3-64 of the 56 bytes before: the tag of the image
  *   64             d records, 15 * d + b bytes:
  *             8      revision of the document, 1 to that of the header
@@ -32,17 +32,19 @@
  *             1      enum store_outcome
  *             1      enum store_outcome of the operation that failed, if that is REFUSED, else 0
  *             2      the operation that failed, if that is REFUSED, else 0
- *                  clock, protocol version and indexes, i bytes:
+ *                  clock, protocol version, marks and indexes, i bytes:
  *             8      the clock, at least 1; 0 if there is none; only from version 4 on
  *             8      the cluster's protocol version, at least 10; only from version 6 on
  *             8      revision of the command that first raised it; only from version 6 on
  *             8      revision of the last forget; 0 if there was none; only from version 6 on
+ *             2      t = the number of marks, at least 1; only in version 9
+ *             32*t   the marks (store/marks.h)
  *             2      the number of indexes; only from version 7 on, where it has 1 byte
  *                  and of each index, in the order of (collection, member):
  *             1      n = length of the collection's name
  *             1      m = length of the member
  *             n+m    collection, member
- *             1      1 if it has a caseless order, else 0; only in version 8
+ *             1      1 if it has a caseless order, else 0; only from version 8 on
  *                  and from version 7 on, of each unique index (store/unique.h), oldest first:
  *             2+n+m  the lengths, collection and member, as above
  *             1      enum uniqueness
@@ -55,8 +57,8 @@
  * be filled while the documents are read.
  *
  * Schemas, search declarations and tokens are documents (store/command.h). An image with a schema has a
- * protocol version of at least PROTOCOL_SCHEMAS. Only version 8 has search declarations, and the higher
- * limits on indexes. A node refuses a version, of the format or of the protocol, that it does not know.
+ * protocol version of at least PROTOCOL_SCHEMAS. Search declarations, and the higher limits on indexes, need
+ * version 8. A node refuses a version, of the format or of the protocol, that it does not know.
  *
  * There is no checksum at the end. The state hash is the sum of the hashes of exactly these parts, so it
  * covers their bytes, and it is known before the first of them is written. So no part of an image depends on
@@ -74,6 +76,7 @@ enum {
   IMAGE_VERSION_PROTOCOL = 6,
   IMAGE_VERSION_UNIQUE = 7,
   IMAGE_VERSION_MORE_INDEXES = 8,
+  IMAGE_VERSION_MARKS = 9,
   IMAGE_HEADER_BYTES = 64,
   IMAGE_KEY_BYTES = 60,
   IMAGE_RECORD_BYTES = 15,                /* of a document, beside its collection, id and body */

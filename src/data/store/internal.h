@@ -4,6 +4,7 @@
  *   apply.c         applies commands
  *   keys.c          idempotency keys, and the outcomes of their commands
  *   deletions.c     recent deletions, for clients that follow changes
+ *   marks.c         the marks of terms, which tell two histories apart
  *   store.c         the documents: records, changes, reading, dropping
  *   table.c         the hash table that finds a record
  *   record_tree.c   the tree in which records lie in order
@@ -541,6 +542,11 @@ void raised_protocol_encode(const struct raised_protocol *, uint8_t bytes[RAISED
 void store_raise_protocol(struct store *, uint64_t version, uint64_t revision);
 void store_set_forget_revision(struct store *, uint64_t revision);
 
+/* Applies a COMMAND_MARK. The store's revision must still be that of the command before. */
+void store_add_mark(struct store *, const struct command *, uint64_t revision);
+/* Reads the marks of an image into a new store. Returns false if they are malformed. */
+bool store_read_marks(struct store *, struct reader *);
+
 struct store {
   struct table table;
   struct record_tree index;       /* of the same records, without those of `dropped` */
@@ -556,12 +562,13 @@ struct store {
   struct store_memory memory;
   struct expiring expiring;
   struct raised_protocol protocol;
-  uint64_t forget_revision;     /* log index of the last COMMAND_FORGET; 0: there was none */
-  uint64_t revision;            /* log index of the last command */
-  uint64_t documents;           /* in `index` */
-  uint64_t bytes;               /* of all documents */
-  uint64_t outdated_bytes;      /* of all documents that were replaced or deleted */
-  struct state_hash state_hash; /* of all documents, keys, declarations, the clock and the protocol version */
+  struct bytes marks;            /* a list of store/marks.h; owned */
+  uint64_t forget_revision;      /* log index of the last COMMAND_FORGET; 0: there was none */
+  uint64_t revision;             /* log index of the last command */
+  uint64_t documents;            /* in `index` */
+  uint64_t bytes;                /* of all documents */
+  uint64_t outdated_bytes;       /* of all documents that were replaced or deleted */
+  struct state_hash state_hash;  /* of everything that an image holds */
   struct state_hash tokens_hash; /* the part of the tokens in it */
   bool has_had_schema;           /* without one, a write need not look for its schema */
   struct deletions deletions;    /* this node's own */
@@ -582,6 +589,7 @@ struct store_view {
   struct loan loan;
   struct bytes unique;            /* the unique indexes, as they stand in an image; owned */
   struct search_pin *search_pins; /* the first, or NULL; owned */
+  struct bytes marks;             /* a copy of the list, in a view for an image; owned */
   struct store_numbers numbers;
   uint64_t clock_ms;
   struct raised_protocol protocol;

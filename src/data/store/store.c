@@ -46,6 +46,7 @@ bool store_free_step(struct store *store, size_t records) {
   queue_close(&store->dropped);
   table_close(&store->table);
   deletions_close(&store->deletions);
+  bytes_close(&store->marks);
   bytes_close(&store->defragmented.collection);
   bytes_close(&store->defragmented.id);
   view_generation_unref(store->new_views);

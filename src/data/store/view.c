@@ -57,6 +57,7 @@ struct store_view *store_view_take(const struct store *store) {
   struct store_view *view = take(store, false);
   view->keys = keys_take_view(&store->keys);
   unique_indexes_write(store, &view->unique);
+  bytes_append_slice(&view->marks, slice_of_bytes(&store->marks));
   return view;
 }
 
@@ -76,6 +77,7 @@ bool store_view_free_step(struct store_view *view, size_t records) {
   if (!record_tree_free_step(&view->index, records)) return false;
   if (list_is_linked(&view->loan.of_store)) list_remove(&view->loan.of_store);
   bytes_close(&view->unique);
+  bytes_close(&view->marks);
   view_generation_unref(view->generation);
   column_cache_unref(view->column_cache);
   free(view);

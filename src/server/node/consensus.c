@@ -428,6 +428,7 @@ static void open_link(struct node *node, const struct join_action *action) {
   struct coracle_raft_status status;
   struct peers_event ended;
   if (!peers_node_leads(node->peers) || node->stop_deadline_ms != 0 || forks_is_silent(node)) return;
+  if (copies_holds_streams(node)) return;
   if (peers_end_former(node->peers, action->to_id, action->token, &ended)) consensus_heed(node, &ended);
   if (peers_follower_level(node->peers, action->to_id) != 0) {
     /* The core does not know a stream that came up while its peer was no member. */
@@ -555,12 +556,16 @@ void consensus_heed(struct node *node, struct peers_event *event) {
   case PEERS_SAMPLE:
     forks_receive_sample(node, event->peer, &event->sample);
     return;
+  case PEERS_MARKS:
+    forks_receive_marks(node, event->peer, &event->marks);
+    return;
   case PEERS_LINK_UP:
     if (event->is_follower) {
+      forks_send_marks(node, event->peer);
       integrity_on_follower_connected(node, event->peer);
       fencing_on_follower_connected(node);
     } else {
-      forks_on_leader_connected(node);
+      forks_on_leader_connected(node, event->term);
       if (event->peer == node->leaders.leader) node->leaders.lost_ms = 0;
       if (node->stop_deadline_ms != 0) peers_say_farewell(node->peers); /* the next leader has not heard it */
     }

@@ -7,6 +7,10 @@
  *   - Another node answers, or the probe comes back because the address is this host's. The start continues.
  *   - Nobody answers. The start continues, and so do the probes, since a booting host may lack its network.
  *
+ * The probes end an election timeout after the node has found a leader. A sole voter elects itself even
+ * without a network, so it waits to hear any other member instead, for a minute at most. Meanwhile it serves
+ * clients, but opens no stream, which would take a standby away from its original.
+ *
  * Only the node at the new address ever exits, so a copy cannot stop its original. */
 #include "node/fencing.h"
 #include "node/internal.h"
@@ -14,8 +18,9 @@
 #include <inttypes.h>
 
 enum {
-  NOTE_MS = 3600 * 1000,  /* for so long an original reports that a copy has asked for it */
-  DOUBLED_MS = 10 * 1000, /* for so long a warning outlasts the last datagram of an ignored process */
+  NOTE_MS = 3600 * 1000,      /* for so long an original reports that a copy has asked for it */
+  DOUBLED_MS = 10 * 1000,     /* for so long a warning outlasts the last datagram of an ignored process */
+  SOLE_PROBES_MS = 60 * 1000, /* for so long a sole voter probes if it hears no other member */
 };
 
 /* ---- The node that may be a copy ---- */
@@ -50,7 +55,31 @@ void copies_begin(struct node *node) {
   }
   c->holds_start = true;
   c->probe_id = random_next(&node->random) | 1;
-  c->probes_end_ms = node->outbox.now_ms + node->options.settings.election_timeout_ms;
+  c->began_ms = node->outbox.now_ms;
+  c->probes_end_ms = c->began_ms + node->options.settings.election_timeout_ms;
+}
+
+static bool has_heard_other_member(const struct node *node, const struct join_situation *s) {
+  for (uint32_t i = 0; i < s->configuration->members_n; i++) {
+    const uint64_t id = s->configuration->members[i].id;
+    if (id != join_id(node->join) && join_start_of(node->join, id) != 0) return true;
+  }
+  return false;
+}
+
+/* Once the cluster has taken this node for the member, a process at the old address is the outdated one. */
+static void extend_probes(struct node *node, const struct join_situation *s) {
+  struct copies *c = &node->copies;
+  const uint64_t end_ms = node->outbox.now_ms + node->options.settings.election_timeout_ms;
+  if (node_is_sole_voter(node)) {
+    if (!has_heard_other_member(node, s)) c->probes_end_ms = smaller_of(end_ms, c->began_ms + SOLE_PROBES_MS);
+  } else if (!s->raft.hears_leader) {
+    c->probes_end_ms = end_ms;
+  }
+}
+
+bool copies_holds_streams(const struct node *node) {
+  return node->copies.probe_id != 0 && node_is_sole_voter(node);
 }
 
 void copies_tick(struct node *node) {
@@ -59,15 +88,15 @@ void copies_tick(struct node *node) {
   struct join_situation s;
   if (c->probe_id == 0 || now_ms < c->next_probe_ms) return;
   peers_situation(node->peers, &s);
-  if (c->holds_start && now_ms >= c->probes_end_ms) continue_start(node);
-  /* Once the cluster has taken this node for the member, a process at the old address is the outdated one. */
-  if (!c->holds_start && !s.raft.hears_leader)
-    c->probes_end_ms = now_ms + node->options.settings.election_timeout_ms;
-  if (now_ms >= c->probes_end_ms) {
+  const uint64_t start_ms = c->began_ms + node->options.settings.election_timeout_ms;
+  if (c->holds_start && now_ms >= start_ms) continue_start(node);
+  extend_probes(node, &s);
+  const uint64_t end_ms = c->holds_start ? start_ms : c->probes_end_ms;
+  if (now_ms >= end_ms) {
     c->probe_id = 0;
     return;
   }
-  c->next_probe_ms = smaller_of(now_ms + node->options.settings.heartbeat_ms, c->probes_end_ms);
+  c->next_probe_ms = smaller_of(now_ms + node->options.settings.heartbeat_ms, end_ms);
   const struct join_message probe = join_probe(node->join, &s, join_id(node->join));
   peers_send_as(node->peers, c->probe_id, &c->logged, &probe);
 }

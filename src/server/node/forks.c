@@ -5,8 +5,10 @@
  * refuses its clients, but does not exit:
  *
  *   - A follower refuses a leader whose log contradicts its committed entries, until it has a leader that
- *     fits. Both histories may use the same terms, so each stream begins with digests of the leader's
- *     entries. The follower notes the fork on disk, since a compaction at the leader removes the proof.
+ *     fits. Both histories may use the same terms, so each stream begins with the leader's marks
+ *     (store/marks.h), which outlast a compaction.
+ *   - Marks cover only commands, and older clusters have none. So a follower also compares terms, and digests
+ *     of some entries. It notes the fork on disk, since a compaction at the leader removes that proof.
  *   - A sole voter falls silent while another leader of its cluster keeps calling it. */
 #include "node/fencing.h"
 #include "node/internal.h"
@@ -40,13 +42,6 @@ static uint64_t current_term(const struct node *node) {
 
 /* ---- A sole voter beside another leader ---- */
 
-static bool is_sole_voter(const struct node *node) {
-  const struct coracle_raft_configuration *members =
-      coracle_raft_latest_configuration(replica_raft(node->replica));
-  const struct coracle_raft_member *self = coracle_raft_configuration_find(members, join_id(node->join));
-  return self != NULL && self->voter && coracle_raft_configuration_voters(members) == 1;
-}
-
 bool forks_is_silent(const struct node *node) {
   return alarm_text(node, &node->forks.rival) != NULL;
 }
@@ -64,7 +59,7 @@ static void fall_silent(struct node *node) {
 static void hear_leader(struct node *node, uint64_t term) {
   struct forks *f = &node->forks;
   const uint64_t now_ms = node->outbox.now_ms;
-  if (!forks_is_silent(node) && !(peers_node_leads(node->peers) && is_sole_voter(node))) return;
+  if (!forks_is_silent(node) && !(peers_node_leads(node->peers) && node_is_sole_voter(node))) return;
   if (now_ms - f->rival_heard_ms > timeouts_ms(node, 1)) f->rival_since_ms = now_ms;
   f->rival_heard_ms = now_ms;
   if (forks_is_silent(node) || term >= current_term(node) ||
@@ -109,9 +104,9 @@ static bool entry_contradicts(const struct node *node, uint64_t index, uint64_t 
 static uint64_t find_contradiction(const struct node *node, const struct coracle_raft_message *message) {
   if (message->type == CORACLE_RAFT_SNAPSHOT) {
     const struct coracle_raft_snapshot *snapshot = message->snapshot.snapshot;
-    /* Nothing shows to which history a snapshot belongs, so none replaces the data once there are two. */
-    const bool knows_fork = alarm_text(node, &node->forks.refusing) != NULL;
-    return knows_fork || term_contradicts(node, snapshot->index, snapshot->term) ? snapshot->index : 0;
+    /* Only marks show to which history a snapshot belongs. Without them, none is taken once there are two. */
+    const bool is_suspect = alarm_text(node, &node->forks.refusing) != NULL && !node->forks.leader_fits;
+    return is_suspect || term_contradicts(node, snapshot->index, snapshot->term) ? snapshot->index : 0;
   }
   if (message->type != CORACLE_RAFT_APPEND && message->type != CORACLE_RAFT_ACKNOWLEDGED) return 0;
   if (term_contradicts(node, message->append.previous_index, message->append.previous_term))
@@ -125,6 +120,14 @@ static uint64_t find_contradiction(const struct node *node, const struct coracle
 }
 
 /* ---- The leader ---- */
+
+void forks_send_marks(struct node *node, uint64_t follower) {
+  if (peers_follower_level(node->peers, follower) < PROTOCOL_TERM_MARKS) return;
+  struct bytes list = {0};
+  const struct marks_report report = {current_term(node), replica_marks(node->replica, MARKS_LOGGED, &list)};
+  peers_send_marks(node->peers, follower, &report);
+  bytes_close(&list);
+}
 
 bool forks_send_sample(struct node *node, uint64_t follower) {
   const uint64_t commit = peers_commit_of(node->peers, follower);
@@ -178,7 +181,8 @@ static void receive_refusal(struct node *node, uint64_t follower) {
 
 static void begin_refusing(struct node *node) {
   uint64_t term;
-  node->forks.commit_at_refusal = replica_committed(node->replica, &term);
+  node->forks.commit_to_serve = replica_committed(node->replica, &term) + 1;
+  node->forks.leader_fits = false;
   fence_set_fork(node_fence_record(node), true);
   alarm_raise(node, &node->forks.refusing, UINT64_MAX - node->outbox.now_ms,
               "The cluster has two histories: %s has committed writes that the leader lacks, and serves no "
@@ -197,16 +201,37 @@ static void refuse_leader(struct node *node, uint64_t leader, uint64_t index) {
              "refusing the leader %s: its log does not fit this node's at revision %" PRIu64,
              name != NULL ? name : "?", index);
   begin_refusing(node);
-  if (is_sole_voter(node)) fall_silent(node);
+  if (node_is_sole_voter(node)) fall_silent(node);
   replica_forget_expected_states(node->replica);
-  join_refuse_leader(node->join, leader);
+  join_refuse_leader(node->join, leader, node->forks.stream_term);
   peers_close_leader(node->peers);
   consensus_heed(node, &(struct peers_event){.type = PEERS_LEADER_LOST, .peer = leader});
 }
 
-void forks_on_leader_connected(struct node *node) {
+void forks_on_leader_connected(struct node *node, uint64_t leader_term) {
   uint64_t term;
   node->forks.commit_before_stream = replica_committed(node->replica, &term);
+  node->forks.stream_term = leader_term;
+  node->forks.leader_fits = false;
+}
+
+void forks_receive_marks(struct node *node, uint64_t leader, const struct marks_report *report) {
+  if (report->term < current_term(node)) return; /* a deposed leader may lack committed entries */
+  struct bytes list = {0};
+  const struct marks committed = replica_marks(node->replica, MARKS_COMMITTED, &list);
+  const enum marks_verdict verdict = marks_compare(committed, report->marks);
+  /* A power cut may have lost the commit index. Raft would then take two histories' entries of one term for
+   * equal, and never replace them. */
+  const uint64_t repeated =
+      marks_find_repeated_term(replica_marks(node->replica, MARKS_LOGGED, &list), report->marks);
+  bytes_close(&list);
+
+  if (verdict == MARKS_DIFFER)
+    refuse_leader(node, leader, committed.revision);
+  else if (repeated != 0)
+    refuse_leader(node, leader, repeated);
+  else
+    node->forks.leader_fits = verdict == MARKS_FIT;
 }
 
 void forks_receive_sample(struct node *node, uint64_t leader, const struct log_sample *sample) {
@@ -234,7 +259,7 @@ void forks_watch(struct node *node) {
   if (alarm_text(node, &node->forks.refusing) == NULL || forks_is_silent(node)) return;
   node_status(node, &status);
   /* Only a leader that fits can commit an entry of its own term here. */
-  if (status.commit_index <= node->forks.commit_at_refusal ||
+  if (status.commit_index < node->forks.commit_to_serve ||
       coracle_raft_term_at(replica_raft(node->replica), status.commit_index) != status.term)
     return;
   node->forks.refusing = (struct alarm){0};
@@ -249,6 +274,8 @@ void forks_watch(struct node *node) {
 bool forks_admit_message(struct node *node, const struct coracle_raft_message *message) {
   if (message->type == CORACLE_RAFT_HEARTBEAT) hear_leader(node, message->term);
   if (forks_is_silent(node)) return false;
+  if (message->type == CORACLE_RAFT_HEARTBEAT)
+    join_reconsider_leader(node->join, message->from, message->term);
   /* The refused node must not raise this node's term, or keep it from electing a leader that fits. */
   if (alarm_text(node, &node->forks.refusing) != NULL && join_refuses_leader(node->join, message->from)) {
     struct join_situation s;
@@ -261,9 +288,14 @@ bool forks_admit_message(struct node *node, const struct coracle_raft_message *m
   }
   if (forks_explain_hashes(node)) return false;
   const uint64_t index = find_contradiction(node, message);
-  if (index == 0 || message->term < current_term(node)) return true;
-  refuse_leader(node, message->from, index);
-  return false;
+  if (message->term < current_term(node)) return true;
+  if (index != 0) {
+    refuse_leader(node, message->from, index);
+    return false;
+  }
+  /* The leader has passed all checks. It may be idle, so this node does not wait for a new commit. */
+  if (message->type == CORACLE_RAFT_APPEND && node->forks.leader_fits) node->forks.commit_to_serve = 0;
+  return true;
 }
 
 bool forks_admit_handshake(struct node *node, const struct join_datagram *datagram) {

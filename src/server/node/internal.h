@@ -210,20 +210,22 @@ struct alarm {
 struct copies {
   struct address logged; /* this node's UDP address, as its log has it */
   uint64_t probe_id;     /* under which this node sends probes there; 0: it sends none */
-  uint64_t next_probe_ms, probes_end_ms;
+  uint64_t began_ms, next_probe_ms, probes_end_ms;
   bool holds_start;     /* the node does nothing else yet */
   struct alarm asked;   /* a copy of this node has sent a probe */
   struct alarm doubled; /* two processes use another member's id */
 };
 
 struct forks {
-  struct alarm refusing;      /* this node has refused a leader, and has found none that fits */
-  struct alarm refused;       /* a member refuses this leader */
-  struct alarm rival;         /* another leader calls this sole voter */
-  uint64_t refused_by;        /* the member that has last refused this leader */
-  uint64_t commit_at_refusal; /* the commit index when this node last refused a leader, or started */
+  struct alarm refusing;    /* this node has refused a leader, and has found none that fits */
+  struct alarm refused;     /* a member refuses this leader */
+  struct alarm rival;       /* another leader calls this sole voter */
+  uint64_t refused_by;      /* the member that has last refused this leader */
+  uint64_t commit_to_serve; /* a refusing node serves again from this commit index on, in a leader's term */
   uint64_t rival_since_ms, rival_heard_ms;
   uint64_t commit_before_stream; /* the commit index when the leader's stream opened */
+  uint64_t stream_term;          /* the leader's term at that time */
+  bool leader_fits;              /* the marks of that stream cover all commands that were committed here */
   bool awaits_load;              /* a sample waits for evicted entries */
 };
 
@@ -326,6 +328,13 @@ struct node {
 
 static inline void node_status(const struct node *node, struct coracle_raft_status *status) {
   coracle_raft_status(replica_raft(node->replica), node->outbox.now_ms, status);
+}
+
+static inline bool node_is_sole_voter(const struct node *node) {
+  const struct coracle_raft_configuration *members =
+      coracle_raft_latest_configuration(replica_raft(node->replica));
+  const struct coracle_raft_member *self = coracle_raft_configuration_find(members, join_id(node->join));
+  return self != NULL && self->voter && coracle_raft_configuration_voters(members) == 1;
 }
 
 /* disk_space.c */
@@ -460,6 +469,8 @@ void integrity_exit_if_directory_gone(struct node *);
 /* Continues the node's start, now or when no original has answered. */
 void copies_begin(struct node *);
 void copies_tick(struct node *);
+/* Returns true while this sole voter must not replicate, since it may still turn out to be a copy. */
+bool copies_holds_streams(const struct node *);
 void copies_on_answer(struct node *, const struct join_datagram *);  /* takes a PEERS_ALIAS */
 void copies_on_doubled(struct node *, const struct join_datagram *); /* takes a PEERS_DOUBLED */
 void copies_on_probe(struct node *, const struct join_datagram *);   /* takes a JOIN_PROBE */
@@ -474,7 +485,10 @@ bool forks_is_silent(const struct node *);
 bool forks_send_sample(struct node *, uint64_t follower);
 void forks_on_start(struct node *);
 void forks_on_loaded(struct node *);
-void forks_on_leader_connected(struct node *);
+void forks_on_leader_connected(struct node *, uint64_t leader_term);
+/* To be called when a stream has opened, before anything else is sent over it. */
+void forks_send_marks(struct node *, uint64_t follower);
+void forks_receive_marks(struct node *, uint64_t leader, const struct marks_report *);
 void forks_receive_sample(struct node *, uint64_t leader, const struct log_sample *);
 /* Refuses the leader, and returns true, if the stores' hashes differed even before its stream opened. */
 bool forks_explain_hashes(struct node *);

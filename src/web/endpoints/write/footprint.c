@@ -363,6 +363,7 @@ static bool begin_entry(struct footprint *f, const struct exchange *x, bool is_c
   case COMMAND_CHECK_UNIQUE:
   case COMMAND_RAISE_PROTOCOL:
   case COMMAND_FORGET:
+  case COMMAND_MARK:
   case COMMAND_DECLARE_SCHEMA:
   case COMMAND_REMOVE_SCHEMA:
   case COMMAND_MORE_INDEXES:
