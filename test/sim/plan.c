@@ -293,6 +293,8 @@ void plan_draw(struct plan *plan, uint64_t seed, enum workload workload) {
     plan->follower_writes = (enum api_follower_writes)random_below(&random, 3);
     plan->disk_us = disks_us[random_below(&random, sizeof disks_us / sizeof disks_us[0])];
     plan->resident_bytes = one_in(&random, 2) ? 300 : 0;
+    plan->standby = one_in(&random, 2);
+    draw_snapshots(plan, &random);
     return;
   }
   if (workload >= WORKLOAD_LINKS) {

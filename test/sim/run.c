@@ -51,8 +51,7 @@ static void begin(struct sim *s, uint64_t seed, enum workload workload) {
                               .has_clones = workload == WORKLOAD_MACHINES,
                               .follower_writes = s->plan.follower_writes,
                               .durable = s->plan.durable,
-                              /* A power cut here loses the note of the commit index however old it is. */
-                              .disk_faults = workload != WORKLOAD_MACHINES && !has_table,
+                              .disk_faults = !has_table,
                               .document_bytes_max = has_table ? 1024 * 1024 : 0,
                               .has_array_indexes = has_table,
                               .has_no_duplicates = has_table,

@@ -130,6 +130,7 @@ void check_process(struct world *w, int node) {
   WORLD_CHECK(w, status.commit_index >= seen->commit);
   WORLD_CHECK(w, applied >= seen->applied);
   WORLD_CHECK(w, applied <= status.commit_index && status.commit_index <= status.last_index);
+  if (w->check_turn != NULL) w->check_turn(w->check_argument, node);
   if (w->forgets_history) return;
 
   struct cluster_record *cluster = record_of(w, join_cluster(node_join(p->node)));

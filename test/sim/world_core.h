@@ -257,6 +257,8 @@ struct world {
   bool lists_originals; /* a clone's peers are the other originals, and not the other clones */
   bool forgets_history; /* disks have gone back, so recorded votes and commits no longer bind the nodes */
   bool may_fork;        /* ... and nodes may find two histories */
+  void (*check_turn)(void *argument, int node); /* a workload's own check after each turn; or NULL */
+  void *check_argument;
   uint64_t handovers; /* that leaders have made by themselves */
   uint64_t happened;  /* events that came from outside of a process */
   struct list connections, ended, listeners;

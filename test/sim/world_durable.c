@@ -215,6 +215,7 @@ static void check_image(struct world *w, int node, const struct cluster_record *
   const struct committed *committed;
   uint64_t index = snapshot->index;
   if (index > cluster->committed.n) return; /* nobody was seen to have applied it yet */
+  if (w->forgets_history) return;
   while ((committed = queue_at(&cluster->committed, index - 1)) != NULL &&
          committed->type != CORACLE_RAFT_CONFIGURATION) {
     if (committed->type == 0) return; /* nobody has told what it was */

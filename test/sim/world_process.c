@@ -93,7 +93,7 @@ static void log_line(struct world *w, int node, const struct node_effect *effect
 
 /* The node of which this one is a clone, or the node itself. */
 static int original_of(const struct world *w, int node) {
-  return w->options.has_clones ? node % (w->options.nodes / 2) : node;
+  return w->options.has_clones && !world_is_standby(w, node) ? node % (w->options.nodes / 2) : node;
 }
 
 static void carry_out(struct world *w, int node, const struct node_effect *effect) {
@@ -344,6 +344,7 @@ static void fill_options(struct world *w, int node, struct node_options *options
     for (int i = 0; i < w->options.nodes / 2; i++)
       options->settings.peers.at[i] =
           peer_address(w->lists_originals && i != original ? i : i + node - original);
+    if (world_is_standby(w, node)) options->settings.peers.at[options->settings.peers.n++] = p->udp;
   } else if (w->options.peers) {
     options->settings.election = p->udp;
     options->settings.peers.n = (size_t)world_listed_peers(w, node);
