@@ -189,6 +189,7 @@ void bind_yield(struct join *j, const char *why) {
   j->bind_next_ms = j->now_ms;
   j->accept_next_ms = j->now_ms;
   j->removed = false;
+  j->removal_due_ms = 0;
   join_end_refusals(j);
   handshake_reset(j);
   join_act(j, JOIN_DO_YIELD);

@@ -14,6 +14,7 @@ enum {
   HOST_HEARTBEATS = 10,     /* between two HOST messages */
   UNREACHABLE_TIMEOUTS = 2, /* a stream is asked for without success, while the node's datagrams come */
   OLD_AGAIN_MS = 10000,     /* between two attempts with a node whose version is too old */
+  REMOVAL_TIMEOUTS = 10, /* without a leader, before a node believes REMOVED */
 };
 
 void handshake_reset(struct join *j) {
@@ -234,7 +235,6 @@ void handshake_note_refusal(struct join *j, const char *why) {
 static void receive_rejection(struct join *j, const struct join_situation *s,
                               const struct join_datagram *datagram) {
   const struct join_message *message = datagram->message;
-  char cluster[CLUSTER_ID_TEXT_BYTES];
   if (join_hears_leader(s)) return; /* a leader that rejects this node would send it nothing */
   if (message->type == JOIN_REFUSED) {
     j->answered_ms = j->now_ms;
@@ -243,8 +243,22 @@ static void receive_rejection(struct join *j, const struct join_situation *s,
   }
   /* A leader of the past may have slept while this node was taken in. */
   if (j->removed || datagram->term < s->raft.term) return;
-  j->removed = true;
   j->answered_ms = j->now_ms;
+  /* The sender may be restored from the time when it was the only voter. Then the other voters have all the
+   * data, and must elect a leader among themselves. */
+  if (j->removal_due_ms == 0)
+    j->removal_due_ms = j->now_ms + REMOVAL_TIMEOUTS * (uint64_t)j->options.election_timeout_ms;
+}
+
+void handshake_settle_removal(struct join *j, const struct join_situation *s) {
+  char cluster[CLUSTER_ID_TEXT_BYTES];
+  if (join_hears_leader(s)) { /* a leader that had removed this node would send it nothing */
+    j->removed = false;
+    j->removal_due_ms = 0;
+  }
+  if (j->removal_due_ms == 0 || j->now_ms < j->removal_due_ms) return;
+  j->removal_due_ms = 0;
+  j->removed = true;
   bind_release(j);
   join_log(j, NODE_LOG_WARN,
            "this node was removed from cluster %s. To rejoin as a new member, stop the node, move its data "

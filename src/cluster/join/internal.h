@@ -176,6 +176,7 @@ struct join {
   bool http_open;
   bool removed; /* the cluster has removed this node: it stays out until it starts with another data directory
                  */
+  uint64_t removal_due_ms; /* REMOVED has come, and counts from then on unless a leader is heard; or 0 */
   char refused[JOIN_TEXT_BYTES_MAX + 1]; /* why the leader refuses this node; empty: it does not */
 
   /* Leading. */
@@ -326,6 +327,8 @@ void handshake_receive(struct join *, const struct join_situation *, const struc
 void handshake_reset(struct join *);
 /* Notes why the leader refuses this node, and logs that unless it is known. */
 void handshake_note_refusal(struct join *, const char *why);
+/* Accepts a REMOVED whose time has come, or forgets it if the node hears a leader. */
+void handshake_settle_removal(struct join *, const struct join_situation *);
 /* Answers an ACCEPT that came before this node led. */
 void handshake_answer_late(struct join *, const struct join_situation *, const struct table_entry *asked);
 

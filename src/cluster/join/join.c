@@ -67,8 +67,8 @@ static void tick(struct join *j, const struct join_situation *s, uint64_t now_ms
   if (join_hears_leader(s)) {
     j->leaderless_since_ms = now_ms;
     if (!join_leads(s)) j->followed_ms = book_heard_ms(j, s->raft.leader);
-    j->removed = false; /* a leader that had removed this node would send it nothing */
   }
+  handshake_settle_removal(j, s);
   orphan_tick(j, s);
   if (join_is_between_cores(j, s)) return;
   bind_tick(j, s);
@@ -345,6 +345,10 @@ const char *join_no_leader_reason(struct join *j, const struct join_situation *s
     snprintf(j->reason, sizeof j->reason,
              "this node was removed from its cluster. To rejoin as a new member, stop the node, move its "
              "data directory away and start it again");
+  } else if (j->removal_due_ms != 0) {
+    snprintf(j->reason, sizeof j->reason,
+             "a leader does not count this node as a member. That leader may have old data, so this node waits "
+             "ten election timeouts for another one");
   } else if (s->has_stream) { /* the list of members, with the leader, comes with the data */
     snprintf(j->reason, sizeof j->reason,
              "this node is still receiving the cluster's data from the leader. Wait, or use another node");

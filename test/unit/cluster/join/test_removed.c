@@ -105,6 +105,28 @@ TEST(a_node_says_what_it_was) {
   scene_close(&s);
 }
 
+static bool is_removed_in_the_end(struct scene *s) {
+  scene_run(s, 10 * ELECTION_TIMEOUT_MS + HEARTBEAT_MS);
+  return join_is_removed(s->join);
+}
+
+TEST(a_node_seeks_another_leader_before_it_believes_its_removal) {
+  struct scene s;
+  open_durable(&s, "abc", "");
+  scene_run(&s, 0);
+  scene_hear(&s, JOIN_REMOVED, (struct voice){.node = 'b', .cluster = 'x', .term = 7});
+  scene_mark(&s);
+  scene_run(&s, 9 * ELECTION_TIMEOUT_MS);
+  assert_true(did(&s, "campaign"));
+  assert_non_null(strstr(join_no_leader_reason(s.join, &s.situation, s.now_ms), "may have old data"));
+  scene_follow(&s, 'c', 9);
+  scene_tick(&s);
+  scene_lose_leader(&s);
+  assert_false(is_removed_in_the_end(&s));
+  assert_not_logged(&s, "removed");
+  scene_close(&s);
+}
+
 TEST(a_removed_node_stays_out) {
   struct scene s;
   open_durable(&s, "abc", "");
@@ -112,16 +134,17 @@ TEST(a_removed_node_stays_out) {
   assert_true(s.holding);
   scene_mark(&s);
   scene_hear(&s, JOIN_REMOVED, (struct voice){.node = 'b', .cluster = 'x', .term = 7});
-  assert_true(join_is_removed(s.join));
+  assert_true(is_removed_in_the_end(&s));
   assert_logged(&s, "this node was removed from cluster 78787878787878787878787878787878. To rejoin as a new "
                     "member, stop the node, move its data directory away and start it again");
-  assert_script(&s, "0 release\n");
+  assert_false(s.holding);
+  assert_true(did(&s, "open http")); /* to say why */
+  scene_mark(&s);
   scene_lose_leader(&s);
   scene_run(&s, 20 * ELECTION_TIMEOUT_MS);
   assert_false(did(&s, "bind"));
   assert_false(did(&s, "campaign"));
   assert_false(did(&s, "ACCEPT"));
-  assert_true(did(&s, "open http")); /* to say why */
   assert_string_equal(join_no_leader_reason(s.join, &s.situation, s.now_ms),
                       "this node was removed from its cluster. To rejoin as a new member, stop the node, "
                       "move its data directory away and start it again");
@@ -138,12 +161,12 @@ TEST(a_leader_of_the_past_removes_nobody) {
   scene_run(&s, 0);
   s.situation.raft.term = 8;
   scene_hear(&s, JOIN_REMOVED, (struct voice){.node = 'b', .cluster = 'x', .term = 7});
-  assert_false(join_is_removed(s.join));
+  assert_false(is_removed_in_the_end(&s));
   scene_hear(&s, JOIN_REMOVED, (struct voice){.node = 'b', .cluster = 'x', .term = 8});
-  assert_true(join_is_removed(s.join));
+  assert_true(is_removed_in_the_end(&s));
   scene_follow(&s, 'c', 9);
   scene_tick(&s);
-  assert_false(join_is_removed(s.join));
+  assert_false(is_removed_in_the_end(&s));
   scene_close(&s);
 }
 
@@ -152,14 +175,14 @@ TEST(others_removals_are_no_affair_of_this_node) {
   open_durable(&s, "abc", "");
   scene_run(&s, 0);
   scene_hear(&s, JOIN_REMOVED, (struct voice){.node = 'b', .cluster = 'y'});
-  assert_false(join_is_removed(s.join));
+  assert_false(is_removed_in_the_end(&s));
   scene_follow(&s, 'b', 3); /* its leader would not keep it company */
   scene_hear(&s, JOIN_REMOVED, (struct voice){.node = 'c', .cluster = 'x'});
-  assert_false(join_is_removed(s.join));
+  assert_false(is_removed_in_the_end(&s));
   scene_close(&s);
   scene_open(&s);
   scene_run(&s, 0);
   scene_hear(&s, JOIN_REMOVED, (struct voice){.node = 'b'});
-  assert_false(join_is_removed(s.join));
+  assert_false(is_removed_in_the_end(&s));
   scene_close(&s);
 }

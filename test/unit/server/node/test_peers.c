@@ -147,7 +147,7 @@ TEST(a_removed_node_is_told_so_and_stays_out) {
     w->processes[2].disk = lost;
     const int leader = world_leader(w) != 2 ? world_leader(w) : -1;
     world_start(w, 2);
-    WORLD_UNTIL(w, world_has_logged(w, 2, "was removed from cluster"), FORM_MS);
+    WORLD_UNTIL(w, world_has_logged(w, 2, "was removed from cluster"), FORM_MS + 10 * ELECTION_TIMEOUT_MS);
     world_run(w, 5000);
     WORLD_CHECK(w, leader < 0 || world_leader(w) == leader); /* it disturbs nobody */
     WORLD_CHECK(w, takes_writes(w));

@@ -206,7 +206,7 @@ TEST(who_is_gone_is_taken_out) {
     assert_answer(w, leader, "DELETE", target, NULL, 200, "\"members\":");
     WORLD_UNTIL(w, voters(w) == 3 && votes(w, 3), FORM_MS);
     world_start(w, lost);
-    WORLD_UNTIL(w, world_has_logged(w, lost, "this node was removed"), FORM_MS);
+    WORLD_UNTIL(w, world_has_logged(w, lost, "this node was removed"), FORM_MS + 10 * ELECTION_TIMEOUT_MS);
     put(w);
     world_free(w);
   }
