@@ -1,9 +1,10 @@
-/* Copies of machines: the rules of src/server/node/copies.c, and those for a restored sole voter.
+/* Copies of machines: the rules of src/server/node/copies.c and forks.c.
  *
- * Without -DRESTORED, two members and a copy of the first start and end at three addresses. With it, a sole
- * voter from an old image meets the two other voters. README.md has the claims. */
+ * By default, two members and a copy of the first start and end at three addresses. With -DRESTORED, a sole
+ * voter from an old image meets the two other voters. With -DHISTORIES, restored nodes compare the marks of
+ * their terms. README.md has the claims. */
 
-#ifndef RESTORED
+#if !defined(RESTORED) && !defined(HISTORIES)
 
 #define ORIGINAL 0
 #define COPY 2
@@ -68,7 +69,7 @@ end:
   od
 }
 
-#else
+#elif defined(RESTORED)
 
 bool has_leader = true; /* the two other voters have one */
 bool is_removed[2];     /* they have got REMOVED from the sole voter */
@@ -97,6 +98,75 @@ active proctype cluster() {
   :: else -> break
   od;
   assert(has_leader && !SOLE_SERVES)
+}
+
+#else
+
+/* A node's committed commands. Each write has its own number, which only the claims may read once the log
+ * is compacted. Places beyond the length are 0. */
+typedef history {
+  byte length;
+  byte write[WRITES];
+  byte mark[WRITES]; /* that covers the write */
+  bool knows_fork
+};
+history nodes[3];
+byte leader;
+byte term_mark; /* of the leader's term; 0 before its first command */
+byte writes;
+
+#define L nodes[leader]
+#define F nodes[other]
+#define NEWEST (F.length - 1)
+
+inline commit_write() {
+  writes++;
+#ifdef MUTANT_MARK_IS_NOT_RANDOM
+  term_mark = (term_mark != 0 -> term_mark : L.length + 1);
+#else
+  term_mark = (term_mark != 0 -> term_mark : writes);
+#endif
+  L.write[L.length] = writes;
+  L.mark[L.length] = term_mark;
+  L.length++
+}
+
+/* The leader has compacted its log, and offers its snapshot. */
+inline open_stream() {
+  is_prefix = true;
+  for (i : 0 .. WRITES - 1) { is_prefix = is_prefix && (i >= F.length || F.write[i] == L.write[i]) }
+  fits = F.length == 0 || L.mark[NEWEST] == F.mark[NEWEST];
+#ifdef MUTANT_MARK_HAS_NO_END
+  for (i : 0 .. WRITES - 1) { fits = fits || (L.length >= F.length && L.mark[i] == F.mark[NEWEST]) }
+#endif
+#ifdef MUTANT_FIRST_SNAPSHOT_TRUSTED
+  fits = fits || (L.length > F.length && !F.knows_fork);
+#endif
+#ifdef MUTANT_LATER_SNAPSHOTS_REFUSED
+  fits = fits && !F.knows_fork;
+#endif
+  assert(fits == is_prefix);
+  F.knows_fork = !fits;
+  if
+  :: fits ->
+     for (i : 0 .. WRITES - 1) { F.write[i] = L.write[i]; F.mark[i] = L.mark[i] }
+     F.length = L.length
+  :: else
+  fi;
+  i = 0; fits = false; is_prefix = false
+}
+
+active proctype cluster() {
+  byte other = 1, i;
+  bool fits, is_prefix;
+  do
+  :: other = (other + 1) % 3
+  :: d_step { leader = other; term_mark = 0 } /* restored voters may elect any node */
+  :: d_step { writes < WRITES -> commit_write() }
+  :: d_step { other != leader -> open_stream() }
+  :: d_step { other != leader && F.length > 0 -> /* its disk goes back */
+       F.write[NEWEST] = 0; F.mark[NEWEST] = 0; F.length--; F.knows_fork = false }
+  od
 }
 
 #endif

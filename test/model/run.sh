@@ -126,6 +126,7 @@ configuration quick membership '-DVISITOR -DNO_REMOVALS -DCRASHES=0 -DWIPES=1 -D
 configuration all   membership '-DVISITOR -DNO_REMOVALS -DCRASHES=1 -DWIPES=0 -DTERMS=3'
 configuration quick copies '-DSTARTS=8'
 configuration quick copies '-DRESTORED -DSTARTS=8'
+configuration all   copies '-DHISTORIES -DWRITES=4'
 
 #      when model    the rule that is taken out    bounds
 mutant all   founding FOUND_WITHOUT_LISTENING '-DCRASHES=0 -DWIPES=2 -DLOSSES=0'
@@ -153,5 +154,9 @@ mutant all   copies ANY_ANSWER_PROVES '-DSTARTS=8'
 mutant all   copies ASKING_NODES_ANSWER '-DSTARTS=8'
 mutant all   copies REMOVED_VOTERS_REST '-DRESTORED -DSTARTS=8'
 mutant all   copies SOLE_VOTER_IGNORES_RIVAL '-DRESTORED -DSTARTS=8'
+mutant all   copies FIRST_SNAPSHOT_TRUSTED '-DHISTORIES -DWRITES=3'
+mutant all   copies LATER_SNAPSHOTS_REFUSED '-DHISTORIES -DWRITES=3'
+mutant all   copies MARK_HAS_NO_END '-DHISTORIES -DWRITES=3'
+mutant all   copies MARK_IS_NOT_RANDOM '-DHISTORIES -DWRITES=3'
 
 exit $failed

@@ -136,6 +136,24 @@ TEST(no_read_is_readable_while_the_store_is_emptied) {
   scene_free(s);
 }
 
+/* Its disk still has that history, which another leader must not replace. */
+TEST(an_emptied_replica_knows_its_marks) {
+  struct scene *s = scene_new();
+  struct bytes before = {0}, after = {0};
+  replica_raise_protocol_version(s->replicas[1], PROTOCOL_TERM_MARKS);
+  fall_behind(s);
+  const uint64_t revision = replica_marks(s->replicas[2], MARKS_COMMITTED, &before).revision;
+  assert_int_equal(before.n, TERM_MARK_BYTES);
+  replica_limit_memory(s->replicas[2], (struct replica_limits){.log_bytes = 2000, .image_bytes = 1000});
+  link_up(s, 1, 2, true);
+  while (!replica_is_emptied(s->replicas[2])) run(s, 1);
+  assert_int_equal(replica_marks(s->replicas[2], MARKS_COMMITTED, &after).revision, revision);
+  assert_true(slice_equal(slice_of_bytes(&before), slice_of_bytes(&after)));
+  bytes_close(&before);
+  bytes_close(&after);
+  scene_free(s);
+}
+
 /* Another leader has the log that goes on after them. */
 TEST(documents_that_went_in_vain_are_missed) {
   struct scene *s = scene_new();

@@ -138,6 +138,8 @@ static struct command random_command(struct run *run, uint64_t revision) {
     return (struct command){.type = c.type, .collection = c.collection};
   case COMMAND_RAISE_PROTOCOL:
     return (struct command){.type = c.type, .protocol = PROTOCOL_MORE_INDEXES};
+  case COMMAND_MARK:
+    return (struct command){.type = c.type, .mark = {.term = revision, .id = revision}};
   case COMMAND_FORGET:
   case COMMAND_CLOCK:
     return (struct command){.type = c.type, .clock_ms = 10 * revision};

@@ -1,5 +1,5 @@
-/* Goal: the cases of copies and restores that the simulator's workload "machines" does not draw: compacted
- * logs, older leaders, standbys, and a network that comes late. */
+/* Goal: the cases of copies and restores that the simulator's workload "machines" draws rarely or never:
+ * older leaders, clusters without marks, standbys, and a network that comes late. */
 #include "base/protocol.h"
 #include "world_core.h"
 
@@ -71,8 +71,18 @@ TEST(a_compacted_log_still_has_its_terms) {
 }
 
 TEST(the_hashes_of_the_stores_outlast_the_leaders_log) {
-  assert_last_node_refuses((struct world_options){.nodes = 3, .compact_bytes = 10000}, true,
-                           REPLICA_STATE_EVERY, 2 * REPLICA_STATE_EVERY);
+  const struct world_options options = {.nodes = 3, .compact_bytes = 10000, .founded_by_older = true};
+  assert_last_node_refuses(options, true, REPLICA_STATE_EVERY, 2 * REPLICA_STATE_EVERY);
+}
+
+TEST(digests_tell_equal_terms_apart_without_marks) {
+  assert_last_node_refuses((struct world_options){.nodes = 3, .founded_by_older = true}, true, 5, 20);
+}
+
+TEST(marks_outlast_the_leaders_log) {
+  const struct world_options options = {.nodes = 3, .compact_bytes = 1000};
+  assert_last_node_refuses(options, true, 5, 200);
+  assert_last_node_refuses(options, false, 5, 200); /* the leader has the mark, but it ends earlier */
 }
 
 TEST(a_copy_whose_network_comes_late_still_stops) {
@@ -93,6 +103,28 @@ TEST(a_copy_whose_network_comes_late_still_stops) {
   write_items(w, "new", 3);
   assert_true(world_is_formed(w));
   world_free(w);
+}
+
+TEST(a_moved_sole_voter_asks_for_its_original_for_a_minute) {
+  for (uint64_t late_ms = 55000; late_ms <= 65000; late_ms += 10000) {
+    struct world *w = world_new(
+        &(struct world_options){.seed = 1, .nodes = 6, .has_clones = true, .durable = true, .peers = true});
+    for (int i = 0; i < 3; i++) world_start(w, i);
+    WORLD_UNTIL(w, world_is_formed(w), STEP_MS);
+    write_items(w, "old", 1);
+    const int sole = world_leader(w), clone = sole + 3;
+    assert_true(world_resize(w, sole, 1));
+    world_run(w, STEP_MS);
+    w->forgets_history = true;
+    world_install_disk(w, clone, world_copy_disk(w, sole));
+    world_confine(w, clone, clone);
+    world_start(w, clone);
+    world_run(w, late_ms);
+    world_confine(w, clone, sole);
+    world_run(w, ELECTION_TIMEOUT_MS);
+    assert_int_equal(world_is_running(w, clone), late_ms > 60000);
+    world_free(w);
+  }
 }
 
 TEST(a_voter_at_its_own_address_does_not_wait) {
