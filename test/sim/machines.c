@@ -356,6 +356,7 @@ static void clone_sole_voter(struct story *t) {
     world_kill(w, clone);
   }
   world_run(w, SETTLE_MS);
+  WORLD_CHECK(w, check_orders(t, ALL | t->standbys) == 0); /* even without a new write */
   check_and_mend(t, ALL | t->standbys);
 }
 

@@ -255,13 +255,11 @@ bool forks_explain_hashes(struct node *node) {
 }
 
 void forks_watch(struct node *node) {
-  struct coracle_raft_status status;
+  uint64_t commit_term;
   if (alarm_text(node, &node->forks.refusing) == NULL || forks_is_silent(node)) return;
-  node_status(node, &status);
+  const uint64_t commit = replica_committed(node->replica, &commit_term);
   /* Only a leader that fits can commit an entry of its own term here. */
-  if (status.commit_index < node->forks.commit_to_serve ||
-      coracle_raft_term_at(replica_raft(node->replica), status.commit_index) != status.term)
-    return;
+  if (commit < node->forks.commit_to_serve || commit_term != current_term(node)) return;
   node->forks.refusing = (struct alarm){0};
   fence_set_fork(node_fence_record(node), false);
   join_end_refusals(node->join);

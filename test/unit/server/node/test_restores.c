@@ -105,26 +105,58 @@ TEST(a_copy_whose_network_comes_late_still_stops) {
   world_free(w);
 }
 
+enum { SOLE = 0, SOLE_CLONE = 3 };
+
+/* Returns a sole voter with two learners, and its clone, which is not started yet. */
+static struct world *clone_sole_voter(void) {
+  struct world *w = world_new(&(struct world_options){
+      .seed = 1, .nodes = 6, .has_clones = true, .durable = true, .peers = true, .compact_bytes = 1000});
+  for (int i = 0; i < SOLE_CLONE; i++) world_start(w, i);
+  WORLD_UNTIL(w, world_is_formed(w), STEP_MS);
+  write_items(w, "old", 1);
+  assert_true(world_resize(w, SOLE, 1));
+  world_run(w, STEP_MS);
+  w->forgets_history = true;
+  world_install_disk(w, SOLE_CLONE, world_copy_disk(w, SOLE));
+  return w;
+}
+
 TEST(a_moved_sole_voter_asks_for_its_original_for_a_minute) {
   for (uint64_t late_ms = 55000; late_ms <= 65000; late_ms += 10000) {
-    struct world *w = world_new(
-        &(struct world_options){.seed = 1, .nodes = 6, .has_clones = true, .durable = true, .peers = true});
-    for (int i = 0; i < 3; i++) world_start(w, i);
-    WORLD_UNTIL(w, world_is_formed(w), STEP_MS);
-    write_items(w, "old", 1);
-    const int sole = world_leader(w), clone = sole + 3;
-    assert_true(world_resize(w, sole, 1));
-    world_run(w, STEP_MS);
-    w->forgets_history = true;
-    world_install_disk(w, clone, world_copy_disk(w, sole));
-    world_confine(w, clone, clone);
-    world_start(w, clone);
+    struct world *w = clone_sole_voter();
+    world_confine(w, SOLE_CLONE, SOLE_CLONE);
+    world_start(w, SOLE_CLONE);
     world_run(w, late_ms);
-    world_confine(w, clone, sole);
+    world_confine(w, SOLE_CLONE, SOLE);
     world_run(w, ELECTION_TIMEOUT_MS);
-    assert_int_equal(world_is_running(w, clone), late_ms > 60000);
+    assert_int_equal(world_is_running(w, SOLE_CLONE), late_ms > 60000);
     world_free(w);
   }
+}
+
+TEST(a_snapshot_with_no_entry_behind_it_ends_a_refusal) {
+  struct world *w = clone_sole_voter();
+  char large[4096];
+  write_items(w, "new", 1);
+  w->may_fork = true;
+  world_confine(w, SOLE_CLONE, FOLLOWER);
+  world_start(w, SOLE_CLONE);
+  WORLD_UNTIL(w, world_has_logged(w, FOLLOWER, "refusing the leader"), STEP_MS);
+
+  /* The deletion makes the leader drop its image, so it takes a new one when the follower asks. */
+  snprintf(large, sizeof large, "{\"text\":\"%04000d\"}", 0);
+  const struct coracle_raft *raft = replica_raft(node_replica(world_node(w, SOLE)));
+  for (const uint64_t before = coracle_raft_snapshot(raft)->index;
+       coracle_raft_snapshot(raft)->index == before;) {
+    assert_int_equal(world_status(w, SOLE, "PUT", "/v1/collections/c/large", large) / 100, 2);
+    world_run(w, ELECTION_TIMEOUT_MS);
+  }
+  assert_int_equal(world_status(w, SOLE, "DELETE", "/v1/collections/c/large", NULL), 204);
+  world_kill(w, SOLE_CLONE);
+  world_run(w, STEP_MS);
+  assert_int_equal(w->processes[FOLLOWER].disk.entries_n, 0);
+  assert_answer(w, FOLLOWER, "GET", "/v1/collections/c", NULL, 200, "new0");
+  world_free(w);
 }
 
 TEST(a_voter_at_its_own_address_does_not_wait) {
