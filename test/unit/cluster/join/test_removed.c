@@ -117,7 +117,7 @@ TEST(a_node_seeks_another_leader_before_it_believes_its_removal) {
   scene_hear(&s, JOIN_REMOVED, (struct voice){.node = 'b', .cluster = 'x', .term = 7});
   scene_mark(&s);
   scene_run(&s, 9 * ELECTION_TIMEOUT_MS);
-  assert_true(did(&s, "campaign"));
+  assert_true(did(&s, "bind"));
   assert_non_null(strstr(join_no_leader_reason(s.join, &s.situation, s.now_ms), "may have old data"));
   scene_follow(&s, 'c', 9);
   scene_tick(&s);
