@@ -119,6 +119,8 @@ coracle_test(NAME sim_standby_long LABEL sim LONG COMMAND coracle-sim --seeds 20
 coracle_test(NAME sim_schemas LABEL sim COMMAND coracle-sim --workload schemas --first 3)
 coracle_test(NAME sim_reads LABEL sim COMMAND coracle-sim --workload reads --first 20)
 coracle_test(NAME sim_machines LABEL sim COMMAND coracle-sim --workload machines --first 20)
+# In this seed, a standby meets the leaders of two histories in one term.
+coracle_test(NAME sim_machines_equal_terms LABEL sim COMMAND coracle-sim --workload machines --seeds 1539..1539)
 coracle_test(NAME sim_machines_long LABEL sim LONG COMMAND coracle-sim --workload machines --seeds 21..200)
 coracle_test(NAME sim_links LABEL sim LONG COMMAND coracle-sim --workload links --first 6)
 coracle_test(NAME sim_tables LABEL sim COMMAND coracle-sim --workload tables --first 1)

@@ -194,6 +194,11 @@ void forks_on_start(struct node *node) {
   if (fence_knows_fork(node_fence_record(node))) begin_refusing(node);
 }
 
+static void close_stream(struct node *node, uint64_t leader) {
+  peers_close_leader(node->peers);
+  consensus_heed(node, &(struct peers_event){.type = PEERS_LEADER_LOST, .peer = leader});
+}
+
 static void refuse_leader(struct node *node, uint64_t leader, uint64_t index) {
   struct join_member info;
   const char *name = peers_member_name(node->peers, leader, &info);
@@ -204,8 +209,7 @@ static void refuse_leader(struct node *node, uint64_t leader, uint64_t index) {
   if (node_is_sole_voter(node)) fall_silent(node);
   replica_forget_expected_states(node->replica);
   join_refuse_leader(node->join, leader, node->forks.stream_term);
-  peers_close_leader(node->peers);
-  consensus_heed(node, &(struct peers_event){.type = PEERS_LEADER_LOST, .peer = leader});
+  close_stream(node, leader);
 }
 
 void forks_on_leader_connected(struct node *node, uint64_t leader_term) {
@@ -269,6 +273,17 @@ void forks_watch(struct node *node) {
 
 /* ---- Messages ---- */
 
+/* Each history may have a leader in the same term. The core then drops the data of the second leader until it
+ * has missed the first for an election timeout. A leader repeats data only over a new stream. */
+static bool is_data_of_second_leader(const struct node *node, const struct coracle_raft_message *message) {
+  struct coracle_raft_status status;
+  if (message->type != CORACLE_RAFT_APPEND && message->type != CORACLE_RAFT_ACKNOWLEDGED &&
+      message->type != CORACLE_RAFT_SNAPSHOT)
+    return false;
+  node_status(node, &status);
+  return message->term == status.term && status.leader != 0 && status.leader != message->from;
+}
+
 bool forks_admit_message(struct node *node, const struct coracle_raft_message *message) {
   if (message->type == CORACLE_RAFT_HEARTBEAT) hear_leader(node, message->term);
   if (forks_is_silent(node)) return false;
@@ -289,6 +304,10 @@ bool forks_admit_message(struct node *node, const struct coracle_raft_message *m
   if (message->term < current_term(node)) return true;
   if (index != 0) {
     refuse_leader(node, message->from, index);
+    return false;
+  }
+  if (is_data_of_second_leader(node, message)) {
+    close_stream(node, message->from);
     return false;
   }
   /* The leader has passed all checks. It may be idle, so this node does not wait for a new commit. */

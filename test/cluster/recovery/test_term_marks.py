@@ -19,7 +19,7 @@ def test_commands_work_across_marks(trio: Cluster) -> None:
         return node.get(f"/v1/changes?since={since}").json()
 
     command("put", "items", "oar", "{}")
-    revision = node.get("/v1/collections/items/oar").headers["ETag"].strip('"')
+    revision = node.get("/v1/collections/items/oar").revision
     position = changes("0")["position"]
     for leader, name in (followers[0], "sail"), (node, "mast"):
         command("lead", leader.name)
@@ -33,7 +33,8 @@ def test_commands_work_across_marks(trio: Cluster) -> None:
     assert "mark" not in history()
     backup = command("backup")
     assert json.loads(backup.splitlines()[0])["documents"] == 3 and "mark" not in backup
-    command("undo", "items", "--to", revision, "--data-dir", node.data_dir, "--yes")
+    last = node.get("/v1/collections/items").revision
+    command("undo", "items", "--to", revision, "--until", last, "--data-dir", node.data_dir, "--yes")
     assert node.get("/v1/collections/items").json() == [{"id": "oar"}]
 
     assert node.stop() == 0 and not trio.shut_down()
