@@ -1,5 +1,8 @@
 // The Chromium of the system, with which nothing leaves this machine.
 
+// Chromium fails its waiting requests when a network interface comes or goes, as those of other tests do.
+import './own_network.js';
+
 import assert from 'node:assert/strict';
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
