@@ -15,17 +15,32 @@ mkdir "$folder/old-clients" "$folder/new-clients"
 git -C "$source" archive --output="$folder/old.tar" "$commit" docs sdk test/clients test/harness
 tar -x -f "$folder/old.tar" -C "$folder/old-clients"
 tar -x -f "$folder/old.tar" -C "$folder/new-clients" docs test
-ln -s "$source/sdk" "$folder/new-clients/sdk"
+cp -R "$source/sdk" "$folder/new-clients/sdk"
+# Hundreds of clients start, and each would compile its sources again.
+"${CORACLE_PYTHON:-python3}" -m compileall -q "$folder"/*-clients/sdk/python
+
+# The release's cases lack the marks by which `make test-paused` skips some, so they take them from today's.
+not_exempt=test_
+if [ -n "${CORACLE_PAUSED:-}" ]; then
+  not_exempt='not test_calls_that_hang_hold_back_no_other_lane' # its lease is longer today
+  for name in $("${CORACLE_PYTHON:-python3}" -B "$source/test/jitter/exempt.py" "$source/test/clients" | sed -n 's/.*:://p'); do
+    not_exempt="$not_exempt and not $name"
+  done
+fi
 
 # run_cases TREE PROGRAM [SELECTION]
 run_cases() {
   CORACLE_BIN=$2 "${CORACLE_PYTHON:-python3}" -B -m pytest -q -p no:cacheprovider "$folder/$1/test/clients/sdk" \
-    -k "${3:-}" >"$folder/$1.log" 2>&1
+    -k "$not_exempt${3:+ and $3}" >"$folder/$1.log" 2>&1
 }
 
 status=0
 # One case of 0.5.0 expects a corrected fault: a claim was refused at an accidental match, though another document matched.
-run_cases old-clients "$CORACLE_BIN" 'not test_a_change_stops_and_shows_both_paths' &
+case $commit in
+bbb03b63*) still_right='not test_a_change_stops_and_shows_both_paths' ;;
+*) still_right= ;;
+esac
+run_cases old-clients "$CORACLE_BIN" "$still_right" &
 old_clients=$!
 run_cases new-clients "$CORACLE_OLD_BIN" || status=1
 wait "$old_clients" || status=1
@@ -37,11 +52,12 @@ echo "Today's cases for older releases, with the nodes and the workers of $commi
 case $commit in # most of these cases are about what a release lacks
 5e717786*) chosen=released ;;
 507965b3*) chosen=released_and_new ;;
+3e7bfdd4*) chosen=released_and_new_workers ;;
 *) chosen='released_and_new_workers or released_nodes_take_no_overlay' ;;
 esac
 CORACLE_OLD_TREE=$folder/old-clients CORACLE_BIN=$CORACLE_OLD_BIN "${CORACLE_PYTHON:-python3}" -B -m pytest -q \
   -p no:cacheprovider "$source/test/clients/sdk" -k "$chosen" || status=1
-case $commit in bbb03b63*)
+case $commit in bbb03b63* | 3e7bfdd4*)
   echo "Strict schemas, with the clients of $commit:"
   export CORACLE_OLD_TREE="$folder/old-clients"
   node --test "$source/test/clients/api/strict.test.js" || status=1
