@@ -11,6 +11,7 @@ enum { SAMPLE_BYTES = 8 * (3 + 2 * LOG_SAMPLE_ENTRIES) };
 static void decode_and_encode(const struct frame *frame, struct bytes *out) {
   struct hello hello;
   struct log_sample sample;
+  struct marks_report marks;
   struct state_report state;
   enum storage_condition condition;
   struct coracle_raft_message message;
@@ -22,6 +23,9 @@ static void decode_and_encode(const struct frame *frame, struct bytes *out) {
   case FRAME_SAMPLE:
     if (log_sample_decode(frame, &sample) == 0) log_sample_encode(&sample, out);
     FUZZ_CHECK((out->n > 0) == (frame->payload.n == SAMPLE_BYTES));
+    break;
+  case FRAME_MARKS:
+    if (marks_report_decode(frame, &marks) == 0) marks_report_encode(&marks, out);
     break;
   case FRAME_STATE:
     if (state_report_decode(frame, &state) == 0) state_report_encode(&state, out);
