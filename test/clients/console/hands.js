@@ -39,7 +39,8 @@ function keyboard({ keyboard: keys }) {
     // Typing the label would depend on the clock: a list forgets the letters after a second.
     async select(list, label) {
       await reach(list);
-      const [from, labels] = await list.evaluate((each) => [each.selectedIndex, [...each.options].map(({ text }) => text)]);
+      const from = await list.evaluate((element) => element.selectedIndex);
+      const labels = await list.evaluate((element) => [...element.options].map(({ text }) => text));
       const to = labels.indexOf(label);
       assert.ok(to >= 0, `${list} has no ${label}`);
       await repeat(to > from ? 'ArrowDown' : 'ArrowUp', list, (element, index) => element.selectedIndex === index, to);
