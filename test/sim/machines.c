@@ -226,20 +226,21 @@ static void check_and_mend(struct story *t, int serving) {
 
 /* The voter of the other history may win these elections. The nodes of `serving` must keep their history, and
  * find each other again. Returns the nodes that must serve afterwards. */
-static int crash_leaders(struct story *t, int serving) {
+static int crash_leaders(struct story *t, int serving, int last_lost_order) {
   struct world *w = t->world;
+  const int other = __builtin_ctz((unsigned)~serving);
   for (uint64_t n = sim_dice(t->sim, 4); n > 0; n--) {
     write_orders(t, serving, 1 + sim_dice(t->sim, 20));
     world_run(w, SETTLE_MS);
     const int leader = world_leader(w);
     WORLD_CHECK(w, leader >= 0 && check_orders(t, serving) == 0);
     crash(w, 1 << leader);
-    if (happens(t->sim, 30)) restart(w, ALL & ~serving);
+    if (happens(t->sim, 30)) restart(w, 1 << other);
     world_run(w, sim_dice(t->sim, SETTLE_MS));
     world_start(w, leader);
-    if (has_order(w, leader, t->orders_n - 1)) continue;
+    if (has_order(w, leader, t->orders_n - 1) && has_order(w, other, last_lost_order)) continue;
 
-    /* It has forgotten what was committed, so it may give the majority to either history. */
+    /* A power cut has made a voter forget its commits, so it may give the majority to either history. */
     memset(t->is_kept, 0, sizeof t->is_kept);
     write_orders(t, ALL, 1);
     world_run(w, SETTLE_MS);
@@ -282,7 +283,7 @@ static void restore_machines(struct story *t) {
   if (must_refuse)
     WORLD_CHECK(w, check_orders(t, ALL) == 1 << last && world_disk_last_index(disk) >= last_index);
   const int serving = pair | (forks ? standbys_restored : t->standbys);
-  check_and_mend(t, must_refuse ? crash_leaders(t, serving) : serving);
+  check_and_mend(t, must_refuse ? crash_leaders(t, serving, last_lost_order) : serving);
 }
 
 static void resize(struct world *w, uint32_t size) {

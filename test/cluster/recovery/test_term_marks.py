@@ -33,7 +33,7 @@ def test_commands_work_across_marks(trio: Cluster) -> None:
     assert "mark" not in history()
     backup = command("backup")
     assert json.loads(backup.splitlines()[0])["documents"] == 3 and "mark" not in backup
-    last = node.get("/v1/collections/items").revision
+    last = node.get("/v1/collections/items/mast").revision
     command("undo", "items", "--to", revision, "--until", last, "--data-dir", node.data_dir, "--yes")
     assert node.get("/v1/collections/items").json() == [{"id": "oar"}]
 
