@@ -8,7 +8,7 @@ NAME =
 # ROOM is the former name of MODULE.
 MODULE = $(ROOM)
 
-TORTURES = processes once sale bookings unique schemas strict search limits fill locks desk holders calls replay undo moments power sim
+TORTURES = processes once sale bookings unique schemas strict search limits fill locks desk holders calls late replay undo moments power sim
 PYTHON_BENCHES = abuse change contention groups history_cost index_build lists overload postgres previous reads restart rolling sdk search small_host standby streams tls undo year
 BENCHES = $(sort backup busy checks compare distance export failover page schemas static strict turns unique validator $(PYTHON_BENCHES))
 
@@ -27,7 +27,7 @@ FIXED_ADDRESSES = $$(setarch -R true 2>/dev/null && echo setarch -R)
 .DEFAULT_GOAL := help
 .PHONY: help setup setup-all setup-program setup-ci demo build install uninstall package everything check test test-medium test-all \
   test-release test-rest test-asan build-tsan test-tsan test-clients lint asan tsan jitter coverage coverage-sim mutants model fuzz torture bench pictures format clean \
-  test-paused list-exempt test-surroundings test-pydantic test-random-models test-old-toolchain screenshots dist test-dist $(TORTURES:%=torture-%) $(BENCHES:%=bench-%)
+  test-paused list-exempt test-surroundings test-pydantic test-random-models test-old-toolchain test-containers screenshots dist test-dist $(TORTURES:%=torture-%) $(BENCHES:%=bench-%)
 
 help:
 	@echo 'make demo          runs three nodes on this machine and shows them at work; without a terminal it exits after the tour'
@@ -44,9 +44,10 @@ help:
 	@echo 'make test-paused   runs test-medium and test-clients, and freezes them for 2 s now and then; needs root'
 	@echo 'make list-exempt   lists the tests of elections and deadlines, which test-paused skips'
 	@echo 'make test-surroundings  tests the clients in Next.js, Jest and FastAPI, and behind HAProxy and Varnish'
-	@echo "make test-pydantic tests Python's models with pydantic 2.13; needs micromamba"
+	@echo "make test-pydantic tests Python's models with pydantic 2.13 and SQLModel; needs micromamba"
 	@echo "make test-random-models  tries MODELS=2000 generated models with Debian's pydantic and with 2.13"
 	@echo 'make test-old-toolchain runs `make demo` and `make test` with the versions of Ubuntu 22.04; needs micromamba'
+	@echo "make test-containers  builds the image, and types the manual's Compose steps into Podman; needs root and micromamba"
 	@echo 'make test-dist     runs the tests of `make dist` again'
 	@echo 'make lint          runs clang-tidy, shellcheck, flake8 and mypy, except on the files in test/lint/older_files.txt'
 	@echo 'make asan          runs all tests with the address and undefined-behaviour sanitizers'
@@ -116,10 +117,10 @@ package: build
 	@ls -l $(BUILD)/package/*.deb
 
 # Some faults show only with a newer pydantic than Debian's.
-PYDANTIC = $(abspath $(BUILD))/pydantic-2.13
+PYDANTIC = $(abspath $(BUILD))/pydantic-2.13-sqlmodel
 $(PYDANTIC)/bin/pytest:
 	micromamba create --yes --quiet --override-channels -c conda-forge -p $(PYDANTIC) \
-	  python=3.13 pydantic=2.13 pytest cryptography
+	  python=3.13 pydantic=2.13 sqlmodel=0.0.37 pytest cryptography
 
 test-pydantic: build $(PYDANTIC)/bin/pytest
 	for files in 'test/clients/sdk/test_*model*.py' test/cluster/data/test_strict_models.py; do CORACLE_PYDANTIC=2 \
@@ -132,6 +133,16 @@ test-random-models: build $(PYDANTIC)/bin/pytest | setup
 
 test-old-toolchain:
 	test/debian/old_toolchain.sh $(BUILD)/old-toolchain
+
+# Debian 12 has only version 1 of Docker Compose. IMAGE=keep uses the image of the last run.
+COMPOSE = $(abspath $(BUILD))/docker-compose
+$(COMPOSE)/bin/docker-compose:
+	micromamba create --yes --quiet --override-channels -c conda-forge -p $(COMPOSE) docker-compose
+
+test-containers: $(COMPOSE)/bin/docker-compose
+	@sh cmake/setup.sh podman
+	test '$(IMAGE)' = keep || test/containers/podman.sh $(BUILD)/containers build
+	PATH="$(COMPOSE)/bin:$$PATH" test/containers/podman.sh $(BUILD)/containers test $(ARGS)
 
 # Static programs with musl. Their libraries take minutes, so they are kept, and `make clean` leaves them.
 ARCHITECTURES = amd64 arm64
@@ -228,8 +239,7 @@ test-paused: everything
 	  LEFT_OUT="$$(printf '%s|' $(EXEMPT_SUITES))"'$(or $(LEFT_OUT),none)'
 
 list-exempt:
-	@python3 -B test/jitter/exempt.py test/cluster test/clients
-	@grep -o 'test(.*, DEADLINES' test/clients/*/*.test.js | sed -E 's/(.*):test\((.*), DEADLINES/deadlines \1 \2/'
+	@python3 -B test/jitter/exempt.py test/unit test/cluster test/clients
 	@printf 'elections %s\n' $(EXEMPT_SUITES)
 
 test-surroundings: everything $(FRAMEWORKS)
@@ -306,7 +316,7 @@ torture:
 SCALE = 1
 FORMER_SIZES = MINUTES ROUNDS KILLS CLIENTS CUTS ITEMS QUERIES CALLS TRANSACTIONS DOCUMENTS MOMENTS
 GIVEN_SIZES = $(strip $(foreach size,$(FORMER_SIZES),$(if $($(size)),$(size))))
-torture-desk torture-holders torture-calls: $(NODE_MODULES)
+torture-desk torture-holders torture-calls torture-late: $(NODE_MODULES)
 $(TORTURES:%=torture-%): torture-%: everything
 	$(if $(GIVEN_SIZES),$(error make torture no longer takes $(GIVEN_SIZES). Use SCALE, such as SCALE=0.1 for a tenth))
 	JOBS=$(JOBS) $(TEST_PYTHON) -B test/long_runs.py $(BUILD)/release $* --scale $(SCALE) --seed $(SEED)

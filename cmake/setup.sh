@@ -13,6 +13,7 @@
 #     setup.sh clients    for `make test-clients`; content with any Node.js that is new enough
 #     setup.sh servers    the proxies and frameworks of `make test-surroundings`
 #     setup.sh old        for the older version that `make test-clients` builds
+#     setup.sh podman     for `make test-containers`
 #     setup.sh toolchain  for `make test-old-toolchain`
 #
 # With --list behind that word it only prints the packages, a line for each need.
@@ -127,6 +128,8 @@ libnss3-tools
 caddy
 prometheus
 rclone
+zsh
+fish
 python3-requests
 tzdata
 python3-pip
@@ -139,6 +142,16 @@ haproxy
 varnish
 python3-fastapi
 python3-uvicorn
+'
+podman='
+podman
+podman-compose
+crun
+netavark
+aardvark-dns
+iptables
+curl
+python3-pytest
 '
 node='
 nodejs
@@ -166,10 +179,11 @@ clients)
   fi
   ;;
 servers) needs=$servers ;;
+podman) needs=$debian$podman ;;
 old) needs=$old ;;
 toolchain) needs=$program${tests}gcc-11 ;;
 *)
-  echo "usage: setup.sh program | tests | all | package | static | dist | images | debian | lint | clients | servers | old | toolchain" >&2
+  echo "usage: setup.sh program | tests | all | package | static | dist | images | debian | lint | clients | servers | podman | old | toolchain" >&2
   exit 2
   ;;
 esac
