@@ -86,6 +86,7 @@ def test_copies_of_a_host(machines):
     assert "as learner" in db3.type(f"{JOIN} --host db3 --set-aside 2>&1", file)
 
 
+@pytest.mark.elections  # A node reports its removal after ten election timeouts.
 def test_the_first_host_becomes_a_standby(machines):
     """The backups move to the new first host. `setup` disables no timer, and enables none that the operator has
     disabled. It deletes what a killed run has left."""
