@@ -20,9 +20,9 @@ cp -R "$source/sdk" "$folder/new-clients/sdk"
 "${CORACLE_PYTHON:-python3}" -m compileall -q "$folder"/*-clients/sdk/python
 
 # The release's cases lack the marks by which `make test-paused` skips some, so they take them from today's.
-not_exempt=test_
+not_exempt=test_ # matches every case
 if [ -n "${CORACLE_PAUSED:-}" ]; then
-  not_exempt='not test_calls_that_hang_hold_back_no_other_lane' # its lease is longer today
+  unset PYTHONUNBUFFERED # as in today's sdk/conftest.py
   for name in $("${CORACLE_PYTHON:-python3}" -B "$source/test/jitter/exempt.py" "$source/test/clients" | sed -n 's/.*:://p'); do
     not_exempt="$not_exempt and not $name"
   done
