@@ -24,7 +24,7 @@ export const MINIMAL = { Prefer: 'return=minimal' };
 const SLOW_CALLS_MAX = 48;
 const SHAPE_CALLS_MAX = 16;
 const PREDECESSORS_MAX = 8;
-// A new stamp is no failure, so a call is repeated at once for it, even without retries. But it does so only this often.
+// A new stamp is no failure, so a call is repeated at once for it, even without retries. This limits how often.
 const NEW_STAMPS_MAX = 3;
 
 /** Text of a number counts too, since settings often come from the environment.
@@ -142,8 +142,7 @@ export class Cluster {
       if (places?.outage) this.#failAfterOutage(places.outage, arrived, request, limits);
       for (let failures, newStamps = 0; ; ) {
         authorize(request, typeof this.token === 'function' ? await this.token() : this.token);
-        if (this.#predecessors) request.headers.set('Coracle-Predecessor', this.#predecessors);
-        if (request.isWrite) this.#attempts.number(request, limits.isRepeatable);
+        this.#updateHeaders(request, limits);
         limits.signal?.throwIfAborted();
         const node = this.#nodes.choose(request);
         const monitor = this.#nodes.monitorOf(node);
@@ -165,6 +164,12 @@ export class Cluster {
     } finally {
       places?.leave();
     }
+  }
+
+  /** Sets the headers that may differ between attempts. @param {Prepared} request @param {Limits} limits */
+  #updateHeaders(request, limits) {
+    if (this.#predecessors) request.headers.set('Coracle-Predecessor', this.#predecessors);
+    if (request.isWrite) this.#attempts.number(request, limits.isRepeatable);
   }
 
   /** @param {Options} options */

@@ -32,7 +32,7 @@ _REDIRECTS = (301, 302, 303, 307, 308)
 _GREETING_SECONDS = 1  # A node that was never asked gets this long to show that it is alive.
 _PREDECESSOR = re.compile(r"\n(?i:coracle-predecessor): *([0-9a-f]{32})\b")
 _PREDECESSORS_MAX = 8
-# A new stamp is no failure, so a call is repeated at once for it, even without retries. But it does so only this often.
+# A new stamp is no failure, so a call is repeated at once for it, even without retries. This limits how often.
 _NEW_STAMPS_MAX = 3
 
 # A program's replacement of request() takes no private option. So this has the method and path for `caller_repeats`.
