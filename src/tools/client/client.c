@@ -4,6 +4,7 @@
 #include "terminal/clock.h"
 #include "terminal/terminal.h"
 
+#include <assert.h>
 #include <errno.h>
 #include <inttypes.h>
 #include <jansson.h>
@@ -328,12 +329,21 @@ static bool learn_stamp(struct client *client) {
 }
 
 static bool send_next_attempt(struct client *client, struct http_client_call call) {
+  static const char prefer[] = "Prefer: ";
   struct client_attempts *attempts = &client->attempts;
   struct bytes headers = {0};
   if (attempts->id == 0) randombytes_buf(&attempts->id, sizeof attempts->id);
   attempts->sent_n++;
-  bytes_printf(&headers, "%sPrefer: attempt=%016" PRIx64 ".%" PRIu64 ".%s\r\n",
-               call.headers != NULL ? call.headers : "", attempts->id, attempts->sent_n, attempts->stamp);
+  bytes_printf(&headers, "%sattempt=%016" PRIx64 ".%" PRIu64 ".%s", prefer, attempts->id, attempts->sent_n,
+               attempts->stamp);
+  /* The caller's preferences join that line, since some proxies keep only one line of each name. */
+  const char *given = call.headers != NULL ? call.headers : "";
+  if (strncmp(given, prefer, strlen(prefer)) == 0) {
+    bytes_printf(&headers, ", %s", given + strlen(prefer));
+  } else {
+    assert(strstr(given, prefer) == NULL);
+    bytes_printf(&headers, "\r\n%s", given);
+  }
   call.headers = bytes_text(&headers);
   const bool is_done = send_following_redirects(client, call);
   bytes_close(&headers);

@@ -108,7 +108,8 @@ bool client_request_streamed(struct client *, const char *method, const char *pa
 bool client_request_cluster_view(struct client *, const char *method, const char *path, const char *json,
                                  struct cluster_view *);
 
-/* Sends one request as client_request() does, with the caller's headers and timeout. `call.url` is a path. */
+/* Sends one request as client_request() does, with the caller's headers and timeout. `call.url` is a path.
+ * If a write has no idempotency key, Prefer must be the first of those headers. */
 bool client_send(struct client *, struct http_client_call call);
 
 /* Replaces the addresses of --node by the one in use, followed by those of up to 16 members. */

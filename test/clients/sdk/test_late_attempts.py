@@ -118,7 +118,7 @@ class HoldingHandler(http.server.BaseHTTPRequestHandler):
     def handle_any(self):
         body, node = self.read_body(), self.server.node
         names = set(self.headers) - {"Transfer-Encoding", "Expect"}
-        headers = {name: ", ".join(self.headers.get_all(name)) for name in names}
+        headers = {name: self.headers[name] for name in names}  # Like some proxies, it keeps one line of a name.
         received = Received(node, self.command, self.path, body or None, headers)
         with contextlib.suppress(OSError, http.client.HTTPException):  # The client or the node may give up.
             if self.command != "GET" and self.path != "/v1/reads" and self.server.holds(received):
