@@ -5,9 +5,10 @@ the value. update() would store it within a changed array, and where the stored 
 
 from __future__ import annotations
 
+import functools
 import re
 from collections import defaultdict
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from typing import Any, NamedTuple
 
 from .derived import _is_blank
@@ -24,7 +25,7 @@ class _InstanceState:
 
     def __init__(self, instance: object, dump: Any) -> None:
         self.dump = dump
-        self.elements: dict[_Path, object] = {}  # the objects within arrays, by their stored paths
+        self.elements: dict[_Path, object] = {}  # the nested objects and arrays, by their stored paths
         layout = _layout_of(type(instance))
         if "validator" in layout.deep_traits:
             self._find_elements(layout, instance, dump, ())
@@ -40,8 +41,7 @@ class _InstanceState:
             children = {field.stored: values.get(field.name) for field in layout.choice_for(form).fields}
         for step, child in children.items():
             if isinstance(child_form := _value_at(form, (step,)), (dict, list)):
-                if isinstance(form, list):
-                    self.elements[(*path, step)] = child
+                self.elements[(*path, step)] = child
                 self._find_elements(layout.child(step), child, child_form, (*path, step))
 
 
@@ -53,7 +53,7 @@ class _HiddenValue(NamedTuple):
 
     @property
     def is_masked(self) -> bool:
-        return isinstance(self.shown, str) and bool(_find_mask(self.shown)) and not _find_mask(str(self.stored))
+        return bool(_find_mask(str(self.shown))) and not _find_mask(str(self.stored))
 
 
 class _HiddenValues:
@@ -75,7 +75,7 @@ class _HiddenValues:
         except (TypeError, ValueError):  # The function may have replaced a value that JSON cannot hold.
             return document
         fields = defaultdict(list)  # All elements of an array share their reads.
-        for value in self._find(layout, self._through_json(self._stored), before, after, (), ()):
+        for value in self._find_all(layout, self._through_json(self._stored), before, after):
             if not _is_blank(value.stored) and _value_at(document, value.path) not in (value.stored, _ABSENT):
                 fields[_without_keys(layout, value.path)].append(value)
         for values in fields.values():
@@ -109,6 +109,35 @@ class _HiddenValues:
             self._warn(values[0].path)
         return document
 
+    def _find_all(self, layout: _Layout, stored: Any, before: Any, after: Any) -> Iterable[_HiddenValue]:
+        """Like _find(), but also follows the objects that have moved to another field, key or array."""
+        found: dict[_Path, _HiddenValue] = {}
+        followed: set[tuple[_Path, _Path]] = set()  # the old and the new path of each object around a found value
+        keeps_order: dict[_Path, bool] = {}
+
+        def follow(old_path: _Path, path: _Path) -> None:
+            inner = _value_at(stored, old_path), _value_at(before, old_path), _value_at(after, path)
+            inner_layout = functools.reduce(_Layout.child, path, layout)
+            if inner[0] is _ABSENT or not _is_altered(inner_layout, inner[0], inner[1]):
+                return
+            for array in (old_path[:i] for i, step in enumerate(old_path) if isinstance(step, int)):
+                if array not in keeps_order:
+                    keeps_order[array] = self._keeps_order(_value_at(stored, array), _value_at(before, array), array)
+                if not keeps_order[array]:
+                    return self._warn(path)
+            for value in self._find(inner_layout, *inner, old_path, path):
+                found[value.path] = value
+                for up in range(len(value.path) - len(path) + 1):
+                    followed.add((value.old_path[:len(value.old_path) - up], value.path[:len(value.path) - up]))
+
+        follow((), ())
+        old_paths = {id(each): path for path, each in self._before.elements.items() if _value_at(before, path)}
+        for path, each in self._new_elements.items():
+            has_moved = id(each) in old_paths and self._before.elements.get(path) is not each
+            if has_moved and (old_paths[id(each)], path) not in followed:
+                follow(old_paths[id(each)], path)
+        return found.values()
+
     def _find(
         self, layout: _Layout, stored: Any, before: Any, after: Any, old_path: _Path, path: _Path
     ) -> Iterator[_HiddenValue]:
@@ -132,7 +161,7 @@ class _HiddenValues:
     ) -> list[tuple[int, int]]:
         """Returns the old and the new position of each element that is still there: as the same object, or else with
         the same values. It never guesses, since an element must not get the hidden values of another."""
-        if len(stored) != len(before) or not self._keeps_order(stored, before, old_path):
+        if not self._keeps_order(stored, before, old_path):
             self._warn(path)
             return []
         objects = {old: self._before.elements.get((*old_path, old)) for old in range(len(before))}
@@ -155,6 +184,8 @@ class _HiddenValues:
 
     def _keeps_order(self, stored: list[Any], before: list[Any], path: _Path) -> bool:
         """Tells whether a read leaves each element of the array in its place. A validator may sort them."""
+        if len(stored) != len(before):
+            return False
         rotated = _with_value(self._stored, path, stored[1:] + stored[:1])
         return bool(_value_at(self._shown(rotated), path) == before[1:] + before[:1])
 

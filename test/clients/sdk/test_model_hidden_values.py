@@ -148,7 +148,7 @@ CONTACTS = [{"name": "Bob", "phone": "1"}, {"name": "Ada", "phone": "2"}, {"name
     pytest.param(lambda old: [Contact("Ada", ""), *old], "hidden 1 2 3", False, id="insert"),
     pytest.param(lambda old: [old[0], old[2]], "1 3", False, id="remove"),
     pytest.param(lambda old: old[::-1], "3 2 1", False, id="reverse"),
-    pytest.param(lambda old: [old[0], old[2], old[1]], "1 2 3", False, id="no_visible_change"),
+    pytest.param(lambda old: [old[0], old[2], old[1]], "1 3 2", False, id="no_visible_change"),
     pytest.param(lambda old: [setting(name="Cy")(old[1])], "2", False, id="rename"),
     pytest.param(lambda old: [setting(phone="4")(old[0]), old[1]], "4 2", False, id="assign"),
     pytest.param(lambda old: [replace(each) for each in old[1:]], "2 3", False, id="copies"),
@@ -216,3 +216,40 @@ def test_a_merge_warns_if_it_resets_a_capped_value(of: Any, plain: Any, caplog: 
     plain.put("a", {"limit": 100, "credit": 100})
     of(Account).add_all([Account(id="a", limit=50)], existing="merge")
     assert plain.get("a")["credit"] == 0 and 'resets the stored "credit"' in caplog.text
+
+
+@dataclass
+class Office:
+    head: Contact
+    deputy: Contact
+    present: list[Contact]
+    away: list[Contact]
+    desks: dict[str, Contact]
+
+
+@pytest.mark.parametrize("move, phones", [
+    pytest.param(lambda it: it.away.append(it.present.pop(0)), "1 2 4 3 5", id="array"),
+    pytest.param(lambda it: it.desks.update(door=it.desks.pop("window")), "1 2 3 4 5", id="key"),
+    pytest.param(lambda it: setting(deputy=it.head)(it), "1 1 3 4 5", id="field"),
+    pytest.param(lambda it: setting(head=it.deputy, deputy=it.head)(it), "2 1 3 4 5", id="swap"),
+    pytest.param(lambda it: setting(away=it.present, present=[])(it), "1 2 3 4 5", id="whole"),
+    pytest.param(lambda it: setting(head=it.present.pop())(it), "4 2 3 5", id="promotion"),
+])
+@pytest.mark.parametrize("names", ["ABCDE", "AAAAA"])
+def test_a_hidden_value_moves_with_its_object(of: Any, plain: Any, move: Any, phones: str, names: str) -> None:
+    def change(office: Office) -> Office:
+        move(office)
+        return office
+
+    head, deputy, *present, seated = [{"name": name, "phone": str(i)} for i, name in enumerate(names, 1)]
+    plain.put("a", {"head": head, "deputy": deputy, "present": present, "away": [], "desks": {"window": seated}})
+    of(Office).update("a", change)
+    stored = plain.get("a")
+    contacts = [stored["head"], stored["deputy"], *stored["present"], *stored["away"], *stored["desks"].values()]
+    assert [each["phone"] for each in contacts] == phones.split()
+
+
+def test_an_array_of_masks_is_not_stored(of: Any, plain: Any) -> None:
+    plain.put("a", {"value": [PHONE], "private": True, "n": 1, "total": 10})
+    of(altering("pydantic", lambda phones: ["***"] * len(phones))).update("a", setting(private=False))
+    assert plain.get("a")["value"] == [PHONE]
