@@ -55,8 +55,9 @@ struct listing {
   size_t limit;
   struct row *rows; /* in the order of their first revisions; room for twice the limit */
   size_t n;
-  size_t current;   /* the row that took the last change */
-  uint64_t omitted; /* the number of older rows that were removed */
+  struct row newest; /* the newest change that may be a mistake; `first` is 0 if there is none */
+  size_t current;    /* the row that took the last change */
+  uint64_t omitted;  /* the number of older rows that were removed */
   size_t body_bytes;
   uint64_t now_ms; /* the time of day before the files were read */
 };
@@ -208,6 +209,21 @@ static enum row_kind kind_of_row(const struct listing *listing, const struct pas
   return is_bulk && listing->subject.id.n == 0 ? ROW_BULK : ROW_WRITES;
 }
 
+/* Tells whether an undo is proposed for such a row. An undo is seldom the mistake, so it does not count. */
+static bool may_be_mistake(const struct row *row) {
+  return row->kind <= ROW_DROP && row->counts[PAST_EXPIRED] < row->documents && !past_is_undo(row->request);
+}
+
+/* Copies the fields that a proposal needs, since the row may yet be summed up with others. */
+static void note_newest(struct listing *listing, const struct row *row) {
+  struct row *newest = &listing->newest;
+  newest->first = row->first;
+  newest->request = row->request;
+  newest->has_operations = row->has_operations;
+  newest->token.n = 0;
+  bytes_append_slice(&newest->token, slice_of_bytes(&row->token));
+}
+
 static void add_change(void *argument, const struct past_change *reported) {
   static const char *const token_settings[WRITE_KINDS] = {"added the token", "changed the token",
                                                           "removed the token", "let expire the token"};
@@ -246,27 +262,18 @@ static void add_change(void *argument, const struct past_change *reported) {
   row->last = change.revision;
   row->documents += change.documents;
   if (change.kind <= PAST_EXPIRED) row->counts[change.kind]++;
+  if (may_be_mistake(row)) note_newest(listing, row);
 }
 
-/* The rows for which an undo is proposed. Each may be NULL. */
-struct proposals {
-  const struct row *bulk;  /* the drop or bulk change that has ended last */
-  const struct row *write; /* the newest ordinary write, if it came after that */
-};
-
-/* An undo is seldom the mistake, so it does not count. */
-static struct proposals find_proposals(const struct listing *listing) {
-  const struct row *bulk = NULL, *ordinary = NULL;
+/* Returns the drop or bulk change that has ended last, or NULL. */
+static const struct row *last_bulk_change(const struct listing *listing) {
+  const struct row *bulk = NULL;
+  if (listing->subject.id.n > 0) return NULL;
   for (const struct row *row = listing->rows; row < listing->rows + listing->n; row++) {
-    if (row->kind > ROW_DROP || row->is_sum || row->counts[PAST_EXPIRED] == row->documents) continue;
-    if (past_is_undo(row->request)) continue;
-    if (row->kind == ROW_WRITES || listing->subject.id.n > 0)
-      ordinary = row;
-    else if (bulk == NULL || row->last > bulk->last)
-      bulk = row;
+    if (row->kind == ROW_WRITES || !may_be_mistake(row)) continue;
+    if (bulk == NULL || row->last > bulk->last) bulk = row;
   }
-  if (bulk != NULL && ordinary != NULL && ordinary->last < bulk->last) ordinary = NULL;
-  return (struct proposals){.bulk = bulk, .write = ordinary};
+  return bulk;
 }
 
 /* ---- Text ---- */
@@ -342,8 +349,8 @@ static void append_proposal(const struct history_options *options, const struct 
     return;
   }
   const struct row *undo = listing->rows + listing->n - 1;
-  while (undo > row && !past_is_undo(undo->request)) undo--;
-  if (undo > row)
+  while (undo > listing->rows && !past_is_undo(undo->request)) undo--;
+  if (past_is_undo(undo->request) && undo->first > row->first)
     bytes_printf(out, "\nThe undo at revision %" PRIu64 " may have taken back the following change already.",
                  undo->first);
   bytes_printf(out, "\nTo take back the %s",
@@ -396,10 +403,11 @@ static void append_text(const struct history_options *options, const struct loca
   if (listing->omitted > 0)
     bytes_printf(out, "\nOlder changes are left out. To see them, pass --until %" PRIu64 ".\n",
                  listing->rows[0].first - (listing->rows[0].kind != ROW_STATE));
-  const struct proposals proposals = find_proposals(listing);
-  if (proposals.write != NULL) append_proposal(options, listing, proposals.write, out);
-  if (proposals.bulk != NULL) append_proposal(options, listing, proposals.bulk, out);
-  if (proposals.write == NULL && proposals.bulk == NULL)
+  const struct row *bulk = last_bulk_change(listing), *newest = &listing->newest;
+  if (newest->first != 0 && (bulk == NULL || bulk->first != newest->first))
+    append_proposal(options, listing, newest, out);
+  if (bulk != NULL) append_proposal(options, listing, bulk, out);
+  if (newest->first == 0)
     bytes_append_string(out, "\nThis part of the history has no single change to undo.\n");
 }
 
@@ -496,6 +504,7 @@ static int show_history(const struct history_options *options) {
     else if (error == 0)
       append_text(options, &node, &listing, &out);
     for (size_t i = 0; i < listing.n; i++) row_close(&listing, &listing.rows[i]);
+    row_close(&listing, &listing.newest);
     free(listing.rows);
     local_node_close(&node);
   }

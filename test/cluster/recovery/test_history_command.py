@@ -169,3 +169,13 @@ def test_recover_takes_a_time(make_cluster):
 
     node.pause()
     assert "has stored no write since" in recover("0 seconds ago", 0, "frozen", **ORDINARY_DEADLINES).stdout
+
+
+def test_the_newest_write_is_offered_from_within_a_sum(make_cluster):
+    node = make_cluster(1).start().wait_leader()
+    for number in range(22):
+        node.put("a", "{}", f"c{number}")
+    newest = node.put("mistake", "{}", "c0").revision
+    wait_noted(node, "c0", newest)
+    for options in ([], ["--limit", 1]):
+        assert re.findall(r"coracle undo --change (\d+)", history(node, *options).stdout) == [str(newest)]
