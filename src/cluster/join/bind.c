@@ -224,10 +224,15 @@ void bind_hear_card(struct join *j, const struct join_situation *s, const struct
     if (!card->established && !card->leader && (card->memory_storage || j->across_hosts)) return;
     const bool is_news = !bind_hears_foreign_cluster(j);
     j->foreign_heard_ms = j->now_ms;
-    snprintf(j->foreign, sizeof j->foreign,
-             card->leader ? "joining cluster %s, whose leader is %s"
-                          : "waiting for the leader of the existing cluster %s, of which %s is a member",
-             cluster_id_to_hex(datagram->cluster, other), card->name);
+    cluster_id_to_hex(datagram->cluster, other);
+    if (card->leader)
+      snprintf(j->foreign, sizeof j->foreign, "joining cluster %s, whose leader is %s", other, card->name);
+    else if (card->established)
+      snprintf(j->foreign, sizeof j->foreign,
+               "waiting for the leader of the existing cluster %s, of which %s is a member", other, card->name);
+    else
+      snprintf(j->foreign, sizeof j->foreign, "waiting until the new cluster %s of %s is ready", other,
+               card->name);
     if (is_news) join_log(j, NODE_LOG_INFO, "%s", j->foreign);
     return;
   }

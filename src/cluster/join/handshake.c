@@ -51,7 +51,10 @@ static void log_accept(struct join *j, enum node_log_level level, const struct a
     receiver = address_format(to, address);
   else if (j->across_hosts)
     receiver = "all other --peers";
-  join_event(j, EVENT_STEP_4, level, NULL, "step 4: sent ACCEPT to %s, a message that offers to follow the leader", receiver);
+  const bool is_own_port = to != NULL && !j->across_hosts && to->port != j->options.election.port;
+  join_event(j, EVENT_STEP_4, level, NULL,
+             "step 4: sent ACCEPT to %s%s, a message that offers to follow the leader", receiver,
+             is_own_port ? " (the leader's own UDP port)" : "");
 }
 
 static void send_accept(struct join *j, const struct join_situation *s, const struct address *to,
@@ -390,6 +393,7 @@ static void receive_follower_credentials(struct join *j, const struct join_situa
                "step 7: saved the HTTP address and token of follower %s", entry->card.name);
     j->step_8_pending = true;
   } else if (memcmp(entry->token, message->token, WRITE_TOKEN_BYTES) != 0) {
+    j->step_8_pending = true;
     entry->token_is_new = true;
     entry->has_host = false; /* it was restarted, and says so if clients reach it in another way now */
   }

@@ -193,8 +193,7 @@ static void write_log_line(struct api *api, struct api_call *call, int status, u
   if (call->grant != NULL && strcmp(call->grant->name, GRANT_ANYONE) != 0)
     bytes_printf(line, ", token %s", activity_token_name(call));
   if (usage->is_from_follower) bytes_append_string(line, ", through a follower");
-  if (usage->is_refused_write)
-    bytes_append_string(line, ", refused: a follower takes writes only from the leader");
+  if (usage->refusal != NULL) bytes_printf(line, ", refused: %s", usage->refusal);
   if (usage->is_left_to_leader)
     bytes_printf(line, ", %s to the leader", status == 307 ? "redirected" : "forwarded");
   if (usage->list != NULL && usage->list->query[0] != '\0' &&

@@ -33,7 +33,7 @@ static enum api_action handle_write_at_follower(struct exchange *x) {
   enum api_action action;
   switch (x->api->follower_writes) {
   case API_REJECT:
-    x->call->usage.is_refused_write = true;
+    x->call->usage.refusal = "a follower takes writes only from the leader";
     problem_begin_body(&body, PROBLEM_NOT_LEADER_REFUSED,
                        "This follower does not accept writes; send them to the leader at %s%s.", scheme,
                        leader);

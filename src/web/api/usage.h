@@ -24,7 +24,7 @@ struct usage {
   uint64_t texts_examined;     /* number of documents that were searched for phrases */
   uint64_t waited_us;          /* time in a queue, after api_request() */
 
-  bool is_refused_write;  /* by a follower with --follower-writes reject */
+  const char *refusal;    /* a static text that says why a follower has answered 403, or NULL */
   bool is_left_to_leader; /* the request was forwarded or redirected, so the leader counts it */
 
   /* The rest belongs to api/activity.c. */

@@ -276,6 +276,7 @@ enum api_action replication_upgrade_get(struct exchange *x) {
     response_end_problem(a, &body);
     return API_RESPONDED;
   case AUTHORIZATION_WRONG:
+    x->call->usage.refusal = "the token for writes is wrong, or from before this node's restart";
     return respond_problem(
         a, PROBLEM_TOKEN_WRONG,
         "The write token, with which a leader authenticates to this node, is wrong or outdated. This node "
