@@ -35,27 +35,44 @@ static const char with_pipefail[] =
     "echo 'coracle backup: without bash, only the last part of a pipeline can fail --then' >&2;"
     "exec /bin/sh -c -- \"$1\" sh";
 
+/* Sets `shell`. Signals wait until then, since their handler could not pass them on. Returns 0 or an errno
+ * value. */
+static int start_shell(const char *const *words) {
+  sigset_t all, before;
+  sigfillset(&all);
+  sigprocmask(SIG_BLOCK, &all, &before);
+  posix_spawnattr_t attributes;
+  posix_spawnattr_init(&attributes);
+  posix_spawnattr_setsigmask(&attributes, &before);
+  posix_spawnattr_setflags(&attributes, POSIX_SPAWN_SETSIGMASK);
+  posix_spawn_file_actions_t actions;
+  posix_spawn_file_actions_init(&actions);
+
+  pid_t pid = 0;
+  int error = posix_spawn_file_actions_adddup2(&actions, STDERR_FILENO, STDOUT_FILENO);
+  if (error == 0)
+    error = posix_spawn(&pid, "/bin/sh", &actions, &attributes, (char *const *)(const void *)words, environ);
+  if (error == 0) shell = pid;
+
+  posix_spawn_file_actions_destroy(&actions);
+  posix_spawnattr_destroy(&attributes);
+  sigprocmask(SIG_SETMASK, &before, NULL);
+  return error;
+}
+
 /* Returns 0 or an errno value. */
 static int run_shell(const char *command, int *status) {
   const char *const plain[] = {"sh", "-c", "--", command, NULL};
   const char *const piped[] = {"sh", "-c", with_pipefail, "sh", command, NULL};
   const char *const *words = strchr(command, '|') != NULL ? piped : plain;
-  posix_spawn_file_actions_t actions;
-  pid_t pid;
   /* The shell inherits ignored signals. systemd ignores SIGPIPE, and with SIGCHLD ignored no status is kept.
    */
   const sighandler_t on_broken_pipe = signal(SIGPIPE, SIG_DFL);
   signal(SIGCHLD, SIG_DFL);
   signals_catch_interrupt_once(pass_on_and_end);
-  posix_spawn_file_actions_init(&actions);
-  int error = posix_spawn_file_actions_adddup2(&actions, STDERR_FILENO, STDOUT_FILENO);
-  if (error == 0)
-    error = posix_spawn(&pid, "/bin/sh", &actions, NULL, (char *const *)(const void *)words, environ);
-  posix_spawn_file_actions_destroy(&actions);
+  int error = start_shell(words);
   signal(SIGPIPE, on_broken_pipe);
-  if (error != 0) return error;
-  shell = pid;
-  while (error == 0 && waitpid(pid, status, 0) < 0) error = errno == EINTR ? 0 : errno;
+  while (error == 0 && waitpid(shell, status, 0) < 0) error = errno == EINTR ? 0 : errno;
   shell = 0;
   return error;
 }
