@@ -112,7 +112,7 @@ def help_of(*command):
 def test_commands_are_there(page):
     """Goal: no page names a command or an option that Coracle does not have."""
     commands = re.findall(r"^  (\w+) ", help_of(), re.M)
-    for command, rest in re.findall(r"(?<!-u )(?<!chgrp )\bcoracle ([a-z]+)\b([^`|;&\n]*)", page.read_text()):
+    for command, rest in re.findall(r"(?<!-u )(?<!chgrp )(?<!lib/)\bcoracle ([a-z]+)\b([^`|;&\n]*)", page.read_text()):
         assert command in commands, f"coracle {command}{rest}"
         for option in re.findall(r" (--[a-z-]+)", rest):
             assert re.search(rf"{option}\b", help_of(command)), f"coracle {command}{rest}"
