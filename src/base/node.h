@@ -46,7 +46,7 @@ struct disk_space {
   bool is_measured;          /* free_bytes and disposable_bytes are known */
   bool is_blocked;           /* a write waits for space, and so does all that comes after it */
   bool has_spare;            /* the next segment is allocated */
-  bool lacks_inodes;         /* the file system has space for a segment, but cannot create a file */
+  bool lacks_inodes;         /* the file system has free space, but cannot create a file */
   uint64_t volume_bytes;     /* the size of the file system */
   uint64_t free_bytes;       /* of the file system */
   uint64_t disposable_bytes; /* of the history and other files that a new snapshot may delete to fit */

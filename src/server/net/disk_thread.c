@@ -157,7 +157,8 @@ static void update_space(struct disk_thread *t) {
   space.volume_bytes = t->disk_bytes;
   space.free_bytes = t->disk_free_bytes;
   /* XFS and ZFS make inodes from free space, so they also report none when they only lack space. */
-  space.lacks_inodes = t->has_no_inodes && space.free_bytes >= space.segment_bytes;
+  enum { SPACE_FOR_INODES_BYTES = 1024 * 1024 };
+  space.lacks_inodes = t->has_no_inodes && space.free_bytes >= SPACE_FOR_INODES_BYTES;
   if (!t->writes_in_place) space.unwritten_bytes = smaller_of(space.unwritten_bytes, space.free_bytes);
   uv_mutex_lock(&t->mutex);
   t->space = space;

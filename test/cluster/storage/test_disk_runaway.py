@@ -145,9 +145,10 @@ def test_no_space_is_kept_for_nothing_or_for_too_much(make_cluster: Maker, tmp_p
         assert fill(cluster, "keep", kept) + fill(cluster, "logs") > 5 * 16
 
 
-def test_no_free_inodes(make_cluster: Maker, tmp_path: Path) -> None:
+@pytest.mark.parametrize("disk_mib", [1000, 44])
+def test_no_free_inodes(make_cluster: Maker, tmp_path: Path, disk_mib: int) -> None:
     """Goal: the error, the status and the log name the cause, and its remedy works."""
-    with started(make_cluster, tmp_path, [1000]) as cluster:
+    with started(make_cluster, tmp_path, [disk_mib]) as cluster:
         (node,) = cluster.nodes
         disk = node.data_dir.parent
         assert store(node, "logs", 0)
@@ -162,4 +163,5 @@ def test_no_free_inodes(make_cluster: Maker, tmp_path: Path) -> None:
         node.wait_logged("the disk is full: .*no free inodes")
         for file in disk.glob("other*"):
             file.unlink()
+        mounts.command("mount", "-o", "remount,size=1000m", disk)  # The small disk lacks space too.
         put_until_accepted([node], "order", "{}")
