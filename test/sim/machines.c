@@ -22,6 +22,7 @@ enum { VOTERS = 3, ALL = (1 << VOTERS) - 1, STANDBY = 2 * VOTERS };
 enum { STEP_MS = 30000, SETTLE_MS = 8000, ORDERS_MAX = 512 };
 
 struct story {
+  bool has_silent_voter; /* a restored sole voter sends nothing, not even a refusal */
   struct sim *sim;
   struct world *world;
   int standbys; /* as a set of nodes: STANDBY, or none */
@@ -210,6 +211,9 @@ static void check_and_mend(struct story *t, int serving) {
   world_run(w, 2 * SETTLE_MS);
   WORLD_CHECK(w, (refusing & serving) == 0 && check_orders(t, members) == refusing &&
                      term_of(w, witness) == term);
+  /* A node that says that it refuses must not be reported as down. */
+  if (!t->has_silent_voter)
+    EACH_NODE(i, serving) WORLD_CHECK(w, !responds(w, i, "/v1/cluster", 200, "Start the node"));
   EACH_NODE(i, refusing) {
     WORLD_CHECK(w, !try_order(t, i) && responds(w, i, ORDERS "?consistency=stale", 503, "two histories"));
     WORLD_CHECK(w, responds(w, i, "/v1/cluster", 200, "two_histories") && world_has_warned(w, i));
@@ -324,6 +328,7 @@ static void restore_sole_voter(struct story *t) {
   if (w->may_fork && happens(t->sim, 50)) restart(w, others); /* it then tells them that they were removed */
   world_run(w, SETTLE_MS);
   EACH_NODE(i, others) WORLD_CHECK(w, !world_has_logged(w, i, "move its data directory away and"));
+  t->has_silent_voter = true;
   check_and_mend(t, others | t->standbys);
 }
 

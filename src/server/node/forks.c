@@ -165,12 +165,31 @@ void forks_on_loaded(struct node *node) {
   node->forks.awaits_load = false;
 }
 
+/* Returns the slot of the member's last refusal, or else the oldest one. */
+static struct refusing_member *find_refusal_slot(struct forks *f, uint64_t member) {
+  struct refusing_member *oldest = &f->refused_by[0];
+  for (size_t i = 0; i < CORACLE_RAFT_MEMBERS_MAX; i++) {
+    if (f->refused_by[i].id == member) return &f->refused_by[i];
+    if (f->refused_by[i].until_ms < oldest->until_ms) oldest = &f->refused_by[i];
+  }
+  return oldest;
+}
+
+bool forks_is_refused_by(const struct node *node, uint64_t member) {
+  const struct forks *f = &node->forks;
+  if (alarm_text(node, &f->refused) == NULL) return false;
+  for (size_t i = 0; i < CORACLE_RAFT_MEMBERS_MAX; i++)
+    if (f->refused_by[i].id == member) return node->outbox.now_ms < f->refused_by[i].until_ms;
+  return false;
+}
+
 static void receive_refusal(struct node *node, uint64_t follower) {
   struct join_member info;
   const char *name = peers_member_name(node->peers, follower, &info);
   if (name == NULL || !peers_node_leads(node->peers)) return;
   join_token_refused(node->join, follower, NULL);
-  node->forks.refused_by = follower;
+  *find_refusal_slot(&node->forks, follower) =
+      (struct refusing_member){follower, node->outbox.now_ms + timeouts_ms(node, REFUSED_TIMEOUTS)};
   alarm_raise(node, &node->forks.refused, timeouts_ms(node, REFUSED_TIMEOUTS),
               "The cluster has two histories: %s refuses the leader %s. 'coracle status' and the log of %s "
               "say what to do.",
@@ -185,7 +204,7 @@ static void begin_refusing(struct node *node) {
   node->forks.leader_fits = false;
   fence_set_fork(node_fence_record(node), true);
   alarm_raise(node, &node->forks.refusing, UINT64_MAX - node->outbox.now_ms,
-              "The cluster has two histories: %s has committed writes that the leader lacks, and serves no "
+              "The cluster has two histories: %s has committed writes that another node lacks, and serves no "
               "documents. Nodes were probably restored from old copies. " REMEDY,
               node->name, node->name);
 }
@@ -333,7 +352,6 @@ void forks_fill_view(const struct node *node, struct api_view *view) {
   const struct forks *f = &node->forks;
   const char *own = alarm_text(node, forks_is_silent(node) ? &f->rival : &f->refusing);
   view->report.other_history = own != NULL ? own : alarm_text(node, &f->refused);
-  if (alarm_text(node, &f->refused) != NULL) view->report.refused_by = f->refused_by;
   if (own == NULL) return;
   view->replaced = view->no_leader_reason = own;
   if (view->role == CORACLE_RAFT_LEADER) view->writes_stopped = own;

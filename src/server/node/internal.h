@@ -220,13 +220,15 @@ struct forks {
   struct alarm refusing;    /* this node has refused a leader, and has found none that fits */
   struct alarm refused;     /* a member refuses this leader */
   struct alarm rival;       /* another leader calls this sole voter */
-  uint64_t refused_by;      /* the member that has last refused this leader */
   uint64_t commit_to_serve; /* a refusing node serves again from this commit index on, in a leader's term */
   uint64_t rival_since_ms, rival_heard_ms;
   uint64_t commit_before_stream; /* the commit index when the leader's stream opened */
   uint64_t stream_term;          /* the leader's term at that time */
   bool leader_fits;              /* the marks of that stream cover all commands that were committed here */
   bool awaits_load;              /* a sample waits for evicted entries */
+  struct refusing_member {
+    uint64_t id, until_ms; /* it has refused this leader, which counts until then */
+  } refused_by[CORACLE_RAFT_MEMBERS_MAX];
 };
 
 struct fencing {
@@ -499,6 +501,7 @@ bool forks_admit_handshake(struct node *, const struct join_datagram *);
 bool forks_is_silent(const struct node *);
 /* Call this before the core uses a new stream. Returns false if entries have to be loaded first. */
 bool forks_send_sample(struct node *, uint64_t follower);
+bool forks_is_refused_by(const struct node *, uint64_t member);
 void forks_on_start(struct node *);
 void forks_on_loaded(struct node *);
 void forks_on_leader_connected(struct node *, uint64_t leader_term);

@@ -268,6 +268,7 @@ const struct api_view *node_view(struct node *node) {
 
   for (size_t i = 0; i < raft->peers_n; i++) {
     fill_member(node, raft, i, &node->members[i]);
+    node->members[i].refuses_leader = forks_is_refused_by(node, node->members[i].id);
     if (!raft->hears_leader || node->members[i].id != raft->leader || node->stopping) continue;
     view->leader = &node->members[i];
     view->leader_linked = peers_linked_leader(node->peers) == raft->leader;

@@ -39,6 +39,7 @@ struct api_member {
   bool up_known;
   bool up;
   bool is_unreachable; /* this follower cannot connect to that other voter, which may be down */
+  bool refuses_leader; /* it has another history; only the leader knows that */
   bool is_indexing;    /* it is building indexes; only the node itself and the leader know that */
   enum storage_condition storage;
   enum api_voter_state voter_state;
@@ -93,7 +94,6 @@ struct api_diagnostics {
   const char *writes_stalled;   /* why this leader's writes do not reach a majority */
   const char *handover_failure; /* why this leader could not transfer its leadership */
   const char *other_history;    /* a warning that restored nodes have begun a second history */
-  uint64_t refused_by;          /* the member that refuses this leader for that reason; or 0 */
   const char *running_copy;     /* a warning that two processes have one member's id */
   const char *stopped_copy;     /* a note that a copy of this node has been started */
   const char *other_cluster;    /* a warning that both clusters of a recovery have running nodes */

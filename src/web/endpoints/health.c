@@ -151,7 +151,7 @@ static void add_link_finding(struct finding_list *out, const struct api_view *vi
 static void add_member_findings(struct finding_list *out, const struct api_view *view,
                                 const struct api_member *member, bool accepts_writes) {
   const char *name = member->name;
-  if (member->id == view->report.refused_by) return; /* two_histories has the right advice */
+  if (member->refuses_leader) return; /* two_histories has the right advice */
   if (member->standby) {
     add_standby_finding(out, member);
     return;
