@@ -85,7 +85,7 @@ def test_nginx_passes_on_deletes_by_filter(cluster, nginx):
             assert (answer.status, answer.json().get("changed")) == (200, changed), answer
 
 
-@pytest.mark.parametrize("limit, attempts", [(2, 1), ("all", 3)])
+@pytest.mark.parametrize("limit, attempts", [(1, 3), (2, 1), ("all", 1)])
 def test_nginx_repeats_no_delete_that_would_take_more(cluster, nginx, limit, attempts):
     """Method: servers take the nodes' ports, and close each connection when its request has arrived."""
     arrived = []

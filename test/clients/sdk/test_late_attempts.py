@@ -21,7 +21,6 @@ import pytest
 from conftest import DRIVERS, Client
 
 from client import DEADLINE_S, LOOPBACK, request, wait_until
-from nginx import shipped_nginx
 from process import run
 
 LATE_S = float(os.environ.get("CORACLE_LATE_SECONDS", 0))
@@ -274,23 +273,6 @@ def test_a_new_stamp_needs_no_retries(connect, node, name):
     """The body is larger than the buffers of the sockets."""
     client = connect([node], retry_seconds=0)
     assert len(client.collection(name, "add_all", [{"text": "x" * 500_000}] * 2)) == 2
-
-
-@pytest.mark.parametrize("limit, sent_n", [("1", 3), ("10", 1), ("all", 1)])
-def test_nginx_repeats_no_delete_without_a_key(limit, sent_n, node, tmp_path):
-    held = []
-
-    def holds(write):
-        held.append(write)
-        raise ConnectionError  # This closes the connection, as a lost node does.
-
-    with contextlib.ExitStack() as stack:
-        ports = [stack.enter_context(HoldingProxy(node, holds)).server_port for _ in range(3)]
-        nginx = shipped_nginx(tmp_path, ports).start()
-        stack.callback(nginx.kill)
-        wait_until("nginx answers", lambda: request(nginx.port, "GET", "/db/livez").status == 200)
-        assert request(nginx.port, "DELETE", f"/v1/collections/c?n:eq=0&limit={limit}").status == 502
-    assert len(held) == sent_n
 
 
 @pytest.mark.skipif(not LATE_S, reason="`make torture NAME=late` runs it")

@@ -159,7 +159,7 @@ def test_a_range_is_shown_and_taken_back(node):
     assert terminal.end(b"y\n")[0] == 4
     for line in ("revert b", "  n: 0 -> 1", '  x: {"y":"\\u009b"} -> (none)', "  a: the field n was changed since"):
         assert line in terminal.text.splitlines(), terminal.text
-    assert re.search(r"\(time to live\): \d+ s -> \(none\)", terminal.text) and "'id:ne=d'" in terminal.text
+    assert re.search(r"\(time to live\): \d+ s -> \(none\)", terminal.text) and "where id:ne=d\r" in terminal.text
 
     assert undo(node, *span, status=4)["written"] == 2
     assert [(row["document"], row["expires_in"]) for row in node.get(ITEMS + "?with=expires_in").json()] == [
