@@ -123,7 +123,7 @@ TEST(an_unestablished_member_with_a_disk_keeps_others_from_founding) {
   scene_run(&s, 100);
   scene_mark(&s);
   scene_hear(&s, JOIN_ACCEPT, (struct voice){.node = 'c', .cluster = 'x'});
-  assert_logged(&s, "existing cluster");
+  assert_logged(&s, "waiting until the new cluster 7878");
   assert_script(&s, "0 NOT_YET to c\n"
                     "0 release\n");
   for (int i = 0; i < 20; i++) {
