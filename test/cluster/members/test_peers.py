@@ -100,7 +100,7 @@ def test_a_node_without_a_list(make_peers):
     cluster.nodes[2] = single
     # Alone at its address it founds a cluster of its own; the peers see that, and found none.
     single.start()
-    a.wait_logged("existing cluster|joining cluster")
+    a.wait_logged("existing cluster|until the new cluster|joining cluster")
     time.sleep(QUIET_S)
     assert cluster.founders() == ["c"]
 
