@@ -82,7 +82,8 @@ bool json_member(struct slice object, const char *name, struct slice *value) {
 }
 
 bool json_next_string(struct slice *rest, struct slice *string, bool *is_name) {
-  const char *end = rest->at + rest->n, *at = rest->n > 0 ? memchr(rest->at, '"', rest->n) : NULL;
+  if (rest->n == 0) return false; /* its pointer may be NULL, to which not even 0 may be added */
+  const char *end = rest->at + rest->n, *at = memchr(rest->at, '"', rest->n);
   if (at == NULL) return false;
   const char *behind = scan_value(at, end), *next = scan_white(behind, end);
   *string = (struct slice){at, (size_t)(behind - at)};
