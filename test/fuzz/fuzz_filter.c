@@ -74,12 +74,12 @@ static bool take_json(struct fuzz_input *in, void (*build)(struct fuzz_input *, 
   return json_check(slice_of_bytes(out), seed, &error);
 }
 
-/* Returns JUDGEMENT_MORE if the filter is refused. */
-static enum judgement evaluate(struct slice filter, struct slice document, size_t slice_units) {
+/* Returns EVALUATION_MORE if the filter is refused. */
+static enum evaluation evaluate(struct slice filter, struct slice document, size_t slice_units) {
   struct query query = {0};
-  struct judge judge = {.query = &query, .checks_doubts = true};
+  struct evaluator evaluator = {.query = &query, .checks_doubts = true};
   struct bytes fault = {0};
-  enum judgement judgement = JUDGEMENT_MORE;
+  enum evaluation evaluation = EVALUATION_MORE;
   const bool is_right = query_add_json(&query, filter, &fault);
   FUZZ_CHECK(is_right == (fault.n == 0));
   if (is_right) {
@@ -88,30 +88,30 @@ static enum judgement evaluate(struct slice filter, struct slice document, size_
     const bool overreaches = query_overreaches(&query, &fault);
     FUZZ_CHECK(overreaches == (fault.n > 0));
     query_doubt_missing_stars(&query, (struct slice){0});
-    judge_begin(&judge, document);
+    evaluator_begin(&evaluator, document);
   }
-  while (is_right && judgement == JUDGEMENT_MORE) {
+  while (is_right && evaluation == EVALUATION_MORE) {
     size_t budget = slice_units;
-    judgement = judge_step(&judge, &budget);
-    FUZZ_CHECK(judgement != JUDGEMENT_MORE || budget == 0);
+    evaluation = evaluator_step(&evaluator, &budget);
+    FUZZ_CHECK(evaluation != EVALUATION_MORE || budget == 0);
   }
-  judge_close(&judge);
+  evaluator_close(&evaluator);
   query_close(&query);
   bytes_close(&fault);
-  return judgement;
+  return evaluation;
 }
 
 static void check_filter(struct slice filter, struct slice document, size_t slice_units) {
   struct json_error error;
   struct bytes opposite = {0};
-  const enum judgement judgement = evaluate(filter, document, SIZE_MAX);
-  FUZZ_CHECK(evaluate(filter, document, slice_units) == judgement);
+  const enum evaluation evaluation = evaluate(filter, document, SIZE_MAX);
+  FUZZ_CHECK(evaluate(filter, document, slice_units) == evaluation);
   /* Directly under $not, {"gt":1} would be a condition on a field of that name. */
   bytes_append_string(&opposite, "{\"$not\":{\"$and\":[");
   bytes_append_slice(&opposite, filter);
   bytes_append_string(&opposite, "]}}");
-  if (judgement != JUDGEMENT_MORE && json_check(slice_of_bytes(&opposite), seed, &error))
-    FUZZ_CHECK(evaluate(slice_of_bytes(&opposite), document, slice_units) != judgement);
+  if (evaluation != EVALUATION_MORE && json_check(slice_of_bytes(&opposite), seed, &error))
+    FUZZ_CHECK(evaluate(slice_of_bytes(&opposite), document, slice_units) != evaluation);
   bytes_close(&opposite);
 }
 

@@ -39,19 +39,19 @@ static struct bytes make_document(struct slice text) {
   return document;
 }
 
-static enum judgement judge_in_slices(const struct query *query, struct slice document, size_t slice_units,
-                                      struct place *place) {
-  struct judge judge = {.query = query};
-  enum judgement judgement = JUDGEMENT_MORE;
-  judge_begin(&judge, document);
-  while (judgement == JUDGEMENT_MORE) {
+static enum evaluation evaluator_in_slices(const struct query *query, struct slice document,
+                                           size_t slice_units, struct place *place) {
+  struct evaluator evaluator = {.query = query};
+  enum evaluation evaluation = EVALUATION_MORE;
+  evaluator_begin(&evaluator, document);
+  while (evaluation == EVALUATION_MORE) {
     size_t budget = slice_units;
-    judgement = judge_step(&judge, &budget);
-    FUZZ_CHECK(judgement != JUDGEMENT_MORE || budget == 0);
+    evaluation = evaluator_step(&evaluator, &budget);
+    FUZZ_CHECK(evaluation != EVALUATION_MORE || budget == 0);
   }
-  judge_place(&judge, place);
-  judge_close(&judge);
-  return judgement;
+  evaluate_place(&evaluator, place);
+  evaluator_close(&evaluator);
+  return evaluation;
 }
 
 static void check_place(const struct query *query, const struct place *place) {
@@ -148,8 +148,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n) {
   check_groups(group_fields, totals, slice_of_bytes(&document), slice_units);
   if (is_right) {
     struct place at_once = {.id = slice_of("x")}, sliced = at_once;
-    FUZZ_CHECK(judge_in_slices(&query, slice_of_bytes(&document), SIZE_MAX, &at_once) ==
-               judge_in_slices(&query, slice_of_bytes(&document), slice_units, &sliced));
+    FUZZ_CHECK(evaluator_in_slices(&query, slice_of_bytes(&document), SIZE_MAX, &at_once) ==
+               evaluator_in_slices(&query, slice_of_bytes(&document), slice_units, &sliced));
     FUZZ_CHECK(order_compare(&query, &at_once, &sliced) == 0);
     check_place(&query, &at_once);
     check_copy(&query, slice_of_bytes(&document), slice_units);

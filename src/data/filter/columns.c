@@ -41,7 +41,7 @@ static struct filtered_rows look_up_texts(const struct condition *c, const struc
   return (struct filtered_rows){met, rows & ~met};
 }
 
-/* Decides the positive form of a condition for those rows with a value that need no judge. */
+/* Decides the positive form of a condition for those rows with a value that need no evaluator. */
 static struct filtered_rows test_whole_column(const struct condition *c, const struct json_column *column,
                                               const void *bases, uint64_t rows, size_t *budget) {
   enum { OPERANDS_MAX = 16 }; /* a hash table finds a number among more of them sooner */
@@ -101,7 +101,7 @@ static uint64_t sift_copies(const struct json_column *column, uint64_t rows, str
   return rows;
 }
 
-static struct filtered_rows test_condition(struct judge *j, const struct condition *c,
+static struct filtered_rows test_condition(struct evaluator *j, const struct condition *c,
                                            struct json_columns columns, uint64_t rows, size_t *budget) {
   const struct json_column *column = columns.by_path[c->path];
   const uint64_t present = rows & column->rows[ROWS_PRESENT];
@@ -116,14 +116,14 @@ static struct filtered_rows test_condition(struct judge *j, const struct conditi
                                    slice_of_bytes(&c->operands[0].folded), budget);
   FOR_EACH_BIT (i, rows & ~(result.matches | result.failures)) {
     if (*budget == 0) break;
-    const enum judgement judgement = judge_field(j, c, column_value(column, columns.bases, i), budget);
-    result.matches |= (uint64_t)(judgement == JUDGEMENT_HOLDS) << i;
-    result.failures |= (uint64_t)(judgement == JUDGEMENT_FAILS) << i;
+    const enum evaluation evaluation = evaluate_field(j, c, column_value(column, columns.bases, i), budget);
+    result.matches |= (uint64_t)(evaluation == EVALUATION_HOLDS) << i;
+    result.failures |= (uint64_t)(evaluation == EVALUATION_FAILS) << i;
   }
   return c->is_negated ? (struct filtered_rows){result.failures, result.matches} : result;
 }
 
-static struct filtered_rows test_conditions(struct judge *j, const struct condition *c,
+static struct filtered_rows test_conditions(struct evaluator *j, const struct condition *c,
                                             struct json_columns columns, uint64_t rows, size_t *budget) {
   struct filtered_rows all = {.matches = rows};
   for (; c != NULL && all.failures != rows; c = c->next) {
@@ -142,7 +142,7 @@ static struct filtered_rows test_conditions(struct judge *j, const struct condit
   return all;
 }
 
-struct filtered_rows columns_filter(struct judge *j, struct json_columns columns, uint64_t rows,
+struct filtered_rows columns_filter(struct evaluator *j, struct json_columns columns, uint64_t rows,
                                     size_t *budget) {
   return test_conditions(j, query_conditions(j->query), columns, rows, budget);
 }

@@ -1,7 +1,7 @@
 /* Filters and orders for many documents at once, on the columns of a query's paths (json/column.h).
  *
  * These functions cannot pause. They leave a row open if it would take long, and the caller then gives its
- * document to a judge. */
+ * document to an evaluator. */
 #ifndef CORACLE_FILTER_COLUMNS_H
 #define CORACLE_FILTER_COLUMNS_H
 
@@ -12,9 +12,9 @@ struct filtered_rows {
   uint64_t matches, failures; /* a row in neither is open */
 };
 
-/* Tests the rows against the query's conditions, as far as the budget goes. The judge must be between two
+/* Tests the rows against the query's conditions, as far as the budget goes. The evaluator must be between two
  * documents. */
-struct filtered_rows columns_filter(struct judge *, struct json_columns, uint64_t rows, size_t *budget);
+struct filtered_rows columns_filter(struct evaluator *, struct json_columns, uint64_t rows, size_t *budget);
 /* Compares the rows' sort values with those of a place. Rows that are `less` come before it. */
 struct compared_rows columns_compare(const struct query *, struct json_columns, uint64_t rows,
                                      const struct place *, size_t *budget);

@@ -85,11 +85,12 @@ void operator_suggest(struct slice given, bool is_in_json, struct bytes *fault);
 /* Adds a path, or explains what is wrong with it. `parameter` begins that sentence. */
 bool query_add_path(struct json_paths *, const char *parameter, struct slice field, struct bytes *fault);
 
-/* ---- judge.c ---- */
+/* ---- evaluator.c ---- */
 
 /* Tests the positive form of a condition, between two documents. `value` is at the condition's path, up to
- * its first *. JUDGEMENT_MORE means that the test was given up. */
-enum judgement judge_field(struct judge *, const struct condition *, struct slice value, size_t *budget);
+ * its first *. EVALUATION_MORE means that the test was given up. */
+enum evaluation evaluate_field(struct evaluator *, const struct condition *, struct slice value,
+                               size_t *budget);
 
 /* Makes ASCII letters lower case. */
 void search_lower(uint8_t *text, size_t n);

@@ -225,7 +225,7 @@ static bool add_operand(struct filter_reader *r, struct condition *c, struct sli
 
 static bool add_element_filter(struct filter_reader *r, struct condition *any, struct slice json) {
   struct scope *outer = r->scope, inner = {.paths = any->paths, .is_element = true};
-  r->query->filter_bytes += sizeof(struct judge);
+  r->query->filter_bytes += sizeof(struct evaluator);
   r->scope = &inner;
   const bool is_right = add_nested_filter(r, any->filters, json, false);
   r->scope = outer;

@@ -114,7 +114,7 @@ int order_compare(const struct query *q, const struct place *a, const struct pla
   return compare_places(q, a, b, &uncharged);
 }
 
-void judge_place(const struct judge *j, struct place *place) {
+void evaluate_place(const struct evaluator *j, struct place *place) {
   for (size_t i = 0; i < j->query->keys_n; i++) place->values[i] = j->finder.found[j->query->keys[i].path];
 }
 

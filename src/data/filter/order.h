@@ -28,8 +28,8 @@ int order_compare_caseless(struct slice a, struct slice b, bool descends);
 int order_compare(const struct query *, const struct place *, const struct place *);
 /* Returns the extra work of order_compare_caseless() for one of its values. */
 size_t order_caseless_units(struct slice value);
-/* Sets the values of the document that the judge has found to hold. The caller sets the id. */
-void judge_place(const struct judge *, struct place *);
+/* Sets the values of the document that the evaluator has found to hold. The caller sets the id. */
+void evaluate_place(const struct evaluator *, struct place *);
 
 /* Appends the place as a JSON array of the values and the id, so that a list can continue behind it. An array
  * or object is written as [], a missing value as {}, and a string only as far as it counts. */
@@ -79,7 +79,7 @@ void best_close(struct best *);
 /* ---- Keys for an index ----
  *
  * The keys of two values compare byte by byte as the values do, or are equal. They are short, so values that
- * differ late have the same key, and the documents that an index finds have still to be judged. */
+ * differ late have the same key, and the documents that an index finds have still to be evaluated. */
 
 enum { VALUE_KEY_BYTES_MAX = 128 };
 

@@ -121,10 +121,10 @@ static void explain_missing_star(const struct json_path *path, uint64_t stars, s
   bytes_append_string(message, " exists.");
 }
 
-void judge_explain_doubt(const struct judge *judge, struct bytes *message) {
-  const struct condition *c = judge->doubt;
-  if (judge->doubt_stars != 0) {
-    explain_missing_star(&c->field, judge->doubt_stars, message);
+void evaluator_explain_doubt(const struct evaluator *evaluator, struct bytes *message) {
+  const struct condition *c = evaluator->doubt;
+  if (evaluator->doubt_stars != 0) {
+    explain_missing_star(&c->field, evaluator->doubt_stars, message);
     return;
   }
   assert(c->is_doubtful);
@@ -135,7 +135,7 @@ void judge_explain_doubt(const struct judge *judge, struct bytes *message) {
   }
   const struct slice bound = slice_of_bytes(&c->operands[0].text);
   struct other_date date;
-  if (judge->doubts_date && other_date_read(bound, &date)) {
+  if (evaluator->doubts_date && other_date_read(bound, &date)) {
     bytes_printf(message,
                  " is an ISO date or time, which the filter compares with \"%.*s\" as text. As a date it "
                  "%s not match. Write the bound as %s, or with a time in UTC as YYYY-MM-DDThh:mm:ss.000Z.",

@@ -10,8 +10,8 @@
  * hold, and a condition may be a choice between filters. Only conditions on fields are negated: $not is
  * pushed down to them by De Morgan's laws, so the planner sees what every match must meet.
  *
- * A judge decides whether a document meets the conditions; order.h sorts documents. Documents are texts that
- * json_check() has accepted, and they are read as they are.
+ * An evaluator decides whether a document meets the conditions; order.h sorts documents. Documents are texts
+ * that json_check() has accepted, and they are read as they are.
  *
  * The functions that read a client's text return false when it is wrong, and append a sentence to `fault`
  * that says which text is right. */
@@ -63,10 +63,10 @@ struct condition {
   enum query_operator op;
   bool is_negated;        /* it holds if no value of the field meets the operator, or the field is missing */
   bool is_plain;          /* it comes from MEMBER=VALUE, and the same parameter adds more operands */
-  bool is_doubtful;       /* strings may meet it by accident: see struct judge. Set by query_finish() */
+  bool is_doubtful;       /* strings may meet it by accident: see struct evaluator. Set by query_finish() */
   bool is_number_as_text; /* one cause of that: strings are compared with the text of a number */
   bool widens_without_star; /* a missing * can only add matches. Set with `stars` */
-  uint64_t stars;           /* the steps before which a strict judge implies a *; see filter/stars.h */
+  uint64_t stars;           /* the steps before which a strict evaluator implies a *; see filter/stars.h */
   struct json_path field;   /* all steps; not owned. It has none for a choice, or for an element itself */
   size_t path;              /* number of the field's path in query->paths, or in the paths of its `any` */
   struct json_path rest;    /* the steps of the field from its first * on; `path` ends before them */
@@ -165,7 +165,7 @@ struct query {
   struct filter *filter;        /* owned; NULL if the request has none */
   struct condition *url_choice; /* the OR of the conditions that end in :or, or NULL */
   size_t alternatives_n;        /* the highest number of a filter */
-  size_t filter_bytes;          /* an upper bound on the memory of the filter, and of a judge for it */
+  size_t filter_bytes;          /* an upper bound on the memory of the filter, and of an evaluator for it */
   size_t filter_units;          /* the work of reading the filter, with that of query_finish() */
   bool has_doubtful_condition;  /* set by query_finish() and query_doubt_missing_stars() */
   bool has_empty_not;           /* the filter has "$not":{} */
@@ -179,7 +179,7 @@ struct query {
   bool has_empty_word; /* the search has a needless space, or quotes around nothing, or is empty */
   struct query_field searched[QUERY_SEARCHED_MAX]; /* the words must be in these fields; none: in any */
   size_t searched_n;
-  bool has_match;           /* the documents must also match a ranked search, which a judge does not check */
+  bool has_match; /* the documents must also match a ranked search, which an evaluator does not check */
   struct json_paths fields; /* the members that are wanted of a document; none: all of it */
 };
 void query_close(struct query *);
@@ -269,15 +269,15 @@ void search_begin(struct search *, enum search_place, struct slice wanted, struc
 enum searched search_step(struct search *, size_t *budget);
 void search_close(struct search *);
 
-/* ---- Judging a document ----
+/* ---- Evaluating a document ----
  *
  * One walk over the text finds the members of all conditions and keys, in slices:
  *
- *     judge_begin(&judge, text);
- *     while ((judgement = judge_step(&judge, &budget)) == JUDGEMENT_MORE) ...   // next turn
+ *     evaluator_begin(&evaluator, text);
+ *     while ((evaluation = evaluator_step(&evaluator, &budget)) == EVALUATION_MORE) ...   // next turn
  */
 
-enum judgement { JUDGEMENT_MORE, JUDGEMENT_HOLDS, JUDGEMENT_FAILS };
+enum evaluation { EVALUATION_MORE, EVALUATION_HOLDS, EVALUATION_FAILS };
 
 /* All zero except for `query` and `checks_doubts` before the first use.
  *
@@ -286,13 +286,13 @@ enum judgement { JUDGEMENT_MORE, JUDGEMENT_HOLDS, JUDGEMENT_FAILS };
  * finds nothing in an array. With `checks_doubts`, a match is evaluated once more, strictly: no string
  * contains "", such decimals compare as numbers and such dates as dates, and such paths get their *. If it
  * fails then, it still holds, but with a `doubt`. */
-struct judge {
+struct evaluator {
   const struct query *query;         /* not owned */
   struct slice document;             /* not owned */
   struct json_finder finder;         /* of the members */
   const struct filter *filter;       /* the current filter, or NULL if the query has none */
   const struct condition *condition; /* the current condition of that filter, or NULL after its last */
-  bool is_within; /* the judge is in the middle of a string (search) or of an array (elements) */
+  bool is_within; /* the evaluator is in the middle of a string (search) or of an array (elements) */
   struct search search;
   struct json_cursor elements;
   size_t operand;                                 /* that is searched for */
@@ -300,7 +300,7 @@ struct judge {
   bool has_values;                                /* `values` is under way for the current condition */
   size_t searched;                                /* number of the next field in which to look for the word */
   struct json_equality *equality;                 /* compares arrays and objects; owned, or NULL */
-  struct element_judge *element;                  /* evaluates the filter of an `any`; owned, or NULL */
+  struct element_evaluator *element;              /* evaluates the filter of an `any`; owned, or NULL */
   uint64_t held[QUERY_ALTERNATIVES_MAX / 64 + 1]; /* a bit for each alternative that was found to hold */
   size_t word;                                    /* the current word of the query */
   bool is_likely;                                 /* the word is somewhere in the document, ... */
@@ -310,25 +310,26 @@ struct judge {
   uint64_t sifted_n, rejected_n; /* numbers of documents that were to be sifted, and that failed there */
 
   bool checks_doubts;
-  const struct condition *doubt; /* after JUDGEMENT_HOLDS: a condition that was met by accident, or NULL */
+  const struct condition *doubt; /* after EVALUATION_HOLDS: a condition that was met by accident, or NULL */
   uint64_t doubt_stars;          /* the steps of its path that lack a *, or 0 for the other kinds */
   bool doubts_date;              /* the doubt is about a date in another spelling */
-  struct judge *strict; /* during the strict evaluation, the judge of the whole document; else NULL */
+  struct evaluator *strict; /* during the strict evaluation, the evaluator of the whole document; else NULL */
 };
 
-void judge_begin(struct judge *, struct slice document);
-/* Begins with a document that is known to match, so that judge_step() only finds its fields. judge_chose()
- * does not work for it. */
-void judge_begin_match(struct judge *, struct slice document);
-/* Begins with a document whose fields the finder has already. judge_chose() does not work for it either. */
-void judge_begin_with_fields(struct judge *, struct slice document);
-/* Any budget but 0 makes progress. The finder has the fields only after JUDGEMENT_HOLDS. */
-enum judgement judge_step(struct judge *, size_t *budget);
-/* Returns true if a search of the document's bytes proves that it fails. judge_step() tries that too. */
-bool judge_fails_by_bytes(const struct judge *, struct slice document, size_t *budget);
-/* After JUDGEMENT_HOLDS: returns true if the filter is the first alternative of its choice that holds, and so
- * is each alternative around it. */
-bool judge_chose(const struct judge *, const struct filter *);
-void judge_close(struct judge *);
+void evaluator_begin(struct evaluator *, struct slice document);
+/* Begins with a document that is known to match, so that evaluator_step() only finds its fields.
+ * evaluator_chose() does not work for it. */
+void evaluator_begin_match(struct evaluator *, struct slice document);
+/* Begins with a document whose fields the finder has already. evaluator_chose() does not work for it either.
+ */
+void evaluator_begin_with_fields(struct evaluator *, struct slice document);
+/* Any budget but 0 makes progress. The finder has the fields only after EVALUATION_HOLDS. */
+enum evaluation evaluator_step(struct evaluator *, size_t *budget);
+/* Returns true if a search of the document's bytes proves that it fails. evaluator_step() tries that too. */
+bool evaluator_fails_by_bytes(const struct evaluator *, struct slice document, size_t *budget);
+/* After EVALUATION_HOLDS: returns true if the filter is the first alternative of its choice that holds, and
+ * so is each alternative around it. */
+bool evaluator_chose(const struct evaluator *, const struct filter *);
+void evaluator_close(struct evaluator *);
 
 #endif

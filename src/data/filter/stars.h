@@ -5,8 +5,8 @@
 
 #include "filter/query.h"
 
-/* Prepares a finished query for a change, so that a judge doubts each match that would fail with the *. A
- * migration may select arrays that way on purpose. So an array is exempt if another condition names it, or
+/* Prepares a finished query for a change, so that an evaluator doubts each match that would fail with the *.
+ * A migration may select arrays that way on purpose. So an array is exempt if another condition names it, or
  * the patch does. `patch` is validated JSON, or empty for a delete. Returns the units of work. */
 size_t query_doubt_missing_stars(struct query *, struct slice patch);
 

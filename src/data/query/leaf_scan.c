@@ -25,7 +25,7 @@ TUNABLE(FILL_BUDGET_MIN, 65536, 64, 65536);
 
 struct leaf_scan {
   struct column_cache *cache;
-  struct judge *judge;
+  struct evaluator *evaluator;
   struct groups *groups;
   struct field_set fields;                               /* a path for each column */
   uint64_t keys[COLUMNS_MAX];                            /* of these paths in the cache */
@@ -36,7 +36,7 @@ struct leaf_scan {
   size_t replaced, replaced_max;                         /* see choose_direction() */
   size_t usual_bytes;                                    /* that the parser passes in a document */
   size_t rows_max;                                       /* of a batch; fewer while tests take long */
-  bool is_costly; /* even one row took too long, so the filter is left to the judge */
+  bool is_costly; /* even one row took too long, so the filter is left to the evaluator */
 
   /* The batch. */
   struct store_record *const *records;
@@ -59,18 +59,18 @@ static bool sieve_pays(uint64_t rejected_n, uint64_t sifted_n) {
 }
 
 struct leaf_scan *leaf_scan_new(const struct store_view *view, struct slice collection, uint64_t documents_n,
-                                struct judge *judge, struct groups *groups) {
-  assert(leaf_scan_suits(judge->query, groups));
+                                struct evaluator *evaluator, struct groups *groups) {
+  assert(leaf_scan_suits(evaluator->query, groups));
   struct leaf_scan *l = memory_zalloc(sizeof *l);
   l->cache = store_view_column_cache(view);
-  l->judge = judge;
+  l->evaluator = evaluator;
   l->groups = groups;
   l->rows_max = COLUMN_ROWS_MAX;
-  l->are_matches_rare = sieve_pays(judge->rejected_n, judge->sifted_n);
+  l->are_matches_rare = sieve_pays(evaluator->rejected_n, evaluator->sifted_n);
   l->fill_budget = FILL_BUDGET_MIN + documents_n / 8;
   field_set_init(&l->fields);
-  for (size_t i = 0; i < judge->query->paths.n; i++)
-    l->of_query[i] = (uint8_t)field_set_add(&l->fields, &judge->query->paths.paths[i]);
+  for (size_t i = 0; i < evaluator->query->paths.n; i++)
+    l->of_query[i] = (uint8_t)field_set_add(&l->fields, &evaluator->query->paths.paths[i]);
   for (size_t i = 0; groups != NULL && i < groups->grouping->paths.n; i++)
     l->of_groups[i] = (uint8_t)field_set_add(&l->fields, &groups->grouping->paths.paths[i]);
   for (size_t c = 0; c < l->fields.paths.n; c++) {
@@ -134,9 +134,9 @@ static void parse_rows(struct leaf_scan *l, uint64_t rows, size_t *budget) {
   budget_spend(budget, units);
 }
 
-/* The judge's sieve rejects a document sooner than it can be parsed. So while matches are rare, parsing pays
- * only if the columns are kept and will be read again. Even then a scan spends little more on it than the
- * cache has saved it, so that several scans share the cost. */
+/* The evaluator's sieve rejects a document sooner than it can be parsed. So while matches are rare, parsing
+ * pays only if the columns are kept and will be read again. Even then a scan spends little more on it than
+ * the cache has saved it, so that several scans share the cost. */
 static bool is_worth_parsing(struct leaf_scan *l) {
   if (!l->are_matches_rare) return true;
   /* Filling one column takes about twice the time of sifting, and each further column adds a half. */
@@ -190,14 +190,14 @@ static bool load_columns(struct leaf_scan *l, const struct record_leaf *leaf, st
 static void sift_rows(struct leaf_scan *l, struct json_column *columns[], size_t *budget) {
   uint64_t rows = l->left, unfetched = rows, begun = rows;
   size_t units = BATCH_UNITS;
-  l->judge->finder.walked_bytes = l->usual_bytes; /* the sieve tests more where the fields come late */
+  l->evaluator->finder.walked_bytes = l->usual_bytes; /* the sieve tests more where the fields come late */
   for (size_t step = 0; rows != 0 && units > 0; step++) {
     if (unfetched != 0) reader_prefetch(l->records[take_first_row(l, &unfetched)]);
     if (step + 2 >= PREFETCHED_ROWS && begun != 0)
       reader_prefetch_more(l->records[take_first_row(l, &begun)]);
     if (step < PREFETCHED_ROWS) continue;
     const size_t row = take_first_row(l, &rows);
-    if (judge_fails_by_bytes(l->judge, store_record_body(l->records[row]), &units))
+    if (evaluator_fails_by_bytes(l->evaluator, store_record_body(l->records[row]), &units))
       l->rejected |= bit_at(row);
     budget_spend(&units, DOCUMENT_UNITS);
   }
@@ -221,14 +221,14 @@ static uint64_t rows_outside_page(const struct leaf_scan *l, struct json_columns
                                   const struct batch_goal *goal, size_t *budget) {
   uint64_t outside = 0;
   if (goal->last != NULL) {
-    const struct compared_rows c = columns_compare(l->judge->query, columns, rows, goal->last, budget);
+    const struct compared_rows c = columns_compare(l->evaluator->query, columns, rows, goal->last, budget);
     const bool ties_follow =
         c.equal != 0 && slice_compare(store_record_id(l->records[lowest_bit(c.equal)]), goal->last->id) > 0;
     outside = c.greater | (ties_follow ? c.equal : 0);
   }
   if (goal->after != NULL) {
     const struct compared_rows c =
-        columns_compare(l->judge->query, columns, rows & ~outside, goal->after, budget);
+        columns_compare(l->evaluator->query, columns, rows & ~outside, goal->after, budget);
     const bool ties_precede = c.equal != 0 && slice_compare(store_record_id(l->records[highest_bit(c.equal)]),
                                                             goal->after->id) <= 0;
     outside |= c.less | (ties_precede ? c.equal : 0);
@@ -242,10 +242,11 @@ static void decide_rows(struct leaf_scan *l, struct json_column *const all[], bo
   const struct json_columns columns = {by_path, (const void *)l->records};
   const uint64_t rows = l->left & ~l->unparsed & ~l->rejected;
   size_t units = BATCH_UNITS;
-  for (size_t i = 0; i < l->judge->query->paths.n; i++) by_path[i] = all[l->of_query[i]];
+  for (size_t i = 0; i < l->evaluator->query->paths.n; i++) by_path[i] = all[l->of_query[i]];
   l->decided = goal->counts ? 0 : rows_outside_page(l, columns, rows, goal, &units);
   struct filtered_rows filtered = {.matches = l->left};
-  if (!is_sure) filtered = columns_filter(l->judge, columns, l->is_costly ? 0 : rows & ~l->decided, &units);
+  if (!is_sure)
+    filtered = columns_filter(l->evaluator, columns, l->is_costly ? 0 : rows & ~l->decided, &units);
   l->matches = filtered.matches;
   if (filtered.failures != 0 && !l->is_sifted)
     l->are_matches_rare = bits_count(filtered.failures) >= bits_count(rows & ~l->decided) / 4 * 3;
@@ -322,13 +323,13 @@ struct batch_step leaf_scan_next(struct leaf_scan *l) {
   l->row = take_first_row(l, &l->left);
   step.record = l->records[l->row];
   if ((l->unparsed >> l->row & 1) != 0) {
-    ((l->matches >> l->row & 1) != 0 ? judge_begin_match : judge_begin)(l->judge,
-                                                                        store_record_body(step.record));
+    ((l->matches >> l->row & 1) != 0 ? evaluator_begin_match
+                                     : evaluator_begin)(l->evaluator, store_record_body(step.record));
     return step;
   }
-  give_fields(l, l->of_query, l->judge->query->paths.n, &l->judge->finder);
+  give_fields(l, l->of_query, l->evaluator->query->paths.n, &l->evaluator->finder);
   step.is_match = l->matches >> l->row & 1;
-  if (!step.is_match) judge_begin_with_fields(l->judge, store_record_body(step.record));
+  if (!step.is_match) evaluator_begin_with_fields(l->evaluator, store_record_body(step.record));
   return step;
 }
 

@@ -22,22 +22,22 @@ struct batch_goal {
 
 /* Returns true if columns can serve the query. `groups` is NULL, or takes all its matches. */
 bool leaf_scan_suits(const struct query *, const struct groups *);
-/* The view, the judge and the groups must outlive the result. */
+/* The view, the evaluator and the groups must outlive the result. */
 struct leaf_scan *leaf_scan_new(const struct store_view *, struct slice collection, uint64_t documents_n,
-                                struct judge *, struct groups *);
+                                struct evaluator *, struct groups *);
 /* These two accept NULL. */
 void leaf_scan_free(struct leaf_scan *);
 size_t leaf_scan_memory_bytes(const struct leaf_scan *);
 
 /* Takes the next batch from a reader for which reader_is_in_leaves(). It replaces the rest of the last one.
- * If whole columns are not worth their time, the judge's sieve first rejects the rows that it can. */
+ * If whole columns are not worth their time, the evaluator's sieve first rejects the rows that it can. */
 void leaf_scan_take_batch(struct leaf_scan *, struct range_reader *, const struct batch_goal *,
                           size_t *budget);
 
 struct batch_step {
   size_t skipped, skipped_matches;   /* numbers of documents that the columns have decided */
   const struct store_record *record; /* the document after them; NULL at the end of the batch */
-  bool is_match;                     /* if false, the judge has begun with it; else judge_place() works */
+  bool is_match; /* if false, the evaluator has begun with it; else evaluate_place() works */
 };
 struct batch_step leaf_scan_next(struct leaf_scan *);
 /* Gives the groups the fields of that document, after groups_begin_document(). */

@@ -27,7 +27,7 @@ struct offset_search {
   struct offset_result result;
   struct place place; /* of the document that is being tried */
   size_t counted_n;   /* number of ranges that have their `tried` */
-  struct judge judge;
+  struct evaluator evaluator;
   struct range_reader reader;
   struct window windows[];
 };
@@ -52,7 +52,7 @@ struct offset_search *offset_search_new(const struct store_view *view, struct sl
   s->collection = collection;
   s->source = source;
   s->offset = offset;
-  s->judge.query = query;
+  s->evaluator.query = query;
   for (size_t i = 0; i < source->ranges_n; i++)
     s->windows[i].most = source->ranges[i].end - source->ranges[i].at;
   return s;
@@ -74,11 +74,12 @@ static void choose_document(struct offset_search *s, size_t *budget) {
   if (width_of(window) == 0 || s->offset - s->result.skipped <= NEAR_ENOUGH ||
       s->result.examined == TRIES_MAX)
     return;
-  reader_open_ordered(&s->reader, s->view, s->collection, &s->source->ranges[widest], s->judge.query, NULL);
+  reader_open_ordered(&s->reader, s->view, s->collection, &s->source->ranges[widest], s->evaluator.query,
+                      NULL);
   if (reader_skip(&s->reader, middle) < middle || !s->reader.is_in_order) return;
   const struct store_record *record = reader_next(&s->reader);
   s->place.id = store_record_id(record);
-  judge_begin_match(&s->judge, store_record_body(record));
+  evaluator_begin_match(&s->evaluator, store_record_body(record));
   s->result.examined++;
   s->stage = OFFSET_READS;
 }
@@ -100,7 +101,7 @@ static void narrow_windows(struct offset_search *s) {
 static void count_in_next_range(struct offset_search *s) {
   const struct range *range = &s->source->ranges[s->counted_n];
   uint64_t left;
-  reader_open_ordered(&s->reader, s->view, s->collection, range, s->judge.query, &s->place);
+  reader_open_ordered(&s->reader, s->view, s->collection, range, s->evaluator.query, &s->place);
   if (!reader_count_left(&s->reader, &left)) {
     s->stage = OFFSET_IS_OVER;
     return;
@@ -118,8 +119,8 @@ const struct offset_result *offset_search_step(struct offset_search *s, size_t *
       choose_document(s, budget);
     } else if (s->stage == OFFSET_COUNTS) {
       count_in_next_range(s);
-    } else if (judge_step(&s->judge, budget) != JUDGEMENT_MORE) {
-      judge_place(&s->judge, &s->place);
+    } else if (evaluator_step(&s->evaluator, budget) != EVALUATION_MORE) {
+      evaluate_place(&s->evaluator, &s->place);
       s->counted_n = 0;
       s->stage = OFFSET_COUNTS;
     }
@@ -134,6 +135,6 @@ size_t offset_search_memory_bytes(const struct offset_search *s) {
 }
 
 void offset_search_free(struct offset_search *s) {
-  if (s != NULL) judge_close(&s->judge);
+  if (s != NULL) evaluator_close(&s->evaluator);
   free(s);
 }

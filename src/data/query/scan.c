@@ -168,7 +168,7 @@ static const struct access_method by_ranges = {open_ranges, next_in_ranges, are_
 static void begin_pass(struct scan *scan, enum scan_stage stage, const struct source *source, bool counts) {
   const struct query *query = &scan->report.selection->query;
   const uint64_t left = scan->report.goal.first - scan->report.given;
-  assert(!scan->is_judging && scan->report.given <= scan->report.goal.first);
+  assert(!scan->is_evaluating && scan->report.given <= scan->report.goal.first);
   scan->stage = stage;
   scan->report.source = source;
   scan->is_counting = counts;
@@ -197,7 +197,7 @@ void scan_open_view(struct scan *scan, struct store_view *view, const struct sto
   const struct query *query = &selection->query;
   *scan = (struct scan){.report = {selection, view, .goal = *goal, .place = selection->after_place,
                                    .indexes = scan->plan.indexes},
-                        .judge = {.query = query},
+                        .evaluator = {.query = query},
                         .best = {.query = query}};
   if (goal->after.n > 0) scan->report.place.id = goal->after;
   scan->has_place = selection->after.n > 0 || goal->after.n > 0;
@@ -215,15 +215,15 @@ void scan_open_view(struct scan *scan, struct store_view *view, const struct sto
   if (selection->has_short_cursor)
     scan->report.record = store_view_get(view, store, collection, scan->report.place.id);
   if (scan->report.record != NULL)
-    json_finder_begin(&scan->judge.finder, &query->paths, store_record_body(scan->report.record));
+    json_finder_begin(&scan->evaluator.finder, &query->paths, store_record_body(scan->report.record));
 }
 
 /* Takes the sort values from the document that a short cursor names, if they are still the same. */
 static void resume_at_short_cursor(struct scan *scan, size_t *budget) {
   struct bytes cursor = {0};
   if (scan->report.record != NULL) {
-    if (!json_finder_step(&scan->judge.finder, budget)) return;
-    judge_place(&scan->judge, &scan->report.place);
+    if (!json_finder_step(&scan->evaluator.finder, budget)) return;
+    evaluate_place(&scan->evaluator, &scan->report.place);
     selection_write_short_cursor(scan->report.selection, &scan->report.place, &cursor);
   }
   if (!slice_equal(slice_of_bytes(&cursor), slice_of_bytes(&scan->report.selection->after)))
@@ -332,20 +332,21 @@ static bool found_all_matches(const struct scan *scan, uint64_t matches) {
   return scan->report.choice.count != NULL && !scan->is_counting && matches == scan->report.total;
 }
 
-/* The judge has not evaluated the filters for a sure range. */
-static bool belongs_to_other_alternative(const struct range *range, const struct judge *judge) {
-  return !range->is_sure && range->alternative != NULL && !judge_chose(judge, range->alternative);
+/* The evaluator has not evaluated the filters for a sure range. */
+static bool belongs_to_other_alternative(const struct range *range, const struct evaluator *evaluator) {
+  return !range->is_sure && range->alternative != NULL && !evaluator_chose(evaluator, range->alternative);
 }
 
 /* Handles the match in scan->report.record: counts it, returns it to the caller, or keeps it for sorting. */
 static enum scan_result handle_match(struct scan *scan, size_t *budget) {
   const struct query *query = scan->plan.query;
   struct best *best = &scan->best;
-  if (scan->is_reading && belongs_to_other_alternative(scan->reader.range, &scan->judge)) return SCAN_MORE;
+  if (scan->is_reading && belongs_to_other_alternative(scan->reader.range, &scan->evaluator))
+    return SCAN_MORE;
   if (scan->is_counting) scan->report.total++;
   if (scan->stage == SCAN_COUNTS || scan->report.given == scan->report.goal.first) return SCAN_MORE;
   struct ranked match = {.place.id = store_record_id(scan->report.record), .document = scan->report.record};
-  judge_place(&scan->judge, &match.place);
+  evaluate_place(&scan->evaluator, &match.place);
   match.place.score = scan->search.score;
   if (scan->has_place && order_compare(query, &match.place, &scan->report.place) <= 0) return SCAN_MORE;
   if (scan->streams) {
@@ -370,7 +371,7 @@ static enum scan_result handle_match(struct scan *scan, size_t *budget) {
   return SCAN_MORE;
 }
 
-/* Only the judge can tell to which alternative a member of an intersection belongs. */
+/* Only the evaluator can tell to which alternative a member of an intersection belongs. */
 static bool is_known_to_match(const struct range_reader *reader, const struct store_record *record) {
   return reader->range->is_sure || (reader->among != NULL && reader->range->alternative == NULL &&
                                     intersection_proves_match(reader->among, record));
@@ -400,7 +401,7 @@ static void take_batch(struct scan *scan, size_t *budget) {
   }
   if (scan->leaves == NULL)
     scan->leaves = leaf_scan_new(report->view, report->collection, scan->reader.end - scan->reader.at,
-                                 &scan->judge, scan->groups);
+                                 &scan->evaluator, scan->groups);
   leaf_scan_take_batch(scan->leaves, &scan->reader, &goal, budget);
 }
 
@@ -414,12 +415,12 @@ static enum scan_result examine_batch(struct scan *scan, size_t *budget) {
   if (step.record == NULL) return SCAN_MORE;
   budget_spend(budget, WALK_UNITS);
   scan->report.record = step.record;
-  scan->is_judging = !step.is_match;
+  scan->is_evaluating = !step.is_match;
   return step.is_match ? handle_match(scan, budget) : SCAN_MORE;
 }
 
 static enum scan_result examine_next_candidate(struct scan *scan, size_t *budget) {
-  if (!scan->is_judging) {
+  if (!scan->is_evaluating) {
     if (scan->has_batch || can_use_columns(scan)) return examine_batch(scan, budget);
     if (scan->stage == SCAN_LOOKS && scan->intersects_after == 0) {
       scan->stage = SCAN_INTERSECTS;
@@ -446,16 +447,16 @@ static enum scan_result examine_next_candidate(struct scan *scan, size_t *budget
     if (is_sure && scan->stage == SCAN_COUNTS) return handle_match(scan, budget);
     scan->report.examined++;
     if (!is_sure)
-      judge_begin(&scan->judge, store_record_body(scan->report.record));
+      evaluator_begin(&scan->evaluator, store_record_body(scan->report.record));
     else if (scan->report.selection->query.keys_n > 0)
-      judge_begin_match(&scan->judge, store_record_body(scan->report.record));
+      evaluator_begin_match(&scan->evaluator, store_record_body(scan->report.record));
     else
       return handle_match(scan, budget);
   }
-  const enum judgement judgement = judge_step(&scan->judge, budget);
-  scan->is_judging = judgement == JUDGEMENT_MORE;
-  if (judgement == JUDGEMENT_FAILS && scan->stage == SCAN_LOOKS) scan->intersects_after--;
-  if (judgement != JUDGEMENT_HOLDS) return SCAN_MORE;
+  const enum evaluation evaluation = evaluator_step(&scan->evaluator, budget);
+  scan->is_evaluating = evaluation == EVALUATION_MORE;
+  if (evaluation == EVALUATION_FAILS && scan->stage == SCAN_LOOKS) scan->intersects_after--;
+  if (evaluation != EVALUATION_HOLDS) return SCAN_MORE;
   return handle_match(scan, budget);
 }
 
@@ -543,7 +544,7 @@ struct store_view *scan_close(struct scan *scan) {
   plan_close(&scan->plan);
   best_close(&scan->best);
   record_map_clear(&scan->seen);
-  judge_close(&scan->judge);
+  evaluator_close(&scan->evaluator);
   search_reader_close(&scan->search);
   return scan->report.view;
 }

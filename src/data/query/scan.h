@@ -93,8 +93,8 @@ struct scan {
   struct search_reader search;
   struct record_map seen; /* the documents of the current alternative from ranges that may repeat them */
 
-  struct judge judge;
-  bool is_judging; /* the budget ran out while `record` was being checked */
+  struct evaluator evaluator;
+  bool is_evaluating; /* the budget ran out while `record` was being checked */
 
   struct best best; /* the matches that sort first; they are then sorted in place */
   size_t sorted_at; /* position of the next one to return */

@@ -58,7 +58,7 @@ struct position {
 /* The state for conditions on documents, and for members of them. It is large, so no request sleeps with it.
  */
 struct choice {
-  struct judge judge;
+  struct evaluator evaluator;
   struct selected_row row;
   struct shortlist shortlist; /* lets the tail skip documents while it tells all of them */
 };
@@ -84,7 +84,7 @@ struct feed {
   bool is_new;                 /* as in struct change */
   bool may_skip;               /* the tail may skip the documents behind it that do not match */
   bool is_unbound;             /* the filter is not prepared for its collection yet */
-  bool is_begun;               /* its event is; before, the conditions are judged */
+  bool is_begun;               /* its event is; before, the conditions are evaluated */
   size_t offset;               /* number of its bytes that were written */
   struct choice *choice;       /* owned; NULL: none is needed */
 
@@ -217,23 +217,25 @@ static void end_document(struct feed *f) {
   f->offset = 0;
 }
 
-/* Continues with f->record: judges it, and then writes its event, at most `room` bytes of a whole document.
- * If the document does not match and the reader may have an older version, the event says that it has left.
+/* Continues with f->record: evaluates it, and then writes its event, at most `room` bytes of a whole
+ * document. If the document does not match and the reader may have an older version, the event says that it
+ * has left.
  */
 static void write_document(struct feed *f, const struct selection *s, struct bytes *out, size_t room,
                            size_t *budget) {
   const struct store_record *record = f->record;
   bool is_done;
   if (!f->is_begun) {
-    const enum judgement judgement =
-        s != NULL && query_selects(&s->query) ? judge_step(&f->choice->judge, budget) : JUDGEMENT_HOLDS;
-    if (judgement == JUDGEMENT_MORE) return;
-    if (judgement == JUDGEMENT_FAILS && f->is_new) {
+    const enum evaluation evaluation = s != NULL && query_selects(&s->query)
+                                           ? evaluator_step(&f->choice->evaluator, budget)
+                                           : EVALUATION_HOLDS;
+    if (evaluation == EVALUATION_MORE) return;
+    if (evaluation == EVALUATION_FAILS && f->is_new) {
       end_document(f);
       return;
     }
     begin_change(f, store_record_collection(record), store_record_id(record), record->revision, out);
-    if (judgement == JUDGEMENT_FAILS) {
+    if (evaluation == EVALUATION_FAILS) {
       field_bool(out, "left", true);
       end_event(f, out);
       end_document(f);
@@ -268,7 +270,7 @@ static void close_shortlist(struct replica *replica, struct feed *f) {
 
 static void close_choice(struct replica *replica, struct feed *f) {
   close_shortlist(replica, f);
-  if (f->choice != NULL) judge_close(&f->choice->judge);
+  if (f->choice != NULL) evaluator_close(&f->choice->evaluator);
   free(f->choice);
   f->choice = NULL;
 }
@@ -317,7 +319,7 @@ static void bind_filter(struct exchange *x, struct feed *f, size_t *budget) {
     if (!list_bind_leniently(ensure_list_parameters(x), x, collection, budget)) return;
   }
   f->is_unbound = false;
-  judge_begin(&f->choice->judge, store_record_body(f->record));
+  evaluator_begin(&f->choice->evaluator, store_record_body(f->record));
 }
 
 /* Writes changes until all that are applied were told (END), there is no room or budget left (MORE), or the
@@ -350,7 +352,7 @@ static enum tail_result write_changes(struct exchange *x, struct feed *f, struct
       f->is_new = change.is_new;
       if (s == NULL) break;
       if (f->choice == NULL) f->choice = memory_zalloc(sizeof *f->choice);
-      f->choice->judge.query = &s->query;
+      f->choice->evaluator.query = &s->query;
       f->is_unbound = query_selects(&s->query);
       f->may_skip = change.is_first && query_selects(&s->query);
       break;

@@ -15,13 +15,14 @@ bool undo_is_json(const struct undo_rules *rules, struct slice text) {
 }
 
 bool undo_selects(const struct undo_rules *rules, const struct store_record *record) {
-  enum judgement judgement = JUDGEMENT_MORE;
+  enum evaluation evaluation = EVALUATION_MORE;
   if (rules->where == NULL) return true;
   if (!undo_is_json(rules, store_record_body(record))) return false;
-  judge_begin(rules->where, store_record_body(record));
-  while (judgement == JUDGEMENT_MORE) judgement = judge_step(rules->where, &(size_t){SIZE_MAX});
-  if (judgement != JUDGEMENT_HOLDS) return false;
-  if (rules->where->doubt != NULL && rules->doubt->n == 0) judge_explain_doubt(rules->where, rules->doubt);
+  evaluator_begin(rules->where, store_record_body(record));
+  while (evaluation == EVALUATION_MORE) evaluation = evaluator_step(rules->where, &(size_t){SIZE_MAX});
+  if (evaluation != EVALUATION_HOLDS) return false;
+  if (rules->where->doubt != NULL && rules->doubt->n == 0)
+    evaluator_explain_doubt(rules->where, rules->doubt);
   return true;
 }
 

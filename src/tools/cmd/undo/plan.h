@@ -9,14 +9,14 @@
 
 #include "offline/past.h"
 
-struct judge;
+struct evaluator;
 enum { UNDO_SEED_BYTES = 16 }; /* json/text.h cannot be included beside jansson */
 
 /* The user's choices. */
 struct undo_rules {
   bool keep_changed, delete_new, include_expiring, only_bulk, split_transactions;
   const char *token;             /* NULL selects the writes of all tokens */
-  struct judge *where;           /* NULL selects all documents */
+  struct evaluator *where;       /* NULL selects all documents */
   struct bytes *doubt;           /* with `where`: it gets the reason if a document matches by accident */
   uint8_t seed[UNDO_SEED_BYTES]; /* random, for json_check() */
 };

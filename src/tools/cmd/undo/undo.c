@@ -414,8 +414,8 @@ static enum outcome confirm_and_write(struct undo *undo) {
   return outcome;
 }
 
-/* Sets undo->rules. The query and its judge must outlive them. */
-static enum outcome read_rules(struct undo *undo, struct query *query, struct judge *where) {
+/* Sets undo->rules. The query and its evaluator must outlive them. */
+static enum outcome read_rules(struct undo *undo, struct query *query, struct evaluator *where) {
   const struct undo_options *options = undo->options;
   struct bytes why = {0}, shown = {0};
   undo->rules = options->rules;
@@ -447,7 +447,7 @@ int undo_command(int argc, char **argv) {
   client_open(&undo.client, COMMAND.name, &options.client);
 
   struct query query = {0};
-  struct judge where = {.query = &query, .checks_doubts = true};
+  struct evaluator where = {.query = &query, .checks_doubts = true};
   enum outcome outcome = read_rules(&undo, &query, &where);
   if (outcome == OUTCOME_DONE) outcome = make_plan(&undo);
   if (outcome == OUTCOME_DONE) outcome = confirm_and_write(&undo);
@@ -457,7 +457,7 @@ int undo_command(int argc, char **argv) {
   undo_report_close(&undo.report);
   bytes_close(&undo.doubt);
   close_plan(&undo);
-  judge_close(&where);
+  evaluator_close(&where);
   query_close(&query);
   client_close(&undo.client);
   return (int)outcome;

@@ -487,7 +487,8 @@ static void save_query_for_link(const struct http_request *request, const char *
 static size_t list_parameters_memory_bytes(const struct list_parameters *listing) {
   enum { BYTES_PER_URL_BYTE = 32 };
   const struct selection *s = &listing->selection;
-  size_t bytes = sizeof *listing + sizeof(struct judge) + (listing->link.n + s->after.n) * BYTES_PER_URL_BYTE;
+  size_t bytes =
+      sizeof *listing + sizeof(struct evaluator) + (listing->link.n + s->after.n) * BYTES_PER_URL_BYTE;
   if (s->match != NULL) bytes += sizeof *s->match;
   return bytes + s->query.filter_bytes + (s->grouping != NULL ? grouping_memory_bytes(s->grouping) : 0);
 }

@@ -150,7 +150,7 @@ static bool parse_entry(struct overlay *o, const struct named_read *read, struct
 static void add_own_match(struct overlay *o, const struct selection *s, const struct store_record *record,
                           size_t *budget) {
   struct ranked match = {.place.id = store_record_id(record), .document = record};
-  judge_place(&o->judge, &match.place);
+  evaluate_place(&o->evaluator, &match.place);
   o->matches_n++;
   if (s->after.n > 0 && order_compare(&s->query, &match.place, &s->after_place) <= 0) return;
   best_add(&o->rows, &match, budget);
@@ -160,7 +160,7 @@ static void add_own_match(struct overlay *o, const struct selection *s, const st
 static bool find_matches(struct overlay *o, const struct named_read *read, const struct reading *r,
                          const struct exchange *x, size_t *budget) {
   const struct selection *s = &read->listing->selection;
-  o->judge.query = o->rows.query = &s->query;
+  o->evaluator.query = o->rows.query = &s->query;
   o->rows.max = OVERLAY_DOCUMENTS_MAX;
   for (; o->versions_n < 2 * o->own_n; o->versions_n++) {
     if (*budget == 0) return false;
@@ -169,13 +169,13 @@ static bool find_matches(struct overlay *o, const struct named_read *read, const
     if (o->versions_n % 2 == 0)
       record = store_view_get(r->view, replica_store(x->replica), read->collection, store_record_id(record));
     if (record != NULL && record->body_bytes > 0) {
-      if (!o->is_within) judge_begin(&o->judge, store_record_body(record));
-      const enum judgement judgement = judge_step(&o->judge, budget);
-      o->is_within = judgement == JUDGEMENT_MORE;
+      if (!o->is_within) evaluator_begin(&o->evaluator, store_record_body(record));
+      const enum evaluation evaluation = evaluator_step(&o->evaluator, budget);
+      o->is_within = evaluation == EVALUATION_MORE;
       if (o->is_within) return false;
-      if (judgement == JUDGEMENT_HOLDS && overlay_owns(record))
+      if (evaluation == EVALUATION_HOLDS && overlay_owns(record))
         add_own_match(o, s, record, budget);
-      else if (judgement == JUDGEMENT_HOLDS)
+      else if (evaluation == EVALUATION_HOLDS)
         *ARRAY_PUSH(o->hidden) = record;
     }
     budget_spend(budget, SEARCH_UNITS);
@@ -207,5 +207,5 @@ void overlay_close(struct overlay *o) {
   free(o->entries.at);
   free(o->hidden.at);
   best_close(&o->rows);
-  judge_close(&o->judge);
+  evaluator_close(&o->evaluator);
 }

@@ -38,7 +38,7 @@ struct overlay {
 
   struct json_cursor unparsed;
   size_t versions_n; /* that are evaluated; each entry has a stored and an own one */
-  struct judge judge;
+  struct evaluator evaluator;
   bool is_within; /* the budget ran out in the middle of a version */
 };
 

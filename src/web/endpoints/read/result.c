@@ -19,7 +19,7 @@ struct document_result {
 
 /* Evaluates the rows of a guarded page again, to find one that matches only by accident. */
 struct guard {
-  struct judge judge;
+  struct evaluator evaluator;
   size_t passed_n;
   bool is_within; /* the budget ran out in the middle of a row */
 };
@@ -132,16 +132,17 @@ static bool guard_rows(struct read_result *result, struct reading *r, size_t *bu
   if (!result->read->is_guarded || !query->has_doubtful_condition) return true;
   if (result->guard == NULL) {
     result->guard = memory_alloc(sizeof *result->guard);
-    *result->guard = (struct guard){.judge = {.query = query, .checks_doubts = true}};
+    *result->guard = (struct guard){.evaluator = {.query = query, .checks_doubts = true}};
   }
   for (struct guard *g = result->guard; g->passed_n < result->page.rows_n; g->passed_n++) {
     if (*budget == 0) return false;
-    if (!g->is_within) judge_begin(&g->judge, store_record_body(result->page.rows[g->passed_n].document));
-    g->is_within = judge_step(&g->judge, budget) == JUDGEMENT_MORE;
+    if (!g->is_within)
+      evaluator_begin(&g->evaluator, store_record_body(result->page.rows[g->passed_n].document));
+    g->is_within = evaluator_step(&g->evaluator, budget) == EVALUATION_MORE;
     if (g->is_within) return false;
-    if (g->judge.doubt == NULL) continue;
+    if (g->evaluator.doubt == NULL) continue;
     struct bytes message = {0};
-    judge_explain_doubt(&g->judge, &message);
+    evaluator_explain_doubt(&g->evaluator, &message);
     reading_fail(r, "The change is refused because of a document in which %s", bytes_text(&message));
     bytes_close(&message);
     return false;
@@ -278,7 +279,7 @@ size_t read_result_rows(const struct read_result *result) {
 }
 
 bool read_result_failed_guard(const struct read_result *result) {
-  return result->guard != NULL && !result->guard->is_within && result->guard->judge.doubt != NULL;
+  return result->guard != NULL && !result->guard->is_within && result->guard->evaluator.doubt != NULL;
 }
 
 bool read_result_failed_grouping(const struct read_result *result) {
@@ -300,7 +301,7 @@ void read_result_free(struct read_result *result) {
   if (result->kind == RESULT_DOCUMENT) expander_close(&result->document.expander);
   if (result->kind == RESULT_PAGE) page_close(&result->page);
   if (result->kind == RESULT_GROUPS) group_page_close(&result->groups);
-  if (result->guard != NULL) judge_close(&result->guard->judge);
+  if (result->guard != NULL) evaluator_close(&result->guard->evaluator);
   free(result->guard);
   free(result);
 }

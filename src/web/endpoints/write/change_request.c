@@ -82,11 +82,11 @@ bool change_read_body(struct exchange *x, struct slice *patch, enum json_patch_k
   return true;
 }
 
-bool change_check_match(const struct judge *judge, struct error *error) {
-  assert(judge->checks_doubts);
-  if (judge->doubt == NULL) return true;
+bool change_check_match(const struct evaluator *evaluator, struct error *error) {
+  assert(evaluator->checks_doubts);
+  if (evaluator->doubt == NULL) return true;
   struct bytes message = {0};
-  judge_explain_doubt(judge, &message);
+  evaluator_explain_doubt(evaluator, &message);
   error_set(error, PROBLEM_INVALID_PARAMETER, "The change stops before a document in which %s",
             bytes_text(&message));
   bytes_close(&message);

@@ -134,7 +134,7 @@ struct change {
 
   struct bulk_writer writer; /* has the *candidates*: documents that have matched, and are not written yet */
   size_t cut_n; /* after a failed transaction, the next one has at most so many writes; otherwise 0 */
-  struct judge judge;
+  struct evaluator evaluator;
   struct refusal refusal; /* the failure of a claim's patch, while it is being recorded */
 
   struct store_record **documents; /* references to the changed documents; owned; NULL if not wanted */
@@ -480,7 +480,7 @@ static void update_candidate(struct exchange *x, struct change *c, uint64_t matc
   w->stage = STAGE_HAS_BASE;
   if (next->base->revision == matched_revision && !c->selection->query.has_doubtful_condition) return;
   w->stage = STAGE_MATCHING;
-  judge_begin(&c->judge, store_record_body(next->base));
+  evaluator_begin(&c->evaluator, store_record_body(next->base));
 }
 
 static enum api_action match_candidate(struct exchange *x, struct change *c, size_t *budget) {
@@ -488,15 +488,15 @@ static enum api_action match_candidate(struct exchange *x, struct change *c, siz
   struct error error;
   if (w->stage == STAGE_NEW) update_candidate(x, c, writer_next(w)->base->revision, budget);
   if (w->stage != STAGE_MATCHING || *budget == 0) return API_WORKING;
-  const enum judgement judgement = judge_step(&c->judge, budget);
-  if (judgement == JUDGEMENT_FAILS) writer_drop_next(w);
-  if (judgement != JUDGEMENT_HOLDS) return API_WORKING;
-  if (c->judge.doubt != NULL && !c->stops_at_doubt) {
+  const enum evaluation evaluation = evaluator_step(&c->evaluator, budget);
+  if (evaluation == EVALUATION_FAILS) writer_drop_next(w);
+  if (evaluation != EVALUATION_HOLDS) return API_WORKING;
+  if (c->evaluator.doubt != NULL && !c->stops_at_doubt) {
     c->has_skipped_doubt = true;
     writer_drop_next(w);
     return API_WORKING;
   }
-  if (!change_check_match(&c->judge, &error))
+  if (!change_check_match(&c->evaluator, &error))
     return w->ready_n > 0 ? propose(x, c) : refuse_candidate(x, c, &error);
   w->stage = STAGE_HAS_BASE;
   return API_WORKING;
@@ -672,7 +672,7 @@ static void release(struct job *job) {
   queue_close(&c->matches);
   free(c->documents);
   free(c->row);
-  judge_close(&c->judge);
+  evaluator_close(&c->evaluator);
   refusal_close(&c->refusal);
   for (size_t i = 0; i < sizeof buffers / sizeof *buffers; i++) bytes_close(buffers[i]);
   free(c);
@@ -715,8 +715,8 @@ enum api_action filtered_write(struct exchange *x) {
   struct change *c = memory_zalloc(sizeof *c);
   c->selection = &list_parameters_of(x)->selection;
   c->progress = progress_new(x->call);
-  c->judge.query = &c->selection->query;
-  c->judge.checks_doubts = true;
+  c->evaluator.query = &c->selection->query;
+  c->evaluator.checks_doubts = true;
   bytes_append_slice(&c->collection, x->collection);
   bytes_append_slice(&c->patch, patch);
   c->writer.patch_kind = kind;

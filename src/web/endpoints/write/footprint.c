@@ -62,8 +62,8 @@ struct footprint_list {
   bool needs_any_match;
   bool has_rewritten_match; /* with needs_any_match: a shown document may no longer be the view's version */
   bool has_last;
-  struct place last;   /* later matches are only counted */
-  struct judge *judge; /* owned; it is large, and NULL until a write needs it */
+  struct place last;           /* later matches are only counted */
+  struct evaluator *evaluator; /* owned; it is large, and NULL until a write needs it */
 };
 
 void footprint_open(struct footprint *f, const struct exchange *x, const struct store_view *view) {
@@ -81,8 +81,8 @@ static void end_entry(struct footprint *f) {
 void footprint_close(struct footprint *f) {
   end_entry(f);
   for (size_t i = 0; i < f->lists_n; i++) {
-    if (f->lists[i].judge != NULL) judge_close(f->lists[i].judge);
-    free(f->lists[i].judge);
+    if (f->lists[i].evaluator != NULL) evaluator_close(f->lists[i].evaluator);
+    free(f->lists[i].evaluator);
   }
   for (size_t i = 0; i < 2; i++) bytes_close(&f->copies[i]);
   free(f->finders);
@@ -93,7 +93,7 @@ void footprint_close(struct footprint *f) {
 
 size_t footprint_memory_bytes(const struct footprint *f) {
   return f->marks.capacity * sizeof(struct mark) + f->lists_max * sizeof *f->lists +
-         f->judges_n * sizeof(struct judge) + f->copies[0].capacity + f->copies[1].capacity +
+         f->evaluators_n * sizeof(struct evaluator) + f->copies[0].capacity + f->copies[1].capacity +
          (f->entry != NULL ? f->entry->bytes : 0) + (f->finders != NULL ? 2 * sizeof *f->finders : 0);
 }
 
@@ -168,13 +168,13 @@ static bool begin_write(struct footprint *f, const struct exchange *x, bool is_c
   return document & MARK_READ;
 }
 
-static struct judge *judge_of(struct footprint *f, struct footprint_list *list) {
-  if (list->judge != NULL) return list->judge;
-  f->judges_n++;
-  list->judge = memory_zalloc(sizeof *list->judge);
-  list->judge->query = &list->read->listing->selection.query;
-  list->judge->checks_doubts = list->read->is_guarded && list->read->has_content_etag;
-  return list->judge;
+static struct evaluator *evaluator_of(struct footprint *f, struct footprint_list *list) {
+  if (list->evaluator != NULL) return list->evaluator;
+  f->evaluators_n++;
+  list->evaluator = memory_zalloc(sizeof *list->evaluator);
+  list->evaluator->query = &list->read->listing->selection.query;
+  list->evaluator->checks_doubts = list->read->is_guarded && list->read->has_content_etag;
+  return list->evaluator;
 }
 
 /* Finds the bearing of a version, whose body is empty if it is missing, and the sort values of a match.
@@ -186,15 +186,15 @@ static bool find_bearing(struct footprint *f, struct footprint_list *list, struc
   *place = (struct place){.id = f->write.id};
   if (body.n == 0 || list->read->id.at != NULL) return true;
 
-  struct judge *judge = judge_of(f, list);
-  if (!f->is_within) judge_begin(judge, body);
-  const enum judgement judgement = judge_step(judge, budget);
-  f->is_within = judgement == JUDGEMENT_MORE;
-  if (judgement != JUDGEMENT_HOLDS) {
+  struct evaluator *evaluator = evaluator_of(f, list);
+  if (!f->is_within) evaluator_begin(evaluator, body);
+  const enum evaluation evaluation = evaluator_step(evaluator, budget);
+  f->is_within = evaluation == EVALUATION_MORE;
+  if (evaluation != EVALUATION_HOLDS) {
     *bearing = BEARING_NONE;
     return !f->is_within;
   }
-  judge_place(judge, place);
+  evaluate_place(evaluator, place);
   if (list->read->only_counts || s->grouping != NULL ||
       (list->has_last && order_compare(&s->query, place, &list->last) > 0))
     *bearing = BEARING_COUNTED;
@@ -214,7 +214,7 @@ static bool texts_differ(const struct slice *old, const struct slice *new, size_
 static bool stays_in_place(const struct footprint *f, const struct footprint_list *list,
                            const struct place *new_place, size_t *budget) {
   const size_t keys_n = list->read->listing->selection.query.keys_n;
-  if (list->read->is_guarded && list->judge->doubt != NULL) return false;
+  if (list->read->is_guarded && list->evaluator->doubt != NULL) return false;
   return !texts_differ(f->old_place.values, new_place->values, keys_n, budget);
 }
 

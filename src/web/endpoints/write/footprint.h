@@ -38,7 +38,7 @@ struct footprint {
   struct hash_table marks;      /* of collections and documents */
   struct footprint_list *lists; /* owned */
   size_t lists_n, lists_max;
-  size_t judges_n; /* number of lists that have a judge */
+  size_t evaluators_n; /* number of lists that have an evaluator */
 
   uint64_t index;                   /* of the last entry that was begun */
   struct coracle_raft_entry *entry; /* a reference to that entry until it is done, or NULL */

@@ -8,16 +8,16 @@
 #include "filter/query.h"
 #include "unit.h"
 
-static bool judge(const struct query *query, const char *document, size_t slice) {
-  struct judge judge = {.query = query};
-  enum judgement judgement;
-  judge_begin(&judge, slice_of(document));
+static bool evaluate(const struct query *query, const char *document, size_t slice) {
+  struct evaluator evaluator = {.query = query};
+  enum evaluation evaluation;
+  evaluator_begin(&evaluator, slice_of(document));
   do {
     size_t budget = slice;
-    judgement = judge_step(&judge, &budget);
-  } while (judgement == JUDGEMENT_MORE);
-  judge_close(&judge);
-  return judgement == JUDGEMENT_HOLDS;
+    evaluation = evaluator_step(&evaluator, &budget);
+  } while (evaluation == EVALUATION_MORE);
+  evaluator_close(&evaluator);
+  return evaluation == EVALUATION_HOLDS;
 }
 
 static void add(struct query *query, const char *name, const char *value) {
@@ -29,8 +29,8 @@ static void add(struct query *query, const char *name, const char *value) {
 static bool meets(const char *document, const char *name, const char *value) {
   struct query query = {0};
   add(&query, name, value);
-  const bool holds = judge(&query, document, SIZE_MAX);
-  assert_int_equal(judge(&query, document, 1), holds);
+  const bool holds = evaluate(&query, document, SIZE_MAX);
+  assert_int_equal(evaluate(&query, document, 1), holds);
   query_close(&query);
   return holds;
 }
@@ -104,9 +104,9 @@ TEST(all_conditions_hold_together) {
   add(&query, "a:lt", "4");
   add(&query, "o.p:exists", "true");
   add(&query, "o:exists", "true");
-  assert_true(judge(&query, "{\"o\":{\"p\":1},\"a\":3}", 1));
-  assert_false(judge(&query, "{\"o\":{\"p\":1},\"a\":4}", 1));
-  assert_false(judge(&query, "{\"o\":{},\"a\":3}", 1));
+  assert_true(evaluate(&query, "{\"o\":{\"p\":1},\"a\":3}", 1));
+  assert_false(evaluate(&query, "{\"o\":{\"p\":1},\"a\":4}", 1));
+  assert_false(evaluate(&query, "{\"o\":{},\"a\":3}", 1));
   query_close(&query);
 }
 
@@ -125,7 +125,7 @@ TEST(a_search_looks_at_all_strings) {
   assert_true(query_set_search(&query, slice_of("Oar"), &fault));
   for (size_t i = 0; i < sizeof rows / sizeof *rows; i++)
     for (size_t slice = 1; slice < 1000; slice *= 10)
-      if (judge(&query, rows[i].document, slice) != rows[i].is_there) fail_msg("%s", rows[i].document);
+      if (evaluate(&query, rows[i].document, slice) != rows[i].is_there) fail_msg("%s", rows[i].document);
   query_close(&query);
 }
 
@@ -190,12 +190,12 @@ TEST(a_search_knows_letters) {
     struct query query = {0}, condition = {0};
     assert_true(query_set_search(&query, slice_of(rows[i].search), &fault));
     for (size_t slice = 1; slice < 1000; slice *= 10)
-      if (judge(&query, rows[i].document, slice) != rows[i].is_there)
+      if (evaluate(&query, rows[i].document, slice) != rows[i].is_there)
         fail_msg("%s in %s", rows[i].search, rows[i].document);
     query_close(&query);
     if (strpbrk(rows[i].search, " \"") != NULL) continue;
     assert_true(query_add_condition(&condition, slice_of("a:contains"), slice_of(rows[i].search), &fault));
-    if (judge(&condition, rows[i].document, 1000) != rows[i].is_there)
+    if (evaluate(&condition, rows[i].document, 1000) != rows[i].is_there)
       fail_msg("%s contains %s", rows[i].document, rows[i].search);
     query_close(&condition);
   }
@@ -216,7 +216,7 @@ TEST(characters_are_not_broken) {
     bytes_append_string(&document, "Ünïcödé😀y\"}");
     bytes_append(&document, "", 1);
     assert_true(query_set_search(&query, slice_of("xünicode😀y"), &fault));
-    assert_true(judge(&query, (const char *)document.data, 100000));
+    assert_true(evaluate(&query, (const char *)document.data, 100000));
     query_close(&query);
   }
   bytes_close(&document);
@@ -237,7 +237,7 @@ TEST(letters_are_composed_across_pieces) {
     for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
       struct query query = {0};
       assert_true(query_set_search(&query, slice_of(rows[i].search), &fault));
-      if (judge(&query, (const char *)document.data, 100000) != rows[i].is_there)
+      if (evaluate(&query, (const char *)document.data, 100000) != rows[i].is_there)
         fail_msg("%s behind %d bytes", rows[i].search, before);
       query_close(&query);
     }
@@ -291,7 +291,7 @@ static void write_value(struct random *random, struct bytes *out, int depth) {
   bytes_append_string(out, kind == 4 ? "]" : "\n}");
 }
 
-TEST(random_documents_are_judged_as_by_the_model) {
+TEST(random_documents_are_evaluated_as_by_the_model) {
   static const char *const paths[] = {"a", "b", "c", "a.b", "b.a", "c.0", "a.1", "b.b.a", "c.2.b"};
   static const char *const names[] = {"eq", "ne", "lt", "lte", "gt", "gte", "in", "contains"};
   struct random random = {7};

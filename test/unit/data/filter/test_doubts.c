@@ -114,7 +114,7 @@ TEST(only_a_match_by_accident_has_a_doubt) {
   static const uint8_t seed[JSON_SEED_BYTES];
   for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
     struct query query = {0};
-    struct judge judge = {.query = &query, .checks_doubts = true};
+    struct evaluator evaluator = {.query = &query, .checks_doubts = true};
     struct bytes fault = {0};
     const char *filter = requoted(rows[i].filter);
     const struct slice name = {filter, strcspn(filter, "=")}, value = slice_of(filter + name.n + 1);
@@ -122,12 +122,12 @@ TEST(only_a_match_by_accident_has_a_doubt) {
                                          : query_add_condition(&query, name, value, &fault));
     query_finish(&query, seed);
     assert_false(query_overreaches(&query, &fault));
-    judge_begin(&judge, slice_of(requoted(rows[i].document)));
-    enum judgement judgement = JUDGEMENT_MORE;
-    while (judgement == JUDGEMENT_MORE) judgement = judge_step(&judge, &(size_t){1});
-    if (judgement != JUDGEMENT_HOLDS || (judge.doubt != NULL) != rows[i].has_doubt)
+    evaluator_begin(&evaluator, slice_of(requoted(rows[i].document)));
+    enum evaluation evaluation = EVALUATION_MORE;
+    while (evaluation == EVALUATION_MORE) evaluation = evaluator_step(&evaluator, &(size_t){1});
+    if (evaluation != EVALUATION_HOLDS || (evaluator.doubt != NULL) != rows[i].has_doubt)
       fail_msg("%s of %s", rows[i].filter, rows[i].document);
-    judge_close(&judge);
+    evaluator_close(&evaluator);
     query_close(&query);
   }
 }
@@ -139,17 +139,17 @@ TEST(only_a_match_by_accident_has_a_doubt) {
 static struct bytes explain_change(const char *filter, const char *patch, size_t slice_units) {
   static const uint8_t seed[JSON_SEED_BYTES];
   struct query query = {0};
-  struct judge judge = {.query = &query, .checks_doubts = true};
+  struct evaluator evaluator = {.query = &query, .checks_doubts = true};
   struct bytes message = {0};
   assert_true(query_add_json(&query, slice_of(requoted(filter)), &message));
   query_finish(&query, seed);
   query_doubt_missing_stars(&query, slice_of(requoted(patch)));
-  judge_begin(&judge, slice_of(requoted(TEAM)));
-  enum judgement judgement = JUDGEMENT_MORE;
-  while (judgement == JUDGEMENT_MORE) judgement = judge_step(&judge, &(size_t){slice_units});
-  if (judgement != JUDGEMENT_HOLDS) fail_msg("%s does not match", filter);
-  if (judge.doubt != NULL) judge_explain_doubt(&judge, &message);
-  judge_close(&judge);
+  evaluator_begin(&evaluator, slice_of(requoted(TEAM)));
+  enum evaluation evaluation = EVALUATION_MORE;
+  while (evaluation == EVALUATION_MORE) evaluation = evaluator_step(&evaluator, &(size_t){slice_units});
+  if (evaluation != EVALUATION_HOLDS) fail_msg("%s does not match", filter);
+  if (evaluator.doubt != NULL) evaluator_explain_doubt(&evaluator, &message);
+  evaluator_close(&evaluator);
   query_close(&query);
   return message;
 }

@@ -80,16 +80,16 @@ TEST(keys_are_in_the_order_of_values) {
 
 static bool meets(const struct query *query, const char *value) {
   char document[TEXT_BYTES_MAX + 8];
-  struct judge judge = {.query = query};
-  enum judgement judgement = JUDGEMENT_MORE;
+  struct evaluator evaluator = {.query = query};
+  enum evaluation evaluation = EVALUATION_MORE;
   sprintf(document, "{\"m\":%s}", value);
-  judge_begin(&judge, slice_of(value[0] != '\0' ? document : "{}"));
-  while (judgement == JUDGEMENT_MORE) {
+  evaluator_begin(&evaluator, slice_of(value[0] != '\0' ? document : "{}"));
+  while (evaluation == EVALUATION_MORE) {
     size_t budget = 1000;
-    judgement = judge_step(&judge, &budget);
+    evaluation = evaluator_step(&evaluator, &budget);
   }
-  judge_close(&judge);
-  return judgement == JUDGEMENT_HOLDS;
+  evaluator_close(&evaluator);
+  return evaluation == EVALUATION_HOLDS;
 }
 
 static bool is_in_a_range(const struct condition *condition, const char *value) {

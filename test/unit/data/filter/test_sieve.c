@@ -3,14 +3,14 @@
 #include "filter/query.h"
 #include "unit.h"
 
-/* Returns the units that the judge took. */
+/* Returns the units that the evaluator took. */
 static size_t expect(const struct query *query, struct slice document, bool holds) {
-  struct judge judge = {.query = query};
+  struct evaluator evaluator = {.query = query};
   size_t budget = SIZE_MAX;
-  judge_begin(&judge, document);
-  if ((judge_step(&judge, &budget) == JUDGEMENT_HOLDS) != holds)
-    fail_msg("wrong judgement of %.*s", (int)document.n, document.at);
-  judge_close(&judge);
+  evaluator_begin(&evaluator, document);
+  if ((evaluator_step(&evaluator, &budget) == EVALUATION_HOLDS) != holds)
+    fail_msg("wrong evaluation of %.*s", (int)document.n, document.at);
+  evaluator_close(&evaluator);
   return SIZE_MAX - budget;
 }
 
@@ -82,14 +82,14 @@ TEST(a_long_document_is_sifted_only_after_a_long_walk) {
   for (size_t i = 0; i < 2; i++) {
     struct query query = {0};
     set_query(&query, filters[i], "0");
-    struct judge judge = {.query = &query};
+    struct evaluator evaluator = {.query = &query};
     for (size_t round = 0; round < 2; round++) {
       size_t budget = SIZE_MAX;
-      judge_begin(&judge, slice_of_bytes(&document));
-      assert_int_equal(judge_step(&judge, &budget), JUDGEMENT_FAILS);
+      evaluator_begin(&evaluator, slice_of_bytes(&document));
+      assert_int_equal(evaluator_step(&evaluator, &budget), EVALUATION_FAILS);
       units[i][round] = SIZE_MAX - budget;
     }
-    judge_close(&judge);
+    evaluator_close(&evaluator);
     query_close(&query);
   }
   assert_int_equal(units[0][1], units[0][0]);

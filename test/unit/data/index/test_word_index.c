@@ -42,7 +42,7 @@ static unsigned number_of(const struct store_record *record) {
 static size_t check_search(const struct store_view *view, const char *words) {
   const struct slice collection = slice_of("c");
   struct query query = {0};
-  struct judge judge = {.query = &query};
+  struct evaluator evaluator = {.query = &query};
   struct bytes fault = {0};
   struct word_reader reader;
   bool is_given[IDS] = {0};
@@ -62,10 +62,10 @@ static size_t check_search(const struct store_view *view, const char *words) {
   for (const struct store_record *record = store_view_after(view, collection, (struct slice){0});
        record != NULL; record = store_view_after(view, collection, store_record_id(record))) {
     size_t budget = SIZE_MAX;
-    judge_begin(&judge, store_record_body(record));
-    if (judge_step(&judge, &budget) == JUDGEMENT_HOLDS) assert_true(is_given[number_of(record)]);
+    evaluator_begin(&evaluator, store_record_body(record));
+    if (evaluator_step(&evaluator, &budget) == EVALUATION_HOLDS) assert_true(is_given[number_of(record)]);
   }
-  judge_close(&judge);
+  evaluator_close(&evaluator);
   query_close(&query);
   return n;
 }

@@ -442,7 +442,8 @@ static bool choice_fails_by_bytes(const struct condition *choice, struct slice d
   return true;
 }
 
-__attribute__((hot)) bool judge_fails_by_bytes(const struct judge *j, struct slice document, size_t *budget) {
+__attribute__((hot)) bool evaluator_fails_by_bytes(const struct evaluator *j, struct slice document,
+                                                   size_t *budget) {
   const struct query *q = j->query;
   /* If the latest walk has passed much of its document, one search of the bytes is probably cheaper. */
   const bool is_far = j->finder.walked_bytes > SIFTED_FIELD_BYTES_MAX;
@@ -458,10 +459,10 @@ __attribute__((hot)) bool judge_fails_by_bytes(const struct judge *j, struct sli
 }
 
 /* Returns false if the document fails. Sifting is wasted on documents that pass, so it pauses after some. */
-static bool sift(struct judge *j, size_t *budget) {
+static bool sift(struct evaluator *j, size_t *budget) {
   enum { PASSED_MAX = 8, PAUSE = 56 };
   j->sifted_n++;
-  if (j->passed < PASSED_MAX && judge_fails_by_bytes(j, j->document, budget)) {
+  if (j->passed < PASSED_MAX && evaluator_fails_by_bytes(j, j->document, budget)) {
     j->passed = 0;
     j->rejected_n++;
     return false;
@@ -470,15 +471,15 @@ static bool sift(struct judge *j, size_t *budget) {
   return true;
 }
 
-/* ---- Judging ---- */
+/* ---- Evaluating ---- */
 
-static enum judgement judgement_of(bool holds) {
-  return holds ? JUDGEMENT_HOLDS : JUDGEMENT_FAILS;
+static enum evaluation evaluation_of(bool holds) {
+  return holds ? EVALUATION_HOLDS : EVALUATION_FAILS;
 }
 
-static enum judgement judge_string(struct judge *j, const struct condition *c, enum search_place place,
-                                   struct slice value, size_t *budget) {
-  if (json_type(value) != JSON_STRING) return JUDGEMENT_FAILS;
+static enum evaluation evaluate_string(struct evaluator *j, const struct condition *c,
+                                       enum search_place place, struct slice value, size_t *budget) {
+  if (json_type(value) != JSON_STRING) return EVALUATION_FAILS;
   if (!j->is_within) j->operand = 0;
   for (; j->operand < c->operands_n; j->operand++) {
     if (!c->operands[j->operand].is_text) {
@@ -489,46 +490,46 @@ static enum judgement judge_string(struct judge *j, const struct condition *c, e
       search_begin(&j->search, place, slice_of_bytes(&c->operands[j->operand].folded), value);
     const enum searched searched = search_step(&j->search, budget);
     j->is_within = searched == SEARCHED_MORE;
-    if (searched != SEARCHED_NOT_FOUND) return j->is_within ? JUDGEMENT_MORE : JUDGEMENT_HOLDS;
+    if (searched != SEARCHED_NOT_FOUND) return j->is_within ? EVALUATION_MORE : EVALUATION_HOLDS;
   }
-  return JUDGEMENT_FAILS;
+  return EVALUATION_FAILS;
 }
 
 /* An array contains an operand if one of its elements equals it. */
-static enum judgement judge_array(struct judge *j, const struct condition *c, struct slice value,
-                                  size_t *budget) {
+static enum evaluation evaluate_array(struct evaluator *j, const struct condition *c, struct slice value,
+                                      size_t *budget) {
   struct slice element;
   if (!j->is_within) j->elements = json_open(value);
   j->is_within = false;
   while (json_next_element(&j->elements, &element)) {
-    if (condition_has_operand(c, element)) return JUDGEMENT_HOLDS;
+    if (condition_has_operand(c, element)) return EVALUATION_HOLDS;
     budget_spend(budget, comparison_units(c, element) + element.n / BYTES_PER_UNIT);
     j->is_within = *budget == 0;
-    if (j->is_within) return JUDGEMENT_MORE;
+    if (j->is_within) return EVALUATION_MORE;
   }
-  return JUDGEMENT_FAILS;
+  return EVALUATION_FAILS;
 }
 
-static enum judgement judge_container(struct judge *j, const struct condition *c, struct slice value,
-                                      size_t *budget) {
+static enum evaluation evaluate_container(struct evaluator *j, const struct condition *c, struct slice value,
+                                          size_t *budget) {
   bool is_equal;
   if (j->equality == NULL) j->equality = json_equality_new();
   if (!j->is_within) json_equality_begin(j->equality, value, c->operands[0].scalar);
   j->is_within = !json_equality_step(j->equality, budget, &is_equal);
-  return j->is_within ? JUDGEMENT_MORE : judgement_of(is_equal);
+  return j->is_within ? EVALUATION_MORE : evaluation_of(is_equal);
 }
 
-/* The state of an `any`. Its judge has an element in place of a document, and no query. */
-struct element_judge {
+/* The state of an `any`. Its evaluator has an element in place of a document, and no query. */
+struct element_evaluator {
   struct json_values elements;
-  bool has_element; /* the judge has not finished with the current element */
-  struct judge judge;
+  bool has_element; /* the evaluator has not finished with the current element */
+  struct evaluator evaluator;
 };
 
-static void begin_filter(struct judge *, const struct filter *);
-static enum judgement judge_filter(struct judge *, size_t *budget);
+static void begin_filter(struct evaluator *, const struct filter *);
+static enum evaluation evaluate_filter(struct evaluator *, size_t *budget);
 
-static void begin_element(struct judge *j, const struct condition *any, struct slice element) {
+static void begin_element(struct evaluator *j, const struct condition *any, struct slice element) {
   j->document = element;
   j->is_within = j->has_values = false;
   begin_filter(j, any->filters);
@@ -537,28 +538,29 @@ static void begin_element(struct judge *j, const struct condition *any, struct s
   json_finder_begin(&j->finder, any->paths, has_fields ? element : slice_of("{}"));
 }
 
-static enum judgement judge_elements(struct judge *j, const struct condition *c, struct slice array,
-                                     size_t *budget) {
+static enum evaluation evaluate_elements(struct evaluator *j, const struct condition *c, struct slice array,
+                                         size_t *budget) {
   if (j->element == NULL) j->element = memory_zalloc(sizeof *j->element);
-  struct element_judge *e = j->element;
+  struct element_evaluator *e = j->element;
   if (!j->is_within) {
     json_values_begin(&e->elements, (struct json_path){c->field.steps, 0}, array, true);
     e->has_element = false;
-    e->judge.strict = j->strict;
+    e->evaluator.strict = j->strict;
   }
-  enum judgement judgement = JUDGEMENT_FAILS;
-  while (judgement == JUDGEMENT_FAILS) {
+  enum evaluation evaluation = EVALUATION_FAILS;
+  while (evaluation == EVALUATION_FAILS) {
     if (!e->has_element) {
       const enum json_values_result next = json_values_next(&e->elements, budget);
-      if (next == JSON_VALUES_MORE) judgement = JUDGEMENT_MORE;
+      if (next == JSON_VALUES_MORE) evaluation = EVALUATION_MORE;
       if (next != JSON_VALUES_NEXT) break;
-      begin_element(&e->judge, c, e->elements.value);
+      begin_element(&e->evaluator, c, e->elements.value);
     }
-    judgement = json_finder_step(&e->judge.finder, budget) ? judge_filter(&e->judge, budget) : JUDGEMENT_MORE;
-    e->has_element = judgement == JUDGEMENT_MORE;
+    evaluation = json_finder_step(&e->evaluator.finder, budget) ? evaluate_filter(&e->evaluator, budget)
+                                                                : EVALUATION_MORE;
+    e->has_element = evaluation == EVALUATION_MORE;
   }
-  j->is_within = judgement == JUDGEMENT_MORE;
-  return judgement;
+  j->is_within = evaluation == EVALUATION_MORE;
+  return evaluation;
 }
 
 /* Returns true if the text is a number with a decimal fraction. Digits alone are often a date or a code. */
@@ -569,7 +571,7 @@ static bool is_decimal(struct slice text) {
          strchr("-0123456789", text.at[0]) != NULL && json_check(text, no_seed, &error);
 }
 
-static void set_doubt(struct judge *strict, const struct condition *c, uint64_t stars) {
+static void set_doubt(struct evaluator *strict, const struct condition *c, uint64_t stars) {
   strict->doubt = c;
   strict->doubt_stars = stars;
   strict->doubts_date = false;
@@ -592,7 +594,7 @@ static bool differs_as_date(enum query_operator op, const struct other_date *bou
 }
 
 /* Tests a string against a doubtful condition. Sets the doubt if the usual test has another result. */
-static bool meets_strictly(const struct condition *c, struct slice string, struct judge *strict,
+static bool meets_strictly(const struct condition *c, struct slice string, struct evaluator *strict,
                            size_t *budget) {
   if (c->op == OPERATOR_CONTAINS) {
     set_doubt(strict, c, 0);
@@ -619,25 +621,25 @@ static bool meets_strictly(const struct condition *c, struct slice string, struc
 }
 
 /* Tests one value against the positive form of a condition. */
-static enum judgement judge_value(struct judge *j, const struct condition *c, struct slice value,
-                                  size_t *budget) {
-  if (value.at == NULL) return JUDGEMENT_FAILS;
+static enum evaluation evaluate_value(struct evaluator *j, const struct condition *c, struct slice value,
+                                      size_t *budget) {
+  if (value.at == NULL) return EVALUATION_FAILS;
   if (j->strict != NULL && c->is_doubtful && json_type(value) == JSON_STRING)
-    return judgement_of(meets_strictly(c, value, j->strict, budget));
+    return evaluation_of(meets_strictly(c, value, j->strict, budget));
   switch (c->op) {
   case OPERATOR_EQ_CONTAINER:
-    if (json_type(value) != c->operands[0].type) return JUDGEMENT_FAILS;
-    return judge_container(j, c, value, budget);
+    if (json_type(value) != c->operands[0].type) return EVALUATION_FAILS;
+    return evaluate_container(j, c, value, budget);
   case OPERATOR_ANY:
-    if (json_type(value) != JSON_ARRAY) return JUDGEMENT_FAILS;
-    return judge_elements(j, c, value, budget);
+    if (json_type(value) != JSON_ARRAY) return EVALUATION_FAILS;
+    return evaluate_elements(j, c, value, budget);
   case OPERATOR_CONTAINS:
-    if (json_type(value) == JSON_ARRAY) return judge_array(j, c, value, budget);
-    return judge_string(j, c, SEARCH_ANYWHERE, value, budget);
+    if (json_type(value) == JSON_ARRAY) return evaluate_array(j, c, value, budget);
+    return evaluate_string(j, c, SEARCH_ANYWHERE, value, budget);
   case OPERATOR_STARTS_WITH:
-    return judge_string(j, c, SEARCH_BEGINNING, value, budget);
+    return evaluate_string(j, c, SEARCH_BEGINNING, value, budget);
   case OPERATOR_ENDS_WITH:
-    return judge_string(j, c, SEARCH_END, value, budget);
+    return evaluate_string(j, c, SEARCH_END, value, budget);
   case OPERATOR_EQ:
   case OPERATOR_LT:
   case OPERATOR_LTE:
@@ -650,70 +652,71 @@ static enum judgement judge_value(struct judge *j, const struct condition *c, st
   case OPERATOR_OR:
     break;
   }
-  return judgement_of(meets(c, value, budget));
+  return evaluation_of(meets(c, value, budget));
 }
 
 /* Returns true if the strict evaluation must look into arrays. A path that has found its one value has met
  * none that it could not enter. */
-static bool implies_stars(const struct judge *j, const struct condition *c) {
+static bool implies_stars(const struct evaluator *j, const struct condition *c) {
   return j->strict != NULL && c->stars != 0 && (c->rest.n > 0 || j->finder.found[c->path].at == NULL);
 }
 
 /* Tests the values of a field with * in its path, until one meets the positive form of the condition. */
-static enum judgement judge_any_value(struct judge *j, const struct condition *c, size_t *budget) {
-  enum judgement judgement = JUDGEMENT_FAILS;
+static enum evaluation evaluate_any_value(struct evaluator *j, const struct condition *c, size_t *budget) {
+  enum evaluation evaluation = EVALUATION_FAILS;
   if (!j->has_values && implies_stars(j, c)) {
     json_values_begin(&j->values, c->field, j->document, false);
     j->values.implied_stars = c->stars;
   } else if (!j->has_values) {
     json_values_begin(&j->values, c->rest, j->finder.found[c->path], false);
   }
-  while (judgement == JUDGEMENT_FAILS) {
+  while (evaluation == EVALUATION_FAILS) {
     const enum json_values_result next =
         j->is_within ? JSON_VALUES_NEXT : json_values_next(&j->values, budget);
     if (next == JSON_VALUES_END) break;
-    judgement = next == JSON_VALUES_MORE ? JUDGEMENT_MORE : judge_value(j, c, j->values.value, budget);
+    evaluation = next == JSON_VALUES_MORE ? EVALUATION_MORE : evaluate_value(j, c, j->values.value, budget);
   }
-  if (judgement == JUDGEMENT_HOLDS && c->widens_without_star && json_values_used_stars(&j->values) != 0)
+  if (evaluation == EVALUATION_HOLDS && c->widens_without_star && json_values_used_stars(&j->values) != 0)
     set_doubt(j->strict, c, json_values_used_stars(&j->values));
-  j->has_values = judgement == JUDGEMENT_MORE;
-  return judgement;
+  j->has_values = evaluation == EVALUATION_MORE;
+  return evaluation;
 }
 
-static enum judgement judge_condition(struct judge *j, const struct condition *c, size_t *budget) {
-  const enum judgement positive =
+static enum evaluation evaluate_condition(struct evaluator *j, const struct condition *c, size_t *budget) {
+  const enum evaluation positive =
       c->rest.n > 0 || implies_stars(j, c)
-          ? judge_any_value(j, c, budget)
-          : judge_value(j, c, c->field.n > 0 ? j->finder.found[c->path] : j->document, budget);
-  if (positive == JUDGEMENT_MORE) return positive;
-  return judgement_of((positive == JUDGEMENT_HOLDS) != c->is_negated);
+          ? evaluate_any_value(j, c, budget)
+          : evaluate_value(j, c, c->field.n > 0 ? j->finder.found[c->path] : j->document, budget);
+  if (positive == EVALUATION_MORE) return positive;
+  return evaluation_of((positive == EVALUATION_HOLDS) != c->is_negated);
 }
 
-enum judgement judge_field(struct judge *j, const struct condition *c, struct slice value, size_t *budget) {
-  if (value.n > SIFTED_BYTES_MAX) return JUDGEMENT_MORE;
+enum evaluation evaluate_field(struct evaluator *j, const struct condition *c, struct slice value,
+                               size_t *budget) {
+  if (value.n > SIFTED_BYTES_MAX) return EVALUATION_MORE;
   if (needs_text(c) && lacks_text(value, slice_of_bytes(&c->operands[0].folded), budget))
-    return JUDGEMENT_FAILS;
+    return EVALUATION_FAILS;
   if (c->rest.n > 1 && value.at[0] == '[' && !takes_steps(c) && lacks_value(value, &c->field, c, budget))
-    return JUDGEMENT_FAILS;
-  judge_begin(j, (struct slice){0});
+    return EVALUATION_FAILS;
+  evaluator_begin(j, (struct slice){0});
   j->finder.found[c->path] = value;
   budget_spend(budget, 1);
-  return c->rest.n > 0 ? judge_any_value(j, c, budget) : judge_value(j, c, value, budget);
+  return c->rest.n > 0 ? evaluate_any_value(j, c, budget) : evaluate_value(j, c, value, budget);
 }
 
-static void begin_filter(struct judge *j, const struct filter *filter) {
+static void begin_filter(struct evaluator *j, const struct filter *filter) {
   j->filter = filter;
   j->condition = filter != NULL ? filter->conditions : NULL;
 }
 
 /* Walks through the tree, and stops at the first alternative that holds and the first condition that fails.
  * The current condition is all that it needs to continue after a pause. */
-static enum judgement judge_filter(struct judge *j, size_t *budget) {
+static enum evaluation evaluate_filter(struct evaluator *j, size_t *budget) {
   for (;;) {
     const struct filter *filter = j->filter;
     const struct condition *c = j->condition;
     if (c == NULL) {
-      if (filter->choice == NULL) return JUDGEMENT_HOLDS;
+      if (filter->choice == NULL) return EVALUATION_HOLDS;
       j->held[filter->number / 64] |= UINT64_C(1) << filter->number % 64;
       j->filter = filter->choice->within;
       j->condition = filter->choice->next;
@@ -723,22 +726,23 @@ static enum judgement judge_filter(struct judge *j, size_t *budget) {
       begin_filter(j, c->filters);
       continue;
     }
-    if (*budget == 0) return JUDGEMENT_MORE;
-    const enum judgement judgement = c->op == OPERATOR_OR ? JUDGEMENT_FAILS : judge_condition(j, c, budget);
-    if (judgement == JUDGEMENT_MORE) return judgement;
+    if (*budget == 0) return EVALUATION_MORE;
+    const enum evaluation evaluation =
+        c->op == OPERATOR_OR ? EVALUATION_FAILS : evaluate_condition(j, c, budget);
+    if (evaluation == EVALUATION_MORE) return evaluation;
     budget_spend(budget, 1); /* a missing field costs nothing else */
-    if (judgement == JUDGEMENT_HOLDS) {
+    if (evaluation == EVALUATION_HOLDS) {
       j->condition = c->next;
       continue;
     }
     while (filter->choice != NULL && filter->next == NULL) filter = filter->choice->within;
-    if (filter->choice == NULL) return JUDGEMENT_FAILS;
+    if (filter->choice == NULL) return EVALUATION_FAILS;
     begin_filter(j, filter->next);
   }
 }
 
 /* Moves j->rest on to the next value of the fields that the search is limited to. */
-static enum json_values_result next_searched_value(struct judge *j, size_t *budget) {
+static enum json_values_result next_searched_value(struct evaluator *j, size_t *budget) {
   for (;;) {
     const enum json_values_result next =
         j->searched > 0 ? json_values_next(&j->values, budget) : JSON_VALUES_END;
@@ -750,7 +754,7 @@ static enum json_values_result next_searched_value(struct judge *j, size_t *budg
 }
 
 /* Is the current word of the query in a string of the document, or of the searched fields? */
-static enum judgement judge_word(struct judge *j, size_t *budget) {
+static enum evaluation evaluate_word(struct evaluator *j, size_t *budget) {
   const struct slice word = j->query->words[j->word];
   if (!j->is_likely && j->query->searched_n > 0) { /* the fields are found already, and mostly shorter */
     j->is_likely = true;
@@ -765,13 +769,13 @@ static enum judgement judge_word(struct judge *j, size_t *budget) {
     j->is_likely = searched == SEARCHED_FOUND;
     j->rest = j->document;
     j->searched = 0;
-    if (!j->is_likely) return j->is_within ? JUDGEMENT_MORE : JUDGEMENT_FAILS;
+    if (!j->is_likely) return j->is_within ? EVALUATION_MORE : EVALUATION_FAILS;
   }
   for (;;) {
-    if (*budget == 0) return JUDGEMENT_MORE;
+    if (*budget == 0) return EVALUATION_MORE;
     if (j->is_within) {
       const enum searched searched = search_step(&j->search, budget);
-      if (searched == SEARCHED_FOUND) return JUDGEMENT_HOLDS;
+      if (searched == SEARCHED_FOUND) return EVALUATION_HOLDS;
       j->is_within = searched == SEARCHED_MORE;
       continue;
     }
@@ -779,7 +783,7 @@ static enum judgement judge_word(struct judge *j, size_t *budget) {
     struct slice string;
     bool is_name;
     if (!json_next_string(&j->rest, &string, &is_name)) {
-      if (next_searched_value(j, budget) == JSON_VALUES_END) return JUDGEMENT_FAILS;
+      if (next_searched_value(j, budget) == JSON_VALUES_END) return EVALUATION_FAILS;
       continue;
     }
     budget_spend(budget, (before - j->rest.n) / BYTES_PER_UNIT);
@@ -788,7 +792,7 @@ static enum judgement judge_word(struct judge *j, size_t *budget) {
   }
 }
 
-__attribute__((hot)) void judge_begin(struct judge *j, struct slice document) {
+__attribute__((hot)) void evaluator_begin(struct evaluator *j, struct slice document) {
   j->document = document;
   j->word = 0;
   j->is_within = false;
@@ -798,69 +802,69 @@ __attribute__((hot)) void judge_begin(struct judge *j, struct slice document) {
   j->strict = NULL;
 }
 
-void judge_begin_match(struct judge *j, struct slice document) {
-  judge_begin(j, document);
+void evaluator_begin_match(struct evaluator *j, struct slice document) {
+  evaluator_begin(j, document);
   j->is_sifted = true;
   j->condition = NULL;
   j->word = j->query->words_n;
   json_finder_begin(&j->finder, &j->query->paths, document);
 }
 
-void judge_begin_with_fields(struct judge *j, struct slice document) {
-  judge_begin(j, document);
+void evaluator_begin_with_fields(struct evaluator *j, struct slice document) {
+  evaluator_begin(j, document);
   j->is_sifted = true;
   begin_filter(j, j->query->filter);
 }
 
 /* Begins or continues the strict evaluation of a match. */
-static enum judgement look_for_doubt(struct judge *j, size_t *budget) {
+static enum evaluation look_for_doubt(struct evaluator *j, size_t *budget) {
   if (j->strict == NULL) {
     j->strict = j;
     j->doubt = NULL;
     begin_filter(j, j->query->filter);
   }
-  const enum judgement strictly = judge_filter(j, budget);
-  if (strictly == JUDGEMENT_MORE) return JUDGEMENT_MORE;
-  assert(strictly == JUDGEMENT_HOLDS || j->doubt != NULL);
-  if (strictly == JUDGEMENT_HOLDS) j->doubt = NULL;
-  return JUDGEMENT_HOLDS;
+  const enum evaluation strictly = evaluate_filter(j, budget);
+  if (strictly == EVALUATION_MORE) return EVALUATION_MORE;
+  assert(strictly == EVALUATION_HOLDS || j->doubt != NULL);
+  if (strictly == EVALUATION_HOLDS) j->doubt = NULL;
+  return EVALUATION_HOLDS;
 }
 
-__attribute__((hot)) enum judgement judge_step(struct judge *j, size_t *budget) {
+__attribute__((hot)) enum evaluation evaluator_step(struct evaluator *j, size_t *budget) {
   const struct query *q = j->query;
   if (j->strict != NULL) return look_for_doubt(j, budget);
   if (!j->is_sifted) {
-    if (!sift(j, budget)) return JUDGEMENT_FAILS;
+    if (!sift(j, budget)) return EVALUATION_FAILS;
     j->is_sifted = true;
     json_finder_begin(&j->finder, &q->paths, j->document);
     begin_filter(j, q->filter);
     if (q->alternatives_n > 0) memset(j->held, 0, sizeof j->held);
   }
-  if (!json_finder_step(&j->finder, budget)) return JUDGEMENT_MORE;
-  const enum judgement filtered = j->condition != NULL ? judge_filter(j, budget) : JUDGEMENT_HOLDS;
-  if (filtered != JUDGEMENT_HOLDS) return filtered;
+  if (!json_finder_step(&j->finder, budget)) return EVALUATION_MORE;
+  const enum evaluation filtered = j->condition != NULL ? evaluate_filter(j, budget) : EVALUATION_HOLDS;
+  if (filtered != EVALUATION_HOLDS) return filtered;
   for (; j->word < q->words_n; j->word++) {
-    const enum judgement judgement = judge_word(j, budget);
-    if (judgement != JUDGEMENT_HOLDS) return judgement;
+    const enum evaluation evaluation = evaluate_word(j, budget);
+    if (evaluation != EVALUATION_HOLDS) return evaluation;
     j->is_within = j->is_likely = false;
   }
   if (j->checks_doubts && q->has_doubtful_condition) return look_for_doubt(j, budget);
-  return JUDGEMENT_HOLDS;
+  return EVALUATION_HOLDS;
 }
 
-bool judge_chose(const struct judge *j, const struct filter *filter) {
+bool evaluator_chose(const struct evaluator *j, const struct filter *filter) {
   for (; filter->choice != NULL; filter = filter->choice->within)
     if ((j->held[filter->number / 64] >> filter->number % 64 & 1) == 0) return false;
   return true;
 }
 
-void judge_close(struct judge *j) {
+void evaluator_close(struct evaluator *j) {
   search_close(&j->search);
   json_values_close(&j->values);
   json_equality_free(j->equality);
   if (j->element != NULL) {
     json_values_close(&j->element->elements);
-    judge_close(&j->element->judge);
+    evaluator_close(&j->element->evaluator);
   }
   free(j->element);
   j->equality = NULL;
