@@ -77,7 +77,7 @@ static bool take_json(struct fuzz_input *in, void (*build)(struct fuzz_input *, 
 /* Returns EVALUATION_MORE if the filter is refused. */
 static enum evaluation evaluate(struct slice filter, struct slice document, size_t slice_units) {
   struct query query = {0};
-  struct evaluator evaluator = {.query = &query, .checks_doubts = true};
+  struct evaluator evaluator = {.query = &query, .checks_ambiguities = true};
   struct bytes fault = {0};
   enum evaluation evaluation = EVALUATION_MORE;
   const bool is_right = query_add_json(&query, filter, &fault);
@@ -87,7 +87,7 @@ static enum evaluation evaluate(struct slice filter, struct slice document, size
     FUZZ_CHECK(query.alternatives_n <= QUERY_ALTERNATIVES_MAX);
     const bool overreaches = query_overreaches(&query, &fault);
     FUZZ_CHECK(overreaches == (fault.n > 0));
-    query_doubt_missing_stars(&query, (struct slice){0});
+    query_mark_missing_stars(&query, (struct slice){0});
     evaluator_begin(&evaluator, document);
   }
   while (is_right && evaluation == EVALUATION_MORE) {

@@ -571,10 +571,10 @@ static bool is_decimal(struct slice text) {
          strchr("-0123456789", text.at[0]) != NULL && json_check(text, no_seed, &error);
 }
 
-static void set_doubt(struct evaluator *strict, const struct condition *c, uint64_t stars) {
-  strict->doubt = c;
-  strict->doubt_stars = stars;
-  strict->doubts_date = false;
+static void set_ambiguity(struct evaluator *strict, const struct condition *c, uint64_t stars) {
+  strict->ambiguity = c;
+  strict->missing_stars = stars;
+  strict->is_ambiguous_date = false;
 }
 
 /* Returns true if the text is an ISO time, and no reading of the bound has the same result as its text.
@@ -593,11 +593,11 @@ static bool differs_as_date(enum query_operator op, const struct other_date *bou
   return differing_n >= (bound->is_vague ? 1 : 2);
 }
 
-/* Tests a string against a doubtful condition. Sets the doubt if the usual test has another result. */
+/* Tests a string against an ambiguous condition. Sets the ambiguity if the usual test has another result. */
 static bool meets_strictly(const struct condition *c, struct slice string, struct evaluator *strict,
                            size_t *budget) {
   if (c->op == OPERATOR_CONTAINS) {
-    set_doubt(strict, c, 0);
+    set_ambiguity(strict, c, 0);
     return false;
   }
   const struct slice text = {string.at + 1, string.n - 2};
@@ -607,8 +607,8 @@ static bool meets_strictly(const struct condition *c, struct slice string, struc
   if (other_date_read(slice_of_bytes(&c->operands[0].text), &date)) {
     budget_spend(budget, OTHER_DATE_BYTES_MAX);
     if (differs_as_date(c->op, &date, text, meets_as_text)) {
-      set_doubt(strict, c, 0);
-      strict->doubts_date = true;
+      set_ambiguity(strict, c, 0);
+      strict->is_ambiguous_date = true;
       return !meets_as_text;
     }
   }
@@ -616,7 +616,7 @@ static bool meets_strictly(const struct condition *c, struct slice string, struc
   struct operand number = {.type = JSON_NUMBER, .scalar = json_trim(slice_of_bytes(&c->operands[0].text))};
   const struct condition numeric = {.op = c->op, .operands = &number, .operands_n = 1};
   const bool meets_as_number = meets(&numeric, json_trim(text), budget);
-  if (meets_as_number != meets_as_text) set_doubt(strict, c, 0);
+  if (meets_as_number != meets_as_text) set_ambiguity(strict, c, 0);
   return meets_as_number;
 }
 
@@ -624,7 +624,7 @@ static bool meets_strictly(const struct condition *c, struct slice string, struc
 static enum evaluation evaluate_value(struct evaluator *j, const struct condition *c, struct slice value,
                                       size_t *budget) {
   if (value.at == NULL) return EVALUATION_FAILS;
-  if (j->strict != NULL && c->is_doubtful && json_type(value) == JSON_STRING)
+  if (j->strict != NULL && c->is_ambiguous && json_type(value) == JSON_STRING)
     return evaluation_of(meets_strictly(c, value, j->strict, budget));
   switch (c->op) {
   case OPERATOR_EQ_CONTAINER:
@@ -677,7 +677,7 @@ static enum evaluation evaluate_any_value(struct evaluator *j, const struct cond
     evaluation = next == JSON_VALUES_MORE ? EVALUATION_MORE : evaluate_value(j, c, j->values.value, budget);
   }
   if (evaluation == EVALUATION_HOLDS && c->widens_without_star && json_values_used_stars(&j->values) != 0)
-    set_doubt(j->strict, c, json_values_used_stars(&j->values));
+    set_ambiguity(j->strict, c, json_values_used_stars(&j->values));
   j->has_values = evaluation == EVALUATION_MORE;
   return evaluation;
 }
@@ -817,22 +817,22 @@ void evaluator_begin_with_fields(struct evaluator *j, struct slice document) {
 }
 
 /* Begins or continues the strict evaluation of a match. */
-static enum evaluation look_for_doubt(struct evaluator *j, size_t *budget) {
+static enum evaluation look_for_ambiguity(struct evaluator *j, size_t *budget) {
   if (j->strict == NULL) {
     j->strict = j;
-    j->doubt = NULL;
+    j->ambiguity = NULL;
     begin_filter(j, j->query->filter);
   }
   const enum evaluation strictly = evaluate_filter(j, budget);
   if (strictly == EVALUATION_MORE) return EVALUATION_MORE;
-  assert(strictly == EVALUATION_HOLDS || j->doubt != NULL);
-  if (strictly == EVALUATION_HOLDS) j->doubt = NULL;
+  assert(strictly == EVALUATION_HOLDS || j->ambiguity != NULL);
+  if (strictly == EVALUATION_HOLDS) j->ambiguity = NULL;
   return EVALUATION_HOLDS;
 }
 
 __attribute__((hot)) enum evaluation evaluator_step(struct evaluator *j, size_t *budget) {
   const struct query *q = j->query;
-  if (j->strict != NULL) return look_for_doubt(j, budget);
+  if (j->strict != NULL) return look_for_ambiguity(j, budget);
   if (!j->is_sifted) {
     if (!sift(j, budget)) return EVALUATION_FAILS;
     j->is_sifted = true;
@@ -848,7 +848,7 @@ __attribute__((hot)) enum evaluation evaluator_step(struct evaluator *j, size_t 
     if (evaluation != EVALUATION_HOLDS) return evaluation;
     j->is_within = j->is_likely = false;
   }
-  if (j->checks_doubts && q->has_doubtful_condition) return look_for_doubt(j, budget);
+  if (j->checks_ambiguities && q->has_ambiguous_condition) return look_for_ambiguity(j, budget);
   return EVALUATION_HOLDS;
 }
 

@@ -92,7 +92,7 @@ static bool has_mistaken_value(const struct filter *filter, bool is_in_any, stru
 
 static bool has_empty_contains(const struct filter *filter, struct bytes *message) {
   for (const struct condition *c = filter->conditions; c != NULL; c = c->next) {
-    if (c->op == OPERATOR_CONTAINS && c->is_doubtful) {
+    if (c->op == OPERATOR_CONTAINS && c->is_ambiguous) {
       bytes_append_string(message, EMPTY_CONTAINS);
       return true;
     }
@@ -121,13 +121,13 @@ static void explain_missing_star(const struct json_path *path, uint64_t stars, s
   bytes_append_string(message, " exists.");
 }
 
-void evaluator_explain_doubt(const struct evaluator *evaluator, struct bytes *message) {
-  const struct condition *c = evaluator->doubt;
-  if (evaluator->doubt_stars != 0) {
-    explain_missing_star(&c->field, evaluator->doubt_stars, message);
+void evaluator_explain_ambiguity(const struct evaluator *evaluator, struct bytes *message) {
+  const struct condition *c = evaluator->ambiguity;
+  if (evaluator->missing_stars != 0) {
+    explain_missing_star(&c->field, evaluator->missing_stars, message);
     return;
   }
-  assert(c->is_doubtful);
+  assert(c->is_ambiguous);
   append_field(c, message);
   if (c->op == OPERATOR_CONTAINS) {
     bytes_printf(message, " is a string, and %s", EMPTY_CONTAINS);
@@ -135,7 +135,7 @@ void evaluator_explain_doubt(const struct evaluator *evaluator, struct bytes *me
   }
   const struct slice bound = slice_of_bytes(&c->operands[0].text);
   struct other_date date;
-  if (evaluator->doubts_date && other_date_read(bound, &date)) {
+  if (evaluator->is_ambiguous_date && other_date_read(bound, &date)) {
     bytes_printf(message,
                  " is an ISO date or time, which the filter compares with \"%.*s\" as text. As a date it "
                  "%s not match. Write the bound as %s, or with a time in UTC as YYYY-MM-DDThh:mm:ss.000Z.",

@@ -9,12 +9,12 @@
  * remedy to `message`. */
 bool query_overreaches(const struct query *, struct bytes *message);
 /* The same for only two of the causes: a blank value, and an array or object in place of an id. This is for
- * callers that do not check doubts (struct evaluator), so contains="" counts as blank. */
+ * callers that do not check ambiguities (struct evaluator), so contains="" counts as blank. */
 bool query_has_mistaken_value(const struct query *, struct bytes *message);
 
-/* Appends why a document has met the evaluator's doubt by accident, and the remedy. It begins with a field's
- * name.
+/* Appends why a document has met the evaluator's ambiguity by accident, and the remedy. It begins with a
+ * field's name.
  */
-void evaluator_explain_doubt(const struct evaluator *, struct bytes *message);
+void evaluator_explain_ambiguity(const struct evaluator *, struct bytes *message);
 
 #endif

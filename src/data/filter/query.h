@@ -63,7 +63,7 @@ struct condition {
   enum query_operator op;
   bool is_negated;        /* it holds if no value of the field meets the operator, or the field is missing */
   bool is_plain;          /* it comes from MEMBER=VALUE, and the same parameter adds more operands */
-  bool is_doubtful;       /* strings may meet it by accident: see struct evaluator. Set by query_finish() */
+  bool is_ambiguous;      /* strings may meet it by accident: see struct evaluator. Set by query_finish() */
   bool is_number_as_text; /* one cause of that: strings are compared with the text of a number */
   bool widens_without_star; /* a missing * can only add matches. Set with `stars` */
   uint64_t stars;           /* the steps before which a strict evaluator implies a *; see filter/stars.h */
@@ -167,7 +167,7 @@ struct query {
   size_t alternatives_n;        /* the highest number of a filter */
   size_t filter_bytes;          /* an upper bound on the memory of the filter, and of an evaluator for it */
   size_t filter_units;          /* the work of reading the filter, with that of query_finish() */
-  bool has_doubtful_condition;  /* set by query_finish() and query_doubt_missing_stars() */
+  bool has_ambiguous_condition; /* set by query_finish() and query_mark_missing_stars() */
   bool has_empty_not;           /* the filter has "$not":{} */
   unsigned protocol;            /* the protocol version that its filter and order need, or 0 */
   bool is_caseless;             /* the keys order strings as search_fold() leaves them */
@@ -279,13 +279,13 @@ void search_close(struct search *);
 
 enum evaluation { EVALUATION_MORE, EVALUATION_HOLDS, EVALUATION_FAILS };
 
-/* All zero except for `query` and `checks_doubts` before the first use.
+/* All zero except for `query` and `checks_ambiguities` before the first use.
  *
- * Four kinds of conditions are doubtful: every string contains "", a number that is also compared as text
+ * Four kinds of conditions are ambiguous: every string contains "", a number that is also compared as text
  * finds "19.90" less than 5, a date such as 3/1/2026 sorts after all ISO times, and a path without its *
- * finds nothing in an array. With `checks_doubts`, a match is evaluated once more, strictly: no string
+ * finds nothing in an array. With `checks_ambiguities`, a match is evaluated once more, strictly: no string
  * contains "", such decimals compare as numbers and such dates as dates, and such paths get their *. If it
- * fails then, it still holds, but with a `doubt`. */
+ * fails then, it still holds, but with an `ambiguity`. */
 struct evaluator {
   const struct query *query;         /* not owned */
   struct slice document;             /* not owned */
@@ -309,10 +309,11 @@ struct evaluator {
   uint32_t passed;                                /* number of documents in a row that have passed it */
   uint64_t sifted_n, rejected_n; /* numbers of documents that were to be sifted, and that failed there */
 
-  bool checks_doubts;
-  const struct condition *doubt; /* after EVALUATION_HOLDS: a condition that was met by accident, or NULL */
-  uint64_t doubt_stars;          /* the steps of its path that lack a *, or 0 for the other kinds */
-  bool doubts_date;              /* the doubt is about a date in another spelling */
+  bool checks_ambiguities;
+  const struct condition
+      *ambiguity;           /* after EVALUATION_HOLDS: a condition that was met by accident, or NULL */
+  uint64_t missing_stars;   /* the steps of its path that lack a *, or 0 for the other kinds */
+  bool is_ambiguous_date;   /* the ambiguity is about a date in another spelling */
   struct evaluator *strict; /* during the strict evaluation, the evaluator of the whole document; else NULL */
 };
 

@@ -154,7 +154,7 @@ static void mark_condition(struct marking *m, struct condition *c, const struct 
     for (const struct condition *other = e->filter->conditions; other != NULL; other = other->next)
       if (other != e->inner) named |= named_by_condition(other, &path, e->steps_n);
   c->stars &= ~(named >> around->steps_n);
-  if (c->stars != 0) m->query->has_doubtful_condition = true;
+  if (c->stars != 0) m->query->has_ambiguous_condition = true;
 }
 
 static void mark_filter(struct marking *m, struct enclosure here) {
@@ -174,7 +174,7 @@ static void mark_filter(struct marking *m, struct enclosure here) {
   }
 }
 
-size_t query_doubt_missing_stars(struct query *query, struct slice patch) {
+size_t query_mark_missing_stars(struct query *query, struct slice patch) {
   struct marking m = {.query = query, .patch = patch};
   if (query->filter != NULL) mark_filter(&m, (struct enclosure){.filter = query->filter});
   return m.units;

@@ -5,10 +5,10 @@
 
 #include "filter/query.h"
 
-/* Prepares a finished query for a change, so that an evaluator doubts each match that would fail with the *.
+/* Prepares a finished query for a change, so that an evaluator reports each match that would fail with the *.
  * A migration may select arrays that way on purpose. So an array is exempt if another condition names it, or
  * the patch does. `patch` is validated JSON, or empty for a delete. Returns the units of work. */
-size_t query_doubt_missing_stars(struct query *, struct slice patch);
+size_t query_mark_missing_stars(struct query *, struct slice patch);
 
 /* Returns the steps of the path before which a * may be missing. Bit i is step i. */
 uint64_t path_possible_stars(const struct json_path *);

@@ -167,21 +167,21 @@ static bool compares_number_as_text(const struct condition *c, const struct cond
          slice_equal(previous->operands[0].scalar, slice_of_bytes(&o->text));
 }
 
-static void mark_doubtful_conditions(struct query *q, struct filter *filter,
-                                     const struct condition **previous) {
+static void mark_ambiguous_conditions(struct query *q, struct filter *filter,
+                                      const struct condition **previous) {
   for (struct condition *c = filter->conditions; c != NULL; c = c->next) {
     if (c->op == OPERATOR_CONTAINS) {
-      c->is_doubtful = c->operands_n == 1 && c->operands[0].text.n == 0;
+      c->is_ambiguous = c->operands_n == 1 && c->operands[0].text.n == 0;
     } else if (c->op != OPERATOR_OR && c->row->form == TAKES_ORDERED) {
       c->is_number_as_text = compares_number_as_text(c, *previous);
-      c->is_doubtful = c->is_number_as_text ||
-                       (c->operands[0].is_text &&
-                        other_date_read(slice_of_bytes(&c->operands[0].text), &(struct other_date){0}));
+      c->is_ambiguous = c->is_number_as_text ||
+                        (c->operands[0].is_text &&
+                         other_date_read(slice_of_bytes(&c->operands[0].text), &(struct other_date){0}));
       *previous = c;
     }
-    if (c->is_doubtful) q->has_doubtful_condition = true;
+    if (c->is_ambiguous) q->has_ambiguous_condition = true;
     for (struct filter *inner = c->filters; inner != NULL; inner = inner->next)
-      mark_doubtful_conditions(q, inner, previous);
+      mark_ambiguous_conditions(q, inner, previous);
   }
 }
 
@@ -190,7 +190,7 @@ void query_finish(struct query *q, const uint8_t seed[JSON_SEED_BYTES]) {
   if (q->filter == NULL) return;
   const struct condition *previous = NULL;
   finish_filter(q, q->filter, false, seed);
-  mark_doubtful_conditions(q, q->filter, &previous);
+  mark_ambiguous_conditions(q, q->filter, &previous);
 }
 
 /* ---- What the planner asks ---- */

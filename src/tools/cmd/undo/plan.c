@@ -21,8 +21,8 @@ bool undo_selects(const struct undo_rules *rules, const struct store_record *rec
   evaluator_begin(rules->where, store_record_body(record));
   while (evaluation == EVALUATION_MORE) evaluation = evaluator_step(rules->where, &(size_t){SIZE_MAX});
   if (evaluation != EVALUATION_HOLDS) return false;
-  if (rules->where->doubt != NULL && rules->doubt->n == 0)
-    evaluator_explain_doubt(rules->where, rules->doubt);
+  if (rules->where->ambiguity != NULL && rules->ambiguity->n == 0)
+    evaluator_explain_ambiguity(rules->where, rules->ambiguity);
   return true;
 }
 

@@ -17,7 +17,7 @@ struct undo_rules {
   bool keep_changed, delete_new, include_expiring, only_bulk, split_transactions;
   const char *token;             /* NULL selects the writes of all tokens */
   struct evaluator *where;       /* NULL selects all documents */
-  struct bytes *doubt;           /* with `where`: it gets the reason if a document matches by accident */
+  struct bytes *ambiguity;       /* with `where`: it gets the reason if a document matches by accident */
   uint8_t seed[UNDO_SEED_BYTES]; /* random, for json_check() */
 };
 

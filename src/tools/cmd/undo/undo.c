@@ -112,7 +112,7 @@ static bool read_filter(const char *text, const struct undo_rules *rules, struct
               : !query_add_condition(query, (struct slice){text, name_n}, slice_of(text + name_n + 1), why))
     return false;
   query_finish(query, rules->seed);
-  query_doubt_missing_stars(query, (struct slice){0});
+  query_mark_missing_stars(query, (struct slice){0});
   return !query_has_mistaken_value(query, why);
 }
 
@@ -328,9 +328,9 @@ static void close_plan(struct undo *undo) {
   past_documents_close(&undo->now);
 }
 
-static enum outcome fail_for_doubt(struct undo *undo) {
+static enum outcome fail_for_ambiguity(struct undo *undo) {
   struct bytes shown = {0};
-  terminal_show(slice_of_bytes(&undo->doubt), SIZE_MAX, &shown);
+  terminal_show(slice_of_bytes(&undo->ambiguity), SIZE_MAX, &shown);
   client_fail(&undo->client, "nothing was changed, because --where selects a document in which %s",
               bytes_text(&shown));
   bytes_close(&shown);
@@ -356,7 +356,7 @@ static enum outcome make_plan(struct undo *undo) {
     close_plan(undo); /* the mistake may be newer than the copy */
     outcome = count_documents(undo, UINT64_MAX);
   }
-  if (outcome == OUTCOME_DONE && undo->doubt.n > 0) return fail_for_doubt(undo);
+  if (outcome == OUTCOME_DONE && undo->ambiguity.n > 0) return fail_for_ambiguity(undo);
   for (size_t i = 0; i < undo->plan.writes_n && undo->target.clock_ms == 0; i++)
     if (undo->plan.writes[i].wanted.expires_ms != 0) {
       client_fail_node_too_old(&undo->client,
@@ -430,7 +430,7 @@ static enum outcome read_rules(struct undo *undo, struct query *query, struct ev
   bytes_close(&why);
   bytes_close(&shown);
   undo->rules.where = where;
-  undo->rules.doubt = &undo->doubt;
+  undo->rules.ambiguity = &undo->ambiguity;
   return is_valid ? OUTCOME_DONE : OUTCOME_INVALID;
 }
 
@@ -447,7 +447,7 @@ int undo_command(int argc, char **argv) {
   client_open(&undo.client, COMMAND.name, &options.client);
 
   struct query query = {0};
-  struct evaluator where = {.query = &query, .checks_doubts = true};
+  struct evaluator where = {.query = &query, .checks_ambiguities = true};
   enum outcome outcome = read_rules(&undo, &query, &where);
   if (outcome == OUTCOME_DONE) outcome = make_plan(&undo);
   if (outcome == OUTCOME_DONE) outcome = confirm_and_write(&undo);
@@ -455,7 +455,7 @@ int undo_command(int argc, char **argv) {
   client_print_error(&undo.client);
 
   undo_report_close(&undo.report);
-  bytes_close(&undo.doubt);
+  bytes_close(&undo.ambiguity);
   close_plan(&undo);
   evaluator_close(&where);
   query_close(&query);

@@ -21,7 +21,7 @@ struct undo {
   struct client client;
   struct past_subject subject;
   struct undo_rules rules;
-  struct bytes doubt; /* of the rules */
+  struct bytes ambiguity; /* of the rules */
   struct moment to_moment, until_moment;
   uint8_t cluster[CLUSTER_ID_BYTES];
   uint64_t cluster_revision; /* it includes all writes that were acknowledged before the command began */

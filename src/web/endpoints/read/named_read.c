@@ -310,7 +310,7 @@ bool named_read_parse(struct named_read *read, const struct exchange *x, struct 
     read->bytes += sizeof values;
   }
   if (is_valid && change.at != NULL)
-    budget_spend(budget, query_doubt_missing_stars(&read->listing->selection.query, change));
+    budget_spend(budget, query_mark_missing_stars(&read->listing->selection.query, change));
   return is_valid && (!read->is_guarded || check_guarded_list(read, error));
 }
 

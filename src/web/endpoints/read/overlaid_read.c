@@ -162,7 +162,7 @@ static void derive_check_of_matches(struct overlaid_read *o, const struct exchan
   const bool may_be_long = replica_protocol_version(x->replica) >= PROTOCOL_LONG_READS;
   field_u64(&o->text, "limit", smaller_of(o->unchecked_n, may_be_long ? READ_LIMIT_MAX : LIST_LIMIT_MAX));
   /* The check has no guard, which would also refuse hidden matches. Revisions cover all that it has seen. */
-  const bool needs_revisions = o->read->is_guarded && s->query.has_doubtful_condition;
+  const bool needs_revisions = o->read->is_guarded && s->query.has_ambiguous_condition;
   const bool wants_content = (o->read->has_content_etag && !needs_revisions) || s->grouping != NULL;
   if (!wants_content || !ask_for_content(o)) field_string(&o->text, "fields", slice_of("id"));
 }

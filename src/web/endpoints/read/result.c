@@ -129,10 +129,10 @@ static void append_next_cursor(const struct exchange *x, const struct page *page
 
 static bool guard_rows(struct read_result *result, struct reading *r, size_t *budget) {
   const struct query *query = &result->read->listing->selection.query;
-  if (!result->read->is_guarded || !query->has_doubtful_condition) return true;
+  if (!result->read->is_guarded || !query->has_ambiguous_condition) return true;
   if (result->guard == NULL) {
     result->guard = memory_alloc(sizeof *result->guard);
-    *result->guard = (struct guard){.evaluator = {.query = query, .checks_doubts = true}};
+    *result->guard = (struct guard){.evaluator = {.query = query, .checks_ambiguities = true}};
   }
   for (struct guard *g = result->guard; g->passed_n < result->page.rows_n; g->passed_n++) {
     if (*budget == 0) return false;
@@ -140,9 +140,9 @@ static bool guard_rows(struct read_result *result, struct reading *r, size_t *bu
       evaluator_begin(&g->evaluator, store_record_body(result->page.rows[g->passed_n].document));
     g->is_within = evaluator_step(&g->evaluator, budget) == EVALUATION_MORE;
     if (g->is_within) return false;
-    if (g->evaluator.doubt == NULL) continue;
+    if (g->evaluator.ambiguity == NULL) continue;
     struct bytes message = {0};
-    evaluator_explain_doubt(&g->evaluator, &message);
+    evaluator_explain_ambiguity(&g->evaluator, &message);
     reading_fail(r, "The change is refused because of a document in which %s", bytes_text(&message));
     bytes_close(&message);
     return false;
@@ -279,7 +279,7 @@ size_t read_result_rows(const struct read_result *result) {
 }
 
 bool read_result_failed_guard(const struct read_result *result) {
-  return result->guard != NULL && !result->guard->is_within && result->guard->evaluator.doubt != NULL;
+  return result->guard != NULL && !result->guard->is_within && result->guard->evaluator.ambiguity != NULL;
 }
 
 bool read_result_failed_grouping(const struct read_result *result) {

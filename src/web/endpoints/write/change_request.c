@@ -78,15 +78,15 @@ bool change_read_body(struct exchange *x, struct slice *patch, enum json_patch_k
   }
   *patch = patches ? json_trim(of_patch.body) : (struct slice){0};
   if (patches && !patch_read_body(&of_patch, kind, is_plain)) return false;
-  x->call->units += query_doubt_missing_stars(&ensure_list_parameters(x)->selection.query, *patch);
+  x->call->units += query_mark_missing_stars(&ensure_list_parameters(x)->selection.query, *patch);
   return true;
 }
 
 bool change_check_match(const struct evaluator *evaluator, struct error *error) {
-  assert(evaluator->checks_doubts);
-  if (evaluator->doubt == NULL) return true;
+  assert(evaluator->checks_ambiguities);
+  if (evaluator->ambiguity == NULL) return true;
   struct bytes message = {0};
-  evaluator_explain_doubt(evaluator, &message);
+  evaluator_explain_ambiguity(evaluator, &message);
   error_set(error, PROBLEM_INVALID_PARAMETER, "The change stops before a document in which %s",
             bytes_text(&message));
   bytes_close(&message);

@@ -121,8 +121,8 @@ struct change {
   struct claim_permit permit;
   unsigned attempts, waits;   /* races that the claim has lost, and its waits for pending writes */
   bool has_skipped;           /* this attempt has skipped a match that has a pending write */
-  bool has_skipped_doubt;     /* this attempt has skipped a document that matches by accident */
-  bool stops_at_doubt;        /* such a document ends the change with an error */
+  bool has_skipped_ambiguity; /* this attempt has skipped a document that matches by accident */
+  bool stops_at_ambiguity;    /* such a document ends the change with an error */
   struct store_result replay; /* the outcome of the original request with this idempotency key */
 
   struct scan scan;
@@ -315,7 +315,7 @@ static bool was_lost_race(const struct store_result *first, const void *context)
 static enum api_action begin_claim_attempt(struct exchange *x, struct change *c) {
   discard_candidates(x->replica, c);
   c->phase = PHASE_BINDING;
-  c->is_exhausted = c->has_skipped = c->has_skipped_doubt = false;
+  c->is_exhausted = c->has_skipped = c->has_skipped_ambiguity = false;
   c->after.n = 0;
   idempotency_rekey_after_conflict(x, was_lost_race, NULL);
   if (!idempotency_find_outcome(x, &c->replay)) return API_WORKING;
@@ -478,7 +478,7 @@ static void update_candidate(struct exchange *x, struct change *c, uint64_t matc
   }
   next->id = store_record_id(next->base);
   w->stage = STAGE_HAS_BASE;
-  if (next->base->revision == matched_revision && !c->selection->query.has_doubtful_condition) return;
+  if (next->base->revision == matched_revision && !c->selection->query.has_ambiguous_condition) return;
   w->stage = STAGE_MATCHING;
   evaluator_begin(&c->evaluator, store_record_body(next->base));
 }
@@ -491,8 +491,8 @@ static enum api_action match_candidate(struct exchange *x, struct change *c, siz
   const enum evaluation evaluation = evaluator_step(&c->evaluator, budget);
   if (evaluation == EVALUATION_FAILS) writer_drop_next(w);
   if (evaluation != EVALUATION_HOLDS) return API_WORKING;
-  if (c->evaluator.doubt != NULL && !c->stops_at_doubt) {
-    c->has_skipped_doubt = true;
+  if (c->evaluator.ambiguity != NULL && !c->stops_at_ambiguity) {
+    c->has_skipped_ambiguity = true;
     writer_drop_next(w);
     return API_WORKING;
   }
@@ -641,8 +641,8 @@ static enum api_action change_documents(struct exchange *x, struct change *c, si
       c->waits++;
       return await(x, c, AWAITED_ENTRY);
     }
-    if (c->has_skipped_doubt) {
-      c->stops_at_doubt = true;
+    if (c->has_skipped_ambiguity) {
+      c->stops_at_ambiguity = true;
       return begin_claim_attempt(x, c);
     }
   }
@@ -716,7 +716,7 @@ enum api_action filtered_write(struct exchange *x) {
   c->selection = &list_parameters_of(x)->selection;
   c->progress = progress_new(x->call);
   c->evaluator.query = &c->selection->query;
-  c->evaluator.checks_doubts = true;
+  c->evaluator.checks_ambiguities = true;
   bytes_append_slice(&c->collection, x->collection);
   bytes_append_slice(&c->patch, patch);
   c->writer.patch_kind = kind;
@@ -725,7 +725,7 @@ enum api_action filtered_write(struct exchange *x) {
   if (!is_delete(c)) c->lasts_ms = parameter_ttl_ms(x);
   c->limit = limit;
   c->matches = QUEUE_OF(struct store_record *);
-  c->stops_at_doubt = !is_claim(c);
+  c->stops_at_ambiguity = !is_claim(c);
   if (limit == 1 || (limit <= CHANGE_LISTED_MAX && !x->call->minimal))
     c->documents = memory_alloc((size_t)limit * sizeof(struct store_record *));
   job_begin(x, &c->job, &type);

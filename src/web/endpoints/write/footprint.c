@@ -173,7 +173,7 @@ static struct evaluator *evaluator_of(struct footprint *f, struct footprint_list
   f->evaluators_n++;
   list->evaluator = memory_zalloc(sizeof *list->evaluator);
   list->evaluator->query = &list->read->listing->selection.query;
-  list->evaluator->checks_doubts = list->read->is_guarded && list->read->has_content_etag;
+  list->evaluator->checks_ambiguities = list->read->is_guarded && list->read->has_content_etag;
   return list->evaluator;
 }
 
@@ -214,7 +214,7 @@ static bool texts_differ(const struct slice *old, const struct slice *new, size_
 static bool stays_in_place(const struct footprint *f, const struct footprint_list *list,
                            const struct place *new_place, size_t *budget) {
   const size_t keys_n = list->read->listing->selection.query.keys_n;
-  if (list->read->is_guarded && list->evaluator->doubt != NULL) return false;
+  if (list->read->is_guarded && list->evaluator->ambiguity != NULL) return false;
   return !texts_differ(f->old_place.values, new_place->values, keys_n, budget);
 }
 

@@ -14,10 +14,10 @@ static const char *requoted(const char *text) {
   return copy;
 }
 
-TEST(only_a_match_by_accident_has_a_doubt) {
+TEST(only_a_match_by_accident_has_a_ambiguity) {
   static const struct {
     const char *filter, *document;
-    bool has_doubt;
+    bool has_ambiguity;
   } rows[] = {
       {"p:lt=5", "{'p':'19.90'}", true},
       {"p:gte=10", "{'p':'9.5'}", true},
@@ -114,7 +114,7 @@ TEST(only_a_match_by_accident_has_a_doubt) {
   static const uint8_t seed[JSON_SEED_BYTES];
   for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
     struct query query = {0};
-    struct evaluator evaluator = {.query = &query, .checks_doubts = true};
+    struct evaluator evaluator = {.query = &query, .checks_ambiguities = true};
     struct bytes fault = {0};
     const char *filter = requoted(rows[i].filter);
     const struct slice name = {filter, strcspn(filter, "=")}, value = slice_of(filter + name.n + 1);
@@ -125,7 +125,7 @@ TEST(only_a_match_by_accident_has_a_doubt) {
     evaluator_begin(&evaluator, slice_of(requoted(rows[i].document)));
     enum evaluation evaluation = EVALUATION_MORE;
     while (evaluation == EVALUATION_MORE) evaluation = evaluator_step(&evaluator, &(size_t){1});
-    if (evaluation != EVALUATION_HOLDS || (evaluator.doubt != NULL) != rows[i].has_doubt)
+    if (evaluation != EVALUATION_HOLDS || (evaluator.ambiguity != NULL) != rows[i].has_ambiguity)
       fail_msg("%s of %s", rows[i].filter, rows[i].document);
     evaluator_close(&evaluator);
     query_close(&query);
@@ -139,22 +139,22 @@ TEST(only_a_match_by_accident_has_a_doubt) {
 static struct bytes explain_change(const char *filter, const char *patch, size_t slice_units) {
   static const uint8_t seed[JSON_SEED_BYTES];
   struct query query = {0};
-  struct evaluator evaluator = {.query = &query, .checks_doubts = true};
+  struct evaluator evaluator = {.query = &query, .checks_ambiguities = true};
   struct bytes message = {0};
   assert_true(query_add_json(&query, slice_of(requoted(filter)), &message));
   query_finish(&query, seed);
-  query_doubt_missing_stars(&query, slice_of(requoted(patch)));
+  query_mark_missing_stars(&query, slice_of(requoted(patch)));
   evaluator_begin(&evaluator, slice_of(requoted(TEAM)));
   enum evaluation evaluation = EVALUATION_MORE;
   while (evaluation == EVALUATION_MORE) evaluation = evaluator_step(&evaluator, &(size_t){slice_units});
   if (evaluation != EVALUATION_HOLDS) fail_msg("%s does not match", filter);
-  if (evaluator.doubt != NULL) evaluator_explain_doubt(&evaluator, &message);
+  if (evaluator.ambiguity != NULL) evaluator_explain_ambiguity(&evaluator, &message);
   evaluator_close(&evaluator);
   query_close(&query);
   return message;
 }
 
-TEST(a_path_without_its_star_has_a_doubt_unless_the_array_is_named) {
+TEST(a_path_without_its_star_has_a_ambiguity_unless_the_array_is_named) {
   static const struct {
     const char *filter, *patch, *meant; /* `meant` is NULL if the change may go on */
   } rows[] = {
@@ -213,7 +213,7 @@ TEST(an_ordinary_change_evaluates_no_match_again) {
   struct bytes fault = {0};
   assert_true(query_add_json(&query, slice_of(requoted("{'a':{'ne':1},'b.c':1,'d.*':{'ne':1}}")), &fault));
   query_finish(&query, seed);
-  assert_int_equal(query_doubt_missing_stars(&query, slice_of("{}")), 0);
-  assert_false(query.has_doubtful_condition);
+  assert_int_equal(query_mark_missing_stars(&query, slice_of("{}")), 0);
+  assert_false(query.has_ambiguous_condition);
   query_close(&query);
 }
