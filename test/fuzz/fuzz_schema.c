@@ -125,7 +125,7 @@ static void check_strictly(struct schema_validator *validator, const struct sche
 }
 
 static void fuzz_grammar(struct fuzz_input *in, size_t slice_units) {
-  enum { DOCUMENTS = 4, OUTLINE_UNITS = 256 * 1024 };
+  enum { DOCUMENTS = 4, FIELD_TYPE_UNITS = 256 * 1024 };
   static const uint8_t seed[JSON_SEED_BYTES] = {1};
   struct bytes text = {0}, document = {0};
   bytes_append_string(&text, "{\"allOf\":[");
@@ -139,7 +139,7 @@ static void fuzz_grammar(struct fuzz_input *in, size_t slice_units) {
   struct verdict compiled = compile_in_slices(schema, slice_units);
   FUZZ_CHECK(compiled.result == SCHEMA_VALID || strstr(bytes_text(&compiled.words), "loop") != NULL);
   struct schema *strict = schema_new_strict(slice_of_bytes(&text));
-  const bool has_outline = schema_compile(strict, &(size_t){OUTLINE_UNITS}) == SCHEMA_VALID;
+  const bool has_field_type = schema_compile(strict, &(size_t){FIELD_TYPE_UNITS}) == SCHEMA_VALID;
   for (unsigned i = 0; i < DOCUMENTS && compiled.result == SCHEMA_VALID; i++) {
     document.n = 0;
     write_value(in, &document, 3);
@@ -147,7 +147,7 @@ static void fuzz_grammar(struct fuzz_input *in, size_t slice_units) {
     struct verdict whole = check_in_slices(validator, schema, slice_of_bytes(&document), SIZE_MAX);
     FUZZ_CHECK(slice_equal(slice_of_bytes(&whole.words), slice_of_bytes(&sliced.words)));
     FUZZ_CHECK(model_agrees(slice_of_bytes(&text), slice_of_bytes(&document), whole.result == SCHEMA_VALID));
-    if (has_outline)
+    if (has_field_type)
       check_strictly(validator, strict, bytes_text(&text), slice_of_bytes(&document), whole.result,
                      slice_units);
     bytes_close(&whole.words);

@@ -1,6 +1,6 @@
 /* Compiles a schema. The phases are: read the text onto a tape, index its names, turn each subschema into a
  * node, resolve the references, compile the patterns, and look for references that loop. A strict schema then
- * gets its outline, and one that is being declared its warnings and its translation. */
+ * gets its field types, and one that is being declared its warnings and its translation. */
 #include "schema/translation.h"
 
 #include "json/paths.h"
@@ -52,7 +52,7 @@ struct compiler {
     PHASE_NODES,
     PHASE_PATTERNS,
     PHASE_REACH,
-    PHASE_OUTLINE,
+    PHASE_FIELD_TYPES,
     PHASE_WARN,
     PHASE_TRANSLATE
   } phase;
@@ -66,7 +66,7 @@ struct compiler {
   uint32_t inner_id;              /* An $id below the top would change where references lead. */
   bool has_references;
   struct reach *reaches; /* by node */
-  struct outliner *outliner;
+  struct type_builder *type_builder;
   struct bytes scratch;
 };
 
@@ -598,9 +598,9 @@ static void step_translation(struct schema *s) {
            GROUPED(SCHEMA_BYTES_MAX), JSON_DEPTH_MAX);
 }
 
-/* Returns true when the outline is complete. */
-static bool step_outline(struct schema *s) {
-  const enum schema_result result = outliner_step(s->compiler->outliner, &s->compiler->work);
+/* Returns true when the field types are complete. */
+static bool step_field_types(struct schema *s) {
+  const enum schema_result result = type_builder_step(s->compiler->type_builder, &s->compiler->work);
   if (result == SCHEMA_INVALID)
     refuse(
         s, "limit", 0, "The schema",
@@ -658,10 +658,10 @@ static void step(struct schema *s) {
     /* Inner nodes come last, so from the end most steps measure one node. */
     if (!measure(s, --c->node, 1) || c->node > 0) return;
     s->names_id = c->reaches[0].names_id;
-    if (s->is_strict) c->outliner = outliner_new(s);
+    if (s->is_strict) c->type_builder = type_builder_new(s);
     break;
-  case PHASE_OUTLINE:
-    if (s->is_strict && !step_outline(s)) return;
+  case PHASE_FIELD_TYPES:
+    if (s->is_strict && !step_field_types(s)) return;
     if (s->translation == NULL) s->result = SCHEMA_VALID;
     c->token = 0;
     break;
@@ -683,7 +683,7 @@ static void end_compiling(struct schema *s) {
   free(c->references.at);
   free(c->patterns.at);
   free(c->reaches);
-  outliner_free(c->outliner);
+  type_builder_free(c->type_builder);
   bytes_close(&c->scratch);
   free(c);
   s->compiler = NULL;
@@ -753,7 +753,7 @@ void schema_release(struct schema *s) {
   free(s->rules.at);
   patterns_close(&s->patterns);
   free(s->slots);
-  free(s->outlines.at);
+  free(s->field_types.at);
   free(s->edges.at);
   trail_close(&s->refused);
   bytes_close(&s->refusal);
@@ -778,7 +778,7 @@ size_t schema_memory(const struct schema *s) {
   const struct compiler *c = s->compiler;
   size_t bytes = sizeof *s + s->text.capacity + tape_memory(&s->tape) + ARRAY_BYTES(s->nodes) +
                  ARRAY_BYTES(s->rules) + patterns_memory(&s->patterns) + trail_memory(&s->refused) +
-                 s->refusal.capacity + ARRAY_BYTES(s->outlines) + ARRAY_BYTES(s->edges);
+                 s->refusal.capacity + ARRAY_BYTES(s->field_types) + ARRAY_BYTES(s->edges);
   if (s->slots != NULL)
     bytes += (s->slot_mask + 1) * sizeof *s->slots + s->tape.tokens.n * sizeof *s->meanings;
   if (s->translation != NULL)
@@ -787,6 +787,6 @@ size_t schema_memory(const struct schema *s) {
     bytes += s->warnings.at[i].path.capacity + s->warnings.at[i].detail.capacity;
   if (c != NULL)
     bytes += sizeof *c + ARRAY_BYTES(c->references) + ARRAY_BYTES(c->patterns) + c->scratch.capacity +
-             s->nodes.n * sizeof *c->reaches + outliner_memory(c->outliner);
+             s->nodes.n * sizeof *c->reaches + type_builder_memory(c->type_builder);
   return bytes;
 }

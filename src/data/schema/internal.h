@@ -5,7 +5,7 @@
 #define CORACLE_SCHEMA_INTERNAL_H
 
 #include "schema/arithmetic.h"
-#include "schema/outline.h"
+#include "schema/field_types.h"
 #include "schema/pattern.h"
 #include "schema/tape.h"
 
@@ -137,9 +137,9 @@ struct meaning {
   } ignored; /* This name of a subschema checks nothing, for that reason. */
 };
 
-struct outline_edge {
-  uint16_t name;    /* the token of a field's name, or 0 */
-  uint16_t outline; /* The edge leads here. */
+struct type_edge {
+  uint16_t name;       /* the token of a field's name, or 0 */
+  uint16_t field_type; /* The edge leads here. */
 };
 
 struct warning {
@@ -173,8 +173,8 @@ struct schema {
   uint64_t hash_key;
 
   bool is_strict;
-  ARRAY_OF(struct outline) outlines;
-  ARRAY_OF(struct outline_edge) edges;
+  ARRAY_OF(struct field_type) field_types;
+  ARRAY_OF(struct type_edge) edges;
 
   struct trail refused;
   const char *refused_rule;
@@ -222,35 +222,41 @@ static inline uint32_t schema_find(const struct schema *schema, uint32_t contain
   return text.n < schema->text.n ? schema_slot(schema, container, text)->token : 0;
 }
 
-/* ---- Outlines: outliner.c and outline.c ---- */
+/* ---- Field types: type_builder.c and field_types.c ---- */
 
-enum { OUTLINE_NOTHING, OUTLINE_FREE, OUTLINE_ID, OUTLINE_DOCUMENT }; /* the first of schema.outlines */
+enum {
+  FIELD_TYPE_NOTHING,
+  FIELD_TYPE_FREE,
+  FIELD_TYPE_ID,
+  FIELD_TYPE_DOCUMENT
+}; /* the first of schema.field_types */
 enum last_edge { EDGE_LATER_ELEMENTS, EDGE_ANY_ELEMENT, EDGE_OTHER_FIELDS, LAST_EDGES };
 
-/* An outline's fields are in this order. */
-static inline int outline_compare_names(struct slice a, struct slice b) {
+/* A field type's fields are in this order. */
+static inline int field_names_compare(struct slice a, struct slice b) {
   return a.n != b.n ? (a.n > b.n) - (a.n < b.n) : slice_compare(a, b);
 }
 
-/* The schema's nodes and rules are complete. A step returns SCHEMA_INVALID if the outline exceeds a limit. */
-struct outliner *outliner_new(struct schema *);
-enum schema_result outliner_step(struct outliner *, uint64_t *work);
-size_t outliner_memory(const struct outliner *); /* These two accept NULL. */
-void outliner_free(struct outliner *);
+/* The schema's nodes and rules are complete. A step returns SCHEMA_INVALID if the field types exceed a limit.
+ */
+struct type_builder *type_builder_new(struct schema *);
+enum schema_result type_builder_step(struct type_builder *, uint64_t *work);
+size_t type_builder_memory(const struct type_builder *); /* These two accept NULL. */
+void type_builder_free(struct type_builder *);
 
-/* A walk over a tape begins with its outline, and token and depth 0. It is over at the end of the tape. */
-struct outline_walk {
-  const struct outline *outline; /* of the last value */
+/* A walk over a tape begins with its field type, and token and depth 0. It is over at the end of the tape. */
+struct type_walk {
+  const struct field_type *field_type; /* of the last value */
   uint32_t token, depth;
   bool checks_only_removals; /* of a merge patch */
-  struct outline_level {
-    const struct outline *outline;
+  struct type_level {
+    const struct field_type *field_type;
     uint32_t container, index;
   } levels[JSON_DEPTH_MAX];
 };
 
 /* Checks the next value, without its parts. If it does not fit, this returns false and stays at its token. */
-bool outline_walk_step(struct outline_walk *, const struct schema *, const struct tape *, uint64_t *work);
+bool type_walk_step(struct type_walk *, const struct schema *, const struct tape *, uint64_t *work);
 
 /* ---- Warnings: warnings.c ---- */
 
@@ -263,8 +269,9 @@ void warn_of_empty_schema(struct schema *, uint64_t *work);
 struct violation {
   enum __attribute__((packed)) violation_kind {
     VIOLATION_RULE,
-    VIOLATION_FORBIDDEN, /* The keyword has applied the schema `false`. */
-    VIOLATION_OUTLINE,   /* `numbers` has the outlines of the value, and of its object if it is a field. */
+    VIOLATION_FORBIDDEN,  /* The keyword has applied the schema `false`. */
+    VIOLATION_FIELD_TYPE, /* `numbers` has the field types of the value, and of its object if it is a field.
+                           */
     VIOLATION_NUMBER_LIMIT,
     VIOLATION_WORK_LIMIT,
   } kind;

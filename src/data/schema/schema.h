@@ -56,7 +56,8 @@ struct schema_fault {
 
 /* `text` has passed json_check(), and is copied. The caller holds the first reference. */
 struct schema *schema_new(struct slice text);
-/* Like schema_new(), but compiling also makes the outline (outline.h), which documents must fit too. */
+/* Like schema_new(), but compiling also makes the field types (field_types.h), which documents must fit too.
+ */
 struct schema *schema_new_strict(struct slice text);
 struct schema *schema_retain(struct schema *);
 void schema_release(struct schema *); /* accepts NULL */

@@ -48,7 +48,7 @@ struct frame {
 
 struct schema_validator {
   const struct schema *schema;
-  enum { PHASE_READ, PHASE_OUTLINE, PHASE_CHECK, PHASE_EXPLAIN } phase;
+  enum { PHASE_READ, PHASE_FIELD_TYPES, PHASE_CHECK, PHASE_EXPLAIN } phase;
   enum schema_result result;
   uint64_t work, pause, work_max; /* Rules return AGAIN once `work` has reached `pause`. */
   struct tape tape;
@@ -75,7 +75,7 @@ struct schema_validator {
   uint32_t search_item;
   struct digester digester;
 
-  struct outline_walk walk; /* It has no outline unless the schema is strict. */
+  struct type_walk walk; /* It has no field type unless the schema is strict. */
   bool skips_rules;
 
   struct trail trail;
@@ -687,27 +687,27 @@ static enum outcome run_frames(struct schema_validator *v) {
   return HOLDS;
 }
 
-static enum outcome violate_outline(struct schema_validator *v) {
-  const struct outline_walk *walk = &v->walk;
-  const struct outline_level *level = walk->depth > 0 ? &walk->levels[walk->depth - 1] : NULL;
-  v->violation = (struct violation){.kind = VIOLATION_OUTLINE, .value = walk->token};
-  v->violation.numbers[0] = (uint32_t)(walk->outline - v->schema->outlines.at);
+static enum outcome violate_field_type(struct schema_validator *v) {
+  const struct type_walk *walk = &v->walk;
+  const struct type_level *level = walk->depth > 0 ? &walk->levels[walk->depth - 1] : NULL;
+  v->violation = (struct violation){.kind = VIOLATION_FIELD_TYPE, .value = walk->token};
+  v->violation.numbers[0] = (uint32_t)(walk->field_type - v->schema->field_types.at);
   if (level != NULL && tape_type(&v->tape, level->container) == JSON_OBJECT)
-    v->violation.numbers[1] = (uint32_t)(level->outline - v->schema->outlines.at);
+    v->violation.numbers[1] = (uint32_t)(level->field_type - v->schema->field_types.at);
   return BROKEN;
 }
 
-/* The outline comes first, since it has the better advice for a misspelt name or a time. */
+/* The field types come first, since they have the better advice for a misspelt name or a time. */
 static enum outcome run(struct schema_validator *v) {
   while (v->phase == PHASE_READ) {
     if (is_paused(v)) return AGAIN;
     v->work += tape_step(&v->tape);
-    if (tape_is_complete(&v->tape)) v->phase = PHASE_OUTLINE;
+    if (tape_is_complete(&v->tape)) v->phase = PHASE_FIELD_TYPES;
   }
-  if (v->phase == PHASE_OUTLINE) {
-    while (v->walk.outline != NULL && v->walk.token < v->tape.tokens.n) {
+  if (v->phase == PHASE_FIELD_TYPES) {
+    while (v->walk.field_type != NULL && v->walk.token < v->tape.tokens.n) {
       if (is_paused(v)) return AGAIN;
-      if (!outline_walk_step(&v->walk, v->schema, &v->tape, &v->work)) return violate_outline(v);
+      if (!type_walk_step(&v->walk, v->schema, &v->tape, &v->work)) return violate_field_type(v);
     }
     v->phase = PHASE_CHECK;
     if (!v->skips_rules && apply(v, 0, 0, KEYWORD_NOT) == BROKEN) return BROKEN;
@@ -759,23 +759,23 @@ void schema_validator_begin(struct schema_validator *v, const struct schema *sch
   v->failure.node = NULL;
   v->matcher.is_running = false;
   v->digester.tape = NULL;
-  v->walk.outline = schema->is_strict ? schema_outline(schema) : NULL;
+  v->walk.field_type = schema->is_strict ? schema_document_type(schema) : NULL;
   v->walk.token = v->walk.depth = 0;
   v->skips_rules = false;
   tape_begin(&v->tape, document, !schema->names_id);
 }
 
-void schema_validator_begin_outline(struct schema_validator *v, const struct schema *schema,
-                                    const struct outline *outline, struct slice value) {
+void schema_validator_begin_types(struct schema_validator *v, const struct schema *schema,
+                                  const struct field_type *field_type, struct slice value) {
   schema_validator_begin(v, schema, value);
-  v->walk.outline = outline;
+  v->walk.field_type = field_type;
   v->skips_rules = true;
   tape_begin(&v->tape, value, false);
 }
 
 void schema_validator_begin_removals(struct schema_validator *v, const struct schema *schema,
                                      struct slice patch) {
-  schema_validator_begin_outline(v, schema, schema_outline(schema), patch);
+  schema_validator_begin_types(v, schema, schema_document_type(schema), patch);
   v->walk.checks_only_removals = true;
 }
 

@@ -159,13 +159,14 @@ static void append_rule(struct bytes *out, const struct violation *v, const stru
 /* Returns the name of the rule. */
 static const char *append_misfit(struct bytes *out, const struct violation *v, const struct schema *schema,
                                  const struct tape *document) {
-  const unsigned kinds = schema->outlines.at[v->numbers[0]].kinds;
+  const unsigned kinds = schema->field_types.at[v->numbers[0]].kinds;
   const enum json_type type = tape_type(document, v->value);
   if (kinds == 0) {
     bytes_append_string(out, "is not in the strict schema.");
-    if (v->numbers[1] == OUTLINE_NOTHING) return keyword_name(v->value != 0 ? KEYWORD_ITEMS : KEYWORD_TYPE);
-    const struct slice nearest =
-        outline_nearest_field(schema, &schema->outlines.at[v->numbers[1]], tape_text(document, v->value - 1));
+    if (v->numbers[1] == FIELD_TYPE_NOTHING)
+      return keyword_name(v->value != 0 ? KEYWORD_ITEMS : KEYWORD_TYPE);
+    const struct slice nearest = field_type_nearest_field(schema, &schema->field_types.at[v->numbers[1]],
+                                                          tape_text(document, v->value - 1));
     if (nearest.n > 0)
       bytes_printf(out, " Did you mean \"%.*s\"?", (int)nearest.n, nearest.at);
     else
@@ -197,7 +198,7 @@ const char *violation_describe(const struct violation *v, const struct schema *s
   if (is_rule && (v->keyword == KEYWORD_REQUIRED || v->keyword == KEYWORD_DEPENDENT_REQUIRED))
     trail_append(trail, tape_text(&schema->tape, v->operand));
   if (trail->pointer.n == 0) {
-    const bool is_part = v->kind == VIOLATION_OUTLINE && v->numbers[0] != OUTLINE_DOCUMENT;
+    const bool is_part = v->kind == VIOLATION_FIELD_TYPE && v->numbers[0] != FIELD_TYPE_DOCUMENT;
     bytes_append_string(out, is_part ? "The value " : "The document ");
   } else {
     bytes_append_string(out, trail->ends_at_name ? "The name of the field " : "The field ");
@@ -205,7 +206,7 @@ const char *violation_describe(const struct violation *v, const struct schema *s
     bytes_append_string(out, " ");
   }
   switch (v->kind) {
-  case VIOLATION_OUTLINE:
+  case VIOLATION_FIELD_TYPE:
     return append_misfit(out, v, schema, document);
   case VIOLATION_WORK_LIMIT:
     bytes_append_string(

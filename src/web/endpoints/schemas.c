@@ -281,7 +281,7 @@ static void warn_of_misfits(const struct exchange *x, struct schema_change *c) {
                  (int)index.member.n, index.member.at);
     append_item(&c->warnings, slice_of_bytes(&text));
   }
-  if (outline_warn_of_lost_time(c->schema, &text)) append_item(&c->warnings, slice_of_bytes(&text));
+  if (schema_warn_of_lost_time(c->schema, &text)) append_item(&c->warnings, slice_of_bytes(&text));
   bytes_close(&text);
   if (search != NULL && !paths_fit_search(&check, store_record_body(search)))
     append_item(&c->warnings,

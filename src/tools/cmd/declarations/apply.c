@@ -167,7 +167,7 @@ static enum outcome try_fields(struct applier *a, const struct step *step) {
     fits = paths_fit_index(&check, slice_of(item->name));
   } else if (item->kind == DECLARED_SEARCH) {
     fits = paths_fit_search(&check, slice_of_bytes(&item->json));
-  } else if (outline_warn_of_lost_time(schema, &warning)) {
+  } else if (schema_warn_of_lost_time(schema, &warning)) {
     terminal_show(slice_of_bytes(&warning), SIZE_MAX, &shown);
     fprintf(stderr, "coracle declarations: warning: %s: %s\n", item->collection, bytes_text(&shown));
   }

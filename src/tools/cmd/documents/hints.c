@@ -1,7 +1,7 @@
 #include "cmd/documents/hints.h"
 
 #include "cmd/documents/output.h"
-#include "schema/outline.h"
+#include "schema/field_types.h"
 #include "terminal/clock.h"
 #include "terminal/terminal.h"
 
@@ -76,9 +76,9 @@ static bool schema_lacks(struct slice text, struct slice field) {
   struct json_paths paths = {0};
   bool lacks = false;
   if (schema_compile(schema, &(size_t){SIZE_MAX}) == SCHEMA_VALID && json_paths_add(&paths, field) == NULL) {
-    const struct outline *at = schema_outline(schema);
+    const struct field_type *at = schema_document_type(schema);
     for (size_t i = 0; i < paths.paths[0].n; i++)
-      at = outline_of_step(schema, at, &paths.paths[0].steps[i], i > 0);
+      at = field_type_of_step(schema, at, &paths.paths[0].steps[i], i > 0);
     lacks = at->kinds == 0;
   }
   json_paths_close(&paths);

@@ -99,15 +99,16 @@ void binding_free(struct binding *b) {
 
 /* ---- The parts ---- */
 
-static void add_leaves(struct binding *b, const struct filter *filter, const struct outline *scope,
+static void add_leaves(struct binding *b, const struct filter *filter, const struct field_type *scope,
                        size_t *budget) {
   const struct path_check silent = {.schema = b->strict.schema};
   for (; filter != NULL; filter = filter->next) {
     for (struct condition *c = filter->conditions; c != NULL; c = c->next) {
-      const struct outline *values = path_follow(&silent, scope, c->field, true);
+      const struct field_type *values = path_follow(&silent, scope, c->field, true);
       budget_spend(budget, c->field.n * STEP_UNITS);
       if (c->op != OPERATOR_OR) *ARRAY_PUSH(b->leaves) = (struct leaf){c, scope, values};
-      if (c->op == OPERATOR_ANY) values = outline_of_element(silent.schema, values, OUTLINE_ANY_ELEMENT);
+      if (c->op == OPERATOR_ANY)
+        values = field_type_of_element(silent.schema, values, FIELD_TYPE_ANY_ELEMENT);
       add_leaves(b, c->filters, values, budget);
     }
   }
@@ -137,8 +138,9 @@ static bool column_fits(const struct path_check *p, const struct grouping *g, si
   const struct group_column *column = &g->columns[number];
   if (column->kind == COLUMN_COUNT) return true;
   const struct json_path path = path_joined(&g->paths.paths[column->field.path], column->field.rest);
-  const struct outline *values = path_follow(p, schema_outline(p->schema), path, true);
-  const unsigned kinds = values->kinds | outline_of_element(p->schema, values, OUTLINE_ANY_ELEMENT)->kinds;
+  const struct field_type *values = path_follow(p, schema_document_type(p->schema), path, true);
+  const unsigned kinds =
+      values->kinds | field_type_of_element(p->schema, values, FIELD_TYPE_ANY_ELEMENT)->kinds;
   if (kinds == 0) return false;
   if (column_types[column->kind].accumulator == KEEPS_SUM && (kinds & KIND_NUMBER) == 0)
     return path_refuse(p, path, values->kinds, "Give %s a field with numbers.",
@@ -151,7 +153,7 @@ static bool column_fits(const struct path_check *p, const struct grouping *g, si
 static bool expansion_fits(const struct path_check *p, const struct expansions *all, size_t number) {
   const struct query_field field = all->all[number].field;
   const struct json_path path = path_joined(&all->paths.paths[field.path], field.rest);
-  const unsigned kinds = path_follow(p, schema_outline(p->schema), path, true)->kinds;
+  const unsigned kinds = path_follow(p, schema_document_type(p->schema), path, true)->kinds;
   if (kinds == 0 || (kinds & (KIND_STRING | KIND_NUMBER)) != 0) return kinds != 0;
   const char *text = PATH_TEXT(path);
   return (kinds & KIND_ARRAY) != 0 ? path_refuse(p, path, kinds, "To expand its elements, write \"%s%s\".",
@@ -172,7 +174,7 @@ static bool check_part(const struct list_parameters *listing, const struct path_
   const struct binding *b = listing->binding;
   const struct query *q = &listing->selection.query;
   const struct grouping *grouping = listing->selection.grouping;
-  const struct outline *document = schema_outline(p->schema);
+  const struct field_type *document = schema_document_type(p->schema);
   size_t i = b->at;
   if (is_among(&i, b->leaves.n))
     *fits = leaf_fits(p, b->leaves.at, b->leaves.n, i, seed, budget);
@@ -202,7 +204,8 @@ static enum schema_result check_parts(struct list_parameters *listing, const str
                                       size_t *budget, struct error *error) {
   struct binding *b = listing->binding;
   const struct schema *schema = b->strict.schema;
-  if (b->stage == BINDING_NEW) add_leaves(b, listing->selection.query.filter, schema_outline(schema), budget);
+  if (b->stage == BINDING_NEW)
+    add_leaves(b, listing->selection.query.filter, schema_document_type(schema), budget);
   b->stage = BINDING_CHECKS;
   for (bool fits; *budget > 0; b->at++) {
     const bool may_refuse = refusable == NULL || (refusable->bits[b->at / 64] >> b->at % 64 & 1) != 0;

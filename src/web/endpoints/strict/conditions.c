@@ -52,7 +52,7 @@ static unsigned operand_kinds(const struct schema *schema, const struct leaf *le
   case USE_ORDER:
     return kinds & (KIND_NUMBER | KIND_STRING);
   case USE_CONTAINED:
-    return text | outline_of_element(schema, leaf->values, OUTLINE_ANY_ELEMENT)->kinds;
+    return text | field_type_of_element(schema, leaf->values, FIELD_TYPE_ANY_ELEMENT)->kinds;
   case USE_TEXT:
     return text;
   default:
@@ -127,7 +127,7 @@ static bool container_fits(const struct path_check *p, const struct leaf *leaf, 
                            size_t *budget) {
   struct schema_validator *validator = schema_validator_new(seed);
   size_t left = SIZE_MAX; /* the value has at most FILTER_VALUE_BYTES_MAX */
-  schema_validator_begin_outline(validator, p->schema, leaf->values, leaf->condition->operands[0].scalar);
+  schema_validator_begin_types(validator, p->schema, leaf->values, leaf->condition->operands[0].scalar);
   const bool fits = schema_validator_step(validator, &left) == SCHEMA_VALID;
   if (!fits) {
     const struct slice detail = schema_violation(validator).detail;
@@ -197,15 +197,15 @@ static void advise(const struct leaf *leaf, const struct operand *o, unsigned ki
 /* ---- Conditions ---- */
 
 /* In a map, * would be the name of one key. A negated condition would then match every document. */
-static bool stars_fit(const struct path_check *p, const struct outline *at, struct json_path path) {
+static bool stars_fit(const struct path_check *p, const struct field_type *at, struct json_path path) {
   for (size_t i = 0; i < path.n; i++) {
     const struct json_step *step = &path.steps[i];
     if (i > 0 && slice_is(step->name, "*") && (at->kinds & KIND_ARRAY) == 0 &&
-        !outline_lists_field(p->schema, at, step->name))
+        !field_type_lists_field(p->schema, at, step->name))
       return path_refuse(p, (struct json_path){path.steps, i}, at->kinds,
                          "Name one of its keys, since * is for arrays. If a key is really named \"*\", add "
                          "it to the schema's properties.");
-    at = outline_of_step(p->schema, at, step, i > 0);
+    at = field_type_of_step(p->schema, at, step, i > 0);
   }
   return true;
 }

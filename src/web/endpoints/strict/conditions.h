@@ -12,8 +12,8 @@
 /* A condition that is no choice. A filter's leaves are listed in the order of the request. */
 struct leaf {
   struct condition *condition;
-  const struct outline *scope;  /* where its path begins */
-  const struct outline *values; /* where its path ends */
+  const struct field_type *scope;  /* where its path begins */
+  const struct field_type *values; /* where its path ends */
 };
 
 /* Checks leaves[at], and takes the work off the budget. `seed` is as for json_check(). */

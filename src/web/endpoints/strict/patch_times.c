@@ -10,8 +10,8 @@ static bool string_field(struct slice object, const char *name, struct slice *va
          value->n <= POINTER_BYTES_MAX;
 }
 
-static const struct outline *outline_at(const struct schema *schema, struct slice path) {
-  const struct outline *outline = schema_outline(schema);
+static const struct field_type *field_type_at(const struct schema *schema, struct slice path) {
+  const struct field_type *field_type = schema_document_type(schema);
   struct bytes pointer = {0}, token = {0};
   json_decode(path, &pointer);
   const bool is_valid = pointer_is_valid(slice_of_bytes(&pointer));
@@ -19,11 +19,11 @@ static const struct outline *outline_at(const struct schema *schema, struct slic
     pointer_next_token(&rest, &token);
     struct json_step step = {.name = slice_of_bytes(&token)};
     if (!pointer_token_index(step.name, &step.index)) step.index = SIZE_MAX;
-    outline = outline_of_step(schema, outline, &step, false);
+    field_type = field_type_of_step(schema, field_type, &step, false);
   }
   bytes_close(&pointer);
   bytes_close(&token);
-  return outline;
+  return field_type;
 }
 
 /* Returns false if the operation excludes from an unknown field. */
@@ -35,15 +35,15 @@ static bool begin_operation(struct patch_times *t, struct slice operation, const
       json_strings_equal(op, slice_of("\"include\"")) || json_strings_equal(op, slice_of("\"exclude\""));
   if (!is_on_element && !json_strings_equal(op, slice_of("\"test\""))) return true;
   if (!string_field(operation, "path", &path) || !json_member(operation, "value", &value)) return true;
-  const struct outline *outline = outline_at(t->strict.schema, path);
-  if (outline->kinds == 0 && json_strings_equal(op, slice_of("\"exclude\"")))
+  const struct field_type *field_type = field_type_at(t->strict.schema, path);
+  if (field_type->kinds == 0 && json_strings_equal(op, slice_of("\"exclude\"")))
     return error_set(error, PROBLEM_INVALID_FIELD,
                      "In the strict schema, %.*s is unknown. Correct that path, or add it to the schema.",
                      (int)smaller_of(path.n, PATH_TEXT_BYTES), path.at);
-  if (is_on_element) outline = outline_of_element(t->strict.schema, outline, OUTLINE_ANY_ELEMENT);
-  if ((outline->kinds & (KIND_TIME | KIND_DATE | KIND_ARRAY | KIND_OBJECT)) == 0) return true;
+  if (is_on_element) field_type = field_type_of_element(t->strict.schema, field_type, FIELD_TYPE_ANY_ELEMENT);
+  if ((field_type->kinds & (KIND_TIME | KIND_DATE | KIND_ARRAY | KIND_OBJECT)) == 0) return true;
   if (t->validator == NULL) t->validator = schema_validator_new(seed);
-  schema_validator_begin_outline(t->validator, t->strict.schema, outline, value);
+  schema_validator_begin_types(t->validator, t->strict.schema, field_type, value);
   t->path = path;
   return true;
 }

@@ -35,7 +35,7 @@ bool path_refuse(const struct path_check *p, struct json_path path, unsigned kin
 
 /* Writes the path with the stars that it lacks, and with the nearest names. Returns false if that is no help.
  */
-static bool correct(const struct schema *schema, const struct outline *at, struct json_path path,
+static bool correct(const struct schema *schema, const struct field_type *at, struct json_path path,
                     bool takes_stars, char text[PATH_TEXT_BYTES]) {
   enum { GUESSES_MAX = 3 };
   const struct json_step element =
@@ -44,13 +44,13 @@ static bool correct(const struct schema *schema, const struct outline *at, struc
   size_t n = 0, guesses = 0;
   for (size_t i = 0; i < path.n; n++) {
     struct json_step step = path.steps[i++];
-    if (outline_of_step(schema, at, &step, takes_stars && n > 0)->kinds == 0) {
-      const struct slice nearest = outline_nearest_field(schema, at, step.name);
+    if (field_type_of_step(schema, at, &step, takes_stars && n > 0)->kinds == 0) {
+      const struct slice nearest = field_type_nearest_field(schema, at, step.name);
       if (nearest.n == 0 && !slice_is(step.name, "*")) i--;
       step = nearest.n > 0 ? (struct json_step){nearest, SIZE_MAX} : element;
       guesses++;
     }
-    at = outline_of_step(schema, at, &step, takes_stars && n > 0);
+    at = field_type_of_step(schema, at, &step, takes_stars && n > 0);
     if (at->kinds == 0 || guesses > GUESSES_MAX || n == JSON_DEPTH_MAX) return false;
     steps[n] = step;
   }
@@ -59,12 +59,12 @@ static bool correct(const struct schema *schema, const struct outline *at, struc
 }
 
 /* The first `known_n` steps lead to `last`, and the next one leads nowhere. */
-static void refuse_unknown(const struct path_check *p, const struct outline *from, struct json_path path,
-                           bool takes_stars, const struct outline *last, size_t known_n) {
+static void refuse_unknown(const struct path_check *p, const struct field_type *from, struct json_path path,
+                           bool takes_stars, const struct field_type *last, size_t known_n) {
   const struct json_path known = {path.steps, known_n};
   char corrected[PATH_TEXT_BYTES];
   struct bytes names = {0};
-  outline_append_fields(p->schema, last, &names);
+  field_type_append_fields(p->schema, last, &names);
   if (correct(p->schema, from, path, takes_stars, corrected)) {
     if ((last->kinds & KIND_OBJECT) != 0)
       path_refuse(p, path, 0, "Did you mean \"%s\"?", corrected);
@@ -82,12 +82,12 @@ static void refuse_unknown(const struct path_check *p, const struct outline *fro
   bytes_close(&names);
 }
 
-const struct outline *path_follow(const struct path_check *p, const struct outline *from,
-                                  struct json_path path, bool takes_stars) {
-  const struct outline *at = from;
+const struct field_type *path_follow(const struct path_check *p, const struct field_type *from,
+                                     struct json_path path, bool takes_stars) {
+  const struct field_type *at = from;
   for (size_t i = 0; i < path.n; i++) {
-    const struct outline *last = at;
-    at = outline_of_step(p->schema, last, &path.steps[i], takes_stars && i > 0);
+    const struct field_type *last = at;
+    at = field_type_of_step(p->schema, last, &path.steps[i], takes_stars && i > 0);
     if (at->kinds != 0) continue;
     if (p->error != NULL) refuse_unknown(p, from, path, takes_stars, last, i);
     break;
@@ -104,7 +104,7 @@ bool paths_fit_index(const struct path_check *p, struct slice name) {
   if (slice_is(name, "*")) return true;
   for (size_t i = 0, n = index_name_fields(name, fields); i < n && fits; i++)
     fits = json_paths_add(&paths, fields[i]) != NULL ||
-           path_follow(p, schema_outline(p->schema), paths.paths[paths.n - 1], true)->kinds != 0;
+           path_follow(p, schema_document_type(p->schema), paths.paths[paths.n - 1], true)->kinds != 0;
   json_paths_close(&paths);
   return fits;
 }
@@ -115,9 +115,9 @@ bool paths_fit_search(const struct path_check *p, struct slice text) {
   const bool is_valid = search_declaration_parse(&search, text, &fault);
   bool fits = true;
   for (size_t i = 0; is_valid && i < search.paths.n && fits; i++)
-    fits =
-        path_follow(p, schema_outline(p->schema), path_joined(&search.paths.paths[i], search.rests[i]), true)
-            ->kinds != 0;
+    fits = path_follow(p, schema_document_type(p->schema),
+                       path_joined(&search.paths.paths[i], search.rests[i]), true)
+               ->kinds != 0;
   search_declaration_close(&search);
   bytes_close(&fault);
   return fits;

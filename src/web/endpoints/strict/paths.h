@@ -3,7 +3,7 @@
 #define CORACLE_ENDPOINTS_STRICT_PATHS_H
 
 #include "endpoints/write/conformance.h"
-#include "schema/outline.h"
+#include "schema/field_types.h"
 
 struct path_check {
   const struct schema *schema;
@@ -11,10 +11,10 @@ struct path_check {
   struct error *error; /* NULL if a refusal needs no message */
 };
 
-/* Returns the outline of the path's values. If that has no kinds, the path is refused. `from` is the outline
- * of the document, or that of the elements within an `any`. */
-const struct outline *path_follow(const struct path_check *, const struct outline *from, struct json_path,
-                                  bool takes_stars);
+/* Returns the field type of the path's values. If that has no kinds, the path is refused. `from` is the field
+ * type of the document, or that of the elements within an `any`. */
+const struct field_type *path_follow(const struct path_check *, const struct field_type *from,
+                                     struct json_path, bool takes_stars);
 /* Refuses with "In the strict schema of COLLECTION, PATH is KINDS. ADVICE", and returns false. */
 __attribute__((format(printf, 4, 5))) bool path_refuse(const struct path_check *, struct json_path,
                                                        unsigned kinds, const char *advice, ...);

@@ -3,7 +3,7 @@
 #include <stdlib.h>
 
 #include "base/memory.h"
-#include "schema/outline.h"
+#include "schema/field_types.h"
 
 enum {
   COMPILED_BYTES_MAX = 8 * 1024 * 1024, /* of the schemas that a node keeps compiled */
@@ -333,7 +333,7 @@ static enum schema_result continue_check(struct conformance *c, struct known_sch
     c->validator = s->spare != NULL ? s->spare : schema_validator_new(x->api->secret);
     s->spare = NULL;
     if (c->skips_rules)
-      schema_validator_begin_outline(c->validator, c->schema, schema_outline(c->schema), c->document);
+      schema_validator_begin_types(c->validator, c->schema, schema_document_type(c->schema), c->document);
     else
       schema_validator_begin(c->validator, c->schema, c->document);
     budget_spend(budget, DOCUMENT_UNITS);

@@ -68,7 +68,7 @@ struct schema_trial {
   struct list_link link;
   struct slice collection; /* not owned */
   struct schema *schema;   /* compiled; not owned */
-  bool skips_rules;        /* only the outline is on trial */
+  bool skips_rules;        /* only the field types are on trial */
   uint64_t hash;           /* of the schema's text */
   /* The ids of proposed documents that violate the schema, each with a NUL behind it; owned. Their writes may
    * yet fail. Once this has TRIAL_SUSPECTS_BYTES_MAX, further ids are left out. */

@@ -1,6 +1,6 @@
 #include "endpoints/write/inspection.h"
 
-#include "schema/outline.h"
+#include "schema/field_types.h"
 
 enum {
   VIOLATIONS_LISTED_MAX = 10,
@@ -120,8 +120,8 @@ static enum inspection_progress read_document(struct exchange *x, struct inspect
     budget_spend(budget, DOCUMENT_UNITS);
     s->is_within = s->document != NULL;
     if (s->is_within && s->skips_rules)
-      schema_validator_begin_outline(s->validator, s->schema, schema_outline(s->schema),
-                                     store_record_body(s->document));
+      schema_validator_begin_types(s->validator, s->schema, schema_document_type(s->schema),
+                                   store_record_body(s->document));
     else if (s->is_within)
       schema_validator_begin(s->validator, s->schema, store_record_body(s->document));
     return INSPECTION_MORE;

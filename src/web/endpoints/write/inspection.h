@@ -14,7 +14,7 @@
 struct inspection {
   struct slice collection, text; /* the text is as it will be stored; not owned */
   struct schema *schema;         /* compiled; not owned */
-  bool skips_rules;              /* only the outline of a strict schema is checked */
+  bool skips_rules;              /* only the field types of a strict schema are checked */
   bool is_dry_run;               /* there is no trial, and only one round */
 
   enum { INSPECTION_STARTING, INSPECTION_SETTLING, INSPECTION_READING } stage;

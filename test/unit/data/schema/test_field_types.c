@@ -1,11 +1,11 @@
-/* Goal: the outline of a strict schema has exactly the paths and types that some branch allows, times convert
- * as the C library says, and no schema makes a step long. */
+/* Goal: the field type of a strict schema has exactly the paths and types that some branch allows, times
+ * convert as the C library says, and no schema makes a step long. */
 #include <stdio.h>
 #include <stdlib.h>
 
 #include "base/calendar.h"
 #include "base/node.h"
-#include "schema/outline.h"
+#include "schema/field_types.h"
 #include "schema/times.h"
 #include "schema_case.h"
 #include "unit.h"
@@ -73,11 +73,11 @@ TEST(a_path_has_the_types_of_all_branches) {
     struct verdict verdict = compile_in_slices(schema, 1);
     if (verdict.result != SCHEMA_VALID) fail_msg("%s: %s", cases[i].schema, bytes_text(&verdict.words));
     for (size_t k = 0; k < 3 && cases[i].paths[k][0] != NULL; k++, verdict.words.n = 0) {
-      const struct outline *outline = schema_outline(schema);
+      const struct field_type *field_type = schema_document_type(schema);
       assert_null(json_paths_add(&paths, slice_of(cases[i].paths[k][0])));
       for (size_t step = 0; step < paths.paths[k].n; step++)
-        outline = outline_of_step(schema, outline, &paths.paths[k].steps[step], true);
-      kinds_append(outline->kinds, &verdict.words);
+        field_type = field_type_of_step(schema, field_type, &paths.paths[k].steps[step], true);
+      kinds_append(field_type->kinds, &verdict.words);
       if (strcmp(bytes_text(&verdict.words), cases[i].paths[k][1]) != 0)
         fail_msg("%s in %s is \"%s\"", cases[i].paths[k][0], cases[i].schema, bytes_text(&verdict.words));
     }
@@ -153,7 +153,7 @@ TEST(schemas_at_the_limits_compile_in_turns) {
        "]}");
   assert_compiles_in_turns(&text, SCHEMA_VALID);
 
-  /* "A field a lies so many levels above" needs two to the power of that many outlines. */
+  /* "A field a lies so many levels above" needs two to the power of that many field types. */
   bytes_append_string(
       &text, "{'properties':{'b':{'$ref':'#'},'a':{'anyOf':[{'$ref':'#'},{'$ref':'#/$defs/0'}]}},'$defs':{");
   for (int i = 0; i < DISTANCE; i++)

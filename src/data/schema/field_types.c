@@ -1,26 +1,27 @@
-/* Looks paths up in an outline, and checks documents against it. outliner.c builds it. */
+/* Looks paths up in the field types, and checks documents against them. type_builder.c builds them. */
 #include "schema/internal.h"
 #include "schema/times.h"
 
 #include <assert.h>
 
-static const struct outline *follow_edge(const struct schema *s, const struct outline *from, size_t edge) {
-  return &s->outlines.at[s->edges.at[from->first_edge + edge].outline];
+static const struct field_type *follow_edge(const struct schema *s, const struct field_type *from,
+                                            size_t edge) {
+  return &s->field_types.at[s->edges.at[from->first_edge + edge].field_type];
 }
 
-static struct slice field_name_at(const struct schema *s, const struct outline *of, uint32_t i) {
+static struct slice field_name_at(const struct schema *s, const struct field_type *of, uint32_t i) {
   return tape_text(&s->tape, s->edges.at[of->first_edge + i].name);
 }
 
-const struct outline *schema_outline(const struct schema *s) {
+const struct field_type *schema_document_type(const struct schema *s) {
   assert(s->is_strict && s->result == SCHEMA_VALID);
-  return &s->outlines.at[OUTLINE_DOCUMENT];
+  return &s->field_types.at[FIELD_TYPE_DOCUMENT];
 }
 
-static uint32_t edge_of_field(const struct schema *s, const struct outline *of, struct slice name) {
+static uint32_t edge_of_field(const struct schema *s, const struct field_type *of, struct slice name) {
   for (uint32_t low = 0, high = of->n_fields; low < high;) {
     const uint32_t middle = (low + high) / 2;
-    const int order = outline_compare_names(field_name_at(s, of, middle), name);
+    const int order = field_names_compare(field_name_at(s, of, middle), name);
     if (order == 0) return middle;
     if (order < 0)
       low = middle + 1;
@@ -30,40 +31,44 @@ static uint32_t edge_of_field(const struct schema *s, const struct outline *of, 
   return of->n_fields + of->n_leading + EDGE_OTHER_FIELDS;
 }
 
-bool outline_lists_field(const struct schema *s, const struct outline *of, struct slice name) {
+bool field_type_lists_field(const struct schema *s, const struct field_type *of, struct slice name) {
   return edge_of_field(s, of, name) < of->n_fields;
 }
 
-const struct outline *outline_of_field(const struct schema *s, const struct outline *of, struct slice name) {
-  if (of == &s->outlines.at[OUTLINE_DOCUMENT] && slice_is(name, "id")) return &s->outlines.at[OUTLINE_ID];
+const struct field_type *field_type_of_field(const struct schema *s, const struct field_type *of,
+                                             struct slice name) {
+  if (of == &s->field_types.at[FIELD_TYPE_DOCUMENT] && slice_is(name, "id"))
+    return &s->field_types.at[FIELD_TYPE_ID];
   return follow_edge(s, of, edge_of_field(s, of, name));
 }
 
-const struct outline *outline_of_element(const struct schema *s, const struct outline *of, size_t index) {
+const struct field_type *field_type_of_element(const struct schema *s, const struct field_type *of,
+                                               size_t index) {
   if (index >= of->n_leading)
-    index = of->n_leading + (index == OUTLINE_ANY_ELEMENT ? EDGE_ANY_ELEMENT : EDGE_LATER_ELEMENTS);
+    index = of->n_leading + (index == FIELD_TYPE_ANY_ELEMENT ? EDGE_ANY_ELEMENT : EDGE_LATER_ELEMENTS);
   return follow_edge(s, of, of->n_fields + index);
 }
 
-const struct outline *outline_of_step(const struct schema *s, const struct outline *of,
-                                      const struct json_step *step, bool takes_star) {
-  const struct outline *field = outline_of_field(s, of, step->name);
+const struct field_type *field_type_of_step(const struct schema *s, const struct field_type *of,
+                                            const struct json_step *step, bool takes_star) {
+  const struct field_type *field = field_type_of_field(s, of, step->name);
   if (step->index == SIZE_MAX && !(takes_star && slice_is(step->name, "*"))) return field;
-  const struct outline *element = outline_of_element(s, of, step->index);
+  const struct field_type *element = field_type_of_element(s, of, step->index);
   if (element->kinds == 0 || element == field) return field;
-  return field->kinds == 0 ? element : &s->outlines.at[OUTLINE_FREE];
+  return field->kinds == 0 ? element : &s->field_types.at[FIELD_TYPE_FREE];
 }
 
 /* ---- Words for messages ---- */
 
 /* Only the first fields of a huge object are compared, to keep the time short. */
-struct slice outline_nearest_field(const struct schema *s, const struct outline *of, struct slice unknown) {
+struct slice field_type_nearest_field(const struct schema *s, const struct field_type *of,
+                                      struct slice unknown) {
   enum { NAMES_MAX = 128, NAME_BYTES = 32 };
   char texts[NAMES_MAX][NAME_BYTES] = {{0}}, given[NAME_BYTES] = {0};
   const char *names[NAMES_MAX];
   size_t n = 0;
   if (unknown.n == 0 || unknown.n >= NAME_BYTES) return (struct slice){0};
-  if (of == schema_outline(s) && (slice_is_caseless(unknown, "id") || slice_is(unknown, "_id")))
+  if (of == schema_document_type(s) && (slice_is_caseless(unknown, "id") || slice_is(unknown, "_id")))
     return slice_of("id");
   for (uint32_t i = 0; i < of->n_fields && i < NAMES_MAX; i++) {
     const struct slice name = field_name_at(s, of, i);
@@ -77,7 +82,7 @@ struct slice outline_nearest_field(const struct schema *s, const struct outline 
   return (struct slice){0};
 }
 
-void outline_append_fields(const struct schema *s, const struct outline *of, struct bytes *out) {
+void field_type_append_fields(const struct schema *s, const struct field_type *of, struct bytes *out) {
   enum { LIST_BYTES = 200 };
   const size_t begin = out->n;
   uint32_t i = 0;
@@ -91,19 +96,19 @@ void outline_append_fields(const struct schema *s, const struct outline *of, str
 
 /* ---- Declared times that are none ---- */
 
-/* The search walks the subschemas and the outline side by side. It gives up at these limits. */
+/* The search walks the subschemas and the field types side by side. It gives up at these limits. */
 enum { SEARCH_VISITS_MAX = 16 * 1024, SEARCH_DEPTH_MAX = 128, SHOWN_NAME_BYTES = 64 };
 
 struct time_search {
   const struct schema *schema;
-  const struct outline **visited; /* for each node, its last outline */
+  const struct field_type **visited; /* for each node, its last field type */
   uint32_t visits, depth;
   struct bytes path; /* with a dot before each step */
 };
 
-static bool finds_lost_time(struct time_search *, uint32_t subschema, const struct outline *);
+static bool finds_lost_time(struct time_search *, uint32_t subschema, const struct field_type *);
 
-static bool finds_below(struct time_search *t, uint32_t subschema, const struct outline *at,
+static bool finds_below(struct time_search *t, uint32_t subschema, const struct field_type *at,
                         struct slice step) {
   if (subschema == 0) return false;
   const size_t before = t->path.n;
@@ -114,13 +119,13 @@ static bool finds_below(struct time_search *t, uint32_t subschema, const struct 
   return false;
 }
 
-static const struct outline *other_fields(const struct schema *s, const struct outline *of) {
+static const struct field_type *other_fields(const struct schema *s, const struct field_type *of) {
   return follow_edge(s, of, of->n_fields + of->n_leading + EDGE_OTHER_FIELDS);
 }
 
 /* Searches the array or object of subschemas that is the keyword's value. */
 static bool finds_among(struct time_search *t, enum keyword keyword, uint32_t container,
-                        const struct outline *at) {
+                        const struct field_type *at) {
   const struct schema *s = t->schema;
   const struct tape *tape = &s->tape;
   const bool is_map = tape_type(tape, container) == JSON_OBJECT;
@@ -129,18 +134,19 @@ static bool finds_among(struct time_search *t, enum keyword keyword, uint32_t co
        container != 0 && item < tape_next(tape, container) && !found && t->visits < SEARCH_VISITS_MAX;
        item = tape_next(tape, item + is_map), i++) {
     if (keyword == KEYWORD_PROPERTIES)
-      found = finds_below(t, item + 1, outline_of_field(s, at, tape_text(tape, item)), tape_text(tape, item));
+      found =
+          finds_below(t, item + 1, field_type_of_field(s, at, tape_text(tape, item)), tape_text(tape, item));
     else if (keyword == KEYWORD_PATTERN_PROPERTIES)
       found = finds_below(t, item + 1, other_fields(s, at), slice_of("KEY"));
     else if (keyword == KEYWORD_PREFIX_ITEMS)
-      found = finds_below(t, item, outline_of_element(s, at, i), slice_of("*"));
+      found = finds_below(t, item, field_type_of_element(s, at, i), slice_of("*"));
     else
       found = finds_lost_time(t, item + is_map, at);
   }
   return found;
 }
 
-static bool finds_in_rule(struct time_search *t, const struct rule *rule, const struct outline *at) {
+static bool finds_in_rule(struct time_search *t, const struct rule *rule, const struct field_type *at) {
   switch (rule->keyword) {
   case KEYWORD_REF:
     return finds_lost_time(t, rule->target, at);
@@ -158,18 +164,18 @@ static bool finds_in_rule(struct time_search *t, const struct rule *rule, const 
            finds_below(t, rule->properties.additional, other_fields(t->schema, at), slice_of("KEY"));
   case KEYWORD_ITEMS:
     return finds_among(t, KEYWORD_PREFIX_ITEMS, rule->prefix, at) ||
-           finds_below(t, rule->operand, outline_of_element(t->schema, at, at->n_leading), slice_of("*"));
+           finds_below(t, rule->operand, field_type_of_element(t->schema, at, at->n_leading), slice_of("*"));
   default:
     return false;
   }
 }
 
-static bool finds_lost_time(struct time_search *t, uint32_t subschema, const struct outline *at) {
+static bool finds_lost_time(struct time_search *t, uint32_t subschema, const struct field_type *at) {
   const struct schema *s = t->schema;
   const struct node *node = schema_node(s, subschema);
-  const struct outline **last = &t->visited[node - s->nodes.at];
+  const struct field_type **last = &t->visited[node - s->nodes.at];
   if (++t->visits > SEARCH_VISITS_MAX || t->depth == SEARCH_DEPTH_MAX || *last == at ||
-      at == &s->outlines.at[OUTLINE_ID])
+      at == &s->field_types.at[FIELD_TYPE_ID])
     return false;
   *last = at;
   const uint32_t format = schema_find(s, subschema, slice_of("format"));
@@ -183,9 +189,10 @@ static bool finds_lost_time(struct time_search *t, uint32_t subschema, const str
   return found;
 }
 
-bool outline_warn_of_lost_time(const struct schema *s, struct bytes *out) {
-  struct time_search t = {.schema = s, .visited = memory_zalloc(s->nodes.n * sizeof(const struct outline *))};
-  const bool found = finds_lost_time(&t, 0, schema_outline(s));
+bool schema_warn_of_lost_time(const struct schema *s, struct bytes *out) {
+  struct time_search t = {.schema = s,
+                          .visited = memory_zalloc(s->nodes.n * sizeof(const struct field_type *))};
+  const bool found = finds_lost_time(&t, 0, schema_document_type(s));
   if (found)
     bytes_printf(out,
                  "The field \"%s\" is checked and compared as text, not as a time, since the schema also "
@@ -198,40 +205,39 @@ bool outline_warn_of_lost_time(const struct schema *s, struct bytes *out) {
 
 /* ---- Checking a value ---- */
 
-static bool fits(const struct outline *outline, const struct tape *tape, uint32_t value) {
+static bool fits(const struct field_type *field_type, const struct tape *tape, uint32_t value) {
   const enum json_type type = tape_type(tape, value);
-  if ((outline->kinds >> type & 1) != 0) return true;
+  if ((field_type->kinds >> type & 1) != 0) return true;
   if (type != JSON_STRING) return false;
-  if ((outline->kinds & KIND_TIME) != 0) return time_is_stored(tape_text(tape, value));
-  return (outline->kinds & KIND_DATE) != 0 && time_is_date(tape_text(tape, value));
+  if ((field_type->kinds & KIND_TIME) != 0) return time_is_stored(tape_text(tape, value));
+  return (field_type->kinds & KIND_DATE) != 0 && time_is_date(tape_text(tape, value));
 }
 
-bool outline_walk_step(struct outline_walk *walk, const struct schema *s, const struct tape *tape,
-                       uint64_t *work) {
+bool type_walk_step(struct type_walk *walk, const struct schema *s, const struct tape *tape, uint64_t *work) {
   enum { VALUE_UNITS = 8 };
   while (walk->depth > 0 && walk->token == tape_next(tape, walk->levels[walk->depth - 1].container))
     walk->depth--;
   if (walk->depth > 0) {
-    struct outline_level *level = &walk->levels[walk->depth - 1];
+    struct type_level *level = &walk->levels[walk->depth - 1];
     if (tape_type(tape, level->container) == JSON_OBJECT) {
       *work += VALUE_UNITS + smaller_of(tape_size(tape, walk->token), SCHEMA_BYTES_MAX) / 8;
-      walk->outline = outline_of_field(s, level->outline, tape_text(tape, walk->token++));
+      walk->field_type = field_type_of_field(s, level->field_type, tape_text(tape, walk->token++));
     } else {
-      walk->outline = outline_of_element(s, level->outline, level->index++);
+      walk->field_type = field_type_of_element(s, level->field_type, level->index++);
     }
   }
   *work += VALUE_UNITS;
   const enum json_type type = tape_type(tape, walk->token);
   bool enters = type >= JSON_ARRAY;
   if (walk->checks_only_removals) {
-    if (type == JSON_NULL && walk->outline->kinds == 0) return false;
-    enters = type == JSON_OBJECT && (walk->outline->kinds & KIND_OBJECT) != 0;
-  } else if (!fits(walk->outline, tape, walk->token)) {
+    if (type == JSON_NULL && walk->field_type->kinds == 0) return false;
+    enters = type == JSON_OBJECT && (walk->field_type->kinds & KIND_OBJECT) != 0;
+  } else if (!fits(walk->field_type, tape, walk->token)) {
     return false;
   }
-  if (!enters || walk->outline == &s->outlines.at[OUTLINE_FREE])
+  if (!enters || walk->field_type == &s->field_types.at[FIELD_TYPE_FREE])
     walk->token = tape_next(tape, walk->token);
   else
-    walk->levels[walk->depth++] = (struct outline_level){walk->outline, walk->token++, 0};
+    walk->levels[walk->depth++] = (struct type_level){walk->field_type, walk->token++, 0};
   return true;
 }

@@ -1,0 +1,72 @@
+/* The field types of a strict schema say which paths its documents can have, and with which types. They form
+ * a graph: each *field type* describes the values at some paths, and leads to the field types of their fields
+ * and elements.
+ *
+ *     const struct field_type *lines = field_type_of_field(schema, schema_document_type(schema),
+ * slice_of("lines")); if (field_type_of_element(schema, lines, FIELD_TYPE_ANY_ELEMENT)->kinds & KIND_OBJECT)
+ * ...
+ *
+ * A path is allowed if any branch of the schema allows it. Documents and requests are checked with the same
+ * graph, so no stored document has a path that a request may not name. docs/internals/schemas.md explains how
+ * it is built. */
+#ifndef CORACLE_SCHEMA_FIELD_TYPES_H
+#define CORACLE_SCHEMA_FIELD_TYPES_H
+
+#include "schema/schema.h"
+#include "json/paths.h"
+
+/* A set of kinds has the bit 1 << json_type for each type, except that there are three kinds of strings. */
+enum {
+  KIND_NULL = 1 << JSON_NULL,
+  KIND_BOOLEAN = 1 << JSON_FALSE | 1 << JSON_TRUE,
+  KIND_NUMBER = 1 << JSON_NUMBER,
+  KIND_TEXT = 1 << JSON_STRING,
+  KIND_ARRAY = 1 << JSON_ARRAY,
+  KIND_OBJECT = 1 << JSON_OBJECT,
+  KIND_TIME = 2 * KIND_OBJECT,
+  KIND_DATE = 2 * KIND_TIME,
+  KIND_STRING = KIND_TEXT | KIND_TIME | KIND_DATE,
+  KIND_ANY = 2 * KIND_DATE - 1,
+};
+
+#define FIELD_TYPE_ANY_ELEMENT SIZE_MAX
+
+struct field_type {
+  unsigned kinds; /* none if the schema does not allow the path; at most one kind of string */
+  /* Its edges lead to the named fields, the leading elements, and then those of enum last_edge. */
+  uint32_t first_edge, n_fields, n_leading;
+};
+
+/* These take a strict schema that has compiled, and never return NULL. Field types live as long as the
+ * schema.
+ */
+const struct field_type *schema_document_type(const struct schema *);
+const struct field_type *field_type_of_field(const struct schema *, const struct field_type *,
+                                             struct slice name);
+const struct field_type *field_type_of_element(const struct schema *, const struct field_type *,
+                                               size_t index);
+/* Follows a step of a path, which may name both a field and an element. With `takes_star`, * is any element.
+ */
+const struct field_type *field_type_of_step(const struct schema *, const struct field_type *,
+                                            const struct json_step *, bool takes_star);
+
+/* Returns true if the schema lists that name there, which it does not for the keys of a map. */
+bool field_type_lists_field(const struct schema *, const struct field_type *, struct slice name);
+/* If a declared time is no time in the field types, appends a warning about the first one and returns true.
+ */
+bool schema_warn_of_lost_time(const struct schema *, struct bytes *out);
+
+/* Returns the field that an unknown name is likely a misspelling of, or an empty slice. */
+struct slice field_type_nearest_field(const struct schema *, const struct field_type *, struct slice unknown);
+/* Appends the names of the first fields, with commas. */
+void field_type_append_fields(const struct schema *, const struct field_type *, struct bytes *out);
+/* Appends words such as "a number or null". */
+void kinds_append(unsigned kinds, struct bytes *out);
+
+/* Like schema_validator_begin(), but checks only the names, types and times of any value. */
+void schema_validator_begin_types(struct schema_validator *, const struct schema *, const struct field_type *,
+                                  struct slice value);
+/* Likewise, but checks only that the fields which a merge patch removes are known. */
+void schema_validator_begin_removals(struct schema_validator *, const struct schema *, struct slice patch);
+
+#endif
