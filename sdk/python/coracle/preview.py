@@ -19,7 +19,7 @@ _NULL_FOR_ELEMENT = "None removes no element of an array"
 _is_pointer = re.compile("(/([^/~]|~[01])*)*").fullmatch
 
 
-def _misfit(reason: str, code: str = "patch_not_applicable") -> Conflict:
+def _patch_error(reason: str, code: str = "patch_not_applicable") -> Conflict:
     detail = f"The transaction's patch does not fit its document: {reason}."
     return Conflict({"code": code, "status": 422, "detail": detail})
 
@@ -46,7 +46,7 @@ def _merge(target: object, patch: object) -> Any:
         if elements and all(_child(target, name) is not _MISSING for name in elements):
             for name, value in elements.items():
                 if value is None:
-                    raise _misfit(_NULL_FOR_ELEMENT)
+                    raise _patch_error(_NULL_FOR_ELEMENT)
                 target[int(name)] = _merge(target[int(name)], value)
             return target
     merged = target if isinstance(target, dict) else {}
@@ -76,7 +76,7 @@ class _Slot:
 
     def __init__(self, root: Document, pointer: object, operation: Document | None = None) -> None:
         if not isinstance(pointer, str) or not _is_pointer(pointer):
-            raise _misfit(f"{pointer!r} is no JSON pointer", "invalid_patch")
+            raise _patch_error(f"{pointer!r} is no JSON pointer", "invalid_patch")
         steps = [step.replace("~1", "/").replace("~0", "~") for step in pointer.split("/")]
         given = operation or {}
         makes_parents = given.get("parents") is True and given.get("op") not in ("copy", "move")
@@ -95,14 +95,14 @@ class _Slot:
 
     def existing(self) -> Any:
         if self.value is _MISSING:
-            raise _misfit(f'"{self.pointer}" is missing')
+            raise _patch_error(f'"{self.pointer}" is missing')
         return self.value
 
     def elements(self) -> list[Any]:
         if self.value is None or (self.value is _MISSING and isinstance(self._holder, dict)):
             return []
         if not isinstance(self.value, list):
-            raise _misfit(f'"{self.pointer}" is no array')
+            raise _patch_error(f'"{self.pointer}" is no array')
         return self.value
 
     def add(self, value: object) -> None:
@@ -112,7 +112,7 @@ class _Slot:
         elif isinstance(holder, list) and (step == "-" or (_is_position(step) and int(step) <= len(holder))):
             holder.insert(len(holder) if step == "-" else int(step), value)
         else:
-            raise _misfit(f'there is no place for "{self.pointer}"')
+            raise _patch_error(f'there is no place for "{self.pointer}"')
 
     def set(self, value: object) -> None:
         if isinstance(self._holder, list):
@@ -126,17 +126,17 @@ class _Slot:
 
 def _incremented(slot: _Slot, operation: Document) -> Decimal:
     if any(_as_decimal(operation[name]) is None for name in ("from", "min", "max") if name in operation):
-        raise _misfit("from, min and max must be numbers", "invalid_patch")
+        raise _patch_error("from, min and max must be numbers", "invalid_patch")
     start = _as_decimal(operation.get("from") if slot.value is _MISSING else slot.value)
     step, low, high = (_as_decimal(operation.get(name)) for name in ("value", "min", "max"))
     if start is None or step is None:
-        raise _misfit(f'"{slot.pointer}" or its increment is no number')
+        raise _patch_error(f'"{slot.pointer}" or its increment is no number')
     context = decimal.Context(prec=_SUM_DIGITS_MAX, traps=[])
     total = context.add(start, step)
     if context.flags[decimal.Inexact]:
-        raise _misfit(f'the sum in "{slot.pointer}" is too long')
+        raise _patch_error(f'the sum in "{slot.pointer}" is too long')
     if (low is not None and total < low) or (high is not None and total > high):
-        raise _misfit(f'"{slot.pointer}" would pass its limit', "increment_out_of_range")
+        raise _patch_error(f'"{slot.pointer}" would pass its limit', "increment_out_of_range")
     return total
 
 
@@ -144,16 +144,16 @@ def _operate(document: Document, patch: list[Any], parse: Callable[[bytes], Any]
     root = {"": document}
     for operation in patch:
         if not isinstance(operation, dict):
-            raise _misfit("an operation is no dict", "invalid_patch")
+            raise _patch_error("an operation is no dict", "invalid_patch")
         op, value = operation.get("op"), operation.get("value")
         slot = _Slot(root, operation.get("path"), operation)
         if "value" not in operation and op not in ("remove", "copy", "move"):
-            raise _misfit(f"the operation {op!r} has no value", "invalid_patch")
+            raise _patch_error(f"the operation {op!r} has no value", "invalid_patch")
         if op == "add":
             (slot.set if slot.merges and slot.is_element() else slot.add)(value)
         elif op == "remove":
             if slot.merges and slot.is_element():
-                raise _misfit(_NULL_FOR_ELEMENT)
+                raise _patch_error(_NULL_FOR_ELEMENT)
             slot.remove()
         elif op == "replace":
             slot.existing()
@@ -162,12 +162,12 @@ def _operate(document: Document, patch: list[Any], parse: Callable[[bytes], Any]
             slot.add(copy.deepcopy(_Slot(root, operation.get("from")).existing()))
         elif op == "move":
             if slot.pointer.startswith(f"{operation.get('from')}/"):
-                raise _misfit(f'"{slot.pointer}" is inside the value that moves')
+                raise _patch_error(f'"{slot.pointer}" is inside the value that moves')
             moved = _Slot(root, operation.get("from")).remove()
             _Slot(root, slot.pointer).add(moved)  # The removal may have shifted an array.
         elif op == "test":
             if not _is_equal(slot.value, value):
-                raise _misfit(f'"{slot.pointer}" has another value', "patch_test_failed")
+                raise _patch_error(f'"{slot.pointer}" has another value', "patch_test_failed")
         elif op == "increment":
             slot.set(parse(f"{_incremented(slot, operation):f}".encode()))
         elif op in ("include", "exclude"):
@@ -175,7 +175,7 @@ def _operate(document: Document, patch: list[Any], parse: Callable[[bytes], Any]
             if (len(others) == len(slot.elements())) == (op == "include"):
                 slot.set([*others, value] if op == "include" else others)
         else:
-            raise _misfit(f"the operation {op!r} is unknown", "invalid_patch")
+            raise _patch_error(f"the operation {op!r} is unknown", "invalid_patch")
     return root.get("")
 
 
@@ -184,5 +184,5 @@ def _apply_patch(document: Document, patch: object, parse: Callable[[bytes], Any
     id = document["id"]
     result = _operate(document, patch, parse) if isinstance(patch, list) else _merge(document, patch)
     if not isinstance(result, dict) or str(result.get("id", id)) != str(id):
-        raise _misfit("the result is no document with this id")
+        raise _patch_error("the result is no document with this id")
     return {"id": id, **result}

@@ -48,7 +48,8 @@ static uint64_t drawing_bytes(const struct replica *r) {
 }
 
 uint64_t replica_memory_left(const struct replica *r, enum memory_use use) {
-  return beyond(store_account(r->store)->left[use], beyond(drawing_bytes(r), r->memory.measured_bytes));
+  return saturating_sub(store_account(r->store)->left[use],
+                        saturating_sub(drawing_bytes(r), r->memory.measured_bytes));
 }
 
 void entry_memory_reset(struct replica *r) {
@@ -58,17 +59,17 @@ void entry_memory_reset(struct replica *r) {
 
 struct replica_demand replica_demand(const struct replica *r) {
   const uint64_t snapshot_bytes = coracle_raft_snapshot(r->raft)->bytes, image_bytes = replica_image_bytes(r);
-  return (struct replica_demand){/* No start loads both this log and a snapshot that is to replace it. */
-                                 .evicted_bytes = r->is_emptied && !replica_is_lost(r) ? 0 : evicted_bytes(r),
-                                 /* In memory, small documents take half as much again as in an image. */
-                                 .shrunk_bytes =
-                                     r->snapshots.durable ? beyond(snapshot_bytes, image_bytes) / 2 * 3 : 0,
-                                 .grown_bytes = beyond(image_bytes, snapshot_bytes),
-                                 .droppable_bytes = snapshots_droppable_bytes(r),
-                                 .chunk_bytes = r->memory.chunk_bytes,
-                                 .frame_bytes = r->memory.frame_bytes,
-                                 .is_storing_snapshot = replica_is_storing_snapshot(r),
-                                 .is_waiting = replica_missing_bytes(r) > 0};
+  return (struct replica_demand){
+      /* No start loads both this log and a snapshot that is to replace it. */
+      .evicted_bytes = r->is_emptied && !replica_is_lost(r) ? 0 : evicted_bytes(r),
+      /* In memory, small documents take half as much again as in an image. */
+      .shrunk_bytes = r->snapshots.durable ? saturating_sub(snapshot_bytes, image_bytes) / 2 * 3 : 0,
+      .grown_bytes = saturating_sub(image_bytes, snapshot_bytes),
+      .droppable_bytes = snapshots_droppable_bytes(r),
+      .chunk_bytes = r->memory.chunk_bytes,
+      .frame_bytes = r->memory.frame_bytes,
+      .is_storing_snapshot = replica_is_storing_snapshot(r),
+      .is_waiting = replica_missing_bytes(r) > 0};
 }
 
 void replica_limit_memory(struct replica *r, struct replica_limits limits) {
@@ -91,7 +92,7 @@ static uint64_t unique_bytes(const struct replica *r) {
 }
 
 static uint64_t left_for_chunks(const struct replica *r) {
-  return beyond(r->memory.unique_bytes_max, unique_bytes(r));
+  return saturating_sub(r->memory.unique_bytes_max, unique_bytes(r));
 }
 
 void replica_announce_chunk(struct replica *r, const struct coracle_raft_message *message) {
@@ -120,11 +121,12 @@ bool replica_lacks_memory(const struct replica *r) {
 /* ---- Incoming entries ---- */
 
 static uint64_t left_for_copies(const struct replica *r) {
-  return beyond(replica_memory_left(r, MEMORY_FOR_ENTRIES), r->memory.copied_bytes);
+  return saturating_sub(replica_memory_left(r, MEMORY_FOR_ENTRIES), r->memory.copied_bytes);
 }
 
 bool replica_announce_frame(struct replica *r, uint64_t frame_bytes, uint64_t buffer_bytes) {
-  const uint64_t bytes = beyond(replica_copies_bytes(frame_bytes), smaller_of(buffer_bytes, frame_bytes));
+  const uint64_t bytes =
+      saturating_sub(replica_copies_bytes(frame_bytes), smaller_of(buffer_bytes, frame_bytes));
   const bool fits = bytes <= left_for_copies(r);
   if (bytes > 0) evict_cache_for(r, bytes);
   if (!fits && r->memory.frame_bytes == 0) r->memory.yields_n = 1;
@@ -135,7 +137,7 @@ bool replica_announce_frame(struct replica *r, uint64_t frame_bytes, uint64_t bu
 
 /* This function and the next leave out the store's copy, which counts when the entry is applied. */
 void replica_charge_frame(struct replica *r, uint64_t frame_bytes) {
-  r->memory.copied_bytes += beyond(replica_copies_bytes(frame_bytes), frame_bytes);
+  r->memory.copied_bytes += saturating_sub(replica_copies_bytes(frame_bytes), frame_bytes);
 }
 
 /* Beside the log's copy, a leader first has one for the disk and one for each follower. Later it has one in
@@ -160,7 +162,7 @@ bool replica_wants_measurement(const struct replica *r) {
 static uint64_t growth_of_document(const struct store *store, const struct command *write) {
   if (write->type != COMMAND_PUT) return 0;
   const struct store_record *old = store_get(store, write->collection, write->id);
-  if (old != NULL) return beyond(write->body.n, old->body_bytes);
+  if (old != NULL) return saturating_sub(write->body.n, old->body_bytes);
   return DOCUMENT_OVERHEAD_BYTES + write->collection.n + write->id.n + write->body.n;
 }
 
@@ -192,7 +194,7 @@ static void measure_entry(struct entry_memory *m, const struct store *store,
 /* A follower does not overdraw for unique values, since the cluster can continue without it. */
 static uint64_t left_for_entries(const struct replica *r) {
   const uint64_t left_bytes = replica_memory_left(r, MEMORY_FOR_ENTRIES);
-  const uint64_t overdraft_bytes = beyond(OVERDRAFT_BYTES, r->memory.overdrawn_bytes);
+  const uint64_t overdraft_bytes = saturating_sub(OVERDRAFT_BYTES, r->memory.overdrawn_bytes);
   const bool may_overdraw = r->expiry.leads_term != 0 || !r->memory.adds_values;
   return may_overdraw && overdraft_bytes > left_bytes ? overdraft_bytes : left_bytes;
 }
@@ -202,14 +204,15 @@ static uint64_t remaining_growth(const struct replica *r) {
   const struct entry_memory *m = &r->memory;
   if (m->index != r->applied + 1 || r->is_emptied) return 0;
   if (!m->is_admitted && m->records_bytes > m->growth_bytes) return m->records_bytes;
-  return beyond(m->growth_bytes, beyond(store_unique_memory_bytes(r->store), m->unique_bytes_before));
+  return saturating_sub(m->growth_bytes,
+                        saturating_sub(store_unique_memory_bytes(r->store), m->unique_bytes_before));
 }
 
 bool entry_memory_admit(struct replica *r, const struct coracle_raft_entry *entry) {
   struct entry_memory *m = &r->memory;
   const uint64_t left_bytes = replica_memory_left(r, MEMORY_FOR_ENTRIES);
   if (m->index != entry->index)
-    measure_entry(m, r->store, entry, beyond(left_bytes, store_column_cache_bytes(r->store)));
+    measure_entry(m, r->store, entry, saturating_sub(left_bytes, store_column_cache_bytes(r->store)));
   if (m->growth_bytes + m->records_bytes == 0 || (m->is_admitted && remaining_growth(r) <= OVERDRAFT_BYTES))
     return true;
   evict_cache_for(r, remaining_growth(r));
@@ -219,7 +222,7 @@ bool entry_memory_admit(struct replica *r, const struct coracle_raft_entry *entr
     m->yields_n = 1;
     return false;
   }
-  if (!m->is_admitted) m->overdrawn_bytes += beyond(m->growth_bytes, left_bytes);
+  if (!m->is_admitted) m->overdrawn_bytes += saturating_sub(m->growth_bytes, left_bytes);
   m->is_admitted = true;
   return true;
 }
@@ -275,7 +278,7 @@ void replica_set_account(struct replica *r, struct memory_account account) {
 
 uint64_t replica_missing_bytes(const struct replica *r) {
   if (r->memory.shortage != SHORTAGE_WAITING) return 0;
-  return beyond(remaining_growth(r), replica_memory_left(r, MEMORY_FOR_ENTRIES));
+  return saturating_sub(remaining_growth(r), replica_memory_left(r, MEMORY_FOR_ENTRIES));
 }
 
 /* ---- Proposals ---- */

@@ -12,7 +12,7 @@ enum {
   OPERATION_UNITS = 64,
   DELETION_UNITS = 64,
   SEARCH_UNITS = 128, /* to find the next run of documents */
-  DOCUMENT_UNITS = 4,
+  CHANGE_UNITS = 4,
 };
 
 void tail_open(struct tail *t, struct slice collections, uint64_t index, bool resets) {
@@ -135,7 +135,7 @@ static enum tail_result walk_documents(struct tail *t, const struct store *store
     walk->run++;
     walk->run_n--;
     if (walk->run_n == 0) save_position(walk, collection, id);
-    budget_spend(budget, DOCUMENT_UNITS);
+    budget_spend(budget, CHANGE_UNITS);
     if (record->revision > walk->since || *budget == 0) break;
   }
   save_position(walk, collection, id);

@@ -111,9 +111,9 @@ static void count_entries(struct advisor *a, struct tested_field *field, size_t 
 
 /* Returns the cost that the sample cannot tell from 0: that of the documents between a few of its own. */
 static double unresolved_units(const struct sample *sample) {
-  enum { DOCUMENTS = 3, DOCUMENT_UNITS = 128 };
+  enum { DOCUMENTS = 3, SAMPLE_UNITS = 128 };
   return DOCUMENTS * (sample_scale(sample) - 1) *
-         (DOCUMENT_UNITS + (double)sample->bytes / (double)sample->n / 2);
+         (SAMPLE_UNITS + (double)sample->bytes / (double)sample->n / 2);
 }
 
 /* The proposal with the lowest score wins. A smaller one serves more queries, and costs writes less. So each

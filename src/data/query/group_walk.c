@@ -9,12 +9,12 @@
 #include "query/group_plan.h"
 
 enum {
-  RUN_UNITS = 32,      /* cost of finding a run, apart from the bytes of its key */
-  KEY_UNITS = 16,      /* cost of a key within a run, and again of each of its totals */
-  NUMBER_UNITS = 2,    /* cost of looking up the number of an entry */
-  DOCUMENT_UNITS = 64, /* cost of fetching the document of an entry */
-  SHORT_RUN_MAX = 4,   /* reading so many documents is cheaper than searching for their extremes */
-  NUMBERS_MAX = 1024,  /* so many are looked up without a pause */
+  RUN_UNITS = 32,            /* cost of finding a run, apart from the bytes of its key */
+  KEY_UNITS = 16,            /* cost of a key within a run, and again of each of its totals */
+  NUMBER_UNITS = 2,          /* cost of looking up the number of an entry */
+  DOCUMENT_FETCH_UNITS = 64, /* cost of fetching the document of an entry */
+  SHORT_RUN_MAX = 4,         /* reading so many documents is cheaper than searching for their extremes */
+  NUMBERS_MAX = 1024,        /* so many are looked up without a pause */
 };
 
 struct ranks {
@@ -583,7 +583,7 @@ static void begin_unread_document(struct group_walk *w, size_t *budget) {
   if (++unread->at == unread->end) w->unread_n--;
   w->scan->report.examined++;
   w->scan->report.given++;
-  budget_spend(budget, DOCUMENT_UNITS);
+  budget_spend(budget, DOCUMENT_FETCH_UNITS);
 }
 
 static void add_next_match(struct group_walk *w, size_t *budget) {

@@ -10,8 +10,8 @@
 
 enum {
   COLUMNS_MAX = 32,
-  COLUMN_UNITS = 32,   /* for finding a column of a leaf */
-  DOCUMENT_UNITS = 16, /* for parsing a document, apart from its fields and bytes */
+  COLUMN_UNITS = 32,      /* for finding a column of a leaf */
+  PARSE_START_UNITS = 16, /* for parsing a document, apart from its fields and bytes */
   FIELD_UNITS = 8,
   PARSED_BYTES_PER_UNIT = 8,
   PREFETCHED_ROWS = 6,
@@ -127,7 +127,8 @@ static void parse_rows(struct leaf_scan *l, uint64_t rows, size_t *budget) {
     for (size_t c = 0; c < columns_n; c++)
       l->own[c]->positions[row] = position_of_value(record, l->fields.finder.found[c]);
     l->usual_bytes = (7 * l->usual_bytes + bytes) / 8;
-    units += DOCUMENT_UNITS + columns_n * FIELD_UNITS + bytes * (1 + columns_n / 4) / PARSED_BYTES_PER_UNIT;
+    units +=
+        PARSE_START_UNITS + columns_n * FIELD_UNITS + bytes * (1 + columns_n / 4) / PARSED_BYTES_PER_UNIT;
   }
   RARE_IF(rows != 0, "parsing ends a batch within its leaf");
   l->left = rows_before(l, rows);
@@ -199,7 +200,7 @@ static void sift_rows(struct leaf_scan *l, struct json_column *columns[], size_t
     const size_t row = take_first_row(l, &rows);
     if (evaluator_fails_by_bytes(l->evaluator, store_record_body(l->records[row]), &units))
       l->rejected |= bit_at(row);
-    budget_spend(&units, DOCUMENT_UNITS);
+    budget_spend(&units, PARSE_START_UNITS);
   }
   budget_spend(budget, BATCH_UNITS - units);
   l->left = rows_before(l, rows);

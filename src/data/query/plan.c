@@ -271,7 +271,7 @@ static bool run_task(struct plan *plan, struct plan_task *task, size_t *budget) 
 }
 
 /* A match has the text of such a condition in a string: in the field's own, or in an element. */
-static bool needs_text(const struct condition *c) {
+static bool implies_substring(const struct condition *c) {
   return condition_is(c, OPERATOR_CONTAINS) && c->operands_n == 1 && c->operands[0].type == JSON_STRING;
 }
 
@@ -280,7 +280,8 @@ bool plan_open_words(const struct plan *plan, struct word_reader *words) {
   if (index == NULL) return false;
   struct query query = *plan->query;
   for (const struct condition *c = query_conditions(&query); c != NULL; c = c->next)
-    if (!(plan->goal.disabled & NO_WORDS_FOR_CONTAINS) && needs_text(c) && query.words_n < QUERY_WORDS_MAX)
+    if (!(plan->goal.disabled & NO_WORDS_FOR_CONTAINS) && implies_substring(c) &&
+        query.words_n < QUERY_WORDS_MAX)
       query.words[query.words_n++] = slice_of_bytes(&c->operands[0].folded);
   return word_reader_open(words, index, &query);
 }

@@ -34,7 +34,8 @@ static const struct store_record *next_search_candidate(struct scan *scan, size_
       scan->report.intersected_indexes = scan->search.filtered.parts.used_indexes;
     if (record == NULL) return NULL;
     const float score = scan->search.score;
-    if (!scan->search.is_sure || (scan->stage != SCAN_COUNTS && score >= page.least && score <= page.most)) {
+    if (!scan->search.is_sure ||
+        (scan->stage != SCAN_COUNTING && score >= page.least && score <= page.most)) {
       budget_spend(budget, ENTRY_UNITS);
       return record;
     }
@@ -43,7 +44,7 @@ static const struct store_record *next_search_candidate(struct scan *scan, size_
 }
 
 static void open_search(struct scan *scan) {
-  search_reader_rewind(&scan->search, scan->stage == SCAN_COUNTS);
+  search_reader_rewind(&scan->search, scan->stage == SCAN_COUNTING);
 }
 
 static bool is_search_at_end(const struct scan *scan) {
@@ -81,7 +82,7 @@ static bool is_within_range(const struct scan *scan) {
 }
 
 static void spend_on_walk(struct scan *scan, uint64_t cost) {
-  if (scan->stage == SCAN_LOOKS) scan->walk_budget -= smaller_of(scan->walk_budget, cost);
+  if (scan->stage == SCAN_SEARCHING) scan->walk_budget -= smaller_of(scan->walk_budget, cost);
 }
 
 static void charge_reader(struct scan *scan, size_t *budget) {
@@ -113,7 +114,7 @@ __attribute__((always_inline)) static inline const struct store_record *next_in_
     if (scan->next == source->ranges_n || *budget == 0 || is_within_range(scan)) return NULL;
     budget_spend(budget, RANGE_UNITS);
     const struct range *range = &source->ranges[scan->next++];
-    scan->is_reading = scan->stage != SCAN_COUNTS || !range->is_sure || range->may_repeat;
+    scan->is_reading = scan->stage != SCAN_COUNTING || !range->is_sure || range->may_repeat;
     if (scan->next > 1 && range->alternative != range[-1].alternative) record_map_clear(&scan->seen);
     if (scan->is_counting)
       reader_open_unordered(reader, scan->report.view, range, query);
@@ -121,7 +122,7 @@ __attribute__((always_inline)) static inline const struct store_record *next_in_
       reader_open_ordered(reader, scan->report.view, scan->report.collection, range, query,
                           scan->has_place ? &scan->report.place : NULL);
     reader_skip_failures(reader, scan->among);
-    reader->only_counts = scan->stage == SCAN_COUNTS && range->is_sure;
+    reader->only_counts = scan->stage == SCAN_COUNTING && range->is_sure;
     if (scan->report.choice.skipped > 0 && !scan->is_counting && !scan->has_place)
       reader_skip(reader, scan->report.choice.skipped);
   }
@@ -174,7 +175,7 @@ static void begin_pass(struct scan *scan, enum scan_stage stage, const struct so
   scan->is_counting = counts;
   /* One pass makes the whole count. A pass that only counts does not read the sure ranges. */
   assert(!counts || !scan->has_total);
-  if (counts) scan->report.total = stage == SCAN_COUNTS ? source->sure : 0;
+  if (counts) scan->report.total = stage == SCAN_COUNTING ? source->sure : 0;
   scan->streams = scan->report.goal.is_unordered || source_needs_no_sorting(source, query);
   scan->is_reading = scan->has_batch = false;
   scan->method = query->has_match ? &by_walked_search : &by_ranges;
@@ -211,7 +212,7 @@ void scan_open_view(struct scan *scan, struct store_view *view, const struct sto
   plan_open(&scan->plan, view, store, scan->report.collection, query, &scan->report.goal, &budget);
   scan->plan.after = scan->has_place ? &scan->report.place : NULL;
   scan->units += SIZE_MAX - budget;
-  scan->stage = selection->has_short_cursor ? SCAN_RESUMES : SCAN_PLANS;
+  scan->stage = selection->has_short_cursor ? SCAN_RESUMING : SCAN_PLANNING;
   if (selection->has_short_cursor)
     scan->report.record = store_view_get(view, store, collection, scan->report.place.id);
   if (scan->report.record != NULL)
@@ -231,13 +232,13 @@ static void resume_at_short_cursor(struct scan *scan, size_t *budget) {
         "The list cannot continue: the last document of the previous page was deleted or has other "
         "sort values now, and its values were too long for the Link header. Start again at the "
         "first page. To avoid this, sort by shorter values, or shorten the filters.";
-  scan->stage = scan->report.error != NULL ? SCAN_IS_OVER : SCAN_PLANS;
+  scan->stage = scan->report.error != NULL ? SCAN_FINISHED : SCAN_PLANNING;
   bytes_close(&cursor);
 }
 
 static void begin_page(struct scan *scan) {
-  begin_pass(scan, SCAN_LOOKS, scan->report.choice.page, scan->report.choice.counts_with_page);
-  if (scan->report.choice.searches_offset && !scan->has_place) scan->stage = SCAN_SEEKS;
+  begin_pass(scan, SCAN_SEARCHING, scan->report.choice.page, scan->report.choice.counts_with_page);
+  if (scan->report.choice.searches_offset && !scan->has_place) scan->stage = SCAN_SEEKING;
 }
 
 /* Begins the first pass that the choice needs. */
@@ -251,14 +252,14 @@ static void follow(struct scan *scan, struct plan_choice c) {
   scan->intersects_after = c.intersection != scan->among ? c.intersects_after : UINT64_MAX;
   if (scan->among != NULL) scan->report.intersected_indexes = scan->among->parts.used_indexes;
   if (c.count != NULL && !c.counts_with_page && !scan->has_total)
-    begin_pass(scan, SCAN_COUNTS, c.count, true);
+    begin_pass(scan, SCAN_COUNTING, c.count, true);
   else
     begin_page(scan);
-  if (scan->intersects_after == 0) scan->stage = SCAN_INTERSECTS;
+  if (scan->intersects_after == 0) scan->stage = SCAN_INTERSECTING;
 }
 
 void scan_follow(struct scan *scan, struct plan_choice choice) {
-  assert(scan->stage == SCAN_PLANS && choice.skipped <= scan->report.goal.offset);
+  assert(scan->stage == SCAN_PLANNING && choice.skipped <= scan->report.goal.offset);
   RARE_IF(choice.skipped > 0, "ranks give an offset");
   scan->report.given = choice.skipped;
   scan->report.ranking = scan->search.ranking;
@@ -268,14 +269,14 @@ void scan_follow(struct scan *scan, struct plan_choice choice) {
 
 const struct plan *scan_prepare(struct scan *scan, size_t *budget) {
   struct plan *plan = &scan->plan;
-  assert(scan->stage == SCAN_PLANS);
+  assert(scan->stage == SCAN_PLANNING);
   if (!plan->query->has_match) return plan->choice.page != NULL || plan_step(plan, budget) ? plan : NULL;
   if (scan->search.choice.page != NULL) return plan;
   return search_reader_plan(&scan->search, scan->report.selection, plan, budget) ? plan : NULL;
 }
 
 bool scan_plan(struct scan *scan, size_t *budget) {
-  if (scan->stage != SCAN_PLANS) return true;
+  if (scan->stage != SCAN_PLANNING) return true;
   if (scan_prepare(scan, budget) == NULL) return false;
   scan_follow(scan, scan->plan.query->has_match ? scan->search.choice : scan->plan.choice);
   return true;
@@ -304,16 +305,16 @@ static void seek_offset(struct scan *scan, size_t *budget) {
   scan->report.given = result->skipped;
   scan->report.place = result->place;
   scan->has_place = result->skipped > 0;
-  begin_pass(scan, SCAN_LOOKS, scan->report.source, false);
+  begin_pass(scan, SCAN_SEARCHING, scan->report.source, false);
 }
 
 static void end_pass(struct scan *scan) {
-  if (scan->stage == SCAN_COUNTS && scan->report.total > 0 && !scan->plan.goal.only_counts) {
+  if (scan->stage == SCAN_COUNTING && scan->report.total > 0 && !scan->plan.goal.only_counts) {
     scan->has_total = true;
     begin_page(scan);
     return;
   }
-  scan->stage = scan->best.n > 0 ? SCAN_SORTS : SCAN_IS_OVER;
+  scan->stage = scan->best.n > 0 ? SCAN_SORTING : SCAN_FINISHED;
   scan->sorted_at = 0;
 }
 
@@ -344,7 +345,7 @@ static enum scan_result handle_match(struct scan *scan, size_t *budget) {
   if (scan->is_reading && belongs_to_other_alternative(scan->reader.range, &scan->evaluator))
     return SCAN_MORE;
   if (scan->is_counting) scan->report.total++;
-  if (scan->stage == SCAN_COUNTS || scan->report.given == scan->report.goal.first) return SCAN_MORE;
+  if (scan->stage == SCAN_COUNTING || scan->report.given == scan->report.goal.first) return SCAN_MORE;
   struct ranked match = {.place.id = store_record_id(scan->report.record), .document = scan->report.record};
   evaluate_place(&scan->evaluator, &match.place);
   match.place.score = scan->search.score;
@@ -352,7 +353,7 @@ static enum scan_result handle_match(struct scan *scan, size_t *budget) {
   if (scan->streams) {
     if (!scan->is_counting && (scan->report.given + 1 == scan->report.goal.first ||
                                found_all_matches(scan, scan->report.given + 1)))
-      scan->stage = SCAN_IS_OVER;
+      scan->stage = SCAN_FINISHED;
     return return_match(scan, &match);
   }
   if (best->n < best->max && scan->report.choice.fallback != NULL && scan->report.abandoned == NULL)
@@ -393,7 +394,8 @@ static bool can_use_columns(const struct scan *scan) {
 static void take_batch(struct scan *scan, size_t *budget) {
   const struct scan_report *report = &scan->report;
   struct batch_goal goal = {.counts = scan->is_counting,
-                            .only_counts = scan->stage == SCAN_COUNTS || report->given == report->goal.first};
+                            .only_counts =
+                                scan->stage == SCAN_COUNTING || report->given == report->goal.first};
   /* In an ordered range, the first match after the page ends the reading, so it must not be skipped. */
   if (scan->is_counting || !range_is_ordered(scan->reader.range)) {
     if (scan->has_place) goal.after = &report->place;
@@ -422,15 +424,15 @@ static enum scan_result examine_batch(struct scan *scan, size_t *budget) {
 static enum scan_result examine_next_candidate(struct scan *scan, size_t *budget) {
   if (!scan->is_evaluating) {
     if (scan->has_batch || can_use_columns(scan)) return examine_batch(scan, budget);
-    if (scan->stage == SCAN_LOOKS && scan->intersects_after == 0) {
-      scan->stage = SCAN_INTERSECTS;
+    if (scan->stage == SCAN_SEARCHING && scan->intersects_after == 0) {
+      scan->stage = SCAN_INTERSECTING;
       return SCAN_MORE;
     }
-    if (scan->stage == SCAN_LOOKS && scan->walk_budget == 0) {
+    if (scan->stage == SCAN_SEARCHING && scan->walk_budget == 0) {
       scan->walk_budget = UINT64_MAX;
       RARE("a walk changes over to its fallback");
       scan->report.abandoned = scan->report.source;
-      begin_pass(scan, SCAN_LOOKS, scan->report.choice.fallback, false);
+      begin_pass(scan, SCAN_SEARCHING, scan->report.choice.fallback, false);
     }
     scan->report.record =
         scan->method == &by_ranges ? next_in_ranges(scan, budget) : scan->method->next(scan, budget);
@@ -444,7 +446,7 @@ static enum scan_result examine_next_candidate(struct scan *scan, size_t *budget
       return SCAN_MORE;
     const bool is_sure =
         scan->is_reading ? is_known_to_match(&scan->reader, scan->report.record) : scan->search.is_sure;
-    if (is_sure && scan->stage == SCAN_COUNTS) return handle_match(scan, budget);
+    if (is_sure && scan->stage == SCAN_COUNTING) return handle_match(scan, budget);
     scan->report.examined++;
     if (!is_sure)
       evaluator_begin(&scan->evaluator, store_record_body(scan->report.record));
@@ -455,7 +457,7 @@ static enum scan_result examine_next_candidate(struct scan *scan, size_t *budget
   }
   const enum evaluation evaluation = evaluator_step(&scan->evaluator, budget);
   scan->is_evaluating = evaluation == EVALUATION_MORE;
-  if (evaluation == EVALUATION_FAILS && scan->stage == SCAN_LOOKS) scan->intersects_after--;
+  if (evaluation == EVALUATION_FAILS && scan->stage == SCAN_SEARCHING) scan->intersects_after--;
   if (evaluation != EVALUATION_HOLDS) return SCAN_MORE;
   return handle_match(scan, budget);
 }
@@ -471,34 +473,34 @@ __attribute__((hot)) enum scan_result scan_next(struct scan *scan, size_t *budge
   budget_spend(budget, scan_take_opening_units(scan));
   while (*budget > 0) {
     switch (scan->stage) {
-    case SCAN_RESUMES:
+    case SCAN_RESUMING:
       resume_at_short_cursor(scan, budget);
       break;
-    case SCAN_PLANS:
+    case SCAN_PLANNING:
       scan_plan(scan, budget);
       break;
-    case SCAN_INTERSECTS:
+    case SCAN_INTERSECTING:
       intersect(scan, budget);
       break;
-    case SCAN_SEEKS:
+    case SCAN_SEEKING:
       seek_offset(scan, budget);
       break;
-    case SCAN_COUNTS:
-    case SCAN_LOOKS:
+    case SCAN_COUNTING:
+    case SCAN_SEARCHING:
       if (examine_next_candidate(scan, budget) == SCAN_MATCH) return SCAN_MATCH;
       break;
-    case SCAN_SORTS:
-      if (best_sort(best, budget)) scan->stage = SCAN_GIVES;
+    case SCAN_SORTING:
+      if (best_sort(best, budget)) scan->stage = SCAN_RETURNING;
       break;
-    case SCAN_GIVES:
+    case SCAN_RETURNING:
       budget_spend(budget, 1);
       if (scan->sorted_at < scan->report.kept_n) return return_match(scan, &best->ranked[scan->sorted_at++]);
       if (scan->report.kept_n == best->max && scan->report.given < scan->report.goal.first)
-        begin_pass(scan, SCAN_LOOKS, scan->report.source, false);
+        begin_pass(scan, SCAN_SEARCHING, scan->report.source, false);
       else
-        scan->stage = SCAN_IS_OVER;
+        scan->stage = SCAN_FINISHED;
       break;
-    case SCAN_IS_OVER:
+    case SCAN_FINISHED:
       best_close(best);
       scan->report.kept_capacity = 0;
       scan->report.group_searches = scan->reader.group_searches;
@@ -524,7 +526,7 @@ void scan_want_more(struct scan *scan, uint64_t n) {
   assert(scan->report.has_ended && scan->report.given == scan->report.goal.first);
   scan->report.has_ended = false;
   scan->report.goal.first += n;
-  begin_pass(scan, SCAN_LOOKS, scan->report.source, false);
+  begin_pass(scan, SCAN_SEARCHING, scan->report.source, false);
 }
 
 uint64_t scan_work_in_documents(const struct scan_report *report) {

@@ -17,15 +17,15 @@
 enum { SCAN_AHEAD_MAX = 16 };
 
 enum scan_stage {
-  SCAN_RESUMES,    /* reading the sort values of a short cursor from its document */
-  SCAN_PLANS,      /* searching the indexes for the plan's sources */
-  SCAN_INTERSECTS, /* building the choice's intersection */
-  SCAN_SEEKS,      /* searching for the offset */
-  SCAN_COUNTS,     /* counting: checks those candidates of choice.count that may not match */
-  SCAN_LOOKS,      /* reading `source`, and returning the matches or keeping them for sorting */
-  SCAN_SORTS,      /* sorting the kept matches */
-  SCAN_GIVES,      /* returning the sorted matches */
-  SCAN_IS_OVER,
+  SCAN_RESUMING,     /* reading the sort values of a short cursor from its document */
+  SCAN_PLANNING,     /* searching the indexes for the plan's sources */
+  SCAN_INTERSECTING, /* building the choice's intersection */
+  SCAN_SEEKING,      /* searching for the offset */
+  SCAN_COUNTING,     /* counting: checks those candidates of choice.count that may not match */
+  SCAN_SEARCHING,    /* reading `source`, and returning the matches or keeping them for sorting */
+  SCAN_SORTING,      /* sorting the kept matches */
+  SCAN_RETURNING,    /* returning the sorted matches */
+  SCAN_FINISHED,
 };
 
 /* All that other files may read of a scan. */

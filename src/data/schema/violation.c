@@ -157,8 +157,8 @@ static void append_rule(struct bytes *out, const struct violation *v, const stru
 }
 
 /* Returns the name of the rule. */
-static const char *append_misfit(struct bytes *out, const struct violation *v, const struct schema *schema,
-                                 const struct tape *document) {
+static const char *append_invalid_value(struct bytes *out, const struct violation *v,
+                                        const struct schema *schema, const struct tape *document) {
   const unsigned kinds = schema->field_types.at[v->numbers[0]].kinds;
   const enum json_type type = tape_type(document, v->value);
   if (kinds == 0) {
@@ -207,7 +207,7 @@ const char *violation_describe(const struct violation *v, const struct schema *s
   }
   switch (v->kind) {
   case VIOLATION_FIELD_TYPE:
-    return append_misfit(out, v, schema, document);
+    return append_invalid_value(out, v, schema, document);
   case VIOLATION_WORK_LIMIT:
     bytes_append_string(
         out,

@@ -25,7 +25,7 @@ static inline struct memory_account memory_account_of(uint64_t builds, uint64_t 
   return (struct memory_account){.left = {builds, indexes, entries}};
 }
 
-static inline uint64_t beyond(uint64_t bytes, uint64_t mark) {
+static inline uint64_t saturating_sub(uint64_t bytes, uint64_t mark) {
   return bytes - smaller_of(bytes, mark);
 }
 

@@ -75,7 +75,7 @@ static void keep_chunks(struct column_cache *cache, size_t n) {
 bool column_cache_close_step(struct column_cache *cache, size_t records) {
   enum { RECORDS_PER_CHUNK = 256 }; /* freeing them takes as long */
   cache->bytes_max = 0;
-  keep_chunks(cache, (size_t)beyond(cache->chunks.n, 1 + records / RECORDS_PER_CHUNK));
+  keep_chunks(cache, (size_t)saturating_sub(cache->chunks.n, 1 + records / RECORDS_PER_CHUNK));
   return cache->chunks.n == 0;
 }
 
@@ -85,7 +85,7 @@ void store_limit_column_cache(struct store *store, uint64_t bytes) {
   const size_t allowed = (size_t)smaller_of(bytes / CHUNK_BYTES, CHUNKS_MAX);
   /* A larger cache would mostly hold the columns of leaves that are gone. */
   const size_t useful = (size_t)smaller_of(allowed, 1 + 2 * store->bytes / CHUNK_BYTES);
-  const size_t surplus = (size_t)beyond(cache->chunks.n, useful);
+  const size_t surplus = (size_t)saturating_sub(cache->chunks.n, useful);
   keep_chunks(cache, (size_t)smaller_of(allowed, cache->chunks.n - smaller_of(surplus, UNMAPPED_CHUNKS_MAX)));
   cache->bytes_max = (useful - useful / 8) * CHUNK_BYTES; /* so a limit that wavers does not empty it */
 }

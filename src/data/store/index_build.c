@@ -85,7 +85,7 @@ const struct number_table *index_build_held_numbers(const struct index_build *bu
 /* Returns true when all documents of the index's collection have numbers. */
 static bool number_documents(struct declared_index *index, const struct record_tree *documents,
                              struct allowance *allowance) {
-  enum { SEARCH_UNITS = 128, DOCUMENT_UNITS = 16 };
+  enum { SEARCH_UNITS = 128, NUMBERING_UNITS = 16 };
   struct number_table *numbers = index->contents.entries.numbers;
   struct bytes *numbered_id = &index->contents.build->numbered_id;
   const struct slice collection = declaration_collection(index->declaration);
@@ -104,7 +104,7 @@ static bool number_documents(struct declared_index *index, const struct record_t
     assert(slice_equal(store_record_collection(records[i - 1]), collection));
     numbered_id->n = 0;
     bytes_append_slice(numbered_id, store_record_id(records[i - 1]));
-    spend(allowance, SEARCH_UNITS + i * DOCUMENT_UNITS);
+    spend(allowance, SEARCH_UNITS + i * NUMBERING_UNITS);
   }
   return true;
 }
@@ -149,7 +149,7 @@ static void prefetch_document(const struct store_record *record) {
 
 /* The indexes have the same copy of the collection, and have read it equally far. */
 static void read_documents(struct declared_index *const *indexes, size_t n, struct allowance *allowance) {
-  enum { DOCUMENT_UNITS = 32, AHEAD = 4 };
+  enum { INDEXING_UNITS = 32, AHEAD = 4 };
   const struct record_tree *documents = &indexes[0]->contents.build->documents;
   struct json_paths paths;
   struct field_span fields[STORE_INDEXES_OF_ONE_MAX];
@@ -163,7 +163,7 @@ static void read_documents(struct declared_index *const *indexes, size_t n, stru
       struct field_values values;
       if (r + AHEAD < records_n) prefetch_document(records[r + AHEAD]);
       if (!make_room_for_document(indexes, n, &allowance->left)) return;
-      size_t units = DOCUMENT_UNITS + OPERATION_UNITS * field_values_find(&values, &paths, records[r]);
+      size_t units = INDEXING_UNITS + OPERATION_UNITS * field_values_find(&values, &paths, records[r]);
       for (size_t i = 0; i < n; i++) {
         struct index_contents *contents = &indexes[i]->contents;
         units += fields[i].n > 0

@@ -37,7 +37,7 @@ static uint64_t estimate_unbuilt_bytes(const struct declared_index *index,
   size_t work = 0;
   const uint64_t entry_bytes =
       index->entry_bytes != 0 ? index->entry_bytes : estimate_mean_document_bytes(index, documents, &work);
-  return beyond(n, index->documents) * entry_bytes;
+  return saturating_sub(n, index->documents) * entry_bytes;
 }
 
 /* Estimates by how much the table of numbers must grow for an index to be built. */
@@ -47,7 +47,7 @@ static uint64_t estimate_numbering_bytes(const struct declared_indexes *m, const
   const struct slice collection = declaration_collection(index->declaration);
   const struct number_table *table = declared_indexes_numbers(m, collection);
   const uint64_t n = record_tree_count(documents, collection);
-  return number_table_estimate_bytes(table != NULL ? beyond(n, table->documents) : n);
+  return number_table_estimate_bytes(table != NULL ? saturating_sub(n, table->documents) : n);
 }
 
 /* ---- Building ---- */

@@ -23,7 +23,7 @@ const struct memory_account *store_account(const struct store *store) {
 
 uint64_t store_account_left_bytes(const struct store *store, enum memory_use use) {
   const uint64_t promised_bytes = use == MEMORY_FOR_BUILDS ? store->memory.account.promised_bytes : 0;
-  return beyond(store->memory.account.left[use], store->memory.charged_bytes + promised_bytes);
+  return saturating_sub(store->memory.account.left[use], store->memory.charged_bytes + promised_bytes);
 }
 
 bool memory_draw(struct store *store, enum memory_use use, uint64_t bytes) {
@@ -34,10 +34,10 @@ bool memory_draw(struct store *store, enum memory_use use, uint64_t bytes) {
 
 bool memory_resize(struct store *store, enum memory_use use, uint64_t before_bytes, uint64_t bytes) {
   struct store_memory *memory = &store->memory;
-  const uint64_t own_bytes = before_bytes + memory->spare_bytes, growth = beyond(bytes, own_bytes);
-  memory->spare_bytes = beyond(own_bytes, bytes);
+  const uint64_t own_bytes = before_bytes + memory->spare_bytes, growth = saturating_sub(bytes, own_bytes);
+  memory->spare_bytes = saturating_sub(own_bytes, bytes);
   if (use == MEMORY_FOR_BUILDS) return memory_draw(store, use, growth);
-  memory->overdraft_bytes += (int64_t)beyond(growth, left_for_indexes(store));
+  memory->overdraft_bytes += (int64_t)saturating_sub(growth, left_for_indexes(store));
   memory->charged_bytes += growth;
   return true;
 }
@@ -82,7 +82,7 @@ static uint64_t rebuildable_bytes(const struct store *store, size_t i, enum rebu
   if (i < store->searches.n) return search_rebuildable_bytes(store, i, kind);
   const struct declared_index *index = &store->indexes.all[i - store->searches.n];
   if (kind == REBUILDABLE_BUILD && index->contents.build != NULL)
-    return 1 + beyond(index->promised_bytes, index->charged_bytes);
+    return 1 + saturating_sub(index->promised_bytes, index->charged_bytes);
   if (kind == REBUILDABLE_ARRAYS && index->is_ready) return declared_index_array_bytes(index);
   return kind == REBUILDABLE_INDEX ? declared_index_bytes(store, index) : 0;
 }

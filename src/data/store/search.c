@@ -180,7 +180,7 @@ uint64_t search_rebuildable_bytes(const struct store *store, size_t position, en
   const struct declared_search *search = &store->searches.all[position];
   if (search->phase == PHASE_READY) return kind == REBUILDABLE_SEARCH ? 1 + search->charged_bytes : 0;
   if (search->queue == NULL || kind != REBUILDABLE_BUILD) return 0;
-  return 1 + beyond(search->promised_bytes, search->charged_bytes);
+  return 1 + saturating_sub(search->promised_bytes, search->charged_bytes);
 }
 
 uint64_t searches_queued_bytes(const struct store *store) {

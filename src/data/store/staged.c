@@ -121,9 +121,10 @@ bool staged_step(struct store *store, uint64_t revision, size_t work_max) {
     const uint64_t before = allocated_bytes(store);
     const uint64_t charged = store->memory.charged_bytes, spare = store->memory.spare_bytes;
     const bool continues = update_next_change(store, work_max);
-    const uint64_t bytes = beyond(allocated_bytes(store), before);
-    const uint64_t growth = beyond(store->memory.charged_bytes + spare, charged + store->memory.spare_bytes);
-    if (!s->has_copy) draw_for_views(store, beyond(bytes, growth));
+    const uint64_t bytes = saturating_sub(allocated_bytes(store), before);
+    const uint64_t growth =
+        saturating_sub(store->memory.charged_bytes + spare, charged + store->memory.spare_bytes);
+    if (!s->has_copy) draw_for_views(store, saturating_sub(bytes, growth));
     if (!keep_copy(store, bytes) || !continues) return false;
   }
   return indexes->work <= work_max;

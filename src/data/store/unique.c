@@ -258,7 +258,7 @@ static void undo_newest_change(struct store *store) {
 }
 
 static void charge_growth(struct store *store, uint64_t bytes_before) {
-  store->memory.charged_bytes += beyond(store->unique.bytes, bytes_before);
+  store->memory.charged_bytes += saturating_sub(store->unique.bytes, bytes_before);
 }
 
 static bool update_tables(struct store *store, struct unique_update *update, size_t work_max) {

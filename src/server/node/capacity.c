@@ -66,9 +66,9 @@ static uint64_t free_bytes_of_follower(struct node *node, uint64_t id, uint64_t 
   const uint64_t limit_bytes = peers_memory_limit_of(node->peers, id);
   if (peers_storage_of(node->peers, id) == STORAGE_MEMORY_FULL) return 0;
   if (limit_bytes == 0 || limit_bytes >= node->measured.max_bytes) return own_free_bytes;
-  const uint64_t used_bytes = beyond(node->measured.max_bytes, node->measured.left_bytes);
-  return beyond(memory_parts(limit_bytes, MEMORY_PARTS - RESERVED_PARTS),
-                replica_essential_bytes(node->replica) + smaller_of(PROCESS_BYTES, used_bytes));
+  const uint64_t used_bytes = saturating_sub(node->measured.max_bytes, node->measured.left_bytes);
+  return saturating_sub(memory_parts(limit_bytes, MEMORY_PARTS - RESERVED_PARTS),
+                        replica_essential_bytes(node->replica) + smaller_of(PROCESS_BYTES, used_bytes));
 }
 
 void capacity_fill_view(struct node *node, struct api_view *view) {
@@ -82,7 +82,8 @@ void capacity_fill_view(struct node *node, struct api_view *view) {
   if (node->capacity.missing_bytes > 0 && view->writes_stopped == NULL)
     view->writes_stopped = node->capacity.waiting;
   const uint64_t left_bytes = replica_memory_left(node->replica, MEMORY_FOR_INDEXES);
-  view->unique_free_bytes = beyond(left_bytes, memory_parts(limit_bytes, RESERVED_PARTS - FULL_PARTS));
+  view->unique_free_bytes =
+      saturating_sub(left_bytes, memory_parts(limit_bytes, RESERVED_PARTS - FULL_PARTS));
   view->unique_limited_by = node->name;
 
   for (const struct api_member *member = view->members; member < view->members + view->members_n; member++) {
@@ -129,8 +130,8 @@ const char *capacity_advise(struct node *node, const struct api_view *view) {
     return "Memory is being freed. Try again in a few seconds, before you delete more.";
 
   const struct store *store = replica_store(node->replica);
-  const uint64_t free_bytes =
-      smaller_of(beyond(limit_bytes, node->memory.used_bytes), memory_parts(limit_bytes, SHORT_PARTS));
+  const uint64_t free_bytes = smaller_of(saturating_sub(limit_bytes, node->memory.used_bytes),
+                                         memory_parts(limit_bytes, SHORT_PARTS));
   const uint64_t excess_bytes = limit_bytes - free_bytes - memory_parts(limit_bytes, USED_PARTS);
   const uint64_t deletable_bytes =
       replica_essential_bytes(node->replica) - store_idempotency_key_bytes(store);

@@ -66,9 +66,9 @@ static bool make_forecast(const struct node *node, struct forecast *f) {
   if (last->index != space->snapshot_index && !space->is_blocked) return false;
   f->needed_bytes = snapshot_file_bytes(space, replica_image_bytes(node->replica));
   /* A node that takes writes needs its spare segment. */
-  f->available_bytes = beyond(usable_bytes(space), node->storage.full ? 0 : space->segment_bytes);
+  f->available_bytes = saturating_sub(usable_bytes(space), node->storage.full ? 0 : space->segment_bytes);
   f->replaced_bytes = last->bytes + space->closed_bytes;
-  f->gained_bytes = beyond(f->replaced_bytes, f->needed_bytes);
+  f->gained_bytes = saturating_sub(f->replaced_bytes, f->needed_bytes);
   return true;
 }
 
@@ -132,10 +132,10 @@ struct settled_space {
 
 static struct settled_space settled_space_of(const struct node *node, const struct forecast *f) {
   const struct disk_space *space = &node->disk_space;
-  const uint64_t overflow_bytes = beyond(node->storage.unstored_bytes, space->unwritten_bytes);
+  const uint64_t overflow_bytes = saturating_sub(node->storage.unstored_bytes, space->unwritten_bytes);
   const uint64_t new_segments = (overflow_bytes + space->segment_bytes - 1) / space->segment_bytes;
   const uint64_t new_bytes = new_segments * space->segment_bytes;
-  return (struct settled_space){.usable_bytes = beyond(usable_bytes(space), new_bytes),
+  return (struct settled_space){.usable_bytes = saturating_sub(usable_bytes(space), new_bytes),
                                 .replaced_bytes = f->replaced_bytes + new_bytes,
                                 .unwritten_bytes =
                                     space->unwritten_bytes + new_bytes - node->storage.unstored_bytes};
@@ -212,7 +212,7 @@ void disk_space_watch(struct node *node) {
 /* ---- The reserve ---- */
 
 static uint64_t own_reserve_bytes(const struct node *node) {
-  return beyond(node->disk_space.unwritten_bytes, node->storage.unstored_bytes);
+  return saturating_sub(node->disk_space.unwritten_bytes, node->storage.unstored_bytes);
 }
 
 /* A follower reports only that it is full. Since then its log has grown like the leader's. */
@@ -228,8 +228,9 @@ static uint64_t follower_reserve_bytes(struct node *node, const struct coracle_r
   if (full->id != peer->id || full->term != status->term)
     *full = (struct full_follower){peer->id, status->term, space->appended_bytes};
   if (!peer->link || peer->match < status->commit_index) return 0;
-  return beyond(space->segment_bytes - space->segment_bytes / UNREPORTED_PART,
-                beyond(space->appended_bytes, full->appended_bytes) + node->storage.unstored_bytes);
+  return saturating_sub(space->segment_bytes - space->segment_bytes / UNREPORTED_PART,
+                        saturating_sub(space->appended_bytes, full->appended_bytes) +
+                            node->storage.unstored_bytes);
 }
 
 /* An entry that no majority can store would end the leadership, and reads with it. */
@@ -258,7 +259,8 @@ static uint64_t bytes_to_add(const struct node *node, const struct forecast *f) 
   const uint64_t log_bytes = space->segment_bytes + (node->storage.full ? space->segment_bytes : 0) +
                              (space->is_blocked ? space->segment_bytes + node->storage.unstored_bytes : 0);
   const uint64_t grown_bytes = f->needed_bytes + f->needed_bytes / GROWTH_PART;
-  return beyond(grown_bytes + beyond(grown_bytes, f->replaced_bytes) + log_bytes, f->available_bytes);
+  return saturating_sub(grown_bytes + saturating_sub(grown_bytes, f->replaced_bytes) + log_bytes,
+                        f->available_bytes);
 }
 
 /* Returns 0 if deleting cannot help. *needs_drop: the log has no space for so many deletes. */
@@ -267,12 +269,12 @@ static uint64_t bytes_to_delete(const struct node *node, const struct forecast *
   const uint64_t segment_bytes = node->disk_space.segment_bytes, reserve_bytes = own_reserve_bytes(node);
   const bool is_full = node->storage.full;
   const uint64_t two_snapshots_bytes =
-      beyond(f->available_bytes + f->replaced_bytes, (is_full ? 2 : 1) * segment_bytes);
+      saturating_sub(f->available_bytes + f->replaced_bytes, (is_full ? 2 : 1) * segment_bytes);
   const uint64_t fitting_bytes = smaller_of(f->available_bytes, two_snapshots_bytes / 2);
-  uint64_t bytes = beyond(f->needed_bytes, fitting_bytes - fitting_bytes / GROWTH_PART);
+  uint64_t bytes = saturating_sub(f->needed_bytes, fitting_bytes - fitting_bytes / GROWTH_PART);
   const uint64_t document_bytes = store_bytes(store) / (store_documents(store) + 1) + 1;
   *needs_drop = (bytes / document_bytes + 1) * DELETE_LOG_BYTES >
-                beyond(reserve_bytes, is_full ? segment_bytes / DELETES_LEAVE_PART : 0);
+                saturating_sub(reserve_bytes, is_full ? segment_bytes / DELETES_LEAVE_PART : 0);
   if (*needs_drop && !is_full && document_bytes >= 2 * DELETE_LOG_BYTES) {
     /* More documents must go, to pay for the segments that the deletes begin. */
     bytes = (bytes + segment_bytes) * document_bytes / (document_bytes - DELETE_LOG_BYTES);

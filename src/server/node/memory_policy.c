@@ -14,7 +14,7 @@ static enum storage_condition classify(enum storage_condition before, uint64_t m
 /* A restart also loads the documents deleted since the last snapshot. They only make the next snapshot come
  * sooner, and must not block writes: users delete to free memory. The minimum keeps snapshots apart. */
 static uint64_t log_budget_bytes(const struct memory_facts *f, uint64_t free_bytes) {
-  const uint64_t bytes = beyond(free_bytes, f->replica.shrunk_bytes) / 4,
+  const uint64_t bytes = saturating_sub(free_bytes, f->replica.shrunk_bytes) / 4,
                  min = memory_parts(f->max_bytes, 1) / 2;
   return bytes > min ? bytes : min;
 }
@@ -37,9 +37,9 @@ struct memory_policy memory_decide(const struct memory_policy *before, const str
   };
   const struct replica_demand *r = &f->replica;
   const uint64_t max = f->max_bytes, part = memory_parts(max, 1);
-  const uint64_t for_entries = beyond(f->left_bytes, r->evicted_bytes + r->chunk_bytes);
-  struct memory_policy p = {.free_bytes = beyond(for_entries, r->frame_bytes)};
-  p.used_bytes = beyond(max, p.free_bytes + r->droppable_bytes);
+  const uint64_t for_entries = saturating_sub(f->left_bytes, r->evicted_bytes + r->chunk_bytes);
+  struct memory_policy p = {.free_bytes = saturating_sub(for_entries, r->frame_bytes)};
+  p.used_bytes = saturating_sub(max, p.free_bytes + r->droppable_bytes);
 
   /* A node that waits for memory takes nothing more, whatever is left beside the entry that does not fit. */
   const uint64_t for_writes = r->is_waiting ? 0 : p.free_bytes;
@@ -60,7 +60,7 @@ struct memory_policy memory_decide(const struct memory_policy *before, const str
   p.limits.image_bytes = p.condition == STORAGE_MEMORY_OUT ? 0 : f->left_bytes;
   /* The cache counts as free memory, and is gone before any write would be rejected. */
   p.limits.cache_bytes =
-      is_short ? 0 : smaller_of(part * CACHE_PARTS, beyond(for_writes, part * SHORT_PARTS));
+      is_short ? 0 : smaller_of(part * CACHE_PARTS, saturating_sub(for_writes, part * SHORT_PARTS));
   p.limits.is_short = is_short;
   p.limits.log_drop_bytes = p.drops_log ? log_drop_bytes_min(f) : p.limits.log_bytes;
   p.limits.deletions_bytes = max / DELETIONS_SHARE;
@@ -68,9 +68,9 @@ struct memory_policy memory_decide(const struct memory_policy *before, const str
   /* Builds must not make the node reject writes. After a restart they may go down to the second threshold,
    * since the node may have been filled with its indexes in place. */
   const uint64_t for_builds =
-      beyond(p.free_bytes, part * (f->is_rebuilding ? FULL_PARTS + 1 : SHORT_PARTS + 1));
-  const uint64_t for_indexes = is_full ? 0 : beyond(p.free_bytes, part * FULL_PARTS);
-  p.account = memory_account_of(for_builds, for_indexes, beyond(for_entries, part * OUT_PARTS / 2));
+      saturating_sub(p.free_bytes, part * (f->is_rebuilding ? FULL_PARTS + 1 : SHORT_PARTS + 1));
+  const uint64_t for_indexes = is_full ? 0 : saturating_sub(p.free_bytes, part * FULL_PARTS);
+  p.account = memory_account_of(for_builds, for_indexes, saturating_sub(for_entries, part * OUT_PARTS / 2));
   p.account.is_rebuilding = f->is_rebuilding;
   return p;
 }

@@ -29,9 +29,9 @@ static void note_stopped_snapshot(struct node *node, uint64_t max_bytes) {
   if (bytes == 0 || !replica_is_emptied(replica) || replica_is_releasing(replica)) return;
   if (node->memory.condition != STORAGE_MEMORY_OUT && !replica_lacks_memory(replica)) return;
   const uint64_t used_bytes =
-      beyond(max_bytes, node->memory.free_bytes) + replica_incoming_rest_bytes(replica);
+      saturating_sub(max_bytes, node->memory.free_bytes) + replica_incoming_rest_bytes(replica);
   const uint64_t needed_bytes = used_bytes / (MEMORY_PARTS - SHORT_PARTS - 1) * MEMORY_PARTS;
-  node->snapshot_missing_bytes = 1 + beyond(needed_bytes, max_bytes);
+  node->snapshot_missing_bytes = 1 + saturating_sub(needed_bytes, max_bytes);
   if (node->outbox.now_ms < node->next_snapshot_warning_ms) return;
   node->next_snapshot_warning_ms = node->outbox.now_ms + MEMORY_WARNING_INTERVAL_MS;
   outbox_log(&node->outbox, NODE_LOG_WARN,

@@ -8,7 +8,7 @@
 
 enum {
   SAMPLE_DOCUMENTS_MAX = 100,
-  DOCUMENT_UNITS = 128,
+  SAMPLED_DOCUMENT_UNITS = 128,
   NAME_BYTES_MIN = 4,        /* shorter names all resemble each other */
   NAME_BYTES_MAX = 40,       /* the limit of nearest_word() */
   SAMPLE_UNITS = 256 * 1024, /* for all paths together, since this work cannot pause */
@@ -32,7 +32,7 @@ static uint64_t find_missing_stars(struct sample *s, const struct json_path *pat
     const struct store_record *document = store_after(store, s->collection, after);
     if (document == NULL) break;
     after = store_record_id(document);
-    budget_spend(&s->budget, DOCUMENT_UNITS);
+    budget_spend(&s->budget, SAMPLED_DOCUMENT_UNITS);
     json_values_begin(&values, *path, store_record_body(document), false);
     values.implied_stars = possible;
     if (json_values_next(&values, &s->budget) == JSON_VALUES_NEXT) stars = json_values_used_stars(&values);
@@ -86,7 +86,7 @@ static bool warn_of_spelling(struct sample *s, const struct json_path *path) {
     const struct store_record *document = store_after(replica_store(s->x->replica), s->collection, after);
     if (document == NULL) break;
     after = store_record_id(document);
-    budget_spend(&s->budget, DOCUMENT_UNITS);
+    budget_spend(&s->budget, SAMPLED_DOCUMENT_UNITS);
     json_values_begin(&values, *path, store_record_body(document), false);
     is_found = json_values_next(&values, &s->budget) == JSON_VALUES_NEXT;
     if (is_found || similar.n > 0 || s->budget == 0) continue;

@@ -20,8 +20,8 @@
 #include "store/search.h"
 
 enum {
-  SCHEMAS_RESERVED = 64, /* schemas kept free for tokens with access to all collections */
-  DOCUMENT_UNITS = 64,   /* cost of fetching a stored schema, as bytes of JSON parsed */
+  SCHEMAS_RESERVED = 64,   /* schemas kept free for tokens with access to all collections */
+  SCHEMA_FETCH_UNITS = 64, /* cost of fetching a stored schema, as bytes of JSON parsed */
 };
 
 const struct parameter schema_parameters[] = {
@@ -65,7 +65,7 @@ static const struct store_record *next_schema(const struct exchange *x, const st
   do {
     after = store_after(replica_store(x->replica), slice_of(SCHEMAS_COLLECTION),
                         after != NULL ? store_record_id(after) : (struct slice){0});
-    x->call->units += DOCUMENT_UNITS;
+    x->call->units += SCHEMA_FETCH_UNITS;
   } while (after != NULL && !access_sees(x, store_record_id(after)));
   return after;
 }
@@ -269,7 +269,7 @@ static enum api_action respond_violated(const struct exchange *x, const struct s
 }
 
 /* Warns of a time that is none, and of an index or a search whose field has left the schema. Those stay. */
-static void warn_of_misfits(const struct exchange *x, struct schema_change *c) {
+static void warn_of_invalid_indexes(const struct exchange *x, struct schema_change *c) {
   const struct store *store = replica_store(x->replica);
   const struct store_record *search = store_search_declaration(store, c->collection);
   const struct path_check check = {.schema = c->schema};
@@ -313,7 +313,7 @@ static enum api_action start(struct exchange *x, struct schema_change *c) {
   /* A declaration that cannot be proposed is refused before it reads a document. */
   if (!c->is_dry_run && !is_declared && !may_declare(x, c->collection, c->text, &error))
     return respond_error(&x->response, &error);
-  if (c->is_strict) warn_of_misfits(x, c);
+  if (c->is_strict) warn_of_invalid_indexes(x, c);
   /* Requests rely on the names, types and times of a strict schema, so no document may skip those. */
   if (c->keeps_existing && (!c->is_strict || is_declared)) return propose(x, c);
   c->inspection = (struct inspection){.collection = c->collection,

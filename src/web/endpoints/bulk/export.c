@@ -24,8 +24,8 @@
 #include "store/unique.h"
 
 enum {
-  DOCUMENT_UNITS = 256,                  /* cost of finding the next document */
-  COLLECTION_UNITS = 3 * DOCUMENT_UNITS, /* cost of finding the next collection, and counting it */
+  NEXT_DOCUMENT_UNITS = 256,                  /* cost of finding the next document */
+  COLLECTION_UNITS = 3 * NEXT_DOCUMENT_UNITS, /* cost of finding the next collection, and counting it */
 };
 
 /* ---- Whole collections ---- */
@@ -255,7 +255,7 @@ static enum api_action step(struct exchange *x, struct job *job, size_t *budget)
       append_token(e, &text);
     else
       append_some(e, API_STREAM_BYTES - out->n - text.n, &text);
-    budget_spend(budget, DOCUMENT_UNITS + e->grant->collections.n + text.n - before);
+    budget_spend(budget, NEXT_DOCUMENT_UNITS + e->grant->collections.n + text.n - before);
   }
   x->call->usage.examined += left_before - e->left;
   x->call->usage.returned += left_before - e->left;

@@ -4,7 +4,7 @@
 #include "endpoints/read/expansion.h"
 #include "endpoints/write/document.h"
 
-enum { SEARCH_UNITS = 128, DOCUMENT_UNITS = 512 }; /* costs, as bytes of JSON parsed */
+enum { SEARCH_UNITS = 128, OVERLAY_DOCUMENT_UNITS = 512 }; /* costs, as bytes of JSON parsed */
 
 /* ---- The entries ---- */
 
@@ -133,7 +133,7 @@ static bool parse_entry(struct overlay *o, const struct named_read *read, struct
                      id.at);
 
   const struct store_record *stored = store_view_get(r->view, replica_store(x->replica), collection, id);
-  budget_spend(budget, DOCUMENT_UNITS + 2 * object.n + (stored != NULL ? stored->body_bytes : 0));
+  budget_spend(budget, OVERLAY_DOCUMENT_UNITS + 2 * object.n + (stored != NULL ? stored->body_bytes : 0));
   if (json_type(document) == JSON_NULL)
     document.n = 0;
   else if (!complete_document(&document, id, stored, storage, error))

@@ -30,7 +30,7 @@ struct binding {
   enum { BINDING_NEW, BINDING_CHECKS, BINDING_DONE } stage;
   ARRAY_OF(struct leaf) leaves; /* the first parts */
   size_t at;                    /* the next part */
-  struct list_parts misfits, converted;
+  struct list_parts invalid_parts, converted;
   ARRAY_OF(struct original) originals;
 };
 
@@ -85,7 +85,7 @@ static void unbind(struct binding *b, const uint8_t *seed, size_t *budget) {
   }
   b->stage = BINDING_NEW;
   b->at = b->leaves.n = 0;
-  b->misfits = b->converted = (struct list_parts){{0}};
+  b->invalid_parts = b->converted = (struct list_parts){{0}};
 }
 
 void binding_free(struct binding *b) {
@@ -213,7 +213,7 @@ static enum schema_result check_parts(struct list_parameters *listing, const str
     if (!check_part(listing, &p, x->api->secret, budget, &fits)) return SCHEMA_VALID;
     budget_spend(budget, !fits && may_refuse ? MESSAGE_UNITS : PART_UNITS);
     if (!fits && may_refuse) return SCHEMA_INVALID;
-    if (!fits) add_part(&b->misfits, b->at);
+    if (!fits) add_part(&b->invalid_parts, b->at);
     if (b->at < b->leaves.n && leaf_compares_times(schema, &b->leaves.at[b->at]))
       convert_times(b, b->leaves.at[b->at].condition, x->api->secret, budget);
   }
@@ -256,8 +256,8 @@ bool list_bind_leniently(struct list_parameters *listing, const struct exchange 
   return list_bind_parts(listing, x, collection, &(struct list_parts){{0}}, budget, &ignored) != SCHEMA_MORE;
 }
 
-struct list_parts list_misfits(const struct list_parameters *listing) {
-  return listing->binding != NULL ? listing->binding->misfits : (struct list_parts){{0}};
+struct list_parts list_invalid_parts(const struct list_parameters *listing) {
+  return listing->binding != NULL ? listing->binding->invalid_parts : (struct list_parts){{0}};
 }
 
 struct list_parts list_converted_parts(const struct list_parameters *listing) {

@@ -32,7 +32,7 @@ bool list_bind_leniently(struct list_parameters *, const struct exchange *, stru
 /* Returns true if that would change nothing. */
 bool list_is_bound(const struct list_parameters *, const struct exchange *, struct slice collection);
 /* These return the parts of a bound list that do not fit, and those whose times were converted. */
-struct list_parts list_misfits(const struct list_parameters *);
+struct list_parts list_invalid_parts(const struct list_parameters *);
 struct list_parts list_converted_parts(const struct list_parameters *);
 /* Like list_bind(), but refuses only these parts. */
 enum schema_result list_bind_parts(struct list_parameters *, const struct exchange *, struct slice collection,

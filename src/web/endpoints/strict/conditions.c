@@ -99,27 +99,27 @@ static void append_twin(const struct condition *c, const struct operand *o, unsi
 }
 
 /* Returns the first value that fits in no reading, or NULL. */
-static const struct operand *find_misfit(const struct leaf *leaves, size_t n, size_t at, unsigned kinds,
-                                         const uint8_t *seed, size_t *budget) {
+static const struct operand *find_invalid_value(const struct leaf *leaves, size_t n, size_t at,
+                                                unsigned kinds, const uint8_t *seed, size_t *budget) {
   const struct condition *c = leaves[at].condition;
-  const struct operand *misfit = NULL;
+  const struct operand *invalid_value = NULL;
   struct bytes twin = {0};
   budget_spend(budget, c->operands_n * OPERAND_UNITS);
-  for (size_t i = 0; i < c->operands_n && misfit == NULL; i++) {
+  for (size_t i = 0; i < c->operands_n && invalid_value == NULL; i++) {
     if (operand_fits(c, &c->operands[i], kinds)) continue;
-    misfit = &c->operands[i];
+    invalid_value = &c->operands[i];
     twin.n = 0;
-    append_twin(c, misfit, kinds, seed, &twin);
+    append_twin(c, invalid_value, kinds, seed, &twin);
     budget_spend(budget, TWIN_UNITS + twin.n / 8);
     for (size_t k = at - smaller_of(at, TWIN_DISTANCE); twin.n > 0 && k < n && k <= at + TWIN_DISTANCE; k++) {
       const struct condition *other = leaves[k].condition;
       if (other->op == c->op && leaves[k].scope == leaves[at].scope &&
           json_path_equal(&other->field, &c->field) && condition_has_operand(other, slice_of_bytes(&twin)))
-        misfit = NULL;
+        invalid_value = NULL;
     }
   }
   bytes_close(&twin);
-  return misfit;
+  return invalid_value;
 }
 
 /* An array or object is compared as it is written, so its times need the stored form. */
@@ -226,11 +226,11 @@ static bool fits_alone(const struct path_check *p, const struct leaf *leaves, si
            path_refuse(p, c->field, kinds, "Leave out any, which is for arrays.");
   if (use_of(c) == USE_CONTAINER && operand_fits(c, c->operands, kinds))
     return container_fits(p, leaf, seed, budget);
-  const struct operand *misfit =
-      use_of(c) == USE_CONTAINER ? c->operands : find_misfit(leaves, n, at, kinds, seed, budget);
-  if (misfit == NULL || p->error == NULL) return misfit == NULL;
+  const struct operand *invalid_value =
+      use_of(c) == USE_CONTAINER ? c->operands : find_invalid_value(leaves, n, at, kinds, seed, budget);
+  if (invalid_value == NULL || p->error == NULL) return invalid_value == NULL;
   struct bytes advice = {0};
-  advise(leaf, misfit, kinds, &advice);
+  advise(leaf, invalid_value, kinds, &advice);
   path_refuse(p, c->field, leaf->values->kinds, "%s", bytes_text(&advice));
   bytes_close(&advice);
   return false;

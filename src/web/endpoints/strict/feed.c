@@ -49,17 +49,18 @@ bool feed_schemas_are_current(struct feed_schemas *f, const struct exchange *x, 
   }
   if (now.fingerprint != f->fingerprint) {
     *f = now;
-    memset(&f->misfits, UINT8_MAX, sizeof f->misfits);
+    memset(&f->invalid_parts, UINT8_MAX, sizeof f->invalid_parts);
   }
   return f->done_n == f->n;
 }
 
 /* The meaning is the same on every node. */
 static void add_collection(struct feed_schemas *f, const struct list_parameters *listing, struct slice name) {
-  const struct list_parts misfits = list_misfits(listing), converted = list_converted_parts(listing);
+  const struct list_parts invalid_parts = list_invalid_parts(listing),
+                          converted = list_converted_parts(listing);
   for (size_t i = 0; i < PART_WORDS; i++) {
     const uint64_t bits = htole64(converted.bits[i]);
-    f->misfits.bits[i] &= misfits.bits[i];
+    f->invalid_parts.bits[i] &= invalid_parts.bits[i];
     if (bits != 0) f->meaning += (uint32_t)XXH64(name.at, name.n, XXH64(&bits, sizeof bits, i));
   }
   f->done_n++;
@@ -73,7 +74,7 @@ static enum schema_result bind_each(struct feed_schemas *f, struct exchange *x, 
   for (size_t i = 0; next_collection(&c, x); i++) {
     if (i < f->done_n) continue;
     if (error != NULL && i + 1 == f->n) {
-      const enum schema_result result = list_bind_parts(listing, x, c.name, &f->misfits, budget, error);
+      const enum schema_result result = list_bind_parts(listing, x, c.name, &f->invalid_parts, budget, error);
       if (result != SCHEMA_VALID) return result;
     } else if (!list_bind_leniently(listing, x, c.name, budget)) {
       return SCHEMA_MORE;

@@ -13,8 +13,8 @@ struct feed_schemas {
   uint64_t fingerprint; /* of the strict schemas that the fields below are for */
   size_t done_n;        /* so many of their collections have been bound */
   size_t n;
-  struct list_parts misfits; /* of all those collections */
-  uint32_t meaning;          /* 0 if no time is converted */
+  struct list_parts invalid_parts; /* of all those collections */
+  uint32_t meaning;                /* 0 if no time is converted */
 };
 
 /* Returns true if the feed names collections, and each has a strict schema. */

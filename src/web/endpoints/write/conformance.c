@@ -8,7 +8,7 @@
 enum {
   COMPILED_BYTES_MAX = 8 * 1024 * 1024, /* of the schemas that a node keeps compiled */
   SPARE_BYTES_MAX = 256 * 1024,         /* a validator that has grown beyond this is not reused */
-  DOCUMENT_UNITS = 16,                  /* cost of beginning a check, as bytes of JSON parsed */
+  VALIDATION_START_UNITS = 16,          /* cost of beginning a check, as bytes of JSON parsed */
   HASHED_PER_UNIT = 4,
   STAMP_SUSPECT = 1, /* this bit of a stamp says that the document has failed the trial */
 };
@@ -336,7 +336,7 @@ static enum schema_result continue_check(struct conformance *c, struct known_sch
       schema_validator_begin_types(c->validator, c->schema, schema_document_type(c->schema), c->document);
     else
       schema_validator_begin(c->validator, c->schema, c->document);
-    budget_spend(budget, DOCUMENT_UNITS);
+    budget_spend(budget, VALIDATION_START_UNITS);
     if (*budget == 0) return SCHEMA_MORE;
   }
   const enum schema_result result = schema_validator_step(c->validator, budget);

@@ -39,7 +39,7 @@
 
 enum {
   VIEW_BYTES_MAX = 16 * 1024 * 1024, /* an unsorted scan takes a new view after so many bytes of matches */
-  DOCUMENT_UNITS = 256,              /* cost of looking a document up and of its command */
+  MATCH_WRITE_UNITS = 256,           /* cost of looking a document up and of its command */
   ENTRY_WAIT_MS = 200,               /* longest single wait for the next log entry */
   CLAIM_WAITS_MAX = 4, /* after so many waits for pending writes, a claim no longer skips documents */
   CLAIM_SMALL_BYTES = 16 * 1024, /* a claim keeps its permit only for a document up to this size */
@@ -470,7 +470,7 @@ static void update_candidate(struct exchange *x, struct change *c, uint64_t matc
   struct write *next = writer_next(w);
   const bool skips =
       skips_pending_writes(c) && replica_has_pending_write(x->replica, next->collection, next->id);
-  budget_spend(budget, DOCUMENT_UNITS);
+  budget_spend(budget, MATCH_WRITE_UNITS);
   c->has_skipped |= skips;
   if (skips || writer_load_base(w, x) == NULL) {
     writer_drop_next(w);

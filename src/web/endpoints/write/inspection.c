@@ -5,7 +5,7 @@
 enum {
   VIOLATIONS_LISTED_MAX = 10,
   ROUNDS_MAX = 16,
-  DOCUMENT_UNITS = 64,         /* cost of fetching a stored document, as bytes of JSON parsed */
+  INSPECTION_FETCH_UNITS = 64, /* cost of fetching a stored document, as bytes of JSON parsed */
   ENTRY_WAIT_MS = 100,         /* longest single wait for the next log entry */
   OTHER_TRIAL_WAIT_MS = 20000, /* a declaration waits so long for another one of its collection */
 };
@@ -117,7 +117,7 @@ static enum inspection_progress read_document(struct exchange *x, struct inspect
                                               struct error *error) {
   if (!s->is_within) {
     if (!take_document(x, s)) return end_round(x, s, error);
-    budget_spend(budget, DOCUMENT_UNITS);
+    budget_spend(budget, INSPECTION_FETCH_UNITS);
     s->is_within = s->document != NULL;
     if (s->is_within && s->skips_rules)
       schema_validator_begin_types(s->validator, s->schema, schema_document_type(s->schema),
