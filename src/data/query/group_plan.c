@@ -13,8 +13,8 @@ static double cost_of_documents(double n) {
 /* The walk cannot use an intersection that leaves a condition open, so each costs more than any plan. */
 static const double open_condition_cost = 1e13;
 
-static double cost_of_doubts(const void *query, const struct forecast *f) {
-  return cost_of_documents(f->doubtful) +
+static double cost_of_uncertain(const void *query, const struct forecast *f) {
+  return cost_of_documents(f->uncertain) +
          open_condition_cost * __builtin_popcountll(query_all_conditions(query) & ~f->decided);
 }
 
@@ -55,7 +55,7 @@ void group_plan_open(struct group_plan *p, const struct plan *plan, const struct
   if (!(plan->goal.disabled & NO_ESTIMATES)) p->array_share = estimate_array_share(p, budget);
   if (plan->goal.disabled & NO_INTERSECTION) return;
   const struct forecast f =
-      choose_intersection(plan, open_condition_cost, cost_of_doubts, plan->query, budget);
+      choose_intersection(plan, open_condition_cost, cost_of_uncertain, plan->query, budget);
   p->intersection.parts = f.parts;
   p->can_intersect = f.decided == query_all_conditions(plan->query);
   p->marking_cost = f.parts.n > 0 ? f.cost : 0;

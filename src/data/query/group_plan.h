@@ -2,7 +2,7 @@
  *
  * The walk must know which entries match. Either the ranges of its own index hold only matches, or an
  * intersection of the scan's sources has the matches' numbers. The scan reads the documents that these leave
- * in doubt. */
+ * uncertain. */
 #ifndef CORACLE_QUERY_GROUP_PLAN_H
 #define CORACLE_QUERY_GROUP_PLAN_H
 
@@ -33,7 +33,7 @@ struct group_plan {
   const struct grouping *grouping; /* not owned */
   bool keeps_few;                  /* see groups_keep_few() */
   bool can_intersect;              /* `intersection` decides all conditions */
-  double marking_cost;             /* of building it, and of reading the documents that it leaves in doubt */
+  double marking_cost;             /* of building it, and of reading the documents that it leaves uncertain */
   uint64_t matches;                /* an estimate */
   double array_share;              /* of the documents have a container in the grouped field */
   size_t index;                    /* the next one to try, in `plan` */

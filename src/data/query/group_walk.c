@@ -42,7 +42,7 @@ struct group_walk {
   enum walk_stage {
     WALK_OPENS,
     WALK_PLANS,
-    WALK_SCANS, /* adding the scan's matches: all, or those that the index leaves in doubt */
+    WALK_SCANS, /* adding the scan's matches: all, or those that the index leaves uncertain */
     /* The tree of elements takes three passes. A document that has been added leaves `members`. */
     WALK_READS_ARRAYS,   /* those with an element that its key does not tell */
     WALK_COUNTS_ARRAYS,  /* the others */
@@ -54,7 +54,7 @@ struct group_walk {
 
   struct group_plan plan;
   const struct group_layout *layout; /* of plan.best */
-  struct source doubtful;            /* what is left to the scan; it owns only its ranges */
+  struct source uncertain;           /* what is left to the scan; it owns only its ranges */
   ARRAY_OF(struct ranks) ranges;     /* those that the walk takes of the index's values, ascending */
   uint64_t *members;                 /* the bitmap of plan.intersection; NULL: all entries match */
 
@@ -466,22 +466,22 @@ static void add_next_run(struct group_walk *w, size_t *budget) {
 
 /* ---- Dividing the work with the scan ---- */
 
-/* Begins w->doubtful as a source without ranges, which `explain` shows in the place of `source`. */
-static void begin_doubtful(struct group_walk *w, const struct source *source) {
-  w->doubtful = *source;
-  w->doubtful.ranges = NULL;
-  w->doubtful.ranges_n = w->doubtful.ranges_capacity = 0;
+/* Begins w->uncertain as a source without ranges, which `explain` shows in the place of `source`. */
+static void begin_uncertain(struct group_walk *w, const struct source *source) {
+  w->uncertain = *source;
+  w->uncertain.ranges = NULL;
+  w->uncertain.ranges_n = w->uncertain.ranges_capacity = 0;
 }
 
 static void leave_to_scan(struct group_walk *w, struct range range) {
-  *ARRAY_APPEND(w->doubtful.ranges, w->doubtful.ranges_n, w->doubtful.ranges_capacity) = range;
+  *ARRAY_APPEND(w->uncertain.ranges, w->uncertain.ranges_n, w->uncertain.ranges_capacity) = range;
 }
 
 static void divide_ranges(struct group_walk *w, size_t *budget) {
   const struct source *source = &w->plan.source;
   const bool has_members = w->plan.best.method != GROUPS_BY_RANKS;
   const bool walks = !has_members || group_plan_prefers_walk(&w->plan);
-  begin_doubtful(w, source);
+  begin_uncertain(w, source);
   for (const struct range *range = source->ranges; range < source->ranges + source->ranges_n; range++) {
     if (range->is_sure || has_members)
       *ARRAY_PUSH(w->ranges) = (struct ranks){range->at, range->end};
@@ -497,17 +497,17 @@ static void divide_ranges(struct group_walk *w, size_t *budget) {
     source_close(&members);
   }
   if (!walks) w->plan.best.index = NULL;
-  scan_follow(w->scan, (struct plan_choice){.page = &w->doubtful,
+  scan_follow(w->scan, (struct plan_choice){.page = &w->uncertain,
                                             .is_for_groups = true,
                                             .intersection = has_members ? &w->plan.intersection : NULL});
 }
 
-/* The scan has added the doubtful members, as far as they match. */
+/* The scan has added the uncertain members, as far as they match. */
 static void keep_sure_members(struct group_walk *w, size_t *budget) {
   const struct intersection *x = &w->plan.intersection;
   w->members = x->members;
-  if (x->doubtful == NULL) return;
-  for (size_t i = 0; i < x->words_n; i++) w->members[i] &= ~x->doubtful[i];
+  if (x->uncertain == NULL) return;
+  for (size_t i = 0; i < x->words_n; i++) w->members[i] &= ~x->uncertain[i];
   budget_spend(budget, x->words_n);
 }
 
@@ -522,7 +522,7 @@ static bool wants_only_extreme_ids(const struct grouping *g) {
 static void leave_ends_to_scan(struct group_walk *w, size_t *budget) {
   const struct source *source = w->plan.plan->choice.page;
   uint64_t between = 0;
-  begin_doubtful(w, source);
+  begin_uncertain(w, source);
   for (size_t i = 0; i < source->ranges_n; i++) {
     struct range first = source->ranges[i], last = first;
     if (first.is_sure && first.end - first.at > 2) {
@@ -535,7 +535,7 @@ static void leave_ends_to_scan(struct group_walk *w, size_t *budget) {
   }
   budget_spend(budget, source->ranges_n * RANGE_COPY_UNITS);
   add_count(w, between, budget);
-  scan_follow(w->scan, (struct plan_choice){.page = &w->doubtful, .is_for_groups = true});
+  scan_follow(w->scan, (struct plan_choice){.page = &w->uncertain, .is_for_groups = true});
 }
 
 /* Returns false if the budget ran out. */
@@ -629,14 +629,14 @@ bool group_walk_step(struct group_walk *w, size_t *budget) {
 }
 
 size_t group_walk_memory_bytes(const struct group_walk *w) {
-  return sizeof *w + group_plan_memory_bytes(&w->plan) + source_memory_bytes(&w->doubtful) +
+  return sizeof *w + group_plan_memory_bytes(&w->plan) + source_memory_bytes(&w->uncertain) +
          ARRAY_BYTES(w->ranges);
 }
 
 void group_walk_free(struct group_walk *w) {
   group_plan_close(&w->plan);
   for (size_t i = 0; i < GROUP_FIELDS_MAX; i++) bytes_close(&w->values[i]);
-  free(w->doubtful.ranges);
+  free(w->uncertain.ranges);
   free(w->ranges.at);
   free(w);
 }

@@ -43,18 +43,18 @@ static uint64_t *new_bitmap(const struct intersection *x, size_t *budget) {
 /* Adds the documents that the earlier parts have too. It has no branch that depends on a number, since none
  * could be predicted. */
 static void mark(struct intersection *x, const uint32_t numbers[], size_t n) {
-  const uint64_t *earlier = x->earlier, *doubtful = x->doubtful;
-  uint64_t *members = x->members, added_n = 0, doubtful_n = 0;
+  const uint64_t *earlier = x->earlier, *uncertain = x->uncertain;
+  uint64_t *members = x->members, added_n = 0, uncertain_n = 0;
   for (size_t i = 0; i < n; i++) {
     const size_t word = numbers[i] / 64;
     uint64_t added = UINT64_C(1) << numbers[i] % 64 & ~members[word];
     if (earlier != NULL) added &= earlier[word];
     members[word] |= added;
     added_n += added != 0;
-    if (doubtful != NULL) doubtful_n += (added & doubtful[word]) != 0;
+    if (uncertain != NULL) uncertain_n += (added & uncertain[word]) != 0;
   }
   x->members_n += added_n;
-  x->doubtful_members_n += doubtful_n;
+  x->uncertain_members_n += uncertain_n;
 }
 
 static void unmark(struct intersection *x, const uint32_t numbers[], size_t n) {
@@ -63,17 +63,17 @@ static void unmark(struct intersection *x, const uint32_t numbers[], size_t n) {
     const uint64_t removed = UINT64_C(1) << numbers[i] % 64 & x->members[word];
     x->members[word] &= ~removed;
     x->members_n -= removed != 0;
-    if (x->doubtful != NULL) x->doubtful_members_n -= (removed & x->doubtful[word]) != 0;
+    if (x->uncertain != NULL) x->uncertain_members_n -= (removed & x->uncertain[word]) != 0;
   }
 }
 
-static void doubt(struct intersection *x, const uint32_t numbers[], size_t n, size_t *budget) {
-  if (x->doubtful == NULL) x->doubtful = new_bitmap(x, budget);
+static void mark_uncertain(struct intersection *x, const uint32_t numbers[], size_t n, size_t *budget) {
+  if (x->uncertain == NULL) x->uncertain = new_bitmap(x, budget);
   for (size_t i = 0; i < n; i++) {
     const size_t word = numbers[i] / 64;
-    const uint64_t added = UINT64_C(1) << numbers[i] % 64 & ~x->doubtful[word];
-    x->doubtful[word] |= added;
-    x->doubtful_members_n += (added & x->members[word]) != 0;
+    const uint64_t added = UINT64_C(1) << numbers[i] % 64 & ~x->uncertain[word];
+    x->uncertain[word] |= added;
+    x->uncertain_members_n += (added & x->members[word]) != 0;
   }
   budget_spend(budget, n * MARK_UNITS);
 }
@@ -95,7 +95,7 @@ static size_t read_run(struct intersection *x, const struct range *range, size_t
   if (x->subtracts) {
     unmark(x, numbers, n);
   } else {
-    if ((x->parts.at[x->part]->decided & ~met) != 0) doubt(x, numbers, n, budget);
+    if ((x->parts.at[x->part]->decided & ~met) != 0) mark_uncertain(x, numbers, n, budget);
     mark(x, numbers, n);
   }
   budget_spend(budget, n * MARK_UNITS);
@@ -132,7 +132,7 @@ bool intersection_step(struct intersection *x, uint64_t *keys_examined, size_t *
     const struct range range = x->subtracts ? gap_before(part, x->range) : part->ranges[x->range];
     if (x->members == NULL) {
       x->members = new_bitmap(x, budget);
-      x->members_n = x->doubtful_members_n = 0;
+      x->members_n = x->uncertain_members_n = 0;
     }
     if (x->cursor.tree != range.tree) x->cursor = (struct field_cursor){.tree = range.tree};
     assert(range.at <= range.end);
@@ -161,14 +161,14 @@ void source_open_intersection(struct source *source, struct intersection *x, con
                             .ranges = memory_alloc(2 * sizeof all),
                             .ranges_capacity = 2,
                             .candidates = x->members_n,
-                            .sure = x->decides_all ? x->members_n - x->doubtful_members_n : 0};
+                            .sure = x->decides_all ? x->members_n - x->uncertain_members_n : 0};
   if (source->sure > 0) {
     source->ranges[source->ranges_n] = all;
     source->ranges[source->ranges_n++].is_sure = true;
   }
   if (source->sure < source->candidates) {
     source->ranges[source->ranges_n] = all;
-    source->ranges[source->ranges_n++].has_only_doubtful = x->decides_all;
+    source->ranges[source->ranges_n++].has_only_uncertain = x->decides_all;
   }
 }
 
@@ -180,9 +180,9 @@ size_t intersection_take_numbers(const struct range *range, uint64_t *at, uint32
   for (uint64_t next = *at; next < end; next = (next / 64 + 1) * 64) {
     const size_t word = (size_t)(next / 64);
     uint64_t bits = x->members[word] & UINT64_MAX << next % 64;
-    const uint64_t doubtful = x->doubtful != NULL ? x->doubtful[word] : 0;
-    if (range->is_sure) bits &= ~doubtful;
-    if (range->has_only_doubtful) bits &= doubtful;
+    const uint64_t uncertain = x->uncertain != NULL ? x->uncertain[word] : 0;
+    if (range->is_sure) bits &= ~uncertain;
+    if (range->has_only_uncertain) bits &= uncertain;
     for (; bits != 0; bits &= bits - 1) {
       *at = 64 * (uint64_t)word + (uint64_t)__builtin_ctzll(bits);
       if (n == max) return n;
@@ -194,13 +194,13 @@ size_t intersection_take_numbers(const struct range *range, uint64_t *at, uint32
 }
 
 size_t intersection_memory_bytes(const struct intersection *x) {
-  const size_t bitmaps = (size_t)(x->members != NULL) + (x->earlier != NULL) + (x->doubtful != NULL);
+  const size_t bitmaps = (size_t)(x->members != NULL) + (x->earlier != NULL) + (x->uncertain != NULL);
   return bitmaps * x->words_n * sizeof(uint64_t);
 }
 
 void intersection_close(struct intersection *x) {
   free(x->members);
   free(x->earlier);
-  free(x->doubtful);
+  free(x->uncertain);
   *x = (struct intersection){0};
 }

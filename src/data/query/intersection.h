@@ -2,7 +2,7 @@
  * the numbers of the sources' entries (index/number_table.h) in a bitmap, one source after the other.
  *
  * It has each document once, so it also unites the ranges of alternatives and of elements. If the sources and
- * their keys decide all conditions, its members are the matches, except for a few doubtful ones. Either way,
+ * their keys decide all conditions, its members are the matches, except for a few uncertain ones. Either way,
  * a reader of any other source can skip the documents that are not members. */
 #ifndef CORACLE_QUERY_INTERSECTION_H
 #define CORACLE_QUERY_INTERSECTION_H
@@ -27,9 +27,9 @@ struct intersection {
   const struct field_tree *tree; /* of a part. Its pointer to the numbers may change between two steps */
   size_t words_n;                /* of each bitmap */
   uint64_t *members;             /* every match is a member */
-  uint64_t *doubtful;            /* the documents for which a part has left a condition open; may be NULL */
-  uint64_t members_n, doubtful_members_n;
-  bool decides_all; /* the members that are not doubtful match; set by source_open_intersection() */
+  uint64_t *uncertain;           /* the documents for which a part has left a condition open; may be NULL */
+  uint64_t members_n, uncertain_members_n;
+  bool decides_all; /* the members that are not uncertain match; set by source_open_intersection() */
 
   /* The work in progress. */
   uint64_t *earlier; /* the members of the parts before the current one; NULL during the first */
@@ -69,7 +69,7 @@ static inline bool intersection_proves_match(const struct intersection *x,
                                              const struct store_record *record) {
   const uint32_t number = record->number;
   return x->decides_all && number_table_has(x->tree->numbers, record) && intersection_has(x, number) &&
-         (x->doubtful == NULL || (x->doubtful[number / 64] >> number % 64 & 1) == 0);
+         (x->uncertain == NULL || (x->uncertain[number / 64] >> number % 64 & 1) == 0);
 }
 
 #endif

@@ -457,7 +457,7 @@ void plan_add_skipping(struct plan *plan, double cost, size_t *budget) {
 static struct forecast forecast_with(const struct plan *plan, struct forecast f,
                                      const struct source *source) {
   const double share = lesser(1, source_documents(source) / plan->documents);
-  f.doubtful = f.doubtful * share + f.members * lesser(share, (double)source->undecided / plan->documents);
+  f.uncertain = f.uncertain * share + f.members * lesser(share, (double)source->undecided / plan->documents);
   f.members *= share;
   f.decided |= source->decided;
   f.building_cost += cost_of_entries(source, intersection_entries_to_read(source, f.parts.n == 0)) +
@@ -503,7 +503,7 @@ struct list_estimates {
 static double cost_of_listing(const void *argument, const struct forecast *f) {
   const struct list_estimates *e = argument;
   const struct scan_goal *goal = &e->plan->goal;
-  const double unsure = f->decided == query_all_conditions(e->plan->query) ? f->doubtful : f->members;
+  const double unsure = f->decided == query_all_conditions(e->plan->query) ? f->uncertain : f->members;
   const double whole = COST_DOCUMENT * f->members,
                walk = share_of_page(goal, lesser(f->members, e->matches)) * (whole + e->walk_cost);
   return lesser(whole, (goal->counts ? COST_DOCUMENT * unsure : 0) + (goal->only_counts ? 0 : walk));

@@ -121,7 +121,7 @@ void plan_close(struct plan *);
 /* The expected size and cost of an intersection, if the conditions are independent. */
 struct forecast {
   struct intersection_parts parts;
-  double members, doubtful;
+  double members, uncertain;
   uint64_t decided;           /* the conditions that it decides */
   double building_cost, cost; /* the second includes the first, and the work that is left over */
 };

@@ -36,7 +36,7 @@ struct search_estimates {
 
 static double cost_of_candidates(const void *argument, const struct forecast *f) {
   const struct search_estimates *e = argument;
-  const double unsure = f->decided == e->reader->conditions ? f->doubtful : f->members;
+  const double unsure = f->decided == e->reader->conditions ? f->uncertain : f->members;
   return e->share * (unsure * COST_CANDIDATE + f->members * e->reader->text_cost);
 }
 

@@ -32,7 +32,7 @@ struct search_reader {
   const struct source *located;    /* NULL, or the source whose documents are worth locating */
   struct intersection filtered;    /* otherwise its parts, if any, are worth intersecting */
   uint64_t conditions;             /* all that the filters require (query/key_filter.h) */
-  bool is_decided;                 /* the chosen way decides them, except for doubtful members */
+  bool is_decided;                 /* the chosen way decides them, except for uncertain members */
   bool narrows_first;              /* `located` is applied before the long posting lists are read */
   double narrowing_cost;           /* of the chosen way; INFINITY if there is none, or it would not pay */
   bool waits_to_narrow;            /* it is unknown how many candidates the page will need */

@@ -23,7 +23,7 @@ struct range {
   uint64_t met;            /* the conditions that all its documents meet (query/key_filter.h) */
   struct key_filter *keys; /* NULL, or a test of its keys for other conditions; the plan owns it */
   bool is_exact;           /* exact keys bound it; otherwise `met` is empty */
-  bool has_only_doubtful;  /* of the intersection's members */
+  bool has_only_uncertain; /* of the intersection's members */
   bool is_sure; /* every document in the range is known to match the query, and to belong to this range */
   /* A document has an entry for each of its elements. So it may come again in this range, or in another such
    * range of the same alternative. */
