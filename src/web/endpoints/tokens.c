@@ -33,7 +33,7 @@ struct token_change {
   bool is_patch;                /* rights that the request does not name stay as they are */
   bool has_right;               /* the request has a "may" */
   bool has_collections;         /* the request has "collections" */
-  bool has_lasts;               /* the request has an expires_in */
+  bool has_expiry;              /* the request has an expires_in */
   uint64_t lasts_ms;            /* 0: the token does not expire */
 };
 
@@ -174,7 +174,7 @@ static bool read_members(struct slice object, struct token_change *c, bool has_n
     } else if (has_rights && json_strings_equal(name, slice_of("\"collections\""))) {
       is_fine = c->has_collections = read_collections(value, c->is_patch, &c->wanted.collections, error);
     } else if (json_strings_equal(name, slice_of("\"expires_in\""))) {
-      c->has_lasts = true;
+      c->has_expiry = true;
       is_fine = json_type(value) == JSON_NULL || parse_ttl_seconds(value, &c->lasts_ms) ||
                 reject(error, "\"expires_in\" must be " EXPIRES_IN_ALLOWED ", or null.");
     } else if (c->kind != TOKEN_SET && json_strings_equal(name, slice_of("\"token\""))) {
@@ -218,7 +218,7 @@ static enum api_action respond_change(struct exchange *x, struct token_change *c
 }
 
 /* Another request, whose change is on its way, has brought the same token. */
-static bool is_proposed(struct api *api, const struct token_change *c) {
+static bool is_token_in_log(struct api *api, const struct token_change *c) {
   const struct list *list = &token_state_of(api)->proposed;
   LIST_FOR_EACH (const struct token_change, other, list, proposed) {
     if (other != c && memcmp(other->wanted.tokens[0], c->wanted.tokens[0], TOKEN_HASH_BYTES) == 0)
@@ -291,7 +291,7 @@ static bool change_grant(const struct exchange *x, const struct token_change *c,
     return true;
   }
   if (wanted->tokens_n > 0) {
-    if (grants_find_by_token_hash(&x->api->grants, wanted->tokens[0]) != NULL || is_proposed(x->api, c))
+    if (grants_find_by_token_hash(&x->api->grants, wanted->tokens[0]) != NULL || is_token_in_log(x->api, c))
       return error_set(error, PROBLEM_TOKEN_EXISTS,
                        "The token that you supplied is already in use; supply a different token.");
     memcpy(grant->tokens[grant->tokens_n++], wanted->tokens[0], TOKEN_HASH_BYTES);
@@ -334,7 +334,7 @@ static enum api_action propose(struct exchange *x, struct token_change *c) {
   if (command.type == COMMAND_PUT) {
     command.body = slice_of_bytes(&record);
     command.lasts_ms = c->lasts_ms;
-    if (!c->has_lasts && current != NULL && store_record_expires_ms(current) > 0)
+    if (!c->has_expiry && current != NULL && store_record_expires_ms(current) > 0)
       command.lasts_ms = COMMAND_LASTS_AS_BEFORE;
   }
   c->is_proposed = true;

@@ -179,14 +179,14 @@ static void take_batch(const struct exchange *x, struct restore *r, const struct
 /* ---- Results ---- */
 
 /* The store may be read: without existing=replace it has to be empty, as far as the client sees it. */
-static enum api_action look(struct exchange *x, struct restore *r, enum replica_verdict verdict) {
+static enum api_action check_store(struct exchange *x, struct restore *r, enum replica_verdict verdict) {
   struct slice name;
   uint64_t count;
   if (verdict != REPLICA_READABLE) {
     x->call->keep_alive = x->response.keep_alive = false;
     return job_respond_read_failed(x, verdict);
   }
-  r->has_looked = true;
+  r->has_read_store = true;
   if (r->replaces ||
       !grant_next_collection(x->call->grant, replica_store(x->replica), (struct slice){0}, &name, &count))
     return API_WORKING;
@@ -231,7 +231,7 @@ static bool take_result(struct exchange *x, struct restore *r, enum awaited awai
     return error_set(error, x->view->leader != NULL ? PROBLEM_NOT_LEADER : PROBLEM_NO_LEADER,
                      "The leader changed during the restore; send the whole backup again.");
   default:
-    r->was_rejected = true;
+    r->was_refused = true;
     return x->view->disk_full == NULL || write_is_accepted(x, error);
   }
 }
@@ -247,18 +247,18 @@ static enum api_action result(struct exchange *x, struct job *job, struct replic
   const bool is_last = job->proposals_n == 0;
   struct error error;
   r->awaited = AWAITS_BATCHES;
-  if (awaited == AWAITS_LOOK) return look(x, r, of->verdict);
+  if (awaited == AWAITS_READ) return check_store(x, r, of->verdict);
   if (awaited == AWAITS_INDEX && (!r->declaration.is_proposed || of->verdict == REPLICA_APPLIED))
     return declare(x, r, of);
   if (awaited == AWAITS_ROOM) { /* there are no other results to come */
-    r->was_rejected = false;
+    r->was_refused = false;
     for (size_t i = 0; i < BATCHES_MAX; i++)
       if (r->states[i] == BATCH_PROPOSED) r->states[i] = BATCH_DUE;
     return step_after_result(x, r);
   }
   if (!take_result(x, r, awaited, of, &error)) return restore_stop(x, r, 0, &error);
-  if (r->is_over) return is_last ? restore_respond_stopped(x, r) : API_WAITING;
-  if (!r->was_rejected) return step_after_result(x, r);
+  if (r->is_stopped) return is_last ? restore_respond_stopped(x, r) : API_WAITING;
+  if (!r->was_refused) return step_after_result(x, r);
   if (!is_last) return API_WAITING;
   if (r->attempts++ < BUSY_ATTEMPTS) {
     r->awaited = AWAITS_ROOM;
@@ -343,8 +343,8 @@ static enum api_action take_lines(struct exchange *x, struct restore *r, size_t 
 
 static enum api_action step(struct exchange *x, struct job *job, size_t *budget) {
   struct restore *r = CONTAINER_OF(job, struct restore, job);
-  if (!r->has_looked) {
-    r->awaited = AWAITS_LOOK;
+  if (!r->has_read_store) {
+    r->awaited = AWAITS_READ;
     return job_await_linearizable_read(x, job);
   }
   if (restore_has_lost_own_grant(x, r)) {

@@ -14,7 +14,7 @@ enum { BATCHES_MAX = 8 };
 #define WHERE_TO_GET_ONE "To make a backup, GET /v1/collections as application/x-ndjson."
 
 /* The meaning of the next result. */
-enum awaited { AWAITS_BATCHES, AWAITS_LOOK, AWAITS_ROOM, AWAITS_INDEX, AWAITS_SETTING, AWAITS_TOKENS };
+enum awaited { AWAITS_BATCHES, AWAITS_READ, AWAITS_ROOM, AWAITS_INDEX, AWAITS_SETTING, AWAITS_TOKENS };
 
 enum batch_state {
   BATCH_OPEN,     /* it is empty, or is being filled */
@@ -27,10 +27,10 @@ enum token_outcome { TOKEN_ADDED, TOKEN_REPLACED, TOKEN_UNCHANGED, TOKEN_RENEWED
 
 struct restore {
   struct job job;
-  bool replaces;     /* ?existing=replace */
-  bool skips_tokens; /* ?tokens=false */
-  bool is_edited;    /* ?edited=true */
-  bool has_looked;   /* the store may take the backup */
+  bool replaces;       /* ?existing=replace */
+  bool skips_tokens;   /* ?tokens=false */
+  bool is_edited;      /* ?edited=true */
+  bool has_read_store; /* the store may take the backup */
   enum awaited awaited;
 
   /* The body. */
@@ -60,7 +60,7 @@ struct restore {
   struct bulk_writer batches[BATCHES_MAX];
   enum batch_state states[BATCHES_MAX];
   size_t filled;              /* the batch that documents go to; it is open */
-  bool was_rejected;          /* a batch was: no other is proposed until it is in the log */
+  bool was_refused;           /* a batch was: no other is proposed until it is in the log */
   unsigned attempts;          /* to propose refused batches again */
   uint64_t created, replaced; /* documents that were stored */
   uint64_t expired;           /* documents that were left out, because their time to live is over */
@@ -97,7 +97,7 @@ struct restore {
   bool is_at_tokens;                   /* all else is stored */
 
   /* The restore ends early, once the batches in the log have their results. */
-  bool is_over;
+  bool is_stopped;
   uint64_t error_line; /* 0: no line is to blame */
   struct error error;
 };

@@ -39,11 +39,11 @@ enum api_action restore_respond_stopped(struct exchange *x, const struct restore
 
 enum api_action restore_stop(struct exchange *x, struct restore *r, uint64_t line,
                              const struct error *error) {
-  if (!r->is_over) {
+  if (!r->is_stopped) {
     r->error = *error;
     r->error_line = line;
   }
-  r->is_over = true;
+  r->is_stopped = true;
   return r->job.proposals_n > 0 ? API_WAITING : restore_respond_stopped(x, r);
 }
 
