@@ -216,7 +216,7 @@ static void add_to_footprint(struct footprint *f, struct check *check) {
   if (is_list(check)) {
     const struct selection *s = &read->listing->selection;
     check->list = footprint_add_read(f, read);
-    /* A guard evaluators the first match, so there it matters which document that is. */
+    /* A guard evaluates the first match, so there it matters which document that is. */
     if (check->wants == WANTS_ANY && !read->is_guarded) footprint_need_any_match(f, check->list);
     if (s->has_short_cursor) footprint_add_document(f, read->collection, s->after_place.id);
   } else if (check->wants == WANTS_ANY) {
