@@ -174,7 +174,7 @@ static enum keyword successor_of(struct schema *s, uint32_t object, enum keyword
 
 /* Validators disagree on these cases: some follow the draft, and others check the rule that the author wrote.
  */
-static const char *find_doubt(struct schema *s, uint32_t object, enum keyword keyword) {
+static const char *find_ambiguity(struct schema *s, uint32_t object, enum keyword keyword) {
   static const enum draft first_drafts[KEYWORD_DEFS] = {[KEYWORD_CONST] = DRAFT_6,
                                                         [KEYWORD_CONTAINS] = DRAFT_6,
                                                         [KEYWORD_PROPERTY_NAMES] = DRAFT_6,
@@ -229,7 +229,7 @@ const char *translation_read_field(struct schema *s, uint32_t object, uint32_t n
         (struct edit){.kind = *keyword == KEYWORD_NONE ? EDIT_DROP : EDIT_RENAME, .keyword = *keyword};
     t->is_needed = true;
   }
-  return find_doubt(s, object, given);
+  return find_ambiguity(s, object, given);
 }
 
 /* ---- Writing ---- */
