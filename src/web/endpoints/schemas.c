@@ -366,10 +366,14 @@ static enum api_action compile(struct exchange *x, struct schema_change *c, size
 static enum api_action declaration_step(struct exchange *x, struct job *job, size_t *budget) {
   struct schema_change *c = CONTAINER_OF(job, struct schema_change, job);
   enum api_action action = API_WORKING;
-  while (action == API_WORKING && *budget > 0)
-    action = c->stage <= STAGE_COMPILING  ? compile(x, c, budget)
-             : c->stage == STAGE_STARTING ? start(x, c)
-                                          : inspect(x, c, budget);
+  while (action == API_WORKING && *budget > 0) {
+    if (c->stage == STAGE_TRANSLATING || c->stage == STAGE_COMPILING)
+      action = compile(x, c, budget);
+    else if (c->stage == STAGE_STARTING)
+      action = start(x, c);
+    else
+      action = inspect(x, c, budget);
+  }
   job->bytes = sizeof *c + c->names.capacity + schema_memory(c->schema) + c->ignored.capacity +
                c->warnings.capacity + inspection_memory_bytes(&c->inspection);
   return action;

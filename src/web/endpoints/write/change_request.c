@@ -50,18 +50,20 @@ static bool read_filter_of_body(struct exchange *x, bool patches, struct slice *
   struct slice filter = {0}, name, value;
   if (!body_require_json(x)) return false;
   const struct slice body = json_trim(x->body);
-  bool is_valid = json_type(body) == JSON_OBJECT;
+  bool has_unknown_field = false;
   *patch = (struct slice){0};
-  for (struct json_cursor cursor = json_open(is_valid ? body : slice_of("{}"));
-       is_valid && json_next_member(&cursor, &name, &value);) {
-    if (json_strings_equal(name, slice_of("\"filter\"")))
-      filter = value;
-    else if (patches && json_strings_equal(name, slice_of("\"patch\"")))
-      *patch = value;
-    else
-      is_valid = false;
+  if (json_type(body) == JSON_OBJECT) {
+    struct json_cursor cursor = json_open(body);
+    while (!has_unknown_field && json_next_member(&cursor, &name, &value)) {
+      if (json_strings_equal(name, slice_of("\"filter\"")))
+        filter = value;
+      else if (patches && json_strings_equal(name, slice_of("\"patch\"")))
+        *patch = value;
+      else
+        has_unknown_field = true;
+    }
   }
-  if (!is_valid || filter.at == NULL || (patches && patch->at == NULL))
+  if (has_unknown_field || filter.at == NULL || (patches && patch->at == NULL))
     return reject_request(x, PROBLEM_INVALID_PARAMETER,
                           "Nothing was changed: with filter=body, the body must be {\"filter\":FILTER%s}.",
                           patches ? ",\"patch\":PATCH" : "");

@@ -293,7 +293,9 @@ static enum checks_verdict evaluate_read(struct checks *k, const struct check *c
     k->result = read_result_new(&check->read, r, x, budget);
   }
   const struct scan_report *scan = read_result_scan(k->result);
-  const bool is_done = !r->has_failed && !is_too_costly(k, scan) && read_result_step(k->result, r, x, budget);
+  bool is_done = false;
+  /* A read that has become too costly goes no further, though its advice may take several more slices. */
+  if (!r->has_failed && !is_too_costly(k, scan)) is_done = read_result_step(k->result, r, x, budget);
   if (r->has_failed) {
     /* The read has passed its guard, so a field has changed that the etag does not cover. */
     if (check->read.has_content_etag && read_result_failed_guard(k->result)) return CHECKS_FAILED;
@@ -306,6 +308,7 @@ static enum checks_verdict evaluate_read(struct checks *k, const struct check *c
   }
   if (!is_done) return CHECKS_EVALUATING;
 
+  /* A check with an etag compares digests. A check with "*" asks only whether its scan has found a match. */
   bool holds = strcmp(r->etag, check->digest) == 0;
   if (scan != NULL) {
     const struct selection *s = scan->selection;
@@ -332,27 +335,33 @@ static enum checks_verdict evaluate(struct checks *k, const struct check *check,
 }
 
 static void describe_failure(const struct check *check, struct error *error) {
-  static const char *const details[][2] = {
-      [WANTS_NONE] = {"The document exists.", "A document matches."},
-      [WANTS_ANY] = {"The document does not exist.", "No document matches."},
-      [WANTS_REVISION] = {"The document has changed or was deleted."},
-      [WANTS_DIGEST] = {"The document or its expansions have changed.",
-                        "The result of the read has changed."}};
+  static const struct {
+    const char *of_document, *of_result;
+  } details[] = {[WANTS_NONE] = {"The document exists.", "A document matches."},
+                 [WANTS_ANY] = {"The document does not exist.", "No document matches."},
+                 [WANTS_REVISION] = {"The document has changed or was deleted.", NULL},
+                 [WANTS_DIGEST] = {"The document or its expansions have changed.",
+                                   "The result of the read has changed."}};
+  const bool is_about_result =
+      is_list(check) || (check->wants == WANTS_DIGEST && check->read.has_content_etag);
   error_set(error, PROBLEM_PRECONDITION_FAILED, "%s Read again, and send a new transaction.",
-            details[check->wants]
-                   [is_list(check) || (check->wants == WANTS_DIGEST && check->read.has_content_etag)]);
+            is_about_result ? details[check->wants].of_result : details[check->wants].of_document);
 }
 
 enum checks_verdict checks_step(struct checks *k, const struct exchange *x, bool has_writes, size_t *budget,
                                 struct checks_outcome *outcome) {
   struct footprint *f = &k->footprint;
-  for (size_t i = 0; i < k->n && !checks_have_attempt(k); i++) {
-    const struct named_read *read = &k->all[i].read;
-    const enum schema_result bound = list_bind(read->listing, x, read->collection, budget, &outcome->error);
-    outcome->position = k->all[i].position;
-    if (bound != SCHEMA_VALID) return bound == SCHEMA_MORE ? CHECKS_EVALUATING : CHECKS_FAILED;
+  if (!checks_have_attempt(k)) {
+    /* The view is taken in the step in which all reads fit their current strict schemas. */
+    for (size_t i = 0; i < k->n; i++) {
+      const struct named_read *read = &k->all[i].read;
+      const enum schema_result bound = list_bind(read->listing, x, read->collection, budget, &outcome->error);
+      outcome->position = k->all[i].position;
+      if (bound != SCHEMA_VALID) return bound == SCHEMA_MORE ? CHECKS_EVALUATING : CHECKS_FAILED;
+    }
+    begin_attempt(k, x, budget);
   }
-  if (!checks_have_attempt(k)) begin_attempt(k, x, budget);
+  assert(k->passed_n <= k->n);
   /* Applied entries take memory, so a long scan must keep up with them. A conflict does not end the
    * scan: it may yet find that a check is false, which needs no further attempt. */
   if (has_writes && k->passed_n < k->n && !footprint_follow(f, x, false, budget)) return CHECKS_FOLLOWING;
@@ -364,6 +373,7 @@ enum checks_verdict checks_step(struct checks *k, const struct exchange *x, bool
     if (verdict != CHECKS_HOLD) return verdict;
   }
   bytes_close(&k->reading.text);
+  /* All checks hold in the view. They must also hold behind the last proposal, where the writes go. */
   if (has_writes && !footprint_follow(f, x, true, budget)) return CHECKS_FOLLOWING;
   outcome->index = f->conflict_index != 0 ? f->conflict_index : k->revision;
   return f->conflict_index != 0 ? CHECKS_BLOCKED : CHECKS_HOLD;

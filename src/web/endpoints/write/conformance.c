@@ -11,6 +11,8 @@ enum {
   VALIDATION_START_UNITS = 16,          /* cost of beginning a check, as bytes of JSON parsed */
   HASHED_PER_UNIT = 4,
   STAMP_SUSPECT = 1, /* this bit of a stamp says that the document has failed the trial */
+  STAMP_PRESENT = 2, /* this bit keeps every stamp from being 0 */
+  STAMP_FLAG_BITS = 2,
 };
 
 /* ---- The schemas in use ---- */
@@ -129,7 +131,8 @@ static struct known_schema *newest_schema(struct known_schemas *s, const struct 
 }
 
 struct schema *schema_of_stored(struct slice text) {
-  return (stored_schema_is_strict(text) ? schema_new_strict : schema_new)(stored_schema_json(text));
+  const struct slice json = stored_schema_json(text);
+  return stored_schema_is_strict(text) ? schema_new_strict(json) : schema_new(json);
 }
 
 static struct schema *retain_schema(struct known_schema *known) {
@@ -196,7 +199,8 @@ bool schema_trial_begin(struct schema_trial *trial, const struct exchange *x, st
   trial->collection = collection;
   trial->schema = schema;
   /* A document that has skipped the rules must not keep its stamp when the schema is declared. */
-  trial->hash = api_keyed_hash(x->api, text.at, text.n) + trial->skips_rules;
+  trial->hash = api_keyed_hash(x->api, text.at, text.n);
+  if (trial->skips_rules) trial->hash++;
   list_append(&s->trials, &trial->link);
   return true;
 }
@@ -230,8 +234,9 @@ struct demands {
 static struct demands demands_of(struct known_schemas *s, const struct exchange *x, struct slice collection) {
   struct demands d = {.declared = newest_schema(s, x, collection), .trial = find_trial(s, collection)};
   if (d.declared != NULL && d.trial != NULL && d.declared->hash == d.trial->hash) d.trial = NULL;
-  if (d.declared != NULL) d.stamp = d.declared->hash << 2 | 2;
-  if (d.trial != NULL) d.stamp = (3 * d.stamp + d.trial->hash) << 2 | 2;
+  if (d.declared != NULL) d.stamp = d.declared->hash << STAMP_FLAG_BITS | STAMP_PRESENT;
+  /* Any odd factor would do: it makes the stamp depend on which of the two schemas is on trial. */
+  if (d.trial != NULL) d.stamp = (3 * d.stamp + d.trial->hash) << STAMP_FLAG_BITS | STAMP_PRESENT;
   return d;
 }
 
@@ -352,6 +357,8 @@ enum schema_result conformance_step(struct conformance *c, const struct exchange
   const struct demands d = demands_of(s, x, command->collection);
   if (meets(&d, command->stamp)) return SCHEMA_VALID;
   const struct slice document = command->body;
+  assert(d.declared != NULL || d.trial != NULL);
+  /* A check starts again if its document or a schema has changed since the last slice. */
   if (c->stamp != d.stamp || c->document.at != document.at || c->document.n != document.n)
     begin_check(c, s, &d, document, d.declared == NULL);
 
@@ -361,6 +368,7 @@ enum schema_result conformance_step(struct conformance *c, const struct exchange
     result = continue_check(c, s, x, budget, error);
   }
   if (result == SCHEMA_MORE) return result;
+  /* A document that fails only the trial is written, but marked for the declaration to look at. */
   const bool passes = result == SCHEMA_VALID || c->is_in_trial;
   if (passes) command->stamp = d.stamp | (result == SCHEMA_VALID ? 0 : STAMP_SUSPECT);
   end_check(c, s);

@@ -138,7 +138,8 @@ struct change {
   struct refusal refusal; /* the failure of a claim's patch, while it is being recorded */
 
   struct store_record **documents; /* references to the changed documents; owned; NULL if not wanted */
-  size_t documents_n, written_n;
+  size_t documents_n;
+  size_t written_n;         /* those that are in the response already; SIZE_MAX if it lists none */
   size_t documents_bytes;   /* what they count for, once the response has begun */
   struct selected_row *row; /* owned; NULL until the response, since hundreds of claims may wait */
   struct bytes body;        /* the unsent part of the response; owned */
@@ -339,10 +340,12 @@ static enum api_action begin_claim_attempt(struct exchange *x, struct change *c)
 static enum api_action propose(struct exchange *x, struct change *c) {
   struct bulk_writer *w = &c->writer;
   const struct write *first = &w->writes[0];
+  /* The writer proposes the one write of a claim by itself, whether it stores or deletes. */
   enum command_type type = is_claim(c) ? COMMAND_PUT : COMMAND_BATCH;
   struct error error;
   assert(c->is_current || is_claim(c));
   assert(c->progress->changed_n + w->n <= c->limit);
+  /* A batch would go on behind a duplicate value, and the change must stop there. */
   if (w->ready_n > 1 && !is_delete(c) && store_has_unique_index(replica_store(x->replica), first->collection))
     type = COMMAND_TRANSACTION;
   if (is_claim(c) && !is_delete(c)) claim_set_note(x, first->id);
@@ -358,6 +361,7 @@ static enum api_action propose(struct exchange *x, struct change *c) {
   const enum writer_status status = writer_propose(w, x, type, &error);
   if (status == WRITER_MORE) return API_WORKING;
   if (status == WRITER_REFUSED) return fail(x, c, NULL, &error);
+  /* Such a claim is over if its write succeeds, and otherwise starts again with a new view. */
   if (skips_pending_writes(c)) close_scan(x->replica, c);
   if (lacks_room_for_view(x, c)) suspend_scan(x->replica, c);
   c->awaited = AWAITED_OUTCOME;
@@ -413,40 +417,59 @@ static enum api_action handle_failed_transaction(struct exchange *x, struct chan
   return API_WORKING;
 }
 
-static enum api_action result(struct exchange *x, struct job *job, struct replica_result *reply) {
-  struct change *c = CONTAINER_OF(job, struct change, job);
+/* Handles a batch that was not applied, or only in its first entries, or whose outcome is unknown. */
+static enum api_action handle_unconfirmed_batch(struct exchange *x, struct change *c,
+                                                const struct replica_result *reply) {
   const struct store_result *stored = &reply->store;
   struct error error;
-  if (c->awaited == AWAITED_READ && reply->verdict != REPLICA_READABLE)
-    return job_respond_read_failed(x, reply->verdict);
-  if (c->awaited == AWAITED_READ) c->is_current = true;
-  if (c->awaited != AWAITED_OUTCOME) return is_claim(c) ? begin_claim_attempt(x, c) : API_WORKING;
-
-  if (!writer_gather_result(&c->writer, job, reply)) return API_WAITING;
-  if (reply->verdict != REPLICA_APPLIED && stored->operations_n > 0)
+  assert(reply->verdict != REPLICA_APPLIED);
+  if (stored->operations_n > 0)
     count_outcomes(x, c, stored->revision, stored->operations, stored->operations_n, &error);
   if (reply->verdict == REPLICA_UNKNOWN && !is_claim(c))
     return respond_interrupted(&c->progress->attachment, &x->response, NULL);
-  if (reply->verdict != REPLICA_APPLIED) {
-    if (c->progress->changed_n == 0) return respond_write_unconfirmed(&x->response, reply->verdict);
-    if (write_is_accepted(x, &error))
-      error_set(&error, PROBLEM_BUSY, "The leader accepts no more writes at the moment.");
-    return fail(x, c, NULL, &error);
-  }
-  if (!is_claim(c))
-    return stored->outcome == STORE_DONE
-               ? handle_outcomes(x, c, stored->revision, stored->operations, stored->operations_n)
-               : handle_failed_transaction(x, c, stored);
+  if (c->progress->changed_n == 0) return respond_write_unconfirmed(&x->response, reply->verdict);
+  /* write_is_accepted() sets the error if it knows why the leader has refused the batch. */
+  if (write_is_accepted(x, &error))
+    error_set(&error, PROBLEM_BUSY, "The leader accepts no more writes at the moment.");
+  return fail(x, c, NULL, &error);
+}
+
+static enum api_action handle_claim_outcome(struct exchange *x, struct change *c,
+                                            const struct store_result *stored) {
+  assert(is_claim(c));
+  /* Another request with this key came first. A new attempt finds its outcome in the store. */
   if (stored->replayed || stored->outcome == STORE_KEY_REUSED) return begin_claim_attempt(x, c);
+  /* The proposal was the record of a refusal, which the client may now be told. */
   if (stored->outcome == STORE_REFUSED)
     return fail(x, c, c->writer.n > 0 ? c->writer.writes[0].base : NULL, c->refusal.error);
   if (has_lost_race(stored->outcome)) {
-    if (skips_pending_writes(c) && ++c->attempts < PATCH_ATTEMPTS_MAX) return begin_claim_attempt(x, c);
-    if (skips_pending_writes(c)) c->writer.writes[0].lost_races = PATCH_ATTEMPTS_MAX - 1;
+    if (skips_pending_writes(c)) {
+      c->attempts++;
+      if (c->attempts < PATCH_ATTEMPTS_MAX) return begin_claim_attempt(x, c);
+      /* The claim gives up: handle_outcomes() counts this race as the write's last. */
+      c->writer.writes[0].lost_races = PATCH_ATTEMPTS_MAX - 1;
+    }
     idempotency_rekey_after_conflict(x, was_lost_race, NULL);
   }
-  return handle_outcomes(x, c, stored->revision, &(struct store_operation){stored->outcome, stored->record},
-                         1);
+  const struct store_operation operation = {stored->outcome, stored->record};
+  return handle_outcomes(x, c, stored->revision, &operation, 1);
+}
+
+static enum api_action result(struct exchange *x, struct job *job, struct replica_result *reply) {
+  struct change *c = CONTAINER_OF(job, struct change, job);
+  const struct store_result *stored = &reply->store;
+  if (c->awaited == AWAITED_READ) {
+    if (reply->verdict != REPLICA_READABLE) return job_respond_read_failed(x, reply->verdict);
+    c->is_current = true;
+  }
+  /* A claim has dropped its candidates before the wait, so it starts again. */
+  if (c->awaited != AWAITED_OUTCOME) return is_claim(c) ? begin_claim_attempt(x, c) : API_WORKING;
+
+  if (!writer_gather_result(&c->writer, job, reply)) return API_WAITING;
+  if (reply->verdict != REPLICA_APPLIED) return handle_unconfirmed_batch(x, c, reply);
+  if (is_claim(c)) return handle_claim_outcome(x, c, stored);
+  if (stored->outcome != STORE_DONE) return handle_failed_transaction(x, c, stored);
+  return handle_outcomes(x, c, stored->revision, stored->operations, stored->operations_n);
 }
 
 /* ---- Preparing a candidate ---- */
@@ -539,8 +562,11 @@ static void add_candidate(struct exchange *x, struct change *c, const struct sto
   update_candidate(x, c, match->revision, budget);
 }
 
+/* Takes one step towards the next match, which becomes a candidate at once or waits in c->matches. */
 static enum api_action find_candidate(struct exchange *x, struct change *c, size_t *budget) {
   const bool is_sorted = c->selection->query.keys_n > 0;
+  assert(c->writer.ready_n == c->writer.n);
+  /* The matches that were collected from the last view come before a new scan. */
   if (!c->is_scanning && c->matches.n > 0) {
     struct store_record *match = *(struct store_record **)queue_at(&c->matches, 0);
     queue_pop(&c->matches);
@@ -548,18 +574,25 @@ static enum api_action find_candidate(struct exchange *x, struct change *c, size
     store_record_unref(match);
     return API_WORKING;
   }
-  if (!c->is_scanning && c->writer.n == 0 && store_hides_indexes(replica_store(x->replica)))
-    return await(x, c, AWAITED_ENTRY);
-  if (!c->is_scanning && skips_pending_writes(c) &&
-      !claim_permit_acquire(&c->permit, x, slice_of_bytes(&c->collection)))
-    return API_SLEEPING;
-  if (!c->is_scanning || (!is_sorted && c->view_bytes > VIEW_BYTES_MAX)) open_scan(x, c);
+  if (!c->is_scanning) {
+    /* While a large entry is being applied, a new view may lack the indexes, and would read every document.
+     */
+    if (c->writer.n == 0 && store_hides_indexes(replica_store(x->replica))) return await(x, c, AWAITED_ENTRY);
+    /* Each claim skips the documents of those before it, so permits limit how many run at once. */
+    if (skips_pending_writes(c) && !claim_permit_acquire(&c->permit, x, slice_of_bytes(&c->collection)))
+      return API_SLEEPING;
+    open_scan(x, c);
+  } else if (!is_sorted && c->view_bytes > VIEW_BYTES_MAX) {
+    open_scan(x, c);
+  }
+
   const enum scan_result found = scan_next(&c->scan, budget);
-  shape_count_scan(x, &c->scan);
+  shape_count_scan(x, &c->scan); /* for the statistics of GET /v1/activity */
   switch (found) {
   case SCAN_MORE:
     break;
   case SCAN_MATCH:
+    /* The scan has a total only if open_scan() has asked for one, which it does before any write. */
     if (c->scan.report.given == 1 && c->scan.report.total > SELECTION_SORTED_MAX)
       return respond_problem(&x->response, PROBLEM_INVALID_PARAMETER,
                              "Nothing was changed: %" PRIu64
@@ -571,11 +604,13 @@ static enum api_action find_candidate(struct exchange *x, struct change *c, size
       add_candidate(x, c, c->scan.report.record, budget);
       break;
     }
+    /* The record is constant, apart from its count of references. */
     *(struct store_record **)queue_push(&c->matches) =
         store_record_ref((struct store_record *)(uintptr_t)c->scan.report.record);
     if (c->view_bytes > VIEW_BYTES_MAX) suspend_scan(x->replica, c);
     break;
   case SCAN_END:
+    /* The scan was asked for goal.first matches. If it has found as many, there may be more. */
     c->is_exhausted = c->scan.report.given < c->scan.report.goal.first;
     if (collects_matches(c))
       suspend_scan(x->replica, c);
@@ -605,6 +640,7 @@ static enum api_action change_documents(struct exchange *x, struct change *c, si
   struct bulk_writer *w = &c->writer;
   struct error error;
   if (c->cut_n > 0 && w->ready_n == c->cut_n) return propose(x, c);
+  /* A large patch may take several slices, and other claims must not wait for it. */
   if (w->stage == STAGE_HAS_BASE && !is_delete(c) &&
       writer_next(w)->base->body_bytes + c->patch.n > CLAIM_SMALL_BYTES)
     claim_permit_release(&c->permit);
@@ -630,11 +666,15 @@ static enum api_action change_documents(struct exchange *x, struct change *c, si
   case WRITER_READY:
     break;
   }
-  if (!writer_is_full(w, 0) && c->progress->changed_n + w->n < c->limit &&
-      (!c->is_exhausted || c->matches.n > 0))
-    return find_candidate(x, c, budget);
+
+  /* All candidates are in the batch. */
+  assert(w->ready_n == w->n);
+  const bool wants_more = !writer_is_full(w, 0) && c->progress->changed_n + w->n < c->limit;
+  const bool may_have_more = !c->is_exhausted || c->matches.n > 0;
+  if (wants_more && may_have_more) return find_candidate(x, c, budget);
   if (w->n > 0) return propose(x, c);
   if (is_claim(c) && c->progress->changed_n == 0) {
+    /* A deposed leader may lack a match, so only a linearizable read proves that there is none. */
     if (!c->is_current) return await(x, c, AWAITED_READ);
     /* A pending write need not be another claim, so its document may still match afterwards. */
     if (c->has_skipped) {
@@ -652,10 +692,14 @@ static enum api_action change_documents(struct exchange *x, struct change *c, si
 static enum api_action step(struct exchange *x, struct job *job, size_t *budget) {
   struct change *c = CONTAINER_OF(job, struct change, job);
   enum api_action action = API_WORKING;
-  while (action == API_WORKING && *budget > 0 && !x->call->ends_turn && c->phase != PHASE_RESPONDING)
-    action = c->phase == PHASE_BINDING    ? bind_filter(x, c, budget)
-             : c->phase == PHASE_CHANGING ? change_documents(x, c, budget)
-                                          : find_claimed_document(x, c, budget);
+  while (action == API_WORKING && *budget > 0 && !x->call->ends_turn && c->phase != PHASE_RESPONDING) {
+    if (c->phase == PHASE_BINDING)
+      action = bind_filter(x, c, budget);
+    else if (c->phase == PHASE_CHANGING)
+      action = change_documents(x, c, budget);
+    else
+      action = find_claimed_document(x, c, budget);
+  }
   if (action == API_WORKING && c->phase == PHASE_RESPONDING) action = write_response(x, c, budget);
   /* A batch counts twice, because it is also copied into the log. */
   job->bytes = sizeof *c + c->patch.capacity + c->matches.capacity * c->matches.item_bytes +
@@ -726,6 +770,7 @@ enum api_action filtered_write(struct exchange *x) {
   c->limit = limit;
   c->matches = QUEUE_OF(struct store_record *);
   c->stops_at_ambiguity = !is_claim(c);
+  /* Even the minimal response to a claim needs its document, for the headers. */
   if (limit == 1 || (limit <= CHANGE_LISTED_MAX && !x->call->minimal))
     c->documents = memory_alloc((size_t)limit * sizeof(struct store_record *));
   job_begin(x, &c->job, &type);

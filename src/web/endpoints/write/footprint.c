@@ -150,7 +150,7 @@ static bool begin_write(struct footprint *f, const struct exchange *x, bool is_c
   const uint64_t collection_hash = hash_of_collection(f, write->collection);
   const unsigned collection = flags_of(f, collection_hash);
   budget_spend(budget, WRITE_UNITS + (write->collection.n + write->id.n) / NAME_BYTES_PER_UNIT);
-  if (collection == 0) return false;
+  if (collection == 0) return false; /* no result depends on this collection */
   if (write->type == COMMAND_DROP) return true;
 
   const uint64_t hash = hash_of_document(f, collection_hash, write->id);
@@ -164,6 +164,7 @@ static bool begin_write(struct footprint *f, const struct exchange *x, bool is_c
   f->old = store_view_get(f->view, replica_store(x->replica), write->collection, write->id);
   if (is_listed) f->lists_left = f->lists_n;
   if (!may_replace_old(f)) return false;
+  /* An expansion may yet read this document, and then finds the mark. */
   if (may_be_added) add_mark(f, hash, MARK_WRITTEN);
   return document & MARK_READ;
 }
@@ -276,6 +277,9 @@ static bool compare_with_list(struct footprint *f, size_t *budget) {
   const struct slice old = f->old != NULL ? store_record_body(f->old) : (struct slice){0};
   enum bearing new_bearing;
   struct place new_place;
+  assert(f->lists_left <= f->lists_n);
+  /* A stage returns false when its budget has run out, calls end_list() when it knows the answer, or
+   * breaks for the next stage. */
   switch (f->stage) {
   case COMPARES_OLD:
     if (!slice_equal(read->collection, f->write.collection) ||
@@ -286,6 +290,7 @@ static bool compare_with_list(struct footprint *f, size_t *budget) {
       if (f->old_bearing == BEARING_SHOWN && (list->has_rewritten_match || may_replace_old(f))) break;
       return end_list(f, false, budget);
     }
+    /* An ordinary etag covers the revision of each shown document, so any successful write changes it. */
     if (f->old_bearing == BEARING_SHOWN && !read->has_content_etag)
       return end_list(f, may_replace_old(f), budget);
     break;
@@ -296,11 +301,14 @@ static bool compare_with_list(struct footprint *f, size_t *budget) {
       return end_list(f, new_bearing == BEARING_NONE, budget);
     }
     if (f->old_bearing == BEARING_SHOWN) {
+      /* The read has a content etag. The document must stay where it is; later stages compare it. */
       if (new_bearing != BEARING_SHOWN || !stays_in_place(f, list, &new_place, budget)) return true;
       break;
     }
-    if (new_bearing == BEARING_SHOWN) return true;
+    if (new_bearing == BEARING_SHOWN) return true; /* the document may enter the page */
+    /* Outside the page, a match that comes or goes changes only a total or a group. */
     if (new_bearing != f->old_bearing) return end_list(f, s->grouping != NULL || !s->is_uncounted, budget);
+    /* A match that stays outside the page matters only through the fields of its group. */
     if (new_bearing == BEARING_NONE || s->grouping == NULL) return end_list(f, false, budget);
     break;
   case COMPARES_OLD_FIELDS:
@@ -336,6 +344,7 @@ static bool begin_entry(struct footprint *f, const struct exchange *x, bool is_c
   struct command_once once;
   bool has_once;
   budget_spend(budget, ENTRY_UNITS);
+  /* An entry that has left the memory, or cannot be decoded, may have changed anything. */
   if (entry == NULL) return true;
   if (entry->type != CORACLE_RAFT_COMMAND) return false;
   if (command_decode(entry->data, entry->bytes, &f->write, &once, &has_once) != 0) return true;
@@ -384,9 +393,14 @@ bool footprint_follow(struct footprint *f, const struct exchange *x, bool is_com
     if (f->lists_left == 0 && f->operations.n == 0) end_entry(f);
     if (f->entry == NULL && f->index >= end) break;
     if (*budget == 0) return false;
-    const bool conflicts = f->lists_left > 0                         ? compare_with_list(f, budget)
-                           : command_next(&f->operations, &f->write) ? begin_write(f, x, is_complete, budget)
-                                                                     : begin_entry(f, x, is_complete, budget);
+    /* The innermost unfinished work comes first: a write's lists, an entry's writes, the log's entries. */
+    bool conflicts;
+    if (f->lists_left > 0)
+      conflicts = compare_with_list(f, budget);
+    else if (command_next(&f->operations, &f->write))
+      conflicts = begin_write(f, x, is_complete, budget);
+    else
+      conflicts = begin_entry(f, x, is_complete, budget);
     if (conflicts) f->conflict_index = f->index;
   }
   return true;

@@ -47,6 +47,7 @@ bool index_admit_declaration(const struct exchange *x, const struct index_declar
   for (size_t i = 0; store_index_at(replica_store(x->replica), i, &index); i++, all_n++)
     own_n += access_sees(x, index.collection);
   x->call->units += all_n * COUNTED_INDEX_UNITS;
+  /* The token must leave at least as many indexes free as its collections have. */
   if (all_n + own_n >= all_max || all_n + INDEXES_RESERVED >= all_max)
     return error_set(
         error, PROBLEM_TOO_MANY_INDEXES,
@@ -92,11 +93,12 @@ static bool propose(struct exchange *x, struct job *job, struct index_declaratio
     command.unique = d->unique;
     command.has_high_limits = has_high_limits(x, d);
   }
-  d->is_proposed = leader_can_write(x->view, error) &&
-                   require_protocol_version(x, command_protocol(&command), error) &&
-                   index_admit_declaration(x, d, error) &&
-                   (!(is_unique || d->must_fit) || index_fits_in_memory(x, d, is_unique, error)) &&
-                   job_try_propose(x, job, &command, 0, error);
+  assert(!d->is_proposed);
+  if (!leader_can_write(x->view, error) || !require_protocol_version(x, command_protocol(&command), error))
+    return false;
+  if (!index_admit_declaration(x, d, error)) return false;
+  if ((is_unique || d->must_fit) && !index_fits_in_memory(x, d, is_unique, error)) return false;
+  d->is_proposed = job_try_propose(x, job, &command, 0, error);
   return d->is_proposed;
 }
 
@@ -148,6 +150,7 @@ enum declaration_progress index_declaration_step(struct exchange *x, struct job 
                                                  struct index_declaration *d,
                                                  const struct replica_result *result, struct error *error) {
   const struct store *store = replica_store(x->replica);
+  /* The result belongs to the proposal if there is one, and otherwise to a wait for the next entry. */
   const bool is_stalled = result != NULL && !d->is_proposed && result->verdict != REPLICA_READABLE;
   if (result != NULL && d->is_proposed) {
     if (result->store.outcome == STORE_FULL) {
@@ -161,6 +164,7 @@ enum declaration_progress index_declaration_step(struct exchange *x, struct job 
   }
   d->is_proposed = false;
 
+  /* The next step follows from the store alone, since other requests may change the same index. */
   struct store_index index;
   const struct store_unique state = store_find_unique(store, d->collection, d->name);
   const bool exists = store_find_index(store, d->collection, d->name, &index) && !state.is_provisional;
@@ -168,11 +172,13 @@ enum declaration_progress index_declaration_step(struct exchange *x, struct job 
   if (d->unique == UNIQUE_NONE) {
     if (exists && !lacks_order) return DECLARATION_DONE;
   } else if (state.checking != UNIQUE_NONE) {
+    /* If another request has begun the same check, its outcome counts for this one too. */
     if (state.checking == d->unique && d->check_at == 0) d->check_at = replica_applied(x->replica);
     return await_check(x, job, is_stalled, error) ? DECLARATION_WAITS : DECLARATION_FAILED;
   } else if (state.enforced == d->unique) {
     if (!lacks_order) return DECLARATION_DONE;
   } else if (d->check_at != 0) {
+    /* The check that this request has waited for is over, and the index is not unique. */
     explain_failure(x, d, error);
     return DECLARATION_FAILED;
   }

@@ -144,10 +144,14 @@ enum inspection_progress inspection_step(struct inspection *s, struct exchange *
     return fail(error, PROBLEM_NOT_LEADER,
                 "The leader changed while documents were checked against a schema; try again.");
   enum inspection_progress progress = INSPECTION_MORE;
-  while (progress == INSPECTION_MORE && *budget > 0)
-    progress = s->stage == INSPECTION_STARTING   ? start(x, s, error)
-               : s->stage == INSPECTION_SETTLING ? settle(x, s)
-                                                 : read_document(x, s, budget, error);
+  while (progress == INSPECTION_MORE && *budget > 0) {
+    if (s->stage == INSPECTION_STARTING)
+      progress = start(x, s, error);
+    else if (s->stage == INSPECTION_SETTLING)
+      progress = settle(x, s);
+    else
+      progress = read_document(x, s, budget, error);
+  }
   if (progress == INSPECTION_DONE) schema_trial_end(&s->trial);
   return progress;
 }

@@ -30,13 +30,14 @@ bool patch_check_is_merge(struct slice patch, bool is_by_filter, const char *ove
   struct slice name, value;
   bool has_op = false, has_path = false;
   for (int i = 0; i < INSPECTED_MAX && json_next_member(&cursor, &name, &value); i++) {
-    const bool is_op = slice_is(name, "\"op\"");
-    for (size_t o = 0; is_op && o < sizeof operations / sizeof *operations; o++)
-      has_op = has_op || slice_is(value, operations[o]);
-    /* For a single document, 0.1.0 took these two as values of a field "op", and that stays so. */
-    if (is_op && is_by_filter)
-      has_op = has_op || slice_is(value, "\"include\"") || slice_is(value, "\"exclude\"");
-    has_path = has_path || (slice_is(name, "\"path\"") && value.n > 1 && value.at[1] == '/');
+    if (slice_is(name, "\"op\"")) {
+      for (size_t o = 0; o < sizeof operations / sizeof *operations; o++)
+        if (slice_is(value, operations[o])) has_op = true;
+      /* For a single document, 0.1.0 took these two as values of a field "op", and that stays so. */
+      if (is_by_filter && (slice_is(value, "\"include\"") || slice_is(value, "\"exclude\""))) has_op = true;
+    }
+    /* A JSON pointer has a slash behind its opening quote. */
+    if (slice_is(name, "\"path\"") && value.n > 1 && value.at[1] == '/') has_path = true;
     for (size_t u = 0; u < sizeof updates / sizeof *updates; u++)
       if (slice_is(name, updates[u].name))
         return error_set(error, PROBLEM_INVALID_PATCH,
@@ -45,11 +46,13 @@ bool patch_check_is_merge(struct slice patch, bool is_by_filter, const char *ove
                          updates[u].name, updates[u].equivalent, override_hint);
   }
   if (!has_op || !has_path) return true;
+  enum { QUOTED_BYTES_MAX = 200 };
+  const struct slice quoted = patch.n < QUOTED_BYTES_MAX ? patch : slice_of("{...}");
   return error_set(
       error, PROBLEM_INVALID_PATCH,
-      "A JSON patch operation must be inside an array: send [%.*s%s]. PowerShell drops the brackets of an "
+      "A JSON patch operation must be inside an array: send [%.*s]. PowerShell drops the brackets of an "
       "array with one element. If \"op\" and \"path\" are fields of the document, %s.",
-      (int)(patch.n < 200 ? patch.n : 0), patch.at, patch.n < 200 ? "" : "{...}", override_hint);
+      (int)quoted.n, quoted.at, override_hint);
 }
 
 /* Most clients send plain application/json for either kind of patch. An array is then taken as a JSON patch,
@@ -124,9 +127,8 @@ static void explain_fault(const struct patcher *p, enum json_patch_kind kind, st
   if (found.limit.n > 0) {
     const struct slice value = found.number.n > 0 ? found.number : slice_of("not set");
     snprintf(limit, sizeof limit, " The current value is %.*s%s, and the limit is %.*s%s.",
-             (int)(value.n < NUMBER_BYTES_MAX ? value.n : NUMBER_BYTES_MAX), value.at,
-             value.n > NUMBER_BYTES_MAX ? "..." : "",
-             (int)(found.limit.n < NUMBER_BYTES_MAX ? found.limit.n : NUMBER_BYTES_MAX), found.limit.at,
+             (int)smaller_of(value.n, NUMBER_BYTES_MAX), value.at, value.n > NUMBER_BYTES_MAX ? "..." : "",
+             (int)smaller_of(found.limit.n, NUMBER_BYTES_MAX), found.limit.at,
              found.limit.n > NUMBER_BYTES_MAX ? "..." : "");
   }
   if (found.path.n > 0 && found.path.n <= PATH_BYTES_MAX)

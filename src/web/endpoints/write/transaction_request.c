@@ -133,6 +133,7 @@ static bool read_operation_body(struct exchange *x, struct slice value, enum met
 static bool read_write(struct exchange *x, const struct slice fields[FIELDS_N], enum method method,
                        struct operation *op, struct error *error) {
   struct command *command = &op->command;
+  assert(method != METHOD_CHECK && method < METHODS_N);
   if (!read_operation_path(fields[FIELD_PATH], method != METHOD_POST, op, error)) return false;
   if (!access_check(x, NEED_WRITE, command->collection, error)) return false;
   activity_name_collection(x->call, command->collection);
@@ -152,7 +153,8 @@ static bool read_write(struct exchange *x, const struct slice fields[FIELDS_N], 
                      "A new document has no expiry to keep. Use \"expires_in\":\"keep\" in a put operation.");
 
   op->creates = slice_is(create, "true");
-  if (create.at != NULL && (method != METHOD_PATCH || !(op->creates || slice_is(create, "false"))))
+  const bool is_boolean = slice_is(create, "true") || slice_is(create, "false");
+  if (create.at != NULL && (method != METHOD_PATCH || !is_boolean))
     return error_set(error, PROBLEM_INVALID_TRANSACTION,
                      "The field create must be true or false, and only a patch operation takes it.");
   return read_operation_body(x, fields[FIELD_BODY], method, op, error);

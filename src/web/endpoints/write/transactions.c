@@ -192,29 +192,40 @@ static void request_latches(struct exchange *x, struct transaction *t) {
   t->reserved_bytes = smaller_of(bytes, CORACLE_RAFT_ENTRY_BYTES_MAX);
 }
 
-/* Takes a base for each patch, and checks the preconditions. Sets t->has_bases if the attempt can go on. */
-static enum api_action begin_attempt(struct exchange *x, struct transaction *t) {
-  const bool builds = t->stage == STAGE_BUILDING;
-  struct error error;
-  if (replay_if_key_known(x, t)) return API_RESPONDED;
-  if (builds && !latches_are_requested(&t->latches)) request_latches(x, t);
-  if (!latches_are_granted(&t->latches)) return API_SLEEPING;
-
+/* Takes a base for each patch: the newest version, or the stored one if a refusal is to be confirmed.
+ * Returns false if the attempt must wait for the next log entry. */
+static bool take_bases(struct exchange *x, struct transaction *t) {
   const struct api_view *view = x->view;
-  bool waits = builds
-                   ? view->is_transferring || (view->role == CORACLE_RAFT_LEADER && !view->committed_own_term)
-                   : must_wait_for_pending_base(x, t);
-  if (!waits) t->pending_index = 0;
-  for (size_t i = 0; i < t->operations_n && !waits; i++) {
+  const bool builds = t->stage == STAGE_BUILDING;
+  /* A leader that hands over proposes nothing. A new leader has yet to apply the entries of earlier terms. */
+  const bool is_leader_changing =
+      view->is_transferring || (view->role == CORACLE_RAFT_LEADER && !view->committed_own_term);
+  if (builds && is_leader_changing) return false;
+  if (!builds && must_wait_for_pending_base(x, t)) return false;
+
+  t->pending_index = 0;
+  for (size_t i = 0; i < t->operations_n; i++) {
     struct operation *op = &t->operations[i];
     if (!op->is_patch) continue;
     op->base = builds ? newest_version(x, op) : document_version_of_record(stored_document(x, op));
     document_version_ref(&op->base);
     if (op->base.is_pending && op->base.entry->index > t->pending_index)
       t->pending_index = op->base.entry->index;
-    waits = builds && must_wait_for_base(x, t, op);
+    if (builds && must_wait_for_base(x, t, op)) return false;
   }
-  if (waits) {
+  return true;
+}
+
+/* Takes the latches and the bases, and checks the preconditions. Sets t->has_bases if the attempt can go on.
+ */
+static enum api_action begin_attempt(struct exchange *x, struct transaction *t) {
+  const bool builds = t->stage == STAGE_BUILDING;
+  struct error error;
+  assert(t->has_patches && !t->has_bases);
+  if (replay_if_key_known(x, t)) return API_RESPONDED;
+  if (builds && !latches_are_requested(&t->latches)) request_latches(x, t);
+  if (!latches_are_granted(&t->latches)) return API_SLEEPING;
+  if (!take_bases(x, t)) {
     end_attempt(t);
     return job_await_next_entry(x, &t->job, PATCH_WAIT_MS);
   }
@@ -362,6 +373,7 @@ static enum api_action apply_patches(struct exchange *x, struct transaction *t, 
   for (const size_t first = t->at; t->at < t->operations_n; t->at++) {
     struct operation *op = &t->operations[t->at];
     if (!op->is_patch) continue;
+    /* The first patch of a slice is opened even without budget, so that each slice makes progress. */
     if (*budget == 0 && t->at > first) return API_WORKING;
     const struct patch_input input = {.kind = op->kind,
                                       .is_plain = op->is_plain,
@@ -372,9 +384,11 @@ static enum api_action apply_patches(struct exchange *x, struct transaction *t, 
     const enum json_patch_progress progress =
         patcher_step(&t->patcher, x, &input, &op->patched, budget, &error);
     if (progress == JSON_PATCH_MORE) return API_WORKING;
-    if (progress == JSON_PATCH_FAILED)
-      return error.problem == PROBLEM_BUSY ? respond_error(&x->response, &error)
-                                           : refuse_operation(x, t, op->position, &error);
+    if (progress == JSON_PATCH_FAILED) {
+      /* A lack of memory says nothing about the document, so it needs no confirmation. */
+      if (error.problem == PROBLEM_BUSY) return respond_error(&x->response, &error);
+      return refuse_operation(x, t, op->position, &error);
+    }
     op->command.body = slice_of_bytes(&op->patched);
     op->id_choice = t->patcher.has_inserted_id ? ID_INSERTED : ID_GIVEN;
     t->patched_bytes += op->command.body.n; /* all results must fit into one log entry */
@@ -429,8 +443,13 @@ static enum api_action stop_at_checks(struct exchange *x, struct transaction *t,
 }
 
 static enum api_action check_and_write(struct exchange *x, struct transaction *t, size_t *budget) {
+  assert(t->stage != STAGE_PARSING);
+  /* The writes of the original request may have made the checks of its retry false. */
   const bool begins = t->checks != NULL && !checks_have_attempt(t->checks);
   if (begins && replay_if_key_known(x, t)) return API_RESPONDED;
+
+  /* The last attempt may have stopped at an entry or an index. If queued proposals have moved since, the
+   * entry may never get its number. */
   if (replica_applied(x->replica) < t->blocking_index &&
       replica_proposal_order(x->replica) == t->blocking_order)
     return job_await_next_entry(x, &t->job, PATCH_WAIT_MS);
@@ -441,10 +460,12 @@ static enum api_action check_and_write(struct exchange *x, struct transaction *t
   if (t->checks != NULL) {
     const bool has_writes = t->operations_n > 0;
     struct checks_outcome outcome;
+    /* Without a write, no commit proves that this node still leads. */
     if (!has_writes && !t->has_read) return job_await_linearizable_read(x, &t->job);
     const enum checks_verdict verdict = checks_step(t->checks, x, has_writes, budget, &outcome);
     if (verdict == CHECKS_FOLLOWING) return continue_following(x, t);
     t->behind_until_ms = 0;
+    /* Only the evaluation needs one of the slots for scans. */
     x->call->job_kind = verdict == CHECKS_EVALUATING ? JOB_SCAN : JOB_UNLIMITED;
     if (verdict == CHECKS_EVALUATING) return API_WORKING;
     if (verdict != CHECKS_HOLD) return stop_at_checks(x, t, verdict, &outcome);

@@ -200,14 +200,16 @@ enum writer_status writer_prepare(struct bulk_writer *w, struct exchange *x, siz
       latches_request(&w->latches, x, w->writes[0].collection, slice_of_bytes(&w->latched_id));
     }
     if (!latches_are_granted(&w->latches)) return WRITER_SLEEPS;
-    if (w->ready_n == 1) return WRITER_FULL;
+    if (w->ready_n == 1) return WRITER_FULL; /* others wait for the latch, so this write goes alone */
   }
   if (w->ready_n == w->n) return WRITER_READY;
   if (w->spans_entries && w->cost >= COMMAND_BATCH_MAX) return WRITER_FULL;
   if (needs_base(writer_next(w)) && w->stage < STAGE_HAS_BASE) return WRITER_NEEDS_BASE;
-  const enum writer_status status = writer_next(w)->kind == WRITE_PATCH && w->stage < STAGE_PATCHED
-                                        ? apply_patch(w, x, budget, error)
-                                        : check_write(w, x, budget, error);
+  enum writer_status status;
+  if (writer_next(w)->kind == WRITE_PATCH && w->stage < STAGE_PATCHED)
+    status = apply_patch(w, x, budget, error);
+  else
+    status = check_write(w, x, budget, error);
   if (w->ends_n == 0 || (status != WRITER_BAD_PATCH && status != WRITER_REFUSED)) return status;
   /* The failure must not affect the full entries, and those may take less space than they have reserved. */
   keep_entries(w, w->ends_n);
@@ -218,7 +220,8 @@ void writer_drop_next(struct bulk_writer *w) {
   struct write *write = writer_next(w);
   stop_preparing(w);
   writer_finish(w, write);
-  memmove(write, write + 1, (--w->n - w->ready_n) * sizeof *write);
+  w->n--;
+  memmove(write, write + 1, (w->n - w->ready_n) * sizeof *write);
 }
 
 /* ---- The batch ---- */
@@ -237,23 +240,33 @@ static bool propose_entry(const struct bulk_writer *w, struct exchange *x, enum 
                                                         end.growth_bytes - start.growth_bytes, error);
 }
 
+/* Returns false if a schema has changed since a write of the batch was checked. */
+static bool has_current_stamps(const struct bulk_writer *w, const struct exchange *x) {
+  for (size_t i = 0; i < w->ready_n; i++) {
+    const struct write *write = &w->writes[i];
+    const bool is_like_previous = i > 0 && write->stamp == w->writes[i - 1].stamp &&
+                                  slice_equal(write->collection, w->writes[i - 1].collection);
+    if (is_like_previous || write->kind == WRITE_DELETE) continue;
+    if (!conformance_is_current(x, write->collection, write->stamp)) return false;
+  }
+  return true;
+}
+
 enum writer_status writer_propose(struct bulk_writer *w, struct exchange *x, enum command_type type,
                                   struct error *error) {
   assert(w->ready_n > 0 && w->ready_n <= w->n);
   assert(!patcher_is_open(&w->patcher)); /* other patches would wait for the commit */
-  for (size_t i = 0; i < w->ready_n; i++) {
-    const struct write *write = &w->writes[i];
-    if (i > 0 && write->stamp == write[-1].stamp && slice_equal(write->collection, write[-1].collection))
-      continue;
-    if (write->kind == WRITE_DELETE || conformance_is_current(x, write->collection, write->stamp)) continue;
+  if (!has_current_stamps(w, x)) {
     writer_restart(w);
     return WRITER_MORE;
   }
   if (w->ready_n > start_of_entry(w, w->ends_n).writes_n) end_entry(w);
+  /* Memory or disk may have become short since the entries were prepared. */
   const size_t entries_n = w->ends_n > 1 && may_have_several_entries(w, x) ? w->ends_n : 1;
   assert(entries_n == 1 || type == COMMAND_BATCH);
   size_t proposed_n = 0;
   while (proposed_n < entries_n && propose_entry(w, x, type, proposed_n, error)) proposed_n++;
+  /* The batch is now what was proposed, or else the entry that was refused. */
   keep_entries(w, proposed_n > 0 ? proposed_n : 1);
   return proposed_n > 0 ? WRITER_READY : WRITER_REFUSED;
 }
