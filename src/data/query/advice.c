@@ -60,7 +60,8 @@ struct advisor *advisor_new(const struct scan_report *scan, const struct store *
   a->options = *options;
   if (options->working_n != NULL) ++*options->working_n;
   a->selection = *s;
-  a->selection.after = a->selection.after_id = (struct bytes){0};
+  a->selection.after = (struct bytes){0};
+  a->selection.after_id = (struct bytes){0};
   a->selection.after_place = (struct place){0};
   a->selection.has_short_cursor = false;
   a->selection.statistics = (struct ranking_statistics){0};
@@ -148,6 +149,8 @@ static bool can_be_declared(const struct advisor *a, const struct proposal *prop
   return n == a->proposals.declared_n || n <= a->options.indexes_max;
 }
 
+/* The first call declares the proposal's indexes in the sample. Later calls measure the list with them, and
+ * the last one removes them and moves on to the next proposal. */
 static void try_proposal(struct advisor *a, const struct proposal *proposal, size_t *budget) {
   const struct advice *const end = proposal->indexes + proposal->n;
   struct estimate estimate;
@@ -155,8 +158,11 @@ static void try_proposal(struct advisor *a, const struct proposal *proposal, siz
     /* With the indexes that the list has by now, the advice would take more than three steps. */
     const bool is_too_late = proposal->needs_many_steps && a->present.indexes_n > 0;
     a->is_declared = a->units < UNITS_MAX && !is_too_late && can_be_declared(a, proposal);
-    if (!a->is_declared) a->next++;
-    for (const struct advice *index = proposal->indexes; a->is_declared && index < end; index++)
+    if (!a->is_declared) {
+      a->next++;
+      return;
+    }
+    for (const struct advice *index = proposal->indexes; index < end; index++)
       sample_declare_index(&a->sample, slice_of(index->name), index->is_caseless);
     return;
   }
@@ -168,8 +174,8 @@ static void try_proposal(struct advisor *a, const struct proposal *proposal, siz
   }
   for (const struct advice *index = proposal->indexes; index < end; index++) {
     sample_remove_index(&a->sample, slice_of(index->name));
-    if (proposals_find_declared(&a->proposals, index->name) !=
-        NULL) /* the trial has added the caseless order */
+    /* If the trial has only added the caseless order to a declared index, that index comes back. */
+    if (proposals_find_declared(&a->proposals, index->name) != NULL)
       sample_declare_index(&a->sample, slice_of(index->name), false);
   }
   a->is_declared = false;

@@ -145,6 +145,7 @@ static bool try_ranks(const struct group_plan *p, struct group_source *way, size
   const bool saves_memory = l->totals != TOTALS_NONE && l->grouped != 0 && l->is_consecutive && p->keeps_few;
   way->is_required = (ignores_cost || saves_memory || l->totals == TOTALS_AT_ENDS) &&
                      source->candidates <= p->plan->choice.page->candidates;
+  /* A walk that reads every document anyway is only worth the memory that it saves. */
   if (l->totals == TOTALS_IN_DOCUMENTS && !(saves_memory && way->is_required)) return false;
   way->cost = cost_of_matches(p, way, source->sure, budget) +
               cost_of_documents((double)(source->candidates - source->sure));
@@ -202,10 +203,11 @@ bool group_plan_step(struct group_plan *p, size_t *budget) {
     p->use = (struct index_use){.index = ways->index, .filter = plan->query->filter};
     if (!index_search_step(&p->search, &p->found, &p->use, plan->query, budget)) return false;
     p->found.used_indexes = 1U << p->index;
-    for (struct group_source *way = ways; way < ways + ways_n; way++)
-      if ((way->method == GROUPS_BY_RANKS ? try_ranks : try_numbers)(p, way, budget) &&
-          is_better(way, &p->best))
-        p->best = *way;
+    for (struct group_source *way = ways; way < ways + ways_n; way++) {
+      const bool is_possible =
+          way->method == GROUPS_BY_RANKS ? try_ranks(p, way, budget) : try_numbers(p, way, budget);
+      if (is_possible && is_better(way, &p->best)) p->best = *way;
+    }
     if (p->best.index == ways->index) {
       const struct source worse = p->source;
       p->source = p->found;

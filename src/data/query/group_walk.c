@@ -192,13 +192,15 @@ static void find_run(struct group_walk *w, struct run *run, size_t *budget) {
   struct slice rest = field_key_slice(&run->key);
   size_t n = 0;
   run->has_container = false;
-  for (const char *at = rest.at; n < l->parts_n && field_key_take_part(&rest, &run->parts[n]);
-       n++, at = rest.at) {
+  for (; n < l->parts_n; n++) {
+    const char *at = rest.at;
+    if (!field_key_take_part(&rest, &run->parts[n])) break;
     run->spellings[n] = (struct slice){at, (size_t)(rest.at - at) - 1};
     if (l->grouped >> n & 1 && run->parts[n].bytes[0] == KEY_CONTAINER) run->has_container = true;
   }
   /* Only the last part of a key can be inexact. */
-  run->is_known = run->key.is_exact = rest.n > 0 || value_key_is_exact(value_key_slice(&run->parts[n - 1]));
+  run->key.is_exact = rest.n > 0 || value_key_is_exact(value_key_slice(&run->parts[n - 1]));
+  run->is_known = run->key.is_exact;
   run->key.n = (uint16_t)(run->key.n - rest.n);
   bool is_whole_key = rest.n == 0;
 
@@ -227,6 +229,7 @@ static void find_run(struct group_walk *w, struct run *run, size_t *budget) {
       }
     }
   }
+  /* The run has all keys that begin with run->key. A whole key that ends in this leaf needs no search. */
   const bool ends_in_leaf = is_whole_key && key_end < w->cursor.first + w->cursor.n;
   run->ranks.end =
       smaller_of(run->ranks.end, ends_in_leaf ? key_end
@@ -385,6 +388,7 @@ static void add_run_of_values(struct group_walk *w, struct ranks range, size_t *
   const struct group_layout *l = w->layout;
   const struct run *run = &w->run;
   struct groups *groups = w->groups;
+  /* If groups bypass the table, the runs with containers have a stage of their own. */
   if (bypasses_table(w) && run->has_container != (w->stage == WALK_CONTAINERS)) return;
   const bool is_one_group = run->is_known && !run->has_container;
   /* A group may continue in the next range. */
@@ -395,6 +399,7 @@ static void add_run_of_values(struct group_walk *w, struct ranks range, size_t *
 
   RARE_IF(w->members != NULL, "groups come from an intersection");
   RARE_IF(groups->are_consecutive, "groups bypass the table");
+  /* The run is added from its documents, from its entries, or at best by its length alone. */
   if (!is_one_group || l->totals == TOTALS_IN_DOCUMENTS) {
     read_entries(w, run->ranks.at, run->ranks.end);
   } else if (l->totals == TOTALS_IN_KEYS || w->members != NULL) {
@@ -470,7 +475,8 @@ static void add_next_run(struct group_walk *w, size_t *budget) {
 static void begin_uncertain(struct group_walk *w, const struct source *source) {
   w->uncertain = *source;
   w->uncertain.ranges = NULL;
-  w->uncertain.ranges_n = w->uncertain.ranges_capacity = 0;
+  w->uncertain.ranges_n = 0;
+  w->uncertain.ranges_capacity = 0;
 }
 
 static void leave_to_scan(struct group_walk *w, struct range range) {
@@ -549,9 +555,9 @@ static bool prepare(struct group_walk *w, size_t *budget) {
     w->stage = WALK_PLANS;
   }
   if (!group_plan_step(&w->plan, budget)) return false;
-  if (best->method != GROUPS_BY_RANKS &&
-      !intersection_step(&w->plan.intersection, &w->scan->report.keys_examined, budget))
-    return false;
+  if (best->method != GROUPS_BY_RANKS) {
+    if (!intersection_step(&w->plan.intersection, &w->scan->report.keys_examined, budget)) return false;
+  }
   w->stage = WALK_SCANS;
   if (best->index != NULL)
     divide_ranges(w, budget);

@@ -78,8 +78,10 @@ static bool share_elements(const struct grouping *g, const struct group_column *
 
 static bool add_column(struct grouping *g, enum column_kind kind, struct slice item, struct bytes *message) {
   const char *parameter = column_types[kind].name;
-  if (kind == COLUMN_GROUP ? g->fields_n == GROUP_FIELDS_MAX
-                           : g->columns_n == g->fields_n + 1 + GROUP_TOTALS_MAX) {
+  /* The columns are the fields, then the count, then the totals. */
+  const bool is_full = kind == COLUMN_GROUP ? g->fields_n == GROUP_FIELDS_MAX
+                                            : g->columns_n == g->fields_n + 1 + GROUP_TOTALS_MAX;
+  if (is_full) {
     bytes_printf(message,
                  "The parameter group takes up to %d fields, and sum, min, max and avg take up to %d "
                  "together; give fewer fields.",
@@ -98,10 +100,11 @@ static bool add_column(struct grouping *g, enum column_kind kind, struct slice i
   }
   struct group_column *column = &g->columns[g->columns_n++];
   column->kind = kind;
-  if (kind == COLUMN_GROUP) g->fields_n++;
-  if ((kind == COLUMN_GROUP && !read_characters(&item, &column->characters, message)) ||
-      !query_read_field(&g->paths, parameter, item, &column->field, &column->name, message))
-    return false;
+  if (kind == COLUMN_GROUP) {
+    g->fields_n++;
+    if (!read_characters(&item, &column->characters, message)) return false;
+  }
+  if (!query_read_field(&g->paths, parameter, item, &column->field, &column->name, message)) return false;
   const struct slice name = slice_of_bytes(&column->name);
   bool is_utf8 = true;
   for (size_t at = 0; at < name.n && is_utf8;) at += utf8_take(name.at + at, name.n - at, &is_utf8);
@@ -244,6 +247,7 @@ bool grouping_read_edges(struct grouping *g, struct slice list, const uint8_t se
                                  "without empty items, or a JSON array.");
     return false;
   }
+  /* The first pass checks the sizes before the edges are allocated. The second checks their values. */
   size_t n = 0;
   for (struct json_cursor all = json_open(array); json_next_element(&all, &edge); n++)
     if (n == BUCKET_EDGES_MAX || edge.n > BUCKET_EDGE_BYTES_MAX) return reject_size_of_edges(message);

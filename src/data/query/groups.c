@@ -88,15 +88,20 @@ static int compare_groups(const struct groups *g, const struct group *a, const s
     const struct group_sort_key key =
         i < grouping->keys_n ? grouping->keys[i] : (struct group_sort_key){i - grouping->keys_n, false};
     if (key.column == grouping->fields_n) {
-      difference = ((a->count > b->count) - (a->count < b->count)) * (key.descends ? -1 : 1);
+      if (a->count != b->count) difference = a->count > b->count ? 1 : -1;
+      if (key.descends) difference = -difference;
       budget_spend(budget, VALUE_UNITS);
       continue;
     }
     char storage[2][U64_DIGITS_MAX];
     const struct slice x = group_value(g, a, key.column, storage[0]),
                        y = group_value(g, b, key.column, storage[1]);
-    difference = (is_caseless ? order_compare_caseless : order_compare_values)(x, y, key.descends);
-    if (is_caseless) budget_spend(budget, order_caseless_units(x) + order_caseless_units(y));
+    if (is_caseless) {
+      difference = order_compare_caseless(x, y, key.descends);
+      budget_spend(budget, order_caseless_units(x) + order_caseless_units(y));
+    } else {
+      difference = order_compare_values(x, y, key.descends);
+    }
     budget_spend(budget, 2 * (size_t)VALUE_UNITS + (x.n + y.n) / 4);
   }
   return difference;
@@ -129,7 +134,8 @@ static struct heap heap_of_all(const struct groups *g, size_t *budget) {
 static void end_current_group(struct groups *g, size_t *budget) {
   struct group *group = g->current, *unwanted = group;
   if (group == NULL) return;
-  g->current = g->latest.group = NULL;
+  g->current = NULL;
+  g->latest.group = NULL;
   finish_totals(g, group, budget);
   if (g->kept.n < g->wanted) {
     ARRAY_RESERVE(g->kept, g->kept.n + 1);
@@ -150,6 +156,7 @@ static void end_current_group(struct groups *g, size_t *budget) {
 
 static struct group **chain_of(const struct groups *g, uint64_t hash) {
   const uint64_t mask = UINT64_MAX >> __builtin_clzll(g->chains.n);
+  /* If that chain does not exist yet, its groups are still in the chain without the highest bit. */
   return &g->chains.at[(hash & mask) < g->chains.n ? hash & mask : hash & mask >> 1];
 }
 
@@ -276,7 +283,7 @@ size_t groups_memory_bytes(const struct groups *g) {
 
 /* Only its highest bits are well mixed. */
 static inline uint64_t quick_hash(const uint64_t words[], size_t n) {
-  static const uint64_t multiplier = 0x9e3779b97f4a7c15;
+  static const uint64_t multiplier = 0x9e3779b97f4a7c15; /* 2^64 divided by the golden ratio */
   uint64_t hash = 0;
   for (size_t i = 0; i < n && words[i] != 0; i++) hash = (hash ^ hash >> 32 ^ words[i]) * multiplier;
   return (hash ^ hash >> 32) * multiplier;
@@ -358,6 +365,16 @@ static void append_with_exponent(struct groups *g, struct slice value, struct by
   bytes_printf(out, "e%" PRId64, number.integers - 1);
 }
 
+static struct slice first_characters(struct slice text, size_t characters) {
+  size_t seen = 0;
+  for (size_t i = 0; i < text.n; i++) {
+    if ((text.at[i] & 0xc0) == 0x80) continue; /* a continuation byte of UTF-8 */
+    if (seen == characters) return (struct slice){text.at, i};
+    seen++;
+  }
+  return text;
+}
+
 /* Appends the first `characters` of a string, or all, with only the escapes that JSON requires. */
 static void append_string(struct groups *g, struct slice string, size_t characters, struct bytes *out) {
   struct slice rest = {string.at + 1, string.n - 2};
@@ -368,8 +385,7 @@ static void append_string(struct groups *g, struct slice string, size_t characte
     json_decode_step(&rest, GROUP_VALUE_BYTES_MAX + 1, &g->scratch);
     text = slice_of_bytes(&g->scratch);
   }
-  for (size_t i = 0, seen = 0; characters > 0 && i < text.n; i++)
-    if ((text.at[i] & 0xc0) != 0x80 && seen++ == characters) text.n = i;
+  if (characters > 0) text = first_characters(text, characters);
   if (text.n > GROUP_VALUE_BYTES_MAX) {
     bytes_printf(begin_error(g),
                  "a string of more than %d bytes. Group by its first characters: add :100 to "
@@ -493,7 +509,11 @@ static bool collect_column(struct groups *g, size_t *budget) {
 /* ---- Adding a document to its groups ---- */
 
 static void clear_values(struct groups *g) {
-  for (size_t i = 0; i < g->grouping->fields_n; i++) g->texts[i].n = g->texts_n[i] = g->at[i] = 0;
+  for (size_t i = 0; i < g->grouping->fields_n; i++) {
+    g->texts[i].n = 0;
+    g->texts_n[i] = 0;
+    g->at[i] = 0;
+  }
 }
 
 void groups_begin_document(struct groups *g, struct slice id, struct slice document) {
@@ -531,7 +551,7 @@ static bool add_to_cached_group(struct groups *g, size_t *budget) {
   }
   struct group *group = groups_recall(g, values);
   if (group == NULL) return false;
-  group->count += !g->has_counted;
+  if (!g->has_counted) group->count++;
   for (g->column = grouping->fields_n + 1; g->column < grouping->columns_n && g->error.n == 0; g->column++)
     if (values[g->column].at != NULL) collect_total_value(g, group->totals, values[g->column]);
   budget_spend(budget, units);
@@ -555,14 +575,20 @@ static bool take_combination(struct groups *g) {
 }
 
 static void add_to_group(struct groups *g, struct group *group, size_t *budget) {
-  group->count += g->subtracts ? UINT64_MAX : !g->has_counted;
+  if (g->subtracts)
+    group->count--; /* it may wrap around until the document is added */
+  else if (!g->has_counted)
+    group->count++;
   group->last_document = g->documents;
   for (size_t i = 0; i < totals_n(g->grouping); i++) {
     const struct group_column *column = column_of_total(g->grouping, i);
     budget_spend(budget, VALUE_UNITS);
     switch (column_types[column->kind].accumulator) {
     case KEEPS_SUM:
-      (g->subtracts ? decimal_subtract : decimal_add)(&group->totals[i].sum, &g->totals[i].sum);
+      if (g->subtracts)
+        decimal_subtract(&group->totals[i].sum, &g->totals[i].sum);
+      else
+        decimal_add(&group->totals[i].sum, &g->totals[i].sum);
       break;
     case KEEPS_EXTREME:
       assert(!g->subtracts);
@@ -625,7 +651,7 @@ bool groups_skip(struct groups *g, uint64_t count, bool is_greatest) {
     if (grouping->keys_n > 1) is_after = false;
     if (count != last) is_after = (count < last) == key->descends;
   }
-  g->n += is_after;
+  if (is_after) g->n++;
   return is_after;
 }
 
@@ -659,7 +685,7 @@ static uint64_t find_simple_rows(const struct grouping *grouping, struct json_co
 /* Drops the zeros at the end of a fraction, and then a point without digits. */
 static struct slice trim_fraction(struct slice decimal) {
   while (decimal.at[decimal.n - 1] == '0') decimal.n--;
-  decimal.n -= decimal.at[decimal.n - 1] == '.';
+  if (decimal.at[decimal.n - 1] == '.') decimal.n--;
   return decimal;
 }
 
@@ -673,6 +699,7 @@ static uint64_t append_to_keys(struct row_keys *keys, const struct group_column 
     const bool is_cut = field->characters > 0 && value.n > field->characters + 2 && value.at[0] == '"';
     const size_t n = is_cut ? field->characters + 2 : value.n;
     const uint64_t first_word = column_read_word(value.at, n);
+    /* groups_add_document() handles long keys, -0, and cuts after escapes or characters beyond ASCII. */
     if (keys->bytes[i] + n >= ROW_KEY_BYTES || first_word == ('-' | '0' << 8) ||
         (is_cut && spelling_of(value, field->characters).n >= n)) {
       rows &= ~bit_at(i);
@@ -735,6 +762,7 @@ static void find_groups_of_rows(struct groups *g, const struct row_keys *keys, u
   }
   struct group **slots[COLUMN_ROWS_MAX];
   FOR_EACH_BIT (i, rows) {
+    /* The highest by_key_bits - 1 bits of the hash choose a pair of slots. */
     slots[i] =
         &g->by_key[2 * (quick_hash(keys->words[i], (keys->bytes[i] + 7) / 8) >> (65 - g->by_key_bits))];
     __builtin_prefetch(slots[i][0]);
@@ -792,7 +820,8 @@ uint64_t groups_add_rows(struct groups *g, struct json_columns columns, uint64_t
     memset(keys.bytes, 0, sizeof keys.bytes);
     if (grouping->edges_n > 0)
       rows = begin_keys_with_buckets(g, &keys, columns, rows, 0, grouping->edges_n, budget);
-    for (size_t i = grouping->edges_n > 0; i < grouping->fields_n; i++)
+    const size_t first_plain_field = grouping->edges_n > 0 ? 1 : 0;
+    for (size_t i = first_plain_field; i < grouping->fields_n; i++)
       rows = append_to_keys(&keys, &grouping->columns[i], columns, rows);
     find_groups_of_rows(g, &keys, rows, groups, budget);
     FOR_EACH_BIT (i, rows) groups[i]->count++;
@@ -810,7 +839,8 @@ bool groups_sort(struct groups *g, size_t *budget) {
     if (*budget == 0) return false;
     if (g->heap_n < table_n && g->all.at[g->heap_n]->count == 0 && g->grouping->fields_n > 0) {
       g->all.at[g->heap_n] = g->all.at[--g->all.n];
-      table_n = --g->chains.n - 1; /* the table is no longer searched */
+      table_n--;
+      g->chains.n--; /* the table is no longer searched */
       g->n--;
       budget_spend(budget, VALUE_UNITS);
       continue;

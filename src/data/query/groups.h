@@ -13,7 +13,15 @@
  * query/group_walk.h also adds documents that it knows only by their keys.
  *
  * Groups are collected in a hash table. If they arrive one after another and only the first few are wanted,
- * they bypass the table: each is complete when the next one begins, and only the best are kept. */
+ * they bypass the table: each is complete when the next one begins, and only the best are kept.
+ *
+ * Only the table, `chains`, decides whether a group exists. Clients choose its keys, so it needs a keyed
+ * hash, which is slow. Two caches with a quick hash stand before it, and a miss in either leads to the table:
+ *
+ * - `cache` serves single documents and index keys. It finds a group by the values as they are spelled, which
+ *   also saves building the key. 1.0 and 1 are two entries for one group, so an entry stores its spellings.
+ * - `by_key` serves rows of columns, whose keys are built cheaply in bulk. It compares with the group's own
+ *   key, so a slot is only a pointer, and it can afford to grow with the number of groups. */
 #ifndef CORACLE_QUERY_GROUPS_H
 #define CORACLE_QUERY_GROUPS_H
 
@@ -74,7 +82,7 @@ struct groups {
   bool can_remember;               /* `latest` has space for the spellings */
   struct group_cache_entry *cache; /* of groups in the table; owned; NULL until groups have come again */
   size_t repeats;                  /* number of times that a group of the table was found again */
-  struct group **by_key;           /* the same for groups_add_rows(); owned, or NULL */
+  struct group **by_key;           /* the cache of groups_add_rows(); owned, or NULL */
   unsigned by_key_bits;            /* it has 2^by_key_bits slots */
 
   /* The current document. Its values and totals are collected first, and then added to each of its groups. */

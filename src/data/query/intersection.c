@@ -132,7 +132,8 @@ bool intersection_step(struct intersection *x, uint64_t *keys_examined, size_t *
     const struct range range = x->subtracts ? gap_before(part, x->range) : part->ranges[x->range];
     if (x->members == NULL) {
       x->members = new_bitmap(x, budget);
-      x->members_n = x->uncertain_members_n = 0;
+      x->members_n = 0;
+      x->uncertain_members_n = 0;
     }
     if (x->cursor.tree != range.tree) x->cursor = (struct field_cursor){.tree = range.tree};
     assert(range.at <= range.end);

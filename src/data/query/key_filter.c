@@ -56,7 +56,9 @@ uint64_t query_condition_bit(const struct query *query, const struct condition *
 
 bool key_bounds_of_condition(const struct condition *c, size_t i, bool is_caseless, struct key_bounds *b) {
   const struct key_range *keys = &b->keys;
-  if (!(is_caseless ? caseless_range_of_condition : range_of_condition)(c, i, &b->keys)) return false;
+  const bool has_range =
+      is_caseless ? caseless_range_of_condition(c, i, &b->keys) : range_of_condition(c, i, &b->keys);
+  if (!has_range) return false;
   const bool has_upper_bound = c->op == OPERATOR_LT || c->op == OPERATOR_LTE;
   b->is_sure = value_key_is_exact(value_key_slice(has_upper_bound ? &keys->to : &keys->from));
   /* A long starts-with operand is truncated in the key, so the range may include non-matches. */
@@ -91,16 +93,18 @@ static bool add_test(struct key_filter *f, const struct index_use *use, const st
   const size_t part = find_part(use, c);
   if (part == SIZE_MAX) return false;
   const size_t n = use->is_caseless ? caseless_ranges_of_condition(c) : ranges_of_condition(c);
+  /* With too many ranges, a key is looked up among the operands. That works only for exact equality. */
   const bool is_list = n > INTERVALS_OF_ONE_MAX;
-  if (is_list ? c->op != OPERATOR_EQ || use->is_caseless : n == 0 || f->intervals_n + n > INTERVALS_MAX)
-    return false;
+  if (is_list && (c->op != OPERATOR_EQ || use->is_caseless)) return false;
+  if (!is_list && (n == 0 || f->intervals_n + n > INTERVALS_MAX)) return false;
   struct test_node *node = &f->nodes[f->nodes_n++];
   *node = (struct test_node){.type = is_list ? NODE_LIST : NODE_INTERVALS,
                              .condition = c,
                              .end = (uint8_t)f->nodes_n,
                              .part = (uint8_t)part,
                              .intervals_at = (uint8_t)f->intervals_n};
-  for (size_t i = 0; i < n && !is_list; i++) {
+  const size_t ranges_n = is_list ? 0 : n;
+  for (size_t i = 0; i < ranges_n; i++) {
     struct key_bounds b;
     if (!key_bounds_of_condition(c, i, use->is_caseless, &b)) continue;
     struct interval *interval = &f->intervals[f->intervals_n++];

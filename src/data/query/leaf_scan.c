@@ -158,7 +158,8 @@ static bool load_columns(struct leaf_scan *l, const struct record_leaf *leaf, st
   struct cached_leaf *cached = column_cache_open(l->cache, leaf, budget);
   uint64_t known = UINT64_MAX;
   bool lacks_column = false;
-  l->unparsed = l->rejected = 0;
+  l->unparsed = 0;
+  l->rejected = 0;
   for (size_t c = 0; c < l->fields.paths.n; c++) {
     columns[c] = column_cache_find(cached, l->keys[c]);
     lacks_column |= columns[c] == NULL;
@@ -244,6 +245,7 @@ static void decide_rows(struct leaf_scan *l, struct json_column *const all[], bo
   const uint64_t rows = l->left & ~l->unparsed & ~l->rejected;
   size_t units = BATCH_UNITS;
   for (size_t i = 0; i < l->evaluator->query->paths.n; i++) by_path[i] = all[l->of_query[i]];
+  /* Without a count, rows outside the page are dropped before the filters. A count must test them all. */
   l->decided = goal->counts ? 0 : rows_outside_page(l, columns, rows, goal, &units);
   struct filtered_rows filtered = {.matches = l->left};
   if (!is_sure)
@@ -255,7 +257,8 @@ static void decide_rows(struct leaf_scan *l, struct json_column *const all[], bo
   if (goal->counts)
     l->decided |=
         goal->only_counts ? l->matches : rows_outside_page(l, columns, l->matches & rows, goal, &units);
-  /* The tests of rows that stay open were in vain. */
+  /* If the units ran out, the tests of rows that stay open were in vain, so the next batch is half as large.
+   * It doubles if this one took less than a quarter of them. */
   RARE_IF(units == 0, "the tests of a batch take too long");
   if (units == 0 && l->rows_max == 1) l->is_costly = true;
   if (units == 0) l->rows_max = (l->rows_max + 1) / 2;

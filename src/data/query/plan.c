@@ -48,6 +48,7 @@ static double estimate_count_cost(const struct source *source) {
 
 double estimate_source_cost(const struct source *source, const struct query *query,
                             const struct scan_goal *goal, double share) {
+  /* A list in id order reads a source in another order once for every PLAN_PASS_MAX matches. */
   const uint64_t kept = goal->first < source->candidates ? goal->first : source->candidates;
   const uint64_t passes = query->keys_n > 0 || goal->is_unordered || source_needs_no_sorting(source, query)
                               ? 1
@@ -101,8 +102,10 @@ static bool index_helps(const struct query *query, const struct index_use *use) 
   for (const struct condition *c = filter != NULL ? filter->conditions : NULL; c != NULL;
        c = condition_next_required(c)) {
     has_first = has_first || narrows_field(use, c, 0);
-    for (size_t i = 0; i < use->index->fields_n && c->within == filter; i++)
-      has_own = has_own || narrows_field(use, c, i);
+    if (c->within == filter) {
+      for (size_t i = 0; i < use->index->fields_n; i++) has_own = has_own || narrows_field(use, c, i);
+    }
+    /* The filter's own conditions come first. If none of them helps, those around it do not matter. */
     if (!has_own && c->next == NULL) break;
   }
   return has_first && has_own;
@@ -119,9 +122,9 @@ static void add_index_tasks(struct plan *plan, const struct filter *filter, cons
     ignores_case = ignores_case || c->op == OPERATOR_EQ_CASELESS || c->op == OPERATOR_STARTS_WITH;
     task.use.on_elements = c;
     task.use.element_field = c->op == OPERATOR_CONTAINS ? 0 : array;
-    if (elements_serve_condition(&index->fields[task.use.element_field], c) &&
-        on_elements_n++ < ON_ELEMENTS_MAX)
-      add_task(plan, task);
+    if (!elements_serve_condition(&index->fields[task.use.element_field], c)) continue;
+    if (on_elements_n < ON_ELEMENTS_MAX) add_task(plan, task);
+    on_elements_n++;
   }
   task.use.on_elements = NULL;
   if (index_helps(plan->query, &task.use)) add_task(plan, task);
@@ -354,8 +357,10 @@ double estimate_walked_share(const struct plan *plan, const struct source *sourc
   reader_open_ordered(&reader, plan->view, plan->collection, largest, plan->query, plan->after);
   const uint64_t read = reader_count_with_ties(&reader, needed);
   budget_spend(budget, (1 + reader.searches) * TREE_SEARCH_UNITS + source->ranges_n);
+  /* The range ends before the page is full. That shortens the walk if no other range is ordered. */
   if (read < needed && largest->end - largest->at == source->ordered)
     return lesser(share, (double)read / entries);
+  /* Ties with the last needed entry lengthen it. */
   return read > needed ? lesser(1, share + (double)(read - needed) / entries) : share;
 }
 
@@ -369,6 +374,7 @@ static struct plan_choice choose_sources(const struct plan *plan, bool counts, s
   const struct query *query = plan->query;
   const struct scan_goal *goal = &plan->goal;
   const double share = share_of_page(goal, estimate_matches(plan));
+  /* Find the cheapest source for each of three jobs: filling the page, reading all matches, and counting. */
   double page_cost = 0, whole_cost = 0, count_cost = 0;
   for (size_t i = 0; i < plan->sources_n; i++) {
     const struct source *source = &plan->sources[i];
@@ -395,14 +401,17 @@ static struct plan_choice choose_sources(const struct plan *plan, bool counts, s
   }
   if (counts && goal->only_counts)
     return (struct plan_choice){.page = c.count, .count = c.count, .cost = count_cost};
+  /* One pass over all matches may cost less than a count and a page from separate sources. */
   c.counts_with_page = counts && whole_cost < count_cost + page_cost;
   if (c.counts_with_page) {
-    c.page = c.count = c.fallback;
+    c.page = c.fallback;
+    c.count = c.fallback;
     c.skipped = 0;
   }
   c.cost = c.counts_with_page ? whole_cost : page_cost + count_cost;
   c.searches_offset = !c.counts_with_page && searches_offset(plan, c.page);
   assert(c.page != NULL); /* the collection is always a source */
+  /* The walk may spend the cost of its fallback, rounded down to whole documents. */
   c.walk_budget = (uint64_t)whole_cost / cost_per_document(c.page) * cost_per_document(c.page);
   /* Drop the fallback if, at the point of switching, finishing the first choice would cost no more. */
   if (c.page == c.fallback || goal->is_unordered || c.skipped > 0 ||
@@ -429,6 +438,7 @@ static bool is_worth_skipping(const struct plan *plan, const struct index_use *u
       orders = true;
   }
   for (const struct source *source = plan->sources; source < plan->sources + plan->sources_n; source++) {
+    /* Skipping gains nothing over a source that meets the same conditions, or has the order already. */
     if ((served & ~source->met) == 0) narrows = false;
     if (source->ordered > 0) orders = false;
   }
@@ -438,6 +448,8 @@ static bool is_worth_skipping(const struct plan *plan, const struct index_use *u
 void plan_add_skipping(struct plan *plan, double cost, size_t *budget) {
   enum { PART_OF_COST = 4, SEARCHES_PER_VALUE = 6, VALUES_MIN = 2, VALUES_MAX = 4096 };
   const size_t first = plan->tasks_n;
+  /* The searches may take a quarter of `cost`, which pays for this many values of the skipped fields.
+   * SEARCHES_PER_VALUE is a rough estimate. */
   const double values = cost / (PART_OF_COST * SEARCHES_PER_VALUE * COST_RANGE);
   plan->has_skipping_tasks = true;
   if (plan->goal.disabled & NO_SKIP || values < VALUES_MIN) return;
@@ -457,9 +469,11 @@ void plan_add_skipping(struct plan *plan, double cost, size_t *budget) {
 static struct forecast forecast_with(const struct plan *plan, struct forecast f,
                                      const struct source *source) {
   const double share = lesser(1, source_documents(source) / plan->documents);
+  /* Uncertain members remain at the same rate as all others, and the undecided entries add new ones. */
   f.uncertain = f.uncertain * share + f.members * lesser(share, (double)source->undecided / plan->documents);
   f.members *= share;
   f.decided |= source->decided;
+  /* Each part costs its entries, one search, and a bitmap of the whole collection. */
   f.building_cost += cost_of_entries(source, intersection_entries_to_read(source, f.parts.n == 0)) +
                      COST_RANGE + plan->documents / NUMBERS_PER_COST;
   f.parts.at[f.parts.n++] = source;
@@ -473,7 +487,8 @@ struct forecast choose_intersection(const struct plan *plan, double limit, lefto
                                     const void *argument, size_t *budget) {
   enum { FORECAST_UNITS = 32 };
   struct forecast best = {.cost = limit};
-  for (int round = 0; round < 2 && !(plan->goal.disabled & NO_INTERSECTION); round++) {
+  if (plan->goal.disabled & NO_INTERSECTION) return best;
+  for (int round = 0; round < 2; round++) {
     for (struct forecast all = {.members = plan->documents}; all.parts.n < INTERSECTION_PARTS_MAX;) {
       struct forecast next = {.cost = INFINITY};
       for (const struct source *source = plan->sources; source < plan->sources + plan->sources_n; source++) {
@@ -512,7 +527,10 @@ static double cost_of_listing(const void *argument, const struct forecast *f) {
 /* Returns a forecast without parts if no intersection would cost clearly less than `cost`. */
 static struct forecast forecast_list(const struct plan *plan, const struct plan_choice *c, double cost,
                                      size_t *budget) {
-  const double limit = 0.8 * cost - 16.0 * COST_RANGE;
+  /* A forecast assumes independent conditions, so it must win by a margin: a fifth of the cost, plus 16 tree
+   * searches (about 3 microseconds), which keeps cheap lists from intersecting. Both are rough choices. */
+  const double cost_share_max = 0.8, gain_min = 16.0 * COST_RANGE;
+  const double limit = cost_share_max * cost - gain_min;
   if (limit <= 0 || c->skipped > 0 || c->searches_offset) return (struct forecast){0};
   struct list_estimates e = {plan, estimate_matches(plan), INFINITY};
   for (const struct source *source = plan->sources; source < plan->sources + plan->sources_n; source++)
@@ -524,12 +542,14 @@ static struct forecast forecast_list(const struct plan *plan, const struct plan_
 /* `forecast` beats the cost of the choice, or has no parts. But a walk may read far more documents than
  * expected, or far fewer. So it goes first, unless the count needs the intersection or the gain is large. */
 static void plan_intersection(struct plan *plan, struct plan_choice *c, struct forecast f, size_t *budget) {
+  /* A gain is large if the cost halves with about 50 microseconds to spare. This is a rough choice. */
   const double large_gain = 256.0 * COST_RANGE;
   const struct source *page = c->page, *whole = c->fallback != NULL ? c->fallback : page;
   const bool is_walk = !plan->goal.only_counts && !c->counts_with_page && !plan->goal.is_unordered &&
                        page->ordered > 0 && page->sure + page->sure_repeatable < page->candidates;
   const bool count_reads = c->count != NULL && c->count->sure < c->count->candidates;
-  if (is_walk && !(f.parts.n > 0 && (2 * f.cost + large_gain < c->cost || count_reads))) {
+  const bool intersects_first = f.parts.n > 0 && (2 * f.cost + large_gain < c->cost || count_reads);
+  if (is_walk && !intersects_first) {
     f = forecast_list(plan, c, estimate_source_cost(whole, plan->query, &plan->goal, 1), budget);
     c->intersects_after = WASTED_DOCUMENTS_MIN + (uint64_t)(f.building_cost / cost_per_document(page));
   }

@@ -18,7 +18,10 @@ static void append_path(struct bytes *out, const struct json_path *path) {
   for (size_t i = 0; i < path->n; i++) {
     const struct slice name = path->steps[i].name;
     if (!is_pointer && i > 0) bytes_append_string(out, ".");
-    (is_pointer ? pointer_append_token : bytes_append_slice)(out, name);
+    if (is_pointer)
+      pointer_append_token(out, name);
+    else
+      bytes_append_slice(out, name);
   }
 }
 
@@ -183,8 +186,10 @@ static void add_letter(const struct proposals *p, struct composition *c, const s
   const struct query *query = &p->selection->query;
   const struct grouping *g = p->selection->grouping;
   if (letter == SORTED) {
-    for (size_t i = 0; i < query->keys_n && !(p->has_text_ids && query_key_is_id(query, i)); i++)
+    for (size_t i = 0; i < query->keys_n; i++) {
+      if (p->has_text_ids && query_key_is_id(query, i)) break; /* every index orders its ties by id */
       add_path(c, &query->paths.paths[query->keys[i].path], query->is_caseless);
+    }
   } else if (letter == GROUPED) {
     for (size_t i = 0; i < g->fields_n; i++) add_path(c, grouping_plain_field(g, i), false);
   } else if (letter == TOTALS) {
@@ -227,16 +232,20 @@ static void add_index(const struct proposals *p, struct proposal *proposal, cons
     bytes_printf(&name, "%s%s", i > 0 ? "," : "", c.fields[i].name);
     index.is_caseless = index.is_caseless || c.fields[i].is_caseless;
   }
-  bool is_new = c.n > 0 && set_name(&index, slice_of_bytes(&name));
+  const bool has_name = c.n > 0 && set_name(&index, slice_of_bytes(&name));
   bytes_close(&name);
+  if (!has_name) return;
+  /* For an alternative, a declared index with further fields will do too. */
   const bool is_alternative = filter != p->selection->query.filter;
-  for (const struct advice *d = p->declared; is_new && d < p->declared + p->declared_n; d++)
-    is_new = !begins_with_index(d, &index) || (!is_alternative && strcmp(d->name, index.name) != 0);
+  for (const struct advice *d = p->declared; d < p->declared + p->declared_n; d++)
+    if (begins_with_index(d, &index) && (is_alternative || strcmp(d->name, index.name) == 0)) return;
   /* Alternatives that test the same fields share an index, whichever of them leaves the fewest entries. */
-  for (size_t i = 0; is_new && i < proposal->n; i++) is_new = !has_same_fields(&c, proposal->indexes[i].name);
-  if (is_new && proposal->n < PROPOSED_INDEXES_MAX) {
+  for (size_t i = 0; i < proposal->n; i++)
+    if (has_same_fields(&c, proposal->indexes[i].name)) return;
+  if (proposal->n < PROPOSED_INDEXES_MAX) {
     proposal->indexes[proposal->n++] = index;
-    proposal->fields_n += c.n + index.is_caseless;
+    proposal->fields_n += c.n;
+    if (index.is_caseless) proposal->fields_n++;
   }
 }
 
@@ -310,11 +319,16 @@ static int compare_tested(const void *a, const void *b) {
 }
 
 void proposals_make(struct proposals *p, uint64_t sample_documents, bool counts) {
+  /* See the letters above. "ESR" has the fields tested for equality, then the sort keys, then the ranges. */
   static const char *const of_filter[] = {"b", "e", "E", "Er", "ER", "S", "eS", "ES", "ESR", "ERS", NULL};
   static const char *const of_groups[] = {"b", "E", "Er", "ER", "EGTR", "ERGT", "EGRT", NULL};
   static const char *const of_choice[] = {"b", "ER", "EOR", "ES", "EOSR", NULL};
   const struct query *query = &p->selection->query;
-  const char *further = p->selection->grouping != NULL ? "GT" : counts && query->keys_n > 0 ? "S" : NULL;
+  const char *further = NULL; /* the pattern of one more index, beside those for the filters */
+  if (p->selection->grouping != NULL)
+    further = "GT";
+  else if (counts && query->keys_n > 0)
+    further = "S";
   p->documents = sample_documents;
   qsort(p->tested, p->tested_n, sizeof *p->tested, compare_tested);
   for (const char *const *at = p->selection->grouping != NULL ? of_groups : of_filter; *at != NULL; at++)
@@ -324,6 +338,7 @@ void proposals_make(struct proposals *p, uint64_t sample_documents, bool counts)
     propose(p, &(struct proposal){.indexes = {{.name = "*"}}, .n = 1, .fields_n = 2});
   for (const struct condition *c = query_conditions(query); c != NULL; c = c->next) {
     if (c->op != OPERATOR_OR) continue;
+    /* A choice gets an index for each alternative, or one index with the fields of them all. */
     for (const char *const *at = of_choice; *at != NULL; at++) propose_pattern(p, c, *at, NULL);
     propose_pattern(p, NULL, p->selection->grouping != NULL ? "EGAT" : "ESA", NULL);
     propose_pattern(p, NULL, "ERA", NULL);

@@ -126,9 +126,16 @@ static void open_range(struct range_reader *r, const struct store_view *view, co
   r->range = range;
   r->documents = store_view_documents(view);
   r->cursor = (struct field_cursor){.tree = range->tree};
-  r->levels_n = r->depth = r->batch_at = r->batch_n = 0;
-  r->at = r->end = r->prefetched_at = r->prefetched_end = 0;
-  r->decides_order = r->only_counts = false;
+  r->levels_n = 0;
+  r->depth = 0;
+  r->batch_at = 0;
+  r->batch_n = 0;
+  r->at = 0;
+  r->end = 0;
+  r->prefetched_at = 0;
+  r->prefetched_end = 0;
+  r->decides_order = false;
+  r->only_counts = false;
   r->keys = NULL;
   r->among = NULL;
   /* Ids and values often grow together, so this finds the best matches early and rejects the rest cheaply. */
@@ -179,6 +186,7 @@ static void skip_to_cursor(struct range_reader *r, const struct query *query, co
       const int difference = slice_compare(value_key_slice(&own), value_key_slice(&value));
       if (difference == 0) continue;
       const bool is_reversed = query->keys[i].descends && !is_missing && own.bytes[0] != KEY_MISSING;
+      /* The entries all sort after the cursor, or all before it. */
       if ((difference > 0) != is_reversed) open_level_or_group(r, at, end, true);
       return;
     }
@@ -189,6 +197,7 @@ static void skip_to_cursor(struct range_reader *r, const struct query *query, co
     at = clamp(field_tree_prefix_begin(range->tree, field_key_slice(&key)), least, most);
     end = clamp(field_tree_prefix_end(range->tree, field_key_slice(&key)), least, most);
     r->searches += 2;
+    /* The level keeps the values after that of the cursor. Missing values are last in both directions. */
     if (is_missing)
       *level = (struct reader_level){0};
     else if (query->keys[i].descends)

@@ -26,7 +26,10 @@ static void apply(struct sample *s, struct command command) {
 
 static void open_store(struct sample *s) {
   s->store = store_new(s->seed);
-  s->parts_done = s->n = s->bytes = s->store_bytes = 0;
+  s->parts_done = 0;
+  s->n = 0;
+  s->bytes = 0;
+  s->store_bytes = 0;
   if (s->search.n > 0)
     apply(s, (struct command){.type = COMMAND_DECLARE_SEARCH, .body = slice_of_bytes(&s->search)});
 }
@@ -164,7 +167,8 @@ static void close_scan(struct sample_scan *c) {
   }
   store_view_free(scan_close(&c->scan));
   c->walk = NULL;
-  c->is_open = c->is_planned = false;
+  c->is_open = false;
+  c->is_planned = false;
 }
 
 /* Returns true when the scan has ended. */
@@ -265,6 +269,7 @@ bool sample_estimate(struct sample *s, const struct selection *selection, const 
   enum { FREE_PLANNING_UNITS = 4096, TINY_DOCUMENTS = 32 };
   const bool can_run =
       !selection->query.has_match || store_search_status(s->store, s->collection).state == SEARCH_READY;
+  /* After a pause, s->run and its open scan say where to continue. */
   for (; s->run < SAMPLE_RUNS; s->run++) {
     struct sample_scan *c = &s->current;
     struct scan_goal adapted = *goal;

@@ -52,7 +52,8 @@ static bool is_search_at_end(const struct scan *scan) {
 }
 
 static void open_words(struct scan *scan) {
-  scan->ahead_taken = scan->ahead_added = 0;
+  scan->ahead_taken = 0;
+  scan->ahead_added = 0;
   RARE("a list reads the index of words");
   plan_open_words(&scan->plan, &scan->words);
 }
@@ -94,8 +95,10 @@ static void charge_reader(struct scan *scan, size_t *budget) {
   const uint32_t each =
       has_only_numbers ? COST_MARK : cost_per_document(scan->report.source) * SKIPPED_PERCENT / 100;
   spend_on_walk(scan, reader->failed_n * each);
-  reader->searches = reader->units = 0;
-  reader->tested_n = reader->failed_n = 0;
+  reader->searches = 0;
+  reader->units = 0;
+  reader->tested_n = 0;
+  reader->failed_n = 0;
 }
 
 /* A call for each document would take a twentieth of a scan of the collection. */
@@ -137,7 +140,7 @@ static const struct store_record *next_walked_match(struct scan *scan, size_t *b
   const enum match_verdict verdict = search_reader_check(&scan->search, &cost, budget);
   spend_on_walk(scan, verdict == VERDICT_UNKNOWN ? UINT64_MAX : cost);
   RARE("a search walks an index or the collection");
-  scan->report.keys_examined += verdict == VERDICT_FAILS;
+  if (verdict == VERDICT_FAILS) scan->report.keys_examined++;
   scan->report.texts_examined = search_reader_texts(&scan->search);
   return verdict == VERDICT_MATCHES ? record : NULL;
 }
@@ -177,13 +180,15 @@ static void begin_pass(struct scan *scan, enum scan_stage stage, const struct so
   assert(!counts || !scan->has_total);
   if (counts) scan->report.total = stage == SCAN_COUNTING ? source->sure : 0;
   scan->streams = scan->report.goal.is_unordered || source_needs_no_sorting(source, query);
-  scan->is_reading = scan->has_batch = false;
+  scan->is_reading = false;
+  scan->has_batch = false;
   scan->method = query->has_match ? &by_walked_search : &by_ranges;
   if (source->type == SOURCE_WORDS) scan->method = &by_words;
   if (source->type == SOURCE_SEARCH) scan->method = &by_search;
   scan->method->open(scan);
   scan->candidate_cost = query->has_match ? 0 : cost_per_document(source);
-  scan->best.n = scan->report.kept_n = 0;
+  scan->best.n = 0;
+  scan->report.kept_n = 0;
   scan->best.max = (size_t)(query->keys_n > 0 || left < PLAN_PASS_MAX ? left : PLAN_PASS_MAX);
 }
 
@@ -204,8 +209,10 @@ void scan_open_view(struct scan *scan, struct store_view *view, const struct sto
   scan->has_place = selection->after.n > 0 || goal->after.n > 0;
   const struct store_record *any = store_view_after(scan->report.view, collection, (struct slice){0});
   if (any != NULL) scan->report.collection = store_record_collection(any);
-  if (query->has_match)
-    scan->report.search_pin = scan->search.pin = store_view_pin_search(view, store, collection);
+  if (query->has_match) {
+    scan->search.pin = store_view_pin_search(view, store, collection);
+    scan->report.search_pin = scan->search.pin;
+  }
   scan->search.keys_examined = &scan->report.keys_examined;
   size_t budget = SIZE_MAX;
   if (scan->has_place) scan->report.goal.offset = 0; /* ranks count from the start of the list */
@@ -270,7 +277,10 @@ void scan_follow(struct scan *scan, struct plan_choice choice) {
 const struct plan *scan_prepare(struct scan *scan, size_t *budget) {
   struct plan *plan = &scan->plan;
   assert(scan->stage == SCAN_PLANNING);
-  if (!plan->query->has_match) return plan->choice.page != NULL || plan_step(plan, budget) ? plan : NULL;
+  if (!plan->query->has_match) {
+    if (plan->choice.page != NULL) return plan;
+    return plan_step(plan, budget) ? plan : NULL;
+  }
   if (scan->search.choice.page != NULL) return plan;
   return search_reader_plan(&scan->search, scan->report.selection, plan, budget) ? plan : NULL;
 }
@@ -294,6 +304,7 @@ static void intersect(struct scan *scan, size_t *budget) {
 }
 
 static void seek_offset(struct scan *scan, size_t *budget) {
+  assert(scan->stage == SCAN_SEEKING);
   const struct plan *plan = &scan->plan;
   if (scan->offset_search == NULL)
     scan->offset_search =
@@ -309,6 +320,7 @@ static void seek_offset(struct scan *scan, size_t *budget) {
 }
 
 static void end_pass(struct scan *scan) {
+  assert(scan->stage == SCAN_COUNTING || scan->stage == SCAN_SEARCHING);
   if (scan->stage == SCAN_COUNTING && scan->report.total > 0 && !scan->plan.goal.only_counts) {
     scan->has_total = true;
     begin_page(scan);
@@ -333,7 +345,7 @@ static bool found_all_matches(const struct scan *scan, uint64_t matches) {
   return scan->report.choice.count != NULL && !scan->is_counting && matches == scan->report.total;
 }
 
-/* The evaluator has not evaluated the filters for a sure range. */
+/* The filters are not tested for a sure range, so the evaluator has chosen no alternative there. */
 static bool belongs_to_other_alternative(const struct range *range, const struct evaluator *evaluator) {
   return !range->is_sure && range->alternative != NULL && !evaluator_chose(evaluator, range->alternative);
 }
@@ -349,6 +361,7 @@ static enum scan_result handle_match(struct scan *scan, size_t *budget) {
   struct ranked match = {.place.id = store_record_id(scan->report.record), .document = scan->report.record};
   evaluate_place(&scan->evaluator, &match.place);
   match.place.score = scan->search.score;
+  /* An earlier page or pass has covered the matches up to report.place. */
   if (scan->has_place && order_compare(query, &match.place, &scan->report.place) <= 0) return SCAN_MORE;
   if (scan->streams) {
     if (!scan->is_counting && (scan->report.given + 1 == scan->report.goal.first ||
@@ -356,6 +369,7 @@ static enum scan_result handle_match(struct scan *scan, size_t *budget) {
       scan->stage = SCAN_FINISHED;
     return return_match(scan, &match);
   }
+  /* A walk that finds matches earns more time before its fallback takes over. */
   if (best->n < best->max && scan->report.choice.fallback != NULL && scan->report.abandoned == NULL)
     scan->walk_budget += scan->report.choice.budget_per_match;
   best_add(best, &match, budget);
@@ -411,7 +425,8 @@ static enum scan_result examine_batch(struct scan *scan, size_t *budget) {
   if (!scan->has_batch) take_batch(scan, budget);
   const struct batch_step step = leaf_scan_next(scan->leaves);
   scan->has_batch = step.record != NULL;
-  scan->report.examined += step.skipped + scan->has_batch;
+  scan->report.examined += step.skipped;
+  if (scan->has_batch) scan->report.examined++;
   if (scan->is_counting) scan->report.total += step.skipped_matches;
   if (scan->groups != NULL) scan->report.given += step.skipped_matches;
   if (step.record == NULL) return SCAN_MORE;
@@ -421,39 +436,60 @@ static enum scan_result examine_batch(struct scan *scan, size_t *budget) {
   return step.is_match ? handle_match(scan, budget) : SCAN_MORE;
 }
 
+enum candidate_state {
+  CANDIDATE_NONE,       /* this step has found no new candidate; the stage may have changed */
+  CANDIDATE_MATCHES,    /* report.record matches, and none of its fields are needed */
+  CANDIDATE_EVALUATING, /* the evaluator has begun with report.record */
+};
+
+/* Takes the next candidate of the pass into scan->report.record. */
+static inline enum candidate_state take_candidate(struct scan *scan, size_t *budget) {
+  /* A walk that has wasted too much changes over to the plan's intersection, or to its fallback. */
+  if (scan->stage == SCAN_SEARCHING && scan->intersects_after == 0) {
+    scan->stage = SCAN_INTERSECTING;
+    return CANDIDATE_NONE;
+  }
+  if (scan->stage == SCAN_SEARCHING && scan->walk_budget == 0) {
+    scan->walk_budget = UINT64_MAX;
+    RARE("a walk changes over to its fallback");
+    scan->report.abandoned = scan->report.source;
+    begin_pass(scan, SCAN_SEARCHING, scan->report.choice.fallback, false);
+  }
+
+  /* The usual method is called directly, so that it is inlined. */
+  scan->report.record =
+      scan->method == &by_ranges ? next_in_ranges(scan, budget) : scan->method->next(scan, budget);
+  if (scan->report.record == NULL) {
+    if (scan->method->is_at_end(scan)) end_pass(scan);
+    return CANDIDATE_NONE;
+  }
+  spend_on_walk(scan, scan->candidate_cost);
+  if (scan->is_reading && scan->reader.range->may_repeat) {
+    const bool is_new = record_map_add(&scan->seen, scan->report.record);
+    if (!is_new) return CANDIDATE_NONE;
+  }
+
+  /* A sure match needs the evaluator only to find its sort values. */
+  const bool is_sure =
+      scan->is_reading ? is_known_to_match(&scan->reader, scan->report.record) : scan->search.is_sure;
+  if (is_sure && scan->stage == SCAN_COUNTING) return CANDIDATE_MATCHES;
+  scan->report.examined++;
+  if (is_sure && scan->report.selection->query.keys_n == 0) return CANDIDATE_MATCHES;
+  if (is_sure)
+    evaluator_begin_match(&scan->evaluator, store_record_body(scan->report.record));
+  else
+    evaluator_begin(&scan->evaluator, store_record_body(scan->report.record));
+  return CANDIDATE_EVALUATING;
+}
+
+/* Takes one step of SCAN_COUNTING or SCAN_SEARCHING. An unfinished evaluation comes first, then the rest of a
+ * batch, and only then a new batch or candidate. */
 static enum scan_result examine_next_candidate(struct scan *scan, size_t *budget) {
   if (!scan->is_evaluating) {
     if (scan->has_batch || can_use_columns(scan)) return examine_batch(scan, budget);
-    if (scan->stage == SCAN_SEARCHING && scan->intersects_after == 0) {
-      scan->stage = SCAN_INTERSECTING;
-      return SCAN_MORE;
-    }
-    if (scan->stage == SCAN_SEARCHING && scan->walk_budget == 0) {
-      scan->walk_budget = UINT64_MAX;
-      RARE("a walk changes over to its fallback");
-      scan->report.abandoned = scan->report.source;
-      begin_pass(scan, SCAN_SEARCHING, scan->report.choice.fallback, false);
-    }
-    scan->report.record =
-        scan->method == &by_ranges ? next_in_ranges(scan, budget) : scan->method->next(scan, budget);
-    if (scan->report.record == NULL) {
-      if (scan->method->is_at_end(scan)) end_pass(scan);
-      return SCAN_MORE;
-    }
-    spend_on_walk(scan, scan->candidate_cost);
-    if (scan->is_reading && scan->reader.range->may_repeat &&
-        !record_map_add(&scan->seen, scan->report.record))
-      return SCAN_MORE;
-    const bool is_sure =
-        scan->is_reading ? is_known_to_match(&scan->reader, scan->report.record) : scan->search.is_sure;
-    if (is_sure && scan->stage == SCAN_COUNTING) return handle_match(scan, budget);
-    scan->report.examined++;
-    if (!is_sure)
-      evaluator_begin(&scan->evaluator, store_record_body(scan->report.record));
-    else if (scan->report.selection->query.keys_n > 0)
-      evaluator_begin_match(&scan->evaluator, store_record_body(scan->report.record));
-    else
-      return handle_match(scan, budget);
+    const enum candidate_state state = take_candidate(scan, budget);
+    if (state == CANDIDATE_NONE) return SCAN_MORE;
+    if (state == CANDIDATE_MATCHES) return handle_match(scan, budget);
   }
   const enum evaluation evaluation = evaluator_step(&scan->evaluator, budget);
   scan->is_evaluating = evaluation == EVALUATION_MORE;

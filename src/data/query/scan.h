@@ -21,7 +21,7 @@ enum scan_stage {
   SCAN_PLANNING,     /* searching the indexes for the plan's sources */
   SCAN_INTERSECTING, /* building the choice's intersection */
   SCAN_SEEKING,      /* searching for the offset */
-  SCAN_COUNTING,     /* counting: checks those candidates of choice.count that may not match */
+  SCAN_COUNTING,     /* checking those candidates of choice.count that may not match */
   SCAN_SEARCHING,    /* reading `source`, and returning the matches or keeping them for sorting */
   SCAN_SORTING,      /* sorting the kept matches */
   SCAN_RETURNING,    /* returning the sorted matches */
@@ -120,7 +120,7 @@ void scan_follow(struct scan *, struct plan_choice);
 bool scan_plan(struct scan *, size_t *budget);
 enum scan_result {
   SCAN_MORE,  /* the budget ran out; call again */
-  SCAN_MATCH, /* scan->record is the next match */
+  SCAN_MATCH, /* scan->report.record is the next match */
   SCAN_END,
 };
 enum scan_result scan_next(struct scan *, size_t *budget);

@@ -56,7 +56,8 @@ static void choose_narrowing(struct search_reader *r, const struct plan *plan, d
   r->located = NULL;
   r->filtered.parts = f.parts;
   r->narrowing_cost = f.building_cost + candidates * COST_SCORE;
-  r->is_decided = r->filtered.decides_all = f.decided == r->conditions;
+  r->filtered.decides_all = f.decided == r->conditions;
+  r->is_decided = r->filtered.decides_all;
 }
 
 /* Returns the cheapest source to walk, if it costs less than `limit`. It assumes that the matches are spread
@@ -116,6 +117,7 @@ static struct plan_choice finish_choice(struct search_reader *r, const struct pl
   if (r->narrows_first) r->narrowing_cost = 0;
   budget_spend(budget, TREE_SEARCH_UNITS * plan->sources_n);
 
+  /* If no phrase or condition is left to test, the candidates are exactly the matches. */
   const bool is_counted = !has_phrases && (r->conditions == 0 || (r->narrows_first && r->is_decided));
   r->source.candidates = counts.candidates;
   r->source.sure = is_counted ? counts.candidates : 0;
@@ -126,9 +128,12 @@ static struct plan_choice finish_choice(struct search_reader *r, const struct pl
   double count = 0;
   if (goal->counts && !is_counted) count = r->is_decided && !has_phrases ? r->narrowing_cost : INFINITY;
 
+  /* A walk needs a separate count, so it can save at most whole - count. Its cost is uncertain, so it must
+   * promise to take under half of that. */
   const bool may_walk = r->reads_matches && r->is_unscored && !goal->is_unordered &&
                         !(has_phrases && s->match->mode == MATCH_ANY);
   const struct source *walked = may_walk ? choose_walk(r, plan, matches, (whole - count) / 2, budget) : NULL;
+  /* Narrowing is given up if reading every candidate costs less. */
   const bool only_counts_matches = r->is_decided && !has_phrases && (!r->reads_matches || walked != NULL);
   if (!r->waits_to_narrow && (only_counts_matches ? r->narrowing_cost : narrowed) > unnarrowed)
     r->narrowing_cost = INFINITY;
@@ -136,6 +141,8 @@ static struct plan_choice finish_choice(struct search_reader *r, const struct pl
     r->source.index = (r->located != NULL ? r->located : r->filtered.parts.at[0])->index;
     r->source.used_indexes = r->located != NULL ? r->located->used_indexes : r->filtered.parts.used_indexes;
   }
+  /* A walk begins with a quarter of the cost of its fallback, and the matches of a full page earn it two more
+   * quarters. The shares are rough choices. */
   const uint64_t walk_budget = COST_WALKED + (uint64_t)(whole / 4);
   return (struct plan_choice){.page = walked != NULL ? walked : &r->source,
                               .count = goal->counts ? &r->source : NULL,
@@ -163,8 +170,10 @@ static bool locate_next_documents(struct search_reader *r, const struct plan *pl
   document_set_add(r->allowed, records, n, budget);
   budget_spend(budget, (1 + reader->searches) * TREE_SEARCH_UNITS + reader->units);
   *r->keys_examined += n + reader->failed_n;
-  reader->searches = reader->units = 0;
-  reader->tested_n = reader->failed_n = 0;
+  reader->searches = 0;
+  reader->units = 0;
+  reader->tested_n = 0;
+  reader->failed_n = 0;
   return true;
 }
 

@@ -47,26 +47,35 @@ void selection_close(struct selection *s) {
   bytes_close(&s->after_id);
 }
 
+/* Writes the fields that come before a wrapped document, if any. The first of them opens the object. */
+static void write_wrapper_fields(const struct selected_row *row, const struct selection *s,
+                                 const struct store_record *record, uint64_t expires_in_s,
+                                 struct bytes *out) {
+  if (s->with_revision) {
+    bytes_append_string(out, "{\"revision\":");
+    bytes_append_u64(out, record->revision);
+  }
+  if (s->with_expiry) {
+    char digits[U64_DIGITS_MAX];
+    bytes_append_string(out, s->with_revision ? ",\"expires_in\":" : "{\"expires_in\":");
+    bytes_append_slice(out, expires_in_s > 0 ? slice_of_u64(expires_in_s, digits) : slice_of("null"));
+  }
+  if (s->with_score)
+    bytes_printf(out, "%c\"score\":%.9g", s->with_revision || s->with_expiry ? ',' : '{', (double)row->score);
+}
+
 bool selected_row_write(struct selected_row *row, const struct selection *s,
                         const struct store_record *record, uint64_t expires_in_s, struct bytes *out,
                         size_t *budget) {
   enum { ROW_UNITS = 32, COPIED_PER_UNIT = 16 };
   const struct slice body = store_record_body(record);
   const bool is_wrapped = selection_wraps_documents(s);
-  if (!row->has_begun && s->with_revision) {
-    bytes_append_string(out, "{\"revision\":");
-    bytes_append_u64(out, record->revision);
+  if (!row->has_begun) {
+    write_wrapper_fields(row, s, record, expires_in_s, out);
+    if (is_wrapped) bytes_append_string(out, ",\"document\":");
+    if (s->query.fields.n > 0) json_finder_begin(&row->finder, &s->query.fields, body);
+    row->has_begun = true;
   }
-  if (!row->has_begun && s->with_expiry) {
-    char digits[U64_DIGITS_MAX];
-    bytes_append_string(out, s->with_revision ? ",\"expires_in\":" : "{\"expires_in\":");
-    bytes_append_slice(out, expires_in_s > 0 ? slice_of_u64(expires_in_s, digits) : slice_of("null"));
-  }
-  if (!row->has_begun && s->with_score)
-    bytes_printf(out, "%c\"score\":%.9g", s->with_revision || s->with_expiry ? ',' : '{', (double)row->score);
-  if (!row->has_begun && is_wrapped) bytes_append_string(out, ",\"document\":");
-  if (!row->has_begun && s->query.fields.n > 0) json_finder_begin(&row->finder, &s->query.fields, body);
-  row->has_begun = true;
   if (s->query.fields.n == 0) {
     bytes_append_slice(out, body);
     budget_spend(budget, body.n / COPIED_PER_UNIT);

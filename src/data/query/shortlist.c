@@ -24,7 +24,10 @@ static bool advance_to_id_after(struct shortlist *list, struct slice after, stru
 
 static void begin_scan(struct shortlist *list, const struct store *store, const struct selection *selection,
                        struct slice collection, struct slice after) {
-  list->collection.n = list->after.n = list->ids.n = list->at = 0;
+  list->collection.n = 0;
+  list->after.n = 0;
+  list->ids.n = 0;
+  list->at = 0;
   bytes_append_slice(&list->collection, collection);
   bytes_append_slice(&list->after, after);
   list->scan = memory_alloc(sizeof *list->scan);
@@ -38,6 +41,7 @@ enum shortlist_result shortlist_next(struct shortlist *list, const struct store 
                                      struct store_view **retired) {
   *retired = NULL;
   if (list->scan == NULL) {
+    /* The ids of the previous scan answer until they are used up. */
     if (slice_equal(slice_of_bytes(&list->collection), collection)) {
       if (list->is_useless) return SHORTLIST_USELESS;
       if (advance_to_id_after(list, after, id)) return SHORTLIST_NEXT;
@@ -49,19 +53,21 @@ enum shortlist_result shortlist_next(struct shortlist *list, const struct store 
   const struct plan_choice *c = &list->scan->report.choice;
   list->is_useless = c->page->type == SOURCE_COLLECTION && c->fallback == NULL && c->intersection == NULL;
   enum scan_result result = SCAN_MATCH;
-  while (!list->is_useless && result == SCAN_MATCH && list->ids.n < IDS_BYTES_MAX) {
-    result = scan_next(list->scan, budget);
-    if (result != SCAN_MATCH) break;
-    bytes_append_slice(&list->ids, store_record_id(list->scan->report.record));
-    bytes_append(&list->ids, "", 1);
+  if (!list->is_useless) {
+    while (list->ids.n < IDS_BYTES_MAX) {
+      result = scan_next(list->scan, budget);
+      if (result != SCAN_MATCH) break;
+      bytes_append_slice(&list->ids, store_record_id(list->scan->report.record));
+      bytes_append(&list->ids, "", 1);
+    }
   }
   if (list->on_scan_step != NULL) list->on_scan_step(list->argument, list->scan);
   if (result == SCAN_MORE) return SHORTLIST_MORE;
+  /* More matches may follow if the scan has stopped at the limit of ids or of bytes. */
   list->is_complete = result == SCAN_END && list->scan->report.given < IDS_MAX;
   *retired = end_scan(list);
-  return list->is_useless                       ? SHORTLIST_USELESS
-         : advance_to_id_after(list, after, id) ? SHORTLIST_NEXT
-                                                : SHORTLIST_END;
+  if (list->is_useless) return SHORTLIST_USELESS;
+  return advance_to_id_after(list, after, id) ? SHORTLIST_NEXT : SHORTLIST_END;
 }
 
 size_t shortlist_memory_bytes(const struct shortlist *list) {

@@ -100,6 +100,7 @@ static void add_range(struct source *source, struct range range) {
   const uint64_t n = range.end - range.at;
   if (n == 0) return;
   const uint64_t decided = range.met | (range.keys != NULL ? key_filter_conditions(range.keys) : 0);
+  /* A source meets or decides a condition only if all its exact ranges do. */
   const bool is_first_exact = source->candidates == source->undecided;
   if (range.is_exact) {
     source->met = is_first_exact ? range.met : source->met & range.met;
@@ -267,6 +268,7 @@ static void spans_of_id_comparison(struct id_search *s, const struct condition *
   const bool is_least = c->op == OPERATOR_GT || c->op == OPERATOR_GTE;
   const uint64_t bound =
       c->op == OPERATOR_GT || c->op == OPERATOR_LTE ? rank_after_id(s, text) : rank_of_id(s, text);
+  /* These borders make five spans. The second and the fourth have the ids that may be numbers. */
   const uint64_t borders[] = {s->whole.at,
                               rank_of_id(s, slice_of("-")),
                               rank_after_prefix(s, slice_of("-")),
@@ -277,6 +279,7 @@ static void spans_of_id_comparison(struct id_search *s, const struct condition *
     const bool has_numbers = i % 2 == 1;
     uint64_t at = borders[i], end = borders[i + 1];
     if (!has_numbers && !operand->is_text) continue;
+    /* The bound is a position in the order of texts, so it cannot narrow a comparison of numbers. */
     if (!has_numbers || operand->type != JSON_NUMBER) {
       if (is_least && at < bound) at = bound;
       if (!is_least && end > bound) end = bound;
@@ -502,9 +505,12 @@ static void open_level(struct index_search *s, const struct field_key *prefix, s
   level->whole = whole;
   level->answered = answered;
   level->skips = false;
-  level->spans = level->own = (struct spans){0};
+  level->spans = (struct spans){0};
+  level->own = (struct spans){0};
   level->filter = s->use->filter != NULL ? s->use->filter->conditions : NULL;
-  level->term = level->key = level->span = 0;
+  level->term = 0;
+  level->key = 0;
+  level->span = 0;
   spans_add(&level->spans, whole.at, whole.end, whole.is_sure);
 }
 
@@ -587,7 +593,8 @@ static struct span take_first_value(struct index_search *s, struct search_level 
   first.end = smaller_of(rest->end, field_cursor_prefix_end(&s->cursor, rest->at, field_key_slice(key)));
   rest->at = first.end;
   if (rest->at == rest->end) level->span++;
-  level->skips = s->source->skips = true;
+  level->skips = true;
+  s->source->skips = true;
   s->skipped_values++;
   s->skipped_entries += first.end - first.at;
   return first;
