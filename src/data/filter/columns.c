@@ -62,6 +62,7 @@ static struct filtered_rows test_whole_column(const struct condition *c, const s
   case OPERATOR_PREFIX:
     if (c->set != NULL && (c->operands_n > OPERANDS_MAX || (rows & column_numbers(column)) == 0))
       return look_up_texts(c, column, bases, rows, budget);
+    /* A row that leaves `rows` stays undecided: it neither matches nor fails. */
     if (c->operands_n * c->text_bytes_max > COMPARED_BYTES_MAX) rows = 0;
     rows &= column->rows[ROWS_TEXTS] | column_numbers(column) | column->rows[ROWS_WORDS];
     for (size_t i = 0; i < c->operands_n && met != rows; i++) {
@@ -165,15 +166,24 @@ static struct compared_rows compare_by_key(const struct query *q, const struct q
   if (type == JSON_STRING && !q->is_caseless && memchr(bound.at, '\\', bound.n) == NULL)
     result = column_compare_texts(column, columns.bases, present, (struct slice){bound.at + 1, bound.n - 2},
                                   SIZE_MAX);
+  /* The remaining rows are compared one by one. A skipped row is in none of the three sets. */
   FOR_EACH_BIT (i, present & ~(result.less | result.equal | result.greater)) {
     const struct slice value = column_value(column, columns.bases, i);
     if (*budget == 0 || value.n > COMPARED_BYTES_MAX) continue;
-    const int difference =
-        (q->is_caseless ? order_compare_caseless : order_compare_values)(value, bound, false);
-    *(difference < 0 ? &result.less : difference > 0 ? &result.greater : &result.equal) |= bit_at(i);
-    budget_spend(budget,
-                 VALUE_UNITS + (q->is_caseless ? order_caseless_units(value) + order_caseless_units(bound)
-                                               : value.n / 8));
+    int difference;
+    if (q->is_caseless) {
+      difference = order_compare_caseless(value, bound, false);
+      budget_spend(budget, VALUE_UNITS + order_caseless_units(value) + order_caseless_units(bound));
+    } else {
+      difference = order_compare_values(value, bound, false);
+      budget_spend(budget, VALUE_UNITS + value.n / 8);
+    }
+    if (difference < 0)
+      result.less |= bit_at(i);
+    else if (difference > 0)
+      result.greater |= bit_at(i);
+    else
+      result.equal |= bit_at(i);
   }
   if (key->descends) result = (struct compared_rows){result.greater, result.equal, result.less};
   result.greater |= rows & ~present; /* they are last in both directions */

@@ -38,7 +38,11 @@ static bool read_time(const char *at, int64_t *time_ms) {
   calendar_take(&at, " YYYY", &time); /* git prints the year before the offset */
   take(&at, " ");
   const bool is_utc = take(&at, "Z") || take(&at, "UTC") || take(&at, "GMT");
-  const int sign = take(&at, "+") ? 1 : take(&at, "-") ? -1 : 0;
+  int sign = 0;
+  if (take(&at, "+"))
+    sign = 1;
+  else if (take(&at, "-"))
+    sign = -1;
   const bool has_offset =
       sign != 0 && (calendar_take(&at, "hh:mm", &offset) || calendar_take(&at, "hhmm", &offset) ||
                     calendar_take(&at, "hh", &offset));
@@ -88,8 +92,10 @@ static void read_digits(const char *at, size_t n, struct other_date *date) {
   if (at[0] == '1' && (n == strlen("1772357400") || n == strlen("1772357400000"))) {
     const int64_t ms = atoll(at) * (n == strlen("1772357400") ? 1000 : 1);
     date->time_ms = ms % DAY_MS;
-    date->first_ms = date->last_ms = ms - date->time_ms;
-    date->has_time = date->has_zone = true;
+    date->last_ms = ms - date->time_ms;
+    date->first_ms = date->last_ms;
+    date->has_time = true;
+    date->has_zone = true;
     return;
   }
   if (n % 2 != 0 || at[n] == '.') return;
@@ -126,14 +132,19 @@ static void read_words(const char *at, struct other_date *date) {
 
   const bool is_year_first = numbers[0].digits_n == 4;
   if (month != 0 && numbers_n > 1) {
-    add_reading(date, numbers[!is_year_first], month, numbers[is_year_first].value);
+    if (is_year_first)
+      add_reading(date, numbers[0], month, numbers[1].value);
+    else
+      add_reading(date, numbers[1], month, numbers[0].value);
   } else if (numbers_n == 3) {
     add_readings(date, numbers);
   } else if (numbers[1].digits_n == 4) {
+    /* The month is unknown, so the first and the last one stand for all. */
     date->is_vague = true;
     add_reading(date, numbers[1], 1, numbers[0].value);
     add_reading(date, numbers[1], 12, numbers[0].value);
   } else if (is_year_first) {
+    /* The day is unknown, so the 1st and the 28th, which every month has, stand for all. */
     if (month == 0) month = numbers[1].value;
     date->is_vague = true;
     add_reading(date, numbers[0], month, 1);

@@ -93,17 +93,23 @@ static bool stays_whole(utf8proc_int32_t c) {
          c == 0x309b || c == 0x309c;
 }
 
+/* The range has the vowels and the final consonants. */
+static bool continues_hangul_syllable(utf8proc_int32_t character) {
+  return character >= 0x1161 && character <= 0x11c2;
+}
+
 static void fold_character(utf8proc_int32_t character, struct bytes *out) {
   enum { PARTS_MAX = 18 }; /* of the longest decomposition */
   utf8proc_int32_t parts[PARTS_MAX];
   int boundary = 0;
   if (character == 0xb4) character = '\''; /* the acute accent is typed for it, and decomposes to a space */
-  const utf8proc_ssize_t n = stays_whole(character)
-                                 ? -1
-                                 : utf8proc_decompose_char(character, parts, PARTS_MAX,
-                                                           UTF8PROC_DECOMPOSE | UTF8PROC_COMPAT |
-                                                               UTF8PROC_CASEFOLD | UTF8PROC_IGNORE,
-                                                           &boundary);
+  if (stays_whole(character)) {
+    append_composed(character, false, out);
+    return;
+  }
+  const utf8proc_ssize_t n = utf8proc_decompose_char(
+      character, parts, PARTS_MAX, UTF8PROC_DECOMPOSE | UTF8PROC_COMPAT | UTF8PROC_CASEFOLD | UTF8PROC_IGNORE,
+      &boundary);
   if (n < 0 || n > PARTS_MAX) {
     append_composed(character, false, out);
     return;
@@ -116,7 +122,7 @@ static void fold_character(utf8proc_int32_t character, struct bytes *out) {
     else if (parts[i] >= 0x660 && parts[i] <= 0x6f9 && utf8proc_category(parts[i]) == UTF8PROC_CATEGORY_ND)
       append_composed('0' + parts[i] % 16, false, out); /* Arabic and Persian digits look alike */
     else if (!is_accent(class))
-      append_composed(parts[i], class != 0 || (parts[i] >= 0x1161 && parts[i] <= 0x11c2), out);
+      append_composed(parts[i], class != 0 || continues_hangul_syllable(parts[i]), out);
   }
 }
 
@@ -346,6 +352,7 @@ static bool meets(const struct condition *c, struct slice value, size_t *budget)
   case OPERATOR_PREFIX:
     return json_type(value) == JSON_STRING &&
            compare_beginning(value, o->text.n, slice_of_bytes(&o->text)) == 0;
+  /* A value that cannot be compared with the operand fails all four comparisons. */
   case OPERATOR_LT:
     return compare(o, value, &difference) && difference < 0;
   case OPERATOR_LTE:
@@ -531,7 +538,8 @@ static enum evaluation evaluate_filter(struct evaluator *, size_t *budget);
 
 static void begin_element(struct evaluator *j, const struct condition *any, struct slice element) {
   j->document = element;
-  j->is_within = j->has_values = false;
+  j->is_within = false;
+  j->has_values = false;
   begin_filter(j, any->filters);
   /* Other values than arrays and objects have no fields, like an empty object. */
   const bool has_fields = json_type(element) == JSON_OBJECT || json_type(element) == JSON_ARRAY;
@@ -626,6 +634,7 @@ static enum evaluation evaluate_value(struct evaluator *j, const struct conditio
   if (value.at == NULL) return EVALUATION_FAILS;
   if (j->strict != NULL && c->is_ambiguous && json_type(value) == JSON_STRING)
     return evaluation_of(meets_strictly(c, value, j->strict, budget));
+  /* Operators that walk through a string or a container may pause. meets() decides the others at once. */
   switch (c->op) {
   case OPERATOR_EQ_CONTAINER:
     if (json_type(value) != c->operands[0].type) return EVALUATION_FAILS;
@@ -716,6 +725,7 @@ static enum evaluation evaluate_filter(struct evaluator *j, size_t *budget) {
     const struct filter *filter = j->filter;
     const struct condition *c = j->condition;
     if (c == NULL) {
+      /* All conditions of this filter hold. If it is an alternative, its choice holds too. */
       if (filter->choice == NULL) return EVALUATION_HOLDS;
       j->held[filter->number / 64] |= UINT64_C(1) << filter->number % 64;
       j->filter = filter->choice->within;
@@ -727,6 +737,7 @@ static enum evaluation evaluate_filter(struct evaluator *j, size_t *budget) {
       continue;
     }
     if (*budget == 0) return EVALUATION_MORE;
+    /* A choice that gets here has no alternatives. */
     const enum evaluation evaluation =
         c->op == OPERATOR_OR ? EVALUATION_FAILS : evaluate_condition(j, c, budget);
     if (evaluation == EVALUATION_MORE) return evaluation;
@@ -735,6 +746,7 @@ static enum evaluation evaluate_filter(struct evaluator *j, size_t *budget) {
       j->condition = c->next;
       continue;
     }
+    /* This filter fails. If it is the last alternative, the filter around its choice fails too. */
     while (filter->choice != NULL && filter->next == NULL) filter = filter->choice->within;
     if (filter->choice == NULL) return EVALUATION_FAILS;
     begin_filter(j, filter->next);
@@ -771,6 +783,7 @@ static enum evaluation evaluate_word(struct evaluator *j, size_t *budget) {
     j->searched = 0;
     if (!j->is_likely) return j->is_within ? EVALUATION_MORE : EVALUATION_FAILS;
   }
+  /* Search the strings one by one, since a word in the name of a field does not count. */
   for (;;) {
     if (*budget == 0) return EVALUATION_MORE;
     if (j->is_within) {
@@ -846,7 +859,8 @@ __attribute__((hot)) enum evaluation evaluator_step(struct evaluator *j, size_t 
   for (; j->word < q->words_n; j->word++) {
     const enum evaluation evaluation = evaluate_word(j, budget);
     if (evaluation != EVALUATION_HOLDS) return evaluation;
-    j->is_within = j->is_likely = false;
+    j->is_within = false;
+    j->is_likely = false;
   }
   if (j->checks_ambiguities && q->has_ambiguous_condition) return look_for_ambiguity(j, budget);
   return EVALUATION_HOLDS;

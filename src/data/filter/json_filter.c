@@ -218,7 +218,8 @@ static bool add_operand(struct filter_reader *r, struct condition *c, struct sli
   }
   struct operand *o = condition_add_operand(r->query, c, text);
   o->type = json_type(value);
-  o->is_text = o->is_quoted = o->type == JSON_STRING;
+  o->is_quoted = o->type == JSON_STRING;
+  o->is_text = o->is_quoted;
   if (!o->is_text) o->scalar = slice_of_bytes(&o->text);
   return true;
 }
@@ -235,12 +236,15 @@ static bool add_element_filter(struct filter_reader *r, struct condition *any, s
 static bool add_condition(struct filter_reader *r, struct filter *into, struct named_field named,
                           const struct operator_row *known, struct slice value, bool is_negated) {
   const bool is_list = operator_has(known, OP_LIST) && json_type(value) == JSON_ARRAY;
-  if (!count_condition(r) || (!is_list && !require_form(r, named, known, value))) return false;
+  if (!count_condition(r)) return false;
+  /* The elements of a list are checked below, as they are read. */
+  if (!is_list && !require_form(r, named, known, value)) return false;
   const bool is_container = known->form == TAKES_VALUE && !is_scalar(value);
   struct condition *c =
       filter_add_condition(r->query, into, is_container ? OPERATOR_EQ_CONTAINER : known->op);
   if (named.field != NULL) condition_set_field(c, r->scope->paths, *named.field);
   condition_set_operator(r->query, c, known);
+  /* The operator, a $not around it, and the operand false can each negate the condition. */
   if (is_negated) c->is_negated = !c->is_negated;
   if (known->form == TAKES_BOOLEAN) {
     if (json_type(value) == JSON_FALSE) c->is_negated = !c->is_negated;

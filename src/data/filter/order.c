@@ -280,7 +280,8 @@ bool best_sort(struct best *b, size_t *budget) {
 void best_close(struct best *b) {
   free(b->ranked);
   b->ranked = NULL;
-  b->n = b->capacity = 0;
+  b->n = 0;
+  b->capacity = 0;
 }
 
 /* ---- Keys for an index ---- */
@@ -382,6 +383,7 @@ size_t ranges_of_condition(const struct condition *c) {
   size_t letters;
   switch (c->op) {
   case OPERATOR_EQ:
+    /* Each operand has one range as a text, and one as a number or a word such as true. */
     return 2 * c->operands_n;
   case OPERATOR_LT:
   case OPERATOR_LTE:
@@ -392,7 +394,7 @@ size_t ranges_of_condition(const struct condition *c) {
   case OPERATOR_EQ_CASELESS:
     if (c->operands_n != 1) return 0;
     beginning_of_condition(c, &letters);
-    return (size_t)1 << letters;
+    return (size_t)1 << letters; /* each letter may be small or capital */
   case OPERATOR_PREFIX:
   case OPERATOR_EXISTS:
   case OPERATOR_NOT_NULL:
@@ -417,9 +419,12 @@ bool range_of_condition(const struct condition *c, size_t i, struct key_range *r
     return true;
   }
   if (c->op == OPERATOR_EXISTS || c->op == OPERATOR_NOT_NULL || c->op == OPERATOR_EQ_CONTAINER) {
-    value_key_first(from, c->op == OPERATOR_EXISTS     ? KEY_NULL
-                          : c->op == OPERATOR_NOT_NULL ? KEY_FALSE
-                                                       : KEY_CONTAINER);
+    if (c->op == OPERATOR_EXISTS)
+      value_key_first(from, KEY_NULL);
+    else if (c->op == OPERATOR_NOT_NULL)
+      value_key_first(from, KEY_FALSE);
+    else
+      value_key_first(from, KEY_CONTAINER);
     value_key_first(to, KEY_CONTAINER);
     return true;
   }

@@ -176,6 +176,7 @@ static bool alternatives_cover_all(const struct condition *a, const struct filte
   const struct condition *b = other->conditions;
   if (!condition_is_on_value(a)) return false;
   const bool tests_presence = a->op == OPERATOR_EXISTS || a->op == OPERATOR_NOT_NULL;
+  /* Every document has an id, so this alternative covers all by itself. */
   if (tests_presence && !a->is_negated && condition_is_on_id(a)) return true;
   if (other->conditions_n != 1 || !json_path_equal(&a->field, &b->field)) return false;
   if (a->op != b->op) return bounds_overlap(a, b);

@@ -93,7 +93,8 @@ static bool add_operand(struct query *q, struct condition *c, struct slice name,
   bytes_close(&decoded);
   o->is_quoted = is_quoted;
   if (is_quoted || c->op == OPERATOR_EQ_CASELESS) return true;
-  const struct slice scalar = o->scalar = json_trim(slice_of_bytes(&o->text));
+  o->scalar = json_trim(slice_of_bytes(&o->text));
+  const struct slice scalar = o->scalar;
   if (scalar.n > 0 && strchr("-0123456789ntf", scalar.at[0]) != NULL && json_check(scalar, no_seed, &error))
     o->type = json_type(scalar);
   return true;
@@ -352,8 +353,11 @@ bool query_set_search(struct query *q, struct slice text, struct bytes *fault) {
   struct slice rest = slice_of_bytes(&q->search);
   q->has_empty_word = rest.n == 0 || rest.at[rest.n - 1] == ' ';
   for (bool follows_phrase = false; rest.n > 0;) {
+    /* A quotation mark without a closing one is part of an ordinary word. */
     const bool is_quoted = *rest.at == '"' && rest.n > 1 && memchr(rest.at + 1, '"', rest.n - 1) != NULL;
-    const char *begin = rest.at + is_quoted, *end = memchr(begin, is_quoted ? '"' : ' ', rest.n - is_quoted);
+    const size_t quote_bytes = is_quoted ? 1 : 0;
+    const char *begin = rest.at + quote_bytes;
+    const char *end = memchr(begin, is_quoted ? '"' : ' ', rest.n - quote_bytes);
     const size_t n = end != NULL ? (size_t)(end - begin) : rest.n;
     if (n > 0 && q->words_n == QUERY_WORDS_MAX) {
       bytes_printf(fault,
@@ -362,9 +366,10 @@ bool query_set_search(struct query *q, struct slice text, struct bytes *fault) {
       return false;
     }
     if (n > 0) q->words[q->words_n++] = (struct slice){begin, n};
+    /* The space after a phrase only separates it from the next word. */
     if (n == 0 && (is_quoted || !follows_phrase)) q->has_empty_word = true;
     follows_phrase = is_quoted;
-    rest = end != NULL ? (struct slice){end + 1, rest.n - n - is_quoted - 1} : (struct slice){0};
+    rest = end != NULL ? (struct slice){end + 1, rest.n - n - quote_bytes - 1} : (struct slice){0};
   }
   return true;
 }

@@ -310,8 +310,8 @@ struct evaluator {
   uint64_t sifted_n, rejected_n; /* numbers of documents that were to be sifted, and that failed there */
 
   bool checks_ambiguities;
-  const struct condition
-      *ambiguity;           /* after EVALUATION_HOLDS: a condition that was met by accident, or NULL */
+  /* After EVALUATION_HOLDS: a condition that was met by accident, or NULL. */
+  const struct condition *ambiguity;
   uint64_t missing_stars;   /* the steps of its path that lack a *, or 0 for the other kinds */
   bool is_ambiguous_date;   /* the ambiguity is about a date in another spelling */
   struct evaluator *strict; /* during the strict evaluation, the evaluator of the whole document; else NULL */

@@ -25,7 +25,10 @@ void path_append_with_stars(const struct json_path *path, uint64_t stars, struct
     const struct slice name = path->steps[i].name;
     if ((stars >> i & 1) != 0) bytes_append_string(out, is_pointer ? "/*" : ".*");
     if (!is_pointer && i > 0) bytes_append_string(out, ".");
-    (is_pointer ? pointer_append_token : bytes_append_slice)(out, name);
+    if (is_pointer)
+      pointer_append_token(out, name);
+    else
+      bytes_append_slice(out, name);
   }
 }
 
