@@ -47,6 +47,7 @@ uint64_t field_tree_unknown_key_count(const struct field_tree *tree) {
 
 /* Moves the cursor to the leaf that holds the entry of that rank, and returns its position in the leaf. */
 static size_t move_cursor_to_rank(struct field_cursor *cursor, uint64_t rank) {
+  /* For a rank before the cursor's leaf, the difference wraps around and fails this test too. */
   if (rank - cursor->first < cursor->n) return (size_t)(rank - cursor->first);
   assert(rank < cursor->tree->entries);
   struct field_node *node = cursor->tree->root;
@@ -81,6 +82,7 @@ struct field_run field_cursor_leaf(struct field_cursor *cursor, uint64_t rank) {
 struct field_run field_cursor_run(struct field_cursor *cursor, uint64_t rank, struct field_key *key) {
   const size_t place = move_cursor_to_rank(cursor, rank);
   struct field_leaf *leaf = cursor->leaf;
+  /* Try the group of the previous call and its neighbour before searching the leaf. */
   size_t g = (size_t)smaller_of(cursor->group, leaf->groups_n - 1U);
   if (leaf->groups[g].entries_end <= place)
     g = leaf->groups[g + 1].entries_end > place ? g + 1 : group_of_entry(leaf, place);

@@ -27,11 +27,13 @@ static const char *find_scan_limit(struct slice text) {
   bool is_in_string = false;
   for (size_t steps = WALK_STEPS_MAX; steps > 0 && at < end; steps--) {
     if (*at == '"' || !is_in_string) {
-      if (*at++ == '"') is_in_string = !is_in_string;
+      if (*at == '"') is_in_string = !is_in_string;
+      at++;
     } else if (*at == '\\') {
       const size_t escape_bytes = end - at > 1 && at[1] == 'u' ? sizeof "\\u0000" - 1 : 2;
       at = (size_t)(end - at) > escape_bytes ? at + escape_bytes : end;
     } else {
+      /* Plain text in a string takes a step for every STRING_STEP_BYTES. The loop counts the first step. */
       const size_t bytes_max = steps * STRING_STEP_BYTES;
       if (quote == NULL || quote < at)
         quote = find_byte(at, (size_t)(end - at) > bytes_max ? at + bytes_max : end, '"');
@@ -157,12 +159,14 @@ bool field_values_are_untouched(const struct json_paths *paths, struct slice bef
     return false;
   if (before.at[0] != '{' || after.at[0] != '{') return false;
   size_t first = 0, position = 0, same_bytes = 0;
+  /* Find the first byte that differs, and the last boundary between fields up to there. */
   while (first + 1 < shorter_n && before.at[first] == after.at[first]) first++;
   while (position < first) {
     const size_t next = next_field_position(before, position);
     if (next > first || (after.at[next] != ',' && after.at[next] != '}')) break;
     position = next;
   }
+  /* Find the common end. No path may lead into the fields between `position` and it, in either version. */
   while (position + 1 + same_bytes < shorter_n &&
          before.at[before.n - 1 - same_bytes] == after.at[after.n - 1 - same_bytes])
     same_bytes++;
@@ -211,7 +215,10 @@ static int compare_keys(const struct key_set *a, size_t i, const struct key_set 
 }
 
 static void key_set_init(struct key_set *keys) {
-  keys->n = keys->parts_n = keys->element_part = keys->units = 0;
+  keys->n = 0;
+  keys->parts_n = 0;
+  keys->element_part = 0;
+  keys->units = 0;
   keys->elements = (struct bytes){0};
   keys->array = ARRAY_SHORT;
 }
@@ -219,7 +226,8 @@ static void key_set_init(struct key_set *keys) {
 /* Replaces the keys with one that stands for any value: KEY_UNKNOWN or KEY_DEFERRED. */
 static void set_placeholder(struct key_set *keys, enum key_rank rank) {
   value_key_first(&keys->parts[0], rank);
-  keys->n = keys->parts_n = 1;
+  keys->n = 1;
+  keys->parts_n = 1;
   keys->elements.n = 0;
   if (rank == KEY_DEFERRED) keys->array = ARRAY_DEFERRED;
 }
@@ -270,9 +278,11 @@ static bool find_elements(struct key_set *keys, enum index_tree tree, struct fie
     return false;
   }
   const bool is_large = array.n > SHORT_ARRAY_BYTES_MAX;
-  const bool has_all =
-      !(defers && is_large) &&
-      add_elements(keys, array, path, defers ? SHORT_ARRAY_ELEMENTS_MAX : INDEX_ELEMENTS_MAX);
+  bool has_all = false;
+  if (!defers)
+    has_all = add_elements(keys, array, path, INDEX_ELEMENTS_MAX);
+  else if (!is_large)
+    has_all = add_elements(keys, array, path, SHORT_ARRAY_ELEMENTS_MAX);
   if (is_large || keys->n > SHORT_ARRAY_ELEMENTS_MAX) keys->array = ARRAY_LONG;
   if (has_all) return keys->n > 0;
   set_placeholder(keys, defers && keys->array == ARRAY_LONG ? KEY_DEFERRED : KEY_UNKNOWN);
@@ -429,13 +439,16 @@ size_t field_entries_update(struct field_entries *entries, struct field_span fie
   size_t changes = 0, units = 0;
   assert(old == NULL || record == NULL || old->number == record->number);
   if (old != record && field_values_are_same(before, after, fields)) return 0;
+  /* Scalars have no entries in the trees of elements. */
   if (has_only_scalars(before, fields) && has_only_scalars(after, fields))
     fields.trees &= 1 << TREE_VALUES | TREES_CASELESS;
   for (enum index_tree t = 0; t < INDEX_TREES; t++) {
     if ((fields.trees >> t & 1) == 0) continue;
     struct field_tree *tree = &entries->trees[t];
     struct difference d;
-    d.old_at = d.now_at = 0;
+    d.old_at = 0;
+    d.now_at = 0;
+    /* A deferred array has only its placeholder in the tree. A compared one has its changes ready. */
     if (t == TREE_ELEMENTS && find_deferred_key(&d.old, entries, old)) {
       entries->deferred_n--;
     } else if (t == TREE_ELEMENTS && fields.element_changes != NULL) {
@@ -450,6 +463,7 @@ size_t field_entries_update(struct field_entries *entries, struct field_span fie
       entries->long_n--;
       entries->long_entries -= d.old.n;
     }
+    /* Keys that both versions have keep their entries. */
     for (; find_different_key(&d); changes++)
       take_different_key(&d, field_batch_add(batch, tree, d.removes ? old : record, d.removes));
     units += close_difference(&d);

@@ -145,7 +145,8 @@ static inline void write_to_run(struct field_sorter *s, struct group group) {
       copy_padded(s->header + 1, group.key + shared, suffix);
       block->n += (uint32_t)(sizeof *s->header + suffix);
       copy_padded(s->key, group.key, group.key_bytes);
-      s->key_bytes = shared = group.key_bytes;
+      shared = group.key_bytes;
+      s->key_bytes = shared;
     }
     const size_t n = (size_t)smaller_of(group.documents_n, free_bytes_of(block) / NUMBER_BYTES);
     copy_padded(block->data + block->n, group.documents, n * NUMBER_BYTES);
@@ -237,7 +238,8 @@ static void sort_buffer_into_run(struct field_sorter *s, size_t *budget) {
                                    (const uint8_t *)&entry->number, 1});
   }
   budget_spend(budget, n * ENTRY_UNITS + s->keys.n / 2);
-  s->keys.n = s->entries.n = 0;
+  s->keys.n = 0;
+  s->entries.n = 0;
 }
 
 void field_sorter_add(struct field_sorter *s, struct slice key, uint32_t number) {
@@ -330,7 +332,8 @@ static struct player play_first_round(struct field_sorter *s, size_t node) {
 /* Begins to merge the last n runs. */
 static void begin_merge(struct field_sorter *s, size_t n, bool writes_tree, size_t *budget) {
   enum { READER_UNITS = 64 };
-  struct merge *m = s->merge = memory_zalloc(sizeof *m + n * sizeof *m->readers);
+  struct merge *m = memory_zalloc(sizeof *m + n * sizeof *m->readers);
+  s->merge = m;
   assert(n <= READER_MASK);
   m->n = n;
   m->losers = memory_alloc(n * sizeof *m->losers);
@@ -350,7 +353,9 @@ static void end_merge(struct field_sorter *s) {
 
 static void append_draft_to_tree(struct draft *d, struct field_tree *tree) {
   if (d->groups_n > 0) field_tree_append_leaf(tree, d->groups, d->groups_n, d->documents);
-  d->groups_n = d->documents_n = d->key_bytes = 0;
+  d->groups_n = 0;
+  d->documents_n = 0;
+  d->key_bytes = 0;
 }
 
 static inline void write_to_tree(struct draft *d, struct field_tree *tree, struct group group) {

@@ -331,7 +331,8 @@ static void insert_entry(struct field_tree *tree, const struct probe *probe, uin
       const struct branch right =
           branch->node->height > 0 ? split_inner(tree, branch) : split_leaf(tree, branch, probe);
       branch->entries -= right.entries;
-      memmove(branch + 2, branch + 1, (inner->node.n++ - i - 1) * sizeof *branch);
+      memmove(branch + 2, branch + 1, (inner->node.n - i - 1) * sizeof *branch);
+      inner->node.n++;
       branch[1] = right;
       if (!branch_is_after(&right, probe)) branch++;
     }
@@ -493,8 +494,9 @@ static bool step_towards_leaf(struct descent *d) {
     d->low = 1;
     d->high = inner->node.n;
   } else {
+    /* This step of a binary search uses a mask, since a jump could not be predicted. */
     const size_t after =
-        -(size_t)branch_is_after(&inner->branches[d->next], d->probe); /* a mask of all bits */
+        -(size_t)branch_is_after(&inner->branches[d->next], d->probe); /* all bits, or none */
     d->high = (d->next & after) | (d->high & ~after);
     d->low = (d->low & after) | ((d->next + 1) & ~after);
   }

@@ -144,7 +144,8 @@ static inline bool document_is_after(uint32_t number, const struct probe *probe)
 
 static inline size_t guess_between(const struct probe *probe, size_t height, size_t least, size_t most) {
   const size_t guess = probe->guesses[height % GUESSED_HEIGHTS];
-  return guess < least ? least : guess > most ? most : guess;
+  if (guess < least) return least;
+  return guess > most ? most : guess;
 }
 
 /* A leaf is seldom cached, and loading its cache lines together is faster than missing once per search step.
@@ -261,8 +262,9 @@ static inline size_t count_entries_up_to_probe(struct field_leaf *leaf, struct l
   for (size_t step = 0; low < high; step++) {
     const size_t middle = low + (high - low) / 2;
     /* Documents are seldom cached, so prefetch all seven that the next three steps might read. */
-    for (size_t eighth = 1; step % 3 == 0 && eighth < 8; eighth++)
-      __builtin_prefetch(number_table_get(probe->numbers, numbers[low + (high - low) * eighth / 8])->data);
+    if (step % 3 == 0)
+      for (size_t eighth = 1; eighth < 8; eighth++)
+        __builtin_prefetch(number_table_get(probe->numbers, numbers[low + (high - low) * eighth / 8])->data);
     if (document_is_after(numbers[middle], probe))
       high = middle;
     else
