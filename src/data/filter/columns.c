@@ -102,7 +102,7 @@ static uint64_t sift_copies(const struct json_column *column, uint64_t rows, str
   return rows;
 }
 
-static struct filtered_rows test_condition(struct evaluator *j, const struct condition *c,
+static struct filtered_rows test_condition(struct evaluator *e, const struct condition *c,
                                            struct json_columns columns, uint64_t rows, size_t *budget) {
   const struct json_column *column = columns.by_path[c->path];
   const uint64_t present = rows & column->rows[ROWS_PRESENT];
@@ -117,23 +117,23 @@ static struct filtered_rows test_condition(struct evaluator *j, const struct con
                                    slice_of_bytes(&c->operands[0].folded), budget);
   FOR_EACH_BIT (i, rows & ~(result.matches | result.failures)) {
     if (*budget == 0) break;
-    const enum evaluation evaluation = evaluate_field(j, c, column_value(column, columns.bases, i), budget);
+    const enum evaluation evaluation = evaluate_field(e, c, column_value(column, columns.bases, i), budget);
     result.matches |= (uint64_t)(evaluation == EVALUATION_HOLDS) << i;
     result.failures |= (uint64_t)(evaluation == EVALUATION_FAILS) << i;
   }
   return c->is_negated ? (struct filtered_rows){result.failures, result.matches} : result;
 }
 
-static struct filtered_rows test_conditions(struct evaluator *j, const struct condition *c,
+static struct filtered_rows test_conditions(struct evaluator *e, const struct condition *c,
                                             struct json_columns columns, uint64_t rows, size_t *budget) {
   struct filtered_rows all = {.matches = rows};
   for (; c != NULL && all.failures != rows; c = c->next) {
     const uint64_t left = rows & ~all.failures;
     struct filtered_rows one = {.failures = left};
-    if (c->op != OPERATOR_OR) one = test_condition(j, c, columns, left, budget);
+    if (c->op != OPERATOR_OR) one = test_condition(e, c, columns, left, budget);
     for (const struct filter *f = c->op == OPERATOR_OR ? c->filters : NULL; f != NULL; f = f->next) {
       const struct filtered_rows alternative =
-          test_conditions(j, f->conditions, columns, left & ~one.matches, budget);
+          test_conditions(e, f->conditions, columns, left & ~one.matches, budget);
       one.matches |= alternative.matches;
       one.failures &= alternative.failures;
     }
@@ -143,9 +143,9 @@ static struct filtered_rows test_conditions(struct evaluator *j, const struct co
   return all;
 }
 
-struct filtered_rows columns_filter(struct evaluator *j, struct json_columns columns, uint64_t rows,
+struct filtered_rows columns_filter(struct evaluator *e, struct json_columns columns, uint64_t rows,
                                     size_t *budget) {
-  return test_conditions(j, query_conditions(j->query), columns, rows, budget);
+  return test_conditions(e, query_conditions(e->query), columns, rows, budget);
 }
 
 /* ---- Orders ---- */

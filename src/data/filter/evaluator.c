@@ -449,11 +449,11 @@ static bool choice_fails_by_bytes(const struct condition *choice, struct slice d
   return true;
 }
 
-__attribute__((hot)) bool evaluator_fails_by_bytes(const struct evaluator *j, struct slice document,
+__attribute__((hot)) bool evaluator_fails_by_bytes(const struct evaluator *e, struct slice document,
                                                    size_t *budget) {
-  const struct query *q = j->query;
+  const struct query *q = e->query;
   /* If the latest walk has passed much of its document, one search of the bytes is probably cheaper. */
-  const bool is_far = j->finder.walked_bytes > SIFTED_FIELD_BYTES_MAX;
+  const bool is_far = e->finder.walked_bytes > SIFTED_FIELD_BYTES_MAX;
   if (document.n > SIFTED_BYTES_MAX) return false;
   for (size_t i = 0; i < q->words_n && i < SIFTED_TESTS_MAX; i++)
     if (lacks_text(document, q->words[i], budget)) return true;
@@ -466,15 +466,15 @@ __attribute__((hot)) bool evaluator_fails_by_bytes(const struct evaluator *j, st
 }
 
 /* Returns false if the document fails. Sifting is wasted on documents that pass, so it pauses after some. */
-static bool sift(struct evaluator *j, size_t *budget) {
+static bool sift(struct evaluator *e, size_t *budget) {
   enum { PASSED_MAX = 8, PAUSE = 56 };
-  j->sifted_n++;
-  if (j->passed < PASSED_MAX && evaluator_fails_by_bytes(j, j->document, budget)) {
-    j->passed = 0;
-    j->rejected_n++;
+  e->sifted_n++;
+  if (e->passed < PASSED_MAX && evaluator_fails_by_bytes(e, e->document, budget)) {
+    e->passed = 0;
+    e->rejected_n++;
     return false;
   }
-  j->passed = (j->passed + 1) % (PASSED_MAX + PAUSE);
+  e->passed = (e->passed + 1) % (PASSED_MAX + PAUSE);
   return true;
 }
 
@@ -484,46 +484,46 @@ static enum evaluation evaluation_of(bool holds) {
   return holds ? EVALUATION_HOLDS : EVALUATION_FAILS;
 }
 
-static enum evaluation evaluate_string(struct evaluator *j, const struct condition *c,
+static enum evaluation evaluate_string(struct evaluator *e, const struct condition *c,
                                        enum search_place place, struct slice value, size_t *budget) {
   if (json_type(value) != JSON_STRING) return EVALUATION_FAILS;
-  if (!j->is_within) j->operand = 0;
-  for (; j->operand < c->operands_n; j->operand++) {
-    if (!c->operands[j->operand].is_text) {
+  if (!e->is_within) e->operand = 0;
+  for (; e->operand < c->operands_n; e->operand++) {
+    if (!c->operands[e->operand].is_text) {
       budget_spend(budget, 1);
       continue;
     }
-    if (!j->is_within)
-      search_begin(&j->search, place, slice_of_bytes(&c->operands[j->operand].folded), value);
-    const enum searched searched = search_step(&j->search, budget);
-    j->is_within = searched == SEARCHED_MORE;
-    if (searched != SEARCHED_NOT_FOUND) return j->is_within ? EVALUATION_MORE : EVALUATION_HOLDS;
+    if (!e->is_within)
+      search_begin(&e->search, place, slice_of_bytes(&c->operands[e->operand].folded), value);
+    const enum searched searched = search_step(&e->search, budget);
+    e->is_within = searched == SEARCHED_MORE;
+    if (searched != SEARCHED_NOT_FOUND) return e->is_within ? EVALUATION_MORE : EVALUATION_HOLDS;
   }
   return EVALUATION_FAILS;
 }
 
 /* An array contains an operand if one of its elements equals it. */
-static enum evaluation evaluate_array(struct evaluator *j, const struct condition *c, struct slice value,
+static enum evaluation evaluate_array(struct evaluator *e, const struct condition *c, struct slice value,
                                       size_t *budget) {
   struct slice element;
-  if (!j->is_within) j->elements = json_open(value);
-  j->is_within = false;
-  while (json_next_element(&j->elements, &element)) {
+  if (!e->is_within) e->elements = json_open(value);
+  e->is_within = false;
+  while (json_next_element(&e->elements, &element)) {
     if (condition_has_operand(c, element)) return EVALUATION_HOLDS;
     budget_spend(budget, comparison_units(c, element) + element.n / BYTES_PER_UNIT);
-    j->is_within = *budget == 0;
-    if (j->is_within) return EVALUATION_MORE;
+    e->is_within = *budget == 0;
+    if (e->is_within) return EVALUATION_MORE;
   }
   return EVALUATION_FAILS;
 }
 
-static enum evaluation evaluate_container(struct evaluator *j, const struct condition *c, struct slice value,
+static enum evaluation evaluate_container(struct evaluator *e, const struct condition *c, struct slice value,
                                           size_t *budget) {
   bool is_equal;
-  if (j->equality == NULL) j->equality = json_equality_new();
-  if (!j->is_within) json_equality_begin(j->equality, value, c->operands[0].scalar);
-  j->is_within = !json_equality_step(j->equality, budget, &is_equal);
-  return j->is_within ? EVALUATION_MORE : evaluation_of(is_equal);
+  if (e->equality == NULL) e->equality = json_equality_new();
+  if (!e->is_within) json_equality_begin(e->equality, value, c->operands[0].scalar);
+  e->is_within = !json_equality_step(e->equality, budget, &is_equal);
+  return e->is_within ? EVALUATION_MORE : evaluation_of(is_equal);
 }
 
 /* The state of an `any`. Its evaluator has an element in place of a document, and no query. */
@@ -536,38 +536,38 @@ struct element_evaluator {
 static void begin_filter(struct evaluator *, const struct filter *);
 static enum evaluation evaluate_filter(struct evaluator *, size_t *budget);
 
-static void begin_element(struct evaluator *j, const struct condition *any, struct slice element) {
-  j->document = element;
-  j->is_within = false;
-  j->has_values = false;
-  begin_filter(j, any->filters);
+static void begin_element(struct evaluator *e, const struct condition *any, struct slice element) {
+  e->document = element;
+  e->is_within = false;
+  e->has_values = false;
+  begin_filter(e, any->filters);
   /* Other values than arrays and objects have no fields, like an empty object. */
   const bool has_fields = json_type(element) == JSON_OBJECT || json_type(element) == JSON_ARRAY;
-  json_finder_begin(&j->finder, any->paths, has_fields ? element : slice_of("{}"));
+  json_finder_begin(&e->finder, any->paths, has_fields ? element : slice_of("{}"));
 }
 
-static enum evaluation evaluate_elements(struct evaluator *j, const struct condition *c, struct slice array,
+static enum evaluation evaluate_elements(struct evaluator *e, const struct condition *c, struct slice array,
                                          size_t *budget) {
-  if (j->element == NULL) j->element = memory_zalloc(sizeof *j->element);
-  struct element_evaluator *e = j->element;
-  if (!j->is_within) {
-    json_values_begin(&e->elements, (struct json_path){c->field.steps, 0}, array, true);
-    e->has_element = false;
-    e->evaluator.strict = j->strict;
+  if (e->element == NULL) e->element = memory_zalloc(sizeof *e->element);
+  struct element_evaluator *any = e->element;
+  if (!e->is_within) {
+    json_values_begin(&any->elements, (struct json_path){c->field.steps, 0}, array, true);
+    any->has_element = false;
+    any->evaluator.strict = e->strict;
   }
   enum evaluation evaluation = EVALUATION_FAILS;
   while (evaluation == EVALUATION_FAILS) {
-    if (!e->has_element) {
-      const enum json_values_result next = json_values_next(&e->elements, budget);
+    if (!any->has_element) {
+      const enum json_values_result next = json_values_next(&any->elements, budget);
       if (next == JSON_VALUES_MORE) evaluation = EVALUATION_MORE;
       if (next != JSON_VALUES_NEXT) break;
-      begin_element(&e->evaluator, c, e->elements.value);
+      begin_element(&any->evaluator, c, any->elements.value);
     }
-    evaluation = json_finder_step(&e->evaluator.finder, budget) ? evaluate_filter(&e->evaluator, budget)
-                                                                : EVALUATION_MORE;
-    e->has_element = evaluation == EVALUATION_MORE;
+    evaluation = json_finder_step(&any->evaluator.finder, budget) ? evaluate_filter(&any->evaluator, budget)
+                                                                  : EVALUATION_MORE;
+    any->has_element = evaluation == EVALUATION_MORE;
   }
-  j->is_within = evaluation == EVALUATION_MORE;
+  e->is_within = evaluation == EVALUATION_MORE;
   return evaluation;
 }
 
@@ -629,26 +629,26 @@ static bool meets_strictly(const struct condition *c, struct slice string, struc
 }
 
 /* Tests one value against the positive form of a condition. */
-static enum evaluation evaluate_value(struct evaluator *j, const struct condition *c, struct slice value,
+static enum evaluation evaluate_value(struct evaluator *e, const struct condition *c, struct slice value,
                                       size_t *budget) {
   if (value.at == NULL) return EVALUATION_FAILS;
-  if (j->strict != NULL && c->is_ambiguous && json_type(value) == JSON_STRING)
-    return evaluation_of(meets_strictly(c, value, j->strict, budget));
+  if (e->strict != NULL && c->is_ambiguous && json_type(value) == JSON_STRING)
+    return evaluation_of(meets_strictly(c, value, e->strict, budget));
   /* Operators that walk through a string or a container may pause. meets() decides the others at once. */
   switch (c->op) {
   case OPERATOR_EQ_CONTAINER:
     if (json_type(value) != c->operands[0].type) return EVALUATION_FAILS;
-    return evaluate_container(j, c, value, budget);
+    return evaluate_container(e, c, value, budget);
   case OPERATOR_ANY:
     if (json_type(value) != JSON_ARRAY) return EVALUATION_FAILS;
-    return evaluate_elements(j, c, value, budget);
+    return evaluate_elements(e, c, value, budget);
   case OPERATOR_CONTAINS:
-    if (json_type(value) == JSON_ARRAY) return evaluate_array(j, c, value, budget);
-    return evaluate_string(j, c, SEARCH_ANYWHERE, value, budget);
+    if (json_type(value) == JSON_ARRAY) return evaluate_array(e, c, value, budget);
+    return evaluate_string(e, c, SEARCH_ANYWHERE, value, budget);
   case OPERATOR_STARTS_WITH:
-    return evaluate_string(j, c, SEARCH_BEGINNING, value, budget);
+    return evaluate_string(e, c, SEARCH_BEGINNING, value, budget);
   case OPERATOR_ENDS_WITH:
-    return evaluate_string(j, c, SEARCH_END, value, budget);
+    return evaluate_string(e, c, SEARCH_END, value, budget);
   case OPERATOR_EQ:
   case OPERATOR_LT:
   case OPERATOR_LTE:
@@ -666,221 +666,221 @@ static enum evaluation evaluate_value(struct evaluator *j, const struct conditio
 
 /* Returns true if the strict evaluation must look into arrays. A path that has found its one value has met
  * none that it could not enter. */
-static bool implies_stars(const struct evaluator *j, const struct condition *c) {
-  return j->strict != NULL && c->stars != 0 && (c->rest.n > 0 || j->finder.found[c->path].at == NULL);
+static bool implies_stars(const struct evaluator *e, const struct condition *c) {
+  return e->strict != NULL && c->stars != 0 && (c->rest.n > 0 || e->finder.found[c->path].at == NULL);
 }
 
 /* Tests the values of a field with * in its path, until one meets the positive form of the condition. */
-static enum evaluation evaluate_any_value(struct evaluator *j, const struct condition *c, size_t *budget) {
+static enum evaluation evaluate_any_value(struct evaluator *e, const struct condition *c, size_t *budget) {
   enum evaluation evaluation = EVALUATION_FAILS;
-  if (!j->has_values && implies_stars(j, c)) {
-    json_values_begin(&j->values, c->field, j->document, false);
-    j->values.implied_stars = c->stars;
-  } else if (!j->has_values) {
-    json_values_begin(&j->values, c->rest, j->finder.found[c->path], false);
+  if (!e->has_values && implies_stars(e, c)) {
+    json_values_begin(&e->values, c->field, e->document, false);
+    e->values.implied_stars = c->stars;
+  } else if (!e->has_values) {
+    json_values_begin(&e->values, c->rest, e->finder.found[c->path], false);
   }
   while (evaluation == EVALUATION_FAILS) {
     const enum json_values_result next =
-        j->is_within ? JSON_VALUES_NEXT : json_values_next(&j->values, budget);
+        e->is_within ? JSON_VALUES_NEXT : json_values_next(&e->values, budget);
     if (next == JSON_VALUES_END) break;
-    evaluation = next == JSON_VALUES_MORE ? EVALUATION_MORE : evaluate_value(j, c, j->values.value, budget);
+    evaluation = next == JSON_VALUES_MORE ? EVALUATION_MORE : evaluate_value(e, c, e->values.value, budget);
   }
-  if (evaluation == EVALUATION_HOLDS && c->widens_without_star && json_values_used_stars(&j->values) != 0)
-    set_ambiguity(j->strict, c, json_values_used_stars(&j->values));
-  j->has_values = evaluation == EVALUATION_MORE;
+  if (evaluation == EVALUATION_HOLDS && c->widens_without_star && json_values_used_stars(&e->values) != 0)
+    set_ambiguity(e->strict, c, json_values_used_stars(&e->values));
+  e->has_values = evaluation == EVALUATION_MORE;
   return evaluation;
 }
 
-static enum evaluation evaluate_condition(struct evaluator *j, const struct condition *c, size_t *budget) {
+static enum evaluation evaluate_condition(struct evaluator *e, const struct condition *c, size_t *budget) {
   const enum evaluation positive =
-      c->rest.n > 0 || implies_stars(j, c)
-          ? evaluate_any_value(j, c, budget)
-          : evaluate_value(j, c, c->field.n > 0 ? j->finder.found[c->path] : j->document, budget);
+      c->rest.n > 0 || implies_stars(e, c)
+          ? evaluate_any_value(e, c, budget)
+          : evaluate_value(e, c, c->field.n > 0 ? e->finder.found[c->path] : e->document, budget);
   if (positive == EVALUATION_MORE) return positive;
   return evaluation_of((positive == EVALUATION_HOLDS) != c->is_negated);
 }
 
-enum evaluation evaluate_field(struct evaluator *j, const struct condition *c, struct slice value,
+enum evaluation evaluate_field(struct evaluator *e, const struct condition *c, struct slice value,
                                size_t *budget) {
   if (value.n > SIFTED_BYTES_MAX) return EVALUATION_MORE;
   if (needs_text(c) && lacks_text(value, slice_of_bytes(&c->operands[0].folded), budget))
     return EVALUATION_FAILS;
   if (c->rest.n > 1 && value.at[0] == '[' && !takes_steps(c) && lacks_value(value, &c->field, c, budget))
     return EVALUATION_FAILS;
-  evaluator_begin(j, (struct slice){0});
-  j->finder.found[c->path] = value;
+  evaluator_begin(e, (struct slice){0});
+  e->finder.found[c->path] = value;
   budget_spend(budget, 1);
-  return c->rest.n > 0 ? evaluate_any_value(j, c, budget) : evaluate_value(j, c, value, budget);
+  return c->rest.n > 0 ? evaluate_any_value(e, c, budget) : evaluate_value(e, c, value, budget);
 }
 
-static void begin_filter(struct evaluator *j, const struct filter *filter) {
-  j->filter = filter;
-  j->condition = filter != NULL ? filter->conditions : NULL;
+static void begin_filter(struct evaluator *e, const struct filter *filter) {
+  e->filter = filter;
+  e->condition = filter != NULL ? filter->conditions : NULL;
 }
 
 /* Walks through the tree, and stops at the first alternative that holds and the first condition that fails.
  * The current condition is all that it needs to continue after a pause. */
-static enum evaluation evaluate_filter(struct evaluator *j, size_t *budget) {
+static enum evaluation evaluate_filter(struct evaluator *e, size_t *budget) {
   for (;;) {
-    const struct filter *filter = j->filter;
-    const struct condition *c = j->condition;
+    const struct filter *filter = e->filter;
+    const struct condition *c = e->condition;
     if (c == NULL) {
       /* All conditions of this filter hold. If it is an alternative, its choice holds too. */
       if (filter->choice == NULL) return EVALUATION_HOLDS;
-      j->held[filter->number / 64] |= UINT64_C(1) << filter->number % 64;
-      j->filter = filter->choice->within;
-      j->condition = filter->choice->next;
+      e->held[filter->number / 64] |= UINT64_C(1) << filter->number % 64;
+      e->filter = filter->choice->within;
+      e->condition = filter->choice->next;
       continue;
     }
     if (c->op == OPERATOR_OR && c->filters != NULL) {
-      begin_filter(j, c->filters);
+      begin_filter(e, c->filters);
       continue;
     }
     if (*budget == 0) return EVALUATION_MORE;
     /* A choice that gets here has no alternatives. */
     const enum evaluation evaluation =
-        c->op == OPERATOR_OR ? EVALUATION_FAILS : evaluate_condition(j, c, budget);
+        c->op == OPERATOR_OR ? EVALUATION_FAILS : evaluate_condition(e, c, budget);
     if (evaluation == EVALUATION_MORE) return evaluation;
     budget_spend(budget, 1); /* a missing field costs nothing else */
     if (evaluation == EVALUATION_HOLDS) {
-      j->condition = c->next;
+      e->condition = c->next;
       continue;
     }
     /* This filter fails. If it is the last alternative, the filter around its choice fails too. */
     while (filter->choice != NULL && filter->next == NULL) filter = filter->choice->within;
     if (filter->choice == NULL) return EVALUATION_FAILS;
-    begin_filter(j, filter->next);
+    begin_filter(e, filter->next);
   }
 }
 
-/* Moves j->rest on to the next value of the fields that the search is limited to. */
-static enum json_values_result next_searched_value(struct evaluator *j, size_t *budget) {
+/* Moves e->rest on to the next value of the fields that the search is limited to. */
+static enum json_values_result next_searched_value(struct evaluator *e, size_t *budget) {
   for (;;) {
     const enum json_values_result next =
-        j->searched > 0 ? json_values_next(&j->values, budget) : JSON_VALUES_END;
-    j->rest = next == JSON_VALUES_NEXT ? j->values.value : (struct slice){0};
-    if (next != JSON_VALUES_END || j->searched == j->query->searched_n) return next;
-    const struct query_field *field = &j->query->searched[j->searched++];
-    json_values_begin(&j->values, field->rest, j->finder.found[field->path], false);
+        e->searched > 0 ? json_values_next(&e->values, budget) : JSON_VALUES_END;
+    e->rest = next == JSON_VALUES_NEXT ? e->values.value : (struct slice){0};
+    if (next != JSON_VALUES_END || e->searched == e->query->searched_n) return next;
+    const struct query_field *field = &e->query->searched[e->searched++];
+    json_values_begin(&e->values, field->rest, e->finder.found[field->path], false);
   }
 }
 
 /* Is the current word of the query in a string of the document, or of the searched fields? */
-static enum evaluation evaluate_word(struct evaluator *j, size_t *budget) {
-  const struct slice word = j->query->words[j->word];
-  if (!j->is_likely && j->query->searched_n > 0) { /* the fields are found already, and mostly shorter */
-    j->is_likely = true;
-    j->rest = (struct slice){0};
-    j->searched = 0;
-  } else if (!j->is_likely) {
+static enum evaluation evaluate_word(struct evaluator *e, size_t *budget) {
+  const struct slice word = e->query->words[e->word];
+  if (!e->is_likely && e->query->searched_n > 0) { /* the fields are found already, and mostly shorter */
+    e->is_likely = true;
+    e->rest = (struct slice){0};
+    e->searched = 0;
+  } else if (!e->is_likely) {
     /* Escapes are in strings only, so the whole document can be searched as if it were one string. Most
      * documents do not have the word, and need no closer look. */
-    if (!j->is_within) search_begin(&j->search, SEARCH_ANYWHERE, word, j->document);
-    const enum searched searched = search_step(&j->search, budget);
-    j->is_within = searched == SEARCHED_MORE;
-    j->is_likely = searched == SEARCHED_FOUND;
-    j->rest = j->document;
-    j->searched = 0;
-    if (!j->is_likely) return j->is_within ? EVALUATION_MORE : EVALUATION_FAILS;
+    if (!e->is_within) search_begin(&e->search, SEARCH_ANYWHERE, word, e->document);
+    const enum searched searched = search_step(&e->search, budget);
+    e->is_within = searched == SEARCHED_MORE;
+    e->is_likely = searched == SEARCHED_FOUND;
+    e->rest = e->document;
+    e->searched = 0;
+    if (!e->is_likely) return e->is_within ? EVALUATION_MORE : EVALUATION_FAILS;
   }
   /* Search the strings one by one, since a word in the name of a field does not count. */
   for (;;) {
     if (*budget == 0) return EVALUATION_MORE;
-    if (j->is_within) {
-      const enum searched searched = search_step(&j->search, budget);
+    if (e->is_within) {
+      const enum searched searched = search_step(&e->search, budget);
       if (searched == SEARCHED_FOUND) return EVALUATION_HOLDS;
-      j->is_within = searched == SEARCHED_MORE;
+      e->is_within = searched == SEARCHED_MORE;
       continue;
     }
-    const size_t before = j->rest.n;
+    const size_t before = e->rest.n;
     struct slice string;
     bool is_name;
-    if (!json_next_string(&j->rest, &string, &is_name)) {
-      if (next_searched_value(j, budget) == JSON_VALUES_END) return EVALUATION_FAILS;
+    if (!json_next_string(&e->rest, &string, &is_name)) {
+      if (next_searched_value(e, budget) == JSON_VALUES_END) return EVALUATION_FAILS;
       continue;
     }
-    budget_spend(budget, (before - j->rest.n) / BYTES_PER_UNIT);
-    if (!is_name) search_begin(&j->search, SEARCH_ANYWHERE, word, string);
-    j->is_within = !is_name;
+    budget_spend(budget, (before - e->rest.n) / BYTES_PER_UNIT);
+    if (!is_name) search_begin(&e->search, SEARCH_ANYWHERE, word, string);
+    e->is_within = !is_name;
   }
 }
 
-__attribute__((hot)) void evaluator_begin(struct evaluator *j, struct slice document) {
-  j->document = document;
-  j->word = 0;
-  j->is_within = false;
-  j->is_likely = false;
-  j->is_sifted = false;
-  j->has_values = false;
-  j->strict = NULL;
+__attribute__((hot)) void evaluator_begin(struct evaluator *e, struct slice document) {
+  e->document = document;
+  e->word = 0;
+  e->is_within = false;
+  e->is_likely = false;
+  e->is_sifted = false;
+  e->has_values = false;
+  e->strict = NULL;
 }
 
-void evaluator_begin_match(struct evaluator *j, struct slice document) {
-  evaluator_begin(j, document);
-  j->is_sifted = true;
-  j->condition = NULL;
-  j->word = j->query->words_n;
-  json_finder_begin(&j->finder, &j->query->paths, document);
+void evaluator_begin_match(struct evaluator *e, struct slice document) {
+  evaluator_begin(e, document);
+  e->is_sifted = true;
+  e->condition = NULL;
+  e->word = e->query->words_n;
+  json_finder_begin(&e->finder, &e->query->paths, document);
 }
 
-void evaluator_begin_with_fields(struct evaluator *j, struct slice document) {
-  evaluator_begin(j, document);
-  j->is_sifted = true;
-  begin_filter(j, j->query->filter);
+void evaluator_begin_with_fields(struct evaluator *e, struct slice document) {
+  evaluator_begin(e, document);
+  e->is_sifted = true;
+  begin_filter(e, e->query->filter);
 }
 
 /* Begins or continues the strict evaluation of a match. */
-static enum evaluation look_for_ambiguity(struct evaluator *j, size_t *budget) {
-  if (j->strict == NULL) {
-    j->strict = j;
-    j->ambiguity = NULL;
-    begin_filter(j, j->query->filter);
+static enum evaluation look_for_ambiguity(struct evaluator *e, size_t *budget) {
+  if (e->strict == NULL) {
+    e->strict = e;
+    e->ambiguity = NULL;
+    begin_filter(e, e->query->filter);
   }
-  const enum evaluation strictly = evaluate_filter(j, budget);
+  const enum evaluation strictly = evaluate_filter(e, budget);
   if (strictly == EVALUATION_MORE) return EVALUATION_MORE;
-  assert(strictly == EVALUATION_HOLDS || j->ambiguity != NULL);
-  if (strictly == EVALUATION_HOLDS) j->ambiguity = NULL;
+  assert(strictly == EVALUATION_HOLDS || e->ambiguity != NULL);
+  if (strictly == EVALUATION_HOLDS) e->ambiguity = NULL;
   return EVALUATION_HOLDS;
 }
 
-__attribute__((hot)) enum evaluation evaluator_step(struct evaluator *j, size_t *budget) {
-  const struct query *q = j->query;
-  if (j->strict != NULL) return look_for_ambiguity(j, budget);
-  if (!j->is_sifted) {
-    if (!sift(j, budget)) return EVALUATION_FAILS;
-    j->is_sifted = true;
-    json_finder_begin(&j->finder, &q->paths, j->document);
-    begin_filter(j, q->filter);
-    if (q->alternatives_n > 0) memset(j->held, 0, sizeof j->held);
+__attribute__((hot)) enum evaluation evaluator_step(struct evaluator *e, size_t *budget) {
+  const struct query *q = e->query;
+  if (e->strict != NULL) return look_for_ambiguity(e, budget);
+  if (!e->is_sifted) {
+    if (!sift(e, budget)) return EVALUATION_FAILS;
+    e->is_sifted = true;
+    json_finder_begin(&e->finder, &q->paths, e->document);
+    begin_filter(e, q->filter);
+    if (q->alternatives_n > 0) memset(e->held, 0, sizeof e->held);
   }
-  if (!json_finder_step(&j->finder, budget)) return EVALUATION_MORE;
-  const enum evaluation filtered = j->condition != NULL ? evaluate_filter(j, budget) : EVALUATION_HOLDS;
+  if (!json_finder_step(&e->finder, budget)) return EVALUATION_MORE;
+  const enum evaluation filtered = e->condition != NULL ? evaluate_filter(e, budget) : EVALUATION_HOLDS;
   if (filtered != EVALUATION_HOLDS) return filtered;
-  for (; j->word < q->words_n; j->word++) {
-    const enum evaluation evaluation = evaluate_word(j, budget);
+  for (; e->word < q->words_n; e->word++) {
+    const enum evaluation evaluation = evaluate_word(e, budget);
     if (evaluation != EVALUATION_HOLDS) return evaluation;
-    j->is_within = false;
-    j->is_likely = false;
+    e->is_within = false;
+    e->is_likely = false;
   }
-  if (j->checks_ambiguities && q->has_ambiguous_condition) return look_for_ambiguity(j, budget);
+  if (e->checks_ambiguities && q->has_ambiguous_condition) return look_for_ambiguity(e, budget);
   return EVALUATION_HOLDS;
 }
 
-bool evaluator_chose(const struct evaluator *j, const struct filter *filter) {
+bool evaluator_chose(const struct evaluator *e, const struct filter *filter) {
   for (; filter->choice != NULL; filter = filter->choice->within)
-    if ((j->held[filter->number / 64] >> filter->number % 64 & 1) == 0) return false;
+    if ((e->held[filter->number / 64] >> filter->number % 64 & 1) == 0) return false;
   return true;
 }
 
-void evaluator_close(struct evaluator *j) {
-  search_close(&j->search);
-  json_values_close(&j->values);
-  json_equality_free(j->equality);
-  if (j->element != NULL) {
-    json_values_close(&j->element->elements);
-    evaluator_close(&j->element->evaluator);
+void evaluator_close(struct evaluator *e) {
+  search_close(&e->search);
+  json_values_close(&e->values);
+  json_equality_free(e->equality);
+  if (e->element != NULL) {
+    json_values_close(&e->element->elements);
+    evaluator_close(&e->element->evaluator);
   }
-  free(j->element);
-  j->equality = NULL;
-  j->element = NULL;
+  free(e->element);
+  e->equality = NULL;
+  e->element = NULL;
 }

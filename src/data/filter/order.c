@@ -114,8 +114,8 @@ int order_compare(const struct query *q, const struct place *a, const struct pla
   return compare_places(q, a, b, &uncharged);
 }
 
-void evaluate_place(const struct evaluator *j, struct place *place) {
-  for (size_t i = 0; i < j->query->keys_n; i++) place->values[i] = j->finder.found[j->query->keys[i].path];
+void evaluate_place(const struct evaluator *e, struct place *place) {
+  for (size_t i = 0; i < e->query->keys_n; i++) place->values[i] = e->finder.found[e->query->keys[i].path];
 }
 
 /* Appends the part of a long string that counts, up to the end of its last character. */
