@@ -66,6 +66,7 @@ static enum token_status check_proof(struct exchange *x, struct slice proof) {
   if (colon == NULL) return PROOF_INVALID;
   const struct slice claim = {proof.at, (size_t)(colon - proof.at)},
                      given = {colon + 1, proof.n - claim.n - 1};
+  /* The proof is CLAIM:SIGNATURE. A node may know two secrets, and the key of either may have signed. */
   size_t key = 0;
   for (; key < 2; key++) {
     http_proof(api->proof_keys[key], request->method_name, request->target, claim, expected);
@@ -73,6 +74,7 @@ static enum token_status check_proof(struct exchange *x, struct slice proof) {
   }
   if (key == 2) return PROOF_INVALID;
 
+  /* The claim is NONCE, or NONCE.DIGEST if it also covers the body. */
   const char *dot = memchr(claim.at, '.', claim.n);
   const struct slice nonce = {claim.at, dot != NULL ? (size_t)(dot - claim.at) : claim.n};
   if (dot != NULL) {
@@ -155,6 +157,7 @@ static enum token_status find_grant(struct exchange *x) {
   struct slice token = {0};
   bool is_host_command = false;
   if (forwarded.at != NULL) {
+    /* A follower forwards the token's hash, or a mark for a command whose proof it has verified. */
     read_sender(x);
     is_host_command = slice_is(forwarded, FORWARDED_TOKEN_HOST);
     if (!is_host_command &&
@@ -176,8 +179,9 @@ static enum token_status find_grant(struct exchange *x) {
       const enum token_status status = check_proof(x, token);
       if (status != TOKEN_VALID) return status;
       is_host_command = true;
+    } else {
+      token_hash(token, call->token);
     }
-    if (!is_host_command) token_hash(token, call->token);
   }
   call->has_token = !is_host_command;
   struct grant *found = is_host_command ? grants->host : grants_find_by_token_hash(grants, call->token);
@@ -397,6 +401,7 @@ enum access access_evaluate(struct exchange *x) {
     return ACCESS_DENIED;
   }
   const enum token_status status = find_grant(x);
+  /* Without the cluster's tokens, this node does not even know the rights of "anyone". */
   if (lacks_tokens(x->view) && !is_host(x->call->grant)) {
     access_hold(x, x->api->grants.nobody);
     x->call->has_token = false;
@@ -419,16 +424,17 @@ enum access access_evaluate(struct exchange *x) {
                                     (need == NEED_READ || need == NEED_WRITE);
   const bool is_allowed =
       grant_allows(x->call->grant, need, x->collection) && !would_get_partial_data(x->call);
-  if (is_allowed && (status != TOKEN_UNKNOWN || !endpoint_checks_more || knows_all_tokens(x->view)))
-    return ACCESS_GRANTED;
+  const bool token_may_add_collections =
+      status == TOKEN_UNKNOWN && endpoint_checks_more && !knows_all_tokens(x->view);
+  if (is_allowed && !token_may_add_collections) return ACCESS_GRANTED;
   if (x->route->respond_to_member != NULL && authorization_of(x->api, x->request) == AUTHORIZATION_RIGHT &&
       x->route->respond_to_member(x))
     return ACCESS_DENIED;
   /* A rate-limited client is probably guessing tokens, so the leader is not asked. A valid token is unknown
    * here only for a moment after it was created. */
   const bool is_guess = status == TOKEN_UNKNOWN && x->arrival->is_rate_limited;
-  if (is_guess || knows_all_tokens(x->view) ||
-      (status != TOKEN_UNKNOWN && (status != TOKEN_VALID || x->view->leader == NULL))) {
+  const bool leader_may_allow = status == TOKEN_UNKNOWN || (status == TOKEN_VALID && x->view->leader != NULL);
+  if (is_guess || knows_all_tokens(x->view) || !leader_may_allow) {
     reject(x, need, status);
     return ACCESS_DENIED;
   }

@@ -187,7 +187,8 @@ static void write_log_line(struct api *api, struct api_call *call, int status, u
     bytes_append_string(line, ": cut off after");
   bytes_printf(line, " %" PRIu64 ".%" PRIu64 " ms", took_us / 1000, took_us / 100 % 10);
   if (call->client.family != ADDRESS_NONE) {
-    *strrchr(address_format(&call->client, address), ':') = '\0';
+    char *port = strrchr(address_format(&call->client, address), ':');
+    *port = '\0'; /* the line shows only the host */
     bytes_printf(line, ", from %s", address);
   }
   if (call->grant != NULL && strcmp(call->grant->name, GRANT_ANYONE) != 0)
@@ -196,6 +197,7 @@ static void write_log_line(struct api *api, struct api_call *call, int status, u
   if (usage->refusal != NULL) bytes_printf(line, ", refused: %s", usage->refusal);
   if (usage->is_left_to_leader)
     bytes_printf(line, ", %s to the leader", status == 307 ? "redirected" : "forwarded");
+  /* A client may have put a token into the query, and no token may reach the log. */
   if (usage->list != NULL && usage->list->query[0] != '\0' &&
       !activity_contains_token(slice_of(usage->list->query)))
     bytes_printf(line, " (%s)", usage->list->query);
@@ -252,6 +254,7 @@ bool activity_end(struct api *api, struct api_call *call, int status, uint64_t a
   if (usage->api != NULL && !usage->is_left_to_leader) {
     struct activity_counts *counts = charge(call);
     counts->calls++;
+    /* A 404 is an ordinary answer. Status 0 means cut off, which is the normal end of a watching request. */
     if (status == 409 || status == 412)
       counts->conflicts++;
     else if ((status >= 400 && status != 404) || (status == 0 && !call->is_watching))

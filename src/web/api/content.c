@@ -142,6 +142,7 @@ static bool parse_accept_header(const struct http_request *request,
       for (size_t t = 0; t < TYPES_N; t++) {
         const enum media_match match = match_media_range(range, media_types[t].name);
         struct accept_preference *known = &preferences[t];
+        /* The most specific range decides (RFC 9110, 12.5.1), and among equals the highest quality. */
         if (match == MATCH_NONE || match < known->match) continue;
         if (match > known->match || quality > known->quality)
           *known = (struct accept_preference){match, quality};

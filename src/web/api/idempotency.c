@@ -38,7 +38,10 @@ static bool parse_idempotency_key(struct slice text, struct bytes *key) {
   size_t i = 0;
   if (text.n > 0 && text.at[0] == '"') {
     for (i = 1; i < text.n && text.at[i] != '"'; i++) {
-      if (text.at[i] == '\\' && (++i == text.n || (text.at[i] != '"' && text.at[i] != '\\'))) return false;
+      if (text.at[i] == '\\') {
+        i++; /* only a quote or a backslash can be escaped */
+        if (i == text.n || (text.at[i] != '"' && text.at[i] != '\\')) return false;
+      }
       if (!is_printable(text.at[i])) return false;
       bytes_append(key, &text.at[i], 1);
     }

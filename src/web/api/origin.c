@@ -67,6 +67,7 @@ static const char *split_origin(struct slice origin, struct slice *scheme, struc
     return "has an origin with a path: remove everything after the host or port, including the slash";
   *host = split_host_and_port(authority, port);
   if (!is_host_name(*host) || (port->at != NULL && !parse_port_number(*port, &number))) return malformed;
+  /* RFC 3986, 3.1 gives the characters of a scheme. */
   if (scheme->n == 0 || !isalpha((unsigned char)scheme->at[0])) return malformed;
   for (size_t i = 1; i < scheme->n; i++)
     if (!isalnum((unsigned char)scheme->at[i]) && strchr("+-.", scheme->at[i]) == NULL) return malformed;
@@ -123,7 +124,7 @@ void origins_init(struct cors_origin_list *origins, const char *list) {
       bytes_append_string(text, ":");
       bytes_append_u64(text, number);
     }
-    bytes_append(text, "", 1);
+    bytes_append(text, "", 1); /* a NUL ends each origin */
   }
 }
 
@@ -225,6 +226,7 @@ const char *cors_allowed_origin(const struct api *api, const struct api_view *vi
   for (; at < end; at += strlen(at) + 1)
     if (slice_is(origin, at)) return at;
 
+  /* This node's own pages need no CORS. Any other unlisted origin must belong to a member. */
   if (is_same_origin_request(request, origin, false) || is_same_origin_request(request, origin, true))
     return NULL;
   if (split_origin(origin, &scheme, &host, &port) != NULL) return NULL;
@@ -244,8 +246,10 @@ const char *cors_allowed_origin(const struct api *api, const struct api_view *vi
     /* The page's host must be the member's name, or the address that the name resolves to. */
     if (slice_equal_caseless(host, member_host) ||
         (is_localhost(host) && address_is_loopback(&member->address)) ||
-        (has_address && is_same_host(&address, &member->address)))
-      return *member_origin = memory_strndup(origin.at, origin.n);
+        (has_address && is_same_host(&address, &member->address))) {
+      *member_origin = memory_strndup(origin.at, origin.n);
+      return *member_origin;
+    }
   }
   return NULL;
 }

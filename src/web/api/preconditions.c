@@ -38,8 +38,10 @@ static uint64_t revision_of_etag(struct slice opaque) {
 /* Parses one ETag from the start of *text (RFC 9110, 8.8.3). Returns false if it is malformed. */
 static bool parse_next_etag(struct slice *text, uint64_t revision, struct etag_list *tags) {
   const char *at = text->at, *end = text->at + text->n;
+  /* A weak tag counts like a strong one, since a proxy that compresses a response may weaken its tag. */
   if (text->n >= 2 && at[0] == 'W' && at[1] == '/') at += 2;
-  if (at == end || *at++ != '"') return false;
+  if (at == end || *at != '"') return false;
+  at++;
   const char *opaque = at;
   while (at < end && is_etag_character((unsigned char)*at)) at++;
   if (at == end || *at != '"') return false;

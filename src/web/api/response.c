@@ -33,6 +33,11 @@ void field_open_nested(struct bytes *out, const char *name, const char *bracket)
   bytes_append_string(out, bracket);
 }
 
+void object_reopen(struct bytes *out) {
+  assert(out->n > 0 && out->data[out->n - 1] == '}');
+  out->n--;
+}
+
 void array_begin_object(struct bytes *out) {
   bytes_append_string(out, out->n == 0 || out->data[out->n - 1] == '[' ? "{" : ",{");
 }

@@ -92,6 +92,8 @@ void field_string(struct bytes *, const char *name, struct slice value);
 void field_text(struct bytes *, const char *name, const char *value);
 /* Writes the name and `bracket`, "{" or "[". The caller writes the content and the closing bracket. */
 void field_open_nested(struct bytes *, const char *name, const char *bracket);
+/* Removes the closing brace of the object that was just written, so that more fields can follow. */
+void object_reopen(struct bytes *);
 void array_begin_object(struct bytes *);
 void field_u64(struct bytes *, const char *name, uint64_t value);
 void field_bool(struct bytes *, const char *name, bool value);
