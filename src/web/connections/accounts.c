@@ -312,7 +312,8 @@ bool accounts_evict_stalled(struct connections *c, struct client *client) {
   const struct call *first = client_first_call(client);
   const bool reads_ahead = first != NULL && !first->is_write && call_is_in(first, CALL_WAITING_STATES) &&
                            timing_now_us(c) - first->begun_us >= (uint64_t)GUEST_MS * 1000;
-  if (!has_given_up && !(is_in_the_way && (reads_slowly || sends_slowly || reads_ahead))) return false;
+  const bool stalls_others = is_in_the_way && (reads_slowly || sends_slowly || reads_ahead);
+  if (!has_given_up && !stalls_others) return false;
   evict(c, client);
   return true;
 }

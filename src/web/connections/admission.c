@@ -121,10 +121,14 @@ static bool take_memory(struct connections *c, struct call *call) {
   if (waits_for_snapshot(c, call)) return false;
   const bool follows_large_jobs =
       is_new_change(call) && !list_is_empty(&call->account->queues[QUEUE_OF_LARGE_JOBS]);
+  /* A small reservation that fits into the free memory needs no further check. */
   if (call->api.wanted_bytes < smaller_of(free_bytes(c), c->reservation_bytes_max) && !follows_large_jobs)
     return true;
+  /* A call that has its memory and wants no more continues, so that it can release it. */
   if (call->api.reserved_bytes > 0 && call->api.wanted_bytes == 0) return true;
+  /* Only one call at a time is the large job. */
   if (is_large(c, call) && c->large_job != NULL) return false;
+  /* Waiting for memory helps only if other calls will free some, and do not wait for this one. */
   const bool is_short = call->is_write ? accounts_are_tight(c) : accounts_are_nearly_full(c);
   if (is_short && !call->api.blocks_others && others_will_free_memory(c, call)) return false;
   if (is_large(c, call)) c->large_job = call;

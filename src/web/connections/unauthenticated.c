@@ -64,7 +64,10 @@ void unauthenticated_remove(struct client *client) {
 }
 
 struct client *unauthenticated_find(struct connections *c) {
-  enum { CROWD = 16, LOOKS = 64 }; /* fewer connections are usual; hardly one is busy */
+  enum {
+    CROWD = 16, /* fewer connections from one source are usual */
+    LOOKS = 64, /* connections that are examined; this is enough, since few are busy */
+  };
   struct source *most = NULL;
   for (struct source *each = c->sources; each < c->sources + c->sources_n; each++)
     if (each->clients_n >= CROWD && (most == NULL || each->clients_n > most->clients_n)) most = each;
@@ -73,6 +76,7 @@ struct client *unauthenticated_find(struct connections *c) {
   for (int i = 0; i < LOOKS && at != NULL; i++, at = next) {
     struct client *client = CONTAINER_OF(at, struct client, of_source);
     const struct node_stream *stream = client->stream;
+    /* A client that does not read its responses counts as idle, even if it has calls. */
     const bool reads = stream->undrained_bytes == 0, is_busy = client->calls_n > 0 || stream->out.n > 0;
     const uint64_t since_ms = reads ? client->idle_since_ms : stream->undrained_since_ms;
     next = list_next(&most->clients, at);
@@ -121,6 +125,8 @@ void unauthenticated_note(struct connections *c, struct client *client, const st
   if (call->status != 401 || (client_is_in(client, HOLDS_REQUEST) && is_command(client))) return;
   struct source *s = find_or_make(c, &client->stream->client);
   if (s == NULL) return;
+  /* Each refusal adds EACH_MS to a debt that time pays back. The source is rate-limited while that debt is at
+   * least REFUSED_SPAN_MS. */
   if (s->forgotten_ms < now_ms) s->forgotten_ms = now_ms;
   s->forgotten_ms += EACH_MS;
   if (s->forgotten_ms < now_ms + REFUSED_SPAN_MS) return;
