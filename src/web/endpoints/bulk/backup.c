@@ -30,6 +30,11 @@ static bool take_until(struct slice *rest, char end, struct slice *text) {
   return true;
 }
 
+/* Takes the rest of a field that must have this value: the colon, the value and the comma. */
+static bool take_value(struct slice *rest, const char *value) {
+  return take(rest, ":") && take(rest, value) && take(rest, ",");
+}
+
 /* Reads the line of a document, index, schema or search. Its value is all before the last brace, unchecked.
  */
 static bool read_document(struct slice text, struct backup_line *line) {
@@ -37,6 +42,7 @@ static bool read_document(struct slice text, struct backup_line *line) {
   if (!take(&rest, "{") || !take(&rest, "\"collection\"") || !take(&rest, ":") || !take(&rest, "\"") ||
       !take_until(&rest, '"', &line->collection) || !take(&rest, ","))
     return false;
+  /* The optional fields must come in this order. A failed take() removes only white space. */
   if (take(&rest, "\"expires_in\"")) {
     if (!take(&rest, ":") || !take_until(&rest, ',', &line->expires_in)) return false;
     line->expires_in = json_trim(line->expires_in);
@@ -44,14 +50,20 @@ static bool read_document(struct slice text, struct backup_line *line) {
   }
   if (take(&rest, "\"unique\"")) {
     if (!take(&rest, ":")) return false;
-    line->unique = take(&rest, "true") ? UNIQUE_EXACT : UNIQUE_CASELESS;
-    if ((line->unique == UNIQUE_CASELESS && !take(&rest, "\"caseless\"")) || !take(&rest, ",")) return false;
+    if (take(&rest, "true"))
+      line->unique = UNIQUE_EXACT;
+    else if (take(&rest, "\"caseless\""))
+      line->unique = UNIQUE_CASELESS;
+    else
+      return false;
+    if (!take(&rest, ",")) return false;
   }
   line->has_caseless_order = take(&rest, "\"collation\"");
-  if (line->has_caseless_order && !(take(&rest, ":") && take(&rest, "\"caseless\"") && take(&rest, ",")))
-    return false;
+  if (line->has_caseless_order && !take_value(&rest, "\"caseless\"")) return false;
   line->is_strict = take(&rest, "\"strict\"");
-  if (line->is_strict && !(take(&rest, ":") && take(&rest, "true") && take(&rest, ","))) return false;
+  if (line->is_strict && !take_value(&rest, "true")) return false;
+
+  /* The last field's name gives the kind of the line, which must suit the optional fields. */
   const bool expires = line->expires_in.n > 0;
   const bool must_be_index = line->unique != UNIQUE_NONE || line->has_caseless_order;
   if (!must_be_index && take(&rest, "\"document\""))
@@ -80,6 +92,8 @@ void backup_line_read(struct slice text, const uint8_t *seed, struct backup_line
   struct slice value;
   *line = (struct backup_line){0};
   if (read_document(text, line)) return;
+  /* Discard the fields of that attempt. All other lines are parsed as JSON, with their fields in any order.
+   */
   *line = (struct backup_line){.kind = BACKUP_UNKNOWN};
   if (text.n > SHORT_BYTES || !json_check(text, seed, &syntax)) return;
   const struct slice object = json_trim(text);

@@ -1,5 +1,5 @@
 /* A backup has the documents, indexes, schemas and searches of all collections, a line each, and on request
- * the cluster's tokens. export.c writes it, restore.c reads it.
+ * the cluster's tokens. export.c writes it, restore_lines.c reads it.
  *
  *     {"coracle_backup":1,"revision":1234,"documents":2,"time":"2027-01-15T03:00:07.123Z",
  *      "checksum":"xxh64"}

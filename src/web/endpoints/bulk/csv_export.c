@@ -88,8 +88,10 @@ static bool needs_apostrophe(enum json_type type, struct slice text) {
     return text.n > NUMBER_DIGITS_MAX && is_digits(text);
   }
   if (type != JSON_STRING) return false;
+  /* A formula begins with a sign, which may follow white space. */
   if ((uint8_t)*text.at <= ' ' || strchr("=+-@'[{", *text.at) != NULL) return true;
   if ((uint8_t)*text.at >= 0x80) return text_space_bytes(text) > 0 || begins_with_full_width_sign(text);
+  /* A spreadsheet reads digits as a number, so a code would lose its last digits or its leading zeros. */
   return (text.n >= CODE_DIGITS_MIN || (text.n > 1 && *text.at == '0')) && is_digits(text);
 }
 
@@ -109,6 +111,7 @@ static bool write_piece(struct slice value, struct slice *rest, struct bytes *ou
   }
   if (is_first && is_quoted) bytes_append_string(out, "\"");
   if (is_first && needs_apostrophe(type, piece)) bytes_append_string(out, "'");
+  /* Each quote is doubled (RFC 4180, section 2), so the piece takes at most twice its size. */
   uint8_t *to = bytes_reserve(out, 2 * piece.n);
   for (size_t i = 0; i < piece.n; i++) {
     if (piece.at[i] == '"') *to++ = '"';
@@ -193,13 +196,17 @@ static void add_field(struct csv_export *e, const struct json_path *path) {
 static bool gather_values(struct csv_export *e, struct column *column, struct slice from, size_t *budget) {
   if (!e->has_values) {
     json_values_begin(&e->values, column->rest, from, false);
-    column->array.n = e->values_n = 0;
+    column->array.n = 0;
+    e->values_n = 0;
     bytes_append_string(&column->array, "[");
     e->has_values = true;
   }
-  for (enum json_values_result next; (next = json_values_next(&e->values, budget)) != JSON_VALUES_END;) {
+  for (;;) {
+    const enum json_values_result next = json_values_next(&e->values, budget);
+    if (next == JSON_VALUES_END) break;
     if (next == JSON_VALUES_MORE) return false;
-    if (e->values_n++ > 0) bytes_append_string(&column->array, ",");
+    if (e->values_n > 0) bytes_append_string(&column->array, ",");
+    e->values_n++;
     bytes_append_slice(&column->array, e->values.value);
     column->value = e->values.value;
   }
@@ -209,21 +216,25 @@ static bool gather_values(struct csv_export *e, struct column *column, struct sl
   return true;
 }
 
+/* Does the work of find_values() for the columns of ?fields=. */
+static bool find_selected_values(struct csv_export *e, size_t *budget) {
+  if (!json_finder_step(&e->finder, budget)) return false;
+  for (; e->found_n < e->columns_n; e->found_n++) {
+    struct column *column = &e->columns[e->found_n];
+    const struct slice found = e->finder.found[e->found_n];
+    if (column->rest.n == 0 || found.at == NULL)
+      column->value = found;
+    else if (!gather_values(e, column, found, budget))
+      return false;
+  }
+  e->found_n = 0;
+  return true;
+}
+
 /* Gives each column its value in the current document. False: the budget is used up, or e->error is set. */
 static bool find_values(struct csv_export *e, size_t *budget) {
-  if (e->selection->query.fields.n > 0) {
-    if (!json_finder_step(&e->finder, budget)) return false;
-    for (; e->found_n < e->columns_n; e->found_n++) {
-      struct column *column = &e->columns[e->found_n];
-      const struct slice found = e->finder.found[e->found_n];
-      if (column->rest.n == 0 || found.at == NULL)
-        column->value = found;
-      else if (!gather_values(e, column, found, budget))
-        return false;
-    }
-    e->found_n = 0;
-    return true;
-  }
+  if (e->selection->query.fields.n > 0) return find_selected_values(e, budget);
+  /* The body is a valid object, so names and values alternate. Each is skipped in pieces, as one token. */
   const struct slice body = store_record_body(e->record);
   const char *end = body.at + body.n;
   while (*budget > 0) {
@@ -275,17 +286,21 @@ static void sort_step(struct csv_export *e, size_t *budget) {
 /* Looks for the next document of this pass, or ends the pass. */
 static void next_document(struct csv_export *e, size_t *budget) {
   const struct selection *s = e->selection;
-  struct scan *scan = &e->scans[e->stage == CSV_WRITES];
+  struct scan *scan = e->stage == CSV_WRITES ? &e->scans[1] : &e->scans[0];
+  const bool wants_more = e->passed < s->offset || e->passed - s->offset < s->limit;
   enum scan_result matching = SCAN_END;
-  if (e->passed < s->offset || e->passed - s->offset < s->limit)
-    matching = e->sorted == NULL ? scan_next(scan, budget) : e->passed < e->sorted_n ? SCAN_MATCH : SCAN_END;
+  if (wants_more && e->sorted == NULL)
+    matching = scan_next(scan, budget);
+  else if (wants_more && e->passed < e->sorted_n)
+    matching = SCAN_MATCH;
   if (matching == SCAN_END) {
     e->stage = e->stage == CSV_COLLECTS ? CSV_WRITES : CSV_IS_OVER;
     e->passed = 0;
   }
   if (matching != SCAN_MATCH) return;
   budget_spend(budget, STEP_UNITS);
-  if (e->passed++ < s->offset) return;
+  e->passed++;
+  if (e->passed <= s->offset) return;
   e->record = e->sorted == NULL ? scan->report.record : e->sorted[e->passed - 1];
   e->at = store_record_body(e->record).at + 1;
   if (s->query.fields.n > 0) json_finder_begin(&e->finder, &e->paths, store_record_body(e->record));
@@ -318,7 +333,7 @@ static enum api_action step(struct exchange *x, struct job *job, size_t *budget)
   if (!search_require_scan(x, &e->scans[0]) || !search_require_scan(x, &e->scans[1])) return API_RESPONDED;
   while (e->stage != CSV_IS_OVER && e->error == NULL && *budget > 0 && out->n + text.n < API_STREAM_BYTES) {
     const size_t before = text.n;
-    if (e->stage < CSV_COLLECTS) {
+    if (e->stage == CSV_SORTS) {
       sort_step(e, budget);
     } else if (e->stage == CSV_WRITES && !x->call->streams) {
       begin_response(x, e, &text);
@@ -328,9 +343,10 @@ static enum api_action step(struct exchange *x, struct job *job, size_t *budget)
     } else if (e->record == NULL) {
       next_document(e, budget);
     } else if (find_values(e, budget)) {
+      /* The first pass writes no row. It needs only the columns that find_values() has added. */
       e->has_row = e->stage == CSV_WRITES;
       e->record = NULL;
-      x->call->usage.returned += e->has_row;
+      if (e->has_row) x->call->usage.returned++;
     }
   }
   for (size_t i = 0; i < 2; i++) shape_count_scan(x, &e->scans[i]);
@@ -382,7 +398,12 @@ enum api_action csv_export(struct exchange *x, const struct selection *s) {
   struct csv_export *e = memory_zalloc(sizeof *e);
   write_head(x, s, &e->head);
   e->selection = s;
-  e->stage = is_sorted ? CSV_SORTS : s->query.fields.n > 0 ? CSV_WRITES : CSV_COLLECTS;
+  if (is_sorted)
+    e->stage = CSV_SORTS;
+  else if (s->query.fields.n > 0)
+    e->stage = CSV_WRITES;
+  else
+    e->stage = CSV_COLLECTS;
   for (size_t i = 0; i < s->query.fields.n; i++) add_field(e, &s->query.fields.paths[i]);
 
   const uint64_t wanted = s->limit < UINT64_MAX - s->offset ? s->offset + s->limit : UINT64_MAX;

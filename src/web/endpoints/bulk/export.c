@@ -90,11 +90,15 @@ static void append_escaped(struct bytes *out, const char *at, size_t n) {
   uint8_t *to = bytes_reserve(out, 2 * n), *begin = to;
   for (size_t i = 0; i < n; i++) {
     const char c = at[i];
-    const char escaped = c == '\n'               ? 'n'
-                         : c == '\r'             ? 'r'
-                         : c == '\t'             ? 't'
-                         : c == '"' || c == '\\' ? c
-                                                 : '\0';
+    char escaped = '\0';
+    if (c == '\n')
+      escaped = 'n';
+    else if (c == '\r')
+      escaped = 'r';
+    else if (c == '\t')
+      escaped = 't';
+    else if (c == '"' || c == '\\')
+      escaped = c;
     if (escaped != '\0') *to++ = '\\';
     *to++ = (uint8_t)(escaped != '\0' ? escaped : c);
   }
@@ -132,8 +136,12 @@ static void append_some(struct export *e, size_t room, struct bytes *out) {
   }
   e->offset += n;
   if (e->offset < body.n) return;
-  bytes_append_string(out, !e->is_backup ? "\n" : e->as_text ? "\"}\n" : "}\n");
-  const struct store_record *next = --e->left > 0 ? take_next(e) : NULL;
+  if (e->is_backup)
+    bytes_append_string(out, e->as_text ? "\"}\n" : "}\n");
+  else
+    bytes_append_string(out, "\n");
+  e->left--;
+  const struct store_record *next = e->left > 0 ? take_next(e) : NULL;
   if (next != NULL && !e->is_backup && !slice_equal(store_record_collection(next), collection)) next = NULL;
   begin_document(e, next);
 }
@@ -240,11 +248,15 @@ static bool is_exhausted(const struct export *e) {
 static enum api_action step(struct exchange *x, struct job *job, size_t *budget) {
   struct export *e = CONTAINER_OF(job, struct export, job);
   struct bytes *out = x->response.out, text = {0};
-  if (e->is_before_head && e->grant->collections.n > 0 && !count_step(e, budget)) return API_WORKING;
-  if (e->is_before_head) append_head(e, &text);
+  if (e->is_before_head) {
+    /* The first line has the number of documents, which must be counted if the grant is limited. */
+    if (e->grant->collections.n > 0 && !count_step(e, budget)) return API_WORKING;
+    append_head(e, &text);
+  }
   const uint64_t left_before = e->left;
   while (!is_exhausted(e) && *budget > 0 && out->n + text.n < API_STREAM_BYTES) {
     const size_t before = text.n;
+    /* Tokens come before documents, so that a restore can close the cluster before it stores any. */
     if (e->schema != NULL)
       e->schema = append_setting(e, "schema", e->schema, &text);
     else if (e->search != NULL)
@@ -332,7 +344,8 @@ static void write_index_lines(const struct exchange *x, struct export *e) {
     x->call->units += LISTED_INDEX_UNITS;
     if (!access_sees(x, index.collection) || unique.is_provisional) continue;
     if (unique.enforced != UNIQUE_NONE) raise_version(e, BACKUP_VERSION_UNIQUE);
-    if (++lines_n > STORE_OLD_INDEXES_MAX || index.has_caseless_order ||
+    lines_n++;
+    if (lines_n > STORE_OLD_INDEXES_MAX || index.has_caseless_order ||
         store_count_collection_indexes(store, index.collection) > STORE_OLD_INDEXES_OF_ONE_MAX)
       raise_version(e, BACKUP_VERSION_MORE_INDEXES);
     bytes_append_string(&e->indexes, "{");
@@ -368,15 +381,20 @@ enum api_action backup_get(struct exchange *x) {
   e->is_recorded =
       e->grant->collections.n == 0 && !x->consistency.stale &&
       !header_has_item(http_request_header(x->request, HTTP_PREFER), slice_of(BACKUP_CONFIRM_LATER));
-  e->count_from[0] = '-';
+  e->count_from[0] = '-'; /* no collection's name sorts before this one */
   if (e->grant->collections.n == 0) e->documents = store_view_total(e->view);
   /* The version must not tell what other collections have. */
   const bool may_expire =
       x->call->grant->collections.n > 0 || store_expiring(store) > store_expiring_tokens(store);
-  e->version = has_tokens_left(e)                 ? BACKUP_VERSION_TOKENS
-               : may_expire                       ? BACKUP_VERSION_EXPIRY
-               : store_index_at(store, 0, &index) ? BACKUP_VERSION_INDEXES
-                                                  : 1;
+  /* The version is only as high as the content needs, so that older nodes can restore the backup. */
+  if (has_tokens_left(e))
+    e->version = BACKUP_VERSION_TOKENS;
+  else if (may_expire)
+    e->version = BACKUP_VERSION_EXPIRY;
+  else if (store_index_at(store, 0, &index))
+    e->version = BACKUP_VERSION_INDEXES;
+  else
+    e->version = 1;
   write_index_lines(x, e);
   e->schema = next_setting(e, slice_of(SCHEMAS_COLLECTION), (struct slice){0});
   e->search = next_setting(e, slice_of(SEARCHES_COLLECTION), (struct slice){0});
@@ -454,7 +472,8 @@ static enum api_action selected_step(struct exchange *x, struct job *job, size_t
     bytes_append(&text, e->line.data + e->line_sent, n);
     e->line_sent += n;
     if (e->line_sent < e->line.n) continue;
-    e->line.n = e->line_sent = 0;
+    e->line.n = 0;
+    e->line_sent = 0;
     e->is_written = false;
     x->call->usage.returned++;
   }

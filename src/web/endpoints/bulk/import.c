@@ -366,9 +366,11 @@ static enum api_action read_line(struct exchange *x, struct import *i, size_t *b
   const bool is_text = found == IMPORT_DOCUMENT || found == IMPORT_LONG;
   const bool is_full =
       writer_is_full(&i->writer, text.n) || (i->failures.n > 0 && lines_n >= COMMAND_BATCH_MAX);
+  /* The line is not taken yet, so it is found again after the proposal. */
   if (lines_n > 0 && (!is_text || is_full)) return propose(x, i, budget);
   if (found == IMPORT_UTF_16) {
-    x->call->keep_alive = x->response.keep_alive = false; /* the rest of the body is not waited for */
+    x->call->keep_alive = false; /* the rest of the body is not waited for */
+    x->response.keep_alive = false;
     return respond_problem(
         &x->response, PROBLEM_INVALID_JSON,
         "The file is UTF-16, so nothing was stored; save the file as UTF-8 and import it again.");

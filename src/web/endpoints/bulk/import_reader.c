@@ -23,7 +23,8 @@ static enum import_found find(struct import_reader *r, enum import_found found, 
                               size_t bytes) {
   r->text_bytes = text_bytes;
   r->bytes = bytes;
-  return r->found = found;
+  r->found = found;
+  return found;
 }
 
 static bool is_white(char c) {
@@ -32,13 +33,19 @@ static bool is_white(char c) {
 
 /* ---- The form ---- */
 
+/* Returns the position behind the white space at `from`, but stops at the end of the line. */
+static size_t skip_blanks(struct slice text, size_t from) {
+  size_t i = from;
+  while (i < text.n && is_white(text.at[i]) && text.at[i] != '\n') i++;
+  return i;
+}
+
 /* Decides on the form by the first line that is not blank. An array, or a brace alone, begins a value that
  * may go over several lines. Returns PART or UTF_16, or MORE to go on: a blank line may come first, which is
  * taken as a line, and the form stays open. */
 static enum import_found find_form(struct import_reader *r, const struct api_call *call, size_t bytes_max) {
   const struct slice rest = rest_of(r, call), text = body_without_bom(rest);
   const bool is_all = call->body_ended || rest.n > bytes_max;
-  size_t i = 0;
   /* So little may still become a byte order mark. */
   if (!call->body_ended && (rest.n < 2 || (rest.n == 2 && memcmp(rest.at, "\xef\xbb", 2) == 0)))
     return IMPORT_PART;
@@ -47,12 +54,12 @@ static enum import_found find_form(struct import_reader *r, const struct api_cal
       (memcmp(rest.at, "\xff\xfe", 2) == 0 || memcmp(rest.at, "\xfe\xff", 2) == 0 || rest.at[0] == '\0' ||
        rest.at[1] == '\0'))
     return IMPORT_UTF_16;
-  while (i < text.n && is_white(text.at[i]) && text.at[i] != '\n') i++;
+  size_t i = skip_blanks(text, 0);
   if (i == text.n && !is_all) return IMPORT_PART;
   if (i < text.n && text.at[i] == '\n') return IMPORT_MORE;
   enum import_form form = i < text.n && text.at[i] == '[' ? IMPORT_VALUES : IMPORT_LINES;
   if (i < text.n && text.at[i] == '{') {
-    for (i++; i < text.n && is_white(text.at[i]) && text.at[i] != '\n';) i++;
+    i = skip_blanks(text, i + 1);
     if (i == text.n && !is_all) return IMPORT_PART;
     if (i < text.n && text.at[i] == '\n') form = IMPORT_VALUES;
   }
@@ -71,6 +78,7 @@ static enum import_found next_line(struct import_reader *r, const struct api_cal
   for (;;) {
     const struct slice rest = rest_of(r, call);
     assert(r->scanned <= rest.n);
+    /* Earlier calls have found no line break in the first `scanned` bytes. */
     const size_t unseen = rest.n - r->scanned;
     const char *end = unseen > 0 ? memchr(rest.at + r->scanned, '\n', unseen) : NULL;
     const size_t n = end != NULL ? (size_t)(end - rest.at) : rest.n, bytes = end != NULL ? n + 1 : n;
@@ -83,6 +91,7 @@ static enum import_found next_line(struct import_reader *r, const struct api_cal
       if (!is_whole) return IMPORT_PART;
       return bytes > 0 ? find(r, IMPORT_DOCUMENT, text_bytes, bytes) : find(r, IMPORT_END, 0, 0);
     }
+    /* This line was already reported as too long, so it is discarded as it arrives. */
     drop(r, bytes);
     if (!is_whole) return IMPORT_PART;
     r->is_skipping = false;
@@ -106,7 +115,8 @@ static void skip_between(struct import_reader *r, const struct api_call *call, s
   budget_spend(budget, i / VALUE_BYTES_PER_UNIT);
   if (i == rest.n || *budget == 0) return;
   r->is_in_value = true;
-  r->is_in_string = r->is_escaped = false;
+  r->is_in_string = false;
+  r->is_escaped = false;
   r->depth = 0;
 }
 
@@ -130,11 +140,13 @@ static bool ends_with(struct import_reader *r, char c, bool *is_before) {
     return false;
   case '}':
   case ']':
-    if (r->depth > 0) return --r->depth == 0;
-    break;
+    if (r->depth == 0) break;
+    r->depth--;
+    return r->depth == 0;
   default:
     break;
   }
+  /* A value without brackets or quotes, such as a number, ends before the next separator. */
   *is_before = r->depth == 0 && (is_white(c) || c == ',' || (c == ']' && r->is_in_array));
   return *is_before;
 }
@@ -154,16 +166,19 @@ static enum import_found next_value(struct import_reader *r, const struct api_ca
     bool is_over = false, is_before = false;
     for (; i < rest.n && i - first < most && !is_over; i++) is_over = ends_with(r, rest.at[i], &is_before);
     budget_spend(budget, (i - first) / VALUE_BYTES_PER_UNIT + 1);
-    const size_t n = r->scanned = is_before ? i - 1 : i;
+    const size_t n = is_before ? i - 1 : i; /* the value's bytes so far */
+    r->scanned = n;
     if (n == rest.n && call->body_ended) is_over = true;
     r->is_in_value = !is_over;
     if (r->is_skipping) {
       drop(r, n);
       r->is_skipping = !is_over;
     } else if (n > bytes_max) {
+      /* A length of 0 makes import_reader_take() skip the value until it ends. */
       return find(r, IMPORT_LONG, n, is_over ? n : 0);
-    } else if (is_over)
+    } else if (is_over) {
       return find(r, IMPORT_DOCUMENT, n, n);
+    }
     if (!is_over && n == rest.n) return IMPORT_PART;
   }
   return IMPORT_MORE;

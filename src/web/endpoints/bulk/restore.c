@@ -55,7 +55,8 @@ static enum api_action declare(struct exchange *x, struct restore *r, const stru
   if (progress == DECLARATION_FAILED && r->has_ended)
     rejections_add(&r->rejections, r->indexes[r->declared_n].line, r->declaration.collection,
                    (struct slice){0}, &error);
-  r->declared_n += r->has_ended;
+  /* A declaration at the index's own line does not count, since all indexes are declared at the end. */
+  if (r->has_ended) r->declared_n++;
   r->declaration = (struct index_declaration){0};
   return API_WORKING;
 }
@@ -76,6 +77,7 @@ static enum api_action finish(struct exchange *x, struct restore *r, size_t *bud
               r->promised, r->documents, r->has_ended ? " " IF_EDITED : "");
     return restore_stop(x, r, 0, &error);
   }
+  /* Each call continues with the first work that is left: postponed documents, indexes, settings, tokens. */
   if (rejections_begin_round(&r->rejections, r->created + r->replaced)) return API_WORKING;
   if (r->declared_n < r->indexes_n) {
     r->declaration = restore_declaration_of(r, &r->indexes[r->declared_n]);
@@ -129,6 +131,7 @@ static enum api_action propose(struct exchange *x, struct restore *r, size_t *bu
     proposed++;
     bytes += r->batches[i].bytes;
   }
+  /* One batch must remain open for the next documents. */
   if (proposed + 1 == BATCHES_MAX || bytes >= BATCHES_BYTES_MAX) return API_WAITING;
   r->states[full] = BATCH_DUE;
   while (r->states[r->filled] != BATCH_OPEN) r->filled = (r->filled + 1) % BATCHES_MAX;
@@ -167,9 +170,11 @@ static void take_batch(const struct exchange *x, struct restore *r, const struct
   assert(at < BATCHES_MAX && "the result is for a batch that was proposed");
   for (size_t i = 0; i < result->operations_n; i++) {
     const enum store_outcome outcome = result->operations[i].outcome;
-    r->created += outcome == STORE_CREATED;
-    r->replaced += outcome == STORE_REPLACED;
-    if (outcome != STORE_CREATED && outcome != STORE_REPLACED)
+    if (outcome == STORE_CREATED)
+      r->created++;
+    else if (outcome == STORE_REPLACED)
+      r->replaced++;
+    else
       take_rejection(x, r, &r->batches[at].writes[i], &result->operations[i]);
   }
   writer_clear(&r->batches[at]);
@@ -183,7 +188,8 @@ static enum api_action check_store(struct exchange *x, struct restore *r, enum r
   struct slice name;
   uint64_t count;
   if (verdict != REPLICA_READABLE) {
-    x->call->keep_alive = x->response.keep_alive = false;
+    x->call->keep_alive = false;
+    x->response.keep_alive = false;
     return job_respond_read_failed(x, verdict);
   }
   r->has_read_store = true;
@@ -259,8 +265,10 @@ static enum api_action result(struct exchange *x, struct job *job, struct replic
   if (!take_result(x, r, awaited, of, &error)) return restore_stop(x, r, 0, &error);
   if (r->is_stopped) return is_last ? restore_respond_stopped(x, r) : API_WAITING;
   if (!r->was_refused) return step_after_result(x, r);
+  /* A proposal was refused. It is repeated after a pause, once all other results have come. */
   if (!is_last) return API_WAITING;
-  if (r->attempts++ < BUSY_ATTEMPTS) {
+  r->attempts++;
+  if (r->attempts <= BUSY_ATTEMPTS) {
     r->awaited = AWAITS_ROOM;
     return job_await_next_entry(x, &r->job, BUSY_MS);
   }
@@ -295,6 +303,18 @@ static enum api_action end_lines(struct exchange *x, struct restore *r, enum imp
   return restore_stop(x, r, 0, &error);
 }
 
+/* Returns true if the open batch must be proposed before the restore deals with what the reader has found. */
+static bool must_propose(const struct restore *r, enum import_found found, size_t line_bytes) {
+  const struct bulk_writer *batch = &r->batches[r->filled];
+  if (batch->n == 0) return false;
+  if (found == IMPORT_DOCUMENT) return writer_is_full(batch, line_bytes);
+  /* A batch waits for more of the body as long as others are in the log. */
+  if (found == IMPORT_PART) return r->job.proposals_n == 0;
+  return true;
+}
+
+/* Reads a new line only when no earlier work is left: a due batch, a unique index, a document's check against
+ * its schema, the open document, or a postponed one. */
 static enum api_action take_lines(struct exchange *x, struct restore *r, size_t *budget) {
   for (size_t i = 0; i < BATCHES_MAX; i++)
     if (r->states[i] == BATCH_DUE) return propose_due(x, r, i, budget);
@@ -319,18 +339,14 @@ static enum api_action take_lines(struct exchange *x, struct restore *r, size_t 
       const enum import_found found =
           import_reader_next(&r->reader, x->call, line_bytes_max(x->api), budget, &text);
       if (found == IMPORT_MORE) break;
-      /* Where more of the body has to come, a batch waits for further lines as long as others are in the log.
-       */
-      if (batch->n > 0 && (found == IMPORT_DOCUMENT ? writer_is_full(batch, text.n)
-                                                    : found != IMPORT_PART || r->job.proposals_n == 0))
-        return propose(x, r, budget);
+      if (must_propose(r, found, text.n)) return propose(x, r, budget);
       if (found != IMPORT_DOCUMENT || r->reader.form == IMPORT_VALUES) return end_lines(x, r, found, budget);
       budget_spend(budget, IMPORT_LINE_UNITS + text.n / BACKUP_CHECKSUM_BYTES_PER_UNIT);
       r->is_unended = r->reader.bytes == r->reader.text_bytes;
       import_reader_take(&r->reader);
       text = body_without_bom(text);
       const size_t indexes_n = r->indexes_n;
-      is_fine = json_trim(text).n == 0 || restore_take_line(x, r, text, &error);
+      if (json_trim(text).n > 0) is_fine = restore_take_line(x, r, text, &error);
       if (r->indexes_n > indexes_n) *budget = 0; /* checking a token's share reads all indexes */
     }
     /* A line that was cut off is no mistake of its own: finish() says what is missing. */

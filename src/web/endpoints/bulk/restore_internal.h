@@ -14,7 +14,14 @@ enum { BATCHES_MAX = 8 };
 #define WHERE_TO_GET_ONE "To make a backup, GET /v1/collections as application/x-ndjson."
 
 /* The meaning of the next result. */
-enum awaited { AWAITS_BATCHES, AWAITS_READ, AWAITS_ROOM, AWAITS_INDEX, AWAITS_SETTING, AWAITS_TOKENS };
+enum awaited {
+  AWAITS_BATCHES, /* the result of any batch that is in the log */
+  AWAITS_READ,    /* the linearizable read with which the restore begins */
+  AWAITS_ROOM,    /* the end of a pause, after refused proposals or for a strict schema's check */
+  AWAITS_INDEX,   /* a step of `declaration` */
+  AWAITS_SETTING, /* the proposal of a schema or search */
+  AWAITS_TOKENS,  /* the proposal of tokens */
+};
 
 enum batch_state {
   BATCH_OPEN,     /* it is empty, or is being filled */
@@ -113,8 +120,7 @@ static inline bool restore_reject(struct error *error, const char *detail) {
 enum api_action restore_respond_stopped(struct exchange *, const struct restore *);
 /* Ends the restore early. The answer has the first fault. `line` 0: no line is to blame. */
 enum api_action restore_stop(struct exchange *, struct restore *, uint64_t line, const struct error *);
-/* Answers a restore that has dealt with all lines. If some were rejected, the problem is that of the first.
- */
+/* Answers a restore that has dealt with all lines. The first rejected line, if any, gives the problem. */
 enum api_action restore_respond_finished(struct exchange *, const struct restore *);
 
 /* ---- restore_tokens.c ---- */
@@ -128,7 +134,7 @@ enum api_action restore_close_cluster(struct exchange *, struct restore *);
 void restore_note_closed(struct exchange *, struct restore *, uint64_t revision);
 /* An operator can still end such a restore, by setting the rights of "anyone" again. */
 bool restore_has_lost_own_grant(const struct exchange *, const struct restore *);
-/* All but the tokens is stored. */
+/* Proposes the next tokens, or responds if none is left. Everything else must be stored. */
 enum api_action restore_finish_tokens(struct exchange *, struct restore *);
 
 /* ---- restore_lines.c ---- */
@@ -140,6 +146,7 @@ void restore_take_due_document(struct restore *, const struct postponed_document
 /* Continues with the open document: checks it, takes it out of its string, checks the result, and puts it
  * into the batch. False: the document cannot be stored, as *error says. */
 bool restore_continue_document(struct exchange *, struct restore *, size_t *budget, struct error *);
+/* The result points into the index's names. */
 struct index_declaration restore_declaration_of(const struct restore *, const struct restored_index *index);
 
 #endif

@@ -15,6 +15,7 @@ enum { DECODED_PER_UNIT = 4 }; /* bytes of a long document, whose last steps are
 
 static bool take_first_line(const struct exchange *x, struct restore *r, struct slice text,
                             const struct backup_line *line, struct error *error) {
+  /* Every gzip file begins with these two bytes (RFC 1952, 2.3.1). */
   if (text.n >= 2 && memcmp(text.at, "\x1f\x8b", 2) == 0)
     return restore_reject(error, "The backup is compressed; decompress it with gunzip first.");
   if (line->kind != BACKUP_FIRST && line->kind != BACKUP_UNKNOWN)
@@ -30,6 +31,7 @@ static bool take_first_line(const struct exchange *x, struct restore *r, struct 
                      "This backup was made by a newer version of Coracle (its format is %" PRIu64
                      ", and this node supports formats up to %d); upgrade the nodes, then restore it.",
                      line->version, BACKUP_VERSION);
+  /* A cluster that is too old for this format refuses it now, before anything is stored. */
   if (line->version >= BACKUP_VERSION_EXPIRY && !require_protocol_version(x, PROTOCOL_EXPIRY, error))
     return false;
   if (line->version >= BACKUP_VERSION_UNIQUE && !require_protocol_version(x, PROTOCOL_UNIQUE, error))
@@ -54,7 +56,8 @@ static void open_document(struct restore *r, uint64_t line, struct slice collect
   r->document.is_open = true;
   r->document.is_setting = false;
   r->document.line = line;
-  r->document.collection.n = r->document.text.n = 0;
+  r->document.collection.n = 0;
+  r->document.text.n = 0;
   bytes_append_slice(&r->document.collection, collection);
   bytes_append_slice(&r->document.text, text);
 }
@@ -74,7 +77,7 @@ static bool take_document(const struct exchange *x, struct restore *r, const str
   r->document.is_setting = line->kind == BACKUP_SCHEMA || line->kind == BACKUP_SEARCH;
   r->document.is_string = line->kind != BACKUP_DOCUMENT;
   r->document.text_at = line->value_at;
-  r->documents += !r->document.is_setting;
+  if (!r->document.is_setting) r->documents++;
   return true;
 }
 
@@ -139,11 +142,13 @@ bool restore_take_line(const struct exchange *x, struct restore *r, struct slice
   case BACKUP_INDEX:
     return add_index(x, r, &line, error);
   case BACKUP_TOKEN:
-    return r->skips_tokens || restore_add_token(x, r, &line, error);
+    if (r->skips_tokens) return true;
+    return restore_add_token(x, r, &line, error);
   case BACKUP_LAST:
     r->has_ended = true;
     r->promised = line.documents;
-    if (!r->verifier.is_mismatch || r->documents != r->promised) return true; /* finish() reports the count */
+    if (r->documents != r->promised) return true; /* finish() in restore.c reports the count */
+    if (!r->verifier.is_mismatch) return true;
     return restore_reject(error,
                           "The checksum is wrong or missing, so the backup was changed or damaged. Restore "
                           "another backup. " IF_EDITED);
@@ -194,6 +199,7 @@ bool restore_continue_document(struct exchange *x, struct restore *r, size_t *bu
   }
   if (syntax.fault != JSON_FINE) {
     body_describe_syntax_error(&syntax, error);
+    /* An offset into decoded text is no position in the line, so it is left out. */
     error->offset += r->document.text_at;
     error->has_offset = error->has_offset && r->document.text_at > 0;
   } else if (r->document.is_string && json_type(json) != JSON_STRING) {
@@ -201,6 +207,7 @@ bool restore_continue_document(struct exchange *x, struct restore *r, size_t *bu
         error,
         "\"text\", \"schema\" or \"search\" in a backup line must be a string that contains the JSON.");
   } else if (r->document.is_string) {
+    /* The document stays open, so the next call checks the decoded text. */
     struct bytes document = {0};
     if (is_long) x->call->units += text.n / DECODED_PER_UNIT;
     json_decode(json, &document);

@@ -28,7 +28,8 @@ enum api_action restore_respond_stopped(struct exchange *x, const struct restore
     snprintf(what_is_stored, sizeof what_is_stored, " Some documents may be stored%s.", repeat);
   else if (r->closed_revision != 0)
     snprintf(what_is_stored, sizeof what_is_stored, " No document was stored%s.", repeat);
-  x->call->keep_alive = x->response.keep_alive = x->call->keep_alive && x->call->body_ended;
+  if (!x->call->body_ended) x->call->keep_alive = false;
+  x->response.keep_alive = x->call->keep_alive;
   problem_begin_body(&body, error->problem, "%s%s%s%s", where, error->detail, what_is_stored, rights);
   if (r->error_line > 0) field_u64(&body, "line", r->error_line);
   if (error->has_offset) field_u64(&body, "offset", error->offset);

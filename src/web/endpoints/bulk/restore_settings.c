@@ -86,6 +86,7 @@ static bool declare_schema(struct restored_settings *s, struct exchange *x, stru
                            size_t *budget, struct error *error) {
   const struct waiting_setting *first = queue_at(&s->waiting, 0);
   const struct slice collection = slice_of_bytes(&first->collection), text = slice_of_bytes(&first->text);
+  /* Every step asks again, since another client may declare a schema between two steps. */
   const bool is_unchanged = schema_is_declared(x, collection, text);
   if (is_unchanged || (!replaces && replica_newest_schema(x->replica, collection).revision != 0)) {
     inspection_close(&s->inspection, x->replica);
@@ -96,6 +97,7 @@ static bool declare_schema(struct restored_settings *s, struct exchange *x, stru
   if (s->compiling == NULL) s->compiling = schema_of_stored(text);
   const enum schema_result compiled = schema_declaration_compile(s->compiling, budget, error);
   if (compiled != SCHEMA_VALID) return compiled == SCHEMA_MORE;
+  /* The stored documents must fit a strict schema's names, types and times, but not its other rules. */
   if (stored_schema_is_strict(text)) {
     if (s->inspection.schema == NULL)
       s->inspection = (struct inspection){
@@ -125,7 +127,12 @@ static bool concerns_one_line(enum problem problem) {
 bool restored_settings_step(struct restored_settings *s, struct exchange *x, struct job *job, bool replaces,
                             struct rejections *rejections, size_t *budget, struct error *error) {
   const struct waiting_setting *first = queue_at(&s->waiting, 0);
-  if ((first->is_search ? declare_search : declare_schema)(s, x, job, replaces, budget, error)) return true;
+  bool is_fine;
+  if (first->is_search)
+    is_fine = declare_search(s, x, job, replaces, budget, error);
+  else
+    is_fine = declare_schema(s, x, job, replaces, budget, error);
+  if (is_fine) return true;
   if (!concerns_one_line(error->problem)) return false;
   rejections_add(rejections, first->line, slice_of_bytes(&first->collection), (struct slice){0}, error);
   drop_first(s);

@@ -35,10 +35,13 @@ static bool read_token(const struct backup_line *line, struct restored_token *to
   is_valid = is_valid && token_name_is_valid(slice_of_bytes(&token->name)) &&
              grant_decode(slice_of_bytes(&token->record), grant);
   struct slice patterns = slice_of_bytes(&grant->collections);
-  while (is_valid && collection_list_next(&patterns, &pattern))
-    is_valid = collection_pattern_is_valid(pattern) && ++patterns_n <= GRANT_COLLECTIONS_MAX;
-  /* Without its record "anyone" may do everything, so it must not go by itself. */
-  return is_valid && (token->lasts_ms == 0 || !slice_is(slice_of_bytes(&token->name), GRANT_ANYONE));
+  if (!is_valid) return false;
+  while (collection_list_next(&patterns, &pattern)) {
+    patterns_n++;
+    if (!collection_pattern_is_valid(pattern) || patterns_n > GRANT_COLLECTIONS_MAX) return false;
+  }
+  /* Without its record "anyone" may do everything, so that record must not expire. */
+  return token->lasts_ms == 0 || !slice_is(slice_of_bytes(&token->name), GRANT_ANYONE);
 }
 
 bool restore_add_token(const struct exchange *x, struct restore *r, const struct backup_line *line,
@@ -50,6 +53,7 @@ bool restore_add_token(const struct exchange *x, struct restore *r, const struct
   *token = (struct restored_token){.expires_at_ms = line->expires_at_ms};
   const bool is_valid = read_token(line, token, &grant);
   const bool is_anyone = is_valid && slice_is(slice_of_bytes(&token->name), GRANT_ANYONE);
+  /* A record of "anyone" can take some rights away and give others, so both may be true. */
   const bool closes = is_anyone && !grant_allows_all_of(&grant, grants->anyone);
   const bool opens = is_anyone && !grant_allows_all_of(grants->anyone, &grant);
   bytes_close(&grant.collections);
@@ -61,6 +65,7 @@ bool restore_add_token(const struct exchange *x, struct restore *r, const struct
                      "This cluster runs with --closed, and the backup would give rights to clients without a "
                      "token. Use tokens=false, or first give those rights with 'coracle token set anyone'.");
 
+  /* The token must conflict neither with the backup's earlier tokens nor with the cluster's. */
   const struct slice name = slice_of_bytes(&token->name);
   const int n = (int)name.n;
   for (size_t i = 0; i + 1 < r->tokens_n; i++)
@@ -74,7 +79,7 @@ bool restore_add_token(const struct exchange *x, struct restore *r, const struct
         "The cluster has a token %.*s already. To restore no tokens, use tokens=false. To overwrite the "
         "cluster's tokens, except those that are newer than the backup, use existing=replace.",
         n, name.at);
-  r->names_added += !is_there;
+  if (!is_there) r->names_added++;
   if (grants->n + r->names_added > GRANTS_MAX)
     return error_set(error, PROBLEM_TOKEN_EXISTS,
                      "The cluster would have more than %d tokens; remove unused tokens first.", GRANTS_MAX);
@@ -117,7 +122,8 @@ static enum token_outcome decide_token(const struct exchange *x, struct restored
     if (token->expires_at_ms - wall_ms < token->lasts_ms) token->lasts_ms = token->expires_at_ms - wall_ms;
   }
   if (current == NULL) return TOKEN_ADDED;
-  /* Lifetimes are in whole seconds, and the cluster's clock falls a little behind the time of day. */
+  /* Lifetimes are in whole seconds, and the cluster's clock falls a little behind the time of day. The slack
+   * for both is a rough estimate: two seconds, and a hundredth of the backup's age. */
   const uint64_t slack_ms = 2000 + (saved_ms - token->lasts_ms) / 100;
   const uint64_t left_ms = seconds_until_expiry(current, x->response.clock_ms) * 1000;
   const bool expires_alike = (left_ms == 0) == (token->lasts_ms == 0) &&
@@ -134,9 +140,10 @@ static enum api_action propose_tokens(struct exchange *x, struct restore *r, siz
   struct command commands[COMMAND_BATCH_MAX];
   struct error error;
   size_t n = 0, bytes = 0;
-  for (r->tokens_proposed = r->tokens_done;
-       r->tokens_proposed < end && n < COMMAND_BATCH_MAX && bytes < WRITER_BATCH_BYTES;) {
+  r->tokens_proposed = r->tokens_done;
+  while (r->tokens_proposed < end && n < COMMAND_BATCH_MAX && bytes < WRITER_BATCH_BYTES) {
     struct restored_token *token = &r->tokens[r->tokens_proposed++];
+    /* Skip "anyone" if it was stored before the documents. */
     if (r->closed_revision != 0 && token == &r->tokens[r->anyone_at]) continue;
     const struct slice name = slice_of_bytes(&token->name);
     const struct store_record *current =
@@ -144,6 +151,7 @@ static enum api_action propose_tokens(struct exchange *x, struct restore *r, siz
     token->outcome = decide_token(x, token, current);
     if (token->outcome != TOKEN_ADDED && token->outcome != TOKEN_REPLACED) continue;
     bytes += token->record.n;
+    /* The condition keeps a token that another client has written meanwhile. */
     commands[n++] = (struct command){.type = COMMAND_PUT,
                                      .condition = current != NULL ? COMMAND_IF_REVISION : COMMAND_CREATE,
                                      .revision = current != NULL ? current->revision : 0,
@@ -154,8 +162,8 @@ static enum api_action propose_tokens(struct exchange *x, struct restore *r, siz
   }
   if (n == 0) return API_WORKING;
   const struct command all = {.type = COMMAND_BATCH, .operations = commands, .operations_n = n};
-  const bool is_fine = leader_can_write(x->view, &error) && job_try_propose(x, &r->job, &all, 0, &error);
-  if (!is_fine) return restore_stop(x, r, 0, &error);
+  if (!leader_can_write(x->view, &error)) return restore_stop(x, r, 0, &error);
+  if (!job_try_propose(x, &r->job, &all, 0, &error)) return restore_stop(x, r, 0, &error);
   r->awaited = AWAITS_TOKENS;
   return API_WAITING;
 }
@@ -186,9 +194,12 @@ bool restore_has_lost_own_grant(const struct exchange *x, const struct restore *
 
 enum api_action restore_finish_tokens(struct exchange *x, struct restore *r) {
   struct error error;
-  if (r->tokens_n > 0 && !r->is_at_tokens && !takes_tokens(x, &error)) return restore_stop(x, r, 0, &error);
-  if (!r->is_at_tokens) r->tokens_done = 0;
-  r->is_at_tokens = true;
+  if (!r->is_at_tokens) {
+    /* The client's rights are checked only before the first entry, which may end them. */
+    if (r->tokens_n > 0 && !takes_tokens(x, &error)) return restore_stop(x, r, 0, &error);
+    r->tokens_done = 0;
+    r->is_at_tokens = true;
+  }
   const enum api_action action = propose_tokens(x, r, r->tokens_n);
   return action != API_WORKING ? action : restore_respond_finished(x, r);
 }
