@@ -120,17 +120,18 @@ static bool take_view(struct exchange *x, struct batch *b, size_t *budget) {
   for (size_t i = 0; i < b->reads_n; i++) {
     const enum schema_result bound =
         list_bind(b->reads[i].listing, x, b->reads[i].collection, budget, &r->error);
-    if (bound != SCHEMA_VALID) return bound == SCHEMA_MORE || reject_read(x, i, &r->error);
+    if (bound == SCHEMA_MORE) return true;
+    if (bound != SCHEMA_VALID) return reject_read(x, i, &r->error);
     if (b->reads[i].id.at != NULL) continue;
-    const enum search_readiness readiness =
-        named_read_has_match(&b->reads[i])
-            ? search_check_index(x, b->reads[i].collection, b->deadline_ms, &r->error)
-            : SEARCH_MAY_RUN;
+    enum search_readiness readiness = SEARCH_MAY_RUN;
+    if (named_read_has_match(&b->reads[i]))
+      readiness = search_check_index(x, b->reads[i].collection, b->deadline_ms, &r->error);
     if (readiness == SEARCH_IS_REFUSED) return reject_read(x, i, &r->error);
     b->awaits_search = readiness == SEARCH_MUST_WAIT || awaits_indexes;
     if (b->awaits_search) return true;
     x->call->job_kind = JOB_SCAN; /* a pause has given up the job slot */
   }
+  /* No read has to wait. The response's head is written now, so that it describes the moment of the view. */
   reading_open(r, x);
   for (size_t i = 0; i < b->reads_n; i++)
     if (named_read_has_match(&b->reads[i]))

@@ -168,12 +168,14 @@ bool expander_step(struct expander *e, struct reading *r, const struct exchange 
         open_array(e, rest, &r->text);
       else if (!look_up(e, r, x, budget))
         return false;
+      /* An array was opened or an id was expanded. Either way, the innermost array's next element is due. */
       e->stage = EXPANDER_MOVES;
       break;
     case EXPANDER_MOVES:
       if (e->depth > 0) {
         move_in_array(e, rest, &r->text, budget);
       } else {
+        /* No array is open, so this expansion is complete. */
         e->at++;
         e->stage = EXPANDER_BEGINS;
       }

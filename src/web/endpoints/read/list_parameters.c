@@ -304,6 +304,7 @@ static bool read_filter(struct exchange *x, struct slice name, struct slice valu
   if (slice_is(name, "expand")) return read_expand(x, value);
   if (is_group_parameter(name)) return accept_group_parameter(x, name);
   if (slice_is(name, "filter") || slice_is(name, "collation")) return read_filter_option(x, name, value);
+  /* The parameter is invalid. The rest only chooses the most helpful message. */
   const char *advice = advice_for_foreign_parameter(name);
   if (advice != NULL)
     return reject_request(x, PROBLEM_INVALID_PARAMETER, "%.*s is not a parameter of this request. %s",
@@ -387,12 +388,15 @@ static bool read_json_server_page(const struct exchange *x, struct selection *s)
       return reject_request(x, PROBLEM_INVALID_PARAMETER,
                             "The parameter _limit can be 1 to %d, and _page must be 1 or greater.",
                             LIST_LIMIT_MAX);
+    /* Pages count from 1. The bounds above keep the product from overflowing. */
     s->offset += (page - 1) * s->limit;
   }
   if (!has_end) return true;
   const uint64_t end = parameter_number(x, "_end", 0);
-  s->limit = end - s->offset;
-  if (end > s->offset && (s->limit <= LIST_LIMIT_MAX || x->media & MEDIA_EXPORTS)) return true;
+  if (end > s->offset) {
+    s->limit = end - s->offset;
+    if (s->limit <= LIST_LIMIT_MAX || x->media & MEDIA_EXPORTS) return true;
+  }
   return reject_request(x, PROBLEM_INVALID_PARAMETER,
                         "The parameter _end is %" PRIu64
                         "; it must exceed _start by 1 to %d, and _start is %" PRIu64 ".",

@@ -51,20 +51,23 @@ static void write_plain_page_link(struct exchange *x, struct slice last) {
   write_next_link_header(&x->response, &link);
 }
 
+/* Begins the job of a list with filters or other options. */
+static enum api_action begin_selection(struct exchange *x, const struct list_parameters *listing) {
+  const struct selection *s = &listing->selection;
+  enum api_action action;
+  shape_name_list(x, s);
+  if (store_hides_indexes(replica_store(x->replica))) return read_await_indexes(x);
+  if (!list_bind_request(x, &action)) return action;
+  if (s->query.has_match && !search_require_index(x, &action)) return action;
+  x->call->job_kind = x->media & MEDIA_EXPORTS ? JOB_EXPORT : JOB_SCAN;
+  if (s->grouping != NULL) return begin_groups(x, s);
+  if (x->media == MEDIA_CSV) return csv_export(x, s);
+  return x->media == MEDIA_NDJSON ? export_selection_as_ndjson(x, s) : begin_selection_page(x, listing);
+}
+
 enum api_action collection_get(struct exchange *x) {
   const struct list_parameters *listing = list_parameters_of(x);
-  if (listing != NULL) {
-    const struct selection *s = &listing->selection;
-    enum api_action action;
-    shape_name_list(x, s);
-    if (store_hides_indexes(replica_store(x->replica))) return read_await_indexes(x);
-    if (!list_bind_request(x, &action)) return action;
-    if (s->query.has_match && !search_require_index(x, &action)) return action;
-    x->call->job_kind = x->media & MEDIA_EXPORTS ? JOB_EXPORT : JOB_SCAN;
-    if (s->grouping != NULL) return begin_groups(x, s);
-    if (x->media == MEDIA_CSV) return csv_export(x, s);
-    return x->media == MEDIA_NDJSON ? export_selection_as_ndjson(x, s) : begin_selection_page(x, listing);
-  }
+  if (listing != NULL) return begin_selection(x, listing);
   const uint64_t limit = list_max_documents(x);
   if (x->media == MEDIA_NDJSON) return collection_export(x, limit);
   const struct store *store = replica_store(x->replica);
@@ -74,7 +77,10 @@ enum api_action collection_get(struct exchange *x) {
   uint64_t n = 0;
   bool has_more;
   bytes_append_string(&body, "[");
-  for (size_t records_n = 0;; n++, records++, records_n--) {
+  /* A plain page needs no job. The store returns runs of records, which may reach into the next collection.
+   */
+  size_t records_n = 0;
+  for (;;) {
     if (records_n == 0) records_n = store_records_after(store, x->collection, last, &records);
     has_more = records_n > 0 && slice_equal(store_record_collection(*records), x->collection);
     if (!has_more || n == limit || body.n >= PAGE_BYTES_MAX) break;
@@ -82,6 +88,9 @@ enum api_action collection_get(struct exchange *x) {
     bytes_append_slice(&body, store_record_body(*records));
     last = store_record_id(*records);
     x->call->units += ENTRY_UNITS;
+    n++;
+    records++;
+    records_n--;
   }
   bytes_append_string(&body, "]");
   response_begin(&x->response, 200, CACHE_NO_STORE);
@@ -263,16 +272,21 @@ static enum api_action stream_groups(struct exchange *x, struct groups_job *j, s
     if (x->response.head_only) return API_RESPONDED;
     x->call->streams = true;
     if (j->media == MEDIA_JSON) bytes_append_string(&text, "[");
-    if (j->media == MEDIA_CSV) bytes_append_string(&text, CSV_BYTE_ORDER_MARK);
-    if (j->media == MEDIA_CSV) append_group_as_csv(&page->groups, NULL, &text);
+    if (j->media == MEDIA_CSV) {
+      bytes_append_string(&text, CSV_BYTE_ORDER_MARK);
+      append_group_as_csv(&page->groups, NULL, &text); /* the names of the columns */
+    }
   }
   while (*budget > 0 && page->taken < page->end && x->response.out->n + text.n < API_STREAM_BYTES) {
     const struct group *group = group_page_take(page, budget);
     const size_t before = text.n;
-    if (group == NULL) continue;
+    if (group == NULL) continue; /* the offset skips this group */
     x->call->usage.returned++;
     if (j->media == MEDIA_JSON && page->taken > page->first + 1) bytes_append_string(&text, ",");
-    (j->media == MEDIA_CSV ? append_group_as_csv : group_append_json)(&page->groups, group, &text);
+    if (j->media == MEDIA_CSV)
+      append_group_as_csv(&page->groups, group, &text);
+    else
+      group_append_json(&page->groups, group, &text);
     if (j->media == MEDIA_NDJSON) bytes_append_string(&text, "\n");
     budget_spend(budget, ENTRY_UNITS + text.n - before);
   }

@@ -133,6 +133,7 @@ static bool add_field(struct parameters *p, const struct field *field, struct sl
   } else if (type != JSON_ARRAY && type != JSON_OBJECT) {
     return add_scalar(p, field->name, value, false, error);
   } else if (type == JSON_ARRAY && field->kind != FIELD_SCALAR) {
+    /* The strings of a list are joined into one parameter. Otherwise each becomes a parameter of its own. */
     struct json_cursor cursor = json_open(value);
     struct slice item;
     for (bool is_first = true;; is_first = false) {
@@ -300,18 +301,23 @@ bool named_read_parse(struct named_read *read, const struct exchange *x, struct 
     else
       is_valid = add_field(&p, &fields[i], values[i], error);
   }
-  if (is_valid && (read->id.at == NULL || p.n > 0 || read->has_content_etag))
-    is_valid = parse_as_get(read, x, &p, budget, error) &&
-               expansions_check_access(read->listing->expansions, x, error) &&
-               (!read->has_content_etag || check_content_read(read, error));
+  const bool needs_listing = read->id.at == NULL || p.n > 0 || read->has_content_etag;
+  if (is_valid && needs_listing) {
+    is_valid = parse_as_get(read, x, &p, budget, error);
+    if (is_valid) is_valid = expansions_check_access(read->listing->expansions, x, error);
+    if (is_valid && read->has_content_etag) is_valid = check_content_read(read, error);
+  }
   bytes_close(&p.text);
   if (read->overlay.at != NULL) {
-    read->values = memcpy(memory_alloc(sizeof values), values, sizeof values);
+    /* The checks of a read with an overlay are derived from the text of these fields. */
+    read->values = memory_alloc(sizeof values);
+    memcpy(read->values, values, sizeof values);
     read->bytes += sizeof values;
   }
-  if (is_valid && change.at != NULL)
+  if (!is_valid) return false;
+  if (change.at != NULL)
     budget_spend(budget, query_mark_missing_stars(&read->listing->selection.query, change));
-  return is_valid && (!read->is_guarded || check_guarded_list(read, error));
+  return !read->is_guarded || check_guarded_list(read, error);
 }
 
 struct slice named_read_field(const struct named_read *read, struct slice name) {

@@ -22,7 +22,12 @@ enum { IDS_PER_CHECK = 250 }; /* so that the longest ids fit into one filter and
 
 struct overlaid_read {
   const struct named_read *read; /* not owned */
-  enum { PREPARES, EVALUATES, CHECKS_MATCHES, CHECKS_DOCUMENTS } stage;
+  enum {
+    PREPARES,         /* the overlay is parsed and compared with the stored documents */
+    EVALUATES,        /* the client's result is written */
+    CHECKS_MATCHES,   /* the checks of the stored matches or groups are written */
+    CHECKS_DOCUMENTS, /* the checks of the overlay's entries are written */
+  } stage;
   struct overlay overlay;
   bool subtraction_failed; /* the groups could not be computed with the hidden matches among them */
   uint64_t examined;
@@ -43,7 +48,8 @@ static const struct selection *selection_of(const struct overlaid_read *o) {
 
 static bool has_column(const struct overlaid_read *o, enum column_kind kind) {
   const struct grouping *grouping = o->read->id.at == NULL ? selection_of(o)->grouping : NULL;
-  for (size_t i = 0; grouping != NULL && i < grouping->columns_n; i++)
+  if (grouping == NULL) return false;
+  for (size_t i = 0; i < grouping->columns_n; i++)
     if (grouping->columns[i].kind == kind) return true;
   return false;
 }
@@ -115,9 +121,11 @@ static bool ask_for_content(struct overlaid_read *o) {
   const struct selection *s = selection_of(o);
   const struct query *query = &s->query;
   const struct expansions *expansions = o->read->listing->expansions;
-  const struct json_paths *used = s->grouping != NULL  ? &s->grouping->paths
-                                  : expansions != NULL ? &expansions->paths
-                                                       : NULL;
+  const struct json_paths *used = NULL;
+  if (s->grouping != NULL)
+    used = &s->grouping->paths;
+  else if (expansions != NULL)
+    used = &expansions->paths;
   const size_t used_n = used != NULL ? used->n : 0;
   struct bytes list = {0};
   bytes_append_string(&list, "id");
@@ -164,7 +172,9 @@ static void derive_check_of_matches(struct overlaid_read *o, const struct exchan
   /* The check has no guard, which would also refuse hidden matches. Revisions cover all that it has seen. */
   const bool needs_revisions = o->read->is_guarded && s->query.has_ambiguous_condition;
   const bool wants_content = (o->read->has_content_etag && !needs_revisions) || s->grouping != NULL;
-  if (!wants_content || !ask_for_content(o)) field_string(&o->text, "fields", slice_of("id"));
+  bool checks_content = false;
+  if (wants_content) checks_content = ask_for_content(o);
+  if (!checks_content) field_string(&o->text, "fields", slice_of("id"));
 }
 
 /* Returns false if all entries of the overlay have their check. */
@@ -254,10 +264,10 @@ static bool retry_without_hidden(struct overlaid_read *o, struct reading *r, con
 static void begin_checks(struct overlaid_read *o, struct reading *r) {
   const struct scan_report *scan = read_result_scan(o->result);
   r->overlay = NULL;
-  r->text.n--; /* reopens the result */
+  object_reopen(&r->text);
   field_open_nested(&r->text, "checks", "[");
   o->stage = scan != NULL ? CHECKS_MATCHES : CHECKS_DOCUMENTS;
-  o->unchecked_n = UINT64_MAX;
+  o->unchecked_n = UINT64_MAX; /* groups need all matches; the distance from this value counts them */
   if (scan == NULL || selection_of(o)->grouping != NULL) return;
   const uint64_t needed = selection_of(o)->offset + read_result_rows(o->result) + o->overlay.hidden.n;
   o->unchecked_n = smaller_of(needed, scan->given);
@@ -284,7 +294,7 @@ static void write_check(struct overlaid_read *o, struct reading *r) {
   r->text.n = o->result_from;
   array_begin_object(&r->text);
   bytes_append_string(&r->text, "\"method\":\"check\",");
-  bytes_append(&r->text, o->text.data + 1, o->text.n - 2);
+  bytes_append(&r->text, o->text.data + 1, o->text.n - 2); /* the derived read without its braces */
   bytes_printf(&r->text, ",\"if_match\":\"\\\"%s\\\"\"}", r->etag);
 }
 
@@ -310,6 +320,8 @@ struct overlaid_read *overlaid_read_new(const struct named_read *read) {
 bool overlaid_read_step(struct overlaid_read *o, struct reading *r, const struct exchange *x,
                         size_t *budget) {
   while (*budget > 0 && !r->has_failed) {
+    /* A read that is being evaluated or is parsed comes first. Only then does the stage begin its next read.
+     */
     if (o->result != NULL) {
       if (!read_result_step(o->result, r, x, budget)) {
         if (r->has_failed && retry_without_hidden(o, r, x, budget)) continue;
@@ -317,14 +329,17 @@ bool overlaid_read_step(struct overlaid_read *o, struct reading *r, const struct
       }
       const struct scan_report *scan = read_result_scan(o->result);
       o->examined += scan != NULL ? scan->examined : 1;
-      (o->stage == EVALUATES ? begin_checks : write_check)(o, r);
+      if (o->stage == EVALUATES)
+        begin_checks(o, r);
+      else
+        write_check(o, r);
       end_result(o);
     } else if (o->derived.listing != NULL) {
       begin_derived_result(o, r, x, budget);
       if (o->result == NULL) break;
     } else if (o->stage == PREPARES) {
-      if (require_supported_read(o->read, r) && overlay_step(&o->overlay, o->read, r, x, budget))
-        begin_own_result(o, r, x, budget);
+      if (!require_supported_read(o->read, r)) break;
+      if (overlay_step(&o->overlay, o->read, r, x, budget)) begin_own_result(o, r, x, budget);
     } else if (o->stage == CHECKS_MATCHES) {
       derive_check_of_matches(o, x);
       parse_derived_read(o, r, x, budget);
@@ -335,7 +350,9 @@ bool overlaid_read_step(struct overlaid_read *o, struct reading *r, const struct
       return reading_require_space(r);
     }
   }
-  if (r->has_failed && o->stage > EVALUATES && r->error.problem != PROBLEM_BUSY) {
+  /* The client did not write the checks, so their errors need an explanation. */
+  const bool is_checking = o->stage == CHECKS_MATCHES || o->stage == CHECKS_DOCUMENTS;
+  if (r->has_failed && is_checking && r->error.problem != PROBLEM_BUSY) {
     const struct error cause = r->error;
     reading_fail(r, "This read cannot follow the transaction's writes, since its checks exceed a limit. %s",
                  cause.detail);

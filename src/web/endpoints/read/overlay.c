@@ -115,12 +115,14 @@ static bool parse_entry(struct overlay *o, const struct named_read *read, struct
                      GROUPED(OVERLAY_DOCUMENTS_MAX));
   if (json_type(object) != JSON_OBJECT) return reject_form(error);
   for (struct json_cursor cursor = json_open(object); json_next_member(&cursor, &name, &value);) {
-    struct slice *field = json_strings_equal(name, slice_of("\"path\""))       ? &path
-                          : json_strings_equal(name, slice_of("\"document\"")) ? &document
-                          : json_strings_equal(name, slice_of("\"checked\""))  ? &checked
-                                                                               : NULL;
-    if (field == NULL) return reject_form(error);
-    *field = value;
+    if (json_strings_equal(name, slice_of("\"path\"")))
+      path = value;
+    else if (json_strings_equal(name, slice_of("\"document\"")))
+      document = value;
+    else if (json_strings_equal(name, slice_of("\"checked\"")))
+      checked = value;
+    else
+      return reject_form(error);
   }
   if (!body_path_parse(path, names, &collection, &id) || id.at == NULL || document.at == NULL ||
       !(slice_is(checked, "true") || slice_is(checked, "false")))
@@ -134,6 +136,7 @@ static bool parse_entry(struct overlay *o, const struct named_read *read, struct
 
   const struct store_record *stored = store_view_get(r->view, replica_store(x->replica), collection, id);
   budget_spend(budget, OVERLAY_DOCUMENT_UNITS + 2 * object.n + (stored != NULL ? stored->body_bytes : 0));
+  /* A null document was deleted by the transaction. Its entry has an empty body. */
   if (json_type(document) == JSON_NULL)
     document.n = 0;
   else if (!complete_document(&document, id, stored, storage, error))

@@ -66,11 +66,14 @@ static bool merge_own_rows(struct page *p, size_t *budget) {
       p->has_rows ? o->rows_n : FIRST_WHERE(i, p->own_n, o->rows_n, own_row_follows(p, i, budget));
   while (p->own_n < end) {
     const struct ranked *own = &o->rows.ranked[p->own_n++];
-    add_row(p, matches_so_far(p) - !p->has_rows, own->document, &own->place);
+    uint64_t number = matches_so_far(p);
+    if (!p->has_rows) number--; /* the scan's latest match is counted, but comes after this row */
+    add_row(p, number, own->document, &own->place);
   }
-  const bool is_hidden = !p->has_rows && overlay_hides(o, p->scan.report.record, budget);
-  p->hidden_n += is_hidden;
-  return !p->has_rows && !is_hidden;
+  if (p->has_rows) return false;
+  const bool is_hidden = overlay_hides(o, p->scan.report.record, budget);
+  if (is_hidden) p->hidden_n++;
+  return !is_hidden;
 }
 
 static struct place place_of_row(const struct page *p, size_t row) {
@@ -128,13 +131,16 @@ static bool require_reachable_offset(const struct scan *scan, struct reading *r)
 
 bool page_find(struct page *p, struct reading *r, size_t *budget) {
   if (!search_check_scan(&p->scan, &r->error)) r->has_failed = true;
-  if (r->has_failed || !scan_plan(&p->scan, budget) || !require_reachable_offset(&p->scan, r)) return false;
+  if (r->has_failed) return false;
+  if (!scan_plan(&p->scan, budget)) return false;
+  if (!require_reachable_offset(&p->scan, r)) return false;
   while (!p->has_rows) {
     const enum scan_result matching = scan_next(&p->scan, budget);
     if (matching == SCAN_MORE) return false;
     p->has_rows = matching == SCAN_END;
-    if (p->overlay != NULL ? merge_own_rows(p, budget) : !p->has_rows)
-      add_row(p, matches_so_far(p), p->scan.report.record, &p->scan.report.place);
+    bool has_match = matching != SCAN_END;
+    if (p->overlay != NULL) has_match = merge_own_rows(p, budget);
+    if (has_match) add_row(p, matches_so_far(p), p->scan.report.record, &p->scan.report.place);
   }
   return p->scan.report.error == NULL || reading_fail(r, "%s", p->scan.report.error);
 }
@@ -148,6 +154,7 @@ static bool write_row(struct page *p, const struct store_record *record, struct 
   if (!p->is_expanding) {
     if (!p->row.has_begun) {
       reading_digest_document(r, record, budget);
+      /* The digest takes integers, so the score is scaled by the 23 bits of a float's fraction. */
       if (s->with_score) reading_digest_number(r, (uint64_t)(p->row.score * 0x1p23F));
       if (expansions != NULL && !is_wrapped) bytes_append_string(&r->text, "{\"document\":");
     }
@@ -155,7 +162,7 @@ static bool write_row(struct page *p, const struct store_record *record, struct 
                             budget))
       return false;
     if (expansions == NULL) return true;
-    if (is_wrapped) r->text.n--; /* reopens the object around the document */
+    if (is_wrapped) object_reopen(&r->text);
     expander_begin(&p->expander, expansions, record, r);
   }
   p->is_expanding = !expander_step(&p->expander, r, x, budget);
@@ -167,8 +174,11 @@ bool page_write(struct page *p, struct reading *r, const struct exchange *x, siz
   enum { ROWS_AHEAD = 8 }; /* the documents of a long page have left the cache */
   for (; p->written_n < p->rows_n; p->written_n++) {
     const bool has_begun_row = p->row.has_begun || p->is_expanding;
-    if (!has_begun_row && p->written_n == 0) p->text_from = r->text.n;
-    if (!has_begun_row && r->text.n - p->text_from >= PAGE_BYTES_MAX) break;
+    if (!has_begun_row) {
+      if (p->written_n == 0) p->text_from = r->text.n;
+      /* A page that is too long ends between two rows, so it has at least one. */
+      if (r->text.n - p->text_from >= PAGE_BYTES_MAX) break;
+    }
     if (*budget == 0 || !reading_require_space(r)) return false;
     if (!has_begun_row) bytes_append_string(&r->text, p->written_n == 0 ? "[" : ",");
     if (p->written_n + ROWS_AHEAD < p->rows_n) reader_prefetch(p->rows[p->written_n + ROWS_AHEAD].document);
@@ -274,7 +284,9 @@ bool group_page_find(struct group_page *p, struct reading *r, size_t *budget) {
 
 const struct group *group_page_take(struct group_page *p, size_t *budget) {
   const struct group *group = groups_take_first(&p->groups, budget);
-  return p->taken++ < p->first ? NULL : group;
+  const bool is_before_page = p->taken < p->first;
+  p->taken++;
+  return is_before_page ? NULL : group;
 }
 
 void group_append_json(const struct groups *groups, const struct group *group, struct bytes *out) {

@@ -62,11 +62,13 @@ static bool write_document(struct read_result *result, struct reading *r, const 
     x->call->usage.returned++;
     bytes_append_string(&r->text, "{\"status\":200");
     if (r->overlay != NULL && !result->read->has_content_etag) field_null(&r->text, "etag");
+    /* With expansions, the etag also covers the expanded documents, so it is written after them. */
     if (shows_revision && listing->expansions == NULL) field_etag(&r->text, d->record->revision);
     if (shows_revision) field_u64(&r->text, "revision", d->record->revision);
     if (shows_revision && expires_in_s > 0) field_u64(&r->text, "expires_in", expires_in_s);
     field_name(&r->text, "document");
   }
+  /* The document and its expansions may each take several calls. */
   if (!d->is_expanding) {
     if (!selected_row_write(&d->row, &listing->selection, d->record, 0, &r->text, budget)) return false;
     if (listing->expansions == NULL) return true;
