@@ -217,18 +217,15 @@ static void end_document(struct feed *f) {
   f->offset = 0;
 }
 
-/* Continues with f->record: evaluates it, and then writes its event, at most `room` bytes of a whole
- * document. If the document does not match and the reader may have an older version, the event says that it
- * has left.
- */
+/* Evaluates f->record, and then writes its event, with at most `room` bytes of a whole document. If the
+ * document does not match and the reader may have an older version, the event says that it has left. */
 static void write_document(struct feed *f, const struct selection *s, struct bytes *out, size_t room,
                            size_t *budget) {
   const struct store_record *record = f->record;
   bool is_done;
   if (!f->is_begun) {
-    const enum evaluation evaluation = s != NULL && query_selects(&s->query)
-                                           ? evaluator_step(&f->choice->evaluator, budget)
-                                           : EVALUATION_HOLDS;
+    enum evaluation evaluation = EVALUATION_HOLDS;
+    if (s != NULL && query_selects(&s->query)) evaluation = evaluator_step(&f->choice->evaluator, budget);
     if (evaluation == EVALUATION_MORE) return;
     if (evaluation == EVALUATION_FAILS && f->is_new) {
       end_document(f);
@@ -342,7 +339,8 @@ static enum tail_result write_changes(struct exchange *x, struct feed *f, struct
       write_document(f, s, out, API_STREAM_BYTES - before - out->n, budget);
       continue;
     }
-    knows_schemas = knows_schemas || follow_schemas(x, f, budget);
+    /* The previous change is complete. The schemas are looked up once a call, before the first new change. */
+    if (!knows_schemas) knows_schemas = follow_schemas(x, f, budget);
     if (!knows_schemas) break;
     const enum tail_result result = tail_next(&f->tail, x->replica, budget, &change);
     if (result != TAIL_CHANGE) return result;
@@ -513,8 +511,8 @@ static enum api_action step(struct exchange *x, struct job *job, size_t *budget)
   struct feed *f = CONTAINER_OF(job, struct feed, job);
   struct bytes text = {0};
   if (f->is_checking) return check_fields(x, f, budget);
-  if (watcher_is_queued(&f->watcher))
-    watchers_cancel_wait(f->api->watchers, &f->watcher); /* call->must_finish */
+  /* A call that must finish gets a step although its watcher still waits. */
+  if (watcher_is_queued(&f->watcher)) watchers_cancel_wait(f->api->watchers, &f->watcher);
   if (x->view->is_stopping && f->is_stream) return response_end_stream(&x->response);
   /* The store may be emptied in the middle of a document, where no position or comment may stand. */
   if (!store_has_finished_loading(x->view) && f->is_begun) {
@@ -523,7 +521,8 @@ static enum api_action step(struct exchange *x, struct job *job, size_t *budget)
     return API_WORKING;
   }
   if (!f->reads && !follow_schemas(x, f, budget)) return API_WORKING;
-  if (!store_has_finished_loading(x->view) || (!f->reads && !begin_reading(x, f))) return wait_for_node(x, f);
+  if (!store_has_finished_loading(x->view)) return wait_for_node(x, f);
+  if (!f->reads && !begin_reading(x, f)) return wait_for_node(x, f);
   follow_grant(x, f);
   const enum tail_result result = write_changes(x, f, &text, budget);
   tail_drop_pointers(&f->tail);
@@ -582,6 +581,7 @@ static bool read_followed(struct exchange *x, struct bytes *followed) {
       respond_error(&x->response, &error);
       return false;
     }
+    /* The names are kept sorted, and each only once. */
     size_t place = n;
     while (place > 0 && slice_compare(names[place - 1], name) > 0) place--;
     if (place > 0 && slice_equal(names[place - 1], name)) continue;
@@ -630,12 +630,14 @@ enum api_action changes_get(struct exchange *x) {
   f->since = since;
   f->media = x->media;
   f->is_stream = x->media != MEDIA_JSON;
-  f->began_ms = f->told_ms = x->view->now_ms;
+  f->began_ms = x->view->now_ms;
+  f->told_ms = x->view->now_ms;
   f->until_ms = f->is_stream ? UINT64_MAX : x->view->now_ms + x->consistency.wait_ms;
   f->followed = followed;
   f->converts_times = f->selection != NULL && filter_has_convertible_time(f->selection->query.filter);
   f->is_checking = f->selection != NULL && feed_may_be_refused(x, slice_of_bytes(&followed));
-  if (f->is_checking || begin_watching(x, f) == API_WORKING) return job_begin(x, &f->job, &type);
+  if (f->is_checking) return job_begin(x, &f->job, &type);
+  if (begin_watching(x, f) == API_WORKING) return job_begin(x, &f->job, &type);
   release(&f->job);
   return API_RESPONDED;
 }

@@ -74,9 +74,11 @@ static void append_summary(struct bytes *out, const struct api_view *view, uint3
   }
   if (view->has_cluster) bytes_printf(out, "size %" PRIu32 ", ", view->report.size);
   bytes_printf(out, "%" PRIu32 " voter%s", voters, plural_suffix(voters));
+  /* The states from this one on are problems. Each gets a clause if any voter has it. */
   for (size_t state = API_VOTER_OUT_OF_CONTACT; state < sizeof problems / sizeof *problems; state++) {
     uint32_t n = 0;
-    for (size_t i = 0; i < view->members_n; i++) n += view->members[i].voter_state == state;
+    for (size_t i = 0; i < view->members_n; i++)
+      if (view->members[i].voter_state == state) n++;
     if (n == 0) continue;
     bytes_printf(out, ", %" PRIu32 "%s %s", n, unavailable == 0 ? " of them" : "",
                  problems[state].in_summary);
@@ -85,7 +87,8 @@ static void append_summary(struct bytes *out, const struct api_view *view, uint3
   }
 
   uint32_t indexing = 0;
-  for (size_t i = 0; i < view->members_n; i++) indexing += is_indexing_voter(&view->members[i]);
+  for (size_t i = 0; i < view->members_n; i++)
+    if (is_indexing_voter(&view->members[i])) indexing++;
   const char *others = unavailable > 0 ? " of the others" : "";
   if (view->leader == NULL)
     bytes_append_string(out, "; no leader, so no writes");
@@ -115,24 +118,30 @@ __attribute__((format(printf, 5, 6))) static void add_finding(struct finding_lis
       .code = code, .severity = severity, .node = node, .text = memory_strndup(text, strlen(text))};
 }
 
+/* Returns the member's problem with contact or with its disk, or API_VOTER_UNKNOWN if none is known. */
+static enum api_voter_state contact_or_disk_problem(const struct api_member *member) {
+  if (member->up_known && !member->up) return API_VOTER_OUT_OF_CONTACT;
+  if (member->storage == STORAGE_FULL) return API_VOTER_DISK_FULL;
+  if (member->storage == STORAGE_HANGS) return API_VOTER_DISK_HANGS;
+  return API_VOTER_UNKNOWN;
+}
+
 /* No write depends on a standby, so its trouble is a warning only once the copy has grown old. */
 static void add_standby_finding(struct finding_list *out, const struct api_member *member) {
   const bool is_silent = member->up_known && !member->up;
   const bool is_old =
       member->lag_ms >= STANDBY_LAG_MS || (is_silent && member->last_contact_ms >= STANDBY_LAG_MS);
-  const enum api_voter_state state = is_silent                                ? API_VOTER_OUT_OF_CONTACT
-                                     : member->storage == STORAGE_FULL        ? API_VOTER_DISK_FULL
-                                     : member->storage == STORAGE_HANGS       ? API_VOTER_DISK_HANGS
-                                     : member->storage == STORAGE_MEMORY_FULL ? API_VOTER_MEMORY_SHORT
-                                                                              : API_VOTER_UNKNOWN;
+  enum api_voter_state state = contact_or_disk_problem(member);
+  if (state == API_VOTER_UNKNOWN && member->storage == STORAGE_MEMORY_FULL) state = API_VOTER_MEMORY_SHORT;
   if (!member->lag_known || (!is_old && state == API_VOTER_UNKNOWN)) return;
+  const char *problem = "is more than a minute behind. Check its log, and its link to the leader.";
   /* Deleting documents would not help: the standby must first take the entries that have stored them. */
+  if (state == API_VOTER_MEMORY_SHORT)
+    problem = "is short of memory. Give the process more memory.";
+  else if (state != API_VOTER_UNKNOWN)
+    problem = problems[state].in_finding;
   add_finding(out, "standby_behind", is_old ? WARNING : INFO, member->name,
-              "Standby %s %s Writes do not depend on it.", member->name,
-              state == API_VOTER_MEMORY_SHORT ? "is short of memory. Give the process more memory."
-              : state != API_VOTER_UNKNOWN
-                  ? problems[state].in_finding
-                  : "is more than a minute behind. Check its log, and its link to the leader.");
+              "Standby %s %s Writes do not depend on it.", member->name, problem);
 }
 
 /* This follower cannot know whether the other voter runs, so clients compare the finding with the leader's.
@@ -157,10 +166,8 @@ static void add_member_findings(struct finding_list *out, const struct api_view 
     return;
   }
   /* voter_state is set only on the leader and only for voters, so check contact and disk directly first. */
-  const enum api_voter_state state = member->up_known && !member->up    ? API_VOTER_OUT_OF_CONTACT
-                                     : member->storage == STORAGE_FULL  ? API_VOTER_DISK_FULL
-                                     : member->storage == STORAGE_HANGS ? API_VOTER_DISK_HANGS
-                                                                        : member->voter_state;
+  enum api_voter_state state = contact_or_disk_problem(member);
+  if (state == API_VOTER_UNKNOWN) state = member->voter_state;
   /* Suggest 'coracle remove' only while writes succeed, because removing a member is itself a write. */
   if (state == API_VOTER_OUT_OF_CONTACT && accepts_writes)
     add_finding(out, problems[state].code, WARNING, name,
@@ -187,14 +194,19 @@ static void add_size_finding(struct finding_list *out, const struct api_view *vi
   if (!view->has_cluster || voters == 0 || voters == view->report.size) return;
   char advice[80] = "A learner becomes a voter when it has caught up with the leader.";
   size_t nodes = 0; /* that vote, or could */
-  for (size_t i = 0; i < view->members_n; i++) nodes += !view->members[i].standby;
+  for (size_t i = 0; i < view->members_n; i++)
+    if (!view->members[i].standby) nodes++;
   if (view->report.is_forming) {
-    add_finding(out, "too_few_voters", INFO, NULL, "%s",
-                nodes == 1 ? "This node runs alone, which is enough to try Coracle. To survive the loss of a "
-                             "node, start two more."
-                : nodes == 2 ? "The cluster is forming. Start one more node now, and all three will vote. "
-                               "Ten minutes after the first node's start, that needs 'coracle resize 3'."
-                             : "The cluster is forming. The new nodes will vote when they have caught up.");
+    const char *text;
+    if (nodes == 1)
+      text = "This node runs alone, which is enough to try Coracle. To survive the loss of a "
+             "node, start two more.";
+    else if (nodes == 2)
+      text = "The cluster is forming. Start one more node now, and all three will vote. "
+             "Ten minutes after the first node's start, that needs 'coracle resize 3'.";
+    else
+      text = "The cluster is forming. The new nodes will vote when they have caught up.";
+    add_finding(out, "too_few_voters", INFO, NULL, "%s", text);
     return;
   }
   if (nodes < view->report.size)
@@ -312,12 +324,16 @@ static void add_local_findings(struct finding_list *out, const struct api_view *
                 "Node %s cannot build a search index, so it rejects match in that collection. It lacks the "
                 "language: install the same build on all nodes.",
                 view->name);
-  if (view->forget_lacks_space || view->forget_keeps_history || view->forget_finds_hidden)
+  const char *forget_advice = NULL;
+  if (view->forget_lacks_space)
+    forget_advice = "Free some disk space on it, for a snapshot.";
+  else if (view->forget_finds_hidden)
+    forget_advice = "Delete the hidden files or old copies that its log names.";
+  else if (view->forget_keeps_history)
+    forget_advice = "Delete the folder 'history' in its data directory.";
+  if (forget_advice != NULL)
     add_finding(out, "forget_stuck", WARNING, view->name, "Node %s cannot finish 'coracle forget'. %s",
-                view->name,
-                view->forget_lacks_space    ? "Free some disk space on it, for a snapshot."
-                : view->forget_finds_hidden ? "Delete the hidden files or old copies that its log names."
-                                            : "Delete the folder 'history' in its data directory.");
+                view->name, forget_advice);
   if (view->measures != NULL && view->measures->history.lost_revision != 0)
     add_finding(out, "history_lost", INFO, view->name,
                 "Node %s had no disk space to keep revision %" PRIu64 " in its history, so it cannot undo "

@@ -176,13 +176,15 @@ void index_advice_follow(const struct exchange *x, struct scan_report *scan) {
   struct advised_shapes *shapes = api_endpoint_state(x->api, &shapes_type);
   const uint64_t key = key_of_shape(x, scan), documents = store_view_count(scan->view, scan->collection);
   struct advised_shape *shape = find_shape(shapes, key);
+  /* The scan's new work counts towards its shape's next advice, and pays back the debt of earlier advice. */
   scan->accounted.advised = all;
   shape->examined += examined;
   shapes->debt -= smaller_of(shapes->debt, examined);
   give_to_list(x, &shape->advice);
 
   const uint64_t due = shape->renewal != 0 ? shape->renewal : smaller_of(documents, FIRST_ADVICE);
-  if ((shape->examined < due && all < SLOW_LIST) || scan->accounted.has_advisor) return;
+  const bool is_due = shape->examined >= due || all >= SLOW_LIST;
+  if (!is_due || scan->accounted.has_advisor) return;
   if (shapes->working_n > 0 || shapes->debt > ADVICE_DEBT_MAX) return;
   assert(shapes->advisor == NULL && !listing->is_shared);
   shapes->advisor = begin_advisor(x, scan);
@@ -191,6 +193,7 @@ void index_advice_follow(const struct exchange *x, struct scan_report *scan) {
   shapes->key = key;
   shapes->row_hash = activity_row_hash(x->call);
   shapes->listing = listing;
-  listing->is_shared = scan->accounted.has_advisor = true;
+  listing->is_shared = true; /* the advisor may outlive the request */
+  scan->accounted.has_advisor = true;
   x->api->background = step_background;
 }

@@ -210,15 +210,20 @@ static enum api_action declaration_result(struct exchange *x, struct job *job, s
   struct index_declaration *d = &c->index;
   const struct store *store = replica_store(x->replica);
   struct error error;
-  if (!c->has_read && of->verdict == REPLICA_TOO_LATE) return job_respond_read_failed(x, of->verdict);
-  if (c->has_read ? d->is_proposed && of->verdict != REPLICA_APPLIED : of->verdict != REPLICA_READABLE)
-    return respond_write_unconfirmed(&x->response, of->verdict);
-  if (!c->has_read && !require_no_directions(x, d)) return API_RESPONDED;
   struct store_index index;
-  if (!c->has_read && !store_find_index(store, d->collection, d->name, &index)) {
-    const enum schema_result fit =
-        paths_check_declared(&c->strict, x, d->collection, paths_fit_index, d->name, &error);
-    if (fit != SCHEMA_VALID) return fit == SCHEMA_MORE ? API_WORKING : respond_error(&x->response, &error);
+  if (!c->has_read) {
+    /* This is the result of the read that precedes the declaration. */
+    if (of->verdict == REPLICA_TOO_LATE) return job_respond_read_failed(x, of->verdict);
+    if (of->verdict != REPLICA_READABLE) return respond_write_unconfirmed(&x->response, of->verdict);
+    if (!require_no_directions(x, d)) return API_RESPONDED;
+    /* Only a new index is checked against a strict schema. */
+    if (!store_find_index(store, d->collection, d->name, &index)) {
+      const enum schema_result fit =
+          paths_check_declared(&c->strict, x, d->collection, paths_fit_index, d->name, &error);
+      if (fit != SCHEMA_VALID) return fit == SCHEMA_MORE ? API_WORKING : respond_error(&x->response, &error);
+    }
+  } else if (d->is_proposed && of->verdict != REPLICA_APPLIED) {
+    return respond_write_unconfirmed(&x->response, of->verdict);
   }
   const struct store_unique unique = store_find_unique(store, d->collection, d->name);
   if (!c->has_read) c->was_unique = unique.enforced;

@@ -98,6 +98,7 @@ static bool find_transfer_target(const struct api_view *view, struct slice name,
                      "A temporary node runs alone, so it always leads. For a cluster, start nodes without "
                      "--temporary.");
   if (name.n == 0) {
+    /* One fit voter is enough. If there is none, the error names the last unfit one. */
     const struct api_member *lacking = NULL;
     for (size_t i = 0; i < view->members_n; i++) {
       if (view->members[i].self || !view->members[i].voter || !view->members[i].up) continue;
@@ -127,8 +128,9 @@ static bool find_transfer_target(const struct api_view *view, struct slice name,
     return error_set(error, PROBLEM_CANNOT_LEAD,
                      "%s is not in contact with the leader; start it, or choose another node.", member->name);
   const char *lack = why_unfit_to_lead(view, member);
-  return lack == NULL || error_set(error, PROBLEM_CANNOT_LEAD,
-                                   "%s %s; fix that first, or choose another node.", member->name, lack);
+  if (lack == NULL) return true;
+  return error_set(error, PROBLEM_CANNOT_LEAD, "%s %s; fix that first, or choose another node.", member->name,
+                   lack);
 }
 
 enum api_action leader_transfer_post(struct exchange *x) {

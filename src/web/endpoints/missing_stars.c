@@ -90,6 +90,7 @@ static bool warn_of_spelling(struct sample *s, const struct json_path *path) {
     json_values_begin(&values, *path, store_record_body(document), false);
     is_found = json_values_next(&values, &s->budget) == JSON_VALUES_NEXT;
     if (is_found || similar.n > 0 || s->budget == 0) continue;
+    /* Look for a similar name in the field's parent. A later document may still have the field itself. */
     json_values_begin(&values, (struct json_path){path->steps, path->n - 1}, store_record_body(document),
                       false);
     if (json_values_next(&values, &s->budget) == JSON_VALUES_NEXT)

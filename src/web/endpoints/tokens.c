@@ -106,7 +106,9 @@ static bool read_collections(struct slice value, bool is_patch, struct bytes *co
   struct json_cursor cursor = {0};
   if (is_fine) cursor = json_open(value);
   while (is_fine && json_next_element(&cursor, &element)) {
-    is_fine = json_type(element) == JSON_STRING && ++n <= GRANT_COLLECTIONS_MAX;
+    const bool is_string = json_type(element) == JSON_STRING;
+    if (is_string) n++;
+    is_fine = is_string && n <= GRANT_COLLECTIONS_MAX;
     if (!is_fine) break;
     pattern.n = 0;
     json_decode(element, &pattern);
@@ -115,13 +117,14 @@ static bool read_collections(struct slice value, bool is_patch, struct bytes *co
     bytes_append_slice(collections, slice_of_bytes(&pattern));
   }
   bytes_close(&pattern);
+  /* A lone * is no valid pattern, so the loop has stopped at it. It must be the only element. */
   if (is_patch && n == 1 && slice_is(slice_of_bytes(collections), "*") &&
       !json_next_element(&cursor, &element)) {
     collections->n = 0;
     return true;
   }
-  return (is_fine && n > 0) ||
-         reject(error, "\"collections\" must list 1 to 64 collection names, or prefixes that end in *, such "
+  if (is_fine && n > 0) return true;
+  return reject(error, "\"collections\" must list 1 to 64 collection names, or prefixes that end in *, such "
                        "as [\"items\", \"carts-*\"]. Use null for all collections.");
 }
 
@@ -170,13 +173,15 @@ static bool read_members(struct slice object, struct token_change *c, bool has_n
       read_name(slice_of_bytes(&text), &c->wanted);
       bytes_close(&text);
     } else if (has_rights && json_strings_equal(name, slice_of("\"may\""))) {
-      is_fine = c->has_right = read_right(value, &c->wanted.may, error);
+      is_fine = read_right(value, &c->wanted.may, error);
+      c->has_right = is_fine;
     } else if (has_rights && json_strings_equal(name, slice_of("\"collections\""))) {
-      is_fine = c->has_collections = read_collections(value, c->is_patch, &c->wanted.collections, error);
+      is_fine = read_collections(value, c->is_patch, &c->wanted.collections, error);
+      c->has_collections = is_fine;
     } else if (json_strings_equal(name, slice_of("\"expires_in\""))) {
       c->has_expiry = true;
-      is_fine = json_type(value) == JSON_NULL || parse_ttl_seconds(value, &c->lasts_ms) ||
-                reject(error, "\"expires_in\" must be " EXPIRES_IN_ALLOWED ", or null.");
+      if (json_type(value) != JSON_NULL && !parse_ttl_seconds(value, &c->lasts_ms))
+        is_fine = reject(error, "\"expires_in\" must be " EXPIRES_IN_ALLOWED ", or null.");
     } else if (c->kind != TOKEN_SET && json_strings_equal(name, slice_of("\"token\""))) {
       is_fine = read_token(value, &c->wanted, error);
     } else {
@@ -187,6 +192,7 @@ static bool read_members(struct slice object, struct token_change *c, bool has_n
     }
   }
   if (!is_fine) return false;
+  /* The result of a patch depends on the stored record, so set_rights() checks it later. */
   if (has_rights && !c->has_right && !c->is_patch)
     return reject(error, "Say what the token may do in the field \"may\", as in {\"may\": \"read\"}. The "
                          "values are nothing, watch, read, write and manage.");
@@ -243,7 +249,7 @@ static bool set_rights(const struct token_change *c, struct grant *grant, struct
       right_name(grant->may));
 }
 
-/* Makes the record of now into that which is wanted. `grant` has the one of now, if there is one. */
+/* Applies the change to `grant`, which holds the stored record if `is_there`, and is all zero otherwise. */
 static bool change_grant(const struct exchange *x, const struct token_change *c, bool is_there,
                          struct grant *grant, struct error *error) {
   const struct grant *wanted = &c->wanted;
@@ -290,6 +296,7 @@ static bool change_grant(const struct exchange *x, const struct token_change *c,
   case TOKEN_REMOVED:
     return true;
   }
+  /* An addition or a renewal brings a new value, which must identify only this name. */
   if (wanted->tokens_n > 0) {
     if (grants_find_by_token_hash(&x->api->grants, wanted->tokens[0]) != NULL || is_token_in_log(x->api, c))
       return error_set(error, PROBLEM_TOKEN_EXISTS,
@@ -301,7 +308,7 @@ static bool change_grant(const struct exchange *x, const struct token_change *c,
   return true;
 }
 
-/* The store may be read. */
+/* Builds the new record from the stored one, and proposes it. The store must be up to date. */
 static enum api_action propose(struct exchange *x, struct token_change *c) {
   static const char *const verbs[] = {[TOKEN_ADDED] = "adds the token",
                                       [TOKEN_SET] = "sets the rights of",
@@ -315,17 +322,19 @@ static enum api_action propose(struct exchange *x, struct token_change *c) {
   struct bytes record = {0};
   struct error error;
   bool is_fine = x->view->has_reserve || leader_can_write(x->view, &error);
-  is_fine = is_fine && require_protocol_version(x, PROTOCOL_TOKENS, &error);
+  if (is_fine) is_fine = require_protocol_version(x, PROTOCOL_TOKENS, &error);
   if (is_fine && current != NULL && !grant_decode(store_record_body(current), &grant))
     is_fine = reject(
         &error,
         "This token was created by a newer version of Coracle than the leader runs; upgrade the leader.");
-  if (!is_fine || !change_grant(x, c, current != NULL, &grant, &error)) {
+  if (is_fine) is_fine = change_grant(x, c, current != NULL, &grant, &error);
+  if (!is_fine) {
     bytes_close(&grant.collections);
     return respond_error(&x->response, &error);
   }
   grant_encode(&grant, &record);
   bytes_close(&grant.collections);
+  /* The condition fails if another change of this name comes first. Then result() tries again. */
   struct command command = {.type = c->kind == TOKEN_REMOVED ? COMMAND_DELETE : COMMAND_PUT,
                             .condition = current != NULL ? COMMAND_IF_REVISION : COMMAND_IF_ABSENT,
                             .revision = current != NULL ? current->revision : 0,
@@ -342,7 +351,8 @@ static enum api_action propose(struct exchange *x, struct token_change *c) {
     list_append(&token_state_of(x->api)->proposed, &c->proposed);
   const enum api_action action = job_propose(x, &c->job, &command, 0);
   bytes_close(&record);
-  if (c->attempts++ == 0) access_audit(x, "%s %s", verbs[c->kind], c->wanted.name);
+  if (c->attempts == 0) access_audit(x, "%s %s", verbs[c->kind], c->wanted.name);
+  c->attempts++;
   return action;
 }
 
@@ -383,23 +393,25 @@ static enum api_action begin(struct exchange *x, enum kind kind) {
   const bool has_body = kind == TOKEN_ADDED || kind == TOKEN_SET || kind == TOKEN_RENEWED;
   const struct slice object = has_body ? json_trim(x->body) : (struct slice){0};
   struct error error;
-  /* Proxies may give keys to PUT and DELETE, which can be sent twice anyway. */
   const bool makes_token = kind == TOKEN_ADDED || kind == TOKEN_RENEWED;
-  if (!preconditions_require_none(x, "A token has no ETag; leave If-Match and If-None-Match out.") ||
-      (makes_token &&
-       !idempotency_require_no_key(x, "Token requests do not support Idempotency-Key; leave it out.")))
+  if (!preconditions_require_none(x, "A token has no ETag; leave If-Match and If-None-Match out."))
     return API_RESPONDED;
-  if ((object.n > 0 || kind == TOKEN_ADDED || kind == TOKEN_SET) && !body_require_json(x))
+  /* Proxies may give keys to PUT and DELETE, which can be sent twice anyway. */
+  if (makes_token &&
+      !idempotency_require_no_key(x, "Token requests do not support Idempotency-Key; leave it out."))
     return API_RESPONDED;
+  const bool needs_body = kind == TOKEN_ADDED || kind == TOKEN_SET;
+  if ((object.n > 0 || needs_body) && !body_require_json(x)) return API_RESPONDED;
 
   struct token_change *c = memory_zalloc(sizeof *c);
   c->kind = kind;
   c->is_patch = x->route->method == HTTP_PATCH_;
   bool is_fine = true;
-  if (object.n > 0)
-    is_fine = json_type(object) == JSON_OBJECT
-                  ? read_members(object, c, kind == TOKEN_ADDED, kind != TOKEN_RENEWED, &error)
-                  : reject(&error, "Send an object: {\"name\": \"shop\", \"may\": \"read\"}.");
+  const bool has_name = kind == TOKEN_ADDED, has_rights = kind != TOKEN_RENEWED;
+  if (object.n > 0 && json_type(object) == JSON_OBJECT)
+    is_fine = read_members(object, c, has_name, has_rights, &error);
+  else if (object.n > 0)
+    is_fine = reject(&error, "Send an object: {\"name\": \"shop\", \"may\": \"read\"}.");
   if (kind != TOKEN_ADDED) read_name(x->id, &c->wanted);
   if (is_fine && c->wanted.name[0] == '\0')
     is_fine = reject(&error, "A token's name must be 1 to 64 letters, digits, '-', '_' and '.'.");
