@@ -128,20 +128,20 @@ static void add_list(struct charsets *all, const struct range *list, bool is_neg
 }
 
 void charset_add_class(struct charsets *all, char letter) {
-  const int lower = letter | ('a' ^ 'A');
-  add_list(all,
-           lower == 'd'   ? digits
-           : lower == 's' ? spaces
-           : lower == 'w' ? word
-                          : line_ends,
-           letter < 'a');
+  const struct range *list = line_ends;
+  if (letter == 'd' || letter == 'D') list = digits;
+  if (letter == 's' || letter == 'S') list = spaces;
+  if (letter == 'w' || letter == 'W') list = word;
+  /* A capital letter negates its class, and a dot matches everything but the line ends. */
+  const bool is_negated = letter == '.' || (letter >= 'A' && letter <= 'Z');
+  add_list(all, list, is_negated);
 }
 
 bool charset_add_property(struct charsets *all, struct slice name, bool is_negated) {
-  const struct range *list = slice_is(name, "ASCII")                ? ascii
-                             : slice_is(name, "Emoji_Component")    ? emoji_components
-                             : slice_is(name, "Regional_Indicator") ? regional_indicators
-                                                                    : NULL;
+  const struct range *list = NULL;
+  if (slice_is(name, "ASCII")) list = ascii;
+  if (slice_is(name, "Emoji_Component")) list = emoji_components;
+  if (slice_is(name, "Regional_Indicator")) list = regional_indicators;
   if (list != NULL) {
     add_list(all, list, is_negated);
     return true;
@@ -150,6 +150,7 @@ bool charset_add_property(struct charsets *all, struct slice name, bool is_negat
     current(all)->properties |= is_negated ? NOT_PICTOGRAPHIC : PICTOGRAPHIC;
     return true;
   }
+  /* Only general categories remain. \p{gc=L} is a longer way to write \p{L}. */
   const char *equals = memchr(name.at, '=', name.n);
   if (equals != NULL) {
     const struct slice key = {name.at, (size_t)(equals - name.at)};
@@ -158,6 +159,7 @@ bool charset_add_property(struct charsets *all, struct slice name, bool is_negat
   }
   for (size_t i = 0; i < sizeof categories / sizeof categories[0]; i++) {
     if (!slice_is(name, categories[i].abbreviation) && !slice_is(name, categories[i].name)) continue;
+    /* Each character has exactly one category from CN to CO, so the negation is all the others. */
     current(all)->properties |= is_negated ? CATEGORIES(CN, CO) & ~categories[i].bits : categories[i].bits;
     return true;
   }
@@ -172,6 +174,7 @@ uint32_t charset_end(struct charsets *all, bool is_negated) {
   struct charset *set = current(all);
   const uint32_t added = all->ranges.n - set->first_range;
   if (added > 0) {
+    /* charset_search() needs sorted ranges that do not overlap. */
     struct range *ranges = all->ranges.at + set->first_range, *last = ranges;
     qsort(ranges, added, sizeof *ranges, compare_ranges);
     for (uint32_t i = 1; i < added; i++) {

@@ -5,6 +5,7 @@
 
 #include "json/paths.h"
 
+#include <assert.h>
 #include <sodium.h>
 #include <stdio.h>
 
@@ -34,6 +35,7 @@ static const struct {
 #undef X
 };
 
+/* The units of work in this file are rough estimates. They decide only when compiling pauses. */
 enum { TOKEN_UNITS = 8, KEYWORD_UNITS = 64 };
 
 /* Tells how much a node applies to its own value. */
@@ -206,6 +208,18 @@ static bool read_names(struct schema *s, enum keyword keyword, uint32_t value) {
   return true;
 }
 
+static bool is_count(const struct tape *tape, uint32_t value) {
+  if (tape_type(tape, value) != JSON_NUMBER) return false;
+  const struct slice number = tape_text(tape, value);
+  return number_is_whole(number) && !json_number_parts(number).is_negative;
+}
+
+static const char *replacement_of(enum keyword unsupported) {
+  if (unsupported == KEYWORD_DEPENDENCIES) return "\"dependentRequired\" or \"dependentSchemas\"";
+  if (unsupported == KEYWORD_ADDITIONAL_ITEMS) return "\"prefixItems\" and \"items\"";
+  return "\"$ref\"";
+}
+
 /* Checks the form of a keyword's value, and adds the nodes and patterns in it. */
 static bool read_value(struct schema *s, enum keyword keyword, uint32_t value) {
   const struct tape *tape = &s->tape;
@@ -215,17 +229,20 @@ static bool read_value(struct schema *s, enum keyword keyword, uint32_t value) {
   case FORM_ANY:
     break;
   case FORM_BOOLEAN:
-    return is_boolean(tape, value) || refuse_value(s, keyword, value, "true or false");
+    if (!is_boolean(tape, value)) return refuse_value(s, keyword, value, "true or false");
+    break;
   case FORM_NUMBER:
-    return type == JSON_NUMBER || refuse_value(s, keyword, value, "a number");
+    if (type != JSON_NUMBER) return refuse_value(s, keyword, value, "a number");
+    break;
   case FORM_COUNT:
-    return (type == JSON_NUMBER && number_is_whole(tape_text(tape, value)) &&
-            !json_number_parts(tape_text(tape, value)).is_negative) ||
-           refuse_value(s, keyword, value, "a whole number, 0 or more");
+    if (!is_count(tape, value)) return refuse_value(s, keyword, value, "a whole number, 0 or more");
+    break;
   case FORM_STRING:
-    return type == JSON_STRING || refuse_value(s, keyword, value, "a string");
+    if (type != JSON_STRING) return refuse_value(s, keyword, value, "a string");
+    break;
   case FORM_VALUES:
-    return type == JSON_ARRAY || refuse_value(s, keyword, value, "an array");
+    if (type != JSON_ARRAY) return refuse_value(s, keyword, value, "an array");
+    break;
   case FORM_TYPES:
     return read_types(s, value);
   case FORM_NAMES:
@@ -239,20 +256,21 @@ static bool read_value(struct schema *s, enum keyword keyword, uint32_t value) {
       if (!add_node(s, keyword, item)) return false;
     break;
   case FORM_NAMES_MAP:
+    if (type != JSON_OBJECT) return refuse_value(s, keyword, value, "an object");
+    for (uint32_t name = value + 1; name < end; name = tape_next(tape, name + 1))
+      if (!read_names(s, keyword, name + 1)) return false;
+    break;
   case FORM_SCHEMA_MAP:
     if (type != JSON_OBJECT) return refuse_value(s, keyword, value, "an object");
     for (uint32_t name = value + 1; name < end; name = tape_next(tape, name + 1)) {
-      if (!(keywords[keyword].form == FORM_NAMES_MAP ? read_names : add_node)(s, keyword, name + 1))
-        return false;
+      /* On the tape, a field's value is the token after its name. */
+      if (!add_node(s, keyword, name + 1)) return false;
       if (keyword == KEYWORD_PATTERN_PROPERTIES) add_pattern(s, name);
     }
     break;
   case FORM_UNSUPPORTED:
     return refuse(s, keyword_name(keyword), value, "The keyword", "is not supported. Replace \"%s\" with %s",
-                  keyword_name(keyword),
-                  keyword == KEYWORD_DEPENDENCIES       ? "\"dependentRequired\" or \"dependentSchemas\""
-                  : keyword == KEYWORD_ADDITIONAL_ITEMS ? "\"prefixItems\" and \"items\""
-                                                        : "\"$ref\"");
+                  keyword_name(keyword), replacement_of(keyword));
   }
   return true;
 }
@@ -289,6 +307,7 @@ static void read_field(struct schema *s, uint32_t name) {
     keyword++;
   c->work += KEYWORD_UNITS;
   if (s->translation != NULL) {
+    /* The translation may replace the keyword of an older draft, or drop it with KEYWORD_NONE. */
     const enum keyword given = keyword;
     const char *problem = translation_read_field(s, s->nodes.at[c->node].token, name, &keyword, &c->work);
     if (problem != NULL) refuse(s, keyword_name(given), name, "The keyword", "%s", problem);
@@ -301,6 +320,8 @@ static void read_field(struct schema *s, uint32_t name) {
   if (!read_value(s, keyword, value)) return;
   c->given[keyword] = value;
 
+  /* Rules are made after the node's last field. Patterns, ids and anchors belong to the whole schema, so they
+   * are recorded at once. */
   if (keyword == KEYWORD_PATTERN) add_pattern(s, value);
   if (keyword == KEYWORD_SCHEMA && !slice_is(without_hash(tape_text(&s->tape, value)), draft))
     refuse(s, "$schema", value, "The draft", "is not supported. Use \"%s\", or leave \"$schema\" out", draft);
@@ -308,6 +329,7 @@ static void read_field(struct schema *s, uint32_t name) {
   if (keyword == KEYWORD_ID && c->node != 0) c->inner_id = value;
   if (keyword == KEYWORD_ANCHOR || keyword == KEYWORD_DYNAMIC_ANCHOR) {
     struct meaning *anchor = &s->meanings[index_string(s, ANCHORS, value)];
+    /* One subschema may have the same name as its $anchor and its $dynamicAnchor. */
     if (anchor->node != 0 && anchor->node != c->node + 1)
       refuse(s, keyword_name(keyword), value, "The anchor", "has the same name as another one");
     anchor->node = (uint16_t)(c->node + 1);
@@ -320,12 +342,14 @@ static uint32_t count_of(const struct schema *s, uint32_t token, uint32_t absent
   return token != 0 ? number_to_count(tape_text(&s->tape, token)) : absent;
 }
 
+/* Marks the fields of `properties` that the array `names` requires. Returns the number of different names. */
 static uint32_t mark_required(struct schema *s, uint32_t names, uint32_t properties) {
   uint32_t count = 0;
   for (uint32_t name = names + 1; name < tape_next(&s->tape, names); name++) {
     const uint32_t property = properties != 0 ? schema_find(s, properties, tape_text(&s->tape, name)) : 0;
     if (property != 0) s->meanings[property].is_required = true;
-    count += index_string(s, names, name) == name;
+    const uint32_t first = index_string(s, names, name);
+    if (first == name) count++;
   }
   return count;
 }
@@ -340,9 +364,11 @@ static void add_tag(struct schema *s, uint32_t properties) {
   }
 }
 
-/* Fills in the rule of a keyword. Returns false if the node needs none. */
+/* Fills in the rule of a keyword. Returns false if the node needs none, or the schema is refused. */
 static bool make_rule(struct schema *s, struct node *node, struct rule *rule) {
   const uint32_t *given = s->compiler->given, operand = rule->operand;
+  /* The rules of `items` and `properties` also check related keywords, so a node may need them even without
+   * their own keyword. */
   if (rule->keyword == KEYWORD_ITEMS) {
     rule->prefix = given[KEYWORD_PREFIX_ITEMS];
     return operand != 0 || rule->prefix != 0;
@@ -355,8 +381,8 @@ static bool make_rule(struct schema *s, struct node *node, struct rule *rule) {
   if (operand == 0 || rule->types == 0) return false;
   switch (rule->keyword) {
   case KEYWORD_MULTIPLE_OF:
-    return divisor_parse(tape_text(&s->tape, operand), &rule->divisor) ||
-           refuse(s, "multipleOf", operand, "The value",
+    if (divisor_parse(tape_text(&s->tape, operand), &rule->divisor)) break;
+    return refuse(s, "multipleOf", operand, "The value",
                   "must be above 0, with at most %d significant digits", SCHEMA_DIVISOR_DIGITS_MAX);
   case KEYWORD_CONTAINS:
     rule->contains.min = count_of(s, given[KEYWORD_MIN_CONTAINS], 1);
@@ -368,6 +394,7 @@ static bool make_rule(struct schema *s, struct node *node, struct rule *rule) {
     rule->count = mark_required(s, operand, given[KEYWORD_PROPERTIES]);
     break;
   case KEYWORD_REF:
+    /* The caller stores the rule at this index, and resolve() later fills in its target. */
     *ARRAY_PUSH(s->compiler->references) = s->rules.n;
     s->compiler->has_references = true;
     break;
@@ -387,7 +414,9 @@ static bool make_rule(struct schema *s, struct node *node, struct rule *rule) {
   return true;
 }
 
+/* Tells why a keyword checks nothing in a subschema that has the `given` keywords and allows `types`. */
 static enum ignored why_ignored(const uint32_t *given, enum keyword keyword, unsigned types) {
+  /* The keywords for numbers apply to integers too. */
   if ((types & TYPE_INTEGER) != 0) types |= TYPE_NUMBER;
   if (keywords[keyword].types != 0 && (keywords[keyword].types & types) == 0) return IGNORED_FOR_TYPE;
   if ((keyword == KEYWORD_THEN || keyword == KEYWORD_ELSE) && given[KEYWORD_IF] == 0)
@@ -464,9 +493,11 @@ static bool find_target(struct schema *s, struct slice fragment, uint32_t *targe
   }
   struct bytes step = {0};
   bool is_found = true;
-  for (*target = 0; fragment.n > 0 && is_found; is_found = *target != 0) {
+  *target = 0; /* An empty pointer leads to the whole schema. */
+  while (fragment.n > 0 && is_found) {
     pointer_next_token(&fragment, &step);
     *target = follow_step(s, *target, slice_of_bytes(&step));
+    is_found = *target != 0;
   }
   bytes_close(&step);
   return is_found && is_schema(&s->tape, *target);
@@ -545,12 +576,13 @@ static bool add_reach(struct schema *s, struct reach *reach, const struct rule *
   if (reach->chain <= inner->chain) reach->chain = (uint8_t)(inner->chain + 1);
   reach->names_id |= inner->names_id;
   reach->branches += inner->branches;
-  return reach->branches <= SCHEMA_BRANCHES_MAX ||
-         refuse(s, "limit", rule->operand, "The schema", "applies more than %s subschemas to one value",
+  if (reach->branches <= SCHEMA_BRANCHES_MAX) return true;
+  return refuse(s, "limit", rule->operand, "The schema", "applies more than %s subschemas to one value",
                 GROUPED(SCHEMA_BRANCHES_MAX));
 }
 
-/* `depth` counts the chain that has led to the node, and the node. */
+/* Fills in the node's reach. Returns false if it refuses the schema, for a loop or a limit. `depth` counts
+ * the chain that has led to the node, and the node. */
 static bool measure(struct schema *s, uint32_t index, unsigned depth) {
   const struct node *node = &s->nodes.at[index];
   struct reach *reach = &s->compiler->reaches[index];
@@ -559,21 +591,25 @@ static bool measure(struct schema *s, uint32_t index, unsigned depth) {
   for (uint32_t i = 0; i < node->n_rules; i++) {
     const struct rule *rule = &s->rules.at[node->first_rule + i];
     const enum keyword keyword = rule->keyword;
-    uint32_t subschemas[3], n = 0;
+    const uint32_t operand = rule->operand, end = tape_next(&s->tape, operand);
     reach->names_id |= rule_names_id(s, rule);
-    if (keyword == KEYWORD_REF) subschemas[n++] = rule->target;
-    if (keyword == KEYWORD_NOT || keyword == KEYWORD_IF) subschemas[n++] = rule->operand;
-    if (keyword == KEYWORD_IF && rule->condition.then != 0) subschemas[n++] = rule->condition.then;
-    if (keyword == KEYWORD_IF && rule->condition.otherwise != 0) subschemas[n++] = rule->condition.otherwise;
-    while (n > 0)
-      if (!add_reach(s, reach, rule, subschemas[--n], depth)) return false;
-
-    const bool is_map = keyword == KEYWORD_DEPENDENT_SCHEMAS;
-    if (!is_map && keyword != KEYWORD_ALL_OF && keyword != KEYWORD_ANY_OF && keyword != KEYWORD_ONE_OF)
-      continue;
-    for (uint32_t item = rule->operand + 1; item < tape_next(&s->tape, rule->operand);
-         item = tape_next(&s->tape, item + is_map))
-      if (!add_reach(s, reach, rule, item + is_map, depth)) return false;
+    /* Only subschemas for the same value count. Recursion into fields or items ends with the document. */
+    if (keyword == KEYWORD_REF) {
+      if (!add_reach(s, reach, rule, rule->target, depth)) return false;
+    } else if (keyword == KEYWORD_NOT) {
+      if (!add_reach(s, reach, rule, operand, depth)) return false;
+    } else if (keyword == KEYWORD_IF) {
+      const uint32_t then = rule->condition.then, otherwise = rule->condition.otherwise;
+      if (otherwise != 0 && !add_reach(s, reach, rule, otherwise, depth)) return false;
+      if (then != 0 && !add_reach(s, reach, rule, then, depth)) return false;
+      if (!add_reach(s, reach, rule, operand, depth)) return false;
+    } else if (keyword == KEYWORD_DEPENDENT_SCHEMAS) {
+      for (uint32_t name = operand + 1; name < end; name = tape_next(&s->tape, name + 1))
+        if (!add_reach(s, reach, rule, name + 1, depth)) return false;
+    } else if (keyword == KEYWORD_ALL_OF || keyword == KEYWORD_ANY_OF || keyword == KEYWORD_ONE_OF) {
+      for (uint32_t item = operand + 1; item < end; item = tape_next(&s->tape, item))
+        if (!add_reach(s, reach, rule, item, depth)) return false;
+    }
   }
   reach->is_open = false;
   return true;
@@ -609,7 +645,10 @@ static bool step_field_types(struct schema *s) {
   return result == SCHEMA_VALID;
 }
 
+/* Does a short piece of the current phase. A case returns to stay in its phase, and breaks to begin the next
+ * one. Compiling ends as soon as s->result is set, which refuse() does too. */
 static void step(struct schema *s) {
+  assert(s->result == SCHEMA_MORE);
   struct compiler *c = s->compiler;
   switch (c->phase) {
   case PHASE_COMPACT:
@@ -656,12 +695,16 @@ static void step(struct schema *s) {
     break;
   case PHASE_REACH:
     /* Inner nodes come last, so from the end most steps measure one node. */
-    if (!measure(s, --c->node, 1) || c->node > 0) return;
+    assert(c->node > 0);
+    c->node--;
+    if (!measure(s, c->node, 1)) return;
+    if (c->node > 0) return;
     s->names_id = c->reaches[0].names_id;
     if (s->is_strict) c->type_builder = type_builder_new(s);
     break;
   case PHASE_FIELD_TYPES:
     if (s->is_strict && !step_field_types(s)) return;
+    /* The remaining phases are only for a schema that is being declared. */
     if (s->translation == NULL) s->result = SCHEMA_VALID;
     c->token = 0;
     break;

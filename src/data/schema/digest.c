@@ -55,7 +55,8 @@ enum digest_progress digester_step(struct digester *d, const struct tape *tape, 
   if (d->tape == NULL) {
     d->tape = tape;
     d->token = value;
-    d->offset = d->depth = 0;
+    d->offset = 0;
+    d->depth = 0;
   }
   if (d->depth > 0 && d->token == tape_next(tape, d->levels[d->depth - 1].container)) {
     const struct digest_level *level = &d->levels[--d->depth];

@@ -68,15 +68,20 @@ struct slice field_type_nearest_field(const struct schema *s, const struct field
   const char *names[NAMES_MAX];
   size_t n = 0;
   if (unknown.n == 0 || unknown.n >= NAME_BYTES) return (struct slice){0};
+  /* Every document has an id, whether or not the schema lists it. */
   if (of == schema_document_type(s) && (slice_is_caseless(unknown, "id") || slice_is(unknown, "_id")))
     return slice_of("id");
+  /* nearest_word() takes C strings. Field i is copied to texts[i], so the result's address tells the
+   * field. */
   for (uint32_t i = 0; i < of->n_fields && i < NAMES_MAX; i++) {
     const struct slice name = field_name_at(s, of, i);
     if (name.n >= NAME_BYTES || follow_edge(s, of, i)->kinds == 0) continue;
     if (slice_equal_caseless(name, unknown)) return name;
-    names[n++] = memcpy(texts[i], name.at, name.n);
+    memcpy(texts[i], name.at, name.n);
+    names[n++] = texts[i];
   }
-  const char *nearest = nearest_word(memcpy(given, unknown.at, unknown.n), names, n);
+  memcpy(given, unknown.at, unknown.n);
+  const char *nearest = nearest_word(given, names, n);
   for (uint32_t i = 0; i < NAMES_MAX; i++)
     if (nearest == texts[i]) return field_name_at(s, of, i);
   return (struct slice){0};
@@ -94,7 +99,7 @@ void field_type_append_fields(const struct schema *s, const struct field_type *o
   if (i < of->n_fields) bytes_append_string(out, " and more");
 }
 
-/* ---- Declared times that are none ---- */
+/* ---- Lost times: fields that are declared as times, but count as text ---- */
 
 /* The search walks the subschemas and the field types side by side. It gives up at these limits. */
 enum { SEARCH_VISITS_MAX = 16 * 1024, SEARCH_DEPTH_MAX = 128, SHOWN_NAME_BYTES = 64 };
@@ -129,23 +134,28 @@ static bool finds_among(struct time_search *t, enum keyword keyword, uint32_t co
   const struct schema *s = t->schema;
   const struct tape *tape = &s->tape;
   const bool is_map = tape_type(tape, container) == JSON_OBJECT;
-  bool found = false;
-  for (uint32_t item = container + 1, i = 0;
-       container != 0 && item < tape_next(tape, container) && !found && t->visits < SEARCH_VISITS_MAX;
-       item = tape_next(tape, item + is_map), i++) {
+  if (container == 0) return false;
+  uint32_t item = container + 1;
+  for (uint32_t i = 0; item < tape_next(tape, container); i++) {
+    if (t->visits >= SEARCH_VISITS_MAX) break;
+    const uint32_t subschema = is_map ? item + 1 : item;
+    bool found;
     if (keyword == KEYWORD_PROPERTIES)
       found =
-          finds_below(t, item + 1, field_type_of_field(s, at, tape_text(tape, item)), tape_text(tape, item));
+          finds_below(t, subschema, field_type_of_field(s, at, tape_text(tape, item)), tape_text(tape, item));
     else if (keyword == KEYWORD_PATTERN_PROPERTIES)
-      found = finds_below(t, item + 1, other_fields(s, at), slice_of("KEY"));
+      found = finds_below(t, subschema, other_fields(s, at), slice_of("KEY"));
     else if (keyword == KEYWORD_PREFIX_ITEMS)
-      found = finds_below(t, item, field_type_of_element(s, at, i), slice_of("*"));
+      found = finds_below(t, subschema, field_type_of_element(s, at, i), slice_of("*"));
     else
-      found = finds_lost_time(t, item + is_map, at);
+      found = finds_lost_time(t, subschema, at);
+    if (found) return true;
+    item = tape_next(tape, subschema);
   }
-  return found;
+  return false;
 }
 
+/* Searches the subschemas of a rule for values of the field type `at`. After a find, t->path leads to it. */
 static bool finds_in_rule(struct time_search *t, const struct rule *rule, const struct field_type *at) {
   switch (rule->keyword) {
   case KEYWORD_REF:
@@ -159,10 +169,12 @@ static bool finds_in_rule(struct time_search *t, const struct rule *rule, const 
     return (rule->condition.then != 0 && finds_lost_time(t, rule->condition.then, at)) ||
            (rule->condition.otherwise != 0 && finds_lost_time(t, rule->condition.otherwise, at));
   case KEYWORD_PROPERTIES:
+    /* "KEY" stands in the warning for any name that the schema does not list. */
     return finds_among(t, KEYWORD_PROPERTIES, rule->operand, at) ||
            finds_among(t, KEYWORD_PATTERN_PROPERTIES, rule->properties.patterns, at) ||
            finds_below(t, rule->properties.additional, other_fields(t->schema, at), slice_of("KEY"));
   case KEYWORD_ITEMS:
+    /* All elements from the index n_leading on have the same field type. */
     return finds_among(t, KEYWORD_PREFIX_ITEMS, rule->prefix, at) ||
            finds_below(t, rule->operand, field_type_of_element(t->schema, at, at->n_leading), slice_of("*"));
   default:
@@ -174,9 +186,9 @@ static bool finds_lost_time(struct time_search *t, uint32_t subschema, const str
   const struct schema *s = t->schema;
   const struct node *node = schema_node(s, subschema);
   const struct field_type **last = &t->visited[node - s->nodes.at];
-  if (++t->visits > SEARCH_VISITS_MAX || t->depth == SEARCH_DEPTH_MAX || *last == at ||
-      at == &s->field_types.at[FIELD_TYPE_ID])
-    return false;
+  t->visits++;
+  if (t->visits > SEARCH_VISITS_MAX || t->depth == SEARCH_DEPTH_MAX) return false;
+  if (*last == at || at == &s->field_types.at[FIELD_TYPE_ID]) return false;
   *last = at;
   const uint32_t format = schema_find(s, subschema, slice_of("format"));
   bool found = (at->kinds & KIND_TEXT) != 0 && format != 0 &&

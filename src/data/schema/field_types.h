@@ -2,9 +2,9 @@
  * a graph: each *field type* describes the values at some paths, and leads to the field types of their fields
  * and elements.
  *
- *     const struct field_type *lines = field_type_of_field(schema, schema_document_type(schema),
- * slice_of("lines")); if (field_type_of_element(schema, lines, FIELD_TYPE_ANY_ELEMENT)->kinds & KIND_OBJECT)
- * ...
+ *     const struct field_type *document = schema_document_type(schema);
+ *     const struct field_type *lines = field_type_of_field(schema, document, slice_of("lines"));
+ *     if (field_type_of_element(schema, lines, FIELD_TYPE_ANY_ELEMENT)->kinds & KIND_OBJECT) ...
  *
  * A path is allowed if any branch of the schema allows it. Documents and requests are checked with the same
  * graph, so no stored document has a path that a request may not name. docs/internals/schemas.md explains how
@@ -37,9 +37,7 @@ struct field_type {
   uint32_t first_edge, n_fields, n_leading;
 };
 
-/* These take a strict schema that has compiled, and never return NULL. Field types live as long as the
- * schema.
- */
+/* These take a strict schema that has compiled, and never return NULL. The schema owns the results. */
 const struct field_type *schema_document_type(const struct schema *);
 const struct field_type *field_type_of_field(const struct schema *, const struct field_type *,
                                              struct slice name);
@@ -52,8 +50,8 @@ const struct field_type *field_type_of_step(const struct schema *, const struct 
 
 /* Returns true if the schema lists that name there, which it does not for the keys of a map. */
 bool field_type_lists_field(const struct schema *, const struct field_type *, struct slice name);
-/* If a declared time is no time in the field types, appends a warning about the first one and returns true.
- */
+/* A field that is declared as a time counts as text if the schema also allows other strings there. Appends a
+ * warning about the first such field, and returns false if it finds none. */
 bool schema_warn_of_lost_time(const struct schema *, struct bytes *out);
 
 /* Returns the field that an unknown name is likely a misspelling of, or an empty slice. */

@@ -224,12 +224,8 @@ static inline uint32_t schema_find(const struct schema *schema, uint32_t contain
 
 /* ---- Field types: type_builder.c and field_types.c ---- */
 
-enum {
-  FIELD_TYPE_NOTHING,
-  FIELD_TYPE_FREE,
-  FIELD_TYPE_ID,
-  FIELD_TYPE_DOCUMENT
-}; /* the first of schema.field_types */
+/* schema.field_types begins with these four. */
+enum { FIELD_TYPE_NOTHING, FIELD_TYPE_FREE, FIELD_TYPE_ID, FIELD_TYPE_DOCUMENT };
 enum last_edge { EDGE_LATER_ELEMENTS, EDGE_ANY_ELEMENT, EDGE_OTHER_FIELDS, LAST_EDGES };
 
 /* A field type's fields are in this order. */
@@ -237,14 +233,15 @@ static inline int field_names_compare(struct slice a, struct slice b) {
   return a.n != b.n ? (a.n > b.n) - (a.n < b.n) : slice_compare(a, b);
 }
 
-/* The schema's nodes and rules are complete. A step returns SCHEMA_INVALID if the field types exceed a limit.
- */
+/* The schema's nodes and rules must be complete. A step returns SCHEMA_INVALID if the field types exceed
+ * a limit. */
 struct type_builder *type_builder_new(struct schema *);
 enum schema_result type_builder_step(struct type_builder *, uint64_t *work);
 size_t type_builder_memory(const struct type_builder *); /* These two accept NULL. */
 void type_builder_free(struct type_builder *);
 
-/* A walk over a tape begins with its field type, and token and depth 0. It is over at the end of the tape. */
+/* To begin a walk, set the field type of the whole value, and zero `token` and `depth`. The walk is over when
+ * `token` reaches the end of the tape. */
 struct type_walk {
   const struct field_type *field_type; /* of the last value */
   uint32_t token, depth;
@@ -270,8 +267,7 @@ struct violation {
   enum __attribute__((packed)) violation_kind {
     VIOLATION_RULE,
     VIOLATION_FORBIDDEN,  /* The keyword has applied the schema `false`. */
-    VIOLATION_FIELD_TYPE, /* `numbers` has the field types of the value, and of its object if it is a field.
-                           */
+    VIOLATION_FIELD_TYPE, /* `numbers` has the value's field type and, for a field, that of its object. */
     VIOLATION_NUMBER_LIMIT,
     VIOLATION_WORK_LIMIT,
   } kind;

@@ -44,14 +44,17 @@ void patterns_finish(struct patterns *patterns) {
   enum { ENTRIES_MIN = 512, ENTRIES_MAX = 8192, ENTRIES_PER_INSTRUCTION = 16, WORDS_PER_ENTRY = 4 };
   const uint32_t instructions = patterns->program.n;
   if (instructions == 0) return;
-  struct step_cache *cache = patterns->cache = memory_zalloc(sizeof *cache);
+  struct step_cache *cache = memory_zalloc(sizeof *cache);
+  patterns->cache = cache;
   uint32_t entries = ENTRIES_MIN;
   while (entries < ENTRIES_MAX && entries < ENTRIES_PER_INSTRUCTION * instructions) entries *= 2;
   cache->bytes = sizeof *cache;
   cache->mask = entries - 1;
   cache->transitions = allocate(cache, entries, sizeof *cache->transitions);
   cache->known_states = allocate(cache, entries, sizeof *cache->known_states);
-  cache->n_used = cache->n_permanent = 1 + 2 * patterns->passes.n;
+  /* The dead state takes one word. The first state of each pass takes two: its count and its only path. */
+  cache->n_permanent = 1 + 2 * patterns->passes.n;
+  cache->n_used = cache->n_permanent;
   cache->capacity = cache->n_permanent + WORDS_PER_ENTRY * entries + instructions;
   cache->states = allocate(cache, cache->capacity, sizeof *cache->states);
   cache->pending = allocate(cache, instructions, sizeof *cache->pending);
@@ -132,7 +135,9 @@ static __attribute__((noinline)) struct transition follow(const struct patterns 
                                                           uint32_t context, uint32_t point, uint64_t key) {
   enum { TRANSITION_UNITS = 2, INSTRUCTION_UNITS = 2 };
   struct step_cache *cache = patterns->cache;
-  if (++cache->round == 0) {
+  /* Instructions are marked with the number of this call, so the marks need clearing only when it wraps. */
+  cache->round++;
+  if (cache->round == 0) {
     memset(cache->visits, 0, patterns->program.n * sizeof *cache->visits);
     memset(cache->arrivals, 0, patterns->program.n * sizeof *cache->arrivals);
     cache->round = 1;
@@ -142,6 +147,8 @@ static __attribute__((noinline)) struct transition follow(const struct patterns 
   uint32_t n_pending = 0, n_arrived = 0;
   for (uint32_t i = 1; i <= cache->states[state]; i++)
     add_once(cache->pending, &n_pending, cache->visits, round, cache->states[state + i]);
+  /* `pending` grows during this loop by the instructions that are reached without reading. `arrived` collects
+   * those behind the character, which form the next state. */
   for (uint32_t i = 0; i < n_pending; i++) {
     const struct instruction *in = &patterns->program.at[cache->pending[i]];
     switch (in->operation) {
@@ -154,8 +161,11 @@ static __attribute__((noinline)) struct transition follow(const struct patterns 
       add_once(cache->pending, &n_pending, cache->visits, round, in->next);
       break;
     case OPERATION_IF:
+      if ((context >> in->argument & 1) != 0)
+        add_once(cache->pending, &n_pending, cache->visits, round, in->next);
+      break;
     case OPERATION_UNLESS:
-      if ((context >> in->argument & 1) == (in->operation == OPERATION_IF))
+      if ((context >> in->argument & 1) == 0)
         add_once(cache->pending, &n_pending, cache->visits, round, in->next);
       break;
     case OPERATION_ACCEPT:
@@ -241,8 +251,11 @@ static enum match run_pass(struct run *run, struct matcher *m, const struct patt
     uint32_t context = marked, point = NO_CHARACTER;
     if (here == 0) context |= 1U << CONTEXT_BEGIN;
     if (here == text.n) context |= 1U << CONTEXT_END;
-    if (pattern->has_boundary && is_word(text, (size_t)here - 1) != is_word(text, here))
-      context |= 1U << CONTEXT_BOUNDARY;
+    if (pattern->has_boundary) {
+      const bool follows_word = here > 0 && is_word(text, here - 1);
+      if (follows_word != is_word(text, here)) context |= 1U << CONTEXT_BOUNDARY;
+    }
+    /* The last step of a pass reads NO_CHARACTER, which leads to the dead state. */
     if (here != (is_backward ? 0 : text.n)) point = take_character(text, &run->position, is_backward);
 
     const uint32_t symbol = point < ASCII_END ? pattern->classes[point] : point;
@@ -251,15 +264,19 @@ static enum match run_pass(struct run *run, struct matcher *m, const struct patt
     if (step->key != key) *step = follow(patterns, run->state, context, point, key);
     run->state = step->next;
     run->units += step->units;
+    /* A lookaround marks every position where it holds. The pattern itself stops at its first match. */
     if (is_lookaround) m->marks.at[here] = (uint16_t)(marked | (uint32_t)step->accepts << m->pass);
     if (!is_lookaround && step->accepts) return MATCH_FOUND;
     if (run->state == STATE_DEAD) return MATCH_NONE;
 
     if (pattern->has_boundary) continue;
     /* Constant flags give each kind of pass a tight loop. */
-    *run = !is_lookaround ? run_cached(*run, m, cache, pattern, text, false, false)
-           : is_backward  ? run_cached(*run, m, cache, pattern, text, true, true)
-                          : run_cached(*run, m, cache, pattern, text, true, false);
+    if (!is_lookaround)
+      *run = run_cached(*run, m, cache, pattern, text, false, false);
+    else if (is_backward)
+      *run = run_cached(*run, m, cache, pattern, text, true, true);
+    else
+      *run = run_cached(*run, m, cache, pattern, text, true, false);
   }
   return MATCH_MORE;
 }

@@ -77,8 +77,11 @@ static uint32_t take_character(struct parser *p) {
 static bool take_number(struct parser *p, int base, size_t min, size_t max, uint32_t *number) {
   size_t n = 0;
   *number = 0;
-  for (int digit; n < max && p->at < p->end && (digit = hex_digit(*p->at)) >= 0 && digit < base; n++, p->at++)
+  for (; n < max && p->at < p->end; n++, p->at++) {
+    const int digit = hex_digit(*p->at);
+    if (digit < 0 || digit >= base) break;
     *number = (uint32_t)smaller_of((uint64_t)*number * (uint64_t)base + (uint64_t)digit, INT32_MAX);
+  }
   return n >= min;
 }
 
@@ -90,14 +93,18 @@ static uint32_t parse_unicode_escape(struct parser *p) {
   enum { HIGH = 0xd800, LOW = 0xdc00, SURROGATES = 0x400 };
   static const char problem[] = "has a \\u without four hexadecimal digits or a code point in braces";
   uint32_t point, low;
-  if (take(p, "{"))
-    return take_number(p, 16, 1, SIZE_MAX, &point) && point <= CODE_POINT_MAX && take(p, "}")
-               ? point
-               : fail(p, problem);
+  if (take(p, "{")) {
+    if (!take_number(p, 16, 1, SIZE_MAX, &point) || point > CODE_POINT_MAX) return fail(p, problem);
+    if (!take(p, "}")) return fail(p, problem);
+    return point;
+  }
   if (!take_number(p, 16, 4, 4, &point)) return fail(p, problem);
   const char *behind = p->at;
-  if (point - HIGH < SURROGATES && take(p, "\\u") && take_number(p, 16, 4, 4, &low) && low - LOW < SURROGATES)
-    return 0x10000 + (point - HIGH) * SURROGATES + (low - LOW);
+  /* Two escapes that form a surrogate pair of UTF-16 are one character. */
+  const bool is_high = point >= HIGH && point < HIGH + SURROGATES;
+  if (is_high && take(p, "\\u") && take_number(p, 16, 4, 4, &low)) {
+    if (low >= LOW && low < LOW + SURROGATES) return 0x10000 + (point - HIGH) * SURROGATES + (low - LOW);
+  }
   p->at = behind;
   return point;
 }
@@ -123,7 +130,12 @@ static uint32_t parse_escape(struct parser *p) {
   static const char letters[] = "bfnrtv", meanings[] = "\b\f\n\r\t\v";
   uint32_t point;
   if (p->at == p->end) return fail(p, "ends with a backslash");
-  if (sees(p, letters)) return (uint32_t)meanings[strchr(letters, *p->at++) - letters];
+  /* Here \b is a backspace within brackets. Elsewhere parse_term() has taken it as a word boundary. */
+  if (sees(p, letters)) {
+    const char *letter = strchr(letters, *p->at);
+    p->at++;
+    return (uint32_t)meanings[letter - letters];
+  }
   if (sees(p, "dDsSwW")) {
     charset_add_class(&p->patterns->charsets, *p->at++);
     return NO_CHARACTER;
@@ -135,11 +147,16 @@ static uint32_t parse_escape(struct parser *p) {
   if (sees(p, "123456789k")) return fail(p, "has a backreference, which is not supported");
   if (take(p, "0")) return sees(p, "0123456789") ? fail(p, "has an octal escape. Use \\x instead") : 0;
   if (take(p, "u")) return parse_unicode_escape(p);
-  if (take(p, "x"))
-    return take_number(p, 16, 2, 2, &point) ? point : fail(p, "has a \\x without two hexadecimal digits");
-  if (take(p, "c"))
-    return p->at < p->end && is_letter(*p->at) ? (uint32_t)*p->at++ % 32
-                                               : fail(p, "has a \\c without a letter");
+  if (take(p, "x")) {
+    if (!take_number(p, 16, 2, 2, &point)) return fail(p, "has a \\x without two hexadecimal digits");
+    return point;
+  }
+  if (take(p, "c")) {
+    if (p->at == p->end || !is_letter(*p->at)) return fail(p, "has a \\c without a letter");
+    /* \cA to \cZ, in either case, are the control characters 1 to 26. */
+    return take_character(p) % 32;
+  }
+  /* Digits were handled above. Escaped punctuation and the space stand for themselves. */
   if (*p->at >= ' ' && *p->at <= '~' && !is_letter(*p->at)) return take_character(p);
   const char *escape = p->at - 1;
   take_character(p);
@@ -210,7 +227,10 @@ static uint32_t add_term(struct parser *p, struct term term) {
 static void append_part(struct parser *p, uint32_t whole, uint32_t part) {
   struct term *terms = p->terms.at;
   terms[part].previous = terms[whole].last;
-  *(terms[whole].last != 0 ? &terms[terms[whole].last].next : &terms[whole].first) = part;
+  if (terms[whole].last != 0)
+    terms[terms[whole].last].next = part;
+  else
+    terms[whole].first = part;
   terms[whole].last = part;
 }
 
@@ -241,6 +261,7 @@ static uint32_t parse_atom(struct parser *p) {
   if (sees(p, "*+?")) return fail(p, "has a *, + or ? with nothing to repeat");
   if (sees(p, "{")) return fail(p, "has a { with nothing to repeat. Put a backslash before it");
   if (!take(p, "(")) return add_term(p, (struct term){.kind = TERM_SET, .argument = parse_set(p)});
+  /* Nothing is captured, so (?<name>x) and (?:x) mean the same as (x). parse_term() has taken lookarounds. */
   if (take(p, "?<")) {
     const char *name = p->at;
     while (p->at < p->end && (is_letter(*p->at) || (uint8_t)*p->at >= ASCII_END || sees(p, "_$0123456789")))
@@ -253,6 +274,7 @@ static uint32_t parse_atom(struct parser *p) {
 }
 
 static uint32_t parse_term(struct parser *p) {
+  /* Conditions read no character, and cannot be repeated. */
   if (take(p, "^")) return add_condition(p, CONTEXT_BEGIN, false);
   if (take(p, "$")) return add_condition(p, CONTEXT_END, false);
   if (take(p, "\\b") || take(p, "\\B")) {
@@ -262,6 +284,7 @@ static uint32_t parse_term(struct parser *p) {
   if (take(p, "(?=") || take(p, "(?!")) return parse_lookaround(p, true);
   if (take(p, "(?<=") || take(p, "(?<!")) return parse_lookaround(p, false);
 
+  /* The counts begin as those of *. Without a quantifier, the atom itself is the term. */
   struct term repeat = {.kind = TERM_REPEAT, .first = parse_atom(p), .max = UNBOUNDED};
   if (take(p, "+")) {
     repeat.min = 1;
@@ -344,14 +367,21 @@ static uint16_t emit(struct parser *p, uint32_t index, uint16_t next, bool is_ba
   case TERM_SET:
     return add_instruction(p, OPERATION_READ, term->argument, next);
   case TERM_IF:
+    return add_instruction(p, OPERATION_IF, term->argument, next);
   case TERM_UNLESS:
-    return add_instruction(p, term->kind == TERM_IF ? OPERATION_IF : OPERATION_UNLESS, term->argument, next);
+    return add_instruction(p, OPERATION_UNLESS, term->argument, next);
   case TERM_SEQUENCE:
-    for (uint32_t part = is_backward ? term->first : term->last; part != 0;
-         part = is_backward ? terms[part].next : terms[part].previous)
-      entry = emit(p, part, entry, is_backward);
+    if (is_backward) {
+      for (uint32_t part = term->first; part != 0; part = terms[part].next)
+        entry = emit(p, part, entry, is_backward);
+    } else {
+      for (uint32_t part = term->last; part != 0; part = terms[part].previous)
+        entry = emit(p, part, entry, is_backward);
+    }
     break;
   case TERM_CHOICE:
+    /* All alternatives continue at `next`. Each further one adds a fork between itself and the earlier
+     * ones. */
     entry = emit(p, term->first, next, is_backward);
     for (uint32_t part = terms[term->first].next; part != 0 && !p->has_failed; part = terms[part].next)
       entry = add_instruction(p, OPERATION_FORK, emit(p, part, next, is_backward), entry);

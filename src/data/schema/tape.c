@@ -8,7 +8,9 @@ enum { STEP_BYTES = 1024, TOKEN_UNITS = 4, ESCAPE_UNITS = 6 };
 void tape_begin(struct tape *tape, struct slice text, bool hides_id) {
   tape->text = text;
   tape->at = text.at;
-  tape->tokens.n = tape->depth = tape->items = 0;
+  tape->tokens.n = 0;
+  tape->depth = 0;
+  tape->items = 0;
   tape->decoded.n = 0;
   tape->is_in_text = false;
   tape->hides_id = hides_id && text.at[0] == '{';
@@ -64,22 +66,28 @@ static const char *read_string(struct tape *tape, struct token *token, const cha
 /* Ends a top-level field before token `end`. Returns false if it is the id. */
 static bool keeps_field(struct tape *tape, uint32_t end) {
   const uint32_t name = tape->field;
-  tape->hides_id = end == name || !slice_is(tape_text(tape, name), "id");
-  if (tape->hides_id) tape->field = end;
-  return tape->hides_id;
+  if (end != name && slice_is(tape_text(tape, name), "id")) {
+    tape->hides_id = false; /* There is no second id to look for. */
+    return false;
+  }
+  tape->field = end;
+  return true;
 }
 
 size_t tape_step(struct tape *tape) {
   const char *text = tape->text.at, *at = tape->at, *end = text + tape->text.n;
   const char *stop = end - at > STEP_BYTES ? at + STEP_BYTES : end;
+  /* Each token takes at least one byte of the text, so the array cannot move during this step. */
   ARRAY_RESERVE(tape->tokens, tape->tokens.n + (size_t)(stop - at));
   struct token *tokens = tape->tokens.at;
   uint32_t n = tape->tokens.n, items = tape->items;
   size_t units = 1, added = 0;
   if (tape->is_in_text) {
     struct token *last = &tokens[n - 1];
-    at = last->type == JSON_STRING ? read_string(tape, last, at, stop, &units)
-                                   : read_number(tape, last, at, stop);
+    if (last->type == JSON_STRING)
+      at = read_string(tape, last, at, stop, &units);
+    else
+      at = read_number(tape, last, at, stop);
   }
   while (at < stop) {
     const char c = *at++;
@@ -88,11 +96,14 @@ size_t tape_step(struct tape *tape) {
       const char *plain_end = scan_plain(at, stop);
       const uint32_t size = (uint32_t)(plain_end - at);
       tokens[n] = (struct token){.offset = offset, .size = size, .characters = size, .type = JSON_STRING};
-      at = plain_end < stop && *plain_end == '"' ? plain_end + 1
-                                                 : read_string(tape, &tokens[n], plain_end, stop, &units);
+      if (plain_end < stop && *plain_end == '"')
+        at = plain_end + 1;
+      else
+        at = read_string(tape, &tokens[n], plain_end, stop, &units);
       if (at < stop && *at == ':') at++;
     } else if (c == ',' || c == '}' || c == ']') {
       if (tape->hides_id && tape->depth == 1 && !keeps_field(tape, n)) {
+        /* The id's name and value, which are two items, are taken off the tape again. */
         n = tape->field;
         items -= 2;
       }
@@ -113,11 +124,14 @@ size_t tape_step(struct tape *tape) {
       items = 0;
       added++;
       continue;
-    } else if (c == 't' || c == 'f' || c == 'n') {
-      tokens[n] = (struct token){.type = c == 't' ? JSON_TRUE : c == 'f' ? JSON_FALSE : JSON_NULL};
-      at += c == 'f' ? strlen("alse") : strlen("rue");
+    } else if (c == 't' || c == 'n') {
+      tokens[n] = (struct token){.type = c == 't' ? JSON_TRUE : JSON_NULL};
+      at += strlen("true") - 1; /* "null" has the same length. */
+    } else if (c == 'f') {
+      tokens[n] = (struct token){.type = JSON_FALSE};
+      at += strlen("false") - 1;
     } else {
-      continue;
+      continue; /* The text is valid, so this is white space or a colon. */
     }
     n++;
     items++;
@@ -140,10 +154,12 @@ void text_append_cut(struct bytes *out, struct slice text, size_t bytes_max) {
 }
 
 void trail_begin(struct trail *trail, uint32_t target) {
-  trail->pointer.n = trail->dotted.n = 0;
+  trail->pointer.n = 0;
+  trail->dotted.n = 0;
   trail->ends_at_name = false;
   trail->target = target;
-  trail->container = trail->index = 0;
+  trail->container = 0;
+  trail->index = 0;
   trail->item = 1;
 }
 

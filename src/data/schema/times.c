@@ -18,7 +18,8 @@ static int highest(const int *time, enum part part) {
   if (part != DAY) return parts[part].max;
   assert(time[MONTH] >= 1 && time[MONTH] <= 12);
   const bool is_leap = time[YEAR] % 4 == 0 && (time[YEAR] % 100 != 0 || time[YEAR] % 400 == 0);
-  return days[time[MONTH] - 1] + (time[MONTH] == 2 && is_leap);
+  if (time[MONTH] == 2 && is_leap) return 29;
+  return days[time[MONTH] - 1];
 }
 
 static bool take(struct slice *rest, char c) {
@@ -28,8 +29,10 @@ static bool take(struct slice *rest, char c) {
 }
 
 static bool take_digit(struct slice *rest, int *digit) {
-  *digit = rest->n > 0 ? rest->at[0] - '0' : -1;
-  return *digit >= 0 && *digit <= 9 && take(rest, rest->at[0]);
+  if (rest->n == 0 || rest->at[0] < '0' || rest->at[0] > '9') return false;
+  *digit = rest->at[0] - '0';
+  *rest = (struct slice){rest->at + 1, rest->n - 1};
+  return true;
 }
 
 /* time[part] is 0 before. */
@@ -57,13 +60,18 @@ static bool read_offset(struct slice text, int *minutes) {
   *minutes = 0;
   if (slice_is_caseless(text, "z")) return true;
   const bool is_west = take(&text, '-');
-  if (!(is_west || take(&text, '+')) || !take_part(&text, offset, HOUR)) return false;
-  if ((take(&text, ':') || text.n > 0) && !take_part(&text, offset, MINUTE)) return false;
-  *minutes = (is_west ? -1 : 1) * (offset[HOUR] * HOUR_MINUTES + offset[MINUTE]);
+  if (!is_west && !take(&text, '+')) return false;
+  if (!take_part(&text, offset, HOUR)) return false;
+  if (text.n > 0) {
+    take(&text, ':');
+    if (!take_part(&text, offset, MINUTE)) return false;
+  }
+  const int distance = offset[HOUR] * HOUR_MINUTES + offset[MINUTE];
+  *minutes = is_west ? -distance : distance;
   return text.n == 0;
 }
 
-/* Adds -1, 0 or 1 to a part of the date. Returns false if that leaves the years with four digits. */
+/* Adds -1 or 1 to a part of the date. Returns false if that leaves the years with four digits. */
 static bool move_date(int *time, enum part part, int by) {
   time[part] += by;
   if (time[part] >= parts[part].min && time[part] <= highest(time, part)) return true;
@@ -77,7 +85,10 @@ size_t time_convert(struct slice text, char converted[TIME_BYTES + 1]) {
   bool is_between = false;
   for (enum part part = YEAR; part < MINUTE; part++) {
     if (!take_part(&text, time, part)) return 0;
-    if (!take(&text, parts[part].after) && !(part == DAY && (take(&text, 't') || take(&text, ' ')))) return 0;
+    if (take(&text, parts[part].after)) continue;
+    /* RFC 3339 also allows a small t or a space between the date and the hour. */
+    if (part != DAY) return 0;
+    if (!take(&text, 't') && !take(&text, ' ')) return 0;
   }
   if (!take_part(&text, time, MINUTE)) return 0;
   const bool has_seconds = take(&text, ':');
@@ -86,21 +97,34 @@ size_t time_convert(struct slice text, char converted[TIME_BYTES + 1]) {
     const size_t before = text.n;
     for (int unit = 100; take_digit(&text, &digit); unit /= 10) {
       time[MILLISECOND] += unit * digit;
-      is_between |= unit == 0 && digit != 0;
+      /* From the fourth digit on, the unit is 0: the digit is a fraction of a millisecond. */
+      if (unit == 0 && digit != 0) is_between = true;
     }
     if (text.n == before) return 0;
   }
   if (!read_offset(text, &offset)) return 0;
 
-  const int minutes = time[HOUR] * HOUR_MINUTES + time[MINUTE] - offset + DAY_MINUTES;
-  if (!move_date(time, DAY, minutes / DAY_MINUTES - 1)) return 0;
-  time[HOUR] = minutes % DAY_MINUTES / HOUR_MINUTES;
+  /* An offset is less than a day, so the date in UTC is at most one day away. */
+  int minutes = time[HOUR] * HOUR_MINUTES + time[MINUTE] - offset;
+  if (minutes < 0) {
+    if (!move_date(time, DAY, -1)) return 0;
+    minutes += DAY_MINUTES;
+  } else if (minutes >= DAY_MINUTES) {
+    if (!move_date(time, DAY, 1)) return 0;
+    minutes -= DAY_MINUTES;
+  }
+  assert(minutes >= 0 && minutes < DAY_MINUTES);
+  time[HOUR] = minutes / HOUR_MINUTES;
   time[MINUTE] = minutes % HOUR_MINUTES;
   for (enum part part = YEAR; part < PARTS; part++) {
-    for (int i = parts[part].digits; i-- > 0; time[part] /= 10) converted[i] = (char)('0' + time[part] % 10);
+    for (int i = parts[part].digits - 1; i >= 0; i--) {
+      converted[i] = (char)('0' + time[part] % 10);
+      time[part] /= 10;
+    }
     converted += parts[part].digits;
     *converted++ = parts[part].after;
   }
+  /* With one more byte, the text sorts after its millisecond and before the next one. */
   *converted = '+';
-  return (size_t)TIME_BYTES + is_between;
+  return is_between ? TIME_BYTES + 1 : TIME_BYTES;
 }

@@ -133,17 +133,19 @@ static enum keyword dependencies_keyword(const struct schema *s, uint32_t map, u
   uint32_t arrays = 0;
   if (tape_type(tape, map) != JSON_OBJECT) return KEYWORD_DEPENDENCIES;
   for (uint32_t name = map + 1; name < tape_next(tape, map); name = tape_next(tape, name + 1))
-    arrays += tape_type(tape, name + 1) == JSON_ARRAY;
+    if (tape_type(tape, name + 1) == JSON_ARRAY) arrays++;
   *work += tape_size(tape, map);
   if (arrays == 0) return KEYWORD_DEPENDENT_SCHEMAS;
   return arrays == tape_size(tape, map) ? KEYWORD_DEPENDENT_REQUIRED : KEYWORD_DEPENDENCIES;
 }
 
-/* Returns the keyword that has replaced an older form. The compiler refuses those that stay. */
+/* Returns the keyword of draft 2020-12 for a field of `object`, or KEYWORD_NONE to drop the field. An older
+ * form that cannot be translated keeps its keyword, and the compiler refuses it. */
 static enum keyword successor_of(struct schema *s, uint32_t object, enum keyword keyword, uint32_t value,
                                  uint64_t *work) {
   switch (keyword) {
   case KEYWORD_ITEMS:
+    /* Older drafts write a tuple as an array in `items`, and its further elements as additionalItems. */
     if (!has_type(s, value, JSON_ARRAY) || value_of(s, object, KEYWORD_PREFIX_ITEMS) != 0) return keyword;
     return tape_size(&s->tape, value) > 0 ? KEYWORD_PREFIX_ITEMS : KEYWORD_NONE;
   case KEYWORD_ADDITIONAL_ITEMS:
@@ -157,6 +159,8 @@ static enum keyword successor_of(struct schema *s, uint32_t object, enum keyword
   }
   case KEYWORD_MINIMUM:
   case KEYWORD_MAXIMUM: {
+    /* Draft 4 writes "minimum":1,"exclusiveMinimum":true. The bound takes the name of the flag here, and the
+     * next case drops the flag. */
     const enum keyword flag =
         keyword == KEYWORD_MINIMUM ? KEYWORD_EXCLUSIVE_MINIMUM : KEYWORD_EXCLUSIVE_MAXIMUM;
     return has_type(s, value_of(s, object, flag), JSON_TRUE) ? flag : keyword;
@@ -212,13 +216,17 @@ const char *translation_read_field(struct schema *s, uint32_t object, uint32_t n
     *keyword = KEYWORD_NONE;
     return read_draft(s, value);
   }
+  /* Draft 4 spells $id without the dollar sign. */
   if ((given == KEYWORD_ID || (t->draft == DRAFT_4 && slice_is(text, "id"))) &&
       has_type(s, value, JSON_STRING)) {
     *keyword = read_id(s, object, value, work) ? KEYWORD_NONE : KEYWORD_ID;
     return NULL;
   }
+  /* Until the reference is resolved, `target` is the subschema that contains it. There
+   * translation_read_reference() looks for a `type`. */
   if (given == KEYWORD_REF) t->edits[value].target = (uint16_t)object;
   if (t->allows_nullable && slice_is(text, "nullable") && has_type(s, value, JSON_TRUE)) {
+    /* OpenAPI's "nullable" becomes an anyOf around the whole subschema. */
     t->edits[object].kind = EDIT_NULLABLE;
     *keyword = KEYWORD_NONE;
   } else if (t->draft < DRAFT_2020) {

@@ -63,7 +63,8 @@ struct type_builder {
 /* ---- Terms ---- */
 
 static bool has_failed(struct type_builder *b) {
-  return b->is_too_large |= b->work > STEP_UNITS_MAX || b->parts.n > PARTS_MAX || b->terms.n > TERMS_MAX;
+  if (b->work > STEP_UNITS_MAX || b->parts.n > PARTS_MAX || b->terms.n > TERMS_MAX) b->is_too_large = true;
+  return b->is_too_large;
 }
 
 static void push(struct type_builder *b, uint32_t part) {
@@ -103,9 +104,12 @@ static uint32_t term_of_kinds(struct type_builder *b, unsigned kinds) {
 static void add_part(struct type_builder *b, enum term_type type, uint32_t part) {
   const struct term *term = &b->terms.at[part];
   if (part == (type == TERM_ALL ? FREE : NOTHING) || has_failed(b)) return;
-  if (term->type != type) push(b, part);
-  for (uint32_t i = 0; term->type == type && i < term->n_parts; i++)
-    push(b, b->parts.at[term->first_part + i]);
+  if (term->type != type) {
+    push(b, part);
+    return;
+  }
+  /* Terms of the same type are flattened: a and (b and c) is a and b and c. */
+  for (uint32_t i = 0; i < term->n_parts; i++) push(b, b->parts.at[term->first_part + i]);
 }
 
 static int compare_terms(const void *a, const void *b) {
@@ -272,10 +276,14 @@ static bool allows_name(struct type_builder *b, uint32_t subschema, uint32_t nam
       allows = name != 0 && tape_type(tape, value) == JSON_STRING &&
                slice_equal(tape_text(tape, value), tape_text(tape, name));
     } else if (is_combination(rule->keyword)) {
-      const bool needs_all = allows = rule->keyword == KEYWORD_ALL_OF;
-      for (uint32_t item = value + 1; item < tape_next(tape, value) && allows == needs_all;
-           item = tape_next(tape, item))
+      /* The first refusal decides allOf. The first consent decides anyOf, and oneOf is treated alike. */
+      const bool needs_all = rule->keyword == KEYWORD_ALL_OF;
+      allows = needs_all;
+      for (uint32_t item = value + 1; item < tape_next(tape, value); item = tape_next(tape, item)) {
         allows = allows_name(b, item, name);
+        if (needs_all && !allows) break;
+        if (!needs_all && allows) break;
+      }
     }
   }
   return allows;
@@ -291,8 +299,9 @@ static void collect_names(struct type_builder *b, uint32_t subschema) {
     if (rule->keyword == KEYWORD_REF) collect_names(b, rule->target);
     if (rule->keyword != KEYWORD_CONST && rule->keyword != KEYWORD_ENUM && !is_combination(rule->keyword))
       continue;
-    for (uint32_t item = rule->operand + (rule->keyword != KEYWORD_CONST);
-         item < tape_next(&s->tape, rule->operand); item = tape_next(&s->tape, item)) {
+    /* The operand of `const` is one value. The other operands are arrays. */
+    const uint32_t first = rule->keyword == KEYWORD_CONST ? rule->operand : rule->operand + 1;
+    for (uint32_t item = first; item < tape_next(&s->tape, rule->operand); item = tape_next(&s->tape, item)) {
       b->work += TERM_UNITS;
       if (is_combination(rule->keyword))
         collect_names(b, item);
@@ -304,6 +313,7 @@ static void collect_names(struct type_builder *b, uint32_t subschema) {
 
 /* ---- Following a field or an element ---- */
 
+/* Applies only the subschema's own keywords. Name 0 stands for a field that no subschema names. */
 static struct successor follow_field(struct type_builder *b, uint32_t subschema, uint32_t name) {
   const struct schema *s = b->schema;
   const struct rule *rule = rule_of(s, subschema, KEYWORD_PROPERTIES);
@@ -320,9 +330,11 @@ static struct successor follow_field(struct type_builder *b, uint32_t subschema,
       additional != 0 ? additional : rule_of(s, subschema, KEYWORD_UNEVALUATED_PROPERTIES)->operand;
   if (rule->properties.patterns != 0) add_subschemas(b, TERM_ANY, rule->properties.patterns);
   if (rest != 0) add_part(b, TERM_ANY, term_of(b, rest));
-  const enum omission omission =
-      rule->operand != 0 || rest != 0 || b->stack.n > base ? OMITTED_UNKNOWN : OMITTED_FREE;
-  return (struct successor){join(b, TERM_ANY, base), additional != 0 ? OMITTED_NEVER : omission};
+  const bool describes_fields = rule->operand != 0 || rest != 0 || b->stack.n > base;
+  const uint32_t term = join(b, TERM_ANY, base);
+  /* additionalProperties declares every other field, whatever the subschemas beside this one say. */
+  if (additional != 0) return (struct successor){term, OMITTED_NEVER};
+  return (struct successor){term, describes_fields ? OMITTED_UNKNOWN : OMITTED_FREE};
 }
 
 static struct successor follow_element(struct type_builder *b, uint32_t subschema, uint32_t index) {
@@ -378,14 +390,17 @@ static struct successor follow(struct type_builder *b, uint32_t number, struct i
   if ((term.kinds & item.container) == 0 || has_failed(b)) return (struct successor){NOTHING, OMITTED_NEVER};
   if (term.type == TERM_KINDS) return (struct successor){NOTHING, OMITTED_FREE};
   if (term.visit == b->visit) return term.successor;
-  if (term.type != TERM_NODE)
-    next = (term.type == TERM_ALL ? follow_all : follow_any)(b, term, item);
+  if (term.type == TERM_ALL)
+    next = follow_all(b, term, item);
+  else if (term.type == TERM_ANY)
+    next = follow_any(b, term, item);
   else if (item.container == KIND_OBJECT)
     next = follow_field(b, b->parts.at[term.first_part], item.name);
   else
     next = follow_element(b, b->parts.at[term.first_part], item.index);
   b->terms.at[number].visit = b->visit;
-  return b->terms.at[number].successor = next;
+  b->terms.at[number].successor = next;
+  return next;
 }
 
 /* ---- Field types ---- */
@@ -496,7 +511,8 @@ enum schema_result type_builder_step(struct type_builder *b, uint64_t *work) {
     if (term != NOTHING && b->terms.at[term].field_type == 0)
       b->terms.at[term].field_type = add_field_type(b, term);
     s->edges.at[b->edge].field_type = (uint16_t)b->terms.at[term].field_type;
-    if (++b->edge == s->edges.n) b->field_type++;
+    b->edge++;
+    if (b->edge == s->edges.n) b->field_type++;
   }
   *work += b->work;
   b->total_work += b->work;

@@ -10,6 +10,8 @@
 
 #include <assert.h>
 
+/* The units of work in this file are rough estimates. They count towards the limit on work, so changing them
+ * changes which documents a node refuses. */
 enum { VALUE_UNITS = 6, RULE_UNITS = 2, NAME_UNITS = 6, KEPT_BYTES_MAX = 64 * 1024 };
 #define UNTRACKED UINT32_MAX
 
@@ -127,7 +129,8 @@ static enum outcome check_other_type(struct schema_validator *v, const struct no
   return BROKEN;
 }
 
-/* Applies a subschema to a value, for that keyword. A node without rules needs no frame. */
+/* Applies a subschema to a value, for that keyword. Returns the verdict if it is known at once, as
+ * for a node without rules. Otherwise it pushes a frame and returns AGAIN. */
 static inline enum outcome apply(struct schema_validator *v, uint32_t subschema, uint32_t value,
                                  enum keyword keyword) {
   const struct node *node = schema_node(v->schema, subschema);
@@ -143,6 +146,7 @@ static inline enum outcome apply(struct schema_validator *v, uint32_t subschema,
     /* An outer frame that tracks the items needs more than a remembered verdict. */
     const bool reports_items = outer != NULL && outer->value == value && outer->tracking != UNTRACKED;
     is_tracked = reports_items || (node->tracked_types & type) != 0;
+    /* A $ref may have applied this node to this value before; see schema_validator.failure. */
     if (v->failure.node == node && v->failure.value == value) {
       v->violation = v->failure.violation;
       return BROKEN;
@@ -158,6 +162,7 @@ static inline enum outcome apply(struct schema_validator *v, uint32_t subschema,
   f->n_required = 0;
   f->progress = (struct progress){0};
   if (is_tracked) {
+    /* The frame gets its own bits, since they count for the outer frame only if this one passes. */
     const uint32_t words = tracking_words(v, value);
     v->evaluated.n += words;
     ARRAY_RESERVE(v->evaluated, v->evaluated.n);
@@ -256,6 +261,7 @@ static enum outcome check_number(struct schema_validator *v, const struct frame 
     v->work += 4 * VALUE_UNITS + 2 * number.n;
     return require(v, f, number_is_multiple(number, rule->divisor));
   }
+  /* If the estimates are equal, or one is NaN, the digits decide. */
   const double estimate = number_estimate(number);
   int order = (estimate > rule->estimate) - (estimate < rule->estimate);
   if (order == 0) {
@@ -263,11 +269,10 @@ static enum outcome check_number(struct schema_validator *v, const struct frame 
     order = json_numbers_compare(number, limit);
     v->work += VALUE_UNITS + limit.n;
   }
-  return require(v, f,
-                 rule->keyword == KEYWORD_MINIMUM             ? order >= 0
-                 : rule->keyword == KEYWORD_EXCLUSIVE_MINIMUM ? order > 0
-                 : rule->keyword == KEYWORD_MAXIMUM           ? order <= 0
-                                                              : order < 0);
+  if (rule->keyword == KEYWORD_MINIMUM) return require(v, f, order >= 0);
+  if (rule->keyword == KEYWORD_EXCLUSIVE_MINIMUM) return require(v, f, order > 0);
+  if (rule->keyword == KEYWORD_MAXIMUM) return require(v, f, order <= 0);
+  return require(v, f, order < 0);
 }
 
 /* HOLDS: the digest is in digester.result. The numbers of a schema are always within the limits. */
@@ -345,20 +350,25 @@ static enum outcome check_items(struct schema_validator *v, struct frame *f) {
 
 static enum outcome check_contains(struct schema_validator *v, struct frame *f) {
   const uint32_t min = f->rule->contains.min, max = f->rule->contains.max;
-  if (take_verdict(v, f) && v->has_passed) {
+  /* Each call tries one element, and the next call counts its verdict. */
+  const bool has_verdict = take_verdict(v, f);
+  if (has_verdict && v->has_passed) {
     f->progress.count++;
     mark_evaluated(v, f, f->progress.index - 1);
   }
   const uint32_t count = f->progress.count;
-  const bool is_decided = count > max || (count >= min && max == UINT32_MAX && f->tracking == UNTRACKED);
+  /* maxContains and unevaluatedItems need to know of every match. */
+  const bool needs_all_matches = max != UINT32_MAX || f->tracking != UNTRACKED;
+  const bool is_decided = count > max || (count >= min && !needs_all_matches);
   if (!is_decided && has_item(v, f)) return try_subschema(v, f, f->rule->operand, take_item(v, f, false));
   if (count >= min && count <= max) return HOLDS;
-  violate(v,
-          count > max ? KEYWORD_MAX_CONTAINS
-          : min > 1   ? KEYWORD_MIN_CONTAINS
-                      : KEYWORD_CONTAINS,
-          f->value, 0);
-  v->violation.numbers[0] = count > max ? max : min;
+  if (count > max) {
+    violate(v, KEYWORD_MAX_CONTAINS, f->value, 0);
+    v->violation.numbers[0] = max;
+  } else {
+    violate(v, min > 1 ? KEYWORD_MIN_CONTAINS : KEYWORD_CONTAINS, f->value, 0);
+    v->violation.numbers[0] = min;
+  }
   return BROKEN;
 }
 
@@ -451,9 +461,11 @@ static enum outcome check_fields(struct schema_validator *v, struct frame *f) {
     const uint32_t name = p->item;
     enum keyword keyword = KEYWORD_PROPERTIES;
     uint32_t subschema = 0;
+    /* A field takes one round of this loop for `properties`, with option 0. In its further rounds, `option`
+     * is the next pattern to try. Each round applies at most one subschema. */
     if (p->option == 0) {
       const uint32_t property = rule->operand != 0 ? find_property(v, p, rule->operand, name) : 0;
-      f->n_required += v->schema->meanings[property].is_required;
+      if (v->schema->meanings[property].is_required) f->n_required++;
       if (property != 0) subschema = property + 1;
       p->is_evaluated = false;
       p->option = patterns + 1;
@@ -461,18 +473,21 @@ static enum outcome check_fields(struct schema_validator *v, struct frame *f) {
       keyword = KEYWORD_PATTERN_PROPERTIES;
       subschema = next_pattern_property(v, f);
     }
-    p->is_evaluated |= subschema != 0;
+    if (subschema != 0) p->is_evaluated = true;
     const bool is_last = patterns == 0 || p->option == tape_next(&v->schema->tape, patterns);
     if (is_last && !p->is_evaluated && !is_id(v, f, name)) {
       keyword = KEYWORD_ADDITIONAL_PROPERTIES;
       subschema = rule->properties.additional;
     }
     if (subschema != 0) mark_evaluated(v, f, p->index);
+    /* The progress is saved first, since apply() may move this frame. */
     if (is_last) {
       take_item(v, f, true);
       p->option = 0;
     }
-    const enum outcome outcome = subschema != 0 ? apply(v, subschema, name + 1, keyword) : HOLDS;
+    if (subschema == 0) continue;
+    const enum outcome outcome = apply(v, subschema, name + 1, keyword);
+    /* The message for a forbidden field suggests a similar name from `properties`. */
     if (outcome == BROKEN) v->violation.numbers[0] = rule->operand;
     if (outcome != HOLDS) return outcome;
   }
@@ -561,7 +576,11 @@ static void rank_violation(const struct schema_validator *v, struct frame *f) {
   const struct violation *violation = &v->violation;
   const bool is_type = violation->value == f->value &&
                        (violation->keyword == KEYWORD_TYPE || violation->kind == VIOLATION_FORBIDDEN);
-  const uint8_t rank = is_type ? OTHER_TYPE : violation->tagged == f->value + 1 ? OTHER_TAG : OTHER_FAULT;
+  uint8_t rank = OTHER_FAULT;
+  if (is_type)
+    rank = OTHER_TYPE;
+  else if (violation->tagged == f->value + 1)
+    rank = OTHER_TAG;
   if (f->progress.index == 1 || rank > f->nearest_rank) {
     f->nearest = *violation;
     f->nearest_rank = rank;
@@ -583,6 +602,7 @@ static enum outcome check_alternatives(struct schema_validator *v, struct frame 
       v->violation.numbers[1] = p->index - 1;
       return BROKEN;
     }
+    /* One match settles anyOf, unless the items that other matches evaluate must be tracked too. */
     if (v->has_passed && !is_one_of && f->tracking == UNTRACKED) return HOLDS;
     if (v->has_passed) p->count = p->index;
     if (p->count == 0) rank_violation(v, f);
@@ -592,6 +612,7 @@ static enum outcome check_alternatives(struct schema_validator *v, struct frame 
     return try_subschema(v, f, take_option(v, f), f->value);
   }
   if (p->count != 0) return HOLDS;
+  /* All alternatives have failed. If one was most likely meant, its violation is reported. */
   if (f->is_tied) return require(v, f, false);
   v->violation = f->nearest;
   return BROKEN;
@@ -609,6 +630,7 @@ static enum outcome check_condition(struct schema_validator *v, struct frame *f)
 
 /* ---- The check ---- */
 
+/* Begins or continues the frame's current rule, which applies to the type of the value. */
 static inline enum outcome check_rule(struct schema_validator *v, struct frame *f,
                                       const struct token *value) {
   const struct rule *rule = f->rule;
@@ -649,12 +671,17 @@ static inline enum outcome check_rule(struct schema_validator *v, struct frame *
   case KEYWORD_PROPERTIES:
     return check_fields(v, f);
   case KEYWORD_REQUIRED:
-    return f->n_required == rule->count ? HOLDS : check_present(v, f, rule->operand, 0);
+    /* `properties` has run before. If it has met all required fields, they need no search. */
+    if (f->n_required == rule->count) return HOLDS;
+    return check_present(v, f, rule->operand, 0);
   case KEYWORD_DEPENDENT_REQUIRED:
   case KEYWORD_DEPENDENT_SCHEMAS:
     return check_dependents(v, f);
   case KEYWORD_REF:
-    return f->progress.count++ == 0 ? apply(v, rule->target, f->value, KEYWORD_REF) : HOLDS;
+    /* A second call means that the target has passed: its violation would have ended this frame. */
+    if (f->progress.is_evaluated) return HOLDS;
+    f->progress.is_evaluated = true;
+    return apply(v, rule->target, f->value, KEYWORD_REF);
   case KEYWORD_ALL_OF:
     return check_all(v, f);
   case KEYWORD_ANY_OF:
@@ -679,7 +706,8 @@ static enum outcome run_frames(struct schema_validator *v) {
     if (outcome == BROKEN && !fail_frames(v)) return BROKEN;
     if (outcome != HOLDS) continue;
     v->work += RULE_UNITS;
-    if (++f->rule < f->rules_end)
+    f->rule++;
+    if (f->rule < f->rules_end)
       f->progress = (struct progress){0};
     else
       pass_frame(v);
@@ -697,7 +725,8 @@ static enum outcome violate_field_type(struct schema_validator *v) {
   return BROKEN;
 }
 
-/* The field types come first, since they have the better advice for a misspelt name or a time. */
+/* The field types are checked before the rules, since they give better advice for a misspelt name or a time.
+ */
 static enum outcome run(struct schema_validator *v) {
   while (v->phase == PHASE_READ) {
     if (is_paused(v)) return AGAIN;
@@ -755,12 +784,16 @@ void schema_validator_begin(struct schema_validator *v, const struct schema *sch
   v->result = SCHEMA_MORE;
   v->work = 0;
   v->work_max = SCHEMA_WORK_MAX * ((uint64_t)document.n + EXTRA_BYTES);
-  v->frames.n = v->evaluated.n = v->n_waiting = v->search_item = 0;
+  v->frames.n = 0;
+  v->evaluated.n = 0;
+  v->n_waiting = 0;
+  v->search_item = 0;
   v->failure.node = NULL;
   v->matcher.is_running = false;
   v->digester.tape = NULL;
   v->walk.field_type = schema->is_strict ? schema_document_type(schema) : NULL;
-  v->walk.token = v->walk.depth = 0;
+  v->walk.token = 0;
+  v->walk.depth = 0;
   v->skips_rules = false;
   tape_begin(&v->tape, document, !schema->names_id);
 }

@@ -24,7 +24,10 @@ static void append_types(struct bytes *out, unsigned types) {
   for (size_t i = 0, shown = 0; types != 0; i++) {
     if ((types & names[i].bits) == 0) continue;
     types &= ~names[i].bits;
-    bytes_printf(out, "%s%s", shown++ == 0 ? "" : types == 0 ? " or " : ", ", names[i].words);
+    const char *separator = "";
+    if (shown > 0) separator = types == 0 ? " or " : ", ";
+    bytes_printf(out, "%s%s", separator, names[i].words);
+    shown++;
   }
 }
 
@@ -69,8 +72,9 @@ static void append_suggestion(struct bytes *out, const struct tape *tape, uint32
   size_t n = 0, seen = 0;
   if (unknown.n >= NAME_BYTES) return;
   memcpy(texts[NAMES_MAX], unknown.at, unknown.n);
-  for (uint32_t name = properties + 1; name < tape_next(tape, properties) && seen++ < NAMES_MAX;
+  for (uint32_t name = properties + 1; name < tape_next(tape, properties) && seen < NAMES_MAX;
        name = tape_next(tape, name + 1)) {
+    seen++;
     const struct slice text = tape_text(tape, name);
     if (text.n >= NAME_BYTES || text.n < 3) continue;
     names[n] = memcpy(texts[n], text.at, text.n);
@@ -101,6 +105,7 @@ static const struct {
     [KEYWORD_MAX_PROPERTIES] = {"have at most", "field"},
 };
 
+/* Appends the predicate of the sentence, without the full stop. `type` is that of the document's value. */
 static void append_rule(struct bytes *out, const struct violation *v, const struct tape *schema,
                         enum json_type type) {
   switch (v->keyword) {
@@ -138,6 +143,7 @@ static void append_rule(struct bytes *out, const struct violation *v, const stru
     break;
   case KEYWORD_ANY_OF:
   case KEYWORD_ONE_OF:
+    /* If two alternatives match, `numbers` has their indexes, and the second cannot be 0. */
     if (v->numbers[1] == 0)
       bytes_printf(out, "matches none of the alternatives of \"%s\"", keyword_name(v->keyword));
     else
@@ -148,6 +154,7 @@ static void append_rule(struct bytes *out, const struct violation *v, const stru
     bytes_append_string(out, "matches a schema that \"not\" forbids");
     break;
   default:
+    /* All other rules that report a violation of their own are in `bounds`. */
     bytes_printf(out, "must %s ", bounds[v->keyword].before);
     append_constant(out, schema, v->operand);
     if (bounds[v->keyword].unit != NULL)
@@ -195,8 +202,10 @@ static const char *append_invalid_value(struct bytes *out, const struct violatio
 const char *violation_describe(const struct violation *v, const struct schema *schema,
                                const struct tape *document, struct trail *trail, struct bytes *out) {
   const bool is_rule = v->kind == VIOLATION_RULE;
+  /* A missing field has no token, so the trail has only reached its object. */
   if (is_rule && (v->keyword == KEYWORD_REQUIRED || v->keyword == KEYWORD_DEPENDENT_REQUIRED))
     trail_append(trail, tape_text(&schema->tape, v->operand));
+  /* The subject of the sentence comes first. A value from a filter or a patch may be less than a document. */
   if (trail->pointer.n == 0) {
     const bool is_part = v->kind == VIOLATION_FIELD_TYPE && v->numbers[0] != FIELD_TYPE_DOCUMENT;
     bytes_append_string(out, is_part ? "The value " : "The document ");
