@@ -12,11 +12,7 @@
 
 enum {
   MIB = 1024 * 1024,
-  PROCESS_BYTES = 4 * MIB,         /* of a node without documents */
-  RESERVED_PARTS = FULL_PARTS + 1, /* unique indexes leave these free, so that documents can be replaced */
-  COPIES_SHARE = 2,                /* the copies of a large write may borrow this share of those parts */
-  SMALL_LIMIT_BYTES = 384 * MIB,   /* with a higher limit, that share holds the copies of any write */
-  ADVISED_PARTS = SHORT_PARTS + 1, /* a waiting node asks for these beyond what the entry needs */
+  PROCESS_BYTES = 4 * MIB, /* of a node without documents */
   WAITING_LOG_INTERVAL_MS = 60000,
 };
 
@@ -51,7 +47,7 @@ void capacity_update(struct node *node, uint64_t former_max_bytes) {
   }
   /* The missing bytes leave out what the allocator wastes, and the memory for any later write. */
   c->missing_bytes =
-      missing_bytes + (max_bytes + missing_bytes) / (MEMORY_PARTS - ADVISED_PARTS) * ADVISED_PARTS;
+      missing_bytes + (max_bytes + missing_bytes) / (MEMORY_PARTS - SHORT_END_PARTS) * SHORT_END_PARTS;
   snprintf(c->waiting, sizeof c->waiting,
            "Node %s needs %" PRIu64 " MiB more memory to apply log entry %" PRIu64
            ". Give the process more memory; it then continues by itself",
@@ -81,13 +77,14 @@ void capacity_fill_view(struct node *node, struct api_view *view) {
   if (limit_bytes == 0) return;
   if (node->capacity.missing_bytes > 0 && view->writes_stopped == NULL)
     view->writes_stopped = node->capacity.waiting;
+  /* The account for indexes already leaves FULL_PARTS free. */
   const uint64_t left_bytes = replica_memory_left(node->replica, MEMORY_FOR_INDEXES);
   view->unique_free_bytes =
       saturating_sub(left_bytes, memory_parts(limit_bytes, RESERVED_PARTS - FULL_PARTS));
   view->unique_limited_by = node->name;
 
   for (const struct api_member *member = view->members; member < view->members + view->members_n; member++) {
-    voters += member->voter;
+    if (member->voter) voters++;
     if (!member->voter || member->self || !member->up) continue;
     const uint64_t free_bytes = free_bytes_of_follower(node, member->id, view->unique_free_bytes);
     size_t at = n++;
@@ -108,28 +105,32 @@ void capacity_fill_view(struct node *node, struct api_view *view) {
   view->pauses_unique_check = unique_steps_growth_bytes(node) > view->unique_free_bytes;
 }
 
-/* Beyond the end of the shortage, the advice leaves one part for the log of the deletions, and one for sparse
- * slabs. It does not count on indexes to shrink. A follower is assumed to use as much as its leader. */
+/* The advice leaves ADVISED_PARTS free. It does not count on indexes to shrink. A follower is assumed to use
+ * as much as its leader. */
 const char *capacity_advise(struct node *node, const struct api_view *view) {
-  enum { USED_PARTS = MEMORY_PARTS - ADVISED_PARTS - 2 };
+  enum { USED_PARTS = MEMORY_PARTS - ADVISED_PARTS };
   const bool is_own = node->storage.memory_short;
   const char *name = is_own ? node->name : NULL;
   uint64_t limit_bytes = is_own ? node->measured.max_bytes : 0;
-  for (size_t i = 0; !is_own && view->memory_short != NULL && i < view->members_n; i++) {
-    const struct api_member *member = &view->members[i];
-    const uint64_t bytes = peers_memory_limit_of(node->peers, member->id);
-    const enum storage_condition told = peers_storage_of(node->peers, member->id);
-    if (!member->voter || (told != STORAGE_MEMORY_SHORT && told != STORAGE_MEMORY_FULL) ||
-        bytes <= limit_bytes)
-      continue;
-    name = member->name;
-    limit_bytes = bytes;
+  if (!is_own && view->memory_short != NULL) {
+    /* Among the voters that are short, the one with the highest limit needs the least help. */
+    for (size_t i = 0; i < view->members_n; i++) {
+      const struct api_member *member = &view->members[i];
+      const uint64_t bytes = peers_memory_limit_of(node->peers, member->id);
+      const enum storage_condition told = peers_storage_of(node->peers, member->id);
+      const bool is_short = told == STORAGE_MEMORY_SHORT || told == STORAGE_MEMORY_FULL;
+      if (!member->voter || !is_short || bytes <= limit_bytes) continue;
+      name = member->name;
+      limit_bytes = bytes;
+    }
   }
   if (name == NULL || view->missing_memory_bytes > 0 || view->incomplete) return NULL;
   if (is_freeing(node) || node->outbox.now_ms < node->capacity.freeing_until_ms)
     return "Memory is being freed. Try again in a few seconds, before you delete more.";
 
   const struct store *store = replica_store(node->replica);
+  /* The node is short, so at most SHORT_PARTS count as free. That also keeps the excess from being
+   * negative. */
   const uint64_t free_bytes = smaller_of(saturating_sub(limit_bytes, node->memory.used_bytes),
                                          memory_parts(limit_bytes, SHORT_PARTS));
   const uint64_t excess_bytes = limit_bytes - free_bytes - memory_parts(limit_bytes, USED_PARTS);

@@ -6,8 +6,10 @@ static enum storage_condition classify(enum storage_condition before, uint64_t m
   static const uint64_t parts[] = {[STORAGE_MEMORY_SHORT] = SHORT_PARTS,
                                    [STORAGE_MEMORY_FULL] = FULL_PARTS,
                                    [STORAGE_MEMORY_OUT] = OUT_PARTS};
-  for (enum storage_condition c = STORAGE_MEMORY_OUT; c >= STORAGE_MEMORY_SHORT; c--)
-    if (free_bytes < memory_parts(max_bytes, parts[c] + (before >= c))) return c;
+  for (enum storage_condition c = STORAGE_MEMORY_OUT; c >= STORAGE_MEMORY_SHORT; c--) {
+    const uint64_t threshold_parts = before >= c ? parts[c] + HYSTERESIS_PARTS : parts[c];
+    if (free_bytes < memory_parts(max_bytes, threshold_parts)) return c;
+  }
   return STORAGE_FINE;
 }
 
@@ -30,10 +32,9 @@ static uint64_t log_drop_bytes_min(const struct memory_facts *f) {
 
 struct memory_policy memory_decide(const struct memory_policy *before, const struct memory_facts *f) {
   enum {
-    LOG_DROP_MARGIN_PARTS = 2,
-    CACHE_PARTS = 2,
+    CACHE_PARTS = 2, /* the most that the column cache gets */
     DELETIONS_SHARE = 128,
-    LARGE_WRITES_BYTES_MAX = 64 * 1024 * 1024
+    LARGE_WRITES_BYTES_MAX = 64 * 1024 * 1024,
   };
   const struct replica_demand *r = &f->replica;
   const uint64_t max = f->max_bytes, part = memory_parts(max, 1);
@@ -47,14 +48,17 @@ struct memory_policy memory_decide(const struct memory_policy *before, const str
   const enum storage_condition lasting = before->drops_log ? STORAGE_FINE : before->condition;
   const bool is_short = classify(lasting, max, for_writes) != STORAGE_FINE;
   const bool is_under_way = before->drops_log && r->is_storing_snapshot;
-  p.drops_log = is_short && (is_under_way || r->droppable_bytes >= log_drop_bytes_min(f)) &&
-                classify(lasting, max, for_writes + r->droppable_bytes) == STORAGE_FINE;
-  if (classify(lasting, max, for_writes + (p.drops_log ? part * LOG_DROP_MARGIN_PARTS : 0)) != STORAGE_FINE)
+  const bool is_worth_dropping = is_under_way || r->droppable_bytes >= log_drop_bytes_min(f);
+  const bool is_fine_without_log = classify(lasting, max, for_writes + r->droppable_bytes) == STORAGE_FINE;
+  p.drops_log = is_short && is_worth_dropping && is_fine_without_log;
+  /* Within the margin the condition stays fine. Beyond it, the margin does not soften the condition. */
+  const uint64_t margin_bytes = p.drops_log ? part * LOG_DROP_MARGIN_PARTS : 0;
+  if (classify(lasting, max, for_writes + margin_bytes) != STORAGE_FINE)
     p.condition = classify(before->condition, max, for_writes);
   const bool is_full = p.condition >= STORAGE_MEMORY_FULL;
   p.awaits_log_drop = p.drops_log && p.condition == STORAGE_MEMORY_SHORT;
-  p.is_nearly_short =
-      !is_full && p.free_bytes < part * SHORT_PARTS + smaller_of(max / 3, LARGE_WRITES_BYTES_MAX);
+  const uint64_t large_writes_bytes = smaller_of(max / 3, LARGE_WRITES_BYTES_MAX); /* a rough estimate */
+  p.is_nearly_short = !is_full && p.free_bytes < part * SHORT_PARTS + large_writes_bytes;
 
   p.limits.log_bytes = log_budget_bytes(f, p.free_bytes);
   p.limits.image_bytes = p.condition == STORAGE_MEMORY_OUT ? 0 : f->left_bytes;
@@ -68,7 +72,7 @@ struct memory_policy memory_decide(const struct memory_policy *before, const str
   /* Builds must not make the node reject writes. After a restart they may go down to the second threshold,
    * since the node may have been filled with its indexes in place. */
   const uint64_t for_builds =
-      saturating_sub(p.free_bytes, part * (f->is_rebuilding ? FULL_PARTS + 1 : SHORT_PARTS + 1));
+      saturating_sub(p.free_bytes, part * (f->is_rebuilding ? FULL_END_PARTS : SHORT_END_PARTS));
   const uint64_t for_indexes = is_full ? 0 : saturating_sub(p.free_bytes, part * FULL_PARTS);
   p.account = memory_account_of(for_builds, for_indexes, saturating_sub(for_entries, part * OUT_PARTS / 2));
   p.account.is_rebuilding = f->is_rebuilding;

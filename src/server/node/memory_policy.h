@@ -1,4 +1,5 @@
-/* Decides what a node does with the memory that it has. All thresholds are here.
+/* Decides what a node does with the memory that it has. All thresholds of a shortage are here. Lower layers
+ * bound their own use: connections/accounts.c, for one, has its own thresholds for clients' requests.
  *
  * Below the first threshold of free memory, documents may not grow. Below the second, they may not be
  * replaced either. Below the third, a follower stops reading the leader's log. Below half of that, a node
@@ -13,8 +14,31 @@
 #include "base/node.h"
 #include "replica/replica.h"
 
-/* Free memory, in 32nds of the limit. A condition ends one part above its beginning, so it does not flap. */
-enum { MEMORY_PARTS = 32, SHORT_PARTS = 6, FULL_PARTS = 2, OUT_PARTS = 1 };
+/* Free memory, in 32nds of the limit. */
+enum {
+  MEMORY_PARTS = 32,
+  SHORT_PARTS = 6, /* the first threshold */
+  FULL_PARTS = 2,  /* the second */
+  OUT_PARTS = 1,   /* the third */
+
+  /* A condition ends this far above its beginning, so it does not flap. */
+  HYSTERESIS_PARTS = 1,
+  SHORT_END_PARTS = SHORT_PARTS + HYSTERESIS_PARTS,
+  FULL_END_PARTS = FULL_PARTS + HYSTERESIS_PARTS,
+
+  /* While a snapshot drops the log, writes continue this far below the first threshold. */
+  LOG_DROP_MARGIN_PARTS = 2,
+  /* Unique indexes leave these free, so that documents can be replaced. */
+  RESERVED_PARTS = FULL_END_PARTS,
+  /* The copies of a large write may borrow the reserved parts, divided by this. */
+  COPIES_SHARE = 2,
+  /* The advice in a shortage aims beyond its end: by one part for the log of the deletions, and one for
+   * sparse slabs. */
+  ADVISED_PARTS = SHORT_END_PARTS + 2,
+};
+
+/* With a higher limit, the borrowed parts hold the copies of any write. */
+enum { SMALL_LIMIT_BYTES = 384 * 1024 * 1024 };
 
 static inline uint64_t memory_parts(uint64_t max_bytes, uint64_t parts) {
   return max_bytes / MEMORY_PARTS * parts;

@@ -30,7 +30,7 @@ static void note_stopped_snapshot(struct node *node, uint64_t max_bytes) {
   if (node->memory.condition != STORAGE_MEMORY_OUT && !replica_lacks_memory(replica)) return;
   const uint64_t used_bytes =
       saturating_sub(max_bytes, node->memory.free_bytes) + replica_incoming_rest_bytes(replica);
-  const uint64_t needed_bytes = used_bytes / (MEMORY_PARTS - SHORT_PARTS - 1) * MEMORY_PARTS;
+  const uint64_t needed_bytes = used_bytes / (MEMORY_PARTS - SHORT_END_PARTS) * MEMORY_PARTS;
   node->snapshot_missing_bytes = 1 + saturating_sub(needed_bytes, max_bytes);
   if (node->outbox.now_ms < node->next_snapshot_warning_ms) return;
   node->next_snapshot_warning_ms = node->outbox.now_ms + MEMORY_WARNING_INTERVAL_MS;
@@ -107,6 +107,8 @@ void resources_watch_follower(struct node *node, const struct coracle_raft_statu
     progress->is_probed = false;
     return;
   }
+  /* A snapshot has replaced entries that the follower lacks. Its stream is ended once for each such
+   * snapshot. */
   if (peer->match < discarded_index && progress->discarded_index != discarded_index) {
     progress->discarded_index = discarded_index;
     struct peers_event ended;
