@@ -55,6 +55,7 @@ static bool count_word(struct candidates *c, const struct segment *segment, stru
                        size_t *budget) {
   for (struct posting_cursor *list;
        (list = word_cursor_list(&c->cursor, c->terms, c->word, segment, budget)) != NULL;) {
+    /* A long first list is put aside. If the word has no other list, most of it need not be read. */
     if (c->long_list.begin == NULL && !c->has_read_list && posting_list_is_long(list)) {
       c->long_list = *list;
       list->count = 0;
@@ -64,14 +65,18 @@ static bool count_word(struct candidates *c, const struct segment *segment, stru
     if (!mark_list(c, list, &c->live, budget)) return false;
   }
   const bool decides = !match_query_only_scores(c->terms->query, c->word);
+  /* A sole long list is left for the second pass. It knows its number of documents, so only the removed ones
+   * are marked now, and subtracted. */
   const bool is_left = c->long_list.begin != NULL && !c->has_read_list;
   const struct bitmap *wanted = is_left ? &c->removed : &c->live;
   if (!mark_list(c, &c->long_list, wanted, budget)) return false;
   bitmap_intersect(&c->marked, wanted);
   if (is_left) {
     c->documents_with[c->word] += posting_list_documents(&c->long_list) - bitmap_count(&c->marked);
-    if (decides) c->unread_n += posting_list_documents(&c->long_list);
-    if (decides) own->unread_words |= UINT64_C(1) << c->word;
+    if (decides) {
+      c->unread_n += posting_list_documents(&c->long_list);
+      own->unread_words |= UINT64_C(1) << c->word;
+    }
   } else {
     c->documents_with[c->word] += bitmap_count(&c->marked);
     if (decides && (own->joined_words >> c->word & 1) == 0) apply_word(c, &own->documents);

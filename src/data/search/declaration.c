@@ -118,6 +118,8 @@ bool search_declaration_parse(struct search_declaration *d, struct slice text, s
     }
   }
 
+  /* The text is written again in a compact form. It keeps the user's order of fields, while the paths are
+   * sorted. */
   bytes_append_string(&d->text, "{\"fields\":{");
   for (struct json_cursor cursor = json_open(fields); json_next_member(&cursor, &name, &value);) {
     if (d->paths.n > 0) bytes_append_string(&d->text, ",");

@@ -165,10 +165,15 @@ static void tidy_segment(struct inverted_index *index, size_t number, size_t *bu
     return;
   }
   size_t chosen[2] = {number}, n = 1, bytes = 0;
-  for (size_t i = 0; i < v->segments_n && n == 1; i++)
-    if (i != number && i != index->open && v->segments[i] != NULL && should_merge(s, v->segments[i]))
+  for (size_t i = 0; i < v->segments_n; i++) {
+    const bool is_other_written = i != number && i != index->open && v->segments[i] != NULL;
+    if (is_other_written && should_merge(s, v->segments[i])) {
       chosen[n++] = i;
+      break;
+    }
+  }
   budget_spend(budget, SEGMENT_UNITS * v->segments_n);
+  /* Without a partner, a sparse segment is rewritten alone, which drops its removed documents. */
   if (n == 1 && !is_sparse(s)) return;
   for (size_t i = 0; i < n; i++) bytes += v->segments[chosen[i]]->texts->dictionary.data.n;
   if (bytes > index->merge_bytes_max) return;
@@ -219,14 +224,22 @@ static bool move_postings(struct inverted_index *index, struct merge_input *inpu
 
 static void continue_merge(struct inverted_index *index, size_t *budget) {
   enum { TERM_UNITS = 32 };
+  assert(index->state == INDEX_MERGING);
+  /* The documents move first, since the postings need their new numbers. */
   for (size_t i = 0; i < index->inputs_n; i++)
     if (!move_documents(index, &index->inputs[i], budget)) return;
 
   /* Without a second input, its cursor is still at the end. */
   struct term_cursor *a = &index->inputs[0].cursor, *b = &index->inputs[1].cursor;
   while (a->term.n > 0 || b->term.n > 0) {
-    int order = (a->term.n == 0) - (b->term.n == 0);
-    if (order == 0) order = slice_compare(term_text(&a->term), term_text(&b->term));
+    /* The lower term comes first. An empty term means that its input has ended. */
+    int order;
+    if (a->term.n == 0)
+      order = 1;
+    else if (b->term.n == 0)
+      order = -1;
+    else
+      order = slice_compare(term_text(&a->term), term_text(&b->term));
     if (order <= 0 && !move_postings(index, &index->inputs[0], budget)) return;
     if (order >= 0 && !move_postings(index, &index->inputs[1], budget)) return;
     dictionary_write_term(&index->writer, term_text(order <= 0 ? &a->term : &b->term));

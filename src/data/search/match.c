@@ -38,7 +38,10 @@ static bool needs_punctuation(const struct word *compound) {
 static void join_words(struct match_query *q, size_t first) {
   uint64_t words = 0;
   size_t bytes = 0;
-  for (size_t i = first; i < q->words_n; bytes += q->words[i++].n) words |= word_bit(i);
+  for (size_t i = first; i < q->words_n; i++) {
+    words |= word_bit(i);
+    bytes += q->words[i].n;
+  }
   if (first + 1 < q->words_n && bytes <= SEARCH_WORD_BYTES_MAX && q->joined_n < MATCH_COMPOUNDS_MAX)
     q->joined[q->joined_n++] = words;
 }
@@ -47,8 +50,10 @@ static void join_words(struct match_query *q, size_t first) {
 static bool is_long_number(const struct match_query *q, size_t first) {
   enum { DIGITS_MIN = 7 };
   size_t digits = 0;
-  for (size_t i = first; i < q->words_n; digits += q->words[i++].n)
+  for (size_t i = first; i < q->words_n; i++) {
     if (count_bytes_among(&q->words[i], "0123456789") < q->words[i].n) return false;
+    digits += q->words[i].n;
+  }
   return digits >= DIGITS_MIN;
 }
 
@@ -62,7 +67,8 @@ static bool add_words(struct match_query *q, struct slice text, bool is_quoted) 
   for (size_t budget = SIZE_MAX; tokenizer_next(&tokenizer, &budget) == TOKEN_WORD;) {
     const struct word *word = &tokenizer.word;
     q->length++;
-    pieces += tokenizer.compound.n == 0;
+    if (tokenizer.compound.n == 0) pieces++;
+    /* The tokenizer returns a compound after the words that it consists of. */
     if (word->kind == WORD_COMPOUND) {
       if (q->compounds_n < MATCH_COMPOUNDS_MAX) q->compounds[q->compounds_n++] = *word;
       if (!is_quoted && !needs_punctuation(word)) join_words(q, compound_at);
@@ -78,6 +84,7 @@ static bool add_words(struct match_query *q, struct slice text, bool is_quoted) 
     if (tokenizer.compound.n == 0) compound_at = q->words_n;
   }
   if (!is_quoted && pieces > 1 && is_long_number(q, first)) join_words(q, first);
+  /* Two or more quoted words are a phrase. */
   if (!is_quoted || q->words_n < first + 2) return true;
   q->phrase_starts |= word_bit(first);
   q->phrase_ends |= word_bit(q->words_n - 1);
@@ -92,7 +99,8 @@ bool match_query_parse(struct match_query *q, struct slice text, enum match_mode
   for (bool is_open = false, is_odd = false; text.n > 0; is_odd = !is_odd) {
     struct slice part;
     const bool is_quoted = is_open && is_odd;
-    const bool is_closed = take_until_quote(&text, &part) && is_quoted;
+    const bool ends_at_quote = take_until_quote(&text, &part);
+    const bool is_closed = ends_at_quote && is_quoted;
     const size_t first = q->words_n;
     if (!add_words(q, part, is_quoted)) return false;
     if (mode == MATCH_TYPING && q->words_n > first) q->unfinished = is_closed ? 0 : word_bit(q->words_n - 1);

@@ -66,6 +66,7 @@ enum match_verdict phrase_finder_check(struct phrase_finder *f, const struct sto
   enum { CLEARED_PER_UNIT = 64 };
   const struct match_query *q = f->terms->query;
   if (!f->is_reading) {
+    /* With MATCH_ANY, one word outside the phrases is enough. */
     if (q->in_phrases == 0 || (q->mode == MATCH_ANY && (words & ~q->in_phrases) != 0)) return VERDICT_MATCHES;
     if (!has_words_of_a_phrase(q, words)) return VERDICT_FAILS;
     if (f->cache == NULL) {
@@ -80,13 +81,16 @@ enum match_verdict phrase_finder_check(struct phrase_finder *f, const struct sto
   enum token_result result;
   while ((result = document_words_next(&f->text, budget)) == TOKEN_WORD) {
     if (f->text.tokenizer.word.kind == WORD_COMPOUND) continue;
+    /* A phrase cannot continue from one string into the next. */
     if (f->text.position == 1) f->reached = 0;
+    /* Bit i is set if the text so far ends with a phrase's words up to the query's word i. */
     f->reached = (f->reached << 1 | q->phrase_starts) & match_word(f, &f->text.tokenizer.word, budget);
     f->completed |= f->reached & q->phrase_ends;
     if (f->completed == q->phrase_ends || (q->mode == MATCH_ANY && f->completed != 0)) break;
   }
   f->is_reading = result == TOKEN_MORE;
   if (f->is_reading) return VERDICT_MORE;
+  /* The loop stops at a word only if the needed phrases are complete. */
   return result == TOKEN_WORD ? VERDICT_MATCHES : VERDICT_FAILS;
 }
 

@@ -96,9 +96,12 @@ static bool read_postings(struct ranking *r, const struct segment *segment, stru
       continue;
     }
     const uint32_t *lengths = segment_lengths(segment, document, declaration->paths.n);
+    /* The document has a posting for each field with the term. As in BM25F, each count is weighted, and
+     * scaled by the field's length relative to its average. */
     float frequency = 0;
     bool is_whole = false;
-    for (; p.count > 0 && p.text >> bits == document; posting_next(&p), units += POSTING_UNITS) {
+    for (; p.count > 0 && p.text >> bits == document; posting_next(&p)) {
+      units += POSTING_UNITS;
       const uint32_t field = p.text - (document << bits);
       is_whole |= lengths[field] == r->query->length;
       frequency += (float)declaration->weights[field] * (float)p.count /
@@ -109,6 +112,7 @@ static bool read_postings(struct ranking *r, const struct segment *segment, stru
     if (role == ROLE_TYPED && is_whole && a->whole_n == r->word) a->whole_n++;
     if (role == ROLE_STEM) frequency += a->frequency;
     if (frequency <= a->frequency) continue;
+    /* Only the first of the word's terms that the document has adds it to the list. */
     if (a->frequency == 0) r->found[r->found_n++] = (uint16_t)document;
     a->frequency = frequency;
   }

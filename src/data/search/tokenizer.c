@@ -101,11 +101,13 @@ static bool accept_character(struct tokenizer *t, int32_t c) {
     word->kind = WORD_PLAIN;
     break;
   case CLASS_UNSPACED:
+    /* Text without spaces is cut into words of two characters. */
     if (word->n > 0 && (word->kind == WORD_PLAIN || word->kind == WORD_PAIR)) return false;
     word->kind = word->n == 0 ? WORD_SINGLE : WORD_PAIR;
     t->second = word->n;
     break;
   }
+  /* The rest of an overlong word is skipped. */
   if (word->n >= SEARCH_WORD_BYTES_MAX) return true;
   if (c < 0x80)
     word->text[word->n++] = lower_except_i((char)c);
@@ -165,17 +167,21 @@ static void look_ahead(struct tokenizer *t) {
   const int32_t first = take_punctuation(&rest, t->has_escapes);
   const int32_t second = take_punctuation(&rest, t->has_escapes);
   bool continues = classify(second) == CLASS_LETTER && joins(last, first, second);
+  /* An apostrophe joins O'Brien, but neither the possessive in Anna's nor the article in l'eau. */
   if (continues && first == '\'') {
     if ((second | 0x20) == 's' && classify(take_punctuation(&rest, t->has_escapes)) == CLASS_SEPARATOR) {
-      word->is_before_apostrophe = t->is_before_possessive = true;
+      word->is_before_apostrophe = true;
+      t->is_before_possessive = true;
     } else if (is_elided(word)) {
-      word->is_before_apostrophe = word->is_clitic = true;
+      word->is_before_apostrophe = true;
+      word->is_clitic = true;
     }
     continues = !word->is_before_apostrophe;
   }
   const bool has_signs = !continues && (first == '+' || first == '#');
   if (!continues && !has_signs && compound->n == 0) return;
 
+  /* A compound keeps only its final signs, as in C++, and the punctuation between digits, as in 1.5. */
   const char punctuation = (char)first;
   append_to_compound(compound, word->text, word->n);
   if (has_signs || (continues && is_digit(last) && is_digit(second)))
@@ -194,14 +200,18 @@ void tokenizer_begin(struct tokenizer *t, struct slice text, bool has_escapes) {
 enum token_result tokenizer_next(struct tokenizer *t, size_t *budget) {
   enum { BYTE_UNITS = 2, LOOK_AHEAD_UNITS = 12 };
   struct word *word = &t->word;
+  /* A compound is returned as a word of its own, after its last part. */
   if (t->has_whole_compound) {
     *word = t->compound;
     word->kind = WORD_COMPOUND;
-    word->is_clitic = word->is_before_apostrophe = false;
+    word->is_clitic = false;
+    word->is_before_apostrophe = false;
     t->compound.n = 0;
     t->has_whole_compound = false;
     return TOKEN_WORD;
   }
+  /* Pairs overlap, so the second character of a pair begins the next word. An incomplete word stays, since
+   * the last call ran out of budget within it. */
   if (t->is_complete && word->kind == WORD_PAIR) {
     word->n -= t->second;
     memmove(word->text, word->text + t->second, word->n);
@@ -221,8 +231,10 @@ enum token_result tokenizer_next(struct tokenizer *t, size_t *budget) {
   if (word->n == 0) return TOKEN_END;
   t->is_complete = true;
   word->is_clitic = t->is_before_possessive;
-  word->is_before_apostrophe = t->is_before_possessive = false;
-  if (word->kind == WORD_PLAIN && (t->compound.n > 0 || (t->rest.n > 0 && t->rest.at[0] != ' '))) {
+  word->is_before_apostrophe = false;
+  t->is_before_possessive = false;
+  const bool may_be_in_compound = t->compound.n > 0 || (t->rest.n > 0 && t->rest.at[0] != ' ');
+  if (word->kind == WORD_PLAIN && may_be_in_compound) {
     look_ahead(t);
     budget_spend(budget, LOOK_AHEAD_UNITS);
   }

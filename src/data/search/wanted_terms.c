@@ -138,17 +138,21 @@ static struct word concatenate(const struct match_query *q, uint64_t parts) {
 
 void wanted_terms_find(struct wanted_terms *w, const struct match_query *q, size_t number, struct stemmer *s,
                        size_t *budget) {
+  /* The numbers run through the query's words, then its compounds, and then its joined words. */
   const size_t scored_n = match_query_scored_n(q);
   const bool is_compound = number >= q->words_n && number < scored_n;
-  const uint64_t parts = is_compound           ? 0
-                         : number < q->words_n ? UINT64_C(1) << number
-                                               : q->joined[number - scored_n];
+  uint64_t parts = 0; /* a bit for each of the query's words that this one is made of */
+  if (number < q->words_n)
+    parts = UINT64_C(1) << number;
+  else if (!is_compound)
+    parts = q->joined[number - scored_n];
   const struct word word = is_compound ? q->compounds[number - q->words_n] : concatenate(q, parts);
   struct word_terms terms;
   stemmer_find_terms(s, &word, &terms, budget);
   w->kind = word.kind;
   w->typed = terms.all[0];
   w->ranges_n = 0;
+  /* The terms after the typed one are its stems. wanted_terms_role() expects a stem in the first range. */
   for (size_t i = 1; i < terms.n; i++) add_whole(w, term_letters(&terms.all[i]));
   if (is_compound || (q->beginnings & parts) != 0)
     add_beginning(w, term_letters(&w->typed));
