@@ -121,15 +121,19 @@ static void *allocate(struct column_cache *cache, size_t bytes) {
 /* ---- Leaves ---- */
 
 void leaf_link_insert(struct leaf_link *link, size_t row, size_t n) {
-  for (; link->version != 0 && n > 0; n--) link->added = bits_insert(link->added, row) | bit_at(row);
+  if (link->version == 0) return;
+  for (; n > 0; n--) link->added = bits_insert(link->added, row) | bit_at(row);
 }
 
 void leaf_link_remove(struct leaf_link *link, size_t row, size_t n) {
-  for (; link->version != 0 && n > 0; n--) {
+  if (link->version == 0) return;
+  for (; n > 0; n--) {
     if ((link->added >> row & 1) == 0) {
       /* The rows that have stayed are in their old order. */
       size_t old_row = row - bits_count(link->added & bits_below(row));
-      FOR_EACH_BIT (gone, link->removed) old_row += gone <= old_row;
+      FOR_EACH_BIT (gone, link->removed) {
+        if (gone <= old_row) old_row++;
+      }
       link->removed |= bit_at(old_row);
     }
     link->added = bits_remove(link->added, row);
@@ -203,6 +207,7 @@ struct json_column *column_cache_find(const struct cached_leaf *leaf, uint64_t k
 static bool reserve_column(struct column_cache *cache, struct cached_leaf *leaf) {
   enum { COLUMNS_MIN = 4 };
   const size_t n = leaf->columns_n;
+  /* The list doubles, so it is full only if its length is a power of two, from COLUMNS_MIN on. */
   if (n > 0 && (n < COLUMNS_MIN || bits_count(n) > 1)) return true;
   if (n == COLUMNS_MAX) return false;
   struct listed_column *columns = allocate(cache, (n > 0 ? 2 * n : COLUMNS_MIN) * sizeof *columns);
@@ -215,7 +220,8 @@ static bool reserve_column(struct column_cache *cache, struct cached_leaf *leaf)
 struct json_column *column_cache_add(struct column_cache *cache, struct cached_leaf *leaf, uint64_t key,
                                      size_t width) {
   const size_t bytes = column_bytes(leaf != NULL ? leaf->capacity : COLUMN_ROWS_MAX, width);
-  struct json_column *column = leaf != NULL && reserve_column(cache, leaf) ? allocate(cache, bytes) : NULL;
+  struct json_column *column = NULL;
+  if (leaf != NULL && reserve_column(cache, leaf)) column = allocate(cache, bytes);
   if (column == NULL) {
     cache->refused_bytes += bytes;
     return NULL;

@@ -300,7 +300,8 @@ enum store_outcome store_add_caseless_order(struct store *store, struct slice co
   }
   index->entry_bytes = 0;
   index->need = (struct memory_need){0};
-  index->has_caseless_order = store->indexes.may_have_work = true;
+  index->has_caseless_order = true;
+  store->indexes.may_have_work = true;
   state_hash_add(&store->state_hash, declaration_state_hash(index));
   return STORE_CREATED;
 }
@@ -346,7 +347,8 @@ void declared_index_fall_back(struct store *store, struct declared_index *index)
   const uint64_t bytes = declared_index_array_bytes(index);
   memory_note_loss(store, &index->array_need, (struct build_size){bytes, bytes},
                    index->contents.entries.long_n, bytes);
-  index->contents.entries.defers_all = store->indexes.may_have_work = true;
+  index->contents.entries.defers_all = true;
+  store->indexes.may_have_work = true;
   index->shrunk_numbers = 0;
 }
 
@@ -473,6 +475,7 @@ bool declared_indexes_scan_ahead(struct store *store, struct slice collection, s
     *scan = (struct document_scan){.record = store_record_ref(record), .operation = m->scanned_operations};
     m->work += field_values_find(&scan->values, &paths, record);
   } else if (scan->operation != m->scanned_operations) {
+    /* An earlier operation of this entry writes the same document, so its indexes are prepared again. */
     scan->operation = m->scanned_operations;
     scan->indexes_n = 0;
     scan->is_repeated = true;
@@ -482,6 +485,7 @@ bool declared_indexes_scan_ahead(struct store *store, struct slice collection, s
   struct field_values after;
   m->work += field_values_find_in(&after, &paths, body.n > 0 ? body : (struct slice){0});
   declared_indexes_unshare(m);
+  /* The scan remembers how many indexes are prepared, so the next turn continues there. */
   while (scan->indexes_n < range.n) {
     const size_t work_before = m->work;
     prepare_long_array(m, &m->all[range.first + scan->indexes_n], fields[scan->indexes_n], scan, &after);
@@ -517,7 +521,8 @@ static void update_indexes(struct store *store, struct declared_index *indexes, 
   struct field_span fields[STORE_INDEXES_OF_ONE_MAX];
   struct field_values before, after;
   struct field_batch batch;
-  paths.n = batch.n = 0;
+  paths.n = 0;
+  batch.n = 0;
   for (size_t i = 0; i < n; i++) {
     fields[i] = declaration_add_fields(indexes[i].declaration, trees_with_id(&indexes[i], id), &paths);
     if (scan != NULL && scan->operation == m->applied_operation && scan->element_changes[i].n > 0)
@@ -534,7 +539,8 @@ static void update_indexes(struct store *store, struct declared_index *indexes, 
   m->work += field_values_find(&after, &paths, record);
   uint64_t bytes_before = 0, bytes = 0;
   for (size_t i = 0; i < n; i++) {
-    const bool is_touched = fields[i].trees != 0 && !(changes_only_words && fields[i].n > 0);
+    const bool is_word_index = fields[i].n == 0;
+    const bool is_touched = fields[i].trees != 0 && (is_word_index || !changes_only_words);
     /* The overdraft is used up if one entry grows the indexes faster than others are freed. */
     const bool has_no_memory = is_touched && record != NULL && memory_is_overdrawn(&store->memory);
     if (has_no_memory) declared_index_give_up(store, &indexes[i]);
@@ -561,6 +567,7 @@ void declared_indexes_apply_write(struct declared_indexes *m, const struct store
   const struct slice collection = store_record_collection(any), id = store_record_id(any);
   const struct index_range range = indexes_of(m, collection);
   const struct numbering numbering = numbering_in(m, range);
+  /* An index covers the document if it has complete trees, or if its build has passed the id. */
   bool is_covered = false;
   for (size_t i = 0; i < range.n && !is_covered; i++)
     is_covered = trees_with_id(&m->all[range.first + i], id) != 0;

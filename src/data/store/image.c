@@ -243,7 +243,8 @@ void image_decoder_free(struct image_decoder *d) {
 static int read_header(struct image_decoder *d) {
   struct reader r = reader_of(d->head, IMAGE_HEADER_BYTES);
   const bool is_image = memcmp(get_raw(&r, 4), "CRCI", 4) == 0;
-  const uint32_t version = d->version = get_u32(&r);
+  const uint32_t version = get_u32(&r);
+  d->version = version;
   d->store->revision = get_u64(&r);
   d->documents = get_u64(&r);
   d->bytes = get_u64(&r);
@@ -251,6 +252,7 @@ static int read_header(struct image_decoder *d) {
   d->state_hash.high = get_u64(&r);
   d->keys = get_u32(&r);
   d->rest_bytes = get_u32(&r);
+  /* Each version has the features of those before it. An unknown version has none. */
   d->has_unique = version >= IMAGE_VERSION_UNIQUE && version <= IMAGE_VERSION_MARKS;
   d->has_protocol = version == IMAGE_VERSION_PROTOCOL || d->has_unique;
   d->has_tokens = version == IMAGE_VERSION_TOKENS || d->has_protocol;
@@ -261,8 +263,12 @@ static int read_header(struct image_decoder *d) {
 
   const size_t fixed_bytes =
       (d->has_clock ? EXPIRY_BYTES : 0u) + (d->has_protocol ? RAISED_PROTOCOL_BYTES + sizeof(uint64_t) : 0u);
+  /* The two versions without a clock differ only in having indexes. Unknown versions are rejected here
+   * too. */
   if (!d->has_clock && version != (d->rest_bytes > 0 ? IMAGE_VERSION_INDEXES : IMAGE_VERSION))
     return CORACLE_EMALFORMED;
+  /* The rest is allocated at once, so its length needs a bound. The counts of indexes and of marks take up to
+   * 2 bytes each. */
   const size_t unique_bytes_max = d->has_unique ? 2 + UNIQUE_INDEXES_MAX * UNIQUE_INDEX_BYTES_MAX : 0;
   const size_t marks_bytes_max = version == IMAGE_VERSION_MARKS ? 2 + TERM_MARKS_MAX * TERM_MARK_BYTES : 0;
   if (d->rest_bytes < fixed_bytes ||
@@ -276,6 +282,7 @@ static int begin_record(struct image_decoder *d) {
   struct reader r = reader_of(d->head, IMAGE_RECORD_BYTES);
   const uint64_t revision = get_u64(&r);
   size_t body_bytes = get_u32(&r), id_bytes = get_u16(&r), collection_bytes = get_u8(&r);
+  /* One bit of the id's length says that the record has a time of expiry. */
   const bool expires = d->has_clock && (id_bytes & RECORD_EXPIRES) != 0;
   if (expires) id_bytes -= RECORD_EXPIRES;
   const size_t data_bytes = body_bytes + id_bytes + collection_bytes + (expires ? EXPIRY_BYTES : 0);
@@ -285,6 +292,7 @@ static int begin_record(struct image_decoder *d) {
   if (body_bytes == 0 || body_bytes > IMAGE_BODY_BYTES_MAX) return CORACLE_EMALFORMED;
   if (id_bytes == 0 || id_bytes > DOCUMENT_ID_BYTES_MAX) return CORACLE_EMALFORMED;
   if (collection_bytes == 0 || collection_bytes > COLLECTION_BYTES_MAX) return CORACLE_EMALFORMED;
+  /* The records together may not exceed the bytes that the header has announced. */
   if (data_bytes > d->bytes - d->store->bytes) return CORACLE_EMALFORMED;
   d->record = record_new(collection_bytes, id_bytes, body_bytes, expires);
   d->record->revision = revision;
@@ -299,8 +307,11 @@ static void reduce_record(struct image_decoder *d) {
   const bool is_omitted = partial_omit_document(d->store, whole, store_record_body(whole));
   d->record = is_omitted ? NULL : partial_reduce(d->store, store_record_ref(whole));
   if (d->record != whole) {
-    d->documents -= is_omitted;
-    d->bytes += (is_omitted ? 0 : record_bytes(d->record)) - record_bytes(whole);
+    if (is_omitted)
+      d->documents--;
+    else
+      d->bytes += record_bytes(d->record);
+    d->bytes -= record_bytes(whole);
     state_hash_subtract(&d->state_hash, record_state_hash(whole));
     if (!is_omitted) state_hash_add(&d->state_hash, record_state_hash(d->record));
   }
@@ -313,9 +324,11 @@ static int end_record(struct image_decoder *d) {
   const bool is_setting =
       (d->has_protocol && slice_is(collection, SCHEMAS_COLLECTION)) ||
       (d->version >= IMAGE_VERSION_MORE_INDEXES && slice_is(collection, SEARCHES_COLLECTION));
+  /* The id of a schema or of a search's declaration is the name of its collection. */
   if ((!is_token && !collection_name_is_valid(is_setting ? id : collection)) || !document_id_is_valid(id))
     return CORACLE_EMALFORMED;
   if (d->record->expires && store_record_expires_ms(d->record) == 0) return CORACLE_EMALFORMED;
+  /* Records ascend strictly by collection and id, so no document comes twice. */
   if (d->last != NULL) {
     const int order = slice_compare(store_record_collection(d->last), collection);
     if (order > 0 || (order == 0 && slice_compare(store_record_id(d->last), id) >= 0))
@@ -360,6 +373,7 @@ bool declaration_read(struct reader *r, struct slice *collection, struct slice *
 /* Returns false if the plain and the unique indexes are malformed. */
 static bool read_indexes(struct store *store, uint32_t version, struct reader *r) {
   const bool has_more_indexes = version >= IMAGE_VERSION_MORE_INDEXES;
+  /* Older versions have no count: their plain indexes continue to the end. */
   size_t indexes_n = SIZE_MAX;
   if (has_more_indexes && store_protocol(store) < PROTOCOL_MORE_INDEXES) return false;
   if (version >= IMAGE_VERSION_UNIQUE) indexes_n = has_more_indexes ? get_u16(r) : get_u8(r);
@@ -367,7 +381,7 @@ static bool read_indexes(struct store *store, uint32_t version, struct reader *r
     struct slice collection, member;
     if (!declaration_read(r, &collection, &member)) return false;
     struct store_index last; /* each comes after those that are there */
-    if (store_index_at(store, store->indexes.n - 1, &last)) {
+    if (store->indexes.n > 0 && store_index_at(store, store->indexes.n - 1, &last)) {
       const int order = slice_compare(last.collection, collection);
       if (order > 0 || (order == 0 && slice_compare(last.member, member) >= 0)) return false;
     }
@@ -378,18 +392,22 @@ static bool read_indexes(struct store *store, uint32_t version, struct reader *r
     store_add_caseless_order(store, collection, member);
   }
   if (version < IMAGE_VERSION_UNIQUE) return true;
-  return reader_ok(r) && store->indexes.n == indexes_n && unique_indexes_read(store, r) &&
-         (has_more_indexes || store->unique.n > 0);
+  if (!reader_ok(r) || store->indexes.n != indexes_n) return false;
+  if (!unique_indexes_read(store, r)) return false;
+  /* IMAGE_VERSION_UNIQUE is written only for a store that has a unique index. */
+  return has_more_indexes || store->unique.n > 0;
 }
 
 static int read_clock_and_indexes(struct image_decoder *d) {
   struct reader r = reader_of(d->rest.data, d->rest.n);
   if (d->has_clock) {
     store_set_clock(d->store, get_u64(&r));
+    /* IMAGE_VERSION_EXPIRY is written only for a store whose clock is set. */
     if (store_clock_ms(d->store) == 0 && !d->has_tokens) return CORACLE_EMALFORMED;
   }
   if (d->has_protocol) {
     const uint64_t version = get_u64(&r), revision = get_u64(&r);
+    /* IMAGE_VERSION_PROTOCOL always has a raise. In later versions, two zeros mean that there was none. */
     const bool is_raised = !d->has_unique || version != 0 || revision != 0;
     if (is_raised &&
         (!protocol_version_is_raise_target(version) || revision == 0 || revision > d->store->revision))
@@ -417,6 +435,8 @@ int image_decoder_feed(struct image_decoder *d, const void *data, size_t n) {
   int error = 0;
   assert(!d->failed && d->store != NULL);
   while (error == 0 && reader_left(&in) > 0) {
+    /* The header is followed by the documents, the keys and the rest. From IMAGE_VERSION_UNIQUE on, the rest
+     * comes before the documents, since they are entered into its unique indexes. */
     const bool awaits_rest = d->has_unique && d->rest.n < d->rest_bytes;
     if (!d->has_header) {
       if (gather(&in, d->head, &d->head_bytes, IMAGE_HEADER_BYTES)) error = read_header(d);

@@ -239,6 +239,7 @@ static bool catch_up(struct declared_index *index, const struct record_tree *doc
   enum { LEAF_UNITS = 64 };
   struct index_build *build = index->contents.build;
   const struct slice collection = declaration_collection(index->declaration);
+  assert(build->phase == BUILD_CATCHING_UP);
   struct walk then = walk_after(&build->documents, collection, slice_of_bytes(&build->passed_id));
   struct walk now = walk_after(documents, collection, slice_of_bytes(&build->passed_id));
   const struct store_record *passed = NULL;
@@ -246,6 +247,7 @@ static bool catch_up(struct declared_index *index, const struct record_tree *doc
     const struct store_record *old = walk_peek(&then), *record = walk_peek(&now);
     if (old == NULL && record == NULL) return true;
     if (allowance->left == 0) break;
+    /* Both trees share the records of unchanged documents. A run of them is skipped, up to a leaf's end. */
     if (old == record) {
       size_t n = 1;
       while (n < then.n && n < now.n && then.records[n] == now.records[n]) n++;
@@ -255,9 +257,15 @@ static bool catch_up(struct declared_index *index, const struct record_tree *doc
       spend(allowance, LEAF_UNITS);
       continue;
     }
-    const int order = old == NULL      ? 1
-                      : record == NULL ? -1
-                                       : slice_compare(store_record_id(old), store_record_id(record));
+    /* The lower id comes first. If only the copy has it, the document was deleted. If only the collection
+     * has it, the document is new. */
+    int order;
+    if (old == NULL)
+      order = 1;
+    else if (record == NULL)
+      order = -1;
+    else
+      order = slice_compare(store_record_id(old), store_record_id(record));
     if (order <= 0) walk_skip(&then, 1);
     if (order >= 0) walk_skip(&now, 1);
     passed = order <= 0 ? old : record;

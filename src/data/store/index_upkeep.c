@@ -97,6 +97,7 @@ static bool begin_builds(struct store *store, struct declared_index *indexes, si
   for (struct declared_index *index = indexes; index < indexes + n; index++) {
     if (!is_building(index)) continue;
     uint64_t bytes = size_of_build(store, index).expected_bytes;
+    /* The collection's field indexes share one table of numbers, so only the first counts it. */
     if (!has_counted_numbers) bytes += estimate_numbering_bytes(m, index, &store->index);
     if (*promised_bytes + bytes > left_for_builds(store)) {
       index->lacks_memory = lacks_memory(store, index);
@@ -105,10 +106,12 @@ static bool begin_builds(struct store *store, struct declared_index *indexes, si
     }
     begin_build(store, index, bytes, promised_bytes);
     has_begun = true;
-    has_counted_numbers = has_counted_numbers || index->declaration->fields_n > 0;
+    if (index->declaration->fields_n > 0) has_counted_numbers = true;
   }
   if (has_begun || waiting == NULL) return true;
   if (*promised_bytes > 0) return false;
+  /* The index's least size fits, but its expected size does not. No memory is promised to other builds, so it
+   * tries with all that is left. */
   begin_build(store, waiting, left_for_builds(store), promised_bytes);
   return true;
 }

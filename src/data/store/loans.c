@@ -106,6 +106,8 @@ static uint64_t estimate_index_bytes(const struct declared_index *old, const str
   const struct declared_index *index = declared_indexes_find(
       &store->indexes, declaration_collection(old->declaration), declaration_member(old->declaration));
   const struct word_index *words = &old->contents.words;
+  /* An index of words needs no samples, since it counts the bytes that writes have copied. If the store has
+   * lost that index, the view alone keeps all of it. */
   uint64_t bytes = words->bytes;
   if (index != NULL && index->is_ready)
     bytes = is_unchanged ? 0 : smaller_of(bytes, index->contents.words.copied_bytes - words->copied_bytes);
@@ -115,6 +117,7 @@ static uint64_t estimate_index_bytes(const struct declared_index *old, const str
     const bool is_gone = index == NULL || !(complete_trees(index) >> t & 1);
     if (is_unchanged && !is_gone && tree->entries == index->contents.entries.trees[t].entries) continue;
     for (; *position < tree->bytes; *position += sample_bytes) {
+      /* The sample lies as far into the entries as the position lies into the bytes. */
       const uint64_t rank = tree->entries * (*position * SAMPLES / tree->bytes) / SAMPLES;
       if (is_gone || !shares_leaf(tree, rank, &index->contents.entries.trees[t])) bytes += sample_bytes;
     }

@@ -107,18 +107,24 @@ static void continue_change(struct search_queue *q, size_t *budget) {
   uint32_t position;
   switch (q->stage) {
   case CHANGE_WAITS:
+    /* From now on, a later write of the document cannot replace this change. */
     if (change->record != NULL) record_map_take(&q->waiting, change->record, &position);
-    q->stage = CHANGE_REMOVES;
-    if (change->old == NULL || change->record == NULL) break;
-    comparison_begin(&q->comparison, &q->declaration.paths, change);
-    q->stage = CHANGE_COMPARES;
+    if (change->old != NULL && change->record != NULL) {
+      comparison_begin(&q->comparison, &q->declaration.paths, change);
+      q->stage = CHANGE_COMPARES;
+    } else {
+      q->stage = CHANGE_REMOVES;
+    }
     break;
   case CHANGE_COMPARES: {
     const enum compared result = comparison_step(&q->comparison, budget);
-    if (result == COMPARED_DIFFERENT) q->stage = CHANGE_REMOVES;
-    if (result != COMPARED_EQUAL) break;
-    inverted_index_repoint(q->index, change->old, change->record, budget);
-    q->stage = CHANGE_ENDS;
+    if (result == COMPARED_DIFFERENT) {
+      q->stage = CHANGE_REMOVES;
+    } else if (result == COMPARED_EQUAL) {
+      /* The searched fields are unchanged, so the postings stay. */
+      inverted_index_repoint(q->index, change->old, change->record, budget);
+      q->stage = CHANGE_ENDS;
+    }
     break;
   }
   case CHANGE_REMOVES:

@@ -747,6 +747,7 @@ bool unique_indexes_read(struct store *store, struct reader *r) {
     const size_t cursor_bytes = get_u16(r);
     const struct slice cursor = {(const char *)get_raw(r, cursor_bytes), cursor_bytes};
     if (!reader_ok(r) || !unique_index_is_valid(name, kind) || is_provisional > 1) return false;
+    /* `since` is 0 for an enforced index. Only a running check has a cursor, or is provisional. */
     if (since > store->revision || (since == 0 && (is_provisional || cursor.n > 0))) return false;
     if (cursor.n > 0 && !document_id_is_valid(cursor)) return false;
     /* Only the check of another kind can follow an index of the same name. */

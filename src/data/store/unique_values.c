@@ -183,10 +183,12 @@ static void follow_path(struct walk *w, const struct json_path *path, size_t dep
   for (size_t i = 0; w->seen <= UNIQUE_VALUES_MAX && has_item(w, is_object, &name); i++) {
     const struct json_step *step = &path->steps[depth];
     if (depth == path->n) {
+      /* The path ends at an array, so each element is a value. */
       add_value(w);
     } else if (is_array && slice_is(step->name, "*")) {
       follow_path(w, path, depth + 1, true);
     } else if (!is_found && (is_array ? step->index == i : slice_equal(decode_string(w, name), step->name))) {
+      /* If an object repeats the name, only the first field counts. */
       is_found = true;
       follow_path(w, path, depth + 1, is_in_element);
       if (!is_in_element) return;
