@@ -71,6 +71,8 @@ static int read_header(struct snapshot_reader *reader, struct disk_fault *fault)
       io_read(reader->files, reader->file, reader->name, 0, reader->buffer, HEADER_BYTES_MAX, &got, fault);
   if (error != 0) return error;
   if (got < SNAPSHOT_FIXED_BYTES) return damaged(reader, got, "the file ends inside its header", fault);
+  /* The fixed part ends with the configuration's length in 4 bytes. The checksum follows the
+   * configuration. */
   struct reader r = reader_of(header + SNAPSHOT_FIXED_BYTES - 4, 4);
   const uint32_t configuration_bytes = get_u32(&r);
   if (configuration_bytes > CONFIGURATION_BYTES_MAX)
@@ -93,7 +95,7 @@ static int read_header(struct snapshot_reader *reader, struct disk_fault *fault)
   s->bytes = get_u64(&r);
   s->tag = get_u64(&r);
   s->configuration_index = get_u64(&r);
-  get_u32(&r);
+  get_u32(&r); /* the configuration's length is known already */
   const uint8_t *configuration = get_raw(&r, configuration_bytes);
   assert(reader_done(&r));
   if (coracle_raft_configuration_decode(configuration, configuration_bytes, &s->configuration) != 0)
@@ -103,10 +105,9 @@ static int read_header(struct snapshot_reader *reader, struct disk_fault *fault)
   char name[FILES_NAME_BYTES_MAX];
   snapshot_name(s->index, name);
   const char *digits = strrchr(name, '/'), *own = strrchr(reader->name, '/'); /* the history adds a suffix */
-  return own != NULL && strncmp(digits, own, strlen(digits)) == 0
-             ? 0
-             : damaged(reader, STAMP_BYTES,
-                       "the snapshot's file name does not match the log index in its header", fault);
+  if (own != NULL && strncmp(digits, own, strlen(digits)) == 0) return 0;
+  return damaged(reader, STAMP_BYTES, "the snapshot's file name does not match the log index in its header",
+                 fault);
 }
 
 int snapshot_reader_open(const struct files *files, const char *name, struct snapshot_reader **opened,

@@ -86,6 +86,8 @@ static int read_snapshot(struct disk *disk, struct disk_found *found, struct unb
     }
     snapshot_reader_free(reader);
     if (stamp.generation < ours->generation) continue; /* left over */
+    /* An interrupted disk_replace() leaves one snapshot of the next generation. read_log() checks its
+     * index. */
     if (stamp.generation == ours->generation + 1 && unborn->index == 0)
       *unborn = (struct unborn){index, stamp};
     else
@@ -100,6 +102,7 @@ static int read_snapshot(struct disk *disk, struct disk_found *found, struct unb
     snapshot_reader_rewind(found->image);
   }
   disk->snapshot = found->snapshot.index;
+  /* The snapshot must be at least as new as the one that the meta files name. */
   if (error != 0 || disk->snapshot >= disk->meta.snapshot) return error;
   snapshot_name(disk->meta.snapshot, name);
   disk_fault_set(fault, "%s is missing: " IO_REMEDY, name);
@@ -121,6 +124,8 @@ static int find_members(const struct disk *disk, struct disk_found *found, struc
     if (coracle_raft_configuration_decode(entry->data, entry->bytes, &newest->configuration) == 0) return 0;
     break;
   }
+  /* The log lacks the configuration, so the snapshots are tried, newest first. Unreadable ones are
+   * skipped. */
   const int error = snapshot_list(disk->files, &indexes, &n, fault);
   for (bool is_found = false; error == 0 && n > 0 && !is_found; n--) {
     char name[FILES_NAME_BYTES_MAX];
@@ -352,7 +357,7 @@ int disk_mend(struct disk *disk, struct disk_fault *fault) {
     /* The spare is left over. It, or the history, may hold the space that a file system which copies on write
      * (btrfs) needs. */
     if (error == CORACLE_EFULL && log_give_up_spare(disk->log)) error = meta_mend(files, meta, fault);
-    if (error == CORACLE_EFULL) history_load(disk);
+    if (error == CORACLE_EFULL) history_load(disk); /* it can shrink only once its files are known */
     while (error == CORACLE_EFULL && disk_shrink_history(disk)) error = meta_mend(files, meta, fault);
   }
 

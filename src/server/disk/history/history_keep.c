@@ -202,9 +202,8 @@ bool history_shrink(struct disk *disk, enum history_limit limit) {
 static void trim(struct disk *disk) {
   struct history_keeper *h = &disk->history;
   while (h->bases.n > 1 && base_at(h, 1)->age_ms >= disk->options.history_ms) drop_oldest_base(disk);
-  while (h->bytes_max > 0 && h->bytes > h->bytes_max && !is_held_for_bulk(h) &&
-         history_shrink(disk, HISTORY_LIMITED_BY_BYTES))
-    continue;
+  while (h->bytes_max > 0 && h->bytes > h->bytes_max && !is_held_for_bulk(h))
+    if (!history_shrink(disk, HISTORY_LIMITED_BY_BYTES)) break;
 }
 
 bool disk_maintain_history(struct disk *disk, const struct disk_sample *sample,
@@ -216,6 +215,7 @@ bool disk_maintain_history(struct disk *disk, const struct disk_sample *sample,
   h->lost_for_ms -= smaller_of(h->lost_for_ms, passed_ms);
   h->quiet_ms -= smaller_of(h->quiet_ms, passed_ms);
   *measures = (struct history_measures){0};
+  /* With --history off there is no base. */
   if (h->bases.n > 0) {
     if (sample->lacks_notes) history_load(disk);
     history_sync_notes_if_due(disk, passed_ms);
@@ -223,10 +223,10 @@ bool disk_maintain_history(struct disk *disk, const struct disk_sample *sample,
     if (disk->options.history_bytes == 0)
       h->bytes_max = smaller_of(sample->bytes > 0 ? sample->bytes / 10 : UINT64_MAX, DEFAULT_BYTES_MAX);
     trim(disk);
+    /* The history gives way until the margin is free. Files that await their deletion count as free space. */
     const uint64_t margin = smaller_of(sample->bytes / 10, MARGIN_BYTES_MAX);
-    while (sample->free_bytes + disk->removed_bytes + h->garbage_bytes < margin &&
-           drop_base_early(disk, HISTORY_LIMITED_BY_DISK))
-      continue;
+    while (sample->free_bytes + disk->removed_bytes + h->garbage_bytes < margin)
+      if (!drop_base_early(disk, HISTORY_LIMITED_BY_DISK)) break;
     if (base_at(h, 0)->age_ms >= disk->options.history_ms) h->limit = HISTORY_NOT_LIMITED;
     const uint64_t since_ms = base_at(h, 0)->time_ms;
     const bool is_past = since_ms > 0 && since_ms < sample->wall_ms;
@@ -250,10 +250,15 @@ static uint64_t bytes_of_segments(const struct disk *disk, uint64_t first, uint6
   uint64_t bytes = 0, next = first;
   for (size_t i = 0; i < disk->history.segments.n && next < end; i++) {
     const struct history_file *kept = queue_at(&disk->history.segments, i);
-    if (kept->number == next) next++, bytes += kept->bytes;
+    if (kept->number != next) continue;
+    next++;
+    bytes += kept->bytes;
   }
-  for (size_t i = 0; i < disk->log->segments_n && next < end; i++)
-    if (disk->log->segments[i].number == next) next++, bytes += disk->log->options.segment_bytes;
+  for (size_t i = 0; i < disk->log->segments_n && next < end; i++) {
+    if (disk->log->segments[i].number != next) continue;
+    next++;
+    bytes += disk->log->options.segment_bytes;
+  }
   return next == end ? bytes : UINT64_MAX;
 }
 
@@ -461,25 +466,30 @@ bool history_load(struct disk *disk) {
   h->notes_file = -1; /* it stays open */
   history_close(disk);
   h->notes_file = notes_file;
-  h->bytes = h->garbage_bytes = 0;
-  int failures = load_files(disk, HISTORY_SEGMENT, load_segment, &fault) != 0;
+  h->bytes = 0;
+  h->garbage_bytes = 0;
+  bool is_listed = true;
+  if (load_files(disk, HISTORY_SEGMENT, load_segment, &fault) != 0) is_listed = false;
+  /* The bases are added from the oldest on: the empty store if the log reaches back to it, then the kept
+   * snapshots, and then the node's own. */
   const struct history_file *oldest = queue_at(&h->segments, 0);
   const bool begins_empty = oldest != NULL
                                 ? oldest->last_index == 0
                                 : disk->log->segments_n > 0 && disk->log->segments[0].last_index == 0;
   if (is_on && (begins_empty || disk->snapshot == 0)) queue_push(&h->bases);
-  failures += load_files(disk, HISTORY_SNAPSHOT, load_snapshot, &fault) != 0;
+  if (load_files(disk, HISTORY_SNAPSHOT, load_snapshot, &fault) != 0) is_listed = false;
   if (is_on && disk->snapshot > 0) ((struct history_base *)queue_push(&h->bases))->index = disk->snapshot;
-  failures += load_files(disk, HISTORY_NOTES, load_notes, &fault) != 0;
+  /* The notes come last, since they give the bases their times. */
+  if (load_files(disk, HISTORY_NOTES, load_notes, &fault) != 0) is_listed = false;
   mark_bases(h, h->unnoted_bulk);
-  if (failures > 0) history_warn(disk, &fault);
+  if (!is_listed) history_warn(disk, &fault);
   if (is_on) {
     /* A forget may read the folder again and again, so the open notes continue if they are still there. */
     const struct history_file *newest = h->notes.n > 0 ? queue_at(&h->notes, h->notes.n - 1) : NULL;
     if (notes_file < 0 || newest == NULL || newest->number != notes_number) history_begin_notes(disk);
     discard_unreachable(disk);
   }
-  return failures == 0;
+  return is_listed;
 }
 
 void history_start(struct disk *disk) {

@@ -169,7 +169,10 @@ bool notes_read(const struct files *files, const char *name, const struct stamp 
   if (has_header)
     error = position_get(content, POSITION_FILE_BYTES, stamp_notes, name, &stamp, &unused, &ignored);
   bool is_intact = error == 0 || error == CORACLE_ENOTFOUND;
-  if (!has_header || error != 0 || !stamp_equal(&stamp, ours)) n = 0;
+  if (!has_header || error != 0 || !stamp_equal(&stamp, ours)) {
+    free(content);
+    return is_intact;
+  }
   for (size_t at = POSITION_FILE_BYTES; at + NOTE_BYTES <= n; at += NOTE_BYTES) {
     const struct history_note *before = notes->n > 0 ? queue_at(notes, notes->n - 1) : NULL;
     struct reader r = reader_of(content + at, NOTE_BYTES);
@@ -186,7 +189,7 @@ bool notes_read(const struct files *files, const char *name, const struct stamp 
       *(struct history_note *)queue_push(notes) = note;
     } else {
       mark_gap(notes);
-      is_intact = is_intact && (is_good || is_all_zero(content + at, NOTE_BYTES));
+      if (!is_good && !is_all_zero(content + at, NOTE_BYTES)) is_intact = false;
     }
   }
   free(content);

@@ -74,8 +74,8 @@ static int list_both(const struct files *files, enum history_kind kind, struct q
   (void)!suffixed_list(files, HISTORY_FOLDER, history_suffixes[kind], &kept, &kept_n, &ignored);
   for (size_t i = 0, k = 0; i < own_n || k < kept_n;) {
     const uint64_t number = smaller_of(i < own_n ? own[i] : UINT64_MAX, k < kept_n ? kept[k] : UINT64_MAX);
-    i += i < own_n && own[i] == number;
-    k += k < kept_n && kept[k] == number;
+    if (i < own_n && own[i] == number) i++;
+    if (k < kept_n && kept[k] == number) k++;
     *(uint64_t *)queue_push(all) = number;
   }
   free(own);
@@ -185,12 +185,17 @@ static uint64_t check_snapshots(struct history *h, const struct queue *indexes, 
     struct disk_fault ignored;
     int error = open_snapshot(h, index, name, &reader);
     const bool is_ours = error == 0 && stamp_equal(snapshot_reader_stamp(reader), &h->contents.stamp);
-    for (struct slice block = {.n = 1}; is_ours && error == 0 && block.n > 0;)
-      error = snapshot_reader_next(reader, &block, &ignored);
+    if (is_ours) {
+      /* Reading the blocks verifies their checksums. */
+      struct slice block;
+      do error = snapshot_reader_next(reader, &block, &ignored);
+      while (error == 0 && block.n > 0);
+    }
     if (error == 0 && is_ours)
       *(struct coracle_raft_position *)queue_push(&h->snapshots) =
           (struct coracle_raft_position){.index = index, .term = snapshot_reader_of(reader)->term};
     snapshot_reader_free(reader);
+    /* A running node may have deleted the file since it was listed. That is no damage. */
     if (error != 0 && exists(h->files, name)) note_damage(h, name);
     if (error == 0 && is_ours && index <= from) return index;
   }
@@ -276,6 +281,7 @@ static int scan_record(void *argument, const struct log_record *record, uint64_t
     run->last++;
     break;
   case LOG_TRUNCATE:
+    /* The entries from this index on are gone, and so are the terms that began among them. */
     run->last = smaller_of(run->last, record->index - 1);
     run->base = smaller_of(run->base, run->last);
     run->committed = smaller_of(run->committed, run->last);
@@ -283,6 +289,8 @@ static int scan_record(void *argument, const struct log_record *record, uint64_t
       queue_pop_last(&h->terms);
     break;
   case LOG_SNAPSHOT:
+    /* A snapshot that replaces the log begins a new run. Any other proves that its last entry is
+     * committed. */
     if (!record->keep)
       begin_run(h, record->index);
     else if (record->index > run->committed && term_at(h, run, record->index) == record->term)
@@ -310,6 +318,7 @@ static void scan_segments(struct history *h, const struct queue *numbers, size_t
     }
     const bool is_whole = error == 0 && scan.segment.ending != SEGMENT_DAMAGED;
     if (!is_whole && !may_grow && error != CORACLE_ENOTFOUND) note_damage(h, name);
+    /* A segment without records has not begun yet, but the next one may continue its chain. */
     if (is_whole && !scan.has_begun) begin_segment(&scan);
     if (scan.has_begun) {
       struct read_segment *segment = queue_at(&h->segments, h->segments.n - 1);
@@ -435,7 +444,10 @@ int history_seek(struct history *h, uint64_t revision, struct snapshot_reader **
     if (snapshot->index <= revision) index = snapshot->index;
   }
   h->run = run_after(h, index);
-  if (h->run != NULL ? revision > h->run->committed : revision != index || index == 0) {
+  /* If no entries follow the snapshot, only its own revision can be reached. */
+  const bool is_snapshot = index > 0 && revision == index;
+  const bool is_reachable = h->run != NULL ? revision <= h->run->committed : is_snapshot;
+  if (!is_reachable) {
     h->run = NULL;
     disk_fault_set(fault, "this node's history lacks revision %" PRIu64, revision);
     return CORACLE_ENOTFOUND;

@@ -34,8 +34,13 @@ size_t history_sample(struct history_sampler *s, const struct history_sample *no
   size_t n = 0;
   s->last = *now;
 
-  if (s->is_open ? was_set || !is_current || !is_same_node(&now->commit, &s->noted.commit)
-                 : was_set && s->noted.commit.index > 0) {
+  /* A gap is noted on the last note before it. Within a gap, only a clock that was set needs another note. */
+  bool notes_gap;
+  if (s->is_open)
+    notes_gap = was_set || !is_current || !is_same_node(&now->commit, &s->noted.commit);
+  else
+    notes_gap = was_set && s->noted.commit.index > 0;
+  if (notes_gap) {
     n = end_quiet_time(s, notes);
     if (s->seen.commit.index != s->noted.commit.index)
       notes[n++] = s->seen;
@@ -48,6 +53,7 @@ size_t history_sample(struct history_sampler *s, const struct history_sample *no
   }
   if (!is_current) return n;
 
+  /* Between two gaps, the times of the notes never go back. */
   if (!s->is_open || now->wall_ms > s->seen.time_ms) s->seen.time_ms = now->wall_ms;
   s->seen.commit = now->commit;
   if (s->is_open && now->commit.index == s->noted.commit.index) {
@@ -57,7 +63,8 @@ size_t history_sample(struct history_sampler *s, const struct history_sample *no
   }
   if (s->is_open && now->now_ms < s->noted_ms + NOTES_APART_MS) return n;
   if (s->is_open) n = end_quiet_time(s, notes);
-  notes[n++] = s->noted = s->seen;
+  s->noted = s->seen;
+  notes[n++] = s->noted;
   s->noted_ms = now->now_ms;
   s->quiet_until_ms = 0;
   s->is_open = true;
