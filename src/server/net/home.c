@@ -96,7 +96,8 @@ static enum folders_verdict choose_another(const struct folder *all, size_t n,
     if (!has_port && (wish->port_is_given || !had_free_port)) continue;
     if (!fits(all, n, wish, folder)) continue;
     bool is_copy = false; /* of a folder that a running node uses */
-    for (size_t j = 0; j < n; j++) is_copy = is_copy || (all[j].in_use && all[j].id == folder->id);
+    for (size_t j = 0; j < n; j++)
+      if (all[j].in_use && all[j].id == folder->id) is_copy = true;
     if (is_copy) continue;
 
     /* A hostname may have dashes: "den-8001" is not of the same host as "den-2-8001". */
@@ -104,15 +105,19 @@ static enum folders_verdict choose_another(const struct folder *all, size_t n,
         strncmp(wish->name, folder->name, host_n) == 0 && strchr(folder->name + host_n, '-') == NULL;
     const int distance = (has_port ? 0 : 2) + (has_host ? 0 : 1);
     if (distance > best_distance) continue;
-    if (distance < best_distance)
+    if (distance < best_distance) {
+      best = folder;
+      best_distance = distance;
       is_clear = true;
-    else if (!has_same_cluster(folder, best))
-      is_clear = false;
-    if (distance < best_distance || strcmp(folder->name, best->name) < 0) best = folder;
-    best_distance = distance;
+    } else {
+      /* Among equally near folders the first name wins, but only the user can choose between clusters. */
+      if (!has_same_cluster(folder, best)) is_clear = false;
+      if (strcmp(folder->name, best->name) < 0) best = folder;
+    }
   }
   *taken = best;
-  return best == NULL ? FOLDERS_MAKE : is_clear ? FOLDERS_TAKE : FOLDERS_UNCLEAR;
+  if (best == NULL) return FOLDERS_MAKE;
+  return is_clear ? FOLDERS_TAKE : FOLDERS_UNCLEAR;
 }
 
 enum folders_verdict folders_choose(const struct folder *all, size_t n, const struct folders_wish *wish,
@@ -122,6 +127,7 @@ enum folders_verdict folders_choose(const struct folder *all, size_t n, const st
   if (wish->name_is_given) return own != NULL ? FOLDERS_TAKE : FOLDERS_MAKE;
   assert(port_of(wish->name) != 0);
   for (size_t i = 0; i < n; i++) {
+    /* This node has the port, so another process under the same name is about to release its folder. */
     if (!all[i].in_use || strcmp(all[i].user, wish->name) != 0) continue;
     *taken = &all[i];
     return FOLDERS_ENDING;
@@ -221,7 +227,8 @@ static void explain_choice(const struct search *search, const struct folder *tak
   char election[ADDRESS_TEXT_MAX];
   struct bytes unused = {0};
   if (taken == NULL || cluster_id_is_none(taken->cluster)) {
-    home->is_warning = wish->keeps_data && tell_unused(search, NULL, &unused);
+    home->is_warning = false;
+    if (wish->keeps_data) home->is_warning = tell_unused(search, NULL, &unused);
     if (home->is_warning)
       bytes_printf(&home->told,
                    " is new; these existing data directories next to it are not used: %s. To use one of "
@@ -232,11 +239,14 @@ static void explain_choice(const struct search *search, const struct folder *tak
   }
 
   const struct folder *own = find_folder(search->folders, search->n, wish->name);
-  if (taken != own)
-    bytes_printf(&home->told, " was chosen because directory %s %s", wish->name,
-                 own == NULL || cluster_id_is_none(own->cluster) ? "has no data"
-                 : own->in_use                                   ? "is in use"
-                                                                 : "belongs to another cluster");
+  if (taken != own) {
+    const char *reason = "belongs to another cluster";
+    if (own == NULL || cluster_id_is_none(own->cluster))
+      reason = "has no data";
+    else if (own->in_use)
+      reason = "is in use";
+    bytes_printf(&home->told, " was chosen because directory %s %s", wish->name, reason);
+  }
   if (wish->name_is_given || wish->port_is_given) return; /* the user has chosen */
   home->is_warning = true;
   if (taken == own && taken->election_is_known && !address_equal(&taken->election, &wish->election))

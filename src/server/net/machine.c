@@ -194,8 +194,10 @@ enum {
 static void look_at_heap(struct memory_watch *w, uint64_t left, uint64_t now_ms) {
   const uint64_t max = w->own_bytes + left, begun_ns = uv_hrtime();
   const bool is_routine = now_ms >= w->routine_trim_ms;
-  if (left > max / 2) w->heap_free = 0;
-  if ((left > max / 2 && !is_routine) || now_ms < w->heap_next_ms) return;
+  /* The shares of the maximum in this function are rough estimates. */
+  const bool has_plenty = left > max / 2;
+  if (has_plenty) w->heap_free = 0;
+  if ((has_plenty && !is_routine) || now_ms < w->heap_next_ms) return;
   if (is_routine) w->routine_trim_ms = now_ms + ROUTINE_TRIM_MS;
 #ifdef __GLIBC__
   /* Pages that were given back are free to malloc as well. So this counts the resident bytes that nobody
@@ -208,7 +210,8 @@ static void look_at_heap(struct memory_watch *w, uint64_t left, uint64_t now_ms)
   if (trim_from < TRIM_BYTES_MIN) trim_from = TRIM_BYTES_MIN;
   if (trim_from > TRIM_BYTES_MAX) trim_from = TRIM_BYTES_MAX;
   const bool is_worth_trimming = w->heap_free > TRIM_BYTES_MIN + w->own_bytes / 16;
-  if ((left < max / 8 && w->heap_free > trim_from) || (is_routine && is_worth_trimming)) {
+  const bool needs_trim = left < max / 8 && w->heap_free > trim_from;
+  if (needs_trim || (is_routine && is_worth_trimming)) {
     malloc_trim(0);
     w->looked_ms = 0; /* look at the result in the next turn */
   }
@@ -247,6 +250,7 @@ bool memory_watch_look(struct memory_watch *w, uint64_t now_ms) {
   uint64_t change = own > w->own_bytes ? own - w->own_bytes : w->own_bytes - own;
   /* The limits of the process itself count memory that is mapped and not used yet. */
   if (w->virtual_bytes > w->mapped_bytes + change) change = w->virtual_bytes - w->mapped_bytes;
+  /* Reading the limits takes several files, so it waits unless the size of the process has changed much. */
   if (w->looked_ms != 0 && now_ms < w->looked_ms + LOOK_MS && change < w->max_bytes / GROWTH_SHARE)
     return false;
 
@@ -258,6 +262,8 @@ bool memory_watch_look(struct memory_watch *w, uint64_t now_ms) {
   w->mapped_bytes = w->virtual_bytes;
   look_at_heap(w, left, now_ms);
   w->max_bytes = own + left;
+  /* A slab's free space fits only objects of one size. Three quarters is a rough estimate of the usable
+   * part. */
   w->left_bytes = memory_usable_bytes(w->max_bytes, left, w->heap_free + slab_resident_free_bytes() / 4 * 3);
   return true;
 }

@@ -120,8 +120,11 @@ static struct address choose(const struct addrinfo *found, const struct address 
     address.port = port;
     if (address.family == ADDRESS_NONE || address_is_link_local6(&address) || address_is_mapped4(&address))
       continue;
-    const int rank = 1 + (address.family == family) + 2 * !address_is_loopback(&address) +
-                     4 * address_equal(&address, before);
+    /* Each preference outweighs all later ones together. */
+    int rank = 1;
+    if (address_equal(&address, before)) rank += 4;
+    if (!address_is_loopback(&address)) rank += 2;
+    if (address.family == family) rank += 1;
     if (rank <= best_rank) continue;
     best_rank = rank;
     best = address;
@@ -139,7 +142,8 @@ static void tell(struct resolver *r) {
     struct address address = lookup->resolved;
     if (is_this_host && (address.family == ADDRESS_NONE || address_is_loopback(&address))) {
       /* A loopback address will do only for other nodes on this host. */
-      if (address.family == ADDRESS_NONE || peer == NULL || !address_is_loopback(peer))
+      const bool are_peers_local = peer != NULL && address_is_loopback(peer);
+      if (address.family == ADDRESS_NONE || !are_peers_local)
         address = resolver_own(r->shell, lookup->is_http ? r->http.port : lookup->name.port);
       else if (lookup->is_http && address_is_loopback(&r->http))
         address = r->http;
