@@ -25,13 +25,14 @@ struct csv_stats {
   uint64_t numbers[3];
   struct csv_example no_number[3];
   struct csv_example proof[3];      /* a number that is valid only with this decimal separator */
-  struct csv_example doubt;         /* a cell whose value depends on the decimal separator, such as 1.234 */
+  struct csv_example ambiguous;     /* a cell whose value depends on the decimal separator, such as 1.234 */
   struct csv_example shortened;     /* see csv_is_shortened() */
   struct slice distinct[WORDS_MAX]; /* the first distinct words */
   size_t distinct_n;                /* number of distinct words, capped at WORDS_MAX + 1 */
   bool needs_groups;                /* an ambiguous cell is not a plain number with a decimal point */
   bool has_other;                   /* a cell is neither a word nor a number, even without its symbols */
-  bool is_open, is_chosen;          /* the column still needs a question; the current question covers it */
+  bool needs_question;              /* a numeric column has other cells, and no question covers it yet */
+  bool is_chosen;                   /* the current question covers the column */
 
   /* These fields detect a row of totals at the end of the table. */
   double sums[3], last[3]; /* the sum of all rows but the latest, and the latest row's value */
@@ -244,7 +245,7 @@ static void count_cell(struct csv *csv, const struct csv_column *column, struct 
   if (json->n > 0 && (comma_n == 0 || point_n == 0) && memchr(json->data, '.', json->n) != NULL) {
     note(&stats->proof[comma_n > 0 ? CSV_DECIMAL_COMMA : CSV_DECIMAL_POINT], line, text);
   } else if (comma_n != point_n) {
-    note(&stats->doubt, line, text);
+    note(&stats->ambiguous, line, text);
     stats->needs_groups = stats->needs_groups || point_n == 0 || memchr(text.at, ',', text.n) != NULL;
   } else if (json->n == 0 && csv_is_word(text)) {
     size_t i = 0;
@@ -453,27 +454,28 @@ static bool find_decimal(struct csv *csv) {
     if (is_numeric(csv, i, CSV_DECIMAL_COMMA) && all_stats[i].proof[CSV_DECIMAL_COMMA].line > 0) comma = i;
     if (is_numeric(csv, i, CSV_DECIMAL_POINT) && all_stats[i].proof[CSV_DECIMAL_POINT].line > 0) point = i;
   }
-  const bool doubts_comma = comma < n && (point < n || has_commas);
+  const bool is_comma_ambiguous = comma < n && (point < n || has_commas);
   for (size_t i = n; i-- > 0;) {
     struct csv_stats *stats = &all_stats[i];
     const bool with_comma = is_numeric(csv, i, CSV_DECIMAL_COMMA),
                with_point = is_numeric(csv, i, CSV_DECIMAL_POINT),
                proves_comma = with_comma && stats->proof[CSV_DECIMAL_COMMA].line > 0,
                proves_point = with_point && stats->proof[CSV_DECIMAL_POINT].line > 0;
-    stats->is_chosen = doubts_comma ? proves_comma
-                                    : (with_comma || with_point) && stats->doubt.line > 0 && !proves_comma &&
-                                          !proves_point && !(has_commas && point < n && !stats->needs_groups);
+    stats->is_chosen = is_comma_ambiguous
+                           ? proves_comma
+                           : (with_comma || with_point) && stats->ambiguous.line > 0 && !proves_comma &&
+                                 !proves_point && !(has_commas && point < n && !stats->needs_groups);
     if (stats->is_chosen) first = i;
   }
-  csv->columns.decimal = comma < n && !doubts_comma ? CSV_DECIMAL_COMMA : CSV_DECIMAL_POINT;
+  csv->columns.decimal = comma < n && !is_comma_ambiguous ? CSV_DECIMAL_COMMA : CSV_DECIMAL_POINT;
   if (first == n) return true;
 
   const struct csv_example example =
-      doubts_comma ? all_stats[first].proof[CSV_DECIMAL_COMMA] : all_stats[first].doubt;
+      is_comma_ambiguous ? all_stats[first].proof[CSV_DECIMAL_COMMA] : all_stats[first].ambiguous;
   struct csv_question *question = ask_about(csv, first, example);
   bytes_append_string(&question->sentence, ", where the decimal separator is ambiguous");
   name_others(csv, question, first);
-  if (doubts_comma && point < n)
+  if (is_comma_ambiguous && point < n)
     bytes_printf(&question->sentence, ". A decimal point is used in line %" PRIu64 ": %s",
                  all_stats[point].proof[CSV_DECIMAL_POINT].line,
                  csv_show(all_stats[point].proof[CSV_DECIMAL_POINT].text).text);
@@ -490,7 +492,7 @@ static enum csv_decimal decimal_of(const struct csv *csv, size_t i, bool is_sett
   return numbers[CSV_DECIMAL_COMMA] > numbers[CSV_DECIMAL_POINT] ? CSV_DECIMAL_COMMA : CSV_DECIMAL_POINT;
 }
 
-/* Asks about a non-numeric cell of column `first`. The question covers all open columns with that text. */
+/* Asks about a non-numeric cell of column `first`. The question also covers other columns with that text. */
 static void ask_about_words(struct csv *csv, size_t first, bool is_settled) {
   struct csv_stats *all_stats = csv->check->stats;
   const struct csv_example example = all_stats[first].no_number[decimal_of(csv, first, is_settled)];
@@ -502,9 +504,9 @@ static void ask_about_words(struct csv *csv, size_t first, bool is_settled) {
     struct csv_stats *stats = &all_stats[i];
     const struct csv_column *column = &csv->columns.all[i];
     const enum csv_decimal decimal = decimal_of(csv, i, is_settled);
-    stats->is_chosen = stats->is_open && slice_equal(stats->no_number[decimal].text, example.text);
+    stats->is_chosen = stats->needs_question && slice_equal(stats->no_number[decimal].text, example.text);
     if (!stats->is_chosen) continue;
-    stats->is_open = false;
+    stats->needs_question = false;
     const enum csv_decimal other = decimal == CSV_DECIMAL_COMMA ? CSV_DECIMAL_POINT : CSV_DECIMAL_COMMA;
     are_numbers = are_numbers && !column->has_numbers && !stats->has_other && stats->proof[other].line == 0;
     are_words = are_words && stats->distinct_n <= WORDS_MAX &&
@@ -593,10 +595,10 @@ void csv_columns_decide(struct csv *csv) {
     if (stats->booleans == column->filled) column->kind = CSV_BOOLEANS;
     if (stats->numbers[columns->decimal] == column->filled) column->kind = CSV_NUMBERS;
     if (column->wants_integers && column->has_integers) column->kind = CSV_NUMBERS;
-    stats->is_open = is_numeric(csv, i, decimal) && stats->no_number[decimal].line > 0;
+    stats->needs_question = is_numeric(csv, i, decimal) && stats->no_number[decimal].line > 0;
   }
   for (size_t i = 0; i < columns->n && csv->questions_n < CSV_QUESTIONS_MAX; i++)
-    if (check->stats[i].is_open) ask_about_words(csv, i, is_settled);
+    if (check->stats[i].needs_question) ask_about_words(csv, i, is_settled);
   ask_about_shortened(csv);
   for (size_t i = 0; i < columns->n; i++) {
     struct csv_column *column = &columns->all[i];
