@@ -1,7 +1,7 @@
 /* The files of this module share this header.
  *
  *   disk.c      the writer: batches to files, in order
- *   start.c     what a start finds in the directory, judges, and mends
+ *   start.c     what a start finds in the directory, checks, and mends
  *   log.c       batches, and the log: appending, and removing segments
  *   log_read.c  the log: reading segments, and what they tell at a start
  *   log_load.c  the log: reading entries back while the node runs

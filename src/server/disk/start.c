@@ -1,7 +1,7 @@
 /* A start: what the data directory holds, whether that can be believed, and the mends that it then needs.
  *
- * disk_read() reads and judges, and changes nothing. disk_mend() makes durable what was found and removes
- * leftovers, when all of it was judged. A mend may be cut short, and done again: the directory then reads as
+ * disk_read() reads and checks, and changes nothing. disk_mend() makes durable what was found and removes
+ * leftovers, when all of it was checked. A mend may be cut short, and done again: the directory then reads as
  * it did before. */
 #include "disk/internal.h"
 

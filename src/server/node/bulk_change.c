@@ -37,7 +37,9 @@ bool node_is_bulk_change(const struct node *node, const struct coracle_raft_entr
   const size_t enough = is_full ? 1 : BULK_DOCUMENTS_MIN;
   size_t n = 0;
   if (command.operations_n < enough) return false;
-  for (struct slice rest = command.encoded_operations; n < enough && command_next(&rest, &write);)
-    n += may_destroy(node, kind, &write);
-  return n == enough;
+  for (struct slice rest = command.encoded_operations; command_next(&rest, &write);) {
+    if (may_destroy(node, kind, &write)) n++;
+    if (n == enough) return true;
+  }
+  return false;
 }

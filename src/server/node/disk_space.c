@@ -292,15 +292,19 @@ static void fill_own_advice(struct node *node, struct forecast f, struct api_vie
              "The file system of %s has no free inodes. Delete other programs' files there; 'df -i' counts "
              "the inodes.",
              node->name);
-    view->snapshot_advice = view->unnamed_snapshot_advice = node->snapshot_advice;
+    view->snapshot_advice = node->snapshot_advice;
+    view->unnamed_snapshot_advice = node->snapshot_advice;
     return;
   }
   /* A disk that is full with so much free space has a quota, whose rest is not known. */
   const bool has_quota = node->disk_reports_full && space->free_bytes >= 2 * space->segment_bytes;
-  if (has_quota)
+  if (has_quota) {
     f.available_bytes = 0;
-  else if (node->storage.full ? snapshot_helps(node, f) : f.needed_bytes <= f.available_bytes)
+  } else if (node->storage.full) {
+    if (snapshot_helps(node, f)) return; /* the node frees the space by itself */
+  } else if (f.needed_bytes <= f.available_bytes) {
     return;
+  }
   bool needs_drop;
   uint64_t deleted_bytes = bytes_to_delete(node, &f, &needs_drop);
   if (view->disk_full != NULL && !view->has_delete_reserve) needs_drop = true;
@@ -317,7 +321,8 @@ static void fill_own_advice(struct node *node, struct forecast f, struct api_vie
   snprintf(node->snapshot_advice, sizeof node->snapshot_advice,
            "Add %" PRIu64 " MiB of disk space on %s%s.%s", bytes_to_add(node, &f) / MIB + 1, node->name,
            alternative, remark);
-  view->snapshot_advice = view->unnamed_snapshot_advice = node->snapshot_advice;
+  view->snapshot_advice = node->snapshot_advice;
+  view->unnamed_snapshot_advice = node->snapshot_advice;
 
   const char *largest = node->largest_collection.name;
   const bool may_drop = view->disk_full == NULL || view->has_drop_reserve;
@@ -338,12 +343,13 @@ void disk_space_fill_view(struct node *node, const struct coracle_raft_status *s
 
   bool others_are_full = false;
   for (const struct api_member *member = view->members; member < view->members + view->members_n; member++)
-    others_are_full |= member->voter && !member->self && member->storage == STORAGE_FULL;
+    if (member->voter && !member->self && member->storage == STORAGE_FULL) others_are_full = true;
   const char *own = view->snapshot_advice;
   view->disk_advice = own != NULL ? own : "A snapshot is about to free some.";
   if (!others_are_full) return;
   /* The leader does not know how much a follower has left, so it assumes nothing. Nor does it know whether
-   * the follower lacks inodes instead. */
+   * the follower lacks inodes instead. The amount follows bytes_to_add() for a full and blocked disk: a
+   * snapshot, twice its growth, and three segments. */
   snprintf(node->disk_advice, sizeof node->disk_advice,
            "%s%sAdd %" PRIu64
            " MiB on each full follower. If it has that much free, 'coracle status' says what it lacks.%s",

@@ -117,6 +117,11 @@ void events_on_restore(struct node *node) {
   node->events.protocol_version = replica_protocol_version(node->replica);
 }
 
+/* Returns 0 if the entry holds no command. */
+static int command_type_of(const struct coracle_raft_entry *entry) {
+  return entry->type == CORACLE_RAFT_COMMAND && entry->bytes > 0 ? entry->data[0] : 0;
+}
+
 /* Appends the revision of the last raise, and its cause, if the log in memory still has them. The cause is
  * the next entry, since a leader proposes both together. */
 static void describe_raise(const struct node *node, struct bytes *out) {
@@ -124,18 +129,19 @@ static void describe_raise(const struct node *node, struct bytes *out) {
   static const char *const names[UINT8_MAX + 1] = {COMMAND_TYPES(X)};
 #undef X
   const struct coracle_raft *raft = replica_raft(node->replica);
-  const struct coracle_raft_entry *entry;
   uint64_t index = replica_applied(node->replica);
-  while (
-      (entry = coracle_raft_entry_at(raft, index)) != NULL &&
-      (entry->type != CORACLE_RAFT_COMMAND || entry->bytes == 0 || entry->data[0] != COMMAND_RAISE_PROTOCOL))
+  const struct coracle_raft_entry *entry = coracle_raft_entry_at(raft, index);
+  while (entry != NULL && command_type_of(entry) != COMMAND_RAISE_PROTOCOL) {
     index--;
+    entry = coracle_raft_entry_at(raft, index);
+  }
   if (entry == NULL) return;
   bytes_printf(out, " at revision %" PRIu64, index);
   if (store_protocol(replica_store(node->replica)) >= PROTOCOL_ORIGINS)
     return; /* `coracle upgrade --finish` may be the cause, and then the next entry is unrelated */
-  if ((entry = coracle_raft_entry_at(raft, index + 1)) == NULL) return;
-  const int type = entry->type == CORACLE_RAFT_COMMAND && entry->bytes > 0 ? entry->data[0] : 0;
+  entry = coracle_raft_entry_at(raft, index + 1);
+  if (entry == NULL) return;
+  const int type = command_type_of(entry);
   if (entry->type == CORACLE_RAFT_CONFIGURATION)
     bytes_append_string(out, ", for a change of members");
   else if (type == COMMAND_SCOPED_ONCE)

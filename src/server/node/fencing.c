@@ -227,6 +227,7 @@ void fencing_receive(struct node *node, const struct join_datagram *datagram) {
   struct join_situation s;
   if (!node->member || node->options.level < PROTOCOL_FENCING) return;
   if (message->receiver_start != node->options.start) return;
+  /* Another cluster can only give notice. The members decide what follows from it. */
   if (!is_from_member && message->kind != FENCE_NOTICE) return;
   peers_situation(node->peers, &s);
   track_majority(node, &s);
@@ -234,6 +235,7 @@ void fencing_receive(struct node *node, const struct join_datagram *datagram) {
     if (datagram->term >= s.raft.term) receive_state(f, message);
     return;
   }
+  /* The other kinds of message must name this cluster and its successor. */
   if (!cluster_id_equal(message->predecessor.cluster, own) || cluster_id_is_none(message->successor)) return;
 
   if (message->kind == FENCE_OVERRULED) {
@@ -246,7 +248,8 @@ void fencing_receive(struct node *node, const struct join_datagram *datagram) {
     f->has_notice = true;
     f->notice = *message;
     f->notice_ms = node->outbox.now_ms;
-    f->unopposed_heartbeats = f->alarm.next_log_ms = 0;
+    f->unopposed_heartbeats = 0;
+    f->alarm.next_log_ms = 0; /* the new alarm is logged at once */
     alarm_raise(
         node, &node->fencing.alarm, heartbeats_ms(node, ALARM_HEARTBEATS),
         "The recovered cluster %s has replaced this cluster, so this node serves no documents. To let "

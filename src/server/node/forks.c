@@ -316,10 +316,12 @@ bool forks_admit_message(struct node *node, const struct coracle_raft_message *m
     if (message->type == CORACLE_RAFT_HEARTBEAT && join_find_address(node->join, &s, message->from, &address))
       peers_send_handshake(node->peers, &address, message->from,
                            &(struct join_message){.type = JOIN_REFUSED, .text = REFUSAL});
+    /* A leader needs no election, and a message of its own term cannot raise that term. */
     return s.raft.role == CORACLE_RAFT_LEADER && message->term == s.raft.term;
   }
   if (forks_explain_hashes(node)) return false;
   const uint64_t index = find_contradiction(node, message);
+  /* A deposed leader may lack committed entries, which proves no fork. The core rejects its message. */
   if (message->term < current_term(node)) return true;
   if (index != 0) {
     refuse_leader(node, message->from, index);

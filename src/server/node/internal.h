@@ -259,7 +259,7 @@ struct node {
   uint64_t stepped_ms;       /* of the last node_step() */
   uint64_t ticked_ms;        /* when everything that is due was last done */
   uint64_t last_awake_ms;    /* when the node last saw that it runs; 0: never */
-  uint64_t reading_until_ms; /* until then nothing is judged by the clock */
+  uint64_t reading_until_ms; /* until then nothing is decided by the clock */
   bool started, http_closed, stopping, exited;
   int exit_status; /* of the process, when it has stopped */
   bool in_turn;
@@ -381,7 +381,7 @@ void consensus_flush(struct node *);
 bool consensus_settle(struct node *);
 /* Answers every request that waits for the log now. */
 void consensus_abandon(struct node *);
-/* Something that join/ judges by has changed: a link, a role, a configuration. */
+/* An input of join/ has changed: a link, a role, a configuration. */
 void consensus_changed(struct node *);
 /* Everything up to that sequence is durable. */
 void consensus_persisted(struct node *, uint64_t sequence);

@@ -103,9 +103,11 @@ static void log_leader(struct node *node, const struct coracle_raft_status *stat
   const struct leaders *l = &node->leaders;
   const uint64_t leaderless_ms = node->outbox.now_ms - l->lost_ms;
   const bool was_handed_on = l->handed_term == status->term;
+  /* If this node has stepped down at this very moment, log_end() has given the reason. */
   const bool was_told = l->cause == LOSS_SELF && leaderless_ms == 0;
-  const bool is_change =
-      !was_told && l->former_id != 0 && l->lost_ms != 0 && (l->cause != LOSS_UNKNOWN || was_handed_on);
+  const bool has_lost_leader = l->former_id != 0 && l->lost_ms != 0;
+  const bool knows_cause = l->cause != LOSS_UNKNOWN || was_handed_on;
+  const bool is_change = !was_told && has_lost_leader && knows_cause;
   const bool leads = status->role == CORACLE_RAFT_LEADER;
   struct bytes line = {0};
   if (leads)
@@ -149,13 +151,17 @@ void leaders_changed(struct node *node) {
     lose(l, LOSS_SELF, node->outbox.now_ms);
     node->followers = (struct followers){0};
   }
-  if (l->leader != 0 && (status.leader != l->leader || status.term != l->term)) {
+  const bool has_changed = status.leader != l->leader || status.term != l->term;
+  if (l->leader != 0 && has_changed) {
     /* The leader was lost when it was last heard. A node that hears of the next one first lacked none. */
-    for (size_t i = 0; i < status.peers_n && status.leader == 0 && l->handed_term <= l->term; i++) {
-      const uint64_t heard_ms = status.peers[i].last_contact_ms;
-      if (status.peers[i].id != l->leader || l->lost_ms != 0 || heard_ms == 0) continue;
-      l->silent_ms = node->outbox.now_ms - heard_ms;
-      lose(l, LOSS_SILENT, heard_ms);
+    const bool was_handed_on = l->handed_term > l->term;
+    if (status.leader == 0 && !was_handed_on) {
+      for (size_t i = 0; i < status.peers_n; i++) {
+        const uint64_t heard_ms = status.peers[i].last_contact_ms;
+        if (status.peers[i].id != l->leader || l->lost_ms != 0 || heard_ms == 0) continue;
+        l->silent_ms = node->outbox.now_ms - heard_ms;
+        lose(l, LOSS_SILENT, heard_ms);
+      }
     }
     lose(l, LOSS_UNKNOWN, node->outbox.now_ms);
   }
@@ -163,7 +169,7 @@ void leaders_changed(struct node *node) {
   /* A leader is logged only when this node's log has its name. */
   const char *name = peers_member_name(node->peers, status.leader, &info);
   const bool is_known = status.leader != 0 && name != NULL;
-  if (is_known && (status.leader != l->leader || status.term != l->term)) {
+  if (is_known && has_changed) {
     /* The leader before may have got another name while it led: it was restarted under that. */
     struct join_member former;
     const char *former_name = peers_member_name(node->peers, l->former_id, &former);
@@ -284,6 +290,13 @@ static bool others_can_serve(struct node *node, const struct coracle_raft_status
   return others > 0 && ready > voters / 2;
 }
 
+static enum handover_reason find_reason(struct node *node, const struct coracle_raft_status *status) {
+  if (node->storage.full) return HANDOVER_DISK;
+  if (node->storage.memory_short) return HANDOVER_MEMORY;
+  if (majority_says(node, status, REACH_CLOSED)) return HANDOVER_PORT;
+  return HANDOVER_NONE;
+}
+
 void handover_consider(struct node *node) {
   struct handover *h = &node->handover;
   struct coracle_raft_status status;
@@ -305,10 +318,7 @@ void handover_consider(struct node *node) {
     return;
   }
   h->waits_ms = 0;
-  const enum handover_reason reason = node->storage.full                           ? HANDOVER_DISK
-                                      : node->storage.memory_short                 ? HANDOVER_MEMORY
-                                      : majority_says(node, &status, REACH_CLOSED) ? HANDOVER_PORT
-                                                                                   : HANDOVER_NONE;
+  const enum handover_reason reason = find_reason(node, &status);
   if (reason == HANDOVER_NONE) return;
 
   if (!others_can_serve(node, &status)) return;
@@ -326,7 +336,8 @@ void handover_consider(struct node *node) {
   }
   h->reason = reason;
   h->tries++;
-  h->tried_ms = h->heard_ms = node->outbox.now_ms;
+  h->tried_ms = node->outbox.now_ms;
+  h->heard_ms = node->outbox.now_ms;
   h->is_under_way = true;
   /* Writes wait from now on, for an election timeout at most. */
   replica_transfer(node->replica, 0);
@@ -363,12 +374,19 @@ uint64_t handover_choose(struct node *node) {
     const bool can = can_take_writes(node, peer),
                has_room = peers_storage_of(node->peers, peer->id) == STORAGE_FINE;
     const bool is_quick = can && peer->id != h->target && !peers_is_indexing(node->peers, peer->id);
-    const bool is_better = best == NULL                 ? true
-                           : can != best_can            ? can
-                           : is_quick != best_is_quick  ? is_quick
-                           : has_room != best_has_room  ? has_room
-                           : peer->match != best->match ? peer->match > best->match
-                                                        : best->id == h->target;
+    bool is_better;
+    if (best == NULL)
+      is_better = true;
+    else if (can != best_can)
+      is_better = can;
+    else if (is_quick != best_is_quick)
+      is_better = is_quick;
+    else if (has_room != best_has_room)
+      is_better = has_room;
+    else if (peer->match != best->match)
+      is_better = peer->match > best->match;
+    else
+      is_better = best->id == h->target;
     if (!is_better) continue;
     best = peer;
     best_can = can;

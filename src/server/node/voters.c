@@ -127,11 +127,14 @@ static void log_back(struct node *node, const struct absent_follower *entry) {
   const uint64_t away_ms = node->outbox.now_ms - entry->since_ms;
   const bool led = entry->led && away_ms >= node->options.settings.election_timeout_ms;
   const bool was_quick = entry->was_here && !entry->is_told;
+  /* An unchanged start number shows that the follower's process has kept running. */
   const bool went_on =
       was_quick && entry->why == NULL && join_start_of(node->join, entry->id) == entry->start;
-  const char *why = entry->why != NULL ? entry->why
-                    : went_on ? "the node had closed the replication connection; see its log for the reason"
-                              : "the node was restarted";
+  const char *why = "the node was restarted";
+  if (entry->why != NULL)
+    why = entry->why;
+  else if (went_on)
+    why = "the node had closed the replication connection; see its log for the reason";
   if (name == NULL || (!entry->is_told && !was_quick && !led)) return;
   if (went_on && ends_again(node, entry)) return;
   outbox_event(&node->outbox, EVENT_FOLLOWER_BACK, NODE_LOG_INFO,
@@ -175,7 +178,7 @@ static const struct voter_progress *find_progress(const struct voters *voters, u
 }
 
 /* The voter's log has moved since `before`, or has everything. Entries on their way to a follower that had
- * everything are no reason to doubt it: the time counts from when it lacked them. */
+ * everything are no sign of a stall: the time counts from when it lacked them. */
 static bool has_moved(const struct voter_progress *before, const struct coracle_raft_peer_status *peer,
                       uint64_t commit_index) {
   return peer->match >= commit_index || peer->match != before->match ||
@@ -209,7 +212,11 @@ enum api_voter_state voters_judge(const struct node *node, const struct coracle_
   const bool is_unknown =
       peer->match == 0 &&
       node->outbox.now_ms < status->leader_since_ms + node->options.settings.election_timeout_ms;
-  const uint64_t due = is_unknown ? 0 : is_watched ? node->voters.commits[0] : status->commit_index;
+  uint64_t due = status->commit_index; /* the voter's log must reach this index */
+  if (is_unknown)
+    due = 0;
+  else if (is_watched)
+    due = node->voters.commits[0]; /* the commit index an election timeout ago */
   return peer->snapshot_index != 0 || peer->match < due ? API_VOTER_CATCHING_UP : API_VOTER_COUNTS;
 }
 

@@ -265,6 +265,8 @@ struct tls_identity *tls_identity_issue(const struct tls_text *text, const char 
   struct issuer issuer = {text, authority, now - now % RENEWAL_S - CLOCK_SKEW_S + NODE_LIFE_S};
   if (issuer.until > authority->until) issuer.until = authority->until;
   struct tls_identity *identity = issue_for(&issuer, bytes_text(&names), why);
+  /* If clients would reject that certificate, it is issued again with only the names that the authority
+   * permits. */
   if (identity != NULL && identity->issuer_flaw != NULL)
     select_permitted(&issuer, bytes_text(&names), &permitted);
   if (permitted.n > 0) {

@@ -97,6 +97,7 @@ bool tls_identity_may_replace(const struct tls_identity *renewed, const struct t
   /* If clients already reject the current certificate, replacing it cannot make things worse. */
   if (current->until <= now || current->from > now || fatal_flaw(current, now) != NULL) return true;
 
+  /* The current certificate works, so the new one must not lack anything that clients may rely on. */
   const bool was_for_host = host != NULL && tls_identity_is_for(current, host),
              is_for_host = host != NULL && tls_identity_is_for(renewed, host);
   const struct tls_flaw *flaw = tls_identity_flaw(renewed, now);

@@ -18,29 +18,34 @@ static bool has_key(const struct bytes *text) {
 static bool read_file(const char *path, const char *what, struct bytes *text, char why[TLS_WHY_BYTES]) {
   struct stat about;
   const int fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK | O_NOCTTY); /* it may be a FIFO */
-  ssize_t got = fd < 0 || fstat(fd, &about) != 0 ? -1 : 1;
-  if (got > 0 && !S_ISREG(about.st_mode)) {
+  enum { READING, AT_END, FAILED } state = READING; /* after FAILED, errno has the cause */
+  if (fd < 0 || fstat(fd, &about) != 0) state = FAILED;
+  if (state == READING && !S_ISREG(about.st_mode)) {
     snprintf(why, TLS_WHY_BYTES, "%s %s is not a regular file", what, path);
     close(fd);
     return false;
   }
-  while (got > 0 && text->n <= FILE_BYTES_MAX) {
-    got = read(fd, bytes_reserve(text, 4096), 4096);
-    if (got > 0) text->n += (size_t)got;
-    if (got < 0 && errno == EINTR) got = 1;
+  while (state == READING && text->n <= FILE_BYTES_MAX) {
+    const ssize_t got = read(fd, bytes_reserve(text, 4096), 4096);
+    if (got > 0)
+      text->n += (size_t)got;
+    else if (got == 0)
+      state = AT_END;
+    else if (errno != EINTR)
+      state = FAILED;
   }
-  if (got < 0 && errno == EACCES)
+  if (state == FAILED && errno == EACCES)
     snprintf(why, TLS_WHY_BYTES,
              "user %lu may not read %s %s: as root, let one of that user's groups read the file, with "
              "'chgrp' and 'chmod 640'",
              (unsigned long)geteuid(), what, path);
-  else if (got < 0)
+  else if (state == FAILED)
     snprintf(why, TLS_WHY_BYTES, "cannot read %s %s: %s", what, path, strerror(errno));
-  else if (got > 0)
+  else if (state == READING)
     snprintf(why, TLS_WHY_BYTES, "%s %s has more than %d bytes: check that this is the right file", what,
              path, FILE_BYTES_MAX);
-  const bool is_open_to_others =
-      got == 0 && has_key(text) && (about.st_mode & (S_IWGRP | S_IRWXO)) != 0 && !secret_is_mounted(path, fd);
+  const bool is_open_to_others = state == AT_END && has_key(text) &&
+                                 (about.st_mode & (S_IWGRP | S_IRWXO)) != 0 && !secret_is_mounted(path, fd);
   if (is_open_to_others)
     snprintf(why, TLS_WHY_BYTES,
              "%s %s has mode %03o, so others may %s it: restrict the file with 'chmod 640', and replace the "
@@ -48,7 +53,7 @@ static bool read_file(const char *path, const char *what, struct bytes *text, ch
              what, path, (unsigned)about.st_mode & 07777u,
              (about.st_mode & (S_IWGRP | S_IWOTH)) != 0 ? "have changed" : "have read");
   if (fd >= 0) close(fd);
-  return got == 0 && !is_open_to_others;
+  return state == AT_END && !is_open_to_others;
 }
 
 struct tls_identity *tls_identity_read(const char *file, const char *key_file, char why[TLS_WHY_BYTES]) {
