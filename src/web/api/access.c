@@ -344,7 +344,8 @@ static void reject(struct exchange *x, enum required_right need, enum token_stat
   const struct grant *grant = x->call->grant;
   struct error not_allowed;
   if (x->arrival->is_rate_limited && (status != TOKEN_VALID || is_anyone(grant))) {
-    x->call->keep_alive = x->response.keep_alive = false;
+    x->call->keep_alive = false;
+    x->response.keep_alive = false;
     respond_problem(&x->response, PROBLEM_TOO_MANY_REQUESTS,
                     "Too many requests from this address had no valid token. Send "
                     "Authorization: Bearer TOKEN, or try again later.");
@@ -417,8 +418,10 @@ enum access access_evaluate(struct exchange *x) {
             : "This node has not received the cluster's tokens yet. Try again, or use another node.");
     return ACCESS_DENIED;
   }
-  if (status != TOKEN_VALID && api_is_closed(x->api))
-    x->call->offers_basic = x->response.offers_basic = !is_browser(x->request);
+  if (status != TOKEN_VALID && api_is_closed(x->api)) {
+    x->call->offers_basic = !is_browser(x->request);
+    x->response.offers_basic = x->call->offers_basic;
+  }
   /* If the path names no collection, the endpoint checks the rights for each collection itself. */
   const bool endpoint_checks_more = x->collection.at == NULL && x->call->grant->collections.n > 0 &&
                                     (need == NEED_READ || need == NEED_WRITE);
@@ -480,7 +483,10 @@ bool access_is_still_valid(struct exchange *x) {
 
 void access_end(struct exchange *x) {
   enum token_status status;
-  if (!x->call->is_shared || x->call->streams) x->call->keep_alive = x->response.keep_alive = false;
+  if (!x->call->is_shared || x->call->streams) {
+    x->call->keep_alive = false;
+    x->response.keep_alive = false;
+  }
   if (x->call->streams) return; /* the response has begun, so closing the connection is the only signal */
   access_hold(x, current_grant(x, &status));
   reject(x, x->route->need, status);
@@ -522,9 +528,11 @@ void access_audit(struct exchange *x, const char *format, ...) {
   char *text = x->api->notice;
   const size_t size = sizeof x->api->notice;
   if (x->api->grants.n == 0 && !(x->route->flags & ROUTE_ALWAYS_AUDITED)) return;
-  const char *name = is_host(grant)     ? "a command on a node's host"
-                     : is_anyone(grant) ? "somebody without a token"
-                                        : grant->name;
+  const char *name = grant->name;
+  if (is_host(grant))
+    name = "a command on a node's host";
+  else if (is_anyone(grant))
+    name = "somebody without a token";
   const int n = snprintf(text, size, "%s%s ", name == grant->name ? "the token " : "", name);
   va_list arguments;
   va_start(arguments, format);

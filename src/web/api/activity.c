@@ -133,8 +133,12 @@ static struct activity_counts *charge(struct api_call *call) {
   counts->texts_examined += usage->texts_examined;
   counts->returned += usage->returned;
   counts->waited_us += usage->waited_us;
-  usage->units = usage->examined = usage->keys_examined = usage->texts_examined = usage->returned =
-      usage->waited_us = 0;
+  usage->units = 0;
+  usage->examined = 0;
+  usage->keys_examined = 0;
+  usage->texts_examined = 0;
+  usage->returned = 0;
+  usage->waited_us = 0;
   if (usage->list != NULL) activity_advise(a, hash, usage->list->index, usage->list->needs_caseless_order);
   return counts;
 }

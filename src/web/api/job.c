@@ -14,7 +14,10 @@
 enum api_action job_begin(struct exchange *x, struct job *job, const struct job_type *type) {
   job->type = type;
   job->waiter = x->waiter;
-  job->is_reading = job->has_proposed = job->abandoned = job->is_denied = false;
+  job->is_reading = false;
+  job->has_proposed = false;
+  job->abandoned = false;
+  job->is_denied = false;
   job->proposals_n = 0;
   x->call->job = job;
   return API_WORKING;
@@ -172,7 +175,8 @@ static bool require_job_fits(struct exchange *x) {
   if (x->call->job_kind == JOB_IMPORT) {
     problem = PROBLEM_TABLE_TOO_LARGE;
     remedy = "Send it in parts, as `coracle import` does";
-    x->response.keep_alive = x->call->keep_alive = false;
+    x->response.keep_alive = false;
+    x->call->keep_alive = false;
   }
   return reject_request(x, problem,
                         "This request needs more than the %" PRIu64

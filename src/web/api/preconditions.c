@@ -60,7 +60,8 @@ static bool parse_etags(struct exchange *x, enum http_header header, uint64_t re
   const size_t lines = http_request_header_count(request, header);
   *tags = (struct etag_list){.present = lines > 0};
   if (lines == 1 && slice_is(http_request_header(request, header), "*")) {
-    tags->any = tags->matches = true;
+    tags->any = true;
+    tags->matches = true;
     return true;
   }
   struct slice text;

@@ -1,4 +1,5 @@
 /* Writes what all responses share: the status line, common headers, JSON fields, and problem details. */
+#include <assert.h>
 #include <inttypes.h>
 #include <stdio.h>
 
@@ -213,7 +214,8 @@ uint64_t seconds_until_deadline(uint64_t expires_ms, uint64_t clock_ms) {
   if (expires_ms == 0) return 0;
   const uint64_t left_ms = expires_ms > clock_ms ? expires_ms - clock_ms : 0;
   const uint64_t left_s = (left_ms - left_ms / 501 + MS_PER_S - 1) / MS_PER_S;
-  return left_s < 1 ? 1 : left_s > EXPIRES_IN_MAX_S ? EXPIRES_IN_MAX_S : left_s;
+  if (left_s < 1) return 1;
+  return smaller_of(left_s, EXPIRES_IN_MAX_S);
 }
 
 void response_write_document_headers(const struct response *r, const struct store_record *record) {
@@ -295,9 +297,9 @@ static void write_authentication_challenges(const struct response *r) {
 void response_begin_problem(const struct response *r, enum problem problem) {
   enum { RETRY_AFTER_S = 1 }; /* an election takes well under a second */
   const int status = problem_status(problem);
-  r->api->rejected_n[0] += problem == PROBLEM_TOKEN_NEEDED;
-  r->api->rejected_n[1] += problem == PROBLEM_NOT_ALLOWED;
-  r->api->rejected_n[2] += problem == PROBLEM_TOO_MANY_REQUESTS;
+  if (problem == PROBLEM_TOKEN_NEEDED) r->api->rejected_n[0]++;
+  if (problem == PROBLEM_NOT_ALLOWED) r->api->rejected_n[1]++;
+  if (problem == PROBLEM_TOO_MANY_REQUESTS) r->api->rejected_n[2]++;
   response_begin(r, status, CACHE_NO_STORE);
   if (status == 503 || status == 429) http_response_header_u64(r->out, "Retry-After", RETRY_AFTER_S);
   /* While this node lacks the access tokens, a 503 invites the CLI to authenticate by cluster secret. */
