@@ -50,7 +50,8 @@ static struct account *account_of(struct connections *c, const char *name) {
 }
 
 static void account_unref(struct account *account) {
-  if (--account->references > 0) return;
+  account->references--;
+  if (account->references > 0) return;
   list_remove(&account->link);
   free(account);
 }
@@ -105,7 +106,8 @@ void accounts_leave(struct connections *c, struct client *client) {
 void accounts_enter(struct connections *c, struct client *client, const char *name) {
   if (client->account != NULL && strcmp(client->account->name, name) == 0) return;
   accounts_leave(c, client);
-  struct account *account = client->account = account_of(c, name);
+  struct account *account = account_of(c, name);
+  client->account = account;
   list_append(&account->clients, &client->of_account);
   account->clients_n++;
 }
@@ -194,7 +196,8 @@ void connections_limit_memory(struct connections *c, uint64_t max_bytes, uint64_
   const uint64_t end_bytes = max_bytes / 16 < END_BYTES_MAX ? max_bytes / 16 : END_BYTES_MAX;
   const uint64_t spare_bytes = left_bytes > end_bytes ? (left_bytes - end_bytes) / 2 : 0;
   const uint64_t least = api_clients_bytes_min(c->document_bytes_max);
-  uint64_t bound = c->ceiling_bytes = c->numbers.bytes + spare_bytes;
+  c->ceiling_bytes = c->numbers.bytes + spare_bytes;
+  uint64_t bound = c->ceiling_bytes;
   c->available_bytes = c->ceiling_bytes + smaller_of(left_bytes, max_bytes / 16);
   if (bound > max_bytes / API_CLIENTS_MEMORY_PART) bound = max_bytes / API_CLIENTS_MEMORY_PART;
   c->numbers.bytes_max = bound > least ? bound : least;
