@@ -92,8 +92,7 @@ void backup_line_read(struct slice text, const uint8_t *seed, struct backup_line
   struct slice value;
   *line = (struct backup_line){0};
   if (read_document(text, line)) return;
-  /* Discard the fields of that attempt. All other lines are parsed as JSON, with their fields in any order.
-   */
+  /* Discard that attempt's fields. Other lines are parsed as JSON, with their fields in any order. */
   *line = (struct backup_line){.kind = BACKUP_UNKNOWN};
   if (text.n > SHORT_BYTES || !json_check(text, seed, &syntax)) return;
   const struct slice object = json_trim(text);

@@ -132,8 +132,10 @@ static void append_outcome(struct import *i, const struct write *write,
   switch (operation->outcome) {
   case STORE_CREATED:
   case STORE_REPLACED:
-    i->created += operation->outcome == STORE_CREATED;
-    i->replaced += operation->outcome == STORE_REPLACED;
+    if (operation->outcome == STORE_CREATED)
+      i->created++;
+    else
+      i->replaced++;
     if (minimal) return;
     open_result(out, write->line, outcome_http_status(operation->outcome), write->id);
     bytes_append_string(out, ",\"revision\":");
@@ -322,7 +324,8 @@ static bool begins_backup(const struct exchange *x, struct slice text) {
 
 /* Each line of a backup would become a document. */
 static enum api_action reject_backup(struct exchange *x, const struct import *i) {
-  x->call->keep_alive = x->response.keep_alive = false;
+  x->call->keep_alive = false;
+  x->response.keep_alive = false;
   return respond_problem(
       &x->response, PROBLEM_INVALID_PARAMETER,
       "This is a backup of a whole cluster, so nothing was imported. Restore it with 'coracle restore FILE' "

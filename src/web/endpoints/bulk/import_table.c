@@ -146,9 +146,11 @@ size_t import_table_memory_bytes(const struct import_table *t) {
 /* A choice has the whole new value of its parameter, so a client need not know which ones are lists. */
 static void append_choice(const struct csv *csv, const struct csv_answer *answer, struct bytes *out) {
   const struct csv_options *given = &csv->options;
-  const char *list = strcmp(answer->option, "text") == 0      ? given->text
-                     : strcmp(answer->option, "numbers") == 0 ? given->numbers
-                                                              : given->missing;
+  const char *list = given->missing;
+  if (strcmp(answer->option, "text") == 0)
+    list = given->text;
+  else if (strcmp(answer->option, "numbers") == 0)
+    list = given->numbers;
   struct bytes value = {0};
   if (answer->kind == CSV_ADDS && list != NULL) bytes_printf(&value, "%s,", list);
   bytes_append_slice(&value, slice_of_bytes(&answer->value));
@@ -283,7 +285,8 @@ bool import_table_check_body(struct exchange *x, struct import_table *t, size_t 
   *action = API_RESPONDED;
   if (t->state == TABLE_STORING) return true;
   if (call->body.n > API_TABLE_BYTES_MAX) {
-    call->keep_alive = x->response.keep_alive = false; /* the rest of the body is not waited for */
+    call->keep_alive = false; /* the rest of the body is not waited for */
+    x->response.keep_alive = false;
     reject_size(&x->response);
     return false;
   }

@@ -35,7 +35,8 @@ void rejections_close(struct rejections *r) {
 
 void rejections_add(struct rejections *r, uint64_t line, struct slice collection, struct slice id,
                     const struct error *error) {
-  if (r->n++ == 0) {
+  r->n++;
+  if (r->n == 1) {
     r->first = *error;
     r->first_line = line;
   }

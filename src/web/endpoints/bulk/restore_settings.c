@@ -97,7 +97,7 @@ static bool declare_schema(struct restored_settings *s, struct exchange *x, stru
   if (s->compiling == NULL) s->compiling = schema_of_stored(text);
   const enum schema_result compiled = schema_declaration_compile(s->compiling, budget, error);
   if (compiled != SCHEMA_VALID) return compiled == SCHEMA_MORE;
-  /* The stored documents must fit a strict schema's names, types and times, but not its other rules. */
+  /* The stored documents are checked only against a strict schema's names, types and times. */
   if (stored_schema_is_strict(text)) {
     if (s->inspection.schema == NULL)
       s->inspection = (struct inspection){
