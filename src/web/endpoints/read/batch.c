@@ -178,9 +178,12 @@ static bool parse_next_read(struct exchange *x, struct batch *b, size_t *budget)
 /* The header Server-Timing follows the last result. It names indexes only if the request has a single read.
  */
 static void add_to_timing(struct batch *b, const struct scan_report *scan) {
-  b->examined += scan != NULL          ? scan->examined
-                 : b->overlaid != NULL ? overlaid_read_examined(b->overlaid)
-                                       : 1;
+  if (scan != NULL)
+    b->examined += scan->examined;
+  else if (b->overlaid != NULL)
+    b->examined += overlaid_read_examined(b->overlaid);
+  else
+    b->examined++;
   if (b->reads_n == 1 && scan != NULL)
     explain_write_scan_timing(&b->head, scan);
   else if (b->done_n + 1 == b->reads_n)
@@ -202,7 +205,8 @@ static bool evaluate_next_read(struct exchange *x, struct batch *b, size_t *budg
   b->overlaid = NULL;
   read_result_free(*result);
   *result = NULL;
-  if (++b->done_n == b->reads_n) b->stage = BATCH_SENDS;
+  b->done_n++;
+  if (b->done_n == b->reads_n) b->stage = BATCH_SENDS;
   bytes_append_string(&r->text, b->stage == BATCH_SENDS ? "]}" : ",");
   return true;
 }

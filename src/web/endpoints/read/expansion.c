@@ -39,7 +39,8 @@ static bool add_expansion(struct expansions *all, struct slice item, struct erro
   if (!is_field) return false;
 
   size_t stars = 0;
-  for (size_t i = 0; i < added->field.rest.n; i++) stars += is_star(&added->field.rest.steps[i]);
+  for (size_t i = 0; i < added->field.rest.n; i++)
+    if (is_star(&added->field.rest.steps[i])) stars++;
   if (stars > EXPANSION_STARS_MAX)
     return error_set(error, PROBLEM_INVALID_PARAMETER,
                      "A field of the parameter expand can have at most %d *.", EXPANSION_STARS_MAX);

@@ -77,8 +77,7 @@ enum api_action collection_get(struct exchange *x) {
   uint64_t n = 0;
   bool has_more;
   bytes_append_string(&body, "[");
-  /* A plain page needs no job. The store returns runs of records, which may reach into the next collection.
-   */
+  /* A plain page needs no job. A run of the store's records may reach into the next collection. */
   size_t records_n = 0;
   for (;;) {
     if (records_n == 0) records_n = store_records_after(store, x->collection, last, &records);
@@ -95,7 +94,8 @@ enum api_action collection_get(struct exchange *x) {
   bytes_append_string(&body, "]");
   response_begin(&x->response, 200, CACHE_NO_STORE);
   http_response_header_u64(x->response.out, "X-Total-Count", store_count(store, x->collection));
-  x->call->usage.examined = x->call->usage.returned = n;
+  x->call->usage.examined = n;
+  x->call->usage.returned = n;
   explain_write_plain_timing(x->response.out, n);
   if (has_more) write_plain_page_link(x, last);
   response_end_json(&x->response, &body);
@@ -238,7 +238,8 @@ static void append_group_as_csv(const struct groups *groups, const struct group 
   for (size_t i = 0; i < groups->grouping->columns_n; i++) {
     char storage[U64_DIGITS_MAX];
     if (group == NULL) {
-      label.n = quoted.n = 0;
+      label.n = 0;
+      quoted.n = 0;
       group_column_label(&groups->grouping->columns[i], &label);
       name_quote(slice_of_bytes(&label), &quoted);
     }

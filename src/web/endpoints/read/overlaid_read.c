@@ -320,8 +320,7 @@ struct overlaid_read *overlaid_read_new(const struct named_read *read) {
 bool overlaid_read_step(struct overlaid_read *o, struct reading *r, const struct exchange *x,
                         size_t *budget) {
   while (*budget > 0 && !r->has_failed) {
-    /* A read that is being evaluated or is parsed comes first. Only then does the stage begin its next read.
-     */
+    /* The current read is finished before the stage begins another. */
     if (o->result != NULL) {
       if (!read_result_step(o->result, r, x, budget)) {
         if (r->has_failed && retry_without_hidden(o, r, x, budget)) continue;

@@ -163,7 +163,8 @@ static void add_own_match(struct overlay *o, const struct selection *s, const st
 static bool find_matches(struct overlay *o, const struct named_read *read, const struct reading *r,
                          const struct exchange *x, size_t *budget) {
   const struct selection *s = &read->listing->selection;
-  o->evaluator.query = o->rows.query = &s->query;
+  o->evaluator.query = &s->query;
+  o->rows.query = &s->query;
   o->rows.max = OVERLAY_DOCUMENTS_MAX;
   for (; o->versions_n < 2 * o->own_n; o->versions_n++) {
     if (*budget == 0) return false;

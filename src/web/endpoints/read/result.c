@@ -57,7 +57,9 @@ static bool write_document(struct read_result *result, struct reading *r, const 
   if (!result->has_begun) {
     const uint64_t expires_in_s = seconds_until_expiry(d->record, x->response.clock_ms);
     result->has_begun = true;
-    result->text_from = result->digested_to = result->compactor.at = r->text.n;
+    result->text_from = r->text.n;
+    result->digested_to = r->text.n;
+    result->compactor.at = r->text.n;
     x->call->usage.examined++;
     x->call->usage.returned++;
     bytes_append_string(&r->text, "{\"status\":200");
@@ -88,7 +90,9 @@ static bool write_document(struct read_result *result, struct reading *r, const 
 static void begin_list(struct read_result *result, struct reading *r) {
   if (result->has_begun) return;
   result->has_begun = true;
-  result->text_from = result->digested_to = result->compactor.at = r->text.n;
+  result->text_from = r->text.n;
+  result->digested_to = r->text.n;
+  result->compactor.at = r->text.n;
   bytes_append_string(&r->text, "{\"status\":200,\"documents\":");
   if (result->kind == RESULT_GROUPS) bytes_append_string(&r->text, "[");
   if (!result->read->has_content_etag) reading_begin_etag(r);
@@ -174,7 +178,10 @@ static bool write_groups(struct read_result *result, struct reading *r, const st
   struct group_page *page = &result->groups;
   if (!group_page_find(page, r, budget)) return false;
   if (!explain_prepare(x, r, &page->scan, result->read->listing->explains, budget)) return false;
-  if (result->read->only_counts) page->first = page->end = 0;
+  if (result->read->only_counts) {
+    page->first = 0;
+    page->end = 0;
+  }
   if (result->read->listing->explains)
     return write_plan(r, x, &page->scan.report, (size_t)(page->end - page->first), budget);
   begin_list(result, r);
@@ -255,10 +262,14 @@ struct read_result *read_result_new(const struct named_read *read, struct readin
 bool read_result_step(struct read_result *result, struct reading *r, const struct exchange *x,
                       size_t *budget) {
   enum { RESULT_UNITS = 512 };
-  if (!result->is_written)
-    result->is_written = result->kind == RESULT_DOCUMENT ? write_document(result, r, x, budget)
-                         : result->kind == RESULT_PAGE   ? write_page(result, r, x, budget)
-                                                         : write_groups(result, r, x, budget);
+  if (!result->is_written) {
+    if (result->kind == RESULT_DOCUMENT)
+      result->is_written = write_document(result, r, x, budget);
+    else if (result->kind == RESULT_PAGE)
+      result->is_written = write_page(result, r, x, budget);
+    else
+      result->is_written = write_groups(result, r, x, budget);
+  }
   if (result->kind == RESULT_PAGE) shape_count_scan(x, &result->page.scan);
   if (result->kind == RESULT_GROUPS) shape_count_scan(x, &result->groups.scan);
   if (!result->is_written) return false;
@@ -289,9 +300,9 @@ bool read_result_failed_grouping(const struct read_result *result) {
 }
 
 size_t read_result_memory_bytes(const struct read_result *result) {
-  return sizeof *result + (result->kind == RESULT_PAGE     ? page_memory_bytes(&result->page)
-                           : result->kind == RESULT_GROUPS ? group_page_memory_bytes(&result->groups)
-                                                           : 0);
+  if (result->kind == RESULT_PAGE) return sizeof *result + page_memory_bytes(&result->page);
+  if (result->kind == RESULT_GROUPS) return sizeof *result + group_page_memory_bytes(&result->groups);
+  return sizeof *result;
 }
 
 size_t read_result_growth_bytes(const struct read_result *result) {
