@@ -166,11 +166,17 @@ static void begin_event(struct feed *f, struct bytes *out) {
     bytes_append_string(out, "{");
   else
     bytes_append_string(out, f->has_begun ? ",{" : "{\"changes\":[{");
-  f->has_begun = f->has_news = true;
+  f->has_begun = true;
+  f->has_news = true;
 }
 
 static void end_event(const struct feed *f, struct bytes *out) {
-  bytes_append_string(out, f->media == MEDIA_EVENTS ? "}\n\n" : f->media == MEDIA_NDJSON ? "}\n" : "}");
+  if (f->media == MEDIA_EVENTS)
+    bytes_append_string(out, "}\n\n");
+  else if (f->media == MEDIA_NDJSON)
+    bytes_append_string(out, "}\n");
+  else
+    bytes_append_string(out, "}");
 }
 
 /* Begins the event of a change. An empty id: the collection was dropped. */
@@ -213,7 +219,8 @@ static void tell_position(struct feed *f, const uint8_t cluster[CLUSTER_ID_BYTES
 static void end_document(struct feed *f) {
   store_record_unref(f->record);
   f->record = NULL;
-  f->is_new = f->is_begun = false;
+  f->is_new = false;
+  f->is_begun = false;
   f->offset = 0;
 }
 
@@ -486,7 +493,10 @@ static enum api_action wait_for_changes(struct exchange *x, struct feed *f, stru
 
 static enum api_action begin_watching(struct exchange *x, const struct feed *f) {
   x->call->is_watching = true;
-  if (f->is_stream) x->call->keep_alive = x->response.keep_alive = false; /* the answer has no end */
+  if (f->is_stream) {
+    x->call->keep_alive = false; /* the answer has no end */
+    x->response.keep_alive = false;
+  }
   if (f->is_stream || x->response.head_only) begin_response(x, f);
   return x->response.head_only ? API_RESPONDED : API_WORKING;
 }

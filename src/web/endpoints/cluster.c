@@ -58,7 +58,10 @@ static void field_u64_or_null(struct bytes *out, const char *name, bool is_known
 
 static void field_bool_or_null(struct bytes *out, const char *name, bool is_known, bool value) {
   field_name(out, name);
-  bytes_append_string(out, !is_known ? "null" : value ? "true" : "false");
+  if (is_known)
+    bytes_append_string(out, value ? "true" : "false");
+  else
+    bytes_append_string(out, "null");
 }
 
 static void append_storage_field(struct bytes *out, enum storage_condition storage) {
@@ -192,7 +195,8 @@ static void find_indexes_without_memory(const struct exchange *x, bool hides,
   for (size_t i = 0; store_index_at(replica_store(x->replica), i, &index); i++) {
     if (!(index.lacks_memory || index.skips_long_arrays) || (hides && !access_sees(x, index.collection)))
       continue;
-    if (facts->indexes_without_memory_n++ == 0) facts->index_without_memory = index;
+    if (facts->indexes_without_memory_n == 0) facts->index_without_memory = index;
+    facts->indexes_without_memory_n++;
   }
 }
 
@@ -403,8 +407,6 @@ enum api_action readyz_get(struct exchange *x) {
   x->response.stale = x->consistency.stale;
   if (reject_if_reads_would_fail(x)) return API_RESPONDED;
   if (x->consistency.stale) return read_run_or_wait(x, respond_ready);
-  x->consistency.wait_ms = ms < READY_WAIT_MIN_MS   ? READY_WAIT_MIN_MS
-                           : ms > READY_WAIT_MAX_MS ? READY_WAIT_MAX_MS
-                                                    : ms;
+  x->consistency.wait_ms = ms < READY_WAIT_MIN_MS ? READY_WAIT_MIN_MS : smaller_of(ms, READY_WAIT_MAX_MS);
   return read_wait_until_current(x, respond_ready, reject_readiness_probe);
 }

@@ -130,9 +130,10 @@ enum api_action page_get(struct exchange *x) {
     else
       bytes_append(&headline, name, 1);
   }
-  bytes_append_string(&headline, has_leader                       ? " leads"
-                                 : x->response.hides_node_details ? "Coracle"
-                                                                  : "No leader");
+  if (has_leader)
+    bytes_append_string(&headline, " leads");
+  else
+    bytes_append_string(&headline, x->response.hides_node_details ? "Coracle" : "No leader");
   const char *at = memmem(file.bytes.at, file.bytes.n, place, strlen(place));
   assert(at != NULL);
   const size_t before = (size_t)(at - file.bytes.at);

@@ -38,7 +38,8 @@ enum api_action document_get(struct exchange *x) {
     response_end_empty(a);
     break;
   case PRECONDITIONS_HOLD:
-    x->call->usage.examined = x->call->usage.returned = 1;
+    x->call->usage.examined = 1;
+    x->call->usage.returned = 1;
     response_begin(a, 200, CACHE_NO_STORE);
     response_write_document_headers(a, record);
     http_response_end(a->out, "application/json", store_record_body(record), a->keep_alive, a->head_only);

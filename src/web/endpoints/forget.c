@@ -77,12 +77,16 @@ void forget_append_json_field(struct bytes *out, const struct exchange *x) {
   field_open_nested(out, "forget", "{");
   field_u64(out, "revision", revision);
   field_bool(out, "done", !is_forgetting(x));
-  field_text(out, "waits_for",
-             !is_forgetting(x)               ? NULL
-             : x->view->forget_finds_hidden  ? "hidden_files"
-             : x->view->forget_lacks_space   ? "disk_space"
-             : x->view->forget_keeps_history ? "history"
-                                             : "snapshot");
+  const char *waits_for = "snapshot";
+  if (!is_forgetting(x))
+    waits_for = NULL;
+  else if (x->view->forget_finds_hidden)
+    waits_for = "hidden_files";
+  else if (x->view->forget_lacks_space)
+    waits_for = "disk_space";
+  else if (x->view->forget_keeps_history)
+    waits_for = "history";
+  field_text(out, "waits_for", waits_for);
   const uint64_t claim_revision = store_oldest_claimed_id_revision(replica_store(x->replica));
   field_bool(out, "keeps_claimed_ids", claim_revision != 0 && claim_revision < revision);
   bytes_append_string(out, "}");

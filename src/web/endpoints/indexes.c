@@ -101,7 +101,11 @@ static void append_index(struct bytes *out, const struct store *store, const str
   array_begin_object(out);
   field_string(out, "collection", index->collection);
   field_string(out, "member", index->member);
-  const char *state = index->is_ready ? "ready" : index->lacks_memory ? "memory_short" : "building";
+  const char *state = "building";
+  if (index->is_ready)
+    state = "ready";
+  else if (index->lacks_memory)
+    state = "memory_short";
   field_text(out, "state", state);
   field_u64(out, "documents", index->documents);
   append_index_fields(out, index->member);
