@@ -9,6 +9,7 @@
 #include "endpoints/strict/conditions.h"
 #include "schema/times.h"
 
+/* These amounts of work are rough estimates. */
 enum {
   PART_UNITS = 16,
   STEP_UNITS = 8,
@@ -81,11 +82,14 @@ static void unbind(struct binding *b, const uint8_t *seed, size_t *budget) {
     struct bytes converted = condition_replace_string(o->condition, o->operand, slice_of_bytes(&o->text));
     bytes_close(&converted);
     bytes_close(&o->text);
+    /* The times of one condition lie together, so it is refreshed once, after all are restored. */
     if (b->originals.n == 0 || o[-1].condition != o->condition) condition_refresh(o->condition, seed);
   }
   b->stage = BINDING_NEW;
-  b->at = b->leaves.n = 0;
-  b->invalid_parts = b->converted = (struct list_parts){{0}};
+  b->at = 0;
+  b->leaves.n = 0;
+  b->invalid_parts = (struct list_parts){{0}};
+  b->converted = (struct list_parts){{0}};
 }
 
 void binding_free(struct binding *b) {
@@ -145,8 +149,11 @@ static bool column_fits(const struct path_check *p, const struct grouping *g, si
   if (column_types[column->kind].accumulator == KEEPS_SUM && (kinds & KIND_NUMBER) == 0)
     return path_refuse(p, path, values->kinds, "Give %s a field with numbers.",
                        column_types[column->kind].name);
-  for (size_t i = 0; number == 0 && i < g->edges_n; i++, budget_spend(budget, STEP_UNITS))
+  if (number != 0) return true; /* The edges of buckets apply to the first column. */
+  for (size_t i = 0; i < g->edges_n; i++) {
     if (!edge_fits(p, path, kinds, g->edges[i])) return false;
+    budget_spend(budget, STEP_UNITS);
+  }
   return true;
 }
 
@@ -154,11 +161,12 @@ static bool expansion_fits(const struct path_check *p, const struct expansions *
   const struct query_field field = all->all[number].field;
   const struct json_path path = path_joined(&all->paths.paths[field.path], field.rest);
   const unsigned kinds = path_follow(p, schema_document_type(p->schema), path, true)->kinds;
-  if (kinds == 0 || (kinds & (KIND_STRING | KIND_NUMBER)) != 0) return kinds != 0;
+  if (kinds == 0) return false; /* path_follow() has refused the path. */
+  if ((kinds & (KIND_STRING | KIND_NUMBER)) != 0) return true;
   const char *text = PATH_TEXT(path);
-  return (kinds & KIND_ARRAY) != 0 ? path_refuse(p, path, kinds, "To expand its elements, write \"%s%s\".",
-                                                 text, text[0] == '/' ? "/*" : ".*")
-                                   : path_refuse(p, path, kinds, "Give expand a field with ids.");
+  if ((kinds & KIND_ARRAY) == 0) return path_refuse(p, path, kinds, "Give expand a field with ids.");
+  return path_refuse(p, path, kinds, "To expand its elements, write \"%s%s\".", text,
+                     text[0] == '/' ? "/*" : ".*");
 }
 
 /* Returns true if *part is among the next `n` parts, and otherwise moves behind them. */
@@ -207,12 +215,18 @@ static enum schema_result check_parts(struct list_parameters *listing, const str
   if (b->stage == BINDING_NEW)
     add_leaves(b, listing->selection.query.filter, schema_document_type(schema), budget);
   b->stage = BINDING_CHECKS;
-  for (bool fits; *budget > 0; b->at++) {
+  for (; *budget > 0; b->at++) {
     const bool may_refuse = refusable == NULL || (refusable->bits[b->at / 64] >> b->at % 64 & 1) != 0;
     const struct path_check p = {schema, collection, may_refuse ? error : NULL};
-    if (!check_part(listing, &p, x->api->secret, budget, &fits)) return SCHEMA_VALID;
-    budget_spend(budget, !fits && may_refuse ? MESSAGE_UNITS : PART_UNITS);
-    if (!fits && may_refuse) return SCHEMA_INVALID;
+    bool fits;
+    const bool has_part = check_part(listing, &p, x->api->secret, budget, &fits);
+    if (!has_part) return SCHEMA_VALID;
+    if (!fits && may_refuse) {
+      budget_spend(budget, MESSAGE_UNITS);
+      return SCHEMA_INVALID;
+    }
+    budget_spend(budget, PART_UNITS);
+    /* An invalid part that may not be refused stays in use, so its times are converted too. */
     if (!fits) add_part(&b->invalid_parts, b->at);
     if (b->at < b->leaves.n && leaf_compares_times(schema, &b->leaves.at[b->at]))
       convert_times(b, b->leaves.at[b->at].condition, x->api->secret, budget);

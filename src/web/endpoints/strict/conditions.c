@@ -10,7 +10,15 @@ enum {
 };
 
 /* How an operator uses its values. */
-enum use { USE_NONE, USE_EQUAL, USE_ORDER, USE_CONTAINED, USE_TEXT, USE_CONTAINER, USE_FILTER };
+enum use {
+  USE_NONE,      /* It has none. */
+  USE_EQUAL,     /* The field must equal a scalar. */
+  USE_ORDER,     /* The value is a bound for numbers or strings. */
+  USE_CONTAINED, /* The value is a part of a string, or an element of an array. */
+  USE_TEXT,      /* The value is compared as plain text, even with a time. */
+  USE_CONTAINER, /* The field must equal an array or an object. */
+  USE_FILTER,    /* The value is a filter for the elements of an array. */
+};
 
 static enum use use_of(const struct condition *c) {
   switch (c->op) {
@@ -84,7 +92,8 @@ static bool operand_fits(const struct condition *c, const struct operand *o, uns
          (o->is_text && text_fits(c, slice_of_bytes(&o->text), kinds));
 }
 
-/* Appends the other reading of a value as JSON, if it has one that fits. */
+/* A value's *twin* is the same text with or without quotes, as "5" is for 5. Appends the twin as JSON, if
+ * there is one that fits. */
 static void append_twin(const struct condition *c, const struct operand *o, unsigned kinds,
                         const uint8_t *seed, struct bytes *twin) {
   const struct slice text = slice_of_bytes(&o->text);
@@ -98,7 +107,8 @@ static void append_twin(const struct condition *c, const struct operand *o, unsi
   }
 }
 
-/* Returns the first value that fits in no reading, or NULL. */
+/* Returns the first value of leaves[at] that the field cannot have, or NULL. Such a value is tolerated if the
+ * filter also names its twin, in this leaf or a nearby one with the same field and operator. */
 static const struct operand *find_invalid_value(const struct leaf *leaves, size_t n, size_t at,
                                                 unsigned kinds, const uint8_t *seed, size_t *budget) {
   const struct condition *c = leaves[at].condition;
@@ -166,21 +176,29 @@ static void advise_on_array(const struct condition *c, struct bytes *out) {
     bytes_append_string(out, "write a path with * in place of any.");
 }
 
+/* Appends a remedy for the invalid value `o`. `kinds` are those that the operator could use on this field. */
 static void advise(const struct leaf *leaf, const struct operand *o, unsigned kinds, struct bytes *out) {
   const struct condition *c = leaf->condition;
   const struct slice text = slice_of_bytes(&o->text);
   const bool is_contained = use_of(c) == USE_CONTAINED;
   const unsigned scalars = kinds & (KIND_BOOLEAN | KIND_NUMBER | KIND_STRING);
+  /* Null or an array suggests that another operator was meant. Otherwise the advice names a value that would
+   * fit, or, if no scalar does, another path or operator. */
   if (o->type == JSON_NULL && !is_contained) {
     bytes_append_string(out, "To test for null or a missing field, use isNull.");
   } else if (o->type == JSON_ARRAY) {
     bytes_append_string(out, "For several values, use in or notIn.");
   } else if ((kinds & KIND_STRING) != 0 && (kinds & KIND_TEXT) == 0) {
+    /* The only strings that fit are times or dates. */
     advise_on_time(c, o->is_text ? text : slice_of(""), kinds, out);
   } else if (scalars != 0) {
     const char *quote = o->type == JSON_STRING ? "\"" : "";
-    bytes_append_string(out, scalars == KIND_BOOLEAN ? "Write true or false" : "Write ");
-    if (scalars != KIND_BOOLEAN) kinds_append(scalars, out);
+    if (scalars == KIND_BOOLEAN) {
+      bytes_append_string(out, "Write true or false");
+    } else {
+      bytes_append_string(out, "Write ");
+      kinds_append(scalars, out);
+    }
     bytes_printf(out, " in place of %s%.*s%s.", quote, (int)smaller_of(text.n, SHOWN_BYTES), text.at, quote);
   } else if ((leaf->values->kinds & KIND_ARRAY) != 0 && is_contained) {
     bytes_append_string(out,
@@ -216,19 +234,22 @@ static bool fits_alone(const struct path_check *p, const struct leaf *leaves, si
   const struct condition *c = leaf->condition;
   if (leaf->values->kinds == 0) {
     if (c->field.n == 0) return path_refuse(p, c->field, 0, "Add the array's items to the schema.");
+    /* The path is followed again only to write the error. */
     path_follow(p, leaf->scope, c->field, true);
     return false;
   }
   if (!stars_fit(p, leaf->scope, c->field)) return false;
   const unsigned kinds = operand_kinds(p->schema, leaf);
-  if (use_of(c) == USE_FILTER)
-    return (kinds & KIND_ARRAY) != 0 ||
-           path_refuse(p, c->field, kinds, "Leave out any, which is for arrays.");
+  if (use_of(c) == USE_FILTER) {
+    if ((kinds & KIND_ARRAY) != 0) return true;
+    return path_refuse(p, c->field, kinds, "Leave out any, which is for arrays.");
+  }
   if (use_of(c) == USE_CONTAINER && operand_fits(c, c->operands, kinds))
     return container_fits(p, leaf, seed, budget);
   const struct operand *invalid_value =
       use_of(c) == USE_CONTAINER ? c->operands : find_invalid_value(leaves, n, at, kinds, seed, budget);
-  if (invalid_value == NULL || p->error == NULL) return invalid_value == NULL;
+  if (invalid_value == NULL) return true;
+  if (p->error == NULL) return false;
   struct bytes advice = {0};
   advise(leaf, invalid_value, kinds, &advice);
   path_refuse(p, c->field, leaf->values->kinds, "%s", bytes_text(&advice));
@@ -248,7 +269,8 @@ static bool begins_pair(const struct leaf *leaves, size_t n, size_t at) {
 bool leaf_fits(const struct path_check *p, const struct leaf *leaves, size_t n, size_t at,
                const uint8_t *seed, size_t *budget) {
   const struct path_check silent = {.schema = p->schema};
+  /* A pair fits if either leaf does, and is checked at its first leaf. */
   if (at > 0 && begins_pair(leaves, n, at - 1)) return true;
-  return (begins_pair(leaves, n, at) && fits_alone(&silent, leaves, n, at + 1, seed, budget)) ||
-         fits_alone(p, leaves, n, at, seed, budget);
+  if (begins_pair(leaves, n, at) && fits_alone(&silent, leaves, n, at + 1, seed, budget)) return true;
+  return fits_alone(p, leaves, n, at, seed, budget);
 }

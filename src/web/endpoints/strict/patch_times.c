@@ -1,5 +1,7 @@
 #include "endpoints/strict/patch_times.h"
 
+#include <assert.h>
+
 #include "endpoints/strict/paths.h"
 #include "json/patch.h"
 
@@ -26,10 +28,13 @@ static const struct field_type *field_type_at(const struct schema *schema, struc
   return field_type;
 }
 
-/* Returns false if the operation excludes from an unknown field. */
+/* If the operation compares a value that may hold times, begins to check it and sets t->path. Returns false
+ * if the operation excludes from an unknown field. */
 static bool begin_operation(struct patch_times *t, struct slice operation, const uint8_t *seed,
                             struct error *error) {
+  assert(t->path.n == 0);
   struct slice op, path, value;
+  /* A malformed operation passes here, and the patcher refuses it. */
   if (json_type(operation) != JSON_OBJECT || !string_field(operation, "op", &op)) return true;
   const bool is_on_element =
       json_strings_equal(op, slice_of("\"include\"")) || json_strings_equal(op, slice_of("\"exclude\""));
@@ -81,24 +86,30 @@ enum schema_result patch_times_step(struct patch_times *t, const struct exchange
     t->is_done = t->strict.schema == NULL;
     if (!t->is_done) t->operations = json_open(patch);
   }
+  /* An object is a merge patch, and an array has the operations of a JSON patch. */
   if (!t->is_done && json_type(patch) == JSON_OBJECT)
     return check_removals(t, patch, x->api->secret, budget, error);
-  for (struct slice operation; !t->is_done && *budget > 0;) {
+  while (!t->is_done && *budget > 0) {
     if (t->path.n > 0) {
       const enum schema_result result = schema_validator_step(t->validator, budget);
       const struct schema_fault fault = schema_violation(t->validator);
+      /* Only a time or date in another form is refused. A value of another type is simply unequal. */
       if (result == SCHEMA_INVALID && strcmp(fault.rule, "format") == 0) {
         error_set(error, PROBLEM_INVALID_FIELD, "At %.*s: %.*s", (int)smaller_of(t->path.n, PATH_TEXT_BYTES),
                   t->path.at, (int)fault.detail.n, fault.detail.at);
         return refuse_operation(t, error);
       }
       if (result != SCHEMA_MORE) t->path.n = 0;
-    } else if (t->begun_n++ < JSON_PATCH_OPERATIONS_MAX && json_next_element(&t->operations, &operation)) {
-      budget_spend(budget, OPERATION_UNITS + operation.n / PASSED_PER_UNIT);
-      if (!begin_operation(t, operation, x->api->secret, error)) return refuse_operation(t, error);
-    } else {
-      t->is_done = true;
+      continue;
     }
+    struct slice operation;
+    t->begun_n++;
+    if (t->begun_n > JSON_PATCH_OPERATIONS_MAX || !json_next_element(&t->operations, &operation)) {
+      t->is_done = true;
+      break;
+    }
+    budget_spend(budget, OPERATION_UNITS + operation.n / PASSED_PER_UNIT);
+    if (!begin_operation(t, operation, x->api->secret, error)) return refuse_operation(t, error);
   }
   return t->is_done ? SCHEMA_VALID : SCHEMA_MORE;
 }

@@ -43,13 +43,16 @@ static bool correct(const struct schema *schema, const struct field_type *at, st
   struct json_step steps[JSON_DEPTH_MAX];
   size_t n = 0, guesses = 0;
   for (size_t i = 0; i < path.n; n++) {
-    struct json_step step = path.steps[i++];
+    struct json_step step = path.steps[i];
+    bool is_inserted = false;
     if (field_type_of_step(schema, at, &step, takes_stars && n > 0)->kinds == 0) {
       const struct slice nearest = field_type_nearest_field(schema, at, step.name);
-      if (nearest.n == 0 && !slice_is(step.name, "*")) i--;
+      /* Without a similar name, a step into an array may be missing. The given step is then tried again. */
+      is_inserted = nearest.n == 0 && !slice_is(step.name, "*");
       step = nearest.n > 0 ? (struct json_step){nearest, SIZE_MAX} : element;
       guesses++;
     }
+    if (!is_inserted) i++;
     at = field_type_of_step(schema, at, &step, takes_stars && n > 0);
     if (at->kinds == 0 || guesses > GUESSES_MAX || n == JSON_DEPTH_MAX) return false;
     steps[n] = step;
@@ -102,9 +105,11 @@ bool paths_fit_index(const struct path_check *p, struct slice name) {
   struct json_paths paths = {0};
   bool fits = true;
   if (slice_is(name, "*")) return true;
-  for (size_t i = 0, n = index_name_fields(name, fields); i < n && fits; i++)
-    fits = json_paths_add(&paths, fields[i]) != NULL ||
-           path_follow(p, schema_document_type(p->schema), paths.paths[paths.n - 1], true)->kinds != 0;
+  for (size_t i = 0, n = index_name_fields(name, fields); i < n && fits; i++) {
+    const char *syntax_error = json_paths_add(&paths, fields[i]);
+    if (syntax_error != NULL) continue;
+    fits = path_follow(p, schema_document_type(p->schema), paths.paths[paths.n - 1], true)->kinds != 0;
+  }
   json_paths_close(&paths);
   return fits;
 }
