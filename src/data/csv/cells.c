@@ -39,7 +39,8 @@ static bool ends(struct slice text, const char *s) {
 
 /* Returns the length of a leading minus, or 0. Swedish, Norwegian and Finnish locales write U+2212. */
 static size_t minus(struct slice text) {
-  return begins(text, "-") ? 1 : begins(text, "−") ? strlen("−") : 0;
+  if (begins(text, "-")) return 1;
+  return begins(text, "−") ? strlen("−") : 0;
 }
 
 /* True for an IPv4 address. 192.168.178.101 would otherwise pass for a number with thousands separators. */
@@ -55,10 +56,26 @@ static bool is_address(struct slice text) {
   }
 }
 
+/* Returns the length of the thousands separator that starts the text, or 0. */
+static size_t thousands_separator(struct slice text, enum csv_decimal decimal) {
+  if (begins(text, "'") || begins(text, decimal == CSV_DECIMAL_COMMA ? "." : ",")) return 1;
+  if (begins(text, "’")) return strlen("’");
+  return csv_space(text);
+}
+
+/* True if the text, which begins with e or E, is an exponent. Without decimals, only the form 1e-05 counts,
+ * since 1E5 and 12E-5 may be codes; `is_number` says that the cell cannot be a code. */
+static bool is_exponent(struct slice text, size_t integer_digits, bool is_number) {
+  skip(&text, 1);
+  const bool has_sign = begins(text, "+") || begins(text, "-");
+  if (has_sign) skip(&text, 1);
+  if (text.n == 0 || digits(text) != text.n) return false;
+  return is_number || (integer_digits == 1 && has_sign && text.n > 1);
+}
+
 /* Appends an unsigned number in JSON syntax. On failure, returns false and may have appended a part. */
 static bool read_number(struct slice text, enum csv_decimal decimal, bool allows_symbols, struct bytes *out) {
-  const char *point = decimal == CSV_DECIMAL_COMMA ? "," : ".",
-             *comma = decimal == CSV_DECIMAL_COMMA ? "." : ",";
+  const char *point = decimal == CSV_DECIMAL_COMMA ? "," : ".";
   const size_t n = digits(text);
   if ((n > 1 && *text.at == '0') || csv_is_code(text) || (!allows_symbols && is_address(text))) return false;
   bytes_append_slice(out, n > 0 ? (struct slice){text.at, n} : slice_of("0"));
@@ -67,12 +84,11 @@ static bool read_number(struct slice text, enum csv_decimal decimal, bool allows
    * column is declared numeric, because 555 123 456 may be a phone number. */
   const bool may_have_groups = n > 0 && n <= GROUP_DIGITS && *text.at != '0';
   skip(&text, n);
-  const size_t space_n = csv_space(text);
-  const struct slice sign = {text.at, begins(text, "'")   ? 1
-                                      : begins(text, "’") ? strlen("’")
-                                                          : begins(text, comma) + space_n};
-  while (may_have_groups && sign.n > 0 && text.n >= sign.n && memcmp(text.at, sign.at, sign.n) == 0) {
-    skip(&text, sign.n);
+  const struct slice separator = {text.at, thousands_separator(text, decimal)};
+  const bool has_space = csv_space(separator) > 0;
+  while (may_have_groups && separator.n > 0 && text.n >= separator.n &&
+         memcmp(text.at, separator.at, separator.n) == 0) {
+    skip(&text, separator.n);
     if (digits(text) != GROUP_DIGITS) return false;
     bytes_append(out, text.at, GROUP_DIGITS);
     skip(&text, GROUP_DIGITS);
@@ -87,17 +103,13 @@ static bool read_number(struct slice text, enum csv_decimal decimal, bool allows
     bytes_append(out, text.at, decimals);
     skip(&text, decimals);
   }
-  if (decimals == 0 && (n == 0 || (space_n > 0 && !allows_symbols))) return false;
+  if (decimals == 0 && (n == 0 || (has_space && !allows_symbols))) return false;
   if (text.n == 0) return true;
 
-  /* 1.5e10 and 1e-05 have exponents, but 1E5 and 12E-5 may be codes. */
-  if (sign.n > 0 || (*text.at != 'e' && *text.at != 'E')) return false;
-  struct slice exponent = {text.at + 1, text.n - 1};
-  const bool has_sign = begins(exponent, "+") || begins(exponent, "-");
-  skip(&exponent, has_sign);
+  /* Only an exponent may follow, and only in a number without thousands separators. */
+  if (separator.n > 0 || (*text.at != 'e' && *text.at != 'E')) return false;
   bytes_append_slice(out, text);
-  return exponent.n > 0 && digits(exponent) == exponent.n &&
-         (allows_symbols || decimals > 0 || (n == 1 && has_sign && exponent.n > 1));
+  return is_exponent(text, n, allows_symbols || decimals > 0);
 }
 
 bool csv_is_shortened(struct slice text) {
@@ -116,6 +128,14 @@ bool csv_is_shortened(struct slice text) {
 
 /* ---- Numbers with symbols, in columns that the user declared numeric ---- */
 
+enum { CURRENCY_CODE_BYTES = sizeof "EUR" - 1 };
+
+static bool is_currency_code(const char *letters) {
+  for (size_t i = 0; i < CURRENCY_CODE_BYTES; i++)
+    if (letters[i] < 'A' || letters[i] > 'Z') return false;
+  return true;
+}
+
 /* Strips minus, currency and percent signs from both ends: -$9.50, 9,50 €, 12%, EUR 9.50, SAP's 9,50-, and
  * the accounting format (9.50). */
 static struct slice strip_symbols(struct slice text, bool *is_negative) {
@@ -123,23 +143,19 @@ static struct slice strip_symbols(struct slice text, bool *is_negative) {
                                       "¥",  "₹",        "₽",          "₺",  "₴",   "₩", "kr.",
                                       "kr", "zł",       "Kč",           "Ft", "Fr.", "US"};
   *is_negative = false;
+  /* Symbols come in any order, so the rounds continue until one strips nothing. */
   for (size_t n = 0, round = 0; n != text.n && round < SIGNS_MAX; round++) {
     n = text.n;
     while (begins(text, " ")) skip(&text, 1); /* the accounting format pads the symbol with spaces */
     if (begins(text, "+")) skip(&text, 1);
-    for (size_t i = 0; i < 2 && text.n >= 3; i++) {
-      const char *letters = i == 0 ? text.at : text.at + text.n - 3; /* a currency code such as EUR */
-      bool is_code_of_currency = true;
-      for (size_t j = 0; j < 3; j++) is_code_of_currency &= letters[j] >= 'A' && letters[j] <= 'Z';
-      if (!is_code_of_currency) continue;
-      if (i == 0) text.at += 3;
-      text.n -= 3;
-    }
+    if (text.n >= CURRENCY_CODE_BYTES && is_currency_code(text.at)) skip(&text, CURRENCY_CODE_BYTES);
+    if (text.n >= CURRENCY_CODE_BYTES && is_currency_code(text.at + text.n - CURRENCY_CODE_BYTES))
+      text.n -= CURRENCY_CODE_BYTES;
     for (size_t i = 0; i < sizeof signs / sizeof *signs; i++) {
       if (begins(text, signs[i])) skip(&text, strlen(signs[i]));
       if (ends(text, signs[i])) text.n -= strlen(signs[i]);
     }
-    if (*is_negative) continue;
+    if (*is_negative) continue; /* A second minus stays, so that the cell is no number. */
     const bool has_brackets = begins(text, "(") && ends(text, ")");
     *is_negative = has_brackets || minus(text) > 0 || ends(text, "-");
     if (has_brackets)
@@ -197,10 +213,17 @@ bool csv_is_other_time(struct slice text) {
   if (text.n < strlen(form)) return false;
   for (size_t i = 0; i < strlen(form); i++) {
     const char c = text.at[i];
-    if (form[i] == '0' ? c < '0' || c > '9' : c != form[i] && (form[i] != 'T' || c != ' ')) return false;
+    if (form[i] == '0') {
+      if (c < '0' || c > '9') return false;
+    } else if (form[i] == 'T') {
+      if (c != 'T' && c != ' ') return false;
+    } else if (c != form[i]) {
+      return false;
+    }
   }
   if (text.at[strcspn(form, "T")] == ' ') return true;
   skip(&text, strlen(form));
+  /* An offset comes after the seconds and their fraction. An offset of zero sorts like UTC. */
   while (begins(text, ":") || begins(text, ".")) {
     skip(&text, 1);
     skip(&text, digits(text));

@@ -1,5 +1,6 @@
 #include "csv/internal.h"
 
+#include <assert.h>
 #include <inttypes.h>
 #include <math.h>
 
@@ -92,7 +93,9 @@ static void name_column(struct csv *csv, size_t i, struct bytes *name) {
   const struct csv_column *first = find_name(columns, slice_of_bytes(name));
   while (first != NULL && find_name(columns, slice_of_bytes(name)) != NULL) {
     name->n = name_n;
-    bytes_printf(name, " %" PRIu64, ++csv->check->stats[first - columns->all].copies + 1);
+    struct csv_stats *stats = &csv->check->stats[first - columns->all];
+    stats->copies++;
+    bytes_printf(name, " %" PRIu64, stats->copies + 1);
   }
   bytes_append_slice(&columns->all[i].name, slice_of_bytes(name));
   name_quote(slice_of_bytes(name), &columns->all[i].member);
@@ -111,7 +114,36 @@ static void offer_header(struct csv_question *question, const char *effect) {
   csv_offer(question, "header", CSV_ASKS, slice_of("LINE"), "the column names are in a later line");
 }
 
+/* Gives the column with the ids the field name "id". Another column named id then becomes "id 2". Returns
+ * false after a question if that name is taken. */
+static bool choose_id_column(struct csv *csv) {
+  const struct csv_columns *columns = &csv->columns;
+  const char *option = csv->options.id;
+  struct csv_column *named_id = find_name(columns, slice_of("id"));
+  struct csv_column *id = option == NULL ? named_id : find_column(columns, slice_of(option));
+  const bool has_none = option != NULL && *option == '\0';
+  if (id == NULL && option != NULL && !has_none) refuse_name(csv, "id", slice_of(option));
+  if ((id != NULL || has_none) && named_id != NULL && id != named_id) {
+    const struct csv_column *other = find_name(columns, slice_of("id 2"));
+    if (other != NULL && other != id) {
+      csv_ask(csv, columns->line,
+              "has “id” and “id 2” as well as the column chosen for the ids, so “id” cannot be kept as “id "
+              "2”. Rename one of these two columns");
+      return false;
+    }
+    named_id->member.n = 0;
+    name_quote(slice_of("id 2"), &named_id->member);
+  }
+  if (id != NULL) {
+    id->is_id = true;
+    id->member.n = 0;
+    name_quote(slice_of("id"), &id->member);
+  }
+  return true;
+}
+
 bool csv_columns_open(struct csv *csv) {
+  assert(csv->check->stage == CSV_FINDING_NAMES);
   struct csv_columns *columns = &csv->columns;
   struct csv_check *check = csv->check;
   const struct csv_row *names = &csv->row;
@@ -124,9 +156,14 @@ bool csv_columns_open(struct csv *csv) {
             CSV_NAMES_BYTES_MAX / 1024);
     return false;
   }
-  columns->line = check->last_line = check->part_line = names->line;
+  /* is_complete() compares the other rows of the header's block with the header. */
   check->part = (names->number - 1) / EXCEL_ROWS;
-  check->part_cells_n = columns->n = columns->named_n = names->cells_n;
+  check->part_line = names->line;
+  check->part_cells_n = names->cells_n;
+  check->last_line = names->line;
+  columns->line = names->line;
+  columns->n = names->cells_n;
+  columns->named_n = names->cells_n;
   while (columns->named_n > 0 && names->cells[columns->named_n - 1].text.n == 0) columns->named_n--;
   columns->all = memory_zalloc(columns->n * sizeof *columns->all);
   check->stats = memory_zalloc(columns->n * sizeof *check->stats);
@@ -153,27 +190,7 @@ bool csv_columns_open(struct csv *csv) {
     columns->all[i].is_left_out = slice_is(slice_of_bytes(&columns->all[i].name), CSV_REFUSED);
   }
 
-  struct csv_column *named_id = find_name(columns, slice_of("id")),
-                    *id =
-                        csv->options.id == NULL ? named_id : find_column(columns, slice_of(csv->options.id));
-  const bool has_none = csv->options.id != NULL && *csv->options.id == '\0';
-  if (id == NULL && csv->options.id != NULL && !has_none) refuse_name(csv, "id", slice_of(csv->options.id));
-  if ((id != NULL || has_none) && named_id != NULL && id != named_id) {
-    const struct csv_column *other = find_name(columns, slice_of("id 2"));
-    if (other != NULL && other != id) {
-      csv_ask(csv, names->line,
-              "has “id” and “id 2” as well as the column chosen for the ids, so “id” cannot be kept as “id "
-              "2”. Rename one of these two columns");
-      return false;
-    }
-    named_id->member.n = 0;
-    name_quote(slice_of("id 2"), &named_id->member);
-  }
-  if (id != NULL) {
-    id->is_id = true;
-    id->member.n = 0;
-    name_quote(slice_of("id"), &id->member);
-  }
+  if (!choose_id_column(csv)) return false;
   mark_listed(csv, csv->options.text, true);
   mark_listed(csv, csv->options.numbers, false);
   return true;
@@ -184,7 +201,8 @@ bool csv_columns_open(struct csv *csv) {
 static bool is_missing(const struct csv *csv, const struct csv_column *column, struct slice text) {
   const char *list = csv->options.missing;
   struct slice word;
-  while (!column->stays_text && !column->is_id && csv_next_item(&list, &word))
+  if (column->stays_text || column->is_id) return false;
+  while (csv_next_item(&list, &word))
     if (slice_equal(word, text)) return true;
   return false;
 }
@@ -227,8 +245,9 @@ static void count_cell(struct csv *csv, const struct csv_column *column, struct 
   struct bytes *json = &csv->cell;
   size_t n[3] = {0}; /* length of the number as JSON, per decimal separator; 0: not a number */
   bool is_true;
-  stats->codes += csv_is_code(text);
-  stats->booleans += csv_boolean(text, &is_true);
+  if (csv_is_code(text)) stats->codes++;
+  if (csv_boolean(text, &is_true)) stats->booleans++;
+  /* The cell is read with each decimal separator, and `json` gets both results in a row. */
   json->n = 0;
   for (enum csv_decimal d = CSV_DECIMAL_COMMA; d <= CSV_DECIMAL_POINT; d++) {
     const size_t begin = json->n;
@@ -243,14 +262,17 @@ static void count_cell(struct csv *csv, const struct csv_column *column, struct 
 
   const size_t comma_n = n[CSV_DECIMAL_COMMA], point_n = n[CSV_DECIMAL_POINT];
   if (json->n > 0 && (comma_n == 0 || point_n == 0) && memchr(json->data, '.', json->n) != NULL) {
+    /* Only one reading is a number, and it has decimals, as with 1,5. */
     note(&stats->proof[comma_n > 0 ? CSV_DECIMAL_COMMA : CSV_DECIMAL_POINT], line, text);
   } else if (comma_n != point_n) {
+    /* The readings differ, as with 1.234, or the only one has thousands separators, as with 1.234.567. */
     note(&stats->ambiguous, line, text);
     stats->needs_groups = stats->needs_groups || point_n == 0 || memchr(text.at, ',', text.n) != NULL;
   } else if (json->n == 0 && csv_is_word(text)) {
     size_t i = 0;
     stats->words++;
     while (i < stats->distinct_n && i < WORDS_MAX && !slice_equal(stats->distinct[i], text)) i++;
+    /* A new word that finds the array full makes the count WORDS_MAX + 1, where it stays. */
     if (i < WORDS_MAX) stats->distinct[i] = text;
     if (i == stats->distinct_n) stats->distinct_n++;
   } else if (json->n == 0 && !stats->has_other) {
@@ -321,13 +343,19 @@ void csv_columns_add_row(struct csv *csv) {
   const struct csv_row *row = &csv->row;
   size_t end = row->cells_n, filled_n = 0;
   while (end > 0 && row->cells[end - 1].text.n == 0) end--;
-  if (!(end > columns->n ? refuse_row(csv, row->line, row->cells_n) : is_complete(csv))) return;
+  /* A row may have more cells than the header only if the extra ones are empty. */
+  if (end > columns->n) {
+    refuse_row(csv, row->line, row->cells_n);
+    return;
+  }
+  if (!is_complete(csv)) return;
   check->last_first = (struct slice){0};
   for (size_t i = 0; i < columns->n; i++) {
     struct csv_column *column = &columns->all[i];
     struct csv_stats *stats = &check->stats[i];
     const struct slice text = i < end ? row->cells[i].text : (struct slice){0};
     for (enum csv_decimal d = CSV_DECIMAL_COMMA; d <= CSV_DECIMAL_POINT; d++) {
+      /* The sums lag one row behind, so that is_total() can compare the last row with them. */
       stats->sums[d] += stats->last[d];
       stats->last[d] = 0;
     }
@@ -345,7 +373,8 @@ void csv_columns_add_row(struct csv *csv) {
       csv->cell.n = 0;
       if (column->member.n == 0) name_column(csv, i, &csv->cell);
     }
-    if (filled_n++ == 0) check->last_first = text;
+    if (filled_n == 0) check->last_first = text;
+    filled_n++;
     if (is_missing(csv, column, text)) {
       stats->missing++;
       continue;
@@ -353,6 +382,7 @@ void csv_columns_add_row(struct csv *csv) {
     stats->is_filled_last = true;
     column->filled++;
     if (csv->options.exported && is_exported_code(text)) column->has_codes = true;
+    /* The remaining statistics are only for columns whose type must be detected. */
     if (column->stays_text || csv->options.exported) continue;
     if (column->is_id)
       column->has_integers = (column->filled == 1 || column->has_integers) && csv_is_integer(text);
@@ -362,6 +392,8 @@ void csv_columns_add_row(struct csv *csv) {
     if (!column->is_id) count_cell(csv, column, stats, text);
   }
 
+  /* Any row may be the last, so this records what csv_columns_decide() needs to detect a footer or a
+   * total. */
   if (row->is_apart && check->rows > 0) {
     check->block_line = check->last_line;
     check->is_block_thin = true;
@@ -397,10 +429,13 @@ static struct csv_question *ask_about(struct csv *csv, size_t i, struct csv_exam
 /* Appends the names of the chosen columns, except `first`, to the question. */
 static void name_others(const struct csv *csv, struct csv_question *question, size_t first) {
   size_t n = 0;
-  for (size_t i = 0; i < csv->columns.n; i++)
-    if (i != first && csv->check->stats[i].is_chosen && ++n <= LISTED_MAX)
+  for (size_t i = 0; i < csv->columns.n; i++) {
+    if (i == first || !csv->check->stats[i].is_chosen) continue;
+    n++;
+    if (n <= LISTED_MAX)
       bytes_printf(&question->sentence, "%s%s", n == 1 ? ". The same applies to " : ", ",
                    csv_show(slice_of_bytes(&csv->columns.all[i].name)).text);
+  }
   if (n > LISTED_MAX) bytes_printf(&question->sentence, " and %zu more", n - LISTED_MAX);
 }
 
@@ -461,10 +496,13 @@ static bool find_decimal(struct csv *csv) {
                with_point = is_numeric(csv, i, CSV_DECIMAL_POINT),
                proves_comma = with_comma && stats->proof[CSV_DECIMAL_COMMA].line > 0,
                proves_point = with_point && stats->proof[CSV_DECIMAL_POINT].line > 0;
-    stats->is_chosen = is_comma_ambiguous
-                           ? proves_comma
-                           : (with_comma || with_point) && stats->ambiguous.line > 0 && !proves_comma &&
-                                 !proves_point && !(has_commas && point < n && !stats->needs_groups);
+    if (is_comma_ambiguous) {
+      stats->is_chosen = proves_comma;
+    } else {
+      const bool has_ambiguous_number = (with_comma || with_point) && stats->ambiguous.line > 0;
+      const bool takes_point_from_others = has_commas && point < n && !stats->needs_groups;
+      stats->is_chosen = has_ambiguous_number && !proves_comma && !proves_point && !takes_point_from_others;
+    }
     if (stats->is_chosen) first = i;
   }
   csv->columns.decimal = comma < n && !is_comma_ambiguous ? CSV_DECIMAL_COMMA : CSV_DECIMAL_POINT;
@@ -498,8 +536,9 @@ static void ask_about_words(struct csv *csv, size_t first, bool is_settled) {
   const struct csv_example example = all_stats[first].no_number[decimal_of(csv, first, is_settled)];
   struct slice words[2 * WORDS_MAX];
   size_t words_n = 0;
-  bool are_words = true,
-       are_numbers = true; /* the non-numeric cells are all words; or numbers with symbols */
+  /* An answer is offered only if it would settle every column that the question covers. */
+  bool are_words = true;   /* The option `missing` can list all cells that are no numbers. */
+  bool are_numbers = true; /* The option `numbers` can convert or drop all such cells. */
   for (size_t i = 0; i < csv->columns.n; i++) {
     struct csv_stats *stats = &all_stats[i];
     const struct csv_column *column = &csv->columns.all[i];
@@ -511,6 +550,7 @@ static void ask_about_words(struct csv *csv, size_t first, bool is_settled) {
     are_numbers = are_numbers && !column->has_numbers && !stats->has_other && stats->proof[other].line == 0;
     are_words = are_words && stats->distinct_n <= WORDS_MAX &&
                 stats->numbers[decimal] + stats->words == column->filled;
+    /* `words` collects the different words of all these columns. */
     for (size_t j = 0; are_words && j < stats->distinct_n; j++) {
       size_t k = 0;
       while (k < words_n && !slice_equal(words[k], stats->distinct[j])) k++;
@@ -584,7 +624,8 @@ void csv_columns_decide(struct csv *csv) {
   const struct csv_check *check = csv->check;
   size_t filled_n = 0;
   columns->decimal = csv->options.decimal;
-  const bool is_settled = columns->decimal != CSV_DECIMAL_AUTO || find_decimal(csv);
+  bool is_settled = true;
+  if (columns->decimal == CSV_DECIMAL_AUTO) is_settled = find_decimal(csv);
   const bool has_total = is_total(csv, is_settled);
   for (size_t i = 0; i < columns->n; i++) {
     struct csv_column *column = &columns->all[i];
@@ -592,6 +633,7 @@ void csv_columns_decide(struct csv *csv) {
     const enum csv_decimal decimal = decimal_of(csv, i, is_settled);
     if (column->filled == 0) continue;
     filled_n++;
+    /* A column stays text unless all its values have another type. */
     if (stats->booleans == column->filled) column->kind = CSV_BOOLEANS;
     if (stats->numbers[columns->decimal] == column->filled) column->kind = CSV_NUMBERS;
     if (column->wants_integers && column->has_integers) column->kind = CSV_NUMBERS;
@@ -608,12 +650,14 @@ void csv_columns_decide(struct csv *csv) {
     column->has_signs =
         !column->has_numbers && !stats->has_other && numbers == 0 && stats->words * 2 < column->filled;
     column->could_be_values = numbers + stats->booleans + stats->missing > 0;
+    /* In a column of text, the words of the option `missing` are ordinary values. */
     column->filled += stats->missing;
   }
 
-  if (csv->options.last > 0 || csv->options.exported ||
-      !(has_total || (check->is_block_thin && filled_n > 2)))
-    return;
+  if (csv->options.last > 0 || csv->options.exported) return;
+  /* Rows with a single value stand out only if the table has more than two columns with values. */
+  const bool has_footer = check->is_block_thin && filled_n > 2;
+  if (!has_total && !has_footer) return;
   char digits[U64_DIGITS_MAX];
   struct csv_question *question =
       csv_ask(csv, check->last_line, "%s",

@@ -1,5 +1,6 @@
 #include "csv/csv.h"
 
+#include <assert.h>
 #include <inttypes.h>
 #include <stdlib.h>
 
@@ -36,10 +37,15 @@ size_t csv_space(struct slice text) {
 }
 
 static struct slice without_last_spaces(struct slice text) {
-  for (size_t n = 1; n <= SPACES_N && n <= text.n; n++) {
-    if (csv_space((struct slice){text.at + text.n - n, n}) != n) continue;
-    text.n -= n;
-    n = 0;
+  enum { SPACE_BYTES_MAX = 3 };
+  size_t n = 1; /* The last n bytes are tried as one space. */
+  while (n <= SPACE_BYTES_MAX && n <= text.n) {
+    if (csv_space((struct slice){text.at + text.n - n, n}) == n) {
+      text.n -= n;
+      n = 1;
+    } else {
+      n++;
+    }
   }
   return text;
 }
@@ -100,6 +106,8 @@ static enum csv_found read_row(struct csv_reader *reader, struct csv_row *row) {
   row->line = reader->line;
   if (reader->at == reader->end) return CSV_NO_ROW;
   row->number = ++reader->rows;
+  /* The cells are read with a copy of the reader that ends at the limit for a row. If the copy reaches its
+   * end before the end of the text, the row is too large. */
   struct csv_reader start = *reader;
   if (reader->is_limited && reader->end - reader->at > CSV_ROW_BYTES_MAX)
     start.end = start.at + CSV_ROW_BYTES_MAX;
@@ -115,8 +123,10 @@ static enum csv_found read_row(struct csv_reader *reader, struct csv_row *row) {
   reader->at = within.at;
   reader->line = within.line + 1;
   /* CR LF counts as one line break. */
-  if (reader->at < reader->end)
-    reader->at += reader->end - reader->at >= 2 && memcmp(reader->at, "\r\n", 2) == 0 ? 2 : 1;
+  if (reader->end - reader->at >= 2 && memcmp(reader->at, "\r\n", 2) == 0)
+    reader->at += 2;
+  else if (reader->at < reader->end)
+    reader->at++;
   return found;
 }
 
@@ -127,13 +137,14 @@ void csv_cell_append(const struct csv_cell *cell, struct bytes *out) {
   }
   for (size_t i = 0; i < cell->text.n; i++) {
     bytes_append(out, &cell->text.at[i], 1);
-    i += cell->text.at[i] == '"';
+    if (cell->text.at[i] == '"') i++;
   }
 }
 
 static size_t count_filled(const struct csv_row *row) {
   size_t n = 0;
-  for (size_t i = 0; i < row->cells_n; i++) n += row->cells[i].text.n > 0;
+  for (size_t i = 0; i < row->cells_n; i++)
+    if (row->cells[i].text.n > 0) n++;
   return n;
 }
 
@@ -153,7 +164,8 @@ enum { SEPARATORS_N = sizeof separators / sizeof *separators };
 /* Returns a reader of the next whole lines, up to BYTES_TRIED. */
 static struct csv_reader sample_of(struct csv_reader reader) {
   if (reader.end - reader.at <= BYTES_TRIED) return reader;
-  const char *end = reader.end = reader.at + BYTES_TRIED;
+  reader.end = reader.at + BYTES_TRIED;
+  const char *end = reader.end;
   while (end > reader.at && *end != '\n' && *end != '\r') end--;
   if (end > reader.at) reader.end = end;
   return reader;
@@ -192,9 +204,11 @@ static bool find_separator(struct csv *csv) {
       rows++;
       cells += csv->row.cells_n;
     }
+    /* A separator that splits only rows with invalid quoting is still better than none. */
     if (is_split && best_rows == 0) chosen = s;
     if (rows == 0 || rows < best_rows || (rows == best_rows && cells < best_cells)) continue;
-    rival = rows == best_rows && cells == best_cells ? chosen : CSV_SEPARATOR_AUTO;
+    const bool is_tie = rows == best_rows && cells == best_cells;
+    rival = is_tie ? chosen : CSV_SEPARATOR_AUTO;
     chosen = s;
     best_rows = rows;
     best_cells = cells;
@@ -216,8 +230,10 @@ static bool may_be_header(const struct csv_row *row, size_t widest, bool is_spac
   const struct slice first = row->cells[0].text;
   if (filled_n == 0 || (first.n > 1 && memcmp(first.at, "# ", 2) == 0)) return false;
   if (is_spaced && filled_n > 1 && (first.n == 0 || *first.at != '#')) return true;
-  /* The first column often has no name, since it labels the rows. */
-  return row->cells_n >= widest && 2 * filled_n + (first.n == 0) > widest;
+  /* A header names more than half of the columns. Half is enough if the first has no name, since that column
+   * often labels the rows. */
+  if (row->cells_n < widest) return false;
+  return first.n == 0 ? 2 * filled_n >= widest : 2 * filled_n > widest;
 }
 
 /* Skips title rows above the header, which have fewer cells than the table. A short row might also be the
@@ -227,7 +243,9 @@ static void skip_title(struct csv *csv) {
   struct csv_reader ahead = sample_of(csv->reader);
   size_t widest = 0, wide_n = 0; /* wide_n counts rows with several cells since the last skipped row */
   bool has_text = false, is_spaced = true;
-  for (size_t i = 0, before_n = 0; i < ROWS_TRIED && read_row(&ahead, &csv->row) < CSV_NO_ROW; i++) {
+  /* The first pass finds the table's width, and whether empty rows separate all the others. */
+  for (size_t i = 0, before_n = 0; i < ROWS_TRIED; i++) {
+    if (read_row(&ahead, &csv->row) >= CSV_NO_ROW) break;
     const size_t filled_n = count_filled(&csv->row);
     if (widest < filled_n) widest = filled_n;
     if (filled_n > 0 && before_n > 0) is_spaced = false;
@@ -241,14 +259,16 @@ static void skip_title(struct csv *csv) {
     const bool is_comment = first.n > 1 && *first.at == '#';
     if (filled_n == widest || may_be_header(&csv->row, widest, is_spaced)) return;
     has_text = has_text || filled_n > 0;
-    if (filled_n == 0 || is_comment || (filled_n == 1 && widest > 2 && csv->row.cells_n > 2)) {
+    const bool is_padded = filled_n == 1 && widest > 2 && csv->row.cells_n > 2;
+    if (filled_n == 0 || is_comment || is_padded) {
       csv->reader.at = ahead.at;
       csv->reader.line = ahead.line;
       csv->reader.rows = ahead.rows;
       csv->has_title = has_text;
       wide_n = 0;
-    } else if (filled_n > 1 && ++wide_n > 1) { /* two such rows may already be the table */
-      return;
+    } else if (filled_n > 1) {
+      wide_n++;
+      if (wide_n > 1) return; /* Two such rows may already be the table. */
     }
   }
 }
@@ -271,8 +291,9 @@ static void find_layout(struct csv *csv, size_t *budget) {
                                     .is_limited = options->is_request,
                                     .line = 1};
   budget_spend(budget, (size_t)SEPARATORS_N * BYTE_UNITS * smaller_of(csv->text.n, BYTES_TRIED));
-  const bool is_found =
-      skip_separator_line(csv) || options->separator != CSV_SEPARATOR_AUTO || find_separator(csv);
+  const bool has_hint = skip_separator_line(csv);
+  bool is_found = true;
+  if (!has_hint && options->separator == CSV_SEPARATOR_AUTO) is_found = find_separator(csv);
   if (options->separator != CSV_SEPARATOR_AUTO)
     csv->reader.separator = separators[options->separator].separator;
   if (is_found && options->header == 0 && options->exported) find_exported_header(csv);
@@ -299,11 +320,15 @@ static bool hides_rows(const struct csv *csv, const char *begin) {
   if (csv->reader.line - csv->row.line < 2 || csv->row.cells_n < 2) return false;
   const size_t wanted = csv->columns.n > 0 ? csv->columns.n : csv->row.cells_n;
   for (const char *at = begin; at < csv->reader.at; at++) {
-    cells_n += *at == csv->reader.separator;
+    if (*at == csv->reader.separator) cells_n++;
     if (*at != '\n' && *at != '\r') continue;
-    if (cells_n > 1 ? cells_n != wanted : at == begin || (at[-1] != '\n' && at[-1] != '\r')) return false;
+    /* An empty line proves nothing, and the LF of CR LF looks like one. */
+    const bool is_empty_line = at > begin && (at[-1] == '\n' || at[-1] == '\r');
+    if (cells_n == 1 && !is_empty_line) return false;
+    if (cells_n > 1 && cells_n != wanted) return false;
     cells_n = 1;
   }
+  /* The loop has not checked a last line that lacks its line end. */
   return cells_n == wanted || csv->reader.at[-1] == '\n' || csv->reader.at[-1] == '\r';
 }
 
@@ -332,6 +357,7 @@ static void check_quotes(struct csv *csv, enum csv_found found, const char *begi
 /* Checks the next row, which may be a title, the header, or data. */
 static void check_row(struct csv *csv, size_t *budget) {
   struct csv_check *check = csv->check;
+  assert(check->stage == CSV_FINDING_NAMES || check->stage == CSV_READING_ROWS);
   const uint64_t header = csv->options.header;
   const char *begin = csv->reader.at;
   const enum csv_found found = take_row(csv, budget);
@@ -353,6 +379,7 @@ static void check_row(struct csv *csv, size_t *budget) {
   } else {
     check_quotes(csv, found, begin);
     if (has_names) {
+      /* Even a short row updates every column. An eighth of a cell's work is a rough estimate for that. */
       budget_spend(budget, csv->columns.n * (CELL_UNITS / 8));
       csv_columns_add_row(csv);
       csv->documents++;
@@ -365,6 +392,7 @@ static void check_row(struct csv *csv, size_t *budget) {
     csv->row.is_apart = false;
     return;
   }
+  /* The table has ended, or cannot be read any further. */
   if (has_names) csv_columns_decide(csv);
   check->stage = CSV_DONE;
 }
@@ -465,16 +493,22 @@ static void append_exported(struct csv *csv, const struct csv_column *column, co
     name_quote(text, out);
     return;
   }
-  if ((is_number || (!has_mark && (first == '[' || first == '{'))) &&
-      json_check(text, csv->options.seed, &error)) {
+  const bool is_container = !has_mark && (first == '[' || first == '{');
+  if ((is_number || is_container) && json_check(text, csv->options.seed, &error)) {
+    /* A document takes one line. In valid JSON, a line break can only be white space. */
     for (size_t i = 0; i < text.n; i++)
       bytes_append(out, text.at[i] == '\n' || text.at[i] == '\r' ? " " : &text.at[i], 1);
-  } else if (!cell->is_quoted && !has_mark && csv_boolean(text, &is_true)) {
-    bytes_append_string(out, is_true ? "true" : "false");
-  } else if (!is_number || has_mark || csv->options.decimal != CSV_DECIMAL_COMMA ||
-             !csv_number(text, CSV_DECIMAL_COMMA, false, out)) {
-    name_quote(text, out);
+    return;
   }
+  if (!cell->is_quoted && !has_mark && csv_boolean(text, &is_true)) {
+    bytes_append_string(out, is_true ? "true" : "false");
+    return;
+  }
+  if (is_number && !has_mark && csv->options.decimal == CSV_DECIMAL_COMMA) {
+    const bool is_appended = csv_number(text, CSV_DECIMAL_COMMA, false, out);
+    if (is_appended) return;
+  }
+  name_quote(text, out);
 }
 
 enum csv_step csv_next(struct csv *csv, struct bytes *out, size_t *budget) {
@@ -490,9 +524,12 @@ enum csv_step csv_next(struct csv *csv, struct bytes *out, size_t *budget) {
     bool is_true;
     if (csv_is_null(csv, cell)) continue;
     const bool is_exported = csv->options.exported && !column->is_left_out && column->member.n > 0;
-    if (is_exported && !column->stays_text ? cell->text.n == 0 && !cell->is_quoted
-                                           : csv_is_left_out(csv, column, cell->text))
+    if (is_exported && !column->stays_text) {
+      /* In an export, "" is an empty string, and a cell with nothing in it has no value. */
+      if (cell->text.n == 0 && !cell->is_quoted) continue;
+    } else if (csv_is_left_out(csv, column, cell->text)) {
       continue;
+    }
     bytes_append(out, &before, 1);
     bytes_append_slice(out, slice_of_bytes(&column->member));
     bytes_append(out, ":", 1);
@@ -542,11 +579,14 @@ void csv_append_note(const struct csv *csv, const struct csv_column *column, str
   } else if (column->has_integers && !column->wants_integers) {
     bytes_printf(out, "if other tables refer to these ids by number, use %s",
                  csv->options.is_request ? "numbers=" : "--numbers=");
+    /* Other columns are named by position, as #3. The # is escaped for a URL, or quoted for a shell. */
+    const size_t position = (size_t)(column - csv->columns.all) + 1;
     if (slice_is(slice_of_bytes(&column->name), "id"))
       bytes_append_string(out, "id");
+    else if (csv->options.is_request)
+      bytes_printf(out, "%%23%zu", position);
     else
-      bytes_printf(out, csv->options.is_request ? "%%23%zu" : "'#%zu'",
-                   (size_t)(column - csv->columns.all) + 1);
+      bytes_printf(out, "'#%zu'", position);
   }
 }
 
@@ -564,7 +604,8 @@ void csv_describe(const struct csv *csv, struct bytes *out) {
     bytes_printf(
         out, "\nSome cells begin with an apostrophe, which is kept. If Coracle exported this table, use %s.",
         csv->options.is_request ? "exported=true" : "--exported");
-  for (size_t i = 0; i < csv->columns.n && !csv->options.exported; i++) {
+  if (csv->options.exported) return; /* In an export each cell has its own type, so the columns have none. */
+  for (size_t i = 0; i < csv->columns.n; i++) {
     const struct csv_column *column = &csv->columns.all[i];
     if (column->filled > 0)
       bytes_printf(out, "\n  %s %s", csv_show(slice_of_bytes(&column->name)).text, kinds[column->kind]);
@@ -600,6 +641,7 @@ void csv_append_names(const struct csv *csv, struct bytes *out) {
 }
 
 void csv_append_row(const struct csv *csv, struct bytes *out) {
+  /* A short row is padded with empty cells, and a long one keeps all of its own. */
   for (size_t i = 0; i < csv->row.cells_n || i < csv->columns.n; i++) {
     const struct csv_cell *cell = i < csv->row.cells_n ? &csv->row.cells[i] : &(struct csv_cell){0};
     if (i < csv->columns.n && csv->columns.all[i].is_left_out) continue;

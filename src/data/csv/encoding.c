@@ -113,14 +113,17 @@ static const char *find_encoding(struct csv *csv) {
   const size_t *zeros = check->zeros, n = check->file.n;
   const bool is_named = csv->options.encoding != NULL; /* the option can only be UTF-8 here */
   if (check->zero.line > 0 && !is_named) {
-    /* In UTF-16, every other byte of ASCII text is zero, and tables are mostly ASCII. */
+    /* In UTF-16, every other byte of ASCII text is zero, and tables are mostly ASCII. With n / 4 zeros,
+     * half of the n / 2 characters are. */
     if (n % 2 == 0 && (zeros[0] == 0 || zeros[1] == 0) && zeros[0] + zeros[1] >= n / 4)
       return zeros[0] > 0 ? "utf-16be" : "utf-16le";
     csv_ask(csv, check->zero.line, "contains a NUL byte, so the file is not text. Save it again as CSV");
     return NULL;
   }
   if (check->invalid_n == 0) return UTF_8;
-  if (is_named || check->valid_n >= check->invalid_n || begins(check->file, "\xEF\xBB\xBF", 3)) {
+  const bool is_damaged_utf8 =
+      is_named || check->valid_n >= check->invalid_n || begins(check->file, "\xEF\xBB\xBF", 3);
+  if (is_damaged_utf8) {
     struct csv_question *question =
         csv_ask(csv, check->invalid.line, "is not valid “utf-8”%s. Correct %s in that line",
                 is_named ? "" : ", unlike the rest of the file",
@@ -169,6 +172,7 @@ void csv_scan(struct csv *csv, size_t *budget) {
   struct csv_check *check = csv->check;
   const struct slice file = check->file;
   const char *named = named_encoding(csv);
+  /* These are the first bytes of ZIP (.xlsx, .ods), of a compound file (.xls), and of gzip. */
   const bool is_sheet = begins(file, "PK\x03\x04", 4) || begins(file, "\xD0\xCF\x11\xE0", 4);
   if (is_sheet || begins(file, "\x1F\x8B", 2)) {
     csv_ask(csv, 0, "%s",
@@ -188,14 +192,19 @@ void csv_scan(struct csv *csv, size_t *budget) {
   for (size_t n; here.at < end; here.at += n) {
     bool is_valid;
     n = utf8_take(file.at + here.at, file.n - here.at, &is_valid);
-    here.line += ends_line(file, here.at);
+    if (ends_line(file, here.at)) here.line++;
     if (file.at[here.at] == 0) {
       check->zeros[here.at % 2]++;
       if (check->zero.line == 0) check->zero = here;
     }
     if (is_valid && n == 1) continue;
-    check->valid_n += is_valid;
-    if (!is_valid && check->invalid_n++ == 0) check->invalid = here;
+    if (is_valid) {
+      check->valid_n++;
+    } else {
+      if (check->invalid_n == 0) check->invalid = here;
+      check->invalid_n++;
+    }
+    /* Valid sequences are examined too, since the file may still turn out not to be UTF-8. */
     for (size_t i = here.at; i < here.at + n && check->ambiguous.line == 0; i++)
       if (is_ambiguous(file, i)) check->ambiguous = (struct csv_position){here.line, i};
   }

@@ -28,6 +28,7 @@ bool csv_next_item(const char **list, struct slice *item) {
   return true;
 }
 
+/* Sets *chosen to the position of the value among `choices`, such as "auto|comma|point". */
 static bool choose(const char *choices, const char *value, unsigned *chosen, struct bytes *why) {
   const char *at = choices;
   for (unsigned i = 0; *at != '\0'; i++) {
@@ -36,7 +37,8 @@ static bool choose(const char *choices, const char *value, unsigned *chosen, str
       *chosen = i;
       return true;
     }
-    at += n + (at[n] == '|');
+    at += n;
+    if (*at == '|') at++;
   }
   bytes_printf(why, "one of %s", choices);
   return false;
@@ -50,7 +52,8 @@ static bool set_line(uint64_t *line, const char *value, struct bytes *why) {
 
 static bool set_text(const char **text, const char *value, size_t bytes_max, struct bytes *why) {
   size_t commas = 0;
-  for (const char *at = value; *at != '\0'; at++) commas += *at == ',';
+  for (const char *at = value; *at != '\0'; at++)
+    if (*at == ',') commas++;
   *text = value;
   if (*value != '\0' && strlen(value) <= bytes_max && commas < CSV_COLUMNS_MAX) return true;
   bytes_printf(why, "a text of 1 to %zu bytes", bytes_max);
@@ -64,6 +67,7 @@ bool csv_set_option(struct csv_options *options, const char *name, const char *v
   if (strcmp(name, "header") == 0) return set_line(&options->header, value, why);
   if (strcmp(name, "last") == 0) return set_line(&options->last, value, why);
   if (strcmp(name, "id") == 0) {
+    /* Unlike the texts below, this one may be empty: then no column has the ids. */
     options->id = value;
     return true;
   }
@@ -75,6 +79,7 @@ bool csv_set_option(struct csv_options *options, const char *name, const char *v
     is_right = !options->is_request || choose(REQUEST_ENCODINGS, value, &chosen, why);
     if (is_right) options->encoding = value;
   } else if (strcmp(name, "separator") == 0) {
+    /* From here on, the position of a choice is the value of its field. */
     is_right = choose(CSV_SEPARATORS, value, &chosen, why);
     options->separator = chosen;
   } else if (strcmp(name, "decimal") == 0) {
@@ -132,7 +137,7 @@ struct csv_question *csv_ask(struct csv *csv, uint64_t line, const char *format,
   if (csv->questions == NULL)
     csv->questions = memory_zalloc((CSV_QUESTIONS_MAX + 1) * sizeof *csv->questions);
   struct csv_question *question = &csv->questions[csv->questions_n];
-  csv->questions_n += csv->questions_n < CSV_QUESTIONS_MAX;
+  if (csv->questions_n < CSV_QUESTIONS_MAX) csv->questions_n++;
   csv_question_close(question);
   question->line = line;
   if (line > 0) bytes_printf(&question->sentence, "line %" PRIu64 " ", line);
@@ -191,11 +196,11 @@ void csv_explain(const struct csv *csv, struct bytes *out) {
       bytes_append_slice(out, slice_of_bytes(&answer->effect));
       adds = adds || answer->kind == CSV_ADDS;
     }
-    additions += adds;
+    if (adds) additions++;
   }
   const bool has_list =
       csv->options.text != NULL || csv->options.numbers != NULL || csv->options.missing != NULL;
-  if (additions + has_list > 1)
+  if (additions > 1 || (additions == 1 && has_list))
     bytes_append_string(out, "\n"
                              "Give each option only once; separate several values with commas.");
 }
