@@ -31,9 +31,11 @@ static inline uint64_t find_byte(uint64_t word, char byte) {
  * must be readable. */
 static inline enum column_rows classify(struct slice value, bool *is_ascii) {
   const char first = value.at[0];
+  /* In ASCII, the quote, the minus and the digits come up to '9'. Brackets and letters come after it. */
   if (value.n > COLUMN_WIDTH_MAX)
     return first == '"' && memchr(value.at, '\\', value.n) == NULL ? ROWS_TEXTS : ROWS_PRESENT;
   const bool is_number = first != '"' && first <= '9';
+  /* `all` is the OR of all words. `marks` is not 0 if a number has a point, or another value a backslash. */
   uint64_t all = 0, marks = 0;
   for (size_t at = 0; at < value.n; at += 8) {
     const uint64_t word = column_read_word(value.at + at, value.n - at);
@@ -43,6 +45,7 @@ static inline enum column_rows classify(struct slice value, bool *is_ascii) {
   *is_ascii = (marks | (all & SCAN_HIGHS)) == 0;
   if (first > '9') return first == '[' || first == '{' ? ROWS_PRESENT : ROWS_WORDS;
   if (first == '"') return marks == 0 ? ROWS_TEXTS : ROWS_PRESENT;
+  /* Of the characters of a number, only e and E have this bit. */
   if ((all & SCAN_ONES * EXPONENT_BIT) != 0) return ROWS_PRESENT;
   return marks == 0 ? ROWS_INTEGERS : ROWS_DECIMALS;
 }
@@ -158,6 +161,7 @@ static inline int64_t key_of_number(struct slice number, bool is_integer) {
     integers = (size_t)((const char *)memchr(number.at, '.', number.n) - number.at) - minus;
   const int64_t key = (int64_t)((uint64_t)(integers - 1) << 8 * KEY_CHARACTERS |
                                 __builtin_bswap64(word & (digits - digits / DIGIT_BIT)) >> 8);
+  /* This negates the key of a negative number without a branch. */
   return (key ^ -(int64_t)minus) + (int64_t)minus;
 }
 

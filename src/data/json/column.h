@@ -77,6 +77,7 @@ static inline uint64_t column_read_word(const char *at, size_t n) {
   const size_t missing = n < 8 ? 8 - n : 0;
   uint64_t word;
   memcpy(&word, at - missing, sizeof word);
+  /* The shift has two halves, since one by all 64 bits would be undefined. */
   return le64toh(word) >> 4 * missing >> 4 * missing;
 }
 

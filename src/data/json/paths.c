@@ -54,8 +54,11 @@ bool pointer_token_index(struct slice token, size_t *index) {
 
 const char *json_paths_add(struct json_paths *paths, struct slice text) {
   const bool is_pointer = text.n > 0 && text.at[0] == '/';
+  /* A pointer has a slash before each step. Other paths have dots between their steps. */
+  const char separator = is_pointer ? '/' : '.';
   size_t n = is_pointer ? 0 : 1;
-  for (size_t i = 0; i < text.n; i++) n += text.at[i] == (is_pointer ? '/' : '.');
+  for (size_t i = 0; i < text.n; i++)
+    if (text.at[i] == separator) n++;
   if (is_pointer && !pointer_is_valid(text)) return "has a ~ that is not followed by 0 or 1";
   if (!is_pointer && (text.n == 0 || text.at[0] == '.' || text.at[text.n - 1] == '.' ||
                       memmem(text.at, text.n, "..", 2) != NULL))
@@ -66,6 +69,7 @@ const char *json_paths_add(struct json_paths *paths, struct slice text) {
   struct json_path *path = &paths->paths[paths->n++];
   struct bytes name = {0};
   path->n = n;
+  /* One allocation holds the steps and then their names, which together are no longer than the text. */
   path->steps = memory_alloc(n * sizeof *path->steps + text.n);
   char *to = (char *)&path->steps[n];
   for (size_t i = 0; i < n; i++) {
@@ -97,8 +101,9 @@ bool json_path_looks_like_expression(struct slice path) {
   if (is_one_of(path.at[0], "$-+*([ ") || path.at[path.n - 1] == ' ') return true;
   for (size_t i = 1; i < path.n; i++) {
     const char c = path.at[i], before = path.at[i - 1], after = i + 1 < path.n ? path.at[i + 1] : '.';
-    if (is_one_of(c, "([") && before != ' ') return true; /* "Price (EUR)" is a common name of a column */
-    if (c == '+' || (c == '*' && (before != '.' || after != '.'))) return true;
+    if (is_one_of(c, "([") && before != ' ') return true;     /* "Price (EUR)" is a common name of a column */
+    const bool is_whole_step = before == '.' && after == '.'; /* as the star is in tags.*.name */
+    if (c == '+' || (c == '*' && !is_whole_step)) return true;
     if (c == ':' && is_one_of(after, "-0123456789")) return true;
   }
   return false;
@@ -120,9 +125,13 @@ bool json_path_equal(const struct json_path *a, const struct json_path *b) {
 
 static void copy_bracket(struct json_finder *f, bool closes) {
   const bool is_object = f->levels[f->depth - 1].is_object;
-  bytes_append(f->copy, closes ? is_object ? "}" : "]" : is_object ? "{" : "[", 1);
+  if (closes)
+    bytes_append(f->copy, is_object ? "}" : "]", 1);
+  else
+    bytes_append(f->copy, is_object ? "{" : "[", 1);
 }
 
+/* A path with a * for an open array stays missing, since each further element may match it. */
 static void stop_looking_for(struct json_finder *f, uint64_t paths) {
   f->missing &= ~paths | f->repeated;
 }
@@ -246,7 +255,9 @@ static void pass_simple_fields(struct json_finder *f, const char *stop) {
   for (uint64_t left = level->live & f->missing; left != 0; left &= left - 1)
     lengths |= UINT64_C(1) << f->paths->paths[__builtin_ctzll(left)].steps[f->depth - 1].name.n % 64;
   for (const char *at = f->at; f->missing != 0;) {
-    const char *name = scan_white(at + (*at == ','), stop);
+    /* f->at moves only past whole fields, so after any return walk() reads the current field again. */
+    if (*at == ',') at++;
+    const char *name = scan_white(at, stop);
     if (name == stop || *name != '"') return;
     const char *quote = scan_unescaped(name + 1, stop);
     if (stop - quote < 2 || quote[0] != '"' || quote[1] != ':') return;
@@ -254,14 +265,18 @@ static void pass_simple_fields(struct json_finder *f, const char *stop) {
     if (value == stop || *value == '{' || *value == '[') return;
     if (*value == '"') {
       at = scan_unescaped(value + 1, stop);
-      if (at == stop || *at++ != '"') return;
+      if (at == stop || *at != '"') return;
+      at++;
     } else {
-      for (at = value + 1; at<stop && * at> ',' && *at != '}';) at++;
+      /* One comparison finds both white space and the comma, but also a plus. */
+      at = value + 1;
+      while (at < stop && ',' < *at && *at != '}') at++;
     }
     if (at == stop || *at == '+') return; /* the sign of an exponent has ended that loop too early */
     f->at = at;
     if ((lengths >> (size_t)(quote - name - 1) % 64 & 1) == 0) continue;
     choose_paths(f, level, (struct slice){name, (size_t)(quote + 1 - name)}, false);
+    /* The value is a scalar, so the paths into it lead nowhere. */
     f->missing &= ~f->deeper;
     found(f, f->ends, value);
   }
@@ -296,6 +311,7 @@ static void walk(struct json_finder *f, const char *stop) {
       f->place = FINDER_ITEM;
       continue;
     }
+    /* Between the fields of an object, two shortcuts can pass many fields at once. */
     if (f->place == FINDER_ITEM && f->levels[f->depth - 1].is_object) {
       if (are_wanted_fields_sparse(f)) {
         f->skip = (struct json_skip){.levels = 1};
@@ -309,6 +325,7 @@ static void walk(struct json_finder *f, const char *stop) {
       pass_other_fields(f, stop);
       continue;
     }
+    /* Everything else takes one step each for the item's beginning, a field's colon, and the value. */
     f->at = scan_white(f->at, stop);
     if (f->at == stop) return;
     if (f->place == FINDER_ITEM) {
@@ -329,9 +346,12 @@ void json_finder_begin(struct json_finder *f, const struct json_paths *paths, st
   f->copy = NULL;
   f->has_begun_copy = false;
   f->end = object.at + object.n;
-  f->missing = f->deeper = all;
-  f->depth = f->walked_bytes = 0;
-  f->ends = f->repeated = 0;
+  f->missing = all;
+  f->deeper = all;
+  f->depth = 0;
+  f->walked_bytes = 0;
+  f->ends = 0;
+  f->repeated = 0;
   f->value = object.at;
   enter(f);
 }
@@ -353,7 +373,10 @@ bool json_finder_copy(struct json_finder *f, struct bytes *out, size_t *budget) 
   if (!f->has_begun_copy) copy_bracket(f, false);
   f->has_begun_copy = true;
   const bool is_done = json_finder_step(f, budget);
-  for (; is_done && f->depth > 0; f->depth--) copy_bracket(f, true);
+  if (is_done) {
+    /* The walk ends at the last wanted value, which may leave brackets open. */
+    for (; f->depth > 0; f->depth--) copy_bracket(f, true);
+  }
   f->copy = NULL;
   return is_done;
 }

@@ -37,9 +37,14 @@ static bool skip_bytes(struct json_skip *skip, const char **place, const char *s
       at = plain_end;
       s.in_string = true;
     } else {
-      const int curly = *at++ | CURLY_BIT;
-      if (curly == '{' && ++s.levels > s.levels_max) s.levels_max = s.levels;
-      is_done = curly == '}' && --s.levels == 0;
+      const int curly = *at++ | CURLY_BIT; /* The bit turns [ into {, and ] into }. */
+      if (curly == '{') {
+        s.levels++;
+        if (s.levels > s.levels_max) s.levels_max = s.levels;
+      } else if (curly == '}') {
+        s.levels--;
+        is_done = s.levels == 0;
+      }
     }
   }
   *skip = s;
@@ -179,8 +184,10 @@ bool json_skip_fields(struct json_skip *skip, const char **at, const char *stop,
 bool json_skip(struct json_skip *skip, const char **place, const char *stop) {
   enum { SHORT_STRING_BYTES = 80 }; /* such a string ends sooner than the masks of a block are ready */
   const char *at = *place;
-  if (!skip->in_string && skip->levels == 0 && at < stop && (*at | CURLY_BIT) != '{') {
+  const bool is_outside = !skip->in_string && skip->levels == 0;
+  if (is_outside && at < stop && (*at | CURLY_BIT) != '{') {
     if (*at != '"') {
+      /* A number, true, false or null needs no state: the next call continues it here. */
       while (at < stop && *at != ',' && *at != ']' && *at != '}' && !scan_is_white(*at)) at++;
       *place = at;
       return at < stop;

@@ -127,8 +127,10 @@ static bool pass_value(struct walker *w, enum walker_place place, const char *st
 /* Continues the current item, as far as `stop`. */
 static enum walked walk(struct walker *w, const char *stop) {
   struct item *item = &w->item;
+  /* The cases are the parts of an item in their order, and a paused walk resumes at its part. */
   switch (w->place) {
   case WALKER_COMMA:
+    /* There is no comma before the first item, or after the last. */
     if (item->end != NULL && w->at < w->end) w->at++;
     item->first = w->at;
     /* fallthrough */
@@ -139,7 +141,7 @@ static enum walked walk(struct walker *w, const char *stop) {
       return WALKED_ALL;
     }
     item->value.at = w->at;
-    if (!w->is_object) goto value;
+    if (!w->is_object) goto value; /* An element has no name and no colon. */
     item->name.at = w->at;
     /* fallthrough */
   case WALKER_NAME:

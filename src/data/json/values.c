@@ -25,7 +25,8 @@ void json_values_begin(struct json_values *v, struct json_path path, struct slic
   v->path = path;
   v->opens_arrays = opens_arrays;
   v->has_arrived = from.at != NULL;
-  v->depth = v->steps_n = 0;
+  v->depth = 0;
+  v->steps_n = 0;
   v->implied_stars = 0;
 }
 
@@ -42,8 +43,9 @@ enum json_values_result json_values_next(struct json_values *v, size_t *budget) 
     if (v->has_arrived) {
       const bool is_array = *v->value.at == '[';
       v->has_arrived = false;
-      if (v->steps_n >= v->path.n && !(v->steps_n == v->path.n && is_array && v->opens_arrays))
-        return JSON_VALUES_NEXT;
+      /* Opening the array at the path's end counts as one more step, so arrays within it stay closed. */
+      const bool opens_last_array = v->steps_n == v->path.n && is_array && v->opens_arrays;
+      if (v->steps_n >= v->path.n && !opens_last_array) return JSON_VALUES_NEXT;
       if (is_array || *v->value.at == '{') enter_value(v, is_array);
     }
     if (v->depth == 0) return JSON_VALUES_END;
@@ -55,13 +57,22 @@ enum json_values_result json_values_next(struct json_values *v, size_t *budget) 
       continue;
     }
     const struct json_step *step = &v->path.steps[level->step];
-    v->steps_n = level->step + !level->is_implied;
+    /* An implied * uses up no step of the path. */
+    v->steps_n = level->is_implied ? level->step : level->step + 1;
     v->value = level->walker.item.value;
     if (!level->walker.is_object &&
         (level->is_implied || level->step == v->path.n || slice_is(step->name, "*"))) {
       v->has_arrived = true;
-    } else if (level->walker.is_object ? name_is(level->walker.item.name, step->name)
-                                       : level->index++ == step->index) {
+      continue;
+    }
+    bool is_wanted;
+    if (level->walker.is_object) {
+      is_wanted = name_is(level->walker.item.name, step->name);
+    } else {
+      is_wanted = level->index == step->index;
+      level->index++;
+    }
+    if (is_wanted) {
       v->has_arrived = true;
       level->walker.at = level->walker.end; /* no other item has this name or index */
     }
