@@ -246,7 +246,8 @@ void grants_init(struct grants *grants) {
 }
 
 void grants_deny_by_default(struct grants *grants) {
-  grants->default_right = grants->anyone->may = RIGHT_NOTHING;
+  grants->default_right = RIGHT_NOTHING;
+  grants->anyone->may = RIGHT_NOTHING;
 }
 
 static void end_grant(struct grant *grant) {
@@ -306,9 +307,12 @@ bool grants_refresh(struct grants *grants, const struct store *store) {
   ARRAY_GROW(grants->tokens, grants->tokens_capacity, GRANT_TOKENS_MAX * count + 1);
   grants->tokens_n = 0;
   struct slice last = {0};
-  for (struct store_record *record; (record = store_after(store, collection, last)) != NULL;) {
+  for (;;) {
+    const struct store_record *record = store_after(store, collection, last);
+    if (record == NULL) break;
     last = store_record_id(record);
     struct grant *grant = NULL;
+    /* Previous grants that sort before this record have lost their own records. */
     while (at < before_n && slice_compare(slice_of(before[at]->name), last) < 0) end_grant(before[at++]);
     if (at < before_n && slice_is(last, before[at]->name)) {
       grant = before[at++];
@@ -329,9 +333,9 @@ bool grants_refresh(struct grants *grants, const struct store *store) {
 
   if (anyone == NULL && grants->anyone->revision == 0) return true; /* "anyone" still has no record */
   if (anyone == grants->anyone) return true;
+  /* The record of "anyone" was created, changed or deleted. Without one, the default right applies. */
   struct grant *former = grants->anyone;
   grants->anyone = anyone != NULL ? grant_ref(anyone) : grant_new(GRANT_ANYONE, grants->default_right);
-  former->has_ended = true;
-  grant_unref(former);
+  end_grant(former);
   return true;
 }
