@@ -213,6 +213,7 @@ uint64_t seconds_until_deadline(uint64_t expires_ms, uint64_t clock_ms) {
   enum { MS_PER_S = 1000 };
   if (expires_ms == 0) return 0;
   const uint64_t left_ms = expires_ms > clock_ms ? expires_ms - clock_ms : 0;
+  /* The store adds 1/500 to each lifetime (store/expiring.c). Subtracting 1/501 takes that off again. */
   const uint64_t left_s = (left_ms - left_ms / 501 + MS_PER_S - 1) / MS_PER_S;
   if (left_s < 1) return 1;
   return smaller_of(left_s, EXPIRES_IN_MAX_S);

@@ -287,6 +287,7 @@ static void sort_step(struct csv_export *e, size_t *budget) {
 static void next_document(struct csv_export *e, size_t *budget) {
   const struct selection *s = e->selection;
   struct scan *scan = e->stage == CSV_WRITES ? &e->scans[1] : &e->scans[0];
+  /* The sum of the offset and the limit could overflow, so they are compared one after the other. */
   const bool wants_more = e->passed < s->offset || e->passed - s->offset < s->limit;
   enum scan_result matching = SCAN_END;
   if (wants_more && e->sorted == NULL)
