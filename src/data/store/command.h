@@ -111,6 +111,7 @@
 #include "base/bytes.h"
 #include "base/error.h"
 #include "base/protocol.h"
+#include "store/stored_schema.h"
 
 enum { COLLECTION_BYTES_MAX = 128, DOCUMENT_ID_BYTES_MAX = 512, MEMBER_BYTES_MAX = 255 };
 
@@ -160,16 +161,6 @@ static inline bool command_changes_schema(unsigned type) {
   return type == COMMAND_DECLARE_SCHEMA || type == COMMAND_REMOVE_SCHEMA;
 }
 
-/* In the log and the store, a strict schema has this mark in front of its JSON. */
-#define STRICT_MARK "strict "
-static inline bool stored_schema_is_strict(struct slice text) {
-  return text.n > strlen(STRICT_MARK) && memcmp(text.at, STRICT_MARK, strlen(STRICT_MARK)) == 0;
-}
-static inline struct slice stored_schema_json(struct slice text) {
-  const size_t n = stored_schema_is_strict(text) ? strlen(STRICT_MARK) : 0;
-  return (struct slice){text.at + n, text.n - n};
-}
-
 enum command_condition {
   COMMAND_ALWAYS = 0,
   COMMAND_IF_ABSENT = 1,   /* If-None-Match: *; fails as PRECONDITION_FAILED */
@@ -213,7 +204,8 @@ struct command_once {
   X(EXPIRY, 9, "expiry")                                                                                     \
   X(BATCH, 10, "batch") /* a transaction whose client says that its writes are independent */                \
   X(UNDO, 11, "undo")   /* likewise, from `coracle undo` */                                                  \
-  X(UNDO_TRANSACTION, 12, "undo-transaction")
+  X(UNDO_TRANSACTION, 12, "undo-transaction")                                                                \
+  X(FILL, 13, "fill") /* the declaration of a table completes old documents */
 
 enum origin_kind {
   ORIGIN_NONE = 0,

@@ -68,6 +68,8 @@ struct store_record;
   X(TOO_MANY_INDEXES, 409, "too_many_indexes", "The maximum number of indexes is reached")                   \
   X(TOO_MANY_SCHEMAS, 409, "too_many_schemas", "The maximum number of schemas is reached")                   \
   X(TOO_MANY_SEARCHES, 409, "too_many_searches", "The maximum number of searches is reached")                \
+  X(DOCUMENTS_NEED_FILLING, 409, "documents_need_filling", "The table would change stored documents")        \
+  X(FIELD_BEING_FILLED, 409, "field_being_filled", "Old documents still lack the field's value")             \
   X(DOCUMENTS_VIOLATE_SCHEMA, 409, "documents_violate_schema", "Stored documents violate the schema")        \
   X(NOT_UNIQUE, 409, "not_unique", "Two documents have the same value in a unique index")                    \
   X(TOO_MANY_VALUES, 409, "too_many_values", "A document has too many values for a unique index")            \

@@ -344,8 +344,10 @@ static void end_translation(struct schema_change *c, size_t *budget) {
   }
   budget_spend(budget, c->ignored.n + c->warnings.n);
   struct bytes stored = {0};
-  if (c->is_strict) bytes_append_string(&stored, STRICT_MARK);
-  bytes_append_slice(&stored, schema_translation(c->schema).n > 0 ? schema_translation(c->schema) : c->text);
+  const struct slice translation = schema_translation(c->schema);
+  stored_schema_append(&(struct stored_schema){.kind = c->is_strict ? SCHEMA_STRICT : SCHEMA_PLAIN,
+                                               .json = translation.n > 0 ? translation : c->text},
+                       &stored);
   set_text(c, slice_of_bytes(&stored));
   bytes_close(&stored);
   schema_release(c->schema);

@@ -47,8 +47,9 @@ bool restored_settings_add(struct restored_settings *s, uint64_t line, bool is_s
   setting->line = line;
   setting->is_search = is_search;
   bytes_append_slice(&setting->collection, collection);
-  if (is_strict) bytes_append_string(&setting->text, STRICT_MARK);
-  bytes_append_slice(&setting->text, text);
+  stored_schema_append(
+      &(struct stored_schema){.kind = is_strict ? SCHEMA_STRICT : SCHEMA_PLAIN, .json = text},
+      &setting->text);
   s->text_bytes += setting->text.capacity;
   return true;
 }

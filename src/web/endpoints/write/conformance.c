@@ -184,6 +184,27 @@ enum schema_result strict_schema_load(struct strict_schema *strict, const struct
   return compile(s, strict->schema, budget, error);
 }
 
+static struct known_schema *newest_strict_schema(const struct exchange *x, struct slice collection) {
+  const struct document_version newest = replica_newest_schema(x->replica, collection);
+  if (newest.revision == 0 || !stored_schema_is_strict(newest.body)) return NULL;
+  return use_schema(schemas_of(x), x, collection, newest, false);
+}
+
+uint64_t newest_strict_schema_hash(const struct exchange *x, struct slice collection) {
+  const struct known_schema *known = newest_strict_schema(x, collection);
+  return known != NULL ? known->hash | STAMP_PRESENT : 0;
+}
+
+enum schema_result newest_strict_schema_load(struct schema **schema, const struct exchange *x,
+                                             struct slice collection, size_t *budget, struct error *error) {
+  if (*schema == NULL) {
+    struct known_schema *known = newest_strict_schema(x, collection);
+    if (known == NULL) return SCHEMA_VALID;
+    *schema = retain_schema(known);
+  }
+  return compile(schemas_of(x), *schema, budget, error);
+}
+
 /* ---- Trials ---- */
 
 static struct schema_trial *find_trial(const struct known_schemas *s, struct slice collection) {

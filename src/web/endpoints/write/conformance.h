@@ -60,6 +60,16 @@ enum schema_result strict_schema_load(struct strict_schema *, const struct excha
                                       struct slice collection, size_t *budget, struct error *);
 void strict_schema_close(struct strict_schema *);
 
+/* ---- The strict schema that a new proposal would stand behind, for patches ---- */
+
+/* Returns 0 if the collection's newest schema is not strict, and otherwise a hash of it. The result of a
+ * patch depends on that schema, so the patch must start again if this number changes before its proposal. */
+uint64_t newest_strict_schema_hash(const struct exchange *, struct slice collection);
+/* Takes a reference to that schema unless *schema has one, and continues to compile it. *schema stays NULL if
+ * there is none. SCHEMA_INVALID sets *error. */
+enum schema_result newest_strict_schema_load(struct schema **schema, const struct exchange *,
+                                             struct slice collection, size_t *budget, struct error *);
+
 /* ---- Trials ---- */
 
 enum { TRIAL_SUSPECTS_BYTES_MAX = 64 * 1024 };

@@ -1,0 +1,40 @@
+#include "store/stored_schema.h"
+
+#include <assert.h>
+
+/* Removes the mark if the text begins with it, and has more. */
+static bool take_mark(struct slice *text, const char *mark) {
+  const size_t n = strlen(mark);
+  if (text->n <= n || memcmp(text->at, mark, n) != 0) return false;
+  *text = (struct slice){text->at + n, text->n - n};
+  return true;
+}
+
+struct stored_schema stored_schema_parse(struct slice text) {
+  struct slice rest = text;
+  if (take_mark(&rest, STRICT_MARK)) return (struct stored_schema){.kind = SCHEMA_STRICT, .json = rest};
+  if (take_mark(&rest, TABLE_MARK)) return (struct stored_schema){.kind = SCHEMA_TABLE, .json = rest};
+  if (take_mark(&rest, FILLING_MARK)) {
+    const char *line_end = memchr(rest.at, '\n', rest.n);
+    if (line_end != NULL) {
+      const size_t n = (size_t)(line_end - rest.at);
+      return (struct stored_schema){
+          .kind = SCHEMA_TABLE, .filling = {rest.at, n}, .json = {line_end + 1, rest.n - n - 1}};
+    }
+  }
+  return (struct stored_schema){.kind = SCHEMA_PLAIN, .json = text};
+}
+
+void stored_schema_append(const struct stored_schema *schema, struct bytes *out) {
+  if (schema->filling.n > 0) {
+    assert(schema->kind == SCHEMA_TABLE && memchr(schema->filling.at, '\n', schema->filling.n) == NULL);
+    bytes_append_string(out, FILLING_MARK);
+    bytes_append_slice(out, schema->filling);
+    bytes_append_string(out, "\n");
+  } else if (schema->kind == SCHEMA_TABLE) {
+    bytes_append_string(out, TABLE_MARK);
+  } else if (schema->kind == SCHEMA_STRICT) {
+    bytes_append_string(out, STRICT_MARK);
+  }
+  bytes_append_slice(out, schema->json);
+}
