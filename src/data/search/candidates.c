@@ -6,7 +6,8 @@ static bool needs_all_words(const struct candidates *c) {
 
 static void find_live_documents(struct candidates *c, const struct segment *s, size_t *budget) {
   enum { PAGE_WORDS = SEGMENT_PAGE_RECORDS / 64, PAGE_UNITS = 16 };
-  c->live = c->removed = (struct bitmap){0};
+  c->live = (struct bitmap){0};
+  c->removed = (struct bitmap){0};
   memset(c->live.words, 0xff, s->documents_n / 64 * sizeof(uint64_t));
   if (s->documents_n % 64 > 0) c->live.words[s->documents_n / 64] = (UINT64_C(1) << s->documents_n % 64) - 1;
   budget_spend(budget, BITMAP_UNITS);
@@ -105,7 +106,8 @@ bool candidates_count_words(struct candidates *c, size_t *budget) {
     if (!c->is_in_segment) {
       find_live_documents(c, segment, budget);
       *own = (struct segment_candidates){0};
-      own->unread_words = own->joined_words = find_joined_words(c, segment, budget);
+      own->joined_words = find_joined_words(c, segment, budget);
+      own->unread_words = own->joined_words;
       if (needs_all_words(c)) own->documents = c->live;
       c->word = 0;
       c->is_in_segment = true;

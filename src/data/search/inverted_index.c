@@ -74,9 +74,11 @@ static size_t add_segment(struct index_version *v) {
   size_t number = 0;
   while (number < v->segments_n && v->segments[number] != NULL) number++;
   if (number == v->segments_n) *ARRAY_APPEND(v->segments, v->segments_n, v->segments_capacity) = NULL;
-  struct segment *s = v->segments[number] = memory_zalloc(sizeof *s);
+  struct segment *s = memory_zalloc(sizeof *s);
+  v->segments[number] = s;
   s->texts = memory_zalloc(sizeof *s->texts);
-  s->references = s->texts->references = 1;
+  s->references = 1;
+  s->texts->references = 1;
   s->number = (uint32_t)number;
   return number;
 }
@@ -283,7 +285,7 @@ static void continue_adding(struct inverted_index *index, size_t *budget) {
   v->documents++;
   for (size_t field = 0; field < index->fields_n; field++) {
     v->words[field] += index->lengths[field];
-    v->texts[field] += index->lengths[field] > 0;
+    if (index->lengths[field] > 0) v->texts[field]++;
   }
   index->state = INDEX_IDLE;
   if (s->documents_n == SEGMENT_DOCUMENTS_MAX || inverter_bytes(&index->inverter) > OPEN_BYTES_MAX)
@@ -299,7 +301,7 @@ void inverted_index_remove(struct inverted_index *index, const struct store_reco
   v->documents--;
   for (size_t field = 0; field < index->fields_n; field++) {
     v->words[field] -= lengths[field];
-    v->texts[field] -= lengths[field] > 0;
+    if (lengths[field] > 0) v->texts[field]--;
   }
   s->removed_size += document_size(index, lengths);
   if (number != index->open && is_sparse(s)) tidy_segment(index, number, budget);
@@ -353,7 +355,8 @@ struct inverted_index *inverted_index_new(const struct search_declaration *decla
   index->current.declaration = declaration;
   index->fields_n = declaration->paths.n;
   index->current.locations = &index->locations;
-  index->field_bits = index->writer.field_bits = text_field_bits(declaration);
+  index->writer.field_bits = text_field_bits(declaration);
+  index->field_bits = index->writer.field_bits;
   index->open = NO_SEGMENT;
   index->merge_bytes_max = UINT64_MAX;
   index->inverter.stemmer.language = declaration->language;

@@ -22,7 +22,8 @@ static uint64_t word_bit(size_t number) {
 
 static size_t count_bytes_among(const struct word *word, const char *wanted) {
   size_t n = 0;
-  for (size_t i = 0; i < word->n; i++) n += strchr(wanted, word->text[i]) != NULL;
+  for (size_t i = 0; i < word->n; i++)
+    if (strchr(wanted, word->text[i]) != NULL) n++;
   return n;
 }
 

@@ -67,7 +67,10 @@ void dictionary_write_term(struct dictionary_writer *w, struct slice term) {
   bytes_append(data, w->list.data, w->list.n);
   memcpy(last->text, term.at, term.n);
   last->n = (uint8_t)term.n;
-  w->list.n = w->skips.n = w->last_text = w->documents_n = 0;
+  w->list.n = 0;
+  w->skips.n = 0;
+  w->last_text = 0;
+  w->documents_n = 0;
 }
 
 struct dictionary dictionary_finish(struct dictionary_writer *w) {

@@ -152,7 +152,8 @@ static void read_word(struct ranking *r, const struct segment *segment, size_t *
     a->words |= bit;
     a->score += idf * ((1 - share) * saturate(a->frequency) + share * saturate(a->typed_frequency));
     if (a->whole_n == scored_n) a->score *= WHOLE_FIELD_FACTOR;
-    a->frequency = a->typed_frequency = 0;
+    a->frequency = 0;
+    a->typed_frequency = 0;
   }
   budget_spend(budget, FOUND_UNITS * r->found_n);
   word_cursor_rewind(&r->cursor);
@@ -264,7 +265,9 @@ bool ranking_is_at_end(const struct ranking *r) {
 
 void ranking_rewind(struct ranking *r) {
   if (r->stage != STAGE_FINDING) r->stage = STAGE_BETWEEN_SEGMENTS;
-  r->segment = r->found_n = r->listed_n = 0;
+  r->segment = 0;
+  r->found_n = 0;
+  r->listed_n = 0;
   word_cursor_rewind(&r->cursor);
   r->phrases.is_reading = false;
 }

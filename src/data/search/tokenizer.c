@@ -193,8 +193,11 @@ static void look_ahead(struct tokenizer *t) {
 void tokenizer_begin(struct tokenizer *t, struct slice text, bool has_escapes) {
   t->rest = text;
   t->has_escapes = has_escapes;
-  t->is_complete = t->is_before_possessive = t->has_whole_compound = false;
-  t->word.n = t->compound.n = 0;
+  t->is_complete = false;
+  t->is_before_possessive = false;
+  t->has_whole_compound = false;
+  t->word.n = 0;
+  t->compound.n = 0;
 }
 
 enum token_result tokenizer_next(struct tokenizer *t, size_t *budget) {
@@ -292,7 +295,7 @@ enum token_result document_words_next(struct document_words *w, size_t *budget) 
       break;
     case WORDS_IN_STRING: {
       const enum token_result result = tokenizer_next(&w->tokenizer, budget);
-      w->position += result == TOKEN_WORD;
+      if (result == TOKEN_WORD) w->position++;
       if (result != TOKEN_END) return result;
       w->stage = WORDS_IN_VALUE;
       break;

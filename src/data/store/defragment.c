@@ -51,7 +51,8 @@ static bool move_next_records(const struct step *step, struct record_tree *tree)
                                  .id = slice_of_bytes(&cursor->id)};
   struct store_record *const *leaf;
   const size_t n = (size_t)smaller_of(record_tree_run_after(tree, &key, &leaf), RECORDS_MAX);
-  cursor->collection.n = cursor->id.n = 0;
+  cursor->collection.n = 0;
+  cursor->id.n = 0;
   if (n == 0) return false;
 
   struct store_record *records[RECORDS_MAX]; /* a copy, since the leaf may move */

@@ -87,7 +87,7 @@ uint64_t store_expiring_tokens(const struct store *store) {
   uint64_t n = 0;
   const struct store_record *token = store_after(store, tokens, (struct slice){0});
   for (; token != NULL; token = store_after(store, tokens, store_record_id(token)))
-    n += store_record_expires_ms(token) > 0;
+    if (store_record_expires_ms(token) > 0) n++;
   return n;
 }
 

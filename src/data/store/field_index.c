@@ -232,8 +232,10 @@ size_t store_count_touched_indexes(const struct store *store, const struct store
   struct json_paths paths;
   size_t word_indexes = 0;
   paths.n = 0;
-  for (size_t i = range.first; i < range.first + range.n; i++)
-    word_indexes += declaration_add_fields(store->indexes.all[i].declaration, 0, &paths).n == 0;
+  for (size_t i = range.first; i < range.first + range.n; i++) {
+    const struct field_span fields = declaration_add_fields(store->indexes.all[i].declaration, 0, &paths);
+    if (fields.n == 0) word_indexes++;
+  }
   return field_values_are_untouched(&paths, store_record_body(old), body) ? word_indexes : range.n;
 }
 
@@ -416,7 +418,7 @@ static unsigned trees_with_id(const struct declared_index *index, struct slice i
 static size_t count_indexes_with_long_arrays(const struct declared_indexes *m, struct index_range range) {
   size_t n = 0;
   for (size_t i = range.first; i < range.first + range.n; i++)
-    n += m->all[i].contents.entries.long_n + m->all[i].contents.entries.deferred_n > 0;
+    if (m->all[i].contents.entries.long_n + m->all[i].contents.entries.deferred_n > 0) n++;
   return n;
 }
 
@@ -496,7 +498,8 @@ bool declared_indexes_scan_ahead(struct store *store, struct slice collection, s
 }
 
 void declared_indexes_end_scans(struct declared_indexes *m) {
-  m->scanned_operations = m->applied_operation = 0;
+  m->scanned_operations = 0;
+  m->applied_operation = 0;
   if (m->scans.n == 0) return;
   for (struct document_scan *scan; (scan = queue_at(&m->scans, 0)) != NULL; queue_pop(&m->scans)) {
     store_record_unref(scan->record);
@@ -701,6 +704,7 @@ bool declared_indexes_free_step(struct declared_indexes *m, size_t records) {
   free(m->removed);
   m->all = NULL;
   m->removed = NULL;
-  m->capacity = m->removed_capacity = 0;
+  m->capacity = 0;
+  m->removed_capacity = 0;
   return true;
 }

@@ -45,7 +45,8 @@ static void spend(struct allowance *allowance, size_t units) {
 }
 
 void index_build_begin(struct declared_index *index) {
-  struct index_build *build = index->contents.build = memory_zalloc(sizeof *build);
+  struct index_build *build = memory_zalloc(sizeof *build);
+  index->contents.build = build;
   if (index->declaration->fields_n == 0) return;
   for (size_t t = 0; t < INDEX_TREES; t++)
     if (unbuilt_trees(index) >> t & 1) build->sorters[t] = field_sorter_new(BUILD_RUN_ENTRIES, BUILD_FAN_IN);
@@ -225,7 +226,8 @@ size_t declared_index_update_trees(struct declared_index *index, unsigned trees,
   struct json_paths paths;
   struct field_values before, after;
   struct field_batch batch;
-  paths.n = batch.n = 0;
+  paths.n = 0;
+  batch.n = 0;
   const struct field_span fields = declaration_add_fields(index->declaration, trees, &paths);
   size_t work = 1 + field_values_find(&before, &paths, old) + field_values_find(&after, &paths, record);
   work += declared_index_update(index, fields, &before, &after, &batch, false);

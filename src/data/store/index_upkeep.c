@@ -220,7 +220,7 @@ size_t store_count_index_builds(const struct store *store) {
   const struct declared_indexes *m = &store->indexes;
   size_t n = store_count_search_builds(store);
   for (size_t i = 0; (m->may_have_work || store->memory.is_unmeasured) && i < m->n; i++)
-    n += is_building(&m->all[i]) || is_about_to_restart(store, &m->all[i]);
+    if (is_building(&m->all[i]) || is_about_to_restart(store, &m->all[i])) n++;
   return n;
 }
 
@@ -298,7 +298,8 @@ static bool fits_in_memory(const struct store *store, struct slice collection, s
   if (has_caseless_order && declared_indexes_find(m, collection, member) != NULL)
     index.contents.entries.kept_trees = index.declaration->plain_trees;
   const uint64_t table_bytes = estimate_numbering_bytes(m, &index, &store->index);
-  uint64_t all_bytes = *bytes = estimate_unbuilt_bytes(&index, &store->index) + table_bytes;
+  *bytes = estimate_unbuilt_bytes(&index, &store->index) + table_bytes;
+  uint64_t all_bytes = *bytes;
   declaration_unref(index.declaration);
   struct slice counted = {0}; /* the last collection whose table is counted */
   for (size_t i = 0; i < m->n; i++) {

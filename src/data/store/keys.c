@@ -132,7 +132,7 @@ static void forget_oldest_key(struct keys *keys) {
     link = &entry_at(keys, *link - 1)->next;
   }
   *link = 0;
-  keys->table->chunks[slot / KEYS_PER_CHUNK]->ids_n -= has_claimed_id(entry_at(keys, slot)->bytes);
+  if (has_claimed_id(entry_at(keys, slot)->bytes)) keys->table->chunks[slot / KEYS_PER_CHUNK]->ids_n--;
   keys->first++;
   if (keys->first % KEYS_PER_CHUNK == 0) chunk_unref(keys->table->chunks[slot / KEYS_PER_CHUNK]);
 }
@@ -161,7 +161,7 @@ bool store_add_idempotency_key(struct store *store, const uint8_t bytes[KEY_BYTE
   if (keys->table->buckets_n <= store_idempotency_key_count(store)) add_bucket(keys);
   uint32_t *bucket = bucket_of(keys, bytes);
   memcpy(entry->bytes, bytes, KEY_BYTES);
-  keys->table->chunks[slot / KEYS_PER_CHUNK]->ids_n += has_claimed_id(bytes);
+  if (has_claimed_id(bytes)) keys->table->chunks[slot / KEYS_PER_CHUNK]->ids_n++;
   entry->next = *bucket;
   *bucket = slot + 1;
   keys->end++;
@@ -185,7 +185,8 @@ bool keys_free_step(struct keys *keys, size_t chunks) {
   for (size_t i = 0; i < BUCKETS / BLOCK_BUCKETS; i++) free(keys->table->blocks[i]);
   free(keys->table);
   keys->table = NULL;
-  keys->first = keys->end = 0;
+  keys->first = 0;
+  keys->end = 0;
   return true;
 }
 

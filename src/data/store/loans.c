@@ -85,7 +85,7 @@ static uint64_t estimate_document_tree_bytes(const struct store_view *view, cons
     const struct record_key key = {.collection = store_record_collection(*old), .id = store_record_id(*old)};
     const uint64_t rank = record_tree_rank(&store->index, &key);
     if (rank > 0) record_tree_run_at(&store->index, rank - 1, &current);
-    outdated_n += current != old;
+    if (current != old) outdated_n++;
   }
   return TREE_BYTES_PER_DOCUMENT * n * outdated_n / SAMPLES;
 }

@@ -204,7 +204,8 @@ void store_set_account(struct store *store, struct memory_account account) {
   account.promised_bytes += unique_update_promised_bytes(store);
   memory->account = account;
   memory->measurements++;
-  memory->charged_bytes = memory->spare_bytes = 0;
+  memory->charged_bytes = 0;
+  memory->spare_bytes = 0;
   if (left_for_indexes(store) > 0) memory->overdraft_bytes = 0;
   memory_settle(store);
   if (!is_freeing(store)) {

@@ -361,7 +361,8 @@ bool store_has_search_work(const struct store *store) {
 
 size_t store_count_searches_in_state(const struct store *store, enum search_state state) {
   size_t n = 0;
-  for (size_t i = 0; i < store->searches.n; i++) n += state_of(store, &store->searches.all[i]) == state;
+  for (size_t i = 0; i < store->searches.n; i++)
+    if (state_of(store, &store->searches.all[i]) == state) n++;
   return n;
 }
 

@@ -392,7 +392,7 @@ static struct unique_index *add_index(struct store *store, struct slice collecti
                              .number = m->added_n++,
                              .table = memory_zalloc(sizeof *u->table),
                              .since = since};
-  m->checks_n += is_checking(u);
+  if (is_checking(u)) m->checks_n++;
   return u;
 }
 
@@ -410,7 +410,7 @@ static void remove_index(struct store *store, struct unique_index *u) {
   state_hash_subtract(&store->state_hash, index_state_hash(u));
   discard_table(m, u);
   bytes_close(&u->cursor);
-  m->checks_n -= is_checking(u);
+  if (is_checking(u)) m->checks_n--;
   m->n--;
   memmove(u, u + 1, (size_t)(m->all + m->n - u) * sizeof *u);
 }
@@ -675,7 +675,7 @@ static size_t count_different_values(const struct store *store, const struct uni
   for (size_t i = 0; i < values.n; i++) {
     size_t first = 0;
     while (memcmp(&values.all[first], &values.all[i], sizeof *values.all) != 0) first++;
-    n += first == i;
+    if (first == i) n++;
   }
   return n;
 }

@@ -227,7 +227,8 @@ bool unique_values_find(struct unique_values *values, const struct declaration *
   w.text = &text;
   values->n = 0;
   for (size_t field = 0; field < index->fields_n; field++) {
-    w.seen = w.found_n = 0;
+    w.seen = 0;
+    w.found_n = 0;
     w.rest = document;
     if (has_token(&w)) follow_path(&w, &index->fields[field], 0, false);
     const size_t n = field == 0 ? w.found_n : values->n * w.found_n;
@@ -253,7 +254,8 @@ size_t unique_values_count(const struct declaration *index, const uint8_t key[ST
   w.only_counts = true;
   w.text = &text;
   for (size_t field = 0; field < index->fields_n && n > 0; field++) {
-    w.seen = w.found_n = 0;
+    w.seen = 0;
+    w.found_n = 0;
     w.rest = document;
     if (has_token(&w)) follow_path(&w, &index->fields[field], 0, false);
     n *= w.found_n;

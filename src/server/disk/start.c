@@ -27,7 +27,8 @@ static int read_meta(struct disk *disk, struct disk_found *found, struct disk_fa
   if (error != CORACLE_ENOTFOUND) return error;
 
   /* Data without meta files is not a new node's: its term and vote are lost. */
-  found->made = disk->is_new = true;
+  found->made = true;
+  disk->is_new = true;
   disk->meta = (struct meta){.stamp = {.id = disk->options.fresh_id, .generation = 1}};
   for (int i = 0; i < 2; i++) {
     char name[FILES_NAME_BYTES_MAX];

@@ -102,7 +102,8 @@ static void on_looked(void *argument) {
   struct tls_identity *found = c->found;
   const bool is_asked = c->is_asked;
   c->found = NULL;
-  c->is_looking = c->is_asked = false;
+  c->is_looking = false;
+  c->is_asked = false;
   if (shell->exiting) {
     tls_identity_free(found);
     return;

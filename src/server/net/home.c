@@ -443,7 +443,8 @@ int recovery_open(struct recovery *recovery, const char *data_dir, const struct 
   struct disk_fault fault = {0};
   recovery->log = log;
   recovery->data_dir = data_dir;
-  recovery->started_ms = recovery->told_ms = shell_now_ms();
+  recovery->told_ms = shell_now_ms();
+  recovery->started_ms = recovery->told_ms;
   do randombytes_buf(&options.fresh_id, sizeof options.fresh_id);
   while (options.fresh_id == 0);
   randombytes_buf(&options.salt_seed, sizeof options.salt_seed);

@@ -394,7 +394,8 @@ void service_ready(struct shell *shell) {
   const char *usec = getenv("WATCHDOG_USEC"), *pid = getenv("WATCHDOG_PID");
   uint64_t for_pid, limit_usec;
   if (shell->service != NULL || !service_notify("READY=1")) return;
-  struct service *service = shell->service = memory_zalloc(sizeof *service);
+  struct service *service = memory_zalloc(sizeof *service);
+  shell->service = service;
   /* Half of the time after which the manager would take this process for stuck, if it watches this
    * process. */
   if (usec != NULL && slice_to_u64(slice_of(usec), &limit_usec) &&

@@ -263,11 +263,13 @@ bool resolver_end(struct shell *shell) {
   struct resolver *r = shell->resolver;
   const uint64_t end_ms = shell_now_ms() + END_MS;
   if (r == NULL) return true;
-  r->is_ending = shell->exiting = true;
+  r->is_ending = true;
+  shell->exiting = true;
   uv_close((uv_handle_t *)&r->timer, NULL);
   for (;;) {
     size_t running_n = 0;
-    for (size_t i = 0; i < r->n; i++) running_n += r->lookups[i].is_running;
+    for (size_t i = 0; i < r->n; i++)
+      if (r->lookups[i].is_running) running_n++;
     if (running_n == 0) return true;
     if (shell_now_ms() >= end_ms) return false;
     uv_run(&shell->loop, UV_RUN_NOWAIT);

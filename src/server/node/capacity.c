@@ -42,7 +42,8 @@ void capacity_update(struct node *node, uint64_t former_max_bytes) {
   if (missing_bytes == 0) {
     if (c->missing_bytes > 0)
       outbox_log(&node->outbox, NODE_LOG_INFO, "this node no longer waits for memory");
-    c->missing_bytes = c->next_log_ms = 0;
+    c->missing_bytes = 0;
+    c->next_log_ms = 0;
     return;
   }
   /* The missing bytes leave out what the allocator wastes, and the memory for any later write. */

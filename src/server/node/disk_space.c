@@ -243,8 +243,8 @@ static void fill_reserve(struct node *node, const struct coracle_raft_status *st
     if (!status->peers[i].voter) continue;
     const uint64_t bytes = node->members[i].self ? own_bytes : follower_reserve_bytes(node, status, i);
     voters++;
-    deleting += bytes > after_deletes;
-    dropping += bytes > after_drops;
+    if (bytes > after_deletes) deleting++;
+    if (bytes > after_drops) dropping++;
   }
   view->has_delete_reserve = view->has_reserve && own_bytes > after_deletes && deleting > voters / 2;
   view->has_drop_reserve = view->has_reserve && own_bytes > after_drops && dropping > voters / 2;

@@ -103,7 +103,8 @@ static void track_majority(struct node *node, const struct join_situation *s) {
     run->age_ms += now_ms - run->seen_ms;
   } else {
     /* A cluster that was frozen as a whole continues in its term, but has not served throughout it. */
-    run->first_term = s->raft.term + (s->raft.term == run->seen_term);
+    run->first_term = s->raft.term;
+    if (s->raft.term == run->seen_term) run->first_term++;
     run->age_ms = 0;
   }
   run->is_unbroken = true;
@@ -208,7 +209,8 @@ bool fencing_exit_if_fenced(struct node *node) {
         "the old cluster anyway, run 'coracle recover DATA --unfence' for each of its nodes",
         cluster_id_to_hex(record->fenced_by, cluster));
   outbox_push(&node->outbox, NODE_EXIT, NULL)->status = EXIT_STATUS_FENCED;
-  node->stopping = node->exited = true;
+  node->stopping = true;
+  node->exited = true;
   return true;
 }
 

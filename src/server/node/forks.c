@@ -355,6 +355,7 @@ void forks_fill_view(const struct node *node, struct api_view *view) {
   const char *own = alarm_text(node, forks_is_silent(node) ? &f->rival : &f->refusing);
   view->report.other_history = own != NULL ? own : alarm_text(node, &f->refused);
   if (own == NULL) return;
-  view->replaced = view->no_leader_reason = own;
+  view->replaced = own;
+  view->no_leader_reason = own;
   if (view->role == CORACLE_RAFT_LEADER) view->writes_stopped = own;
 }

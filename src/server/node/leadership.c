@@ -45,7 +45,7 @@ static void put_absent(const struct node *node, const struct coracle_raft_status
     const struct coracle_raft_peer_status *peer = &status->peers[i];
     struct join_member info;
     const char *name = peers_member_name(node->peers, peer->id, &info);
-    voters += peer->voter;
+    if (peer->voter) voters++;
     if (!peer->voter || node->outbox.now_ms - peer->last_contact_ms < timeout_ms) continue;
     bytes_printf(&names, "%s%s", absent++ > 0 ? ", " : "", name != NULL ? name : "?");
   }
@@ -238,7 +238,8 @@ static bool majority_says(struct node *node, const struct coracle_raft_status *s
     const struct coracle_raft_peer_status *peer = &status->peers[i];
     if (!peer->voter) continue;
     voters++;
-    says += is_self(node, peer) ? reach == REACH_OPEN : peers_reach_of(node->peers, peer->id) == reach;
+    const enum reach said = is_self(node, peer) ? REACH_OPEN : peers_reach_of(node->peers, peer->id);
+    if (said == reach) says++;
   }
   return says > voters / 2;
 }
@@ -283,9 +284,9 @@ static bool others_can_serve(struct node *node, const struct coracle_raft_status
   size_t voters = 0, ready = 0, others = 0;
   for (size_t i = 0; i < status->peers_n; i++) {
     const bool is_ready = can_take_writes(node, &status->peers[i]);
-    voters += status->peers[i].voter;
-    ready += is_ready;
-    others += is_ready && !is_self(node, &status->peers[i]);
+    if (status->peers[i].voter) voters++;
+    if (is_ready) ready++;
+    if (is_ready && !is_self(node, &status->peers[i])) others++;
   }
   return others > 0 && ready > voters / 2;
 }

@@ -223,8 +223,8 @@ enum api_voter_state voters_judge(const struct node *node, const struct coracle_
 uint32_t voters_may_fail(const struct api_view *view) {
   uint32_t voters = 0, counting = 0;
   for (size_t i = 0; i < view->members_n; i++) {
-    voters += view->members[i].voter;
-    counting += view->members[i].voter_state == API_VOTER_COUNTS;
+    if (view->members[i].voter) voters++;
+    if (view->members[i].voter_state == API_VOTER_COUNTS) counting++;
   }
   const uint32_t majority = voters / 2 + 1;
   return counting > majority ? counting - majority : 0;
@@ -253,7 +253,7 @@ const char *voters_fault(struct node *node, const struct api_view *view) {
   for (size_t i = 0; i < view->members_n; i++) {
     if (!view->members[i].voter) continue;
     voters++;
-    getting += gets_entries(view, &view->members[i]);
+    if (gets_entries(view, &view->members[i])) getting++;
   }
   if (getting > voters / 2) return NULL;
   for (size_t i = 0; i < view->members_n; i++) {
@@ -275,7 +275,7 @@ bool voters_need(const struct api_view *view, uint64_t id, char *why, size_t n) 
     if (member->id == id) needed = member;
     if (!member->voter || member->id == id) continue;
     voters++;
-    getting += gets_entries(view, member);
+    if (gets_entries(view, member)) getting++;
     if (member->up && !gets_entries(view, member)) lacking = member;
   }
   if (needed == NULL || !needed->voter || lacking == NULL || getting > voters / 2) return false;
