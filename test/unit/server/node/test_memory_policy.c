@@ -55,3 +55,24 @@ TEST(a_waiting_node_takes_nothing_but_its_entry) {
   assert_int_equal(p.account.left[MEMORY_FOR_ENTRIES], 10 * MIB - MIB / 2);
   assert_false(p.is_nearly_short);
 }
+
+TEST(a_shortage_ends_one_part_above_its_beginning) {
+  assert_int_equal(DECIDE(fine, 6 * MIB, 0).condition, STORAGE_FINE);
+  assert_int_equal(DECIDE(fine, 6 * MIB - 1, 0).condition, STORAGE_MEMORY_SHORT);
+  assert_int_equal(DECIDE(low, 7 * MIB - 1, 0).condition, STORAGE_MEMORY_SHORT);
+  assert_int_equal(DECIDE(low, 7 * MIB, 0).condition, STORAGE_FINE);
+}
+
+TEST(the_cache_gets_only_memory_above_the_first_threshold) {
+  assert_int_equal(DECIDE(fine, 20 * MIB, 0).limits.cache_bytes, 2 * MIB);
+  assert_int_equal(DECIDE(fine, 7 * MIB, 0).limits.cache_bytes, MIB);
+  assert_int_equal(DECIDE(fine, 6 * MIB, 0).limits.cache_bytes, 0);
+  assert_int_equal(DECIDE(low, 7 * MIB - 1, 0).limits.cache_bytes, 0);
+}
+
+TEST(builds_may_cause_a_shortage_only_after_a_restart) {
+  struct memory_facts facts = {.max_bytes = 32 * MIB, .left_bytes = 10 * MIB};
+  assert_int_equal(memory_decide(&fine, &facts).account.left[MEMORY_FOR_BUILDS], 3 * MIB);
+  facts.is_rebuilding = true;
+  assert_int_equal(memory_decide(&fine, &facts).account.left[MEMORY_FOR_BUILDS], 7 * MIB);
+}
