@@ -49,7 +49,7 @@ static enum evaluation evaluator_in_slices(const struct query *query, struct sli
     evaluation = evaluator_step(&evaluator, &budget);
     FUZZ_CHECK(evaluation != EVALUATION_MORE || budget == 0);
   }
-  evaluate_place(&evaluator, place);
+  evaluator_place(&evaluator, place);
   evaluator_close(&evaluator);
   return evaluation;
 }

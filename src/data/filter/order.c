@@ -114,7 +114,7 @@ int order_compare(const struct query *q, const struct place *a, const struct pla
   return compare_places(q, a, b, &uncharged);
 }
 
-void evaluate_place(const struct evaluator *e, struct place *place) {
+void evaluator_place(const struct evaluator *e, struct place *place) {
   for (size_t i = 0; i < e->query->keys_n; i++) place->values[i] = e->finder.found[e->query->keys[i].path];
 }
 

@@ -29,7 +29,7 @@ int order_compare(const struct query *, const struct place *, const struct place
 /* Returns the extra work of order_compare_caseless() for one of its values. */
 size_t order_caseless_units(struct slice value);
 /* Sets the values of the document that the evaluator has found to hold. The caller sets the id. */
-void evaluate_place(const struct evaluator *, struct place *);
+void evaluator_place(const struct evaluator *, struct place *);
 
 /* Appends the place as a JSON array of the values and the id, so that a list can continue behind it. An array
  * or object is written as [], a missing value as {}, and a string only as far as it counts. */

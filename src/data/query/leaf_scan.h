@@ -37,7 +37,7 @@ void leaf_scan_take_batch(struct leaf_scan *, struct range_reader *, const struc
 struct batch_step {
   size_t skipped, skipped_matches;   /* numbers of documents that the columns have decided */
   const struct store_record *record; /* the document after them; NULL at the end of the batch */
-  bool is_match; /* if false, the evaluator has begun with it; else evaluate_place() works */
+  bool is_match; /* if false, the evaluator has begun with it; else evaluator_place() works */
 };
 struct batch_step leaf_scan_next(struct leaf_scan *);
 /* Gives the groups the fields of that document, after groups_begin_document(). */

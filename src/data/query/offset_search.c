@@ -120,7 +120,7 @@ const struct offset_result *offset_search_step(struct offset_search *s, size_t *
     } else if (s->stage == OFFSET_COUNTS) {
       count_in_next_range(s);
     } else if (evaluator_step(&s->evaluator, budget) != EVALUATION_MORE) {
-      evaluate_place(&s->evaluator, &s->place);
+      evaluator_place(&s->evaluator, &s->place);
       s->counted_n = 0;
       s->stage = OFFSET_COUNTS;
     }

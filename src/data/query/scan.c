@@ -231,7 +231,7 @@ static void resume_at_short_cursor(struct scan *scan, size_t *budget) {
   struct bytes cursor = {0};
   if (scan->report.record != NULL) {
     if (!json_finder_step(&scan->evaluator.finder, budget)) return;
-    evaluate_place(&scan->evaluator, &scan->report.place);
+    evaluator_place(&scan->evaluator, &scan->report.place);
     selection_write_short_cursor(scan->report.selection, &scan->report.place, &cursor);
   }
   if (!slice_equal(slice_of_bytes(&cursor), slice_of_bytes(&scan->report.selection->after)))
@@ -359,7 +359,7 @@ static enum scan_result handle_match(struct scan *scan, size_t *budget) {
   if (scan->is_counting) scan->report.total++;
   if (scan->stage == SCAN_COUNTING || scan->report.given == scan->report.goal.first) return SCAN_MORE;
   struct ranked match = {.place.id = store_record_id(scan->report.record), .document = scan->report.record};
-  evaluate_place(&scan->evaluator, &match.place);
+  evaluator_place(&scan->evaluator, &match.place);
   match.place.score = scan->search.score;
   /* An earlier page or pass has covered the matches up to report.place. */
   if (scan->has_place && order_compare(query, &match.place, &scan->report.place) <= 0) return SCAN_MORE;

@@ -153,7 +153,7 @@ static bool parse_entry(struct overlay *o, const struct named_read *read, struct
 static void add_own_match(struct overlay *o, const struct selection *s, const struct store_record *record,
                           size_t *budget) {
   struct ranked match = {.place.id = store_record_id(record), .document = record};
-  evaluate_place(&o->evaluator, &match.place);
+  evaluator_place(&o->evaluator, &match.place);
   o->matches_n++;
   if (s->after.n > 0 && order_compare(&s->query, &match.place, &s->after_place) <= 0) return;
   best_add(&o->rows, &match, budget);

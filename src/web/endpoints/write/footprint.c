@@ -195,7 +195,7 @@ static bool find_bearing(struct footprint *f, struct footprint_list *list, struc
     *bearing = BEARING_NONE;
     return !f->is_within;
   }
-  evaluate_place(evaluator, place);
+  evaluator_place(evaluator, place);
   if (list->read->only_counts || s->grouping != NULL ||
       (list->has_last && order_compare(&s->query, place, &list->last) > 0))
     *bearing = BEARING_COUNTED;
