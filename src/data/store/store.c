@@ -93,6 +93,16 @@ struct store_record *record_new(size_t collection_bytes, size_t id_bytes, size_t
   return r;
 }
 
+struct store_record *store_record_with_body(const struct store_record *r, struct slice body) {
+  const size_t name_bytes = (size_t)r->collection_bytes + r->id_bytes;
+  struct store_record *copy = record_new(r->collection_bytes, r->id_bytes, body.n, r->expires);
+  copy->revision = r->revision;
+  memcpy(copy->data, r->data, name_bytes);
+  if (body.n > 0) memcpy(copy->data + name_bytes, body.at, body.n);
+  if (r->expires) memcpy(copy->data + name_bytes + body.n, r->data + name_bytes + r->body_bytes, EXPIRY_BYTES);
+  return copy;
+}
+
 struct store_record *record_copy_to_move(const struct store_record *r, struct slab_mover *mover) {
   const size_t bytes = allocated_bytes(record_bytes(r));
   if (!slab_should_move(mover, r, bytes)) return NULL;

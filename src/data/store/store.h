@@ -26,6 +26,8 @@ struct store;
 uint64_t store_record_expires_ms(const struct store_record *);
 struct store_record *store_record_ref(struct store_record *);
 void store_record_unref(struct store_record *); /* NULL is fine */
+/* Returns a new record with the same names, revision and deadline. It has one reference, and is in no store. */
+struct store_record *store_record_with_body(const struct store_record *, struct slice body);
 
 /* ---- The store ---- */
 

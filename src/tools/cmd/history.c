@@ -209,9 +209,11 @@ static enum row_kind kind_of_row(const struct listing *listing, const struct pas
   return is_bulk && listing->subject.id.n == 0 ? ROW_BULK : ROW_WRITES;
 }
 
-/* Tells whether an undo is proposed for such a row. An undo is seldom the mistake, so it does not count. */
+/* Tells whether an undo is proposed for such a row. An undo is seldom the mistake, and a filling cannot be
+ * undone. */
 static bool may_be_mistake(const struct row *row) {
-  return row->kind <= ROW_DROP && row->counts[PAST_EXPIRED] < row->documents && !past_is_undo(row->request);
+  return row->kind <= ROW_DROP && row->counts[PAST_EXPIRED] < row->documents && !past_is_undo(row->request) &&
+         row->request != ORIGIN_FILL;
 }
 
 /* Copies the fields that a proposal needs, since the row may yet be summed up with others. */

@@ -60,7 +60,8 @@ static const char *describe_setting(const struct store *store, const struct comm
     return state_index_is_unique(store, command->collection, command->id) ? "removed the unique index"
                                                                           : "removed the index";
   case COMMAND_DECLARE_SCHEMA:
-    return "declared a schema";
+    if (stored_schema_parse(command->body).filling.n > 0) return "began to fill a table";
+    return stored_schema_is_table(command->body) ? "declared a table" : "declared a schema";
   case COMMAND_REMOVE_SCHEMA:
     return "removed the schema";
   case COMMAND_DECLARE_CASELESS_ORDER:

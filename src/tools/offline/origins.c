@@ -73,6 +73,9 @@ static void read_given_entry(void *argument, uint64_t revision, struct entry_wri
     search->obstacle = "wrote no document. 'coracle history' shows the revision of each change";
   else if (command->origin.kind == ORIGIN_EXPIRY)
     search->obstacle = "deleted expired documents, and those do not come back";
+  else if (command->origin.kind == ORIGIN_FILL)
+    search->obstacle = "filled in a table's defaults, and the table would add them again. To correct the "
+                       "values, patch the documents";
   else if (command->origin.kind == ORIGIN_NONE && command->operations_n > 0)
     search->obstacle = "does not name its request, like all writes before 'coracle upgrade --finish'. Give a "
                        "collection, --to and --until instead";
@@ -146,6 +149,18 @@ uint64_t past_last_undo(const struct past_undos *undos, struct slice collection,
   return end > 0 && undos->writes[end - 1].hash == hash ? undos->writes[end - 1].revision : 0;
 }
 
+/* ---- Schemas ---- */
+
+static void report_schema(void *argument, uint64_t revision, struct entry_writes writes) {
+  const struct past_schema_visitor *visitor = argument;
+  if (command_changes_schema(writes.command.type))
+    visitor->schema(visitor->argument, writes.command.collection, revision, writes.command.body);
+}
+
+void past_visit_schemas(struct past *past, uint64_t since, struct past_schema_visitor visitor) {
+  visit_entries(past, since, past->newest, report_schema, &visitor);
+}
+
 /* ---- A range ---- */
 
 struct selected_name {
@@ -175,6 +190,7 @@ bool selection_has(const struct past_selection *selection, struct slice collecti
 
 bool past_selects_origin(const struct command_origin *change, const char *token,
                          const struct command_origin *origin) {
+  if (origin->kind == ORIGIN_FILL) return false;
   if (change != NULL) return origin_is_same_change(origin, change);
   return token == NULL || slice_is(past_token_of(origin), token);
 }

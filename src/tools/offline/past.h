@@ -68,6 +68,7 @@ struct past_documents {
   size_t n;
   uint64_t revision;
   uint64_t clock_ms; /* the cluster clock as the log last carried it, for store_record_expires_ms() */
+  struct store_record *schema; /* a reference to the collection's schema, or NULL */
 };
 void past_documents_close(struct past_documents *); /* all zero is fine; they may outlive the struct past */
 
@@ -120,7 +121,8 @@ struct past_change {
   const char *setting;           /* PAST_SETTING: what has happened, such as "removed the unique index" */
   struct store_record *record;   /* the version from now on, if versions are reported; or NULL */
   struct store_record *previous; /* likewise the version before the entry */
-  const struct store *store;     /* a partial one, after the entry; NULL for PAST_UNKNOWN */
+  const struct store
+      *store; /* a partial one after the entry, with the subject's schemas; NULL for PAST_UNKNOWN */
 };
 
 /* The documents that some entries write. The caller sets the first five fields, and calls past_select(). */
@@ -179,6 +181,14 @@ void past_find_undos(struct past *, uint64_t since, struct past_undos *);
 /* Returns a revision after which no undo writes the document. */
 uint64_t past_last_undo(const struct past_undos *, struct slice collection, struct slice id);
 
+struct past_schema_visitor {
+  /* `text` is as in store/stored_schema.h, or empty for a removal. */
+  void (*schema)(void *argument, struct slice collection, uint64_t revision, struct slice text);
+  void *argument;
+};
+/* Reports the declarations and removals of schemas after `since`, in order. */
+void past_visit_schemas(struct past *, uint64_t since, struct past_schema_visitor);
+
 /* All entries of one request, or of the requests that share a change id. It must not be moved. */
 struct past_request {
   struct command_origin origin;
@@ -191,7 +201,8 @@ struct past_request {
 MUST_CHECK int past_find_request(struct past *, uint64_t revision, struct past_request *,
                                  struct disk_fault *);
 
-/* Tells whether an entry counts; `change` and `token` are as in struct past_selection. */
+/* Tells whether an entry counts; `change` and `token` are as in struct past_selection. A filling never
+ * counts. */
 bool past_selects_origin(const struct command_origin *change, const char *token,
                          const struct command_origin *);
 /* A collection in which the entries write is selected as a whole if they or a later entry drop it. */

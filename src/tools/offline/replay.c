@@ -43,6 +43,10 @@ static enum partial_hold wants(void *argument, struct slice collection, struct s
   const struct replay *replay = argument;
   const struct command write = {.type = COMMAND_PUT, .collection = collection, .id = id};
   const struct past_visitor *visitor = replay->reporter.visitor;
+  if (slice_is(collection, SCHEMAS_COLLECTION)) { /* a schema's id is the name of its collection */
+    const struct slice wanted = replay->subject->collection;
+    return wanted.n == 0 || slice_equal(wanted, id) ? HOLD_BODY : HOLD_NOTHING;
+  }
   if (!subject_is_target(replay->subject, &write)) return HOLD_NOTHING;
   if (visitor == NULL) return revision > replay->bodies_after ? HOLD_BODY : HOLD_STUB;
   if (replay->subject->id.n > 0) return HOLD_BODY;
@@ -182,6 +186,7 @@ int past_build_store(struct past *past, uint64_t revision, struct store **store,
 void past_documents_close(struct past_documents *documents) {
   for (size_t i = 0; i < documents->n; i++) store_record_unref(documents->records[i]);
   free(documents->records);
+  store_record_unref(documents->schema);
   *documents = (struct past_documents){0};
 }
 
@@ -194,7 +199,9 @@ static int rebuild_documents(struct replay *replay, uint64_t revision, struct pa
     const size_t n = (size_t)subject_count_documents(subject, replay->store);
     struct slice after = {0};
     *documents = (struct past_documents){memory_alloc(n * sizeof(struct store_record *)), n, revision,
-                                         store_clock_ms(replay->store)};
+                                         store_clock_ms(replay->store),
+                                         store_schema(replay->store, subject->collection)};
+    if (documents->schema != NULL) store_record_ref(documents->schema);
     for (size_t i = 0; i < n; i++) {
       struct store_record *record = subject->id.n > 0
                                         ? store_get(replay->store, subject->collection, subject->id)

@@ -110,6 +110,32 @@ void undo_plan_order(struct undo_plan *plan) {
   }
 }
 
+/* Takes over the reference to a completed version, and holds it if a write needs it. */
+static void keep_version(struct undo_plan *plan, struct store_record *completed,
+                         const struct store_record *stored, enum undo_action action) {
+  if (completed != stored && action <= UNDO_DELETE)
+    *ARRAY_PUSH(plan->versions) = completed;
+  else
+    store_record_unref(completed);
+}
+
+/* One of the two versions may be NULL. */
+static void plan_versions(struct undo_plan *plan, struct store_record *then, struct store_record *now,
+                          const struct undo_rules *rules, uint64_t clock_ms) {
+  const struct store_record *first = then != NULL ? then : now;
+  assert(first != NULL);
+  if (!undo_selects(rules, first)) return;
+  struct undo_tables *tables = then != now ? rules->tables : NULL; /* most documents were not written */
+  struct store_record *wanted = undo_tables_complete(tables, then);
+  struct store_record *current = undo_tables_complete(tables, now);
+  const struct undo_write write = {
+      .name = undo_name_of(first), .wanted = undo_version_of(wanted), .now = current};
+  const enum undo_action action = undo_choose_action(&write, rules, clock_ms);
+  undo_plan_add(plan, write, action);
+  keep_version(plan, wanted, then, action);
+  keep_version(plan, current, now, action);
+}
+
 void undo_plan_make(struct undo_plan *plan, const struct past_documents *then,
                     const struct past_documents *now, const struct undo_rules *rules, uint64_t clock_ms) {
   *plan = (struct undo_plan){0};
@@ -118,11 +144,9 @@ void undo_plan_make(struct undo_plan *plan, const struct past_documents *then,
         i == then->n  ? 1
         : j == now->n ? -1
                       : slice_compare(store_record_id(then->records[i]), store_record_id(now->records[j]));
-    const struct store_record *first = order <= 0 ? then->records[i++] : now->records[j];
-    const struct undo_write write = {.name = undo_name_of(first),
-                                     .wanted = undo_version_of(order <= 0 ? first : NULL),
-                                     .now = order >= 0 ? now->records[j++] : NULL};
-    if (undo_selects(rules, first)) undo_plan_add(plan, write, undo_choose_action(&write, rules, clock_ms));
+    struct store_record *older = order <= 0 ? then->records[i++] : NULL;
+    struct store_record *newer = order >= 0 ? now->records[j++] : NULL;
+    plan_versions(plan, older, newer, rules, clock_ms);
   }
   undo_plan_order(plan);
 }
@@ -131,6 +155,8 @@ void undo_plan_close(struct undo_plan *plan) {
   free(plan->writes);
   free(plan->order);
   for (size_t i = 0; i < UNDO_LISTS_N; i++) free(plan->lists[i].all);
+  for (size_t i = 0; i < plan->versions.n; i++) store_record_unref(plan->versions.at[i]);
+  ARRAY_CLOSE(plan->versions);
 }
 
 static int compare_name_with_write(const void *name, const void *write) {

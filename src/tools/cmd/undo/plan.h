@@ -7,7 +7,8 @@
 #ifndef CORACLE_CMD_UNDO_PLAN_H
 #define CORACLE_CMD_UNDO_PLAN_H
 
-#include "offline/past.h"
+#include "base/array.h"
+#include "cmd/undo/tables.h"
 
 struct evaluator;
 enum { UNDO_SEED_BYTES = 16 }; /* json/text.h cannot be included beside jansson */
@@ -19,6 +20,7 @@ struct undo_rules {
   struct evaluator *where;       /* NULL selects all documents */
   struct bytes *ambiguity;       /* with `where`: it gets the reason if a document matches by accident */
   uint8_t seed[UNDO_SEED_BYTES]; /* random, for json_check() */
+  struct undo_tables *tables;    /* NULL compares the versions as they are stored */
 };
 
 /* Returns true if the text is valid JSON. A bug in version 0.1.0 could store other documents. */
@@ -114,6 +116,7 @@ struct undo_plan {
   uint64_t split_revision; /* a transaction of which the user's choices take back only a part, or 0 */
   uint64_t counts[UNDO_ACTIONS_N];
   struct undo_name examples[UNDO_ACTIONS_N][UNDO_EXAMPLES_MAX]; /* the first documents of each action */
+  ARRAY_OF(struct store_record *) versions; /* references to the completed versions that only the plan has */
 };
 
 /* Plans to put all documents back as they were then. `clock_ms` is the cluster clock. */

@@ -16,7 +16,7 @@ struct transaction {
   bool is_split;  /* the user's choices leave one of its documents out */
 };
 
-/* A document that the mistake has written. */
+/* A document that the mistake has written. All its versions are completed ones (tables.h). */
 struct document {
   struct undo_name name;
   size_t transaction;           /* the position of a transaction of the mistake that has written it, or 0 */
@@ -32,7 +32,8 @@ struct document {
   enum undo_author first_author;
   uint8_t writes_n; /* it stops at 2 */
   bool has_later_write;
-  bool is_all_in_bulk; /* only bulk changes of the range have written it, and those take no lock */
+  bool is_current_copy; /* `current` is not the record of the replay's store */
+  bool is_all_in_bulk;  /* only bulk changes of the range have written it, and those take no lock */
 };
 
 /* A drop that is no part of the mistake. One of the documents that it has deleted shows whether it is undone.
@@ -66,14 +67,17 @@ static uint64_t memory_of(const struct document *document) {
   return DOCUMENT_BYTES + document->name.id.n +
          (document->timeline != NULL ? sizeof *document->timeline + document->timeline->bytes : 0) +
          (document->base != document->current ? document->base->body_bytes : 0) +
+         (document->is_current_copy ? document->current->body_bytes : 0) +
          (document->merged != NULL ? document->wanted.body.n : 0) +
          (document->conflict != NULL ? strlen(document->conflict) : 0);
 }
 
-static void set_current(struct document *document, struct store_record *record) {
-  if (record != NULL) store_record_ref(record);
+/* Takes over the reference to the completed version. */
+static void set_current(struct document *document, struct store_record *completed,
+                        const struct store_record *stored) {
   store_record_unref(document->current);
-  document->current = record;
+  document->current = completed;
+  document->is_current_copy = completed != stored;
 }
 
 /* Makes a whole version the wanted one. */
@@ -269,9 +273,10 @@ static bool may_be_undone(const struct undo_range *range, struct undo_name name,
   return !range->knows_undos || revision < past_last_undo(&range->undos, name.collection, name.id);
 }
 
-/* `record` is NULL for a deletion. */
-static void follow_write(struct undo_range *range, struct document *document, struct store_record *record,
+/* `stored` is NULL for a deletion. */
+static void follow_write(struct undo_range *range, struct document *document, struct store_record *stored,
                          enum undo_author author, uint64_t revision) {
+  struct store_record *record = undo_tables_complete(range->rules->tables, stored);
   range->visitor.held_bytes -= memory_of(document);
   /* Most documents are written once, and need no timeline. */
   if (document->writes_n == 0) document->first_author = author;
@@ -287,7 +292,7 @@ static void follow_write(struct undo_range *range, struct document *document, st
   else if (document->is_selected)
     merge_step(range, document, undo_version_of(document->current),
                &(struct undo_step){record, author, undo_version_of(record)});
-  set_current(document, record);
+  set_current(document, record, stored);
   document->revision = revision;
   if (!document->is_selected) want(document, record);
   if (document->timeline != NULL && !may_be_undone(range, document->name, revision))
@@ -295,7 +300,29 @@ static void follow_write(struct undo_range *range, struct document *document, st
   range->visitor.held_bytes += memory_of(document);
 }
 
+/* A filling leaves the completed version as it is, so it only gives the document a new revision. */
+static void follow_filling(struct undo_range *range, struct document *document,
+                           const struct past_change *change) {
+  struct store_record *record = undo_tables_complete(range->rules->tables, change->record);
+  if (undo_is_unchanged(&(struct undo_write){.wanted = undo_version_of(document->current), .now = record})) {
+    range->visitor.held_bytes -= memory_of(document);
+    set_current(document, record, change->record);
+    range->visitor.held_bytes += memory_of(document);
+    return;
+  }
+  /* An unfinished table was replaced by one with other defaults. The values that were stored must stay. */
+  store_record_unref(record);
+  follow_write(range, document, change->record, BY_LOAD, change->revision);
+}
+
 /* ---- Drops ---- */
+
+static void add_drop_step(const struct undo_range *range, struct drop *drop, struct store_record *stored,
+                          enum undo_author author) {
+  struct store_record *record = undo_tables_complete(range->rules->tables, stored);
+  undo_timeline_add(&drop->timeline, record, author);
+  store_record_unref(record);
+}
 
 static bool is_missing_from(const struct document *document, struct slice collection) {
   return document->current == NULL && slice_equal(document->name.collection, collection);
@@ -319,9 +346,10 @@ static void add_drop(struct undo_range *range, const struct past_change *change)
   if (i == count_documents(range)) return;
   assert(range->last_deleted != NULL); /* a drop first reports the deletion of each document */
   struct drop *drop = queue_push(&range->drops);
-  *drop = (struct drop){.revision = change->revision, .name = undo_name_of(range->last_deleted)};
-  undo_timeline_add(&drop->timeline, range->last_deleted, BY_OTHER);
-  undo_timeline_add(&drop->timeline, NULL, BY_MISTAKE);
+  *drop = (struct drop){.revision = change->revision};
+  add_drop_step(range, drop, range->last_deleted, BY_OTHER);
+  add_drop_step(range, drop, NULL, BY_MISTAKE);
+  drop->name = undo_name_of(drop->timeline.steps.at[0].record);
 }
 
 static void watch_drops(struct undo_range *range, const struct past_change *change) {
@@ -333,7 +361,7 @@ static void watch_drops(struct undo_range *range, const struct past_change *chan
   for (size_t i = 0; i < range->drops.n && may_be_undone(range, name, change->revision - 1); i++) {
     struct drop *drop = queue_at(&range->drops, i);
     if (undo_compare_names(&drop->name, &name) == 0)
-      undo_timeline_add(&drop->timeline, change->record, undo_author_of(change));
+      add_drop_step(range, drop, change->record, undo_author_of(change));
   }
 }
 
@@ -417,6 +445,7 @@ static struct bulk_end best_end(const struct bulk_search *search) {
 static void search_bulk(void *argument, const struct past_change *change) {
   struct bulk_search *search = argument;
   struct undo_range *range = search->range;
+  if (change->origin.kind == ORIGIN_FILL) return;
   if (change->is_bulk && !search->has_bulk) range->keeps_transactions = change->form != PAST_TRANSACTIONS;
   if (change->form == PAST_TRANSACTIONS && range->keeps_transactions) return;
   if (change->is_bulk) {
@@ -438,7 +467,9 @@ static struct document *add_document(struct undo_range *range, const struct past
   struct document *document = memory_alloc(sizeof *document);
   *document = (struct document){.is_selected = undo_selects(range->rules, first), .is_all_in_bulk = true};
   want(document, first);
-  want(document, change->previous);
+  struct store_record *previous = undo_tables_complete(range->rules->tables, change->previous);
+  want(document, previous);
+  store_record_unref(previous);
   if (tsearch(document, &range->tree, compare_documents) == NULL) memory_exhausted();
   bytes_append(&range->documents, &document, sizeof(struct document *));
   range->visitor.held_bytes += memory_of(document);
@@ -472,6 +503,10 @@ static void visit_write(struct undo_range *range, const struct past_change *chan
 
   const struct document key = {.name = {change->collection, change->id}};
   struct document *const *found = tfind(&key, &range->tree, compare_documents);
+  if (change->origin.kind == ORIGIN_FILL) {
+    if (found != NULL) follow_filling(range, *found, change);
+    return;
+  }
   const enum undo_author author = undo_author_of(change);
   watch_drops(range, change);
   if (found != NULL && !is_by_undo(author)) follow_drops(range, *found);
@@ -501,6 +536,14 @@ static void bridge_gap(struct undo_range *range, const struct past_change *chang
   range->missing_revision = 0;
 }
 
+/* The log lacks the declarations from before the range, and those in a gap. */
+static void add_schemas(struct undo_tables *tables, const struct store *store) {
+  const struct slice schemas = slice_of(SCHEMAS_COLLECTION);
+  for (const struct store_record *schema = store_after(store, schemas, (struct slice){0}); schema != NULL;
+       schema = store_after(store, schemas, store_record_id(schema)))
+    undo_tables_add_schema(tables, schema);
+}
+
 static void visit_change(void *argument, const struct past_change *change) {
   struct undo_range *range = argument;
   range->has_subject = range->has_subject || change->documents > 0;
@@ -508,6 +551,8 @@ static void visit_change(void *argument, const struct past_change *change) {
     range->clock_revision = change->revision;
     range->clock_ms = store_clock_ms(change->store);
   }
+  if (change->kind == PAST_EXISTED && range->rules->tables != NULL)
+    add_schemas(range->rules->tables, change->store);
   if (change->kind <= PAST_EXPIRED && !collection_is_hidden(change->collection)) visit_write(range, change);
   if (change->kind == PAST_DROPPED) count_unnamed(range, change);
   if (change->kind == PAST_DROPPED &&

@@ -247,6 +247,8 @@ static enum outcome compare_states(struct undo *undo, struct past *past) {
     return fail(undo, fault.text);
   if (undo->then.n + undo->now.n == 0 && !undo->rules.delete_new) return fail_for_subject(undo);
   correct_cluster_clock(undo, past, undo->to, undo->then.clock_ms);
+  undo_tables_add_schema(undo->rules.tables, undo->then.schema);
+  undo_tables_add_schema(undo->rules.tables, undo->now.schema);
   undo_plan_make(&undo->plan, &undo->then, &undo->now, &undo->rules, undo_target_clock_ms(&undo->target));
   if (undo->plan.writes_n > 0)
     undo->plan.split_revision = past_find_split_transaction(past, &undo->subject, undo->to, undo->until);
@@ -310,6 +312,7 @@ static enum outcome count_documents(struct undo *undo, uint64_t copy_revision) {
   undo->client.error[0] = '\0';
   const int error = find_revisions(undo, node.past, &fault);
   undo->from = past_newest(node.past);
+  if (error == 0) undo->rules.tables = undo_tables_new(node.past, undo->to, undo->rules.seed);
   if (error != 0)
     outcome = fail(undo, fault.text);
   else if (keeps_other_writes(undo->options))
@@ -326,6 +329,8 @@ static void close_plan(struct undo *undo) {
   undo_range_close(&undo->range);
   past_documents_close(&undo->then);
   past_documents_close(&undo->now);
+  undo_tables_free(undo->rules.tables);
+  undo->rules.tables = NULL;
 }
 
 static enum outcome fail_for_ambiguity(struct undo *undo) {

@@ -1,0 +1,28 @@
+/* Makes the versions of a table's documents comparable.
+ *
+ * A table changes documents without a user's write: it fills new fields in, and sets `updated`. An undo must
+ * neither take that back, nor count it as a conflict. So it works with *completed* versions. Each table that
+ * was declared after a version completes it, in order, as the fillings have done or would have done. Today's
+ * table alone would not do, since a default may have changed after its filling.
+ *
+ * A completed version lacks the `updated` of today's table. The leader sets that when the undo writes. */
+#ifndef CORACLE_CMD_UNDO_TABLES_H
+#define CORACLE_CMD_UNDO_TABLES_H
+
+#include "offline/past.h"
+
+struct undo_tables;
+
+/* Reads the schemas that were declared or removed after `since`. `seed` is as for json_check(), and is
+ * copied. */
+struct undo_tables *undo_tables_new(struct past *, uint64_t since, const uint8_t *seed);
+void undo_tables_free(struct undo_tables *); /* accepts NULL */
+
+/* Adds a schema that a replay has found in force. It may be known already, or NULL. */
+void undo_tables_add_schema(struct undo_tables *, const struct store_record *schema);
+
+/* Returns a reference to the completed version, which has the record's revision and deadline. That is the
+ * record itself if nothing changes. Either argument may be NULL. */
+struct store_record *undo_tables_complete(struct undo_tables *, struct store_record *);
+
+#endif
