@@ -200,6 +200,18 @@ static void find_indexes_without_memory(const struct exchange *x, bool hides,
   }
 }
 
+static void find_unfinished_tables(const struct exchange *x, bool hides, struct health_report_inputs *facts) {
+  const struct store *store = replica_store(x->replica);
+  const struct slice schemas = slice_of(SCHEMAS_COLLECTION);
+  for (const struct store_record *schema = store_after(store, schemas, (struct slice){0}); schema != NULL;
+       schema = store_after(store, schemas, store_record_id(schema))) {
+    if (stored_schema_parse(store_record_body(schema)).filling.n == 0) continue;
+    if (hides && !access_sees(x, store_record_id(schema))) continue;
+    if (facts->unfinished_tables_n == 0) facts->unfinished_table = store_record_id(schema);
+    facts->unfinished_tables_n++;
+  }
+}
+
 /* Returns the first collection whose search lacks memory, or an empty name. */
 static struct slice find_search_without_memory(const struct store *store) {
   struct search_status search;
@@ -228,6 +240,7 @@ struct health_report_inputs health_gather_inputs(const struct exchange *x, bool 
       .search_lacks_language = sees_all && store_count_searches_in_state(store, SEARCH_UNSUPPORTED) > 0,
       .is_reachable = !x->api->loopback};
   find_indexes_without_memory(x, hides, &facts);
+  find_unfinished_tables(x, hides, &facts);
   return facts;
 }
 

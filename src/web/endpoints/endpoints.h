@@ -145,6 +145,8 @@ struct health_report_inputs {
   bool search_lacks_language;      /* for some collection; false if the client may not see all collections */
   size_t indexes_without_memory_n; /* in the collections that the client may see */
   struct store_index index_without_memory; /* the first of them */
+  size_t unfinished_tables_n;              /* in the collections that the client may see */
+  struct slice unfinished_table;           /* the first of them */
 };
 
 /* Gathers the inputs. With `hides`, it leaves out what the client's token may not see. They may point into

@@ -378,6 +378,23 @@ static void add_backup_finding(struct finding_list *out, const struct health_rep
                 age, unit);
 }
 
+static void add_table_finding(struct finding_list *out, const struct health_report_inputs *facts) {
+  if (facts->unfinished_tables_n == 0) return;
+  const struct slice name = facts->sees_names ? facts->unfinished_table : slice_of("COLLECTION");
+  struct bytes which = {0};
+  if (facts->sees_names)
+    bytes_printf(&which, "The table %.*s", (int)name.n, name.at);
+  else
+    bytes_append_string(&which, "A table");
+  if (facts->unfinished_tables_n > 1)
+    bytes_printf(&which, ", like %zu more,", facts->unfinished_tables_n - 1);
+  add_finding(out, "table_unfinished", WARNING, NULL,
+              "%s is unfinished, so queries on its new fields are refused. Unless its filling is still "
+              "running, run 'coracle schema --fill %s%.*s'.",
+              bytes_text(&which), name.at[0] == '-' ? "-- " : "", (int)name.n, name.at);
+  bytes_close(&which);
+}
+
 void health_list_findings(const struct api_view *view, const struct health_report_inputs *facts,
                           struct finding_list *out) {
   *out = (struct finding_list){0};
@@ -393,6 +410,7 @@ void health_list_findings(const struct api_view *view, const struct health_repor
     add_finding(out, "handover_failed", INFO, view->name, "%s", view->report.handover_failure);
   add_local_findings(out, view, facts);
   add_backup_finding(out, facts);
+  add_table_finding(out, facts);
   const uint64_t days = (facts->token_expiry_s + SECONDS_PER_DAY - 1) / SECONDS_PER_DAY;
   if (days > 0 && days <= TOKEN_NOTICE_DAYS)
     add_finding(out, "token_expires", INFO, NULL,
