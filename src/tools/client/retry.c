@@ -120,6 +120,19 @@ static bool is_silent(void *context, uint64_t left_ms) {
   return true;
 }
 
+/* Makes one attempt, at the node that the probes have found, if any. `watch` is as for http_client_watch().
+ */
+static bool send_watched(struct client *client, struct http_client_call call, struct probes *probes,
+                         bool (*watch)(void *context, uint64_t left_ms), void *context) {
+  while (probes->has_found_other && client->node_at != probes->other_at) client_next_node(client);
+  probes->has_found_other = false;
+  http_client_watch(client->http, watch, context);
+  const bool is_done = client_send(client, call);
+  http_client_watch(client->http, NULL, NULL);
+  if (is_done) client->error[0] = '\0';
+  return is_done;
+}
+
 enum outcome retry_request(struct client *client, struct http_client_call call, uint64_t total_ms) {
   struct retry retry = {.until_ms = clock_now_ms() + total_ms};
   const struct http_client_reply *reply = &client->reply;
@@ -132,15 +145,8 @@ enum outcome retry_request(struct client *client, struct http_client_call call, 
   do {
     const uint64_t now_ms = clock_now_ms();
     call.timeout_ms = (long)smaller_of(attempt_ms, retry.until_ms > now_ms ? retry.until_ms - now_ms : 1);
-    while (probes.has_found_other && client->node_at != probes.other_at) client_next_node(client);
-    probes.has_found_other = false;
-    http_client_watch(client->http, client->nodes_n > 1 ? is_silent : NULL, &probes);
-    const bool is_done = client_send(client, call);
-    http_client_watch(client->http, NULL, NULL);
-    if (is_done) {
-      client->error[0] = '\0';
+    if (send_watched(client, call, &probes, client->nodes_n > 1 ? is_silent : NULL, &probes))
       return OUTCOME_DONE;
-    }
     is_in_doubt |= reply_leaves_doubt(reply);
   } while (retry_after_failure(client, &retry, &outcome));
 
@@ -148,5 +154,56 @@ enum outcome retry_request(struct client *client, struct http_client_call call, 
   if (is_in_doubt && has_key &&
       (outcome == OUTCOME_UNAVAILABLE || outcome == OUTCOME_DENIED || reply_leaves_doubt(reply)))
     client_fail(client, "the write may have taken effect: %s", client->error);
+  return outcome;
+}
+
+/* ---- Long requests ---- */
+
+struct long_attempt {
+  struct probes probes;
+  uint64_t silence_max_ms;
+  uint64_t alive_ms; /* when the attempt began, or its node last answered a probe */
+  bool has_timed_out;
+};
+
+static bool has_lost_node(void *context, uint64_t left_ms) {
+  struct long_attempt *attempt = context;
+  const struct client *client = attempt->probes.client;
+  if (probe(&attempt->probes, client->current) != 0) {
+    attempt->alive_ms = clock_now_ms();
+    return false;
+  }
+  if (client->nodes_n > 1 && is_silent(&attempt->probes, left_ms)) return true;
+  attempt->has_timed_out = clock_now_ms() - attempt->alive_ms >= attempt->silence_max_ms;
+  /* A slow link looks like silence, so the next probe gets more time. */
+  if (attempt->probes.timeout_ms < RETRY_ATTEMPT_MS) attempt->probes.timeout_ms *= 2;
+  return attempt->has_timed_out;
+}
+
+enum outcome retry_long_request(struct client *client, struct http_client_call call, uint64_t outage_ms,
+                                bool *was_interrupted) {
+  enum { OUTAGES_MAX = 20 }; /* a proxy may cut every attempt off before it has achieved anything */
+  struct long_attempt attempt = {.probes = {.client = client, .timeout_ms = clock_stretch_ms(PROBE_MS)},
+                                 .silence_max_ms = outage_ms};
+  struct retry retry = {0};
+  size_t outages_n = 0;
+  enum outcome outcome;
+  call.timeout_ms = DAY_MS;
+  do {
+    const uint64_t begin_ms = clock_now_ms();
+    attempt.alive_ms = begin_ms;
+    attempt.has_timed_out = false;
+    if (send_watched(client, call, &attempt.probes, has_lost_node, &attempt)) return OUTCOME_DONE;
+    if (attempt.has_timed_out) client_fail(client, "%s has stopped responding", client->current);
+    if (reply_leaves_doubt(&client->reply)) *was_interrupted = true;
+
+    /* A node that only waits for a leader responds sooner. So this one has worked, and a new outage begins.
+     */
+    const bool has_worked = attempt.alive_ms - begin_ms >= RETRY_ATTEMPT_MS;
+    if (outages_n == 0 || (has_worked && outages_n < OUTAGES_MAX)) {
+      retry.until_ms = attempt.alive_ms + outage_ms;
+      outages_n++;
+    }
+  } while (retry_after_failure(client, &retry, &outcome));
   return outcome;
 }

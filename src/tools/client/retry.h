@@ -31,6 +31,12 @@ enum outcome {
  * client->reply. */
 enum outcome retry_request(struct client *, struct http_client_call call, uint64_t total_ms);
 
+/* Like retry_request(), for a request that may take any time, and that continues its work when it is
+ * repeated. An attempt lasts as long as its node answers probes, and `outage_ms` limits the retries after
+ * each interruption. Sets *was_interrupted if a failed attempt may have done a part of the work. */
+enum outcome retry_long_request(struct client *, struct http_client_call call, uint64_t outage_ms,
+                                bool *was_interrupted);
+
 /* The state of a series of attempts, for callers whose request changes between them. */
 struct retry {
   uint64_t until_ms; /* by clock_now_ms() */

@@ -2,6 +2,7 @@
 #include "cmd/declarations/declarations.h"
 #include "cmd/schema/schema.h"
 #include "endpoints/strict/paths.h"
+#include "schema/completion.h"
 #include "terminal/clock.h"
 #include "terminal/terminal.h"
 
@@ -37,26 +38,55 @@ static enum outcome send_request(struct applier *a, const char *method, const ch
   return retry_request(a->client, call, a->options->timeout_ms);
 }
 
-static enum outcome put_schema(struct applier *a, const struct step *step, bool is_dry_run) {
-  const struct declared *schema = step->wanted;
-  const bool ends_strict = a->options->prune && step->present != NULL && step->present->is_strict;
-  char query[sizeof "?dry_run=false&existing=check&strict=false"];
-  snprintf(query, sizeof query, "?dry_run=%s&existing=%s%s", is_dry_run ? "true" : "false",
-           a->options->keep_existing ? "keep" : "check",
-           schema->is_strict ? "&strict=true"
-           : ends_strict     ? "&strict=false"
-                             : "");
-  struct client *client = a->client;
-  char *json = memory_strndup((const char *)schema->json.data, schema->json.n);
-  const enum outcome outcome =
-      request_schema(client, schema->collection, a->options->timeout_ms, "PUT", query, json);
-  free(json);
+static struct schema_request request_of(const struct document_options *options, const struct step *step) {
+  const struct declared *wanted = step->wanted, *present = step->present;
+  const bool is_table = will_be_table(wanted, present, options->prune);
+  return (struct schema_request){
+      .collection = wanted->collection,
+      .keep_existing = options->keep_existing,
+      .fill = options->fill && is_table,
+      .strict = wanted->is_strict,
+      .no_strict = !wanted->is_strict && options->prune && present != NULL && present->is_strict,
+      .table = wanted->is_table,
+      .no_table = !is_table && present != NULL && present->is_table,
+  };
+}
+
+void step_describe_filling(struct client *client, const struct document_options *options,
+                           const struct step *step, struct bytes *out) {
+  if (step->phase != PHASE_STRICT || !will_be_table(step->wanted, step->present, options->prune)) return;
+  struct schema_request request = request_of(options, step);
+  request.dry_run = true;
+  request.fill = true;
+  if (declare_schema(client, &request, slice_of_bytes(&step->wanted->json), options->timeout_ms) !=
+      OUTCOME_DONE) {
+    bytes_printf(out, "    warning: the documents to fill were not counted: %s\n", client->error);
+    client->error[0] = '\0';
+    return;
+  }
   const struct slice check = response_of(client, JSON_OBJECT);
+  if (number_of(check, "incomplete") > 0) {
+    bytes_append_string(out, "    fill ");
+    append_incomplete_documents(check, out);
+    bytes_append_string(out, "; with --fill\n");
+  }
+  if (number_of(check, "violations") > 0)
+    bytes_printf(out, "    warning: it rejects %s of %s documents\n", GROUPED(number_of(check, "violations")),
+                 GROUPED(number_of(check, "checked")));
+}
+
+static enum outcome put_schema(struct applier *a, const struct step *step, bool is_dry_run) {
+  struct client *client = a->client;
+  struct schema_request request = request_of(a->options, step);
+  request.dry_run = is_dry_run;
+  const enum outcome outcome =
+      declare_schema(client, &request, slice_of_bytes(&step->wanted->json), a->options->timeout_ms);
+  const struct slice check = response_of(client, JSON_OBJECT);
+  if (outcome == OUTCOME_DONE && !is_dry_run) print_filling(&request, check);
   if (number_of(check, "violations") == 0) return outcome;
   print_schema_violations(check);
-  client_fail(client, "it rejects %s of %s documents; correct them%s",
-              GROUPED(number_of(check, "violations")), GROUPED(number_of(check, "checked")),
-              schema->is_strict ? "" : ", or use --keep-existing");
+  client_fail(client, "it rejects %s of %s documents; %s", GROUPED(number_of(check, "violations")),
+              GROUPED(number_of(check, "checked")), advice_on_violations(check));
   return OUTCOME_CONFLICT;
 }
 
@@ -144,10 +174,19 @@ static struct schema *future_strict_schema(const struct applier *a, const struct
                         *present = declarations_find(a->plan->cluster, &like);
   const bool stays_strict = present != NULL && present->is_strict && !a->options->prune;
   if (!stays_strict && (wanted == NULL || !wanted->is_strict)) return NULL;
-  struct schema *schema = schema_new_strict(slice_of_bytes(wanted != NULL ? &wanted->json : &present->json));
+  const struct slice text = slice_of_bytes(wanted != NULL ? &wanted->json : &present->json);
+  struct schema *schema =
+      will_be_table(wanted, present, a->options->prune) ? schema_new_table(text) : schema_new_strict(text);
   if (schema_compile(schema, &(size_t){SIZE_MAX}) == SCHEMA_VALID) return schema;
   schema_release(schema);
   return NULL;
+}
+
+static void print_warning(const char *collection, struct slice text) {
+  struct bytes shown = {0};
+  terminal_show(text, SIZE_MAX, &shown);
+  fprintf(stderr, "coracle declarations: warning: %s: %s\n", collection, bytes_text(&shown));
+  bytes_close(&shown);
 }
 
 /* Runs the node's checks of a strict schema's fields. An index that stays is not checked. */
@@ -167,9 +206,11 @@ static enum outcome try_fields(struct applier *a, const struct step *step) {
     fits = paths_fit_index(&check, slice_of(item->name));
   } else if (item->kind == DECLARED_SEARCH) {
     fits = paths_fit_search(&check, slice_of_bytes(&item->json));
-  } else if (schema_warn_of_lost_time(schema, &warning)) {
-    terminal_show(slice_of_bytes(&warning), SIZE_MAX, &shown);
-    fprintf(stderr, "coracle declarations: warning: %s: %s\n", item->collection, bytes_text(&shown));
+  } else {
+    struct slice path, detail;
+    for (size_t i = 0; schema_warning(schema, i, &path, &detail); i++)
+      print_warning(item->collection, detail);
+    if (schema_warn_of_lost_time(schema, &warning)) print_warning(item->collection, slice_of_bytes(&warning));
   }
   if (!fits) {
     terminal_show(slice_of(error.detail), SIZE_MAX, &shown);

@@ -64,6 +64,8 @@ static void take_row(struct index_list *list, struct slice row) {
     item->checking = uniqueness_of(field_of(row, "check"));
     item->has_caseless_order = json_type(field_of(row, "collation")) == JSON_STRING;
     item->is_strict = json_type(field_of(row, "strict")) == JSON_TRUE;
+    item->is_table = json_type(field_of(row, "table")) == JSON_TRUE;
+    item->is_unfinished = json_type(field_of(row, "unfinished")) == JSON_TRUE;
     if (r->kind == DECLARED_SEARCH && !append_search(row, &item->json)) r->is_malformed = true;
   }
   bytes_close(&collection_text);

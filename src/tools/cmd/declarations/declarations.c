@@ -14,6 +14,10 @@ static enum outcome dump(struct client *client, const struct document_options *o
   struct bytes text = {0};
   const enum outcome outcome = declarations_read_cluster(client, options, NULL, &cluster);
   for (size_t i = 0; i < cluster.items.n && outcome == OUTCOME_DONE; i++) {
+    if (cluster.items.at[i].is_unfinished)
+      fprintf(stderr,
+              "coracle declarations: warning: the table %s is unfinished; 'apply --fill' finishes it\n",
+              cluster.items.at[i].collection);
     if (cluster.items.at[i].checking == UNIQUE_NONE) continue;
     declared_append_title(&cluster.items.at[i], &text);
     fprintf(
@@ -40,31 +44,50 @@ static enum outcome diff(const struct plan *plan, bool allows_extra) {
   return outcome;
 }
 
+/* `schema` is the one that the collection will have, or NULL. */
+static void check_field(struct client *client, const struct document_options *options,
+                        const struct declared *schema, struct slice field, struct bytes *warnings) {
+  const struct slice text = schema != NULL ? slice_of_bytes(&schema->json) : (struct slice){0};
+  /* No document has a table's new field before the filling. */
+  if (schema != NULL && schema->is_table && !schema_lacks_field(text, field)) return;
+  describe_absent_field(client, options, text, field, "    warning: ", warnings);
+}
+
 /* Fills in the warnings of an index or search that the plan declares. */
 static void check_fields(struct client *client, struct document_options options, const struct plan *plan,
                          struct declared *item) {
-  static const char prefix[] = "    warning: ";
   if (item->kind == DECLARED_SCHEMA || strcmp(item->name, "*") == 0 || item->warnings.n > 0) return;
   struct declared like = {.kind = DECLARED_SCHEMA};
   memcpy(like.collection, item->collection, sizeof like.collection);
   const struct declared *found = declarations_find(plan->file, &like);
   if (found == NULL && !options.prune) found = declarations_find(plan->cluster, &like);
-  const struct slice schema = found != NULL ? slice_of_bytes(&found->json) : (struct slice){0};
   options.arguments.at[0] = item->collection;
   if (item->kind == DECLARED_INDEX) {
     struct slice fields[INDEX_FIELDS_MAX];
     for (size_t i = 0, n = index_name_fields(slice_of(item->name), fields); i < n; i++)
-      describe_absent_field(client, &options, schema, fields[i], prefix, &item->warnings);
+      check_field(client, &options, found, fields[i], &item->warnings);
   } else {
     struct json_cursor fields = json_open(field_of(slice_of_bytes(&item->json), "fields"));
     struct bytes field = {0};
     for (struct slice name, weight; json_next_member(&fields, &name, &weight); field.n = 0) {
       json_decode(name, &field);
-      describe_absent_field(client, &options, schema, slice_of_bytes(&field), prefix, &item->warnings);
+      check_field(client, &options, found, slice_of_bytes(&field), &item->warnings);
     }
     bytes_close(&field);
   }
   client->error[0] = '\0'; /* a failed request only costs its warning */
+}
+
+/* The same file would give a new cluster no table, so the user should know. */
+static void warn_of_kept_tables(const struct plan *plan) {
+  for (size_t i = 0; i < plan->file->items.n; i++) {
+    const struct declared *wanted = &plan->file->items.at[i];
+    if (!wanted->is_table && will_be_table(wanted, declarations_find(plan->cluster, wanted), true))
+      fprintf(
+          stderr,
+          "coracle declarations: warning: %s is a table, and stays one; add \"table\": true to the file\n",
+          wanted->collection);
+  }
 }
 
 static enum outcome run(struct client *client, const struct document_options *options) {
@@ -76,9 +99,12 @@ static enum outcome run(struct client *client, const struct document_options *op
   if (outcome == OUTCOME_DONE && !plan_make(&plan)) outcome = OUTCOME_INVALID;
   for (size_t i = 0; i < plan.steps.n && outcome == OUTCOME_DONE; i++) {
     const struct step *step = &plan.steps.at[i];
-    if (!step->needs_prune)
-      check_fields(client, *options, &plan, &file.items.at[step->wanted - file.items.at]);
+    if (step->needs_prune) continue;
+    struct declared *item = &file.items.at[step->wanted - file.items.at];
+    check_fields(client, *options, &plan, item);
+    if (options->action == DIFF) step_describe_filling(client, options, step, &item->warnings);
   }
+  if (outcome == OUTCOME_DONE) warn_of_kept_tables(&plan);
   if (outcome == OUTCOME_DONE)
     outcome =
         options->action == DIFF ? diff(&plan, options->allow_extra) : plan_apply(client, options, &plan);
@@ -94,6 +120,8 @@ static bool check_options(const void *values, struct bytes *why) {
   const struct document_options *options = values;
   if (options->action != APPLY && (options->prune || options->keep_existing))
     bytes_append_string(why, "--prune and --keep-existing apply only to 'declarations apply'");
+  else if (options->fill && (options->action != APPLY || options->keep_existing))
+    bytes_append_string(why, "--fill applies only to 'declarations apply', without --keep-existing");
   else if (options->allow_extra && (options->action == DUMP || options->prune))
     bytes_append_string(why, "--allow-extra applies only to diff, and to apply without --prune");
   else if (options->action == DUMP && options->arguments.n > 0)
@@ -110,13 +138,18 @@ int declarations_command(int argc, char **argv) {
   static const struct option_action actions[] = {
       [DUMP] = {"dump", "",
                 "Prints the cluster's declarations as sorted and indented JSON. This is the default."},
-      [DIFF] = {"diff", "FILE", "Lists how the cluster differs from the file. Nothing is changed."},
+      [DIFF] = {"diff", "FILE",
+                "Lists how the cluster differs from the file, and counts the documents that tables would "
+                "fill. Nothing is changed."},
       [APPLY] =
           {"apply", "FILE",
            "Checks the file, shows the changes, makes them, and waits until the nodes of --node have built "
            "the indexes. It can be repeated after a failure."},
   };
   static const struct option table[] = {
+      SWITCH_OPTION("fill", fill,
+                    "With apply: add the defaults of tables to their existing documents, and convert their "
+                    "times. This also finishes an unfinished table."),
       SWITCH_OPTION(
           "prune", prune,
           "With apply: also remove the indexes, schemas and searches that the file lacks, and weaken "

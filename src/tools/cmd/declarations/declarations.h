@@ -21,7 +21,10 @@ struct declared {
   enum uniqueness unique;
   enum uniqueness checking; /* in the cluster: the uniqueness that the documents are being checked for */
   bool has_caseless_order;
-  bool is_strict;        /* of a schema */
+  bool is_strict; /* of a schema, also of a table */
+  bool is_table;
+  bool ends_table;       /* in the file: it has "table": false */
+  bool is_unfinished;    /* in the cluster: the table's filling has not ended */
   struct bytes json;     /* a schema after its translation, or a search; owned */
   struct bytes warnings; /* lines about its fields, for the plan; owned */
   const char *at;        /* its place in the file's text */
@@ -66,8 +69,8 @@ enum outcome declarations_read_cluster(struct client *, const struct document_op
 
 /* Steps are carried out in this order. */
 enum phase {
-  PHASE_LOOSEN,  /* the end of a strict schema */
-  PHASE_STRICT,  /* strict schemas come first, since they decide which fields an index can have */
+  PHASE_LOOSEN,  /* the end of a strict schema or a table */
+  PHASE_STRICT,  /* strict schemas and tables decide which fields and values an index gets */
   PHASE_PREPARE, /* removals that a later step cannot do without */
   PHASE_UNIQUE,  /* only these steps have no dry run, so they fail before others have changed anything */
   PHASE_DECLARE,
@@ -79,6 +82,8 @@ enum step_action {
   STEP_ADD,
   STEP_REPLACE, /* a schema or a search */
   STEP_END_STRICT,
+  STEP_END_TABLE, /* the schema stays strict */
+  STEP_FINISH_TABLE,
   STEP_SET_UNIQUE,
   STEP_ADD_ORDER,
   STEP_RECREATE, /* a node ends uniqueness or a caseless order only by deleting the index */
@@ -104,12 +109,17 @@ bool plan_make(struct plan *);
 bool plan_fit_limits(struct client *, struct plan *, bool prunes);
 /* Returns true if the step only takes away something that the cluster has beyond the file. */
 bool step_removes_extra(const struct step *);
+/* Returns true if a collection is a table after `apply`. Each of its two schemas may be NULL. */
+bool will_be_table(const struct declared *wanted, const struct declared *present, bool prunes);
 void step_print(const struct step *);
 
 static inline const struct declared *step_subject(const struct step *step) {
   return step->wanted != NULL ? step->wanted : step->present;
 }
 
+/* If the step declares a table, this appends a line about the documents that it would fill. */
+void step_describe_filling(struct client *, const struct document_options *, const struct step *,
+                           struct bytes *out);
 enum outcome plan_apply(struct client *, const struct document_options *, struct plan *);
 
 #endif

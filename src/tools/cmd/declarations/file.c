@@ -6,7 +6,7 @@
 #include "cmd/declarations/declarations.h"
 #include "cmd/documents/output.h"
 #include "cmd/schema/schema.h"
-#include "schema/schema.h"
+#include "schema/completion.h"
 #include "search/declaration.h"
 #include "store/store.h"
 #include "terminal/terminal.h"
@@ -66,7 +66,11 @@ void declarations_close(struct declarations *all) {
 
 void declared_append_title(const struct declared *item, struct bytes *out) {
   static const char *const titles[] = {"the index ", "the schema", "the search"};
-  bytes_append_string(out, item->is_strict ? "the strict schema" : titles[item->kind]);
+  const char *title = titles[item->kind];
+  if (item->is_strict) title = "the strict schema";
+  if (item->is_table) title = "the table";
+  if (item->is_unfinished) title = "the unfinished table";
+  bytes_append_string(out, title);
   terminal_show(slice_of(item->name), SIZE_MAX, out);
 }
 
@@ -252,27 +256,44 @@ static const char *locate(struct slice value, struct slice pointer) {
   return value.at;
 }
 
-static bool read_schema(struct declarations *file, const char *collection, struct slice value,
-                        bool is_nullable, bool is_strict) {
+/* `value` is the schema in the file's text. */
+static bool compile_or_complain(const struct declarations *file, struct schema *schema, struct slice value) {
+  if (schema_compile(schema, &(size_t){SIZE_MAX}) == SCHEMA_VALID) return true;
+  const struct schema_fault fault = schema_refusal(schema);
+  return declarations_complain(file, locate(value, fault.path), "%.*s", (int)fault.detail.n, fault.detail.at);
+}
+
+/* `object` is the collection's, and has a schema. */
+static bool read_schema(struct declarations *file, const char *collection, struct slice object) {
+  const struct slice value = field_of(object, "schema"), strict = field_of(object, "strict");
   struct declared *item = declarations_add(file, DECLARED_SCHEMA, slice_of(collection), slice_of(""));
-  item->is_strict = is_strict;
+  item->is_table = slice_is(field_of(object, "table"), "true");
+  item->ends_table = slice_is(field_of(object, "table"), "false");
+  item->is_strict = item->is_table || slice_is(strict, "true");
+  if (item->is_table && slice_is(strict, "false"))
+    return declarations_complain(file, strict.at, "A table is always strict; leave \"strict\" out.");
+
+  /* Translate the schema, as a node would. */
   output_append_json(value, -1, &item->json);
-  struct schema *schema = schema_new_translating(slice_of_bytes(&item->json), is_nullable);
-  size_t budget = SIZE_MAX;
-  const bool is_valid = schema_compile(schema, &budget) == SCHEMA_VALID;
+  struct schema *schema =
+      schema_new_translating(slice_of_bytes(&item->json), slice_is(field_of(object, "nullable"), "true"));
+  bool is_valid = compile_or_complain(file, schema, value);
   struct slice path, detail;
-  if (!is_valid) {
-    const struct schema_fault fault = schema_refusal(schema);
-    declarations_complain(file, locate(value, fault.path), "%.*s", (int)fault.detail.n, fault.detail.at);
-  }
   for (size_t i = 0; is_valid && schema_warning(schema, i, &path, &detail); i++)
-    if (path.n > 0 || !is_strict)
+    if (path.n > 0 || !item->is_strict)
       declarations_complain(file, locate(value, path), "warning: %.*s", (int)detail.n, detail.at);
   if (is_valid && schema_translation(schema).n > 0) {
     item->json.n = 0;
     bytes_append_slice(&item->json, schema_translation(schema));
   }
   schema_release(schema);
+
+  /* Check a table's defaults and timestamps. */
+  if (is_valid && item->is_table) {
+    struct schema *table = schema_new_table(slice_of_bytes(&item->json));
+    is_valid = compile_or_complain(file, table, value);
+    schema_release(table);
+  }
   return is_valid;
 }
 
@@ -307,9 +328,9 @@ static bool read_collection(struct declarations *file, struct slice quoted, stru
         "%.*s is not a collection's name, which has up to %d letters, digits, '-', '_' and '.'.",
         (int)quoted.n, quoted.at, COLLECTION_BYTES_MAX);
   if (!check_object(file, object, "A collection",
-                    "\"indexes\", \"schema\", \"strict\", \"nullable\" and \"search\""))
+                    "\"indexes\", \"schema\", \"table\", \"strict\", \"nullable\" and \"search\""))
     return false;
-  static const char *const flags[] = {"nullable", "strict"};
+  static const char *const flags[] = {"nullable", "strict", "table"};
   struct slice value, flag;
   for (size_t i = 0; i < sizeof flags / sizeof *flags; i++)
     if (json_member(object, flags[i], &flag) &&
@@ -317,10 +338,7 @@ static bool read_collection(struct declarations *file, struct slice quoted, stru
       return declarations_complain(file, flag.at, "\"%s\" must be true or false, and needs a \"schema\".",
                                    flags[i]);
   if (json_member(object, "indexes", &value) && !read_indexes(file, collection, value)) return false;
-  if (json_member(object, "schema", &value) &&
-      !read_schema(file, collection, value, slice_is(field_of(object, "nullable"), "true"),
-                   slice_is(field_of(object, "strict"), "true")))
-    return false;
+  if (json_member(object, "schema", &value) && !read_schema(file, collection, object)) return false;
   return !json_member(object, "search", &value) || read_search(file, collection, value);
 }
 
@@ -379,7 +397,7 @@ void declarations_append_file(const struct declarations *all, struct bytes *out)
     }
     for (; i < end; i++) {
       if (items[i].is_strict) {
-        append_name(&json, "strict");
+        append_name(&json, items[i].is_table ? "table" : "strict");
         bytes_append_string(&json, "true");
       }
       append_name(&json, items[i].kind == DECLARED_SCHEMA ? "schema" : "search");

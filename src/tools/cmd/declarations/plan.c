@@ -63,15 +63,31 @@ static void compare_indexes(struct plan *plan, const struct declared *wanted,
     *ARRAY_PUSH(plan->steps) = (struct step){STEP_ADD_ORDER, PHASE_DECLARE, false, wanted, present};
 }
 
-/* Like any weakening, the end of strictness needs --prune. */
+/* A file from before there were tables says only "strict". So that keeps a table, even with --prune. */
+bool will_be_table(const struct declared *wanted, const struct declared *present, bool prunes) {
+  if (wanted != NULL && wanted->is_table) return true;
+  if (present == NULL || !present->is_table) return false;
+  return !prunes || (wanted != NULL && wanted->is_strict && !wanted->ends_table);
+}
+
 static void compare_strict_schemas(struct plan *plan, const struct declared *wanted,
                                    const struct declared *present) {
-  if (present == NULL || (wanted->is_strict && !present->is_strict) ||
-      !schemas_are_equal(slice_of_bytes(&wanted->json), slice_of_bytes(&present->json)))
-    *ARRAY_PUSH(plan->steps) =
-        (struct step){present == NULL ? STEP_ADD : STEP_REPLACE, PHASE_STRICT, false, wanted, present};
+  if (present == NULL) {
+    *ARRAY_PUSH(plan->steps) = (struct step){STEP_ADD, PHASE_STRICT, false, wanted, NULL};
+    return;
+  }
+  const bool is_stronger =
+      (wanted->is_strict && !present->is_strict) || (wanted->is_table && !present->is_table);
+  if (is_stronger || !schemas_are_equal(slice_of_bytes(&wanted->json), slice_of_bytes(&present->json)))
+    *ARRAY_PUSH(plan->steps) = (struct step){STEP_REPLACE, PHASE_STRICT, false, wanted, present};
+  else if (present->is_unfinished && will_be_table(wanted, present, true))
+    *ARRAY_PUSH(plan->steps) = (struct step){STEP_FINISH_TABLE, PHASE_STRICT, false, wanted, present};
+
+  /* Like any weakening, the end of strictness or of a table needs --prune. */
   if (!wanted->is_strict)
     *ARRAY_PUSH(plan->steps) = (struct step){STEP_END_STRICT, PHASE_LOOSEN, true, wanted, present};
+  else if (wanted->ends_table && present->is_table)
+    *ARRAY_PUSH(plan->steps) = (struct step){STEP_END_TABLE, PHASE_LOOSEN, true, wanted, present};
 }
 
 static void compare(struct plan *plan, const struct declared *wanted, const struct declared *present) {
@@ -261,6 +277,8 @@ void step_print(const struct step *step) {
   static const char *const verbs[] = {[STEP_ADD] = "add",
                                       [STEP_REPLACE] = "replace",
                                       [STEP_END_STRICT] = "end the strictness of",
+                                      [STEP_END_TABLE] = "end the defaults and timestamps of",
+                                      [STEP_FINISH_TABLE] = "finish",
                                       [STEP_SET_UNIQUE] = "change the uniqueness of",
                                       [STEP_ADD_ORDER] = "add the caseless order to",
                                       [STEP_RECREATE] = "recreate",
@@ -268,7 +286,16 @@ void step_print(const struct step *step) {
   const struct declared *subject = step_subject(step);
   struct bytes line = {0};
   bytes_printf(&line, "  %s: %s ", subject->collection, verbs[step->action]);
-  declared_append_title(subject, &line);
+  /* The cluster's table may be only a schema in the file, and the reverse. */
+  const bool was_table = step->present != NULL && step->present->is_table;
+  if (step->present != NULL && subject->is_table && !was_table) {
+    declared_append_title(step->present, &line);
+    bytes_append_string(&line, " by a table");
+  } else {
+    declared_append_title(was_table ? step->present : subject, &line);
+  }
+  if (was_table && step->action == STEP_END_STRICT)
+    bytes_append_string(&line, ", with its defaults and timestamps");
   if (subject->kind != DECLARED_SCHEMA) {
     bytes_append_string(&line, " ");
     if (step->present != NULL) append_settings(step->present, &line);
@@ -286,7 +313,7 @@ void step_print(const struct step *step) {
                          &line);
     bytes_close(&path);
   }
-  bytes_append_slice(&line, slice_of_bytes(&subject->warnings));
+  if (step->phase != PHASE_LOOSEN) bytes_append_slice(&line, slice_of_bytes(&subject->warnings));
   client_print(&line);
   bytes_close(&line);
 }

@@ -69,8 +69,7 @@ bool hint_about_collection(struct client *client, const struct document_options 
   return true;
 }
 
-/* Returns true if the field would be unknown, were the schema strict. */
-static bool schema_lacks(struct slice text, struct slice field) {
+bool schema_lacks_field(struct slice text, struct slice field) {
   if (text.n == 0) return false;
   struct schema *schema = schema_new_strict(text);
   struct json_paths paths = {0};
@@ -90,7 +89,7 @@ void describe_absent_field(struct client *client, const struct document_options 
                            struct slice field, const char *prefix, struct bytes *out) {
   const enum presence presence = find_presence(client, options, field);
   if (presence == PRESENT) return;
-  if (schema_lacks(schema, field))
+  if (schema_lacks_field(schema, field))
     bytes_printf(out, "%sthe schema of %s does not list the field ", prefix, options->arguments.at[0]);
   else if (presence == ABSENT && find_presence(client, options, slice_of("id")) == PRESENT)
     bytes_printf(out, "%sno document of %s has the field ", prefix, options->arguments.at[0]);

@@ -19,5 +19,7 @@ void describe_absent_field(struct client *, const struct document_options *, str
 /* Prints that line as a hint. Returns false if there is none. */
 bool hint_about_field(struct client *, const struct document_options *, struct slice schema,
                       struct slice field);
+/* Returns true if the field would be unknown, were the schema strict. */
+bool schema_lacks_field(struct slice text, struct slice field);
 
 #endif

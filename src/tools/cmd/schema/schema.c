@@ -3,6 +3,7 @@
 #include "cmd/schema/schema.h"
 
 #include "cmd/commands.h"
+#include "cmd/documents/index.h"
 #include "cmd/documents/output.h"
 #include "cmd/local_node.h"
 #include "cmd/schema/proposal.h"
@@ -27,8 +28,9 @@ struct schema_options {
   struct client_options client;
   struct option_arguments arguments; /* the collection */
   uint64_t timeout_ms;
-  const char *file; /* the value of --set, or NULL */
-  bool dry_run, keep_existing, nullable, strict, no_strict, remove, propose;
+  const char *file;              /* the value of --set, or NULL */
+  struct schema_request request; /* only its options are set */
+  bool remove, propose;
 };
 
 static void print_json(struct client *client, struct slice value) {
@@ -41,17 +43,14 @@ static void print_json(struct client *client, struct slice value) {
 
 /* ---- Requests ---- */
 
-static enum outcome fail_on_server(struct client *client) {
-  client_fail(client, "the server at %s does not respond like a Coracle node; check --node", client->current);
-  return OUTCOME_FAILED;
-}
+#define SCHEMA_PATH "/v1/collections/%s/schema/current%s"
 
 enum outcome request_schema(struct client *client, const char *collection, uint64_t timeout_ms,
                             const char *method, const char *query, const char *json) {
   struct retry retry = {.until_ms = clock_now_ms() + timeout_ms};
   struct bytes path = {0};
   enum outcome outcome = OUTCOME_DONE;
-  bytes_printf(&path, "/v1/collections/%s/schema/current%s", collection, query);
+  bytes_printf(&path, SCHEMA_PATH, collection, query);
   const struct http_client_call call = {.method = method,
                                         .url = bytes_text(&path),
                                         .json = json,
@@ -61,22 +60,79 @@ enum outcome request_schema(struct client *client, const char *collection, uint6
   bytes_close(&path);
 
   if (reply_has_error_code(&client->reply, "not_found")) client_fail_node_too_old(client, "schemas");
-  if (reply_has_error_code(&client->reply, "invalid_parameter") && strstr(query, "strict=") != NULL)
-    client_fail_node_too_old(client, "strict schemas, which need 0.6.0 on every node");
   if (!reply_has_error_code(&client->reply, "schema_not_found")) return outcome;
   client_fail(client, "%s has no schema; --propose makes one from its documents", collection);
   return OUTCOME_MISSING;
 }
 
-static enum outcome show_schema(struct client *client, const struct schema_options *options) {
+static enum outcome fetch_schema(struct client *client, const struct schema_options *options,
+                                 struct bytes *out) {
   const enum outcome outcome =
       request_schema(client, options->arguments.at[0], options->timeout_ms, "GET", "", NULL);
   const struct slice schema = json_trim(slice_of_bytes(&client->reply.body));
   if (outcome != OUTCOME_DONE) return outcome;
   if (!output_is_json(schema, JSON_OBJECT) && !slice_is(schema, "true") && !slice_is(schema, "false"))
-    return fail_on_server(client);
-  print_json(client, schema);
+    return fail_on_response(client);
+  bytes_append_slice(out, schema);
   return OUTCOME_DONE;
+}
+
+/* Appends the paths in the field "filling" of a node's object, with commas. */
+static void append_filled_paths(struct slice object, struct bytes *out) {
+  const struct slice paths = field_of(object, "filling");
+  if (json_type(paths) != JSON_ARRAY) return;
+  struct bytes text = {0};
+  struct slice path;
+  const char *separator = "";
+  for (struct json_cursor rest = json_open(paths); json_next_element(&rest, &path); text.n = 0) {
+    if (json_type(path) != JSON_STRING) continue;
+    json_decode(path, &text);
+    bytes_append_string(out, separator);
+    terminal_show(text.n > 0 ? slice_of_bytes(&text) : slice_of("any field"), SIZE_MAX, out);
+    separator = ", ";
+  }
+  bytes_close(&text);
+}
+
+/* `row` is from the list of schemas. Standard output has only the schema, so that --set can read it. */
+static void print_kind(const char *collection, struct slice row) {
+  if (json_type(field_of(row, "unfinished")) == JSON_TRUE) {
+    struct bytes paths = {0};
+    append_filled_paths(row, &paths);
+    fprintf(stderr,
+            "%s is an unfinished table, so queries on %s are refused. Unless its filling is still running, "
+            "finish it with --fill.\n",
+            collection, bytes_text(&paths));
+    bytes_close(&paths);
+  } else if (json_type(field_of(row, "table")) == JSON_TRUE) {
+    fprintf(stderr, "%s is a table.\n", collection);
+  } else if (isatty(STDERR_FILENO)) { /* older scripts expect silence */
+    fprintf(stderr, "%s has a %s schema.\n", collection,
+            json_type(field_of(row, "strict")) == JSON_TRUE ? "strict" : "plain");
+  }
+}
+
+/* A failed request only costs the note. */
+static void show_kind(struct client *client, const char *collection) {
+  if (!client_request(client, "GET", "/v1/schemas", NULL)) return;
+  const struct slice rows = response_of(client, JSON_ARRAY);
+  if (json_type(rows) != JSON_ARRAY) return;
+  struct bytes name = {0};
+  struct slice row;
+  for (struct json_cursor rest = json_open(rows); json_next_element(&rest, &row); name.n = 0)
+    if (slice_is(text_of(row, "collection", &name), collection)) print_kind(collection, row);
+  bytes_close(&name);
+}
+
+static enum outcome show_schema(struct client *client, const struct schema_options *options) {
+  struct bytes schema = {0};
+  const enum outcome outcome = fetch_schema(client, options, &schema);
+  if (outcome == OUTCOME_DONE) {
+    print_json(client, slice_of_bytes(&schema));
+    if (!ferror(stdout)) show_kind(client, options->arguments.at[0]);
+  }
+  bytes_close(&schema);
+  return outcome;
 }
 
 static enum outcome remove_schema(struct client *client, const struct schema_options *options) {
@@ -170,6 +226,13 @@ void print_schema_violations(struct slice check) {
   bytes_close(&text);
 }
 
+const char *advice_on_violations(struct slice check) {
+  if (json_type(field_of(check, "table")) == JSON_TRUE)
+    return "correct them. A new field needs a default, or must be nullable or optional";
+  if (json_type(field_of(check, "strict")) == JSON_TRUE) return "correct them";
+  return "correct them, or use --keep-existing";
+}
+
 static void print_warnings(struct slice check) {
   struct slice warnings, warning;
   struct bytes text = {0}, shown = {0};
@@ -185,57 +248,163 @@ static void print_warnings(struct slice check) {
   bytes_close(&shown);
 }
 
-/* Prints the node's check of the existing documents, from a success or from a refusal. */
-static enum outcome report_check(struct client *client, const struct schema_options *options) {
-  const struct slice check = json_trim(slice_of_bytes(&client->reply.body));
-  const char *collection = options->arguments.at[0];
-  uint64_t checked, violations;
-  if (!output_is_json(check, JSON_OBJECT) || !read_count(check, "checked", &checked) ||
-      !read_count(check, "violations", &violations))
-    return fail_on_server(client);
-  print_warnings(check);
-  struct slice mark;
-  const bool is_strict = json_member(check, "strict", &mark);
-  const char *plural = checked == 1 ? "" : "s";
-  if (options->client.output == CLIENT_JSON)
-    print_json(client, check);
-  else if (violations > 0)
-    print_schema_violations(check);
-  else if (options->keep_existing && is_strict)
-    printf("Set the strict schema of %s. Only names, types and times were checked.\n", collection);
-  else if (options->keep_existing)
-    printf("Set the schema of %s. Its documents were not checked.\n", collection);
-  else if (options->dry_run)
-    printf("The schema fits the %s document%s of %s. Nothing was changed.\n", GROUPED(checked), plural,
-           collection);
+void append_incomplete_documents(struct slice check, struct bytes *out) {
+  const uint64_t n = number_of(check, "incomplete");
+  bytes_printf(out, "%s document%s (", GROUPED(n), n == 1 ? "" : "s");
+  append_filled_paths(check, out);
+  bytes_append_string(out, ")");
+}
+
+void print_filling(const struct schema_request *request, struct slice check) {
+  const uint64_t n = number_of(check, request->dry_run ? "incomplete" : "filled");
+  if (n == 0) return;
+  struct bytes line = {0};
+  if (request->dry_run)
+    bytes_append_string(&line, "It would fill");
+  else if (request->was_interrupted)
+    bytes_append_string(&line, "After an interruption, filled the last");
   else
-    printf("Set the %sschema of %s. It fits the %s document%s there.\n", is_strict ? "strict " : "",
-           collection, GROUPED(checked), plural);
-  if (violations == 0) return OUTCOME_DONE;
-  client_fail(client, "the schema rejects %s of %s document%s%s", GROUPED(violations), GROUPED(checked),
-              plural,
-              options->dry_run ? ""
-              : is_strict      ? ", so it was not set; correct them"
-                               : ", so it was not set; correct them, or use --keep-existing");
+    bytes_append_string(&line, "Filled");
+  bytes_printf(&line, " %s document%s of %s: ", GROUPED(n), n == 1 ? "" : "s", request->collection);
+  append_filled_paths(check, &line);
+  bytes_append_string(&line, "\n");
+  client_print(&line);
+  bytes_close(&line);
+}
+
+static void append_query(const struct schema_request *request, struct bytes *out) {
+  const char *existing = "check";
+  if (request->keep_existing) existing = "keep";
+  if (request->fill) existing = "fill";
+  bytes_printf(out, "?dry_run=%s&existing=%s", request->dry_run ? "true" : "false", existing);
+  if (request->nullable) bytes_append_string(out, "&nullable=true");
+  if (request->strict) bytes_append_string(out, "&strict=true");
+  if (request->no_strict) bytes_append_string(out, "&strict=false");
+  if (request->table) bytes_append_string(out, "&table=true");
+  if (request->no_table) bytes_append_string(out, "&table=false");
+}
+
+static void replace_in_error(struct client *client, const char *words, const char *replacement) {
+  const char *found = strstr(client->error, words);
+  if (found != NULL)
+    client_fail(client, "%.*s%s%s", (int)(found - client->error), client->error, replacement,
+                found + strlen(words));
+}
+
+/* The node's own words are about parameters and requests, which the user has not written. */
+static void explain_failure(struct client *client, const struct schema_request *request) {
+  if (reply_has_error_code(&client->reply, "invalid_parameter")) {
+    if (request->table || request->no_table)
+      client_fail_node_too_old(client, "tables, which need 0.7.0 on every node");
+    else if (request->fill)
+      client_fail(client, "--fill needs a table, and %s is not one; use --set with --table",
+                  request->collection);
+    else if (request->strict || request->no_strict)
+      client_fail_node_too_old(client, "strict schemas, which need 0.6.0 on every node");
+  }
+  if (reply_has_error_code(&client->reply, "write_conflict")) {
+    replace_in_error(client, "existing=fill", "--fill");
+    replace_in_error(client, "existing=keep", "--keep-existing");
+  }
+  if (json_type(field_of(response_of(client, JSON_OBJECT), "unfinished")) == JSON_TRUE)
+    replace_in_error(client, "The same request", "The same command");
+  else if (request->was_interrupted && !request->dry_run)
+    client_fail(client, "the table may be unfinished, so repeat the command: %s", client->error);
+}
+
+enum outcome declare_schema(struct client *client, struct schema_request *request, struct slice schema,
+                            uint64_t timeout_ms) {
+  struct bytes query = {0}, path = {0};
+  char *json = memory_strndup(schema.at, schema.n);
+  enum outcome outcome;
+  append_query(request, &query);
+  if (request->fill) {
+    bytes_printf(&path, SCHEMA_PATH, request->collection, bytes_text(&query));
+    const struct http_client_call call = {.method = "PUT", .url = bytes_text(&path), .json = json};
+    outcome = retry_long_request(client, call, timeout_ms, &request->was_interrupted);
+  } else {
+    outcome = request_schema(client, request->collection, timeout_ms, "PUT", bytes_text(&query), json);
+  }
+  free(json);
+  bytes_close(&query);
+  bytes_close(&path);
+  if (outcome != OUTCOME_DONE) explain_failure(client, request);
+
+  /* Only the node's own count shows that a filling has ended. */
+  const struct slice check = response_of(client, JSON_OBJECT);
+  if (outcome == OUTCOME_DONE && request->fill && !request->dry_run &&
+      json_type(field_of(check, "filled")) != JSON_NUMBER)
+    return fail_on_response(client);
+  if (request->fill || number_of(check, "incomplete") == 0) return outcome;
+  struct bytes documents = {0};
+  append_incomplete_documents(check, &documents);
+  client_fail(client, "the table needs --fill, since it would add defaults or convert times in %s",
+              bytes_text(&documents));
+  bytes_close(&documents);
   return OUTCOME_CONFLICT;
 }
 
+static void print_success(const struct schema_request *request, struct slice check) {
+  const char *collection = request->collection;
+  const uint64_t checked = number_of(check, "checked");
+  const char *plural = checked == 1 ? "" : "s";
+  const char *title = "the schema of", *kept = "Its documents were not checked.";
+  if (json_type(field_of(check, "table")) == JSON_TRUE) {
+    title = "the table";
+    kept = "Only names, types, times, enums and defaults were checked.";
+  } else if (json_type(field_of(check, "strict")) == JSON_TRUE) {
+    title = "the strict schema of";
+    kept = "Only names, types and times were checked.";
+  }
+  if (request->keep_existing)
+    printf("Set %s %s. %s\n", title, collection, kept);
+  else if (request->dry_run)
+    printf("The schema fits the %s document%s of %s. Nothing was changed.\n", GROUPED(checked), plural,
+           collection);
+  else
+    printf("Set %s %s. It fits the %s document%s there.\n", title, collection, GROUPED(checked), plural);
+  print_filling(request, check);
+}
+
+/* Prints the node's check of the existing documents, from a success or from a refusal. */
+static enum outcome report_check(struct client *client, const struct schema_request *request,
+                                 enum outcome outcome) {
+  const struct slice check = json_trim(slice_of_bytes(&client->reply.body));
+  uint64_t checked, violations;
+  if (!output_is_json(check, JSON_OBJECT) || !read_count(check, "checked", &checked) ||
+      !read_count(check, "violations", &violations))
+    return fail_on_response(client);
+  print_warnings(check);
+  if (client->options->output == CLIENT_JSON)
+    print_json(client, check);
+  else if (violations > 0)
+    print_schema_violations(check);
+  else if (outcome == OUTCOME_DONE)
+    print_success(request, check);
+  if (violations == 0) return outcome;
+
+  client_fail(client, "the schema rejects %s of %s document%s", GROUPED(violations), GROUPED(checked),
+              checked == 1 ? "" : "s");
+  if (!request->dry_run)
+    client_fail(client, "%s, so %s; %s", client->error,
+                request->was_interrupted ? "the table may be unfinished" : "it was not set",
+                advice_on_violations(check));
+  return OUTCOME_CONFLICT;
+}
+
+/* Without a file, this declares the current schema again, which finishes a table. */
 static enum outcome set_schema(struct client *client, const struct schema_options *options) {
-  struct bytes query = {0}, schema = {0};
-  bytes_append_string(&query, options->keep_existing ? "?existing=keep" : "?existing=check");
-  if (options->dry_run) bytes_append_string(&query, "&dry_run=true");
-  if (options->nullable) bytes_append_string(&query, "&nullable=true");
-  if (options->strict || options->no_strict)
-    bytes_append_string(&query, options->strict ? "&strict=true" : "&strict=false");
-  enum outcome outcome = read_schema(client, options->file, &schema);
+  struct schema_request request = options->request;
+  struct bytes schema = {0};
+  request.collection = options->arguments.at[0];
+  enum outcome outcome = options->file != NULL ? read_schema(client, options->file, &schema)
+                                               : fetch_schema(client, options, &schema);
   if (outcome == OUTCOME_DONE)
-    outcome = request_schema(client, options->arguments.at[0], options->timeout_ms, "PUT", bytes_text(&query),
-                             bytes_text(&schema));
-  bytes_close(&query);
+    outcome = declare_schema(client, &request, slice_of_bytes(&schema), options->timeout_ms);
   bytes_close(&schema);
-  const bool has_check =
-      outcome == OUTCOME_DONE || reply_has_error_code(&client->reply, "documents_violate_schema");
-  return has_check ? report_check(client, options) : outcome;
+  const bool has_check = outcome == OUTCOME_DONE ||
+                         json_type(field_of(response_of(client, JSON_OBJECT), "checked")) == JSON_NUMBER;
+  return has_check ? report_check(client, &request, outcome) : outcome;
 }
 
 /* ---- Proposing a schema ---- */
@@ -284,7 +453,7 @@ static enum outcome propose_schema(struct client *client, const struct schema_op
     outcome = OUTCOME_DONE;
   }
   progress_end(&reader.progress);
-  if (reader.is_invalid || (outcome == OUTCOME_DONE && reader.line.n > 0)) outcome = fail_on_server(client);
+  if (reader.is_invalid || (outcome == OUTCOME_DONE && reader.line.n > 0)) outcome = fail_on_response(client);
   if (outcome == OUTCOME_DONE && reader.documents_n == 0) {
     client_fail(client, "%s has no documents to propose a schema from", options->arguments.at[0]);
     outcome = OUTCOME_MISSING;
@@ -302,31 +471,51 @@ static enum outcome propose_schema(struct client *client, const struct schema_op
 
 /* ---- The command ---- */
 
+/* Returns NULL if the options fit together. */
+static const char *find_wrong_options(const struct schema_options *options) {
+  const struct schema_request *request = &options->request;
+  if ((options->file != NULL) + options->remove + options->propose > 1)
+    return "--set, --remove and --propose exclude each other";
+  if (request->fill && (options->remove || options->propose)) return "--fill excludes --remove and --propose";
+
+  /* Most options describe a new schema. */
+  if (options->file == NULL) {
+    if (!request->fill && (request->dry_run || request->keep_existing))
+      return "--dry-run and --keep-existing need --set";
+    if (request->nullable) return "--nullable needs --set";
+    if (request->strict || request->no_strict) return "--strict and --no-strict need --set";
+    if (request->table || request->no_table) return "--table and --no-table need --set";
+  }
+
+  /* Some contradict each other. */
+  if (request->strict && request->no_strict) return "--strict and --no-strict exclude each other";
+  if ((request->table || request->fill) && (request->no_table || request->no_strict))
+    return "--no-table and --no-strict end a table, so they exclude --table and --fill";
+  if (request->fill && request->keep_existing) return "--fill and --keep-existing exclude each other";
+  if (request->dry_run && request->keep_existing)
+    return "--dry-run checks the existing documents, so leave out --keep-existing";
+  return NULL;
+}
+
 static bool check_options(const void *values, struct bytes *why) {
   const struct schema_options *options = values;
   struct past_subject subject;
-  if (options->arguments.n == 0)
-    bytes_append_string(why, "COLLECTION is missing");
-  else if ((options->file != NULL) + options->remove + options->propose > 1)
-    bytes_append_string(why, "--set, --remove and --propose exclude each other");
-  else if (options->file == NULL && (options->dry_run || options->keep_existing))
-    bytes_append_string(why, "--dry-run and --keep-existing need --set");
-  else if (options->file == NULL && options->nullable)
-    bytes_append_string(why, "--nullable needs --set");
-  else if (options->file == NULL && (options->strict || options->no_strict))
-    bytes_append_string(why, "--strict and --no-strict need --set");
-  else if (options->strict && options->no_strict)
-    bytes_append_string(why, "--strict and --no-strict exclude each other");
-  else if (options->dry_run && options->keep_existing)
-    bytes_append_string(why, "--dry-run checks the existing documents, so leave out --keep-existing");
-  else
-    return local_node_read_subject(&options->arguments, &subject, why);
+  const char *fault = options->arguments.n == 0 ? "COLLECTION is missing" : find_wrong_options(options);
+  if (fault == NULL) return local_node_read_subject(&options->arguments, &subject, why);
+  bytes_append_string(why, fault);
   return false;
 }
 
-#define FIELD(name) offsetof(struct schema_options, name)
+static enum outcome run(struct client *client, const struct schema_options *options) {
+  if (options->file != NULL || options->request.fill) return set_schema(client, options);
+  if (options->remove) return remove_schema(client, options);
+  if (options->propose) return propose_schema(client, options);
+  return show_schema(client, options);
+}
+
+#define SCHEMA_FIELD(name) offsetof(struct schema_options, name)
 #define ACTION_FLAG(name, field, text)                                                                       \
-  { FLAG_OPTION(name, FIELD(field)), .has_no_variable = true, .help = (text) }
+  { FLAG_OPTION(name, SCHEMA_FIELD(field)), .has_no_variable = true, .help = (text) }
 
 int schema_command(int argc, char **argv) {
   static const struct option table[] = {
@@ -334,32 +523,41 @@ int schema_command(int argc, char **argv) {
                   "Read all documents, and print a schema that they pass. It has the types of their fields, "
                   "requires those that are always there, and forbids others. Nothing is changed."),
       {
-          PATH_OPTION("set", "FILE", FIELD(file)),
+          PATH_OPTION("set", "FILE", SCHEMA_FIELD(file)),
           .has_no_variable = true,
           .help = "Declare the JSON Schema in this file, unless existing documents violate it. "
                   "'-' is standard input.",
       },
-      ACTION_FLAG("strict", strict,
+      ACTION_FLAG("table", request.table,
+                  "With --set: declare a table, which is a strict schema that also stores defaults and "
+                  "timestamps. Later schemas stay tables."),
+      ACTION_FLAG("no-table", request.no_table, "With --set: end --table. The schema stays strict."),
+      ACTION_FLAG("fill", request.fill,
+                  "Add a table's defaults to the existing documents, and convert their times. The command "
+                  "waits until all are complete. Without --set, it finishes an unfinished table."),
+      ACTION_FLAG("strict", request.strict,
                   "With --set: refuse unknown fields, also in queries, and compare times as times. Later "
                   "schemas stay strict."),
-      ACTION_FLAG("no-strict", no_strict, "With --set: end --strict."),
-      ACTION_FLAG("dry-run", dry_run, "With --set: only check the existing documents."),
-      ACTION_FLAG("keep-existing", keep_existing,
+      ACTION_FLAG("no-strict", request.no_strict, "With --set: end --strict and --table."),
+      ACTION_FLAG("dry-run", request.dry_run, "With --set or --fill: only check the existing documents."),
+      ACTION_FLAG("keep-existing", request.keep_existing,
                   "With --set: do not check the existing documents. Each must fit when it is next written."),
-      ACTION_FLAG("nullable", nullable, "With --set: allow null where the schema has OpenAPI's nullable."),
+      ACTION_FLAG("nullable", request.nullable,
+                  "With --set: allow null where the schema has OpenAPI's nullable."),
       ACTION_FLAG("remove", remove, "Remove the schema. The documents stay."),
       CLIENT_OPTIONS(struct schema_options),
-      TIMEOUT_OPTION(FIELD(timeout_ms)),
+      TIMEOUT_OPTION(SCHEMA_FIELD(timeout_ms)),
   };
   static const struct option_command command = {
       .name = "schema",
       .summary = "Prints the JSON Schema that a collection's documents must fit, or proposes, sets or "
                  "removes it. The exit status is 2 for a wrong argument or an invalid schema, 3 if there is "
-                 "no schema to print or no document to propose one from, 4 if documents violate the schema, "
+                 "no schema to print or no document to propose one from, 4 if documents violate the schema "
+                 "or need --fill, "
                  "5 if the cluster is unavailable, 6 if access is denied, and 1 after another error.",
       OPTION_TABLE(table),
       .argument = "COLLECTION",
-      .argument_offset = FIELD(arguments),
+      .argument_offset = SCHEMA_FIELD(arguments),
       .arguments_max = 1,
       .check = check_options,
   };
@@ -369,10 +567,7 @@ int schema_command(int argc, char **argv) {
   if (status != OPTIONS_GO_ON) return status;
   output_open();
   client_open(&client, command.name, &options.client);
-  enum outcome outcome = options.file != NULL ? set_schema(&client, &options)
-                         : options.remove     ? remove_schema(&client, &options)
-                         : options.propose    ? propose_schema(&client, &options)
-                                              : show_schema(&client, &options);
+  enum outcome outcome = run(&client, &options);
   if (!client_flush_stdout(&client)) outcome = OUTCOME_FAILED;
   if (outcome != OUTCOME_DONE) client_print_error(&client);
   client_close(&client);

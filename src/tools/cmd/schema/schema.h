@@ -12,8 +12,25 @@ enum outcome read_input(struct client *, const char *path, const char *what, siz
  * OUTCOME_MISSING if the collection has no schema. */
 enum outcome request_schema(struct client *, const char *collection, uint64_t timeout_ms, const char *method,
                             const char *query, const char *json);
+
+/* A declaration, with the command's options. Without `strict`, `table` or their opposites, the kind stays. */
+struct schema_request {
+  const char *collection;
+  bool dry_run, keep_existing, fill, nullable, strict, no_strict, table, no_table;
+  bool was_interrupted; /* a result: the response may count only the last part of the filling */
+};
+/* Sends the declaration, and waits for its filling. The node's check is in client->reply. The outcome is
+ * OUTCOME_CONFLICT if documents need a filling that is not allowed, also in a dry run. */
+enum outcome declare_schema(struct client *, struct schema_request *, struct slice schema,
+                            uint64_t timeout_ms);
+/* Appends words such as "4 documents (/paid)", for those that a check has found incomplete. */
+void append_incomplete_documents(struct slice check, struct bytes *out);
+/* Prints how many documents the request has filled or would fill, unless there are none. */
+void print_filling(const struct schema_request *, struct slice check);
 /* Prints the table of documents that violate a schema. `check` is the node's response, a valid JSON object.
  */
 void print_schema_violations(struct slice check);
+/* Returns what the user can do about these documents. */
+const char *advice_on_violations(struct slice check);
 
 #endif
