@@ -164,6 +164,66 @@ static bool claim_values(struct store *store, struct unique_index *u, uint64_t h
   return true;
 }
 
+/* ---- Forecasts ---- */
+
+struct forecast_value {
+  uint64_t hash;
+};
+
+enum { FORECAST_TABLES = sizeof(struct unique_forecast) / sizeof(struct hash_table) };
+
+/* Returns false if another new version has the value. All indexes share the tables, so the index is mixed in.
+ */
+static bool add_forecast_value(struct unique_forecast *f, const struct unique_index *u, struct digest value) {
+  struct hash_table *table = &f->values[value.high % FORECAST_TABLES];
+  const uint64_t hash = value.low + u->number;
+  if (hash_table_find(table, hash, HASH_LAYOUT(struct forecast_value)) != NULL) return false;
+  hash_table_add(table, hash, HASH_LAYOUT(struct forecast_value));
+  return true;
+}
+
+static bool repeats_earlier_value(const struct unique_values *values, size_t at) {
+  for (size_t i = 0; i < at; i++)
+    if (memcmp(&values->all[i], &values->all[at], sizeof values->all[i]) == 0) return true;
+  return false;
+}
+
+bool unique_forecast_add(struct unique_forecast *f, const struct store *store,
+                         const struct store_record *document, struct slice body,
+                         struct store_operation *violation) {
+  const struct unique_indexes *m = &store->unique;
+  const struct slice collection = store_record_collection(document);
+  struct unique_values values;
+  for (size_t i = first_position(m, collection); is_on_collection(m, i, collection); i++) {
+    const struct unique_index *u = &m->all[i];
+    if (!unique_values_find(&values, u->declaration, u->kind, store->table.hash_key, body)) {
+      *violation =
+          (struct store_operation){STORE_TOO_MANY_VALUES, violation_new(u, document, (struct slice){0})};
+      return false;
+    }
+    for (size_t v = 0; v < values.n; v++) {
+      const struct claim *claim = table_search(u->table, values.all[v].low, claim_has_value, &values.all[v]);
+      const bool is_kept = claim != NULL && claim->document == document;
+      if (is_kept || repeats_earlier_value(&values, v)) continue;
+      if (claim == NULL && add_forecast_value(f, u, values.all[v])) continue;
+      const struct slice other_id = claim != NULL ? store_record_id(claim->document) : (struct slice){0};
+      *violation = (struct store_operation){STORE_NOT_UNIQUE, violation_new(u, document, other_id)};
+      return false;
+    }
+  }
+  return true;
+}
+
+size_t unique_forecast_memory_bytes(const struct unique_forecast *f) {
+  size_t slots_n = 0;
+  for (size_t i = 0; i < FORECAST_TABLES; i++) slots_n += f->values[i].capacity;
+  return slots_n * sizeof(struct forecast_value);
+}
+
+void unique_forecast_clear(struct unique_forecast *f) {
+  for (size_t i = 0; i < FORECAST_TABLES; i++) hash_table_close(&f->values[i]);
+}
+
 /* ---- Writes ---- */
 
 /* One change of one index, kept until it is known whether the write as a whole is accepted. */

@@ -15,6 +15,7 @@
 #ifndef CORACLE_STORE_UNIQUE_H
 #define CORACLE_STORE_UNIQUE_H
 
+#include "base/hash_table.h"
 #include "store/view.h"
 
 /* The uniqueness of one index. All zero for an index without any. */
@@ -44,6 +45,18 @@ enum unique_estimate {
 /* Returns the memory that the tables and their journal would take for a command, decoded or not. A write that
  * frees memory counts as 0, since the others may take effect without it. */
 uint64_t store_unique_growth_bytes(const struct store *, const struct command *, enum unique_estimate);
+
+/* A forecast says whether the unique indexes would take new versions of many documents. It keeps 64 bits of
+ * each new value's digest, in many small tables, so that no step moves them all. All zero at first. */
+struct unique_forecast {
+  struct hash_table values[64];
+};
+/* Adds the new body of a document that is in the store. Returns false if an index would reject it. The caller
+ * then owns a reference to violation->record, whose other id is empty if that is a new version too. */
+bool unique_forecast_add(struct unique_forecast *, const struct store *, const struct store_record *,
+                         struct slice body, struct store_operation *violation);
+size_t unique_forecast_memory_bytes(const struct unique_forecast *);
+void unique_forecast_clear(struct unique_forecast *);
 
 /* An enforced caseless index, in whose table a list can look values up. */
 struct caseless_index {

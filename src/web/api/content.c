@@ -57,6 +57,13 @@ bool prefers_minimal(const struct http_request *request) {
   return slice_is_caseless(preference_value(request, "return"), "minimal");
 }
 
+bool prefers_folded(const struct http_request *request) {
+  struct slice list;
+  for (size_t i = 0; http_request_next_header(request, HTTP_PREFER, &i, &list);)
+    if (header_has_item(list, slice_of("folded"))) return true;
+  return false;
+}
+
 bool prefers_any_order(const struct http_request *request) {
   return slice_is_caseless(preference_value(request, "order"), "any");
 }

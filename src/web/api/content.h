@@ -17,6 +17,8 @@ bool header_has_item(struct slice list, struct slice item);
 struct slice preference_value(const struct http_request *, const char *name);
 bool prefers_minimal(const struct http_request *);
 bool prefers_any_order(const struct http_request *);
+/* The client has folded several writes of a document into one, which is wrong for a table. */
+bool prefers_folded(const struct http_request *);
 
 /* ---- Media types: content.c ---- */
 

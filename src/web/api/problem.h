@@ -68,6 +68,7 @@ struct store_record;
   X(TOO_MANY_INDEXES, 409, "too_many_indexes", "The maximum number of indexes is reached")                   \
   X(TOO_MANY_SCHEMAS, 409, "too_many_schemas", "The maximum number of schemas is reached")                   \
   X(TOO_MANY_SEARCHES, 409, "too_many_searches", "The maximum number of searches is reached")                \
+  X(NEEDS_ORDERED_WRITES, 409, "needs_ordered_writes", "The client has folded writes to a table")            \
   X(DOCUMENTS_NEED_FILLING, 409, "documents_need_filling", "The table would change stored documents")        \
   X(FIELD_BEING_FILLED, 409, "field_being_filled", "Old documents still lack the field's value")             \
   X(DOCUMENTS_VIOLATE_SCHEMA, 409, "documents_violate_schema", "Stored documents violate the schema")        \
@@ -148,6 +149,9 @@ struct error {
   const char *rule;                         /* the schema's keyword that is violated or refused, or NULL */
   char path[PROBLEM_PATH_BYTES_MAX]; /* with `rule`: a JSON pointer to the place, without a final NUL */
   size_t path_bytes;
+  bool has_equal, is_equal; /* of an import's line: the document that exists is the same */
+  bool has_write, has_overlay_entry;
+  size_t write, overlay_entry; /* the index among ordered writes, and of their entry in an overlay */
 };
 
 /* Fills in the error. Always returns false, so that a failing function can return the result. */

@@ -376,6 +376,8 @@ void error_append_json(const struct error *error, struct bytes *out) {
     bytes_append_slice(out, error->current ? store_record_body(error->current) : slice_of("null"));
   }
   if (error->has_operation) field_u64(out, "operation", error->operation);
+  if (error->has_write) field_u64(out, "write", error->write);
+  if (error->has_overlay_entry) field_u64(out, "overlay", error->overlay_entry);
   error_append_violation(error, out);
 }
 

@@ -57,16 +57,22 @@ static enum api_action propose_write(struct exchange *x, const struct command *c
   return writes_propose(x, command, growth) ? API_WAITING : API_RESPONDED;
 }
 
-/* Most documents pass their schema in a moment. A long check needs a job, and so does a refusal. */
+/* Most documents pass their schema in a moment. A long check needs a job, and so do a refusal and a
+ * replacement in a table with timestamps. */
 static enum api_action propose_document(struct exchange *x, struct command *put) {
   enum { UNITS_MAX = 2 * BODY_SMALL_BYTES };
   struct conformance conformance = {0};
+  struct draft draft = {
+      .text = put->body, .timestamps = timestamp_rule_of_request(x), .has_base = write_only_creates(put)};
   struct error error;
   size_t budget = UNITS_MAX;
-  const enum schema_result result = conformance_step(&conformance, x, put, &budget, &error);
+  const enum schema_result result = conformance_step(&conformance, x, &draft, put, &budget, &error);
   conformance_close(&conformance);
   x->call->units += UNITS_MAX - budget;
-  return result == SCHEMA_VALID ? propose_write(x, put) : transaction_begin_put(x, put);
+  const enum api_action action =
+      result == SCHEMA_VALID ? propose_write(x, put) : transaction_begin_put(x, put, draft.awaits_base);
+  draft_close(&draft);
+  return action;
 }
 
 /* Stores the request's body under `id`. For a POST, id.at is NULL. */

@@ -22,7 +22,7 @@ bool transaction_method_is_check(struct slice method);
 enum api_action transaction_begin_patch(struct exchange *, const struct command *, enum json_patch_kind,
                                         bool is_plain, bool creates);
 /* Runs a PUT or POST in the same way, and copies its command. */
-enum api_action transaction_begin_put(struct exchange *, const struct command *);
+enum api_action transaction_begin_put(struct exchange *, const struct command *, bool needs_base);
 
 /* PATCH and DELETE by filter: filtered_writes.c and write/change_request.c */
 endpoint filtered_write;

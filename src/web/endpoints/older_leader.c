@@ -49,6 +49,8 @@ static bool check_operation(const struct exchange *x, struct slice operation) {
       is_known = require_leader_version(x, PROTOCOL_CHECKS, "check in a transaction");
     else if (is_text(name, "\"create\""))
       is_known = require_leader_version(x, PROTOCOL_CREATE_IN_TRANSACTION, "create in a transaction");
+    else if (is_text(name, "\"writes\""))
+      is_known = require_leader_version(x, PROTOCOL_TABLES, "writes in a transaction's operation");
     else if (is_text(name, "\"renew\""))
       is_known = require_leader_version(x, PROTOCOL_KEPT_EXPIRY, "renew");
     else if (is_text(name, "\"expires_in\"") && is_text(value, "\"keep\""))
@@ -63,7 +65,7 @@ bool transaction_check_leader(struct exchange *x) {
   if (x->view->role != CORACLE_RAFT_LEADER && x->body.n > 0 &&
       memmem(x->body.at, x->body.n, "\"check\"", strlen("\"check\"")) != NULL)
     x->call->forwarding_group = api_keyed_hash(x->api, x->call->token, sizeof x->call->token) | 1;
-  if (!read_body(x, PROTOCOL_LARGE_TRANSACTIONS, &body) || json_type(body) != JSON_OBJECT ||
+  if (!read_body(x, PROTOCOL_TABLES, &body) || json_type(body) != JSON_OBJECT ||
       !json_member(body, "operations", &operations) || json_type(operations) != JSON_ARRAY)
     return true;
   size_t n = 0;

@@ -1,5 +1,5 @@
 /* The endpoints that declare, remove and show schemas. write/conformance.h checks the writes against them,
- * and write/inspection.h the stored documents. */
+ * write/inspection.h the stored documents, and write/filling.h completes the old documents of a table. */
 #include "endpoints/schemas.h"
 
 #include <inttypes.h>
@@ -16,6 +16,7 @@
 #include "endpoints/endpoints.h"
 #include "endpoints/strict/paths.h"
 #include "endpoints/write/audit.h"
+#include "endpoints/write/filling.h"
 #include "endpoints/write/inspection.h"
 #include "store/search.h"
 
@@ -25,16 +26,22 @@ enum {
 };
 
 const struct parameter schema_parameters[] = {
-    {"existing", PARAMETER_CHOICE, .choices = "check,keep", .allowed = "check (the default) or keep"},
+    {"existing", PARAMETER_CHOICE, .choices = "check,keep,fill",
+     .allowed = "check (the default), keep or fill"},
     {"dry_run", .kind = PARAMETER_BOOLEAN},
     {"nullable", .kind = PARAMETER_BOOLEAN},
     {"strict", .kind = PARAMETER_BOOLEAN},
+    {"table", .kind = PARAMETER_BOOLEAN},
     {0},
 };
 
 bool schema_change_validate(struct exchange *x) {
   /* Other forwarded writes must not wait while the documents are read. */
   x->call->forwards_alone = x->route->method == HTTP_PUT_;
+  if (parameter_equals(x, "table", "true") && parameter_equals(x, "strict", "false"))
+    return reject_request(x, PROBLEM_INVALID_PARAMETER, "A table is always strict; leave out strict=false.");
+  const bool names_tables = parameter_is_given(x, "table") || parameter_equals(x, "existing", "fill");
+  if (names_tables && !require_leader_version(x, PROTOCOL_TABLES, "tables")) return false;
   return require_leader_version(x, PROTOCOL_SCHEMAS, "schemas") &&
          (!parameter_is_given(x, "nullable") || require_leader_version(x, PROTOCOL_NULLABLE, "nullable")) &&
          (!parameter_is_given(x, "strict") ||
@@ -54,9 +61,11 @@ enum api_action schema_get(struct exchange *x) {
   const struct response *r = &x->response;
   const struct store_record *schema = store_schema(replica_store(x->replica), x->collection);
   if (schema == NULL) return respond_not_found(x);
+  const struct stored_schema stored = stored_schema_parse(store_record_body(schema));
   response_begin(r, 200, CACHE_NO_STORE);
-  http_response_end(r->out, "application/json", stored_schema_json(store_record_body(schema)), r->keep_alive,
-                    r->head_only);
+  if (stored.kind == SCHEMA_TABLE)
+    http_response_header(r->out, "Coracle-Table", slice_of(stored.filling.n > 0 ? "unfinished" : "finished"));
+  http_response_end(r->out, "application/json", stored.json, r->keep_alive, r->head_only);
   return API_RESPONDED;
 }
 
@@ -70,15 +79,29 @@ static const struct store_record *next_schema(const struct exchange *x, const st
   return after;
 }
 
+static void append_kind(enum schema_kind kind, struct bytes *body) {
+  if (kind >= SCHEMA_STRICT) field_bool(body, "strict", true);
+  if (kind == SCHEMA_TABLE) field_bool(body, "table", true);
+}
+
+static void append_filling(struct slice paths, struct bytes *body) {
+  if (paths.n == 0) return;
+  field_name(body, "filling");
+  bytes_append_slice(body, paths);
+}
+
 enum api_action schemas_get(struct exchange *x) {
   struct bytes body = {0};
   bytes_append_string(&body, "[");
   for (const struct store_record *schema = NULL; (schema = next_schema(x, schema)) != NULL;) {
+    const struct stored_schema stored = stored_schema_parse(store_record_body(schema));
     array_begin_object(&body);
     field_string(&body, "collection", store_record_id(schema));
     field_u64(&body, "revision", schema->revision);
-    field_u64(&body, "bytes", stored_schema_json(store_record_body(schema)).n);
-    if (stored_schema_is_strict(store_record_body(schema))) field_bool(&body, "strict", true);
+    field_u64(&body, "bytes", stored.json.n);
+    append_kind(stored.kind, &body);
+    if (stored.filling.n > 0) field_bool(&body, "unfinished", true);
+    append_filling(stored.filling, &body);
     bytes_append_string(&body, "}");
   }
   bytes_append_string(&body, "]");
@@ -129,7 +152,8 @@ static uint64_t growth_bytes_of(const struct exchange *x, struct slice collectio
 static bool may_declare(const struct exchange *x, struct slice collection, struct slice text,
                         struct error *error) {
   const uint64_t growth_bytes = growth_bytes_of(x, collection, text);
-  const uint64_t protocol = stored_schema_is_strict(text) ? PROTOCOL_STRICT_SCHEMAS : PROTOCOL_SCHEMAS;
+  const uint64_t protocol = command_protocol(
+      &(struct command){.type = COMMAND_DECLARE_SCHEMA, .collection = collection, .body = text});
   if (!leader_can_write(x->view, error) || !require_protocol_version(x, protocol, error) ||
       !has_room_for_schema(x, collection, error))
     return false;
@@ -159,23 +183,33 @@ enum stage {
   STAGE_STARTING, /* has had a linearizable read */
   STAGE_INSPECTING,
   STAGE_PROPOSED,
+  STAGE_FILLING,        /* the table is stored as unfinished */
+  STAGE_AWAITING_BATCH, /* of the filling */
+  STAGE_FINISHING,      /* has proposed the finished table */
 };
+
+enum flag { FLAG_MISSING, FLAG_FALSE, FLAG_TRUE };
 
 struct schema_change {
   struct job job;
   struct bytes names;            /* the collection's name followed by the schema; owned */
   struct slice collection, text; /* point into `names` */
-  bool keeps_existing, is_dry_run;
-  bool is_strict, keeps_mark; /* without the parameter strict, the schema is as strict as the one before */
+  bool keeps_existing, fills, is_dry_run;
+  enum flag strict, table; /* the parameters */
+  enum schema_kind kind;
   enum stage stage;
   struct schema *schema;          /* a reference */
   struct bytes ignored, warnings; /* the items of these arrays of the response; owned */
   struct inspection inspection;
+  struct filling filling;
+  int status;          /* of the response after the filling */
+  uint64_t give_up_ms; /* the filling waits for a busy leader until then; 0 while it makes progress */
 };
 
 static void release(struct job *job) {
   struct schema_change *c = CONTAINER_OF(job, struct schema_change, job);
   inspection_close(&c->inspection, job->replica);
+  filling_close(&c->filling);
   schema_release(c->schema);
   bytes_close(&c->names);
   bytes_close(&c->ignored);
@@ -236,13 +270,16 @@ static void append_unless_empty(struct bytes *body, const char *name, const stru
 /* The right to declare a schema includes the right to read the collection, so the report holds no secret. */
 static void append_report(const struct schema_change *c, struct bytes *body) {
   field_string(body, "collection", c->collection);
-  if (c->is_strict) field_bool(body, "strict", true);
+  append_kind(c->kind, body);
   field_u64(body, "checked", c->inspection.checked_n);
   field_u64(body, "violations", c->inspection.violations_n);
   field_name(body, "documents");
   bytes_append_slice(body, c->inspection.violations.n > 0 ? slice_of_bytes(&c->inspection.violations)
                                                           : slice_of("["));
   bytes_append_string(body, "]");
+  if (c->kind == SCHEMA_TABLE) field_u64(body, "incomplete", c->inspection.incomplete_n);
+  if (c->inspection.incomplete_n > 0) append_filling(slice_of_bytes(&c->inspection.changes.text), body);
+  if (c->fills && !c->is_dry_run) field_u64(body, "filled", c->filling.filled_n);
   append_unless_empty(body, "ignored", &c->ignored);
   append_unless_empty(body, "warnings", &c->warnings);
 }
@@ -255,26 +292,42 @@ static enum api_action respond_report(const struct exchange *x, const struct sch
   return respond_json(&x->response, status, &body);
 }
 
+static enum api_action respond_incomplete(const struct exchange *x, const struct schema_change *c) {
+  const uint64_t n = c->inspection.incomplete_n;
+  struct bytes body = {0};
+  problem_begin_body(&body, PROBLEM_DOCUMENTS_NEED_FILLING,
+                     "Nothing was declared, because the table would add defaults or convert times in %s "
+                     "stored document%s. To complete %s, repeat the request with existing=fill.",
+                     GROUPED(n), n == 1 ? "" : "s", n == 1 ? "it" : "them");
+  append_report(c, &body);
+  return respond_problem_body(&x->response, PROBLEM_DOCUMENTS_NEED_FILLING, &body);
+}
+
 static enum api_action respond_violated(const struct exchange *x, const struct schema_change *c) {
+  static const char *const alternatives[] = {
+      [SCHEMA_PLAIN] = ", or use existing=keep to check only new writes",
+      [SCHEMA_STRICT] = ". With existing=keep, a strict schema checks only their names, types and times",
+      [SCHEMA_TABLE] = ". A new field needs a default, or must be nullable or optional",
+  };
   struct bytes body = {0};
   problem_begin_body(&body, PROBLEM_DOCUMENTS_VIOLATE_SCHEMA,
                      "The schema was not declared, because %" PRIu64 " stored document%s it; the field "
                      "\"documents\" has the first. Correct the documents and repeat the request%s.",
                      c->inspection.violations_n, c->inspection.violations_n == 1 ? " violates" : "s violate",
-                     c->is_strict
-                         ? ". With existing=keep, a strict schema checks only their names, types and times"
-                         : ", or use existing=keep to check only new writes");
+                     alternatives[c->kind]);
   append_report(c, &body);
   return respond_problem_body(&x->response, PROBLEM_DOCUMENTS_VIOLATE_SCHEMA, &body);
 }
 
-/* Warns of a time that is none, and of an index or a search whose field has left the schema. Those stay. */
-static void warn_of_invalid_indexes(const struct exchange *x, struct schema_change *c) {
+/* Adds the warnings of the compiled schema, and warns of an index or a search whose field has left it. */
+static void add_strict_warnings(const struct exchange *x, struct schema_change *c) {
   const struct store *store = replica_store(x->replica);
   const struct store_record *search = store_search_declaration(store, c->collection);
   const struct path_check check = {.schema = c->schema};
   struct store_index index;
   struct bytes text = {0};
+  struct slice path, detail;
+  for (size_t i = 0; schema_warning(c->schema, i, &path, &detail); i++) append_item(&c->warnings, detail);
   for (size_t i = 0; store_collection_index_at(store, c->collection, i, &index); i++, text.n = 0) {
     if (paths_fit_index(&check, index.member)) continue;
     bytes_printf(&text, "The index %.*s has a field that the schema lacks. Delete the index.",
@@ -288,21 +341,127 @@ static void warn_of_invalid_indexes(const struct exchange *x, struct schema_chan
                 slice_of("The search has a field that the schema lacks. Declare it without that field."));
 }
 
+/* ---- Filling a table ---- */
+
+static enum api_action begin_filling(struct exchange *x, struct schema_change *c, uint64_t revision,
+                                     int status) {
+  filling_begin(&c->filling, x, c->collection, revision);
+  unique_forecast_clear(&c->inspection.forecast);
+  c->status = status;
+  c->stage = STAGE_FILLING;
+  return API_WORKING;
+}
+
+/* Waits for a leader that is only busy. Any other error ends the request, and leaves the table unfinished. */
+static enum api_action stop_filling(struct exchange *x, struct schema_change *c, const struct error *cause) {
+  enum { ENTRY_WAIT_MS = 100 };
+  if (c->give_up_ms == 0) c->give_up_ms = x->view->now_ms + WAIT_DEFAULT_MS;
+  if (cause->problem == PROBLEM_BUSY && x->view->now_ms < c->give_up_ms)
+    return job_await_next_entry(x, &c->job, ENTRY_WAIT_MS);
+  /* The errors of a node that does not lead would say that nothing has taken effect. */
+  const bool has_lost_lead = cause->problem == PROBLEM_NOT_LEADER || cause->problem == PROBLEM_NO_LEADER;
+  const enum problem problem = has_lost_lead ? PROBLEM_OUTCOME_UNKNOWN : cause->problem;
+  struct bytes body = {0};
+  problem_begin_body(&body, problem,
+                     "The table is declared, but unfinished: the filling has stopped after %s documents. %s "
+                     "The same request finishes the table.",
+                     GROUPED(c->filling.filled_n), cause->detail);
+  error_append_violation(cause, &body);
+  if (problem == PROBLEM_OUTCOME_UNKNOWN) field_text(&body, "outcome", "unknown");
+  field_bool(&body, "unfinished", true);
+  field_u64(&body, "filled", c->filling.filled_n);
+  return respond_problem_body(&x->response, problem, &body);
+}
+
+static enum api_action continue_filling(struct exchange *x, struct schema_change *c,
+                                        enum filling_progress progress, struct error *error) {
+  if (progress == FILLING_DONE) {
+    /* The text gets shorter, so this needs no space. */
+    const struct command command = {
+        .type = COMMAND_DECLARE_SCHEMA, .collection = c->collection, .body = c->text};
+    if (!leader_can_write(x->view, error) || !job_try_propose(x, &c->job, &command, 0, error))
+      return stop_filling(x, c, error);
+    c->stage = STAGE_FINISHING;
+    return API_WAITING;
+  }
+  c->stage = progress == FILLING_PROPOSED ? STAGE_AWAITING_BATCH : STAGE_FILLING;
+  if (progress == FILLING_FAILED) return stop_filling(x, c, error);
+  return progress == FILLING_PROPOSED ? API_WAITING : API_WORKING;
+}
+
+static enum api_action fill(struct exchange *x, struct schema_change *c, size_t *budget) {
+  const struct document_version newest = replica_newest_schema(x->replica, c->collection);
+  struct error error;
+  if (newest.is_pending || newest.revision != c->filling.schema_revision) {
+    writer_restart(&c->filling.writer); /* a job must not wait with reserved memory */
+    /* Another request may have finished the same table. */
+    if (schema_is_declared(x, c->collection, c->text)) return respond_report(x, c, c->status);
+    if (!newest.is_pending)
+      return respond_problem(
+          &x->response, PROBLEM_WRITE_CONFLICT,
+          "The filling has stopped, because another request has replaced or removed the collection's schema. "
+          "Read the schema, and declare yours again if you still want it.");
+    error_set(&error, PROBLEM_BUSY, "Another request is changing the schema.");
+    return stop_filling(x, c, &error);
+  }
+  enum filling_progress progress = FILLING_MORE;
+  while (progress == FILLING_MORE && *budget > 0 && !x->call->ends_turn)
+    progress = filling_step(&c->filling, x, budget, &error);
+  return continue_filling(x, c, progress, &error);
+}
+
+/* A table that cannot be finished would refuse queries for good, so the documents' growth must fit. */
+static bool has_room_for_filling(const struct exchange *x, uint64_t growth_bytes, struct error *error) {
+  enum { MIB = 1024 * 1024 };
+  if (!write_has_space(x, growth_bytes)) {
+    write_explain_no_space(x, growth_bytes, error);
+    return false;
+  }
+  if (x->view->unique_limited_by == NULL || growth_bytes <= x->view->unique_free_bytes) return true;
+  return error_set(error, PROBLEM_STORE_FULL,
+                   "The completed documents would need about %" PRIu64
+                   " MiB more memory, which %s does not have. Delete documents, use shorter defaults, or "
+                   "give the process more memory.",
+                   growth_bytes / MIB + 1, x->view->unique_limited_by);
+}
+
 /* ---- Declaring ---- */
 
-static bool is_strict_now(const struct exchange *x, struct slice collection) {
-  return stored_schema_is_strict(replica_newest_schema(x->replica, collection).body);
+/* A parameter that the request leaves out keeps what the collection has now. */
+static enum schema_kind wanted_kind(const struct exchange *x, const struct schema_change *c) {
+  const enum schema_kind now =
+      stored_schema_parse(replica_newest_schema(x->replica, c->collection).body).kind;
+  if (c->strict == FLAG_FALSE) return SCHEMA_PLAIN;
+  if (c->table == FLAG_TRUE || (c->table == FLAG_MISSING && now == SCHEMA_TABLE)) return SCHEMA_TABLE;
+  return c->strict == FLAG_TRUE || now >= SCHEMA_STRICT ? SCHEMA_STRICT : SCHEMA_PLAIN;
+}
+
+static bool must_fill(const struct schema_change *c) {
+  return c->fills && c->inspection.changes.text.n > 0;
 }
 
 static enum api_action propose(struct exchange *x, struct schema_change *c) {
+  const struct document_version newest = replica_newest_schema(x->replica, c->collection);
+  struct bytes unfinished = {0};
   struct error error;
   if (c->is_dry_run || schema_is_declared(x, c->collection, c->text)) return respond_report(x, c, 200);
-  if (c->keeps_mark && c->is_strict != is_strict_now(x, c->collection))
-    return respond_problem(
-        &x->response, PROBLEM_WRITE_CONFLICT,
-        "Another request has just changed whether this collection's schema is strict; try again.");
-  if (!schema_declaration_propose(x, &c->job, c->collection, c->text, &error))
-    return respond_error(&x->response, &error);
+  if (c->kind != wanted_kind(x, c))
+    return respond_problem(&x->response, PROBLEM_WRITE_CONFLICT,
+                           "Another request has just changed whether this collection's schema is strict, or "
+                           "a table; try again.");
+  if (must_fill(c)) {
+    if (!has_room_for_filling(x, c->inspection.growth_bytes, &error))
+      return respond_error(&x->response, &error);
+    /* An interrupted filling is continued. A new entry would stop other requests that fill the same table. */
+    const struct stored_schema stored = stored_schema_parse(newest.body);
+    if (!newest.is_pending && stored.filling.n > 0 && slice_equal(stored.json, stored_schema_json(c->text)))
+      return begin_filling(x, c, newest.revision, 200);
+    inspection_append_schema(&c->inspection, &unfinished);
+  }
+  const struct slice text = must_fill(c) ? slice_of_bytes(&unfinished) : c->text;
+  const bool is_proposed = schema_declaration_propose(x, &c->job, c->collection, text, &error);
+  bytes_close(&unfinished);
+  if (!is_proposed) return respond_error(&x->response, &error);
   c->stage = STAGE_PROPOSED;
   return API_WAITING;
 }
@@ -313,13 +472,14 @@ static enum api_action start(struct exchange *x, struct schema_change *c) {
   /* A declaration that cannot be proposed is refused before it reads a document. */
   if (!c->is_dry_run && !is_declared && !may_declare(x, c->collection, c->text, &error))
     return respond_error(&x->response, &error);
-  if (c->is_strict) warn_of_invalid_indexes(x, c);
+  if (c->kind >= SCHEMA_STRICT) add_strict_warnings(x, c);
   /* Requests rely on the names, types and times of a strict schema, so no document may skip those. */
-  if (c->keeps_existing && (!c->is_strict || is_declared)) return propose(x, c);
+  if (c->keeps_existing && (c->kind == SCHEMA_PLAIN || is_declared)) return propose(x, c);
   c->inspection = (struct inspection){.collection = c->collection,
                                       .text = c->text,
                                       .schema = c->schema,
                                       .skips_rules = c->keeps_existing,
+                                      .fills = c->fills,
                                       .is_dry_run = c->is_dry_run};
   c->stage = STAGE_INSPECTING;
   return API_WORKING;
@@ -332,7 +492,10 @@ static enum api_action inspect(struct exchange *x, struct schema_change *c, size
     return error.problem == PROBLEM_NOT_LEADER ? respond_not_leader(&x->response)
                                                : respond_error(&x->response, &error);
   if (progress != INSPECTION_DONE) return progress == INSPECTION_WAITS ? API_WAITING : API_WORKING;
-  return c->inspection.violations_n > 0 && !c->is_dry_run ? respond_violated(x, c) : propose(x, c);
+  if (c->is_dry_run) return respond_report(x, c, 200);
+  if (c->inspection.violations_n > 0) return respond_violated(x, c);
+  if (c->inspection.incomplete_n > 0 && !c->fills) return respond_incomplete(x, c);
+  return propose(x, c);
 }
 
 /* The text is compiled a second time, exactly as any later leader will compile it. */
@@ -340,14 +503,14 @@ static void end_translation(struct schema_change *c, size_t *budget) {
   struct slice path, detail;
   for (size_t i = 0; schema_warning(c->schema, i, &path, &detail); i++) {
     if (path.n > 0) append_item(&c->ignored, path);
-    if (path.n > 0 || !c->is_strict) append_item(&c->warnings, detail); /* strictness is a rule in itself */
+    /* A strict schema never lacks a rule: strictness is one. */
+    if (path.n > 0 || c->kind == SCHEMA_PLAIN) append_item(&c->warnings, detail);
   }
   budget_spend(budget, c->ignored.n + c->warnings.n);
   struct bytes stored = {0};
   const struct slice translation = schema_translation(c->schema);
-  stored_schema_append(&(struct stored_schema){.kind = c->is_strict ? SCHEMA_STRICT : SCHEMA_PLAIN,
-                                               .json = translation.n > 0 ? translation : c->text},
-                       &stored);
+  stored_schema_append(
+      &(struct stored_schema){.kind = c->kind, .json = translation.n > 0 ? translation : c->text}, &stored);
   set_text(c, slice_of_bytes(&stored));
   bytes_close(&stored);
   schema_release(c->schema);
@@ -368,29 +531,46 @@ static enum api_action compile(struct exchange *x, struct schema_change *c, size
 static enum api_action declaration_step(struct exchange *x, struct job *job, size_t *budget) {
   struct schema_change *c = CONTAINER_OF(job, struct schema_change, job);
   enum api_action action = API_WORKING;
-  while (action == API_WORKING && *budget > 0) {
+  while (action == API_WORKING && *budget > 0 && !x->call->ends_turn) {
     if (c->stage == STAGE_TRANSLATING || c->stage == STAGE_COMPILING)
       action = compile(x, c, budget);
     else if (c->stage == STAGE_STARTING)
       action = start(x, c);
-    else
+    else if (c->stage == STAGE_INSPECTING)
       action = inspect(x, c, budget);
+    else
+      action = fill(x, c, budget);
   }
   job->bytes = sizeof *c + c->names.capacity + schema_memory(c->schema) + c->ignored.capacity +
-               c->warnings.capacity + inspection_memory_bytes(&c->inspection);
+               c->warnings.capacity + inspection_memory_bytes(&c->inspection) +
+               writer_memory_bytes(&c->filling.writer);
   return action;
 }
 
 static enum api_action declaration_result(struct exchange *x, struct job *job, struct replica_result *of) {
   struct schema_change *c = CONTAINER_OF(job, struct schema_change, job);
-  if (c->stage == STAGE_PROPOSED)
-    return of->verdict == REPLICA_APPLIED ? respond_report(x, c, outcome_http_status(of->store.outcome))
-                                          : respond_write_unconfirmed(&x->response, of->verdict);
+  struct error error;
+  if (c->stage == STAGE_AWAITING_BATCH) {
+    if (of->verdict == REPLICA_APPLIED) c->give_up_ms = 0;
+    return continue_filling(x, c, filling_take_result(&c->filling, x, of, &error), &error);
+  }
+  if (c->stage == STAGE_PROPOSED || c->stage == STAGE_FINISHING) {
+    if (of->verdict != REPLICA_APPLIED) return respond_write_unconfirmed(&x->response, of->verdict);
+    if (c->stage == STAGE_FINISHING) return respond_report(x, c, c->status);
+    const int status = outcome_http_status(of->store.outcome);
+    return must_fill(c) ? begin_filling(x, c, of->store.revision, status) : respond_report(x, c, status);
+  }
+  /* The job has waited for a linearizable read, or for the next entry, which need not come. */
   const bool was_linearizable = c->stage == STAGE_COMPILING;
   if (of->verdict != REPLICA_READABLE && (was_linearizable || of->verdict != REPLICA_TOO_LATE))
     return job_respond_read_failed(x, of->verdict);
   if (was_linearizable) c->stage = STAGE_STARTING;
   return API_WORKING;
+}
+
+static enum flag flag_of(const struct exchange *x, const char *parameter) {
+  if (!parameter_is_given(x, parameter)) return FLAG_MISSING;
+  return parameter_equals(x, parameter, "true") ? FLAG_TRUE : FLAG_FALSE;
 }
 
 enum api_action schema_put(struct exchange *x) {
@@ -399,8 +579,15 @@ enum api_action schema_put(struct exchange *x) {
   struct schema_change *c = change_new(x, json_trim(x->body));
   c->keeps_existing = parameter_equals(x, "existing", "keep");
   c->is_dry_run = parameter_equals(x, "dry_run", "true");
-  c->keeps_mark = !parameter_is_given(x, "strict");
-  c->is_strict = c->keeps_mark ? is_strict_now(x, x->collection) : parameter_equals(x, "strict", "true");
+  c->fills = parameter_equals(x, "existing", "fill");
+  c->strict = flag_of(x, "strict");
+  c->table = flag_of(x, "table");
+  c->kind = wanted_kind(x, c);
+  if (c->fills && c->kind != SCHEMA_TABLE) {
+    release(&c->job);
+    return respond_problem(&x->response, PROBLEM_INVALID_PARAMETER,
+                           "Only a table completes documents; use existing=fill together with table=true.");
+  }
   c->schema = schema_new_translating(c->text, parameter_equals(x, "nullable", "true"));
   x->call->job_kind = JOB_CHANGE;
   return job_begin(x, &c->job, &type);

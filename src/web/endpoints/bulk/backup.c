@@ -35,6 +35,18 @@ static bool take_value(struct slice *rest, const char *value) {
   return take(rest, ":") && take(rest, value) && take(rest, ",");
 }
 
+static bool read_schema_kind(struct slice *rest, struct backup_schema *schema) {
+  if (!take(rest, "\"strict\"")) return true;
+  schema->kind = SCHEMA_STRICT;
+  if (!take_value(rest, "true")) return false;
+  if (!take(rest, "\"table\"")) return true;
+  schema->kind = SCHEMA_TABLE;
+  if (!take(rest, ":")) return false;
+  schema->is_unfinished = take(rest, "\"unfinished\"");
+  if (!schema->is_unfinished && !take(rest, "true")) return false;
+  return take(rest, ",");
+}
+
 /* Reads the line of a document, index, schema or search. Its value is all before the last brace, unchecked.
  */
 static bool read_document(struct slice text, struct backup_line *line) {
@@ -60,8 +72,7 @@ static bool read_document(struct slice text, struct backup_line *line) {
   }
   line->has_caseless_order = take(&rest, "\"collation\"");
   if (line->has_caseless_order && !take_value(&rest, "\"caseless\"")) return false;
-  line->is_strict = take(&rest, "\"strict\"");
-  if (line->is_strict && !take_value(&rest, "true")) return false;
+  if (!read_schema_kind(&rest, &line->schema)) return false;
 
   /* The last field's name gives the kind of the line, which must suit the optional fields. */
   const bool expires = line->expires_in.n > 0;
@@ -78,7 +89,7 @@ static bool read_document(struct slice text, struct backup_line *line) {
     line->kind = BACKUP_SEARCH;
   else
     return false;
-  if (!take(&rest, ":") || (line->is_strict && line->kind != BACKUP_SCHEMA)) return false;
+  if (!take(&rest, ":") || (line->schema.kind != SCHEMA_PLAIN && line->kind != BACKUP_SCHEMA)) return false;
   rest = json_trim(rest);
   if (rest.n < 2 || rest.at[rest.n - 1] != '}') return false;
   line->value = json_trim((struct slice){rest.at, rest.n - 1});

@@ -47,8 +47,15 @@ enum {
   BACKUP_VERSION_SCHEMAS = 6,
   BACKUP_VERSION_MORE_INDEXES = 7, /* more indexes than the old limits allow, a caseless order, or a search */
   BACKUP_VERSION_STRICT = 8,
-  BACKUP_VERSION = BACKUP_VERSION_STRICT,
+  BACKUP_VERSION_TABLES = 9,
+  BACKUP_VERSION = BACKUP_VERSION_TABLES,
   BACKUP_FRAME_BYTES_MAX = 256, /* of the line of a document, beside the document */
+};
+
+/* A table has "table":true or "table":"unfinished" behind "strict":true. */
+struct backup_schema {
+  enum schema_kind kind;
+  bool is_unfinished;
 };
 
 enum backup_kind {
@@ -66,19 +73,19 @@ enum backup_kind {
 /* The slices are within the text of the line, as they stand there; they were not checked. */
 struct backup_line {
   enum backup_kind kind;
-  struct slice collection; /* DOCUMENT, TEXT, INDEX, SCHEMA, SEARCH */
-  struct slice name;       /* TOKEN, in its quotes */
-  struct slice value;      /* the document; in other lines the last value, in quotes */
-  size_t value_at;         /* offset of the value in the text */
-  struct slice expires_in; /* DOCUMENT, TEXT, TOKEN; n == 0: it stays */
-  uint64_t expires_at_ms;  /* TOKEN; 0: the line does not say it */
-  enum uniqueness unique;  /* INDEX */
-  bool has_caseless_order; /* INDEX */
-  bool is_strict;          /* SCHEMA */
-  uint64_t version;        /* FIRST */
-  struct slice time;       /* FIRST, in its quotes; n == 0: the line does not say it */
-  uint64_t documents;      /* FIRST, LAST; 0 if a FIRST does not say it */
-  bool has_checksum;       /* FIRST: the line announces one; LAST: the line has one */
+  struct slice collection;     /* DOCUMENT, TEXT, INDEX, SCHEMA, SEARCH */
+  struct slice name;           /* TOKEN, in its quotes */
+  struct slice value;          /* the document; in other lines the last value, in quotes */
+  size_t value_at;             /* offset of the value in the text */
+  struct slice expires_in;     /* DOCUMENT, TEXT, TOKEN; n == 0: it stays */
+  uint64_t expires_at_ms;      /* TOKEN; 0: the line does not say it */
+  enum uniqueness unique;      /* INDEX */
+  bool has_caseless_order;     /* INDEX */
+  struct backup_schema schema; /* SCHEMA */
+  uint64_t version;            /* FIRST */
+  struct slice time;           /* FIRST, in its quotes; n == 0: the line does not say it */
+  uint64_t documents;          /* FIRST, LAST; 0 if a FIRST does not say it */
+  bool has_checksum;           /* FIRST: the line announces one; LAST: the line has one */
 };
 
 /* Takes white space between the parts of the line. `seed` is for json_check(). */

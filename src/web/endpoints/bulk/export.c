@@ -158,12 +158,16 @@ static const struct store_record *next_setting(const struct export *e, struct sl
 /* Appends the line of a schema or search declaration, and returns the next one of its kind. */
 static const struct store_record *append_setting(const struct export *e, const char *kind,
                                                  const struct store_record *setting, struct bytes *out) {
-  const struct slice text = stored_schema_json(store_record_body(setting));
+  const struct stored_schema stored = stored_schema_parse(store_record_body(setting));
   bytes_append_string(out, "{");
   field_string(out, "collection", store_record_id(setting));
-  if (stored_schema_is_strict(store_record_body(setting))) field_bool(out, "strict", true);
+  if (stored.kind >= SCHEMA_STRICT) field_bool(out, "strict", true);
+  if (stored.filling.n > 0)
+    field_text(out, "table", "unfinished");
+  else if (stored.kind == SCHEMA_TABLE)
+    field_bool(out, "table", true);
   bytes_printf(out, ",\"%s\":\"", kind);
-  append_escaped(out, text.at, text.n);
+  append_escaped(out, stored.json.at, stored.json.n);
   bytes_append_string(out, "\"}\n");
   return next_setting(e, store_record_collection(setting), store_record_id(setting));
 }
@@ -401,7 +405,10 @@ enum api_action backup_get(struct exchange *x) {
   if (e->schema != NULL) raise_version(e, BACKUP_VERSION_SCHEMAS);
   for (const struct store_record *schema = e->schema; schema != NULL;
        schema = next_setting(e, slice_of(SCHEMAS_COLLECTION), store_record_id(schema)))
-    if (stored_schema_is_strict(store_record_body(schema))) raise_version(e, BACKUP_VERSION_STRICT);
+    if (stored_schema_is_table(store_record_body(schema)))
+      raise_version(e, BACKUP_VERSION_TABLES);
+    else if (stored_schema_is_strict(store_record_body(schema)))
+      raise_version(e, BACKUP_VERSION_STRICT);
   if (e->search != NULL) raise_version(e, BACKUP_VERSION_MORE_INDEXES);
   begin_document(e, take_next(e));
   return job_begin(x, &e->job, &export_type);

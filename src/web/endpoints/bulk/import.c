@@ -94,6 +94,7 @@ static void append_failure(struct bytes *out, uint64_t number, struct slice id, 
   field_text(out, "code", problem_code(error->problem));
   field_text(out, "detail", error->detail);
   if (error->has_offset) field_u64(out, "offset", error->offset);
+  if (error->has_equal) field_bool(out, "equal", error->is_equal);
   error_append_violation(error, out);
   bytes_append_string(out, "}\n");
 }
@@ -146,6 +147,10 @@ static void append_outcome(struct import *i, const struct write *write,
     error_set(&error, outcome_to_problem(operation->outcome),
               "A document with this id exists and was not changed; import with existing=replace to replace "
               "it, or with existing=merge to update only the fields in this line.");
+    /* After a failover, a client recognises its own documents. It cannot compare one that was completed. */
+    error.has_equal = write->draft.completed.text.n > 0;
+    error.is_equal = error.has_equal &&
+                     completed_document_equals(&write->draft.completed, store_record_body(operation->record));
     break;
   default:
     outcome_to_error(operation->outcome, operation->record, &error);
@@ -213,12 +218,14 @@ static void take_document(struct exchange *x, struct import *i, struct slice tex
   }
   if (new_document_prepare(x, json_trim(json), own_id, collection, (struct slice){0}, &document, &error)) {
     const bool is_new = i->kind == WRITE_PATCH && document.has_generated_id;
+    const enum timestamp_rule timestamps = i->kind == WRITE_PATCH ? TIMESTAMPS_SET : TIMESTAMPS_SET_MISSING;
     writer_add_copy(&i->writer, &(struct write){.kind = is_new ? WRITE_CREATE : i->kind,
                                                 .collection = collection,
                                                 .id = document.id,
                                                 .text = document.text,
                                                 .lasts_ms = i->lasts_ms,
-                                                .line = i->number});
+                                                .line = i->number,
+                                                .draft.timestamps = timestamps});
   } else {
     add_failure(i, i->number, document.id, &error);
   }
@@ -422,12 +429,17 @@ static enum api_action write_lines(struct exchange *x, struct import *i, size_t 
   if (status == WRITER_SLEEPS) return API_SLEEPING;
   const struct write *next = writer_next(w);
   if (status == WRITER_NEEDS_BASE && may_continue(x, i, &error)) {
-    /* Of two lines for one document the second is merged into the result of the first. */
+    /* Of two lines for one document the second builds on the result of the first. */
     for (size_t n = 0; n < w->ready_n; n++)
       if (slice_equal(w->writes[n].id, next->id)) return propose(x, i, budget);
     if (latches_are_requested(&w->latches) &&
         replica_newest_version(x->replica, next->collection, next->id).patches_n > 0)
       return job_await_next_entry(x, &i->job, PATCH_WAIT_MS);
+    if (next->kind == WRITE_REPLACE_BASE) {
+      writer_load_base(w, x);
+      w->stage = STAGE_HAS_BASE;
+      return API_WORKING;
+    }
     if (begin_merge(x, w, budget, &error)) return API_WORKING;
   }
   add_failure(i, next->line, next->id, &error);

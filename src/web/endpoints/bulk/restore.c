@@ -94,13 +94,15 @@ static enum api_action finish(struct exchange *x, struct restore *r, size_t *bud
 
 /* ---- Batches ---- */
 
-/* Continues to check the batch's next document. A violation of the schema rejects only its line. */
+/* Continues to check the batch's next document. A violation of the schema rejects only its line. Sets
+ * *is_full if a table's defaults have made the document too large for this batch. */
 static enum api_action prepare(struct exchange *x, struct restore *r, struct bulk_writer *batch,
-                               size_t *budget) {
+                               bool *is_full, size_t *budget) {
   const struct write *next = writer_next(batch);
   struct error error;
   const enum writer_status status = writer_prepare(batch, x, budget, &error);
-  if (status == WRITER_MORE) return API_WORKING;
+  *is_full = status == WRITER_FULL;
+  if (status == WRITER_MORE || status == WRITER_FULL) return API_WORKING;
   if (status == WRITER_REFUSED) return restore_stop(x, r, next->line, &error);
   assert(status == WRITER_VIOLATION);
   rejections_add(&r->rejections, next->line, next->collection, next->id, &error);
@@ -111,7 +113,11 @@ static enum api_action prepare(struct exchange *x, struct restore *r, struct bul
 static enum api_action propose_due(struct exchange *x, struct restore *r, size_t at, size_t *budget) {
   struct bulk_writer *batch = &r->batches[at];
   struct error error;
-  if (batch->ready_n < batch->n) return prepare(x, r, batch, budget);
+  if (batch->ready_n < batch->n) {
+    bool is_full;
+    const enum api_action action = prepare(x, r, batch, &is_full, budget);
+    if (!is_full) return action;
+  }
   if (batch->n == 0) {
     r->states[at] = BATCH_OPEN;
     return API_WORKING;
@@ -162,7 +168,7 @@ static void take_batch(const struct exchange *x, struct restore *r, const struct
   size_t at = 0;
   for (; at < BATCHES_MAX; at++) {
     struct bulk_writer *batch = &r->batches[at];
-    if (r->states[at] == BATCH_PROPOSED && batch->n == result->operations_n &&
+    if (r->states[at] == BATCH_PROPOSED && batch->ready_n == result->operations_n &&
         slice_equal(batch->writes[0].id, store_record_id(first)) &&
         slice_equal(batch->writes[0].collection, store_record_collection(first)))
       break;
@@ -176,6 +182,12 @@ static void take_batch(const struct exchange *x, struct restore *r, const struct
       r->replaced++;
     else
       take_rejection(x, r, &r->batches[at].writes[i], &result->operations[i]);
+    writer_finish(&r->batches[at], &r->batches[at].writes[i]);
+  }
+  if (result->operations_n < r->batches[at].n) { /* the other documents did not fit into the entry */
+    writer_restart(&r->batches[at]);
+    r->states[at] = BATCH_DUE;
+    return;
   }
   writer_clear(&r->batches[at]);
   r->states[at] = BATCH_OPEN;
@@ -325,7 +337,9 @@ static enum api_action take_lines(struct exchange *x, struct restore *r, size_t 
     bool is_fine = true;
     if (r->declaration.name.n > 0) return r->job.proposals_n > 0 ? API_WAITING : declare(x, r, NULL);
     if (batch->ready_n < batch->n) {
-      const enum api_action action = prepare(x, r, batch, budget);
+      bool is_full;
+      const enum api_action action = prepare(x, r, batch, &is_full, budget);
+      if (is_full) return propose(x, r, budget);
       if (action != API_WORKING) return action;
     } else if (r->document.is_open) {
       is_fine = restore_continue_document(x, r, budget, &error);

@@ -54,7 +54,8 @@ struct restore {
     bool is_open;    /* there is one */
     bool is_string;  /* `text` still is the string that the document stands in */
     bool is_setting; /* it is no document, but the collection's schema or search */
-    bool is_search, is_strict;
+    bool is_search;
+    struct backup_schema schema;
     struct bytes collection;      /* owned */
     struct bytes text;            /* owned */
     uint64_t line;                /* its number */

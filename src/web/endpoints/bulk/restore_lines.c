@@ -43,6 +43,8 @@ static bool take_first_line(const struct exchange *x, struct restore *r, struct 
     return false;
   if (line->version >= BACKUP_VERSION_STRICT && !require_protocol_version(x, PROTOCOL_STRICT_SCHEMAS, error))
     return false;
+  if (line->version >= BACKUP_VERSION_TABLES && !require_protocol_version(x, PROTOCOL_TABLES, error))
+    return false;
   if (line->time.n > 0 && !backup_time_read(line->time, &r->time_ms))
     return restore_reject(error, "The backup's \"time\" must have the form \"2027-01-15T03:00:07.123Z\".");
   r->has_begun = true;
@@ -73,7 +75,7 @@ static bool take_document(const struct exchange *x, struct restore *r, const str
   open_document(r, r->reader.number, line->collection, line->value);
   r->document.since_ms = r->time_ms;
   r->document.is_search = line->kind == BACKUP_SEARCH;
-  r->document.is_strict = line->is_strict;
+  r->document.schema = line->schema;
   r->document.is_setting = line->kind == BACKUP_SCHEMA || line->kind == BACKUP_SEARCH;
   r->document.is_string = line->kind != BACKUP_DOCUMENT;
   r->document.text_at = line->value_at;
@@ -176,7 +178,8 @@ static void add_document(struct exchange *x, struct restore *r, const struct new
                               .id = document->id,
                               .text = document->text,
                               .lasts_ms = lasts_ms > 0 ? lasts_ms - age_ms : 0,
-                              .line = r->document.line};
+                              .line = r->document.line,
+                              .draft.timestamps = TIMESTAMPS_KEEP};
   writer_add_copy(&r->batches[r->filled], &write);
 }
 
@@ -217,8 +220,8 @@ bool restore_continue_document(struct exchange *x, struct restore *r, size_t *bu
     r->document.text_at = 0;
     return true;
   } else if (r->document.is_setting) {
-    is_fine = restored_settings_add(&r->settings, r->document.line, r->document.is_search,
-                                    r->document.is_strict, collection, json, error);
+    is_fine = restored_settings_add(&r->settings, r->document.line, r->document.is_search, r->document.schema,
+                                    collection, json, error);
   } else {
     struct new_document document;
     if (is_long) x->call->units += text.n / DECODED_PER_UNIT;

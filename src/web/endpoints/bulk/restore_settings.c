@@ -5,7 +5,7 @@
 
 struct waiting_setting {
   uint64_t line;
-  bool is_search;
+  bool is_search, is_unfinished;
   struct bytes collection, text; /* owned */
 };
 
@@ -36,8 +36,9 @@ size_t restored_settings_memory_bytes(const struct restored_settings *s) {
          inspection_memory_bytes(&s->inspection) + (s->compiling != NULL ? schema_memory(s->compiling) : 0);
 }
 
-bool restored_settings_add(struct restored_settings *s, uint64_t line, bool is_search, bool is_strict,
-                           struct slice collection, struct slice text, struct error *error) {
+bool restored_settings_add(struct restored_settings *s, uint64_t line, bool is_search,
+                           struct backup_schema schema, struct slice collection, struct slice text,
+                           struct error *error) {
   if (s->waiting.n == SCHEMAS_MAX + SEARCHES_MAX || text.n > SCHEMA_BYTES_MAX)
     return error_set(error, PROBLEM_INVALID_BACKUP,
                      "A backup can have at most %d schemas and %d searches, each of at most %d bytes. The "
@@ -46,10 +47,9 @@ bool restored_settings_add(struct restored_settings *s, uint64_t line, bool is_s
   struct waiting_setting *setting = queue_push(&s->waiting);
   setting->line = line;
   setting->is_search = is_search;
+  setting->is_unfinished = schema.is_unfinished;
   bytes_append_slice(&setting->collection, collection);
-  stored_schema_append(
-      &(struct stored_schema){.kind = is_strict ? SCHEMA_STRICT : SCHEMA_PLAIN, .json = text},
-      &setting->text);
+  stored_schema_append(&(struct stored_schema){.kind = schema.kind, .json = text}, &setting->text);
   s->text_bytes += setting->text.capacity;
   return true;
 }
@@ -83,6 +83,27 @@ static bool declare_search(struct restored_settings *s, struct exchange *x, stru
   return is_fine;
 }
 
+static bool propose_inspected_schema(const struct inspection *inspection, struct exchange *x, struct job *job,
+                                     struct error *error) {
+  if (inspection->violations_n > 0)
+    return error_set(error, PROBLEM_DOCUMENTS_VIOLATE_SCHEMA,
+                     "The strict schema was not restored, because it does not fit the names, types or times "
+                     "in %s of the collection's documents. Correct or delete them, and restore again.",
+                     GROUPED(inspection->violations_n));
+  if (inspection->incomplete_n > 0 && !inspection->fills)
+    return error_set(
+        error, PROBLEM_DOCUMENTS_NEED_FILLING,
+        "The table was not restored, because it would change %s of the collection's documents, which are not "
+        "from the backup. Delete them and restore again, or declare the table with existing=fill.",
+        GROUPED(inspection->incomplete_n));
+  struct bytes text = {0};
+  inspection_append_schema(inspection, &text);
+  const bool is_proposed =
+      schema_declaration_propose(x, job, inspection->collection, slice_of_bytes(&text), error);
+  bytes_close(&text);
+  return is_proposed;
+}
+
 static bool declare_schema(struct restored_settings *s, struct exchange *x, struct job *job, bool replaces,
                            size_t *budget, struct error *error) {
   const struct waiting_setting *first = queue_at(&s->waiting, 0);
@@ -98,31 +119,29 @@ static bool declare_schema(struct restored_settings *s, struct exchange *x, stru
   if (s->compiling == NULL) s->compiling = schema_of_stored(text);
   const enum schema_result compiled = schema_declaration_compile(s->compiling, budget, error);
   if (compiled != SCHEMA_VALID) return compiled == SCHEMA_MORE;
+  if (!stored_schema_is_strict(text)) return schema_declaration_propose(x, job, collection, text, error);
+
   /* The stored documents are checked only against a strict schema's names, types and times. */
-  if (stored_schema_is_strict(text)) {
-    if (s->inspection.schema == NULL)
-      s->inspection = (struct inspection){
-          .collection = collection, .text = text, .schema = s->compiling, .skips_rules = true};
-    const enum inspection_progress progress = inspection_step(&s->inspection, x, budget, error);
-    const uint64_t violations_n = s->inspection.violations_n;
-    if (progress == INSPECTION_MORE || progress == INSPECTION_WAITS) return true;
-    inspection_close(&s->inspection, x->replica);
-    if (progress == INSPECTION_FAILED) return false;
-    if (violations_n > 0)
-      return error_set(error, PROBLEM_DOCUMENTS_VIOLATE_SCHEMA,
-                       "The strict schema was not restored, because it does not fit the names, types or "
-                       "times in %s of the "
-                       "collection's documents. Correct or delete them, and restore again.",
-                       GROUPED(violations_n));
-  }
-  return schema_declaration_propose(x, job, collection, text, error);
+  if (s->inspection.schema == NULL)
+    s->inspection = (struct inspection){.collection = collection,
+                                        .text = text,
+                                        .schema = s->compiling,
+                                        .skips_rules = true,
+                                        .fills = first->is_unfinished};
+  const enum inspection_progress progress = inspection_step(&s->inspection, x, budget, error);
+  if (progress == INSPECTION_MORE || progress == INSPECTION_WAITS) return true;
+  const bool is_proposed =
+      progress == INSPECTION_DONE && propose_inspected_schema(&s->inspection, x, job, error);
+  inspection_close(&s->inspection, x->replica);
+  return is_proposed;
 }
 
 /* Such a problem rejects one line, and the restore continues. */
 static bool concerns_one_line(enum problem problem) {
   return problem == PROBLEM_INVALID_SCHEMA || problem == PROBLEM_TOO_MANY_SCHEMAS ||
          problem == PROBLEM_DOCUMENTS_VIOLATE_SCHEMA || problem == PROBLEM_WRITE_CONFLICT ||
-         problem == PROBLEM_INVALID_SEARCH || problem == PROBLEM_TOO_MANY_SEARCHES;
+         problem == PROBLEM_DOCUMENTS_NEED_FILLING || problem == PROBLEM_INVALID_SEARCH ||
+         problem == PROBLEM_TOO_MANY_SEARCHES;
 }
 
 bool restored_settings_step(struct restored_settings *s, struct exchange *x, struct job *job, bool replaces,

@@ -1,9 +1,11 @@
 /* The settings of a backup's collections: schemas and search declarations. A restore declares them behind all
  * documents, and checks no stored document. So a backup can be restored even if it has documents from before
- * its schema. Only a strict schema checks their names, types and times, as with existing=keep. */
+ * its schema. Only a strict schema checks their names, types and times, as with existing=keep.
+ * A table that was unfinished is restored so, unless all documents are complete. */
 #ifndef CORACLE_ENDPOINTS_BULK_RESTORE_SETTINGS_H
 #define CORACLE_ENDPOINTS_BULK_RESTORE_SETTINGS_H
 
+#include "endpoints/bulk/backup.h"
 #include "endpoints/bulk/restore_rejections.h"
 #include "endpoints/write/inspection.h"
 
@@ -20,7 +22,7 @@ void restored_settings_close(struct restored_settings *, struct replica *);
 size_t restored_settings_memory_bytes(const struct restored_settings *);
 
 /* Keeps a copy of a setting, which is trimmed and valid JSON. Returns false if no cluster can have had it. */
-bool restored_settings_add(struct restored_settings *, uint64_t line, bool is_search, bool is_strict,
+bool restored_settings_add(struct restored_settings *, uint64_t line, bool is_search, struct backup_schema,
                            struct slice collection, struct slice text, struct error *);
 /* Continues with the first waiting setting. If that is proposed, the job's result goes to
  * restored_settings_take_result(); if the proposal is refused, the next step repeats it. The job may also

@@ -10,10 +10,12 @@
 #include "base/array.h"
 #include "base/memory.h"
 #include "base/node.h"
+#include "endpoints/read/expansion.h"
 #include "endpoints/read/explain.h"
 #include "endpoints/read/overlaid_read.h"
 #include "endpoints/read/search_wait.h"
 #include "endpoints/strict/binding.h"
+#include "endpoints/write/ordered_writes.h"
 #include "store/search.h"
 
 enum { READS_MAX = 1000 };
@@ -111,6 +113,18 @@ static bool open_reads(struct exchange *x, struct batch *b, size_t *budget) {
              READS_MAX);
 }
 
+static void append_tables(const struct exchange *x, const struct batch *b, struct bytes *out) {
+  struct bytes names = {0};
+  for (const struct named_read *read = b->reads; read < b->reads + b->reads_n; read++) {
+    table_names_add(&names, x, read->collection);
+    if (read->listing == NULL || read->listing->expansions == NULL) continue;
+    const struct expansions *expansions = read->listing->expansions;
+    for (size_t i = 0; i < expansions->n; i++)
+      table_names_add(&names, x, slice_of_bytes(&expansions->all[i].collection));
+  }
+  table_names_end(&names, out);
+}
+
 /* The lists begin in the same step as far as a turn allows, because a scan can use the table of a unique
  * index only while the store has not changed since the view. */
 static bool take_view(struct exchange *x, struct batch *b, size_t *budget) {
@@ -138,6 +152,7 @@ static bool take_view(struct exchange *x, struct batch *b, size_t *budget) {
       store_view_pin_search(r->view, replica_store(x->replica), b->reads[i].collection);
   bytes_append_string(&r->text, "{");
   field_u64(&r->text, "revision", replica_applied(x->replica));
+  append_tables(x, b, &r->text);
   field_open_nested(&r->text, "results", "[");
   struct response head = x->response;
   head.out = &b->head;

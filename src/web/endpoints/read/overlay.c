@@ -2,7 +2,6 @@
 
 #include "endpoints/body_path.h"
 #include "endpoints/read/expansion.h"
-#include "endpoints/write/document.h"
 
 enum { SEARCH_UNITS = 128, OVERLAY_DOCUMENT_UNITS = 512 }; /* costs, as bytes of JSON parsed */
 
@@ -66,11 +65,11 @@ const struct store_record *overlay_get(struct reading *r, const struct exchange 
 /* ---- Parsing ---- */
 
 static bool reject_form(struct error *error) {
-  return error_set(
-      error, PROBLEM_INVALID_READ,
-      "The field overlay of a read must be an array of objects such as {\"path\":\"items/1\","
-      "\"document\":{\"left\":4}}. The document is null for a deletion, and the only other field "
-      "is checked, which is true or false.");
+  return error_set(error, PROBLEM_INVALID_READ,
+                   "The field overlay of a read must be an array of objects such as {\"path\":\"items/1\","
+                   "\"document\":{\"left\":4}}. The document is null for a deletion, and writes may take its "
+                   "place. The only other field "
+                   "is checked, which is true or false.");
 }
 
 /* The client has the right to read these collections. A check of any other would reveal its documents. */
@@ -87,26 +86,22 @@ static bool require_shown_collection(const struct named_read *read, struct slice
              (int)collection.n, collection.at);
 }
 
-/* Gives *document its id, as a put would. */
-static bool complete_document(struct slice *document, struct slice id, const struct store_record *stored,
-                              struct bytes *storage, struct error *error) {
-  struct parsed_document parsed;
-  if (!document_parse(*document, document_find_id(*document), &parsed, error)) return false;
-  const bool has_other_id = parsed.has_id && !slice_equal(slice_of_bytes(&parsed.id), id);
-  *document =
-      document_with_id(&parsed, id, stored != NULL ? store_record_body(stored) : slice_of(""), storage);
-  bytes_close(&parsed.id);
-  return !has_other_id || error_set(error, PROBLEM_ID_MISMATCH,
-                                    "The overlay's document \"%.*s\" has another id in its field \"id\". "
-                                    "Correct it, or leave the field out.",
-                                    (int)id.n, id.at);
+/* The document is empty if the transaction has deleted it. */
+static void add_own_entry(struct overlay *o, struct slice collection, struct slice id, struct slice document,
+                          size_t *budget) {
+  size_t at;
+  find_entry(o, collection, id, &at, budget);
+  struct overlay_entry *entry = insert_entry(o, at, collection, id, document, budget);
+  entry->is_own = true;
+  entry->is_checked = o->next.is_checked;
+  o->own_n++;
 }
 
-/* The caller closes `names` and `storage`. */
+/* Begins the replay of the next entry. */
 static bool parse_entry(struct overlay *o, const struct named_read *read, struct reading *r,
-                        const struct exchange *x, struct slice object, struct bytes *names,
-                        struct bytes *storage, size_t *budget) {
-  struct slice name, value, path = {0}, document = {0}, checked = slice_of("false"), collection, id;
+                        const struct exchange *x, struct slice object, size_t *budget) {
+  struct slice name, value, path = {0}, document = {0}, writes = {0}, checked = slice_of("false"), collection,
+                            id;
   struct error *error = &r->error;
   size_t at;
   if (o->own_n == OVERLAY_DOCUMENTS_MAX)
@@ -119,12 +114,16 @@ static bool parse_entry(struct overlay *o, const struct named_read *read, struct
       path = value;
     else if (json_strings_equal(name, slice_of("\"document\"")))
       document = value;
+    else if (json_strings_equal(name, slice_of("\"writes\"")))
+      writes = value;
     else if (json_strings_equal(name, slice_of("\"checked\"")))
       checked = value;
     else
       return reject_form(error);
   }
-  if (!body_path_parse(path, names, &collection, &id) || id.at == NULL || document.at == NULL ||
+  bytes_close(&o->next.names);
+  const bool has_one_content = (document.at != NULL) != (writes.at != NULL);
+  if (!body_path_parse(path, &o->next.names, &collection, &id) || id.at == NULL || !has_one_content ||
       !(slice_is(checked, "true") || slice_is(checked, "false")))
     return reject_form(error);
   if (!body_path_validate(collection, id, error) || !require_shown_collection(read, collection, error))
@@ -135,17 +134,56 @@ static bool parse_entry(struct overlay *o, const struct named_read *read, struct
                      id.at);
 
   const struct store_record *stored = store_view_get(r->view, replica_store(x->replica), collection, id);
-  budget_spend(budget, OVERLAY_DOCUMENT_UNITS + 2 * object.n + (stored != NULL ? stored->body_bytes : 0));
-  /* A null document was deleted by the transaction. Its entry has an empty body. */
-  if (json_type(document) == JSON_NULL)
-    document.n = 0;
-  else if (!complete_document(&document, id, stored, storage, error))
-    return false;
-  struct overlay_entry *entry = insert_entry(o, at, collection, id, document, budget);
-  entry->is_own = true;
-  entry->is_checked = slice_is(checked, "true");
-  o->own_n++;
+  const struct slice stored_text = stored != NULL ? store_record_body(stored) : (struct slice){0};
+  budget_spend(budget, OVERLAY_DOCUMENT_UNITS + object.n);
+  o->next.is_checked = slice_is(checked, "true");
+  if (slice_is(document, "null")) {
+    add_own_entry(o, collection, id, (struct slice){0}, budget);
+  } else if (document.at != NULL) {
+    write_replay_begin_put(&o->next.replay, collection, id, stored_text, document);
+  } else {
+    if (!ordered_writes_check(writes, true, PROBLEM_INVALID_READ, error)) return false;
+    write_replay_begin(&o->next.replay, collection, id, stored_text, writes);
+  }
   return true;
+}
+
+/* Continues the replay, and adds its document. Returns false if it has failed. */
+static bool compute_entry(struct overlay *o, const struct exchange *x, size_t *budget, struct error *error) {
+  struct write_replay *replay = &o->next.replay;
+  struct bytes document = {0};
+  const enum json_patch_progress progress = write_replay_step(replay, x, &document, budget, error);
+  if (progress != JSON_PATCH_DONE) return progress == JSON_PATCH_MORE;
+  add_own_entry(o, replay->collection, replay->id, slice_of_bytes(&document), budget);
+  bytes_close(&document);
+  if (o->records_bytes <= OVERLAY_BYTES_MAX) return true;
+  return error_set(error, PROBLEM_TRANSACTION_TOO_LARGE,
+                   "The overlay's documents have more than %s bytes, which no transaction can write; split "
+                   "the transaction.",
+                   GROUPED(OVERLAY_BYTES_MAX));
+}
+
+/* Returns false if the overlay is refused. Otherwise all entries are there, unless the budget has run out. */
+static bool parse_entries(struct overlay *o, const struct named_read *read, struct reading *r,
+                          const struct exchange *x, size_t *budget) {
+  struct slice object;
+  bool is_fine = true;
+  if (json_type(read->overlay) != JSON_ARRAY) return reject_form(&r->error);
+  if (!o->has_begun) o->unparsed = json_open(read->overlay);
+  o->has_begun = true;
+  while (is_fine && *budget > 0) {
+    if (o->next.replay.stage != REPLAY_CLOSED)
+      is_fine = compute_entry(o, x, budget, &r->error);
+    else if (json_next_element(&o->unparsed, &object))
+      is_fine = parse_entry(o, read, r, x, object, budget);
+    else
+      break;
+  }
+  if (!is_fine && r->error.has_write) {
+    r->error.has_overlay_entry = true;
+    r->error.overlay_entry = o->own_n;
+  }
+  return is_fine;
 }
 
 /* ---- The matches ---- */
@@ -189,27 +227,22 @@ static bool find_matches(struct overlay *o, const struct named_read *read, const
 
 bool overlay_step(struct overlay *o, const struct named_read *read, struct reading *r,
                   const struct exchange *x, size_t *budget) {
-  struct slice object;
-  r->has_failed = json_type(read->overlay) != JSON_ARRAY && !reject_form(&r->error);
-  if (!r->has_failed && o->own_n == 0) o->unparsed = json_open(read->overlay);
-  while (!r->has_failed && *budget > 0 && json_next_element(&o->unparsed, &object)) {
-    struct bytes names = {0}, storage = {0};
-    r->has_failed = !parse_entry(o, read, r, x, object, &names, &storage, budget);
-    bytes_close(&names);
-    bytes_close(&storage);
-  }
-  return !r->has_failed && *budget > 0 && (read->id.at != NULL || find_matches(o, read, r, x, budget));
+  r->has_failed = !parse_entries(o, read, r, x, budget);
+  if (r->has_failed || *budget == 0) return false;
+  return read->id.at != NULL || find_matches(o, read, r, x, budget);
 }
 
 size_t overlay_memory_bytes(const struct overlay *o) {
-  return o->records_bytes + ARRAY_BYTES(o->entries) + ARRAY_BYTES(o->hidden) +
-         o->rows.capacity * sizeof *o->rows.ranked;
+  return write_replay_memory_bytes(&o->next.replay) + o->records_bytes + ARRAY_BYTES(o->entries) +
+         ARRAY_BYTES(o->hidden) + o->rows.capacity * sizeof *o->rows.ranked;
 }
 
 void overlay_close(struct overlay *o) {
   for (size_t i = 0; i < o->entries.n; i++) free(o->entries.at[i].record);
   free(o->entries.at);
   free(o->hidden.at);
+  write_replay_close(&o->next.replay);
+  bytes_close(&o->next.names);
   best_close(&o->rows);
   evaluator_close(&o->evaluator);
 }

@@ -5,17 +5,24 @@
  *
  * The read shows these *own* documents in place of the stored ones. Its scan knows nothing of them, so all
  * indexes serve it. Pages and groups leave out the *hidden* matches, which are the stored versions of own
- * documents, and take in the own matches. overlaid_read.h runs such a read, and adds its checks. */
+ * documents, and take in the own matches. overlaid_read.h runs such a read, and adds its checks.
+ *
+ * An entry may have ordered writes in place of its document. Own documents are completed as their commit
+ * would complete them, but not validated. */
 #ifndef CORACLE_ENDPOINTS_READ_OVERLAY_H
 #define CORACLE_ENDPOINTS_READ_OVERLAY_H
 
 #include "base/array.h"
 #include "endpoints/read/named_read.h"
 #include "endpoints/read/reading.h"
+#include "endpoints/write/ordered_writes.h"
 
 enum {
   OVERLAY_DOCUMENTS_MAX = 1000,   /* as many as a transaction can write */
   OVERLAY_REFERENCES_MAX = 10000, /* other documents that the own ones expand */
+  /* Patches and defaults can make the own documents far larger than the request. No commit could hold these.
+   */
+  OVERLAY_BYTES_MAX = 2 * CORACLE_RAFT_ENTRY_BYTES_MAX,
 };
 
 /* An own document, or a reference: a stored or missing document that no check of a list covers. */
@@ -37,7 +44,13 @@ struct overlay {
   size_t rows_n;
 
   struct json_cursor unparsed;
-  size_t versions_n; /* that are evaluated; each entry has a stored and an own one */
+  bool has_begun;
+  struct {
+    struct bytes names; /* owned */
+    bool is_checked;
+    struct write_replay replay; /* closed between two entries */
+  } next;                       /* the entry whose document is being computed */
+  size_t versions_n;            /* that are evaluated; each entry has a stored and an own one */
   struct evaluator evaluator;
   bool is_within; /* the budget ran out in the middle of a version */
 };

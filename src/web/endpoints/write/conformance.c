@@ -30,6 +30,7 @@ struct known_schema {
 struct known_schemas {
   struct list all; /* of struct known_schema; the one that was used last comes first */
   struct list trials;
+  uint64_t table_trials_n;        /* that have ever begun */
   struct schema_validator *spare; /* owned, or NULL */
 };
 
@@ -131,8 +132,9 @@ static struct known_schema *newest_schema(struct known_schemas *s, const struct 
 }
 
 struct schema *schema_of_stored(struct slice text) {
-  const struct slice json = stored_schema_json(text);
-  return stored_schema_is_strict(text) ? schema_new_strict(json) : schema_new(json);
+  const struct stored_schema stored = stored_schema_parse(text);
+  if (stored.kind == SCHEMA_TABLE) return schema_new_table(stored.json);
+  return stored.kind == SCHEMA_STRICT ? schema_new_strict(stored.json) : schema_new(stored.json);
 }
 
 static struct schema *retain_schema(struct known_schema *known) {
@@ -222,8 +224,27 @@ bool schema_trial_begin(struct schema_trial *trial, const struct exchange *x, st
   /* A document that has skipped the rules must not keep its stamp when the schema is declared. */
   trial->hash = api_keyed_hash(x->api, text.at, text.n);
   if (trial->skips_rules) trial->hash++;
+  /* The stamp of a table's trial is good for nothing else: the document was not completed, and only this
+   * trial has its paths. */
+  if (schema_is_table(schema)) trial->number = ++s->table_trials_n;
   list_append(&s->trials, &trial->link);
   return true;
+}
+
+void schema_trial_begin_check(struct schema_validator *validator, const struct exchange *x,
+                              const struct schema *schema, bool skips_rules, struct changed_paths *changes,
+                              struct slice document) {
+  if (schema_is_table(schema)) {
+    const struct completion completion = {.timestamps = TIMESTAMPS_KEEP,
+                                          .bytes_max = x->api->document_bytes_max,
+                                          .check = skips_rules ? CHECK_FIELD_TYPES : CHECK_ALL_RULES,
+                                          .changes = changes};
+    schema_validator_begin_completing(validator, schema, document, &completion);
+  } else if (skips_rules) {
+    schema_validator_begin_types(validator, schema, schema_document_type(schema), document);
+  } else {
+    schema_validator_begin(validator, schema, document);
+  }
 }
 
 void schema_trial_end(struct schema_trial *trial) {
@@ -257,14 +278,15 @@ static struct demands demands_of(struct known_schemas *s, const struct exchange 
   if (d.declared != NULL && d.trial != NULL && d.declared->hash == d.trial->hash) d.trial = NULL;
   if (d.declared != NULL) d.stamp = d.declared->hash << STAMP_FLAG_BITS | STAMP_PRESENT;
   /* Any odd factor would do: it makes the stamp depend on which of the two schemas is on trial. */
-  if (d.trial != NULL) d.stamp = (3 * d.stamp + d.trial->hash) << STAMP_FLAG_BITS | STAMP_PRESENT;
+  if (d.trial != NULL)
+    d.stamp = (3 * d.stamp + d.trial->hash + d.trial->number) << STAMP_FLAG_BITS | STAMP_PRESENT;
   return d;
 }
 
-/* A schema that is alone has the same stamp on trial as when it is declared. A suspect passes only the trial.
- */
+/* A schema that is alone, and no table, has the same stamp on trial as when it is declared. A suspect passes
+ * only the trial. */
 static bool meets(const struct demands *d, uint64_t stamp) {
-  if (d->stamp == 0 || stamp == d->stamp) return true;
+  if (stamp == d->stamp) return true;
   return d->trial != NULL && stamp == (d->stamp | STAMP_SUSPECT);
 }
 
@@ -306,6 +328,21 @@ bool schema_fault_to_error(struct schema_fault fault, enum problem problem, stru
   return false;
 }
 
+bool schema_violation_to_error(const struct schema_validator *validator, const struct exchange *x,
+                               struct error *error) {
+  const struct schema_fault fault = schema_violation(validator);
+  if (strcmp(fault.rule, SCHEMA_RULE_SIZE) != 0)
+    return schema_fault_to_error(fault, PROBLEM_SCHEMA_VIOLATED, error);
+  schema_fault_to_error(fault, PROBLEM_DOCUMENT_TOO_LARGE, error);
+  error->limit = x->api->document_bytes_max;
+  return false;
+}
+
+enum timestamp_rule timestamp_rule_of_request(const struct exchange *x) {
+  const enum origin_kind kind = x->call->write_origin.kind;
+  return kind == ORIGIN_UNDO || kind == ORIGIN_UNDO_TRANSACTION ? TIMESTAMPS_SET_UPDATED : TIMESTAMPS_SET;
+}
+
 void conformance_close(struct conformance *c) {
   if (c->schema == NULL) return;
   job_unreserve(&c->memory);
@@ -338,60 +375,104 @@ static void end_check(struct conformance *c, struct known_schemas *s) {
 }
 
 static void begin_check(struct conformance *c, struct known_schemas *s, const struct demands *d,
-                        struct slice document, bool is_in_trial) {
+                        struct slice text, bool is_in_trial) {
   end_check(c, s);
-  *c = (struct conformance){.document = document,
+  *c = (struct conformance){.text = text,
                             .stamp = d->stamp,
                             .is_in_trial = is_in_trial,
-                            .skips_rules = is_in_trial && d->trial->skips_rules,
+
                             .schema =
                                 is_in_trial ? schema_retain(d->trial->schema) : retain_schema(d->declared)};
 }
 
+static void begin_validator(struct conformance *c, struct known_schemas *s, const struct demands *d,
+                            const struct exchange *x, const struct draft *draft) {
+  c->validator = s->spare != NULL ? s->spare : schema_validator_new(x->api->secret);
+  s->spare = NULL;
+  if (c->is_in_trial) {
+    assert(d->trial != NULL);
+    schema_trial_begin_check(c->validator, x, c->schema, d->trial->skips_rules, d->trial->changes,
+                             draft_document(draft));
+    return;
+  }
+  const struct completion completion = {.timestamps = draft->timestamps,
+                                        .base = draft->base,
+                                        .wall_ms = x->view->wall_ms,
+                                        .bytes_max = x->api->document_bytes_max,
+                                        .check = CHECK_ALL_RULES};
+  schema_validator_begin_completing(c->validator, c->schema, draft->text, &completion);
+}
+
 static enum schema_result continue_check(struct conformance *c, struct known_schemas *s,
-                                         const struct exchange *x, size_t *budget, struct error *error) {
+                                         const struct demands *d, const struct exchange *x,
+                                         struct draft *draft, size_t *budget, struct error *error) {
   if (*budget == 0) return SCHEMA_MORE;
   if (c->validator == NULL) {
     const enum schema_result compiled = compile(s, c->schema, budget, error);
     if (compiled != SCHEMA_VALID) return compiled;
-    if (!job_reserve(x, &c->memory, validator_bytes(x->view->measures, c->document), budget))
+    /* `created` comes from the replaced version, and `updated` must not go back. */
+    const bool sets_timestamps =
+        !c->is_in_trial && draft->timestamps != TIMESTAMPS_KEEP && schema_has_timestamps(c->schema);
+    draft->awaits_base = sets_timestamps && !draft->has_base;
+    if (draft->awaits_base) return SCHEMA_MORE;
+    if (!job_reserve(x, &c->memory, validator_bytes(x->view->measures, draft_document(draft)), budget))
       return SCHEMA_MORE;
-    c->validator = s->spare != NULL ? s->spare : schema_validator_new(x->api->secret);
-    s->spare = NULL;
-    if (c->skips_rules)
-      schema_validator_begin_types(c->validator, c->schema, schema_document_type(c->schema), c->document);
-    else
-      schema_validator_begin(c->validator, c->schema, c->document);
+    begin_validator(c, s, d, x, draft);
     budget_spend(budget, VALIDATION_START_UNITS);
     if (*budget == 0) return SCHEMA_MORE;
   }
   const enum schema_result result = schema_validator_step(c->validator, budget);
-  if (result == SCHEMA_INVALID)
-    schema_fault_to_error(schema_violation(c->validator), PROBLEM_SCHEMA_VIOLATED, error);
+  if (result == SCHEMA_INVALID) schema_violation_to_error(c->validator, x, error);
+  if (result == SCHEMA_VALID && !c->is_in_trial)
+    schema_validator_take_completed(c->validator, &draft->completed);
   return result;
 }
 
-enum schema_result conformance_step(struct conformance *c, const struct exchange *x, struct command *command,
-                                    size_t *budget, struct error *error) {
+/* Returns true if the declaration on trial must look at this document. */
+static bool is_suspect(const struct conformance *c, const struct schema_trial *trial,
+                       enum schema_result result) {
+  struct completed_document completed = {0};
+  assert(trial != NULL);
+  if (result == SCHEMA_INVALID) return true;
+  const bool would_change = schema_validator_take_completed(c->validator, &completed);
+  bytes_close(&completed.text);
+  return would_change && trial->changes == NULL;
+}
+
+enum schema_result conformance_step(struct conformance *c, const struct exchange *x, struct draft *draft,
+                                    struct command *command, size_t *budget, struct error *error) {
+  draft->awaits_base = false;
   if (!may_store_document(command)) return SCHEMA_VALID;
   struct known_schemas *s = schemas_of(x);
   const struct demands d = demands_of(s, x, command->collection);
-  if (meets(&d, command->stamp)) return SCHEMA_VALID;
-  const struct slice document = command->body;
-  assert(d.declared != NULL || d.trial != NULL);
+  if (command->stamp != 0 && meets(&d, command->stamp)) return SCHEMA_VALID;
+  command->body = draft->text;
+  command->stamp = 0;
+  if (d.declared == NULL && d.trial == NULL) {
+    /* A schema may have been removed since the last slice. */
+    conformance_close(c);
+    draft_close(draft);
+    return SCHEMA_VALID;
+  }
   /* A check starts again if its document or a schema has changed since the last slice. */
-  if (c->stamp != d.stamp || c->document.at != document.at || c->document.n != document.n)
-    begin_check(c, s, &d, document, d.declared == NULL);
+  if (c->stamp != d.stamp || c->text.at != draft->text.at || c->text.n != draft->text.n) {
+    begin_check(c, s, &d, draft->text, d.declared == NULL);
+    draft_close(draft);
+  }
 
-  enum schema_result result = continue_check(c, s, x, budget, error);
+  enum schema_result result = continue_check(c, s, &d, x, draft, budget, error);
   if (result == SCHEMA_VALID && !c->is_in_trial && d.trial != NULL) {
-    begin_check(c, s, &d, document, true);
-    result = continue_check(c, s, x, budget, error);
+    begin_check(c, s, &d, draft->text, true);
+    result = continue_check(c, s, &d, x, draft, budget, error);
   }
   if (result == SCHEMA_MORE) return result;
   /* A document that fails only the trial is written, but marked for the declaration to look at. */
   const bool passes = result == SCHEMA_VALID || c->is_in_trial;
-  if (passes) command->stamp = d.stamp | (result == SCHEMA_VALID ? 0 : STAMP_SUSPECT);
+  if (passes) {
+    command->body = draft_document(draft);
+    command->stamp = d.stamp;
+    if (c->is_in_trial && is_suspect(c, d.trial, result)) command->stamp |= STAMP_SUSPECT;
+  }
   end_check(c, s);
   return passes ? SCHEMA_VALID : SCHEMA_INVALID;
 }

@@ -30,6 +30,10 @@ void new_document_close(struct new_document *);
  * itself. */
 uint64_t patched_document_ttl(uint64_t lasts_ms, bool exists, bool expires);
 
+static inline bool write_only_creates(const struct command *put) {
+  return put->condition == COMMAND_CREATE || put->condition == COMMAND_IF_ABSENT;
+}
+
 /* Generates the id for a new document in the collection. Only the leader may call this. */
 void new_id_generate(struct exchange *, struct slice collection, char text[ULID_CHARACTERS]);
 

@@ -558,7 +558,8 @@ static void add_candidate(struct exchange *x, struct change *c, const struct sto
                                          .collection = slice_of_bytes(&c->collection),
                                          .id = store_record_id(match),
                                          .text = slice_of_bytes(&c->patch),
-                                         .lasts_ms = c->lasts_ms});
+                                         .lasts_ms = c->lasts_ms,
+                                         .draft.timestamps = TIMESTAMPS_SET});
   update_candidate(x, c, match->revision, budget);
 }
 

@@ -1,6 +1,8 @@
 #include "endpoints/write/inspection.h"
 
-#include "schema/field_types.h"
+#include <stdio.h>
+
+#include "api/outcomes.h"
 
 enum {
   VIOLATIONS_LISTED_MAX = 10,
@@ -25,15 +27,14 @@ static enum inspection_progress fail(struct error *error, enum problem problem, 
   return INSPECTION_FAILED;
 }
 
-static void count_violation(struct inspection *s) {
-  struct error error;
+static void count_violation(struct inspection *s, const struct error *error) {
+  schema_trial_end(&s->trial); /* the declaration has failed, and only counts from now on */
   if (++s->violations_n > VIOLATIONS_LISTED_MAX) return;
-  schema_fault_to_error(schema_violation(s->validator), PROBLEM_SCHEMA_VIOLATED, &error);
   if (s->violations.n == 0) bytes_append_string(&s->violations, "[");
   array_begin_object(&s->violations);
   field_string(&s->violations, "id", store_record_id(s->document));
-  error_append_violation(&error, &s->violations);
-  field_text(&s->violations, "detail", error.detail);
+  error_append_violation(error, &s->violations);
+  field_text(&s->violations, "detail", error->detail);
   bytes_append_string(&s->violations, "}");
 }
 
@@ -47,11 +48,15 @@ static void read_whole_collection(struct inspection *s) {
   s->suspects.n = s->records_n = 0;
   s->document = NULL;
   s->checked_n = 0;
+  s->incomplete_n = 0;
+  s->growth_bytes = 0;
+  unique_forecast_clear(&s->forecast);
 }
 
 static enum inspection_progress start(struct exchange *x, struct inspection *s, struct error *error) {
   if (s->deadline_ms == 0) s->deadline_ms = x->view->now_ms + OTHER_TRIAL_WAIT_MS;
   s->trial.skips_rules = s->skips_rules;
+  s->trial.changes = s->fills ? &s->changes : NULL;
   if (!s->is_dry_run && !schema_trial_begin(&s->trial, x, s->collection, s->schema, s->text)) {
     if (x->view->now_ms < s->deadline_ms) return await_entry(x);
     return fail(error, PROBLEM_WRITE_CONFLICT,
@@ -77,10 +82,14 @@ static enum inspection_progress end_round(struct exchange *x, struct inspection 
   close_view(s, x->replica);
   if (s->violations_n > 0 || s->trial.suspects.n == 0) return INSPECTION_DONE;
   if (++s->rounds_n == ROUNDS_MAX) {
+    const bool is_table = schema_is_table(s->schema);
+    const char *remedy = "";
+    if (is_table && !s->fills) remedy = ", or use existing=fill";
+    if (!is_table && !s->skips_rules) remedy = ", or use existing=keep to refuse their writes now";
     error_set(error, PROBLEM_WRITE_CONFLICT,
-              "The schema was not declared, because clients keep sending documents that violate it. Correct "
-              "those clients%s.",
-              s->skips_rules ? "" : ", or use existing=keep to refuse their writes now");
+              "The schema was not declared, because clients keep sending documents that violate it%s. "
+              "Correct those clients%s.",
+              is_table && !s->fills ? " or lack its defaults" : "", remedy);
     return INSPECTION_FAILED;
   }
   bytes_close(&s->suspects);
@@ -113,27 +122,65 @@ static bool take_document(const struct exchange *x, struct inspection *s) {
   return true;
 }
 
+/* Counts a violation if a unique index would reject the completed document. */
+static void check_unique_values(const struct exchange *x, struct inspection *s, struct slice completed,
+                                size_t *budget) {
+  const struct store *store = replica_store(x->replica);
+  struct store_operation rejected;
+  struct error error;
+  if (s->skips_rules || !store_has_unique_index(store, s->collection)) return;
+  budget_spend(budget, INSPECTION_FETCH_UNITS + completed.n);
+  /* The indexes know only the newest versions. The filling itself checks what was written since the view. */
+  const struct store_record *current = store_get(store, s->collection, store_record_id(s->document));
+  if (current == NULL || current->revision != s->document->revision) return;
+  if (unique_forecast_add(&s->forecast, store, current, completed, &rejected)) return;
+
+  const struct slice index = store_record_violation(rejected.record).index;
+  outcome_to_error(rejected.outcome, rejected.record, &error);
+  if (rejected.outcome == STORE_NOT_UNIQUE)
+    snprintf(error.detail, sizeof error.detail,
+             "Once completed, the document would have the same value as another in the unique index %.*s. "
+             "Give it a value of its own, or make the default null.",
+             (int)index.n, index.at);
+  error.rule = "unique";
+  count_violation(s, &error);
+  store_record_unref(rejected.record);
+}
+
+static void end_document(const struct exchange *x, struct inspection *s, bool is_valid, size_t *budget) {
+  struct completed_document completed = {0};
+  struct error error;
+  const bool is_incomplete = is_valid && schema_validator_take_completed(s->validator, &completed);
+  const bool ends_declaration = !is_valid || (is_incomplete && !s->fills);
+  if (s->suspects.n > 0) {
+    /* The report counts the whole collection. That is read in the same view, so it has this document. */
+    if (ends_declaration) read_whole_collection(s);
+  } else if (!is_valid) {
+    schema_violation_to_error(s->validator, x, &error);
+    count_violation(s, &error);
+  } else if (is_incomplete) {
+    s->incomplete_n++;
+    s->growth_bytes += completed.text.n - smaller_of(completed.text.n, s->document->body_bytes);
+    check_unique_values(x, s, slice_of_bytes(&completed.text), budget);
+  }
+  if (ends_declaration) schema_trial_end(&s->trial);
+  bytes_close(&completed.text);
+}
+
 static enum inspection_progress read_document(struct exchange *x, struct inspection *s, size_t *budget,
                                               struct error *error) {
   if (!s->is_within) {
     if (!take_document(x, s)) return end_round(x, s, error);
     budget_spend(budget, INSPECTION_FETCH_UNITS);
     s->is_within = s->document != NULL;
-    if (s->is_within && s->skips_rules)
-      schema_validator_begin_types(s->validator, s->schema, schema_document_type(s->schema),
-                                   store_record_body(s->document));
-    else if (s->is_within)
-      schema_validator_begin(s->validator, s->schema, store_record_body(s->document));
+    if (s->is_within)
+      schema_trial_begin_check(s->validator, x, s->schema, s->skips_rules, &s->changes,
+                               store_record_body(s->document));
     return INSPECTION_MORE;
   }
   const enum schema_result result = schema_validator_step(s->validator, budget);
   s->is_within = result == SCHEMA_MORE;
-  if (result != SCHEMA_INVALID) return INSPECTION_MORE;
-  schema_trial_end(&s->trial); /* the declaration has failed, and only counts from now on */
-  if (s->suspects.n > 0)
-    read_whole_collection(s);
-  else
-    count_violation(s);
+  if (!s->is_within) end_document(x, s, result == SCHEMA_VALID, budget);
   return INSPECTION_MORE;
 }
 
@@ -156,8 +203,14 @@ enum inspection_progress inspection_step(struct inspection *s, struct exchange *
   return progress;
 }
 
+void inspection_append_schema(const struct inspection *s, struct bytes *out) {
+  struct stored_schema stored = stored_schema_parse(s->text);
+  if (s->fills) stored.filling = slice_of_bytes(&s->changes.text);
+  stored_schema_append(&stored, out);
+}
+
 size_t inspection_memory_bytes(const struct inspection *s) {
-  return s->suspects.capacity + s->trial.suspects.capacity +
+  return unique_forecast_memory_bytes(&s->forecast) + s->suspects.capacity + s->trial.suspects.capacity +
          (s->validator != NULL ? schema_validator_memory(s->validator) : 0);
 }
 
@@ -167,5 +220,7 @@ void inspection_close(struct inspection *s, struct replica *replica) {
   schema_validator_free(s->validator);
   bytes_close(&s->suspects);
   bytes_close(&s->violations);
+  changed_paths_close(&s->changes);
+  unique_forecast_clear(&s->forecast);
   *s = (struct inspection){0};
 }

@@ -4,17 +4,22 @@
  * later write checks its own document, and names it as a *suspect* if it fails. Then it goes in rounds. A
  * round waits until all proposals so far are applied, and takes a view. The first round reads the whole
  * collection; a later one reads the suspects, whose writes may have failed or been corrected. The schema must
- * be proposed in the step that ends a round without a violation, and without a new suspect. */
+ * be proposed in the step that ends a round without a violation, and without a new suspect.
+ *
+ * A table checks each document as it would be once completed. A document that would change is *incomplete*.
+ * It ends the declaration like a violation, unless the table is to be filled. */
 #ifndef CORACLE_ENDPOINTS_WRITE_INSPECTION_H
 #define CORACLE_ENDPOINTS_WRITE_INSPECTION_H
 
 #include "endpoints/write/conformance.h"
+#include "store/unique.h"
 
 /* The caller sets the fields up to `is_dry_run`, and zeroes the others. */
 struct inspection {
   struct slice collection, text; /* the text is as it will be stored; not owned */
   struct schema *schema;         /* compiled; not owned */
   bool skips_rules;              /* only the field types of a strict schema are checked */
+  bool fills;                    /* a table accepts incomplete documents */
   bool is_dry_run;               /* there is no trial, and only one round */
 
   enum { INSPECTION_STARTING, INSPECTION_SETTLING, INSPECTION_READING } stage;
@@ -35,20 +40,26 @@ struct inspection {
   const struct store_record *document; /* the last document that was begun, or NULL */
   bool is_within;                      /* its check is under way */
 
-  uint64_t checked_n, violations_n; /* of the last round that read the whole collection */
-  struct bytes violations;          /* the beginning of a JSON array; owned */
+  uint64_t checked_n, violations_n;    /* of the last round that read the whole collection */
+  struct bytes violations;             /* the beginning of a JSON array; owned */
+  uint64_t incomplete_n, growth_bytes; /* likewise: the incomplete documents, and how much they would grow */
+  struct changed_paths changes;        /* of those, and of the writes during the trial */
+  struct unique_forecast forecast;
 };
 
 enum inspection_progress {
   INSPECTION_MORE,
   INSPECTION_WAITS, /* The job awaits the next log entry. Continue whether it comes or not. */
-  INSPECTION_DONE,  /* See violations_n. */
+  INSPECTION_DONE,  /* See violations_n and incomplete_n. */
   INSPECTION_FAILED,
 };
 
 /* Call it after a linearizable read, while the job has no pending proposal. INSPECTION_FAILED sets *error. */
 enum inspection_progress inspection_step(struct inspection *, struct exchange *, size_t *budget,
                                          struct error *);
+/* After INSPECTION_DONE: appends the text to store, which is marked as unfinished if documents would change.
+ */
+void inspection_append_schema(const struct inspection *, struct bytes *out);
 size_t inspection_memory_bytes(const struct inspection *);
 /* Leaves the struct all zero. The replica is as for job_free_store_view(). */
 void inspection_close(struct inspection *, struct replica *);

@@ -9,26 +9,31 @@
 #include "endpoints/write/conformance.h"
 #include "endpoints/write/document.h"
 #include "endpoints/write/latches.h"
-#include "endpoints/write/patch.h"
+#include "endpoints/write/ordered_writes.h"
 
 enum { TRANSACTION_BUCKETS = 256 }; /* of the hash table that finds two writes to one document */
 
-/* One write of a transaction. For a patch, the command has no body until the patch has been applied. */
+/* One write of a transaction. For a patch or ordered writes, the command has no body until they are applied.
+ */
 struct operation {
   size_t position;              /* among all operations of the request, checks included */
-  struct command command;       /* points into the request text, `names`, `document` and `patched` */
+  struct command command;       /* points into the request text, `names`, `document`, `patched` and `draft` */
   struct bytes names;           /* the collection name followed by the id; owned */
   struct new_document document; /* the document of a put or post */
+  struct draft draft;
   enum id_choice id_choice;
   uint16_t same_bucket; /* 1 + the index of the previous write in its bucket, or 0 */
 
-  bool is_patch;                /* if so, the precondition in `command` is checked against `base` */
-  enum json_patch_kind kind;    /* merge patch or JSON patch */
-  struct slice patch;           /* points into the request text */
-  bool is_plain;                /* the patch was sent as plain application/json */
-  bool creates;                 /* create=true: a missing document is patched as if it were {} */
-  struct document_version base; /* a reference to the version being patched */
-  struct bytes patched;         /* the document after the patch; owned */
+  bool needs_base;           /* if so, the precondition in `command` is checked against `base` */
+  bool is_patch;             /* the method is patch */
+  struct slice writes;       /* ordered writes in place of a body, or empty; points into the request text */
+  uint64_t schema_hash;      /* newest_strict_schema_hash() for `patched` */
+  enum json_patch_kind kind; /* merge patch or JSON patch */
+  struct slice patch;        /* points into the request text */
+  bool is_plain;             /* the patch was sent as plain application/json */
+  bool creates;              /* create=true: a missing document is patched as if it were {} */
+  struct document_version base; /* a reference to the version that is replaced */
+  struct bytes patched;         /* the document after the patch or the ordered writes; owned */
 };
 
 enum transaction_stage {
@@ -41,21 +46,25 @@ enum transaction_stage {
 struct transaction {
   struct job job;
   enum transaction_stage stage;
-  struct bytes text;   /* a copy of the request body; owned */
-  bool is_transaction; /* false for a PATCH, PUT or POST, which has one operation */
-  bool has_patches;
-  struct json_cursor left; /* the operations that are not parsed yet */
-  uint64_t began_ms;       /* when the request arrived */
-  struct latches latches;  /* requested only in STAGE_BUILDING */
-  size_t reserved_bytes;   /* expected size of the patched documents */
-  unsigned attempts;       /* how often the job has had to start again */
-  bool has_read;           /* a linearizable read has completed since the request arrived */
-  uint64_t pending_index;  /* the newest pending write that the last attempt built on; 0 if none */
-  bool has_bases;          /* an attempt is under way */
-  size_t at;               /* index of the operation being patched */
-  size_t validated_n;      /* number of writes that have passed their schemas in this attempt */
-  size_t patched_bytes;    /* total size of the documents patched so far */
-  struct patcher patcher;  /* applies the patch of operation `at` */
+  struct bytes text;           /* a copy of the request body; owned */
+  bool is_transaction;         /* false for a PATCH, PUT or POST, which has one operation */
+  bool makes_attempts;         /* some write needs a base, or has ordered writes */
+  bool is_folded;              /* see prefers_folded() */
+  struct json_cursor left;     /* the operations that are not parsed yet */
+  uint64_t began_ms;           /* when the request arrived */
+  struct latches latches;      /* requested only in STAGE_BUILDING */
+  size_t reserved_bytes;       /* expected size of the patched documents */
+  unsigned attempts;           /* how often the job has had to start again */
+  bool has_read;               /* a linearizable read has completed since the request arrived */
+  uint64_t pending_index;      /* the newest pending write that the last attempt built on; 0 if none */
+  bool has_bases;              /* an attempt is under way */
+  size_t at;                   /* index of the operation being patched */
+  bool is_patching;            /* that operation is begun */
+  size_t validated_n;          /* number of writes that have passed their schemas in this attempt */
+  size_t patched_bytes;        /* total size of the documents patched so far */
+  struct patcher patcher;      /* applies the patch of operation `at` */
+  struct write_replay *replay; /* applies its ordered writes; owned, or NULL */
+  size_t completed_bytes;      /* total size of the documents that their schemas have changed */
   struct conformance conformance;
   struct refusal refusal;   /* set if the proposal is the record of a refusal */
   struct checks *checks;    /* owned; NULL if there are none */
@@ -92,6 +101,8 @@ enum api_action transaction_reject_operation(struct exchange *, const struct tra
 enum api_action transaction_respond_failure(struct exchange *, size_t operation, const struct error *);
 enum api_action transaction_respond_success(struct exchange *, const struct transaction *,
                                             const struct store_result *);
+/* Tells a client that has folded its writes which of their collections are tables. */
+enum api_action transaction_respond_tables(struct exchange *, const struct transaction *);
 /* Like replay_response_if_retry(). The store numbers only the writes, and the client all operations. */
 bool transaction_replay_if_retry(struct exchange *, const struct transaction *, struct store_result);
 

@@ -21,6 +21,7 @@ enum operation_field {
   FIELD_RENEW,
   FIELD_CREATE,
   FIELD_BODY,
+  FIELD_WRITES,
   FIELDS_N
 };
 
@@ -49,7 +50,7 @@ static bool read_operation_fields(struct slice value, struct slice fields[FIELDS
                                   struct error *error) {
   static const char *const names[FIELDS_N] = {"\"method\"",        "\"path\"",       "\"if_match\"",
                                               "\"if_none_match\"", "\"expires_in\"", "\"renew\"",
-                                              "\"create\"",        "\"body\""};
+                                              "\"create\"",        "\"body\"",       "\"writes\""};
   enum { NAME_BYTES_MAX = 2 + 6 * (sizeof "if_none_match" - 1) }; /* longest name if all \u-escaped */
   struct slice name, field, unknown = {0};
   if (json_type(value) != JSON_OBJECT)
@@ -68,7 +69,7 @@ static bool read_operation_fields(struct slice value, struct slice fields[FIELDS
   if (unknown.at != NULL && *method != METHOD_CHECK)
     return error_set(error, PROBLEM_INVALID_TRANSACTION,
                      "An operation has the unknown field %.*s; the valid fields are method, path, "
-                     "if_match, if_none_match, expires_in, renew, create and body.",
+                     "if_match, if_none_match, expires_in, renew, create, body and writes.",
                      (int)(unknown.n < 32 ? unknown.n : 32), unknown.at);
   return true;
 }
@@ -110,7 +111,9 @@ static bool read_operation_body(struct exchange *x, struct slice value, enum met
     return error_set(error, PROBLEM_INVALID_TRANSACTION, "A %s operation needs a body.",
                      method_names[method]);
   if (method == METHOD_PATCH) {
-    op->is_patch = op->is_plain = true;
+    op->is_patch = true;
+    op->needs_base = true;
+    op->is_plain = true;
     op->patch = value;
     op->kind = json_type(value) == JSON_ARRAY ? JSON_PATCH : JSON_MERGE_PATCH;
     if (json_type(value) == JSON_ARRAY) return true;
@@ -125,8 +128,20 @@ static bool read_operation_body(struct exchange *x, struct slice value, enum met
     return false;
   op->command.id = op->document.id;
   op->command.body = op->document.text;
+  op->draft.text = op->document.text;
   if (op->document.storage.n > 0) op->id_choice = ID_INSERTED;
   return true;
+}
+
+static bool read_ordered_writes(const struct slice fields[FIELDS_N], enum method method, struct operation *op,
+                                struct error *error) {
+  if (method == METHOD_DELETE || fields[FIELD_BODY].at != NULL)
+    return error_set(error, PROBLEM_INVALID_TRANSACTION,
+                     "The field writes takes the place of the body of a put, post or patch operation.");
+  op->writes = fields[FIELD_WRITES];
+  op->is_patch = method == METHOD_PATCH;
+  op->needs_base = op->is_patch || !write_only_creates(&op->command);
+  return ordered_writes_check(op->writes, false, PROBLEM_INVALID_TRANSACTION, error);
 }
 
 /* Parses one write. The transaction frees the operation even if this fails. */
@@ -134,7 +149,8 @@ static bool read_write(struct exchange *x, const struct slice fields[FIELDS_N], 
                        struct operation *op, struct error *error) {
   struct command *command = &op->command;
   assert(method != METHOD_CHECK && method < METHODS_N);
-  if (!read_operation_path(fields[FIELD_PATH], method != METHOD_POST, op, error)) return false;
+  const bool has_writes = fields[FIELD_WRITES].at != NULL;
+  if (!read_operation_path(fields[FIELD_PATH], method != METHOD_POST || has_writes, op, error)) return false;
   if (!access_check(x, NEED_WRITE, command->collection, error)) return false;
   activity_name_collection(x->call, command->collection);
   command->type = method == METHOD_DELETE ? COMMAND_DELETE : COMMAND_PUT;
@@ -157,6 +173,7 @@ static bool read_write(struct exchange *x, const struct slice fields[FIELDS_N], 
   if (create.at != NULL && (method != METHOD_PATCH || !is_boolean))
     return error_set(error, PROBLEM_INVALID_TRANSACTION,
                      "The field create must be true or false, and only a patch operation takes it.");
+  if (has_writes) return read_ordered_writes(fields, method, op, error);
   return read_operation_body(x, fields[FIELD_BODY], method, op, error);
 }
 
@@ -207,7 +224,7 @@ bool transaction_read_operation(struct exchange *x, struct transaction *t, struc
   op->position = position;
   budget_spend(budget, OPERATION_UNITS);
   if (!read_write(x, fields, method, op, error)) return false;
-  t->has_patches = t->has_patches || op->is_patch;
+  if (op->needs_base || op->writes.n > 0) t->makes_attempts = true;
   t->parsed_bytes += op->names.capacity + op->document.own_id.capacity + op->document.storage.capacity;
   const struct operation *other = find_duplicate(x, t);
   return other == NULL ||

@@ -35,6 +35,18 @@ enum api_action transaction_respond_failure(struct exchange *x, size_t operation
   return respond_problem_body(a, PROBLEM_TRANSACTION_FAILED, &body);
 }
 
+enum api_action transaction_respond_tables(struct exchange *x, const struct transaction *t) {
+  struct bytes body = {0}, tables = {0};
+  problem_begin_body(
+      &body, PROBLEM_NEEDS_ORDERED_WRITES,
+      "Nothing has taken effect: the client has folded writes, but a table completes its documents after "
+      "each write. Send the writes of each document in order, in the field writes.");
+  for (size_t i = 0; i < t->operations_n; i++)
+    table_names_add(&tables, x, t->operations[i].command.collection);
+  table_names_end(&tables, &body);
+  return respond_problem_body(&x->response, PROBLEM_NEEDS_ORDERED_WRITES, &body);
+}
+
 static void append_operation_result(struct bytes *body, const struct command *command,
                                     const struct store_operation *done) {
   array_begin_object(body);

@@ -15,7 +15,7 @@
  * too.
  *
  * Schemas (conformance.h) come last, and a violation is a refusal too. A PUT or POST runs here if its
- * document does not pass at once.
+ * document does not pass at once. In a table with timestamps, a put takes a base as a patch does.
  *
  * A patch that changes nothing still counts as a write, like a PUT of the same bytes. Clients disagree on
  * when two documents are equal, and one more revision does no harm. */
@@ -40,16 +40,20 @@ enum {
   LOOKUP_UNITS = 128,                /* cost of finding the base of one write, or of proposing it */
 };
 
-/* Returns true if the attempt failed because another write created a document that a patch was to create. */
+/* Returns true if the attempt failed because another write created a document that had no base. Only a
+ * post asks for this outcome itself. */
 static bool has_lost_race_to_create(const struct store_result *result, const void *transaction) {
   const struct transaction *t = transaction;
-  if (result->outcome != STORE_REFUSED) return result->outcome == STORE_EXISTS && t->has_patches;
-  return result->failed_outcome == STORE_EXISTS && t->operations[result->failed].creates;
+  const size_t failed = result->outcome == STORE_REFUSED ? result->failed : 0;
+  const enum store_outcome outcome =
+      result->outcome == STORE_REFUSED ? result->failed_outcome : result->outcome;
+  return outcome == STORE_EXISTS && failed < t->operations_n &&
+         t->operations[failed].command.condition != COMMAND_CREATE;
 }
 
 static bool replay_if_key_known(struct exchange *x, const struct transaction *t) {
   struct store_result first;
-  if (t->has_patches) idempotency_rekey_after_conflict(x, has_lost_race_to_create, t);
+  idempotency_rekey_after_conflict(x, has_lost_race_to_create, t);
   return idempotency_find_outcome(x, &first) && transaction_replay_if_retry(x, t, first);
 }
 
@@ -57,19 +61,30 @@ static bool replay_if_key_known(struct exchange *x, const struct transaction *t)
  *
  * One attempt takes a base for each patch, applies the patches, and proposes the results. */
 
+/* Returns true if each attempt computes the write's document anew. */
+static bool is_computed(const struct operation *op) {
+  return op->is_patch || op->writes.n > 0;
+}
+
 static void end_attempt(struct transaction *t) {
   patcher_close(&t->patcher);
+  if (t->replay != NULL) write_replay_close(t->replay);
   conformance_close(&t->conformance);
   for (size_t i = 0; i < t->operations_n; i++) {
     struct operation *op = &t->operations[i];
-    if (!op->is_patch) continue;
+    if (!op->needs_base && !is_computed(op)) continue;
     document_version_unref(&op->base);
     bytes_close(&op->patched);
-    op->command.body = (struct slice){0};
+    t->completed_bytes -= op->draft.completed.text.n;
+    draft_close(&op->draft);
+    if (is_computed(op)) op->draft.text = (struct slice){0};
+    op->command.body = op->draft.text;
     op->command.stamp = 0;
   }
   t->has_bases = false;
-  t->at = t->validated_n = 0;
+  t->is_patching = false;
+  t->at = 0;
+  t->validated_n = 0;
 }
 
 static enum api_action start_again(struct exchange *x, struct transaction *t) {
@@ -117,14 +132,15 @@ static enum api_action refuse_operation(struct exchange *x, struct transaction *
   return refuse(x, t, t->is_transaction && !is_malformed ? operation : REFUSAL_NO_OPERATION, error);
 }
 
-/* Without patches, the size does not depend on the documents. */
+/* Without patches and defaults, the size depends on nothing that is stored. */
 static enum api_action refuse_too_large(struct exchange *x, struct transaction *t) {
   struct error error;
   error_set(&error, PROBLEM_TRANSACTION_TOO_LARGE,
             "The documents of one transaction are limited to about %d bytes in total; split the transaction.",
             CORACLE_RAFT_ENTRY_BYTES_MAX);
   error.limit = CORACLE_RAFT_ENTRY_BYTES_MAX;
-  return t->has_bases ? refuse(x, t, REFUSAL_NO_OPERATION, &error) : respond_error(&x->response, &error);
+  if (!t->has_bases && t->completed_bytes == 0) return respond_error(&x->response, &error);
+  return refuse(x, t, REFUSAL_NO_OPERATION, &error);
 }
 
 /* ---- Choosing the bases ---- */
@@ -137,6 +153,10 @@ static struct store_record *stored_document(const struct exchange *x, const stru
   return store_get(replica_store(x->replica), op->command.collection, op->command.id);
 }
 
+static struct slice base_text(const struct operation *op) {
+  return op->base.revision != 0 ? op->base.body : (struct slice){0};
+}
+
 static bool precondition_holds(const struct operation *op, const struct document_version *base) {
   if (!base->is_pending) return store_condition_holds(&op->command, base->record);
   /* A pending revision may still change, so it cannot satisfy If-Match. */
@@ -147,10 +167,11 @@ static bool precondition_holds(const struct operation *op, const struct document
 /* Returns the command to propose. A patch applies only if its base is the current version then. */
 static struct command operation_to_command(const struct operation *op) {
   struct command command = op->command;
-  if (!op->is_patch) return command;
+  if (!op->needs_base) return command;
   command.condition = op->base.revision != 0 ? COMMAND_IF_BASE : COMMAND_CREATE;
   command.revision = op->base.revision;
-  command.lasts_ms = patched_document_ttl(command.lasts_ms, op->base.revision != 0, op->base.expires);
+  if (op->is_patch)
+    command.lasts_ms = patched_document_ttl(command.lasts_ms, op->base.revision != 0, op->base.expires);
   return command;
 }
 
@@ -175,7 +196,7 @@ static bool must_wait_for_base(const struct exchange *x, const struct transactio
 /* Returns true if the pending write on which the last attempt has failed may still be applied. */
 static bool must_wait_for_pending_base(struct exchange *x, const struct transaction *t) {
   for (size_t i = 0; i < t->operations_n && replica_applied(x->replica) < t->pending_index; i++)
-    if (t->operations[i].is_patch && newest_version(x, &t->operations[i]).is_pending) return true;
+    if (t->operations[i].needs_base && newest_version(x, &t->operations[i]).is_pending) return true;
   return false;
 }
 
@@ -185,7 +206,7 @@ static void request_latches(struct exchange *x, struct transaction *t) {
   size_t bytes = 0;
   for (size_t i = 0; i < t->operations_n; i++) {
     const struct operation *op = &t->operations[i];
-    if (!op->is_patch) continue;
+    if (!op->needs_base) continue;
     latches_request(&t->latches, x, op->command.collection, op->command.id);
     bytes += newest_version(x, op).body.n;
   }
@@ -206,7 +227,7 @@ static bool take_bases(struct exchange *x, struct transaction *t) {
   t->pending_index = 0;
   for (size_t i = 0; i < t->operations_n; i++) {
     struct operation *op = &t->operations[i];
-    if (!op->is_patch) continue;
+    if (!op->needs_base) continue;
     op->base = builds ? newest_version(x, op) : document_version_of_record(stored_document(x, op));
     document_version_ref(&op->base);
     if (op->base.is_pending && op->base.entry->index > t->pending_index)
@@ -221,7 +242,7 @@ static bool take_bases(struct exchange *x, struct transaction *t) {
 static enum api_action begin_attempt(struct exchange *x, struct transaction *t) {
   const bool builds = t->stage == STAGE_BUILDING;
   struct error error;
-  assert(t->has_patches && !t->has_bases);
+  assert(t->makes_attempts && !t->has_bases);
   if (replay_if_key_known(x, t)) return API_RESPONDED;
   if (builds && !latches_are_requested(&t->latches)) request_latches(x, t);
   if (!latches_are_granted(&t->latches)) return API_SLEEPING;
@@ -232,10 +253,13 @@ static enum api_action begin_attempt(struct exchange *x, struct transaction *t) 
 
   for (size_t i = 0; i < t->operations_n; i++) {
     const struct operation *op = &t->operations[i];
-    if (!op->is_patch) continue;
-    if (op->base.revision == 0 && !op->creates) /* 404 comes before preconditions (RFC 9110, 13.2.1) */
+    if (!op->needs_base) continue;
+    /* 404 comes before preconditions (RFC 9110, 13.2.1). */
+    if (op->base.revision == 0 && op->is_patch && !op->creates)
       error_set(&error, PROBLEM_DOCUMENT_NOT_FOUND,
                 "There is no document with this id to patch; use PUT to create it.");
+    else if (op->base.revision == 0 && !op->is_patch && op->command.lasts_ms == COMMAND_LASTS_KEEP)
+      outcome_to_error(STORE_NOT_FOUND, NULL, &error);
     else if (!precondition_holds(op, &op->base))
       outcome_to_error(STORE_PRECONDITION_FAILED, op->base.record, &error);
     else
@@ -252,7 +276,7 @@ static enum api_action begin_attempt(struct exchange *x, struct transaction *t) 
 static bool refresh_bases(struct exchange *x, struct transaction *t) {
   for (size_t i = 0; i < t->operations_n; i++) {
     struct operation *op = &t->operations[i];
-    if (!op->is_patch) continue;
+    if (!op->needs_base) continue;
     const struct document_version newest = newest_version(x, op);
     if (newest.is_in_batch || !precondition_holds(op, &newest)) return false;
     if (newest.body.at != op->base.body.at && !slice_equal(newest.body, op->base.body)) return false;
@@ -281,7 +305,8 @@ static const struct operation *find_failing_write(struct exchange *x, const stru
   for (size_t i = 0; i < t->operations_n && t->operations_n > COMMAND_SMALL_TRANSACTION_MAX; i++) {
     const struct operation *op = &t->operations[i];
     const struct store_record *now = stored_document(x, op);
-    if (op->is_patch || store_condition_holds(&writes[i], now) || newest_version(x, op).is_pending) continue;
+    if (op->needs_base || store_condition_holds(&writes[i], now) || newest_version(x, op).is_pending)
+      continue;
     enum store_outcome why = writes[i].condition == COMMAND_CREATE ? STORE_EXISTS : STORE_PRECONDITION_FAILED;
     if (op->command.type == COMMAND_DELETE) why = delete_outcome_for_client(x->call, why, now);
     outcome_to_error(why, now, error);
@@ -295,6 +320,8 @@ static enum api_action propose(struct exchange *x, struct transaction *t, struct
   struct error error;
   uint64_t growth_bytes = 0;
   for (size_t i = 0; i < t->operations_n; i++) {
+    assert(!t->operations[i].needs_base || t->stage == STAGE_CONFIRMING ||
+           latches_are_requested(&t->latches));
     operations[i] = operation_to_command(&t->operations[i]);
     if (!require_protocol_version(x, command_protocol(&operations[i]), &error))
       return transaction_reject_operation(x, t, t->operations[i].position, &error);
@@ -314,7 +341,7 @@ static enum api_action propose(struct exchange *x, struct transaction *t, struct
   if (t->stage == STAGE_CONFIRMING) return start_again(x, t); /* the stored documents accept the patches */
 
   assert(t->stage == STAGE_BUILDING && t->job.proposals_n == 0);
-  assert(latches_are_requested(&t->latches) == t->has_patches && latches_are_granted(&t->latches));
+  assert(t->has_bases == t->makes_attempts && latches_are_granted(&t->latches));
   assert(t->checks == NULL || checks_have_attempt(t->checks));
   t->stage = STAGE_PROPOSED;
   const enum api_action action =
@@ -326,17 +353,62 @@ static enum api_action propose(struct exchange *x, struct transaction *t, struct
 }
 
 /* A schema that is not applied yet may never be committed, so a refusal waits for it. */
+static enum api_action await_schema(struct exchange *x, struct transaction *t,
+                                    const struct document_version *schema) {
+  assert(schema->is_pending);
+  t->blocking_index = schema->entry->index;
+  t->blocking_order = replica_proposal_order(x->replica);
+  return confirm_refusal(x, t);
+}
+
+/* Refuses an operation for a reason that may lie in its schema. */
+static enum api_action refuse_under_schema(struct exchange *x, struct transaction *t,
+                                           const struct operation *op, struct error *error) {
+  const struct document_version schema = replica_newest_schema(x->replica, op->command.collection);
+  return schema.is_pending ? await_schema(x, t, &schema) : refuse_operation(x, t, op->position, error);
+}
+
 static enum api_action refuse_violation(struct exchange *x, struct transaction *t, struct operation *op,
                                         struct error *error) {
   struct bytes *text = t->is_transaction ? &op->document.storage : &t->text;
-  if (op->is_patch) text = &op->patched;
-  if (document_try_other_id(&op->id_choice, text, &op->command, error)) return API_WORKING;
-  if (op->is_patch) patch_explain_violation(op->patch, error);
-  const struct document_version schema = replica_newest_schema(x->replica, op->command.collection);
-  if (!schema.is_pending) return refuse_operation(x, t, op->position, error);
-  t->blocking_index = schema.revision;
-  t->blocking_order = replica_proposal_order(x->replica);
-  return confirm_refusal(x, t);
+  if (is_computed(op)) text = &op->patched;
+  const bool tries_other_id = document_try_other_id(&op->id_choice, text, &op->command, error);
+  op->draft.text = op->command.body;
+  if (tries_other_id) return API_WORKING;
+  if (op->patch.n > 0) patch_explain_violation(op->patch, error);
+  return refuse_under_schema(x, t, op, error);
+}
+
+/* The collection has turned out to be a table with timestamps. The job starts again, with a base for each put
+ * that may replace one of its documents. */
+static enum api_action start_again_with_bases(struct transaction *t, struct slice collection) {
+  for (size_t i = 0; i < t->operations_n; i++) {
+    struct operation *op = &t->operations[i];
+    if (op->command.type == COMMAND_PUT && !write_only_creates(&op->command) &&
+        slice_equal(op->command.collection, collection))
+      op->needs_base = true;
+  }
+  t->makes_attempts = true;
+  end_attempt(t);
+  latches_release(&t->latches);
+  return API_WORKING;
+}
+
+static enum schema_result complete_and_validate(struct exchange *x, struct transaction *t,
+                                                struct operation *op, size_t *budget, struct error *error) {
+  struct draft *draft = &op->draft;
+  /* The replay of ordered writes has set the timestamps already. */
+  draft->timestamps = op->writes.n > 0 ? TIMESTAMPS_KEEP : timestamp_rule_of_request(x);
+  draft->has_base = op->needs_base || write_only_creates(&op->command);
+  draft->base = base_text(op);
+  t->completed_bytes -= draft->completed.text.n;
+  const enum schema_result result = conformance_step(&t->conformance, x, draft, &op->command, budget, error);
+  t->completed_bytes += draft->completed.text.n;
+  return result;
+}
+
+static bool has_outdated_schema(const struct exchange *x, const struct operation *op) {
+  return is_computed(op) && op->schema_hash != newest_strict_schema_hash(x, op->command.collection);
 }
 
 static enum api_action validate_and_propose(struct exchange *x, struct transaction *t, bool has_old_bases,
@@ -345,9 +417,12 @@ static enum api_action validate_and_propose(struct exchange *x, struct transacti
   struct error error;
   for (; t->validated_n < t->operations_n; t->validated_n++) {
     struct operation *op = &t->operations[t->validated_n];
-    const enum schema_result result = conformance_step(&t->conformance, x, &op->command, budget, &error);
+    if (has_outdated_schema(x, op)) return start_again(x, t);
+    const enum schema_result result = complete_and_validate(x, t, op, budget, &error);
+    if (op->draft.awaits_base) return start_again_with_bases(t, op->command.collection);
     if (result == SCHEMA_MORE) return API_WORKING;
     if (result == SCHEMA_INVALID) return refuse_violation(x, t, op, &error);
+    if (t->completed_bytes > CORACLE_RAFT_ENTRY_BYTES_MAX) return refuse_too_large(x, t);
   }
   /* A schema may have changed since an earlier slice. Otherwise this pass only compares stamps. */
   t->validated_n = 0;
@@ -361,6 +436,33 @@ static enum api_action validate_and_propose(struct exchange *x, struct transacti
   return action;
 }
 
+static enum json_patch_progress replay_writes(struct exchange *x, struct transaction *t, struct operation *op,
+                                              size_t *budget, struct error *error) {
+  if (t->replay == NULL) t->replay = memory_zalloc(sizeof *t->replay);
+  if (t->replay->stage == REPLAY_CLOSED)
+    write_replay_begin(t->replay, op->command.collection, op->command.id, base_text(op), op->writes);
+  const enum json_patch_progress progress = write_replay_step(t->replay, x, &op->patched, budget, error);
+  op->id_choice = t->replay->has_inserted_id ? ID_INSERTED : ID_GIVEN;
+  if (progress != JSON_PATCH_DONE || op->patched.n <= x->api->document_bytes_max) return progress;
+  error_set_too_large(error, x->api);
+  return JSON_PATCH_FAILED;
+}
+
+/* Continues to compute op->patched. */
+static enum json_patch_progress compute_document(struct exchange *x, struct transaction *t,
+                                                 struct operation *op, size_t *budget, struct error *error) {
+  if (op->writes.n > 0) return replay_writes(x, t, op, budget, error);
+  const struct patch_input input = {.kind = op->kind,
+                                    .is_plain = op->is_plain,
+                                    .patch = op->patch,
+                                    .collection = op->command.collection,
+                                    .id = op->command.id,
+                                    .document = op->base.revision != 0 ? op->base.body : slice_of("{}")};
+  const enum json_patch_progress progress = patcher_step(&t->patcher, x, &input, &op->patched, budget, error);
+  op->id_choice = t->patcher.has_inserted_id ? ID_INSERTED : ID_GIVEN;
+  return progress;
+}
+
 static enum api_action apply_patches(struct exchange *x, struct transaction *t, size_t *budget) {
   const bool is_resumed = t->has_bases;
   struct error error;
@@ -372,25 +474,23 @@ static enum api_action apply_patches(struct exchange *x, struct transaction *t, 
   if (x->view->memory_full && !write_require_space(x, 1)) return API_RESPONDED; /* patching needs memory */
   for (const size_t first = t->at; t->at < t->operations_n; t->at++) {
     struct operation *op = &t->operations[t->at];
-    if (!op->is_patch) continue;
+    if (!is_computed(op)) continue;
     /* The first patch of a slice is opened even without budget, so that each slice makes progress. */
     if (*budget == 0 && t->at > first) return API_WORKING;
-    const struct patch_input input = {.kind = op->kind,
-                                      .is_plain = op->is_plain,
-                                      .patch = op->patch,
-                                      .collection = op->command.collection,
-                                      .id = op->command.id,
-                                      .document = op->base.revision != 0 ? op->base.body : slice_of("{}")};
-    const enum json_patch_progress progress =
-        patcher_step(&t->patcher, x, &input, &op->patched, budget, &error);
-    if (progress == JSON_PATCH_MORE) return API_WORKING;
+    if (!t->is_patching)
+      op->schema_hash = newest_strict_schema_hash(x, op->command.collection);
+    else if (has_outdated_schema(x, op))
+      return start_again(x, t);
+    const enum json_patch_progress progress = compute_document(x, t, op, budget, &error);
+    t->is_patching = progress == JSON_PATCH_MORE;
+    if (t->is_patching) return API_WORKING;
     if (progress == JSON_PATCH_FAILED) {
       /* A lack of memory says nothing about the document, so it needs no confirmation. */
       if (error.problem == PROBLEM_BUSY) return respond_error(&x->response, &error);
-      return refuse_operation(x, t, op->position, &error);
+      return refuse_under_schema(x, t, op, &error);
     }
-    op->command.body = slice_of_bytes(&op->patched);
-    op->id_choice = t->patcher.has_inserted_id ? ID_INSERTED : ID_GIVEN;
+    op->draft.text = slice_of_bytes(&op->patched);
+    op->command.body = op->draft.text;
     t->patched_bytes += op->command.body.n; /* all results must fit into one log entry */
     if (t->patched_bytes > CORACLE_RAFT_ENTRY_BYTES_MAX) return refuse_too_large(x, t);
   }
@@ -442,6 +542,28 @@ static enum api_action stop_at_checks(struct exchange *x, struct transaction *t,
   return refuse(x, t, outcome->position, &outcome->error);
 }
 
+/* Returns a write that the client may have folded although its collection is a table, or NULL. */
+static const struct operation *find_folded_write(const struct exchange *x, const struct transaction *t) {
+  if (!t->is_folded) return NULL;
+  for (size_t i = 0; i < t->operations_n; i++) {
+    const struct operation *op = &t->operations[i];
+    if (op->command.type == COMMAND_PUT && op->writes.n == 0 &&
+        stored_schema_is_table(replica_newest_schema(x->replica, op->command.collection).body))
+      return op;
+  }
+  return NULL;
+}
+
+/* An earlier copy of the request can only have been proposed before the table. So once the table is applied,
+ * the store knows whether this is a retry. */
+static enum api_action refuse_folded_write(struct exchange *x, struct transaction *t,
+                                           const struct operation *op) {
+  const struct document_version schema = replica_newest_schema(x->replica, op->command.collection);
+  checks_end_attempt(t->checks, x->replica);
+  if (schema.is_pending) return await_schema(x, t, &schema);
+  return replay_if_key_known(x, t) ? API_RESPONDED : transaction_respond_tables(x, t);
+}
+
 static enum api_action check_and_write(struct exchange *x, struct transaction *t, size_t *budget) {
   assert(t->stage != STAGE_PARSING);
   /* The writes of the original request may have made the checks of its retry false. */
@@ -456,6 +578,8 @@ static enum api_action check_and_write(struct exchange *x, struct transaction *t
   t->blocking_index = 0;
   if (t->awaits_index && checks_lack_index(t->checks, replica_store(x->replica))) return await_index(x, t);
   t->awaits_index = false;
+  const struct operation *folded = find_folded_write(x, t);
+  if (folded != NULL) return refuse_folded_write(x, t, folded);
 
   if (t->checks != NULL) {
     const bool has_writes = t->operations_n > 0;
@@ -472,7 +596,7 @@ static enum api_action check_and_write(struct exchange *x, struct transaction *t
     if (!has_writes)
       return transaction_respond_success(x, t, &(struct store_result){.revision = outcome.index});
   }
-  if (t->has_patches) return apply_patches(x, t, budget);
+  if (t->makes_attempts) return apply_patches(x, t, budget);
   return replay_if_key_known(x, t) ? API_RESPONDED : validate_and_propose(x, t, false, budget);
 }
 
@@ -497,9 +621,10 @@ static enum api_action read_operations(struct exchange *x, struct transaction *t
   return check_and_write(x, t, budget);
 }
 
-/* Patched documents count twice: for the log and for the response. */
+/* Patched and completed documents count twice: for the log and for the response. */
 static void count_memory(struct transaction *t) {
-  const size_t working_bytes = t->patcher.text_bytes + 2 * t->patched_bytes;
+  size_t working_bytes = t->patcher.text_bytes + 2 * (t->patched_bytes + t->completed_bytes);
+  if (t->replay != NULL) working_bytes += write_replay_memory_bytes(t->replay);
   t->job.bytes = t->operations_max * sizeof t->operations[0] + t->text.capacity + t->parsed_bytes +
                  checks_memory_bytes(t->checks) + conformance_memory_bytes(&t->conformance) +
                  (working_bytes > 2 * t->reserved_bytes ? working_bytes : 2 * t->reserved_bytes);
@@ -550,7 +675,7 @@ static enum api_action result(struct exchange *x, struct job *job, struct replic
   if (transaction_replay_if_retry(x, t, *stored)) return API_RESPONDED;
   if (t->refusal.error != NULL) return transaction_respond_failure(x, t->refusal.operation, t->refusal.error);
   if (stored->outcome == STORE_BASE_MOVED) return start_again(x, t);
-  const bool is_put = !t->is_transaction && !t->has_patches;
+  const bool is_put = !t->is_transaction && !t->operations[0].is_patch;
   if (is_put || outcome_is_violation(stored->outcome)) return respond_to_write_result(x, reply);
   if (stored->outcome != STORE_REFUSED) return transaction_respond_success(x, t, stored);
 
@@ -570,10 +695,12 @@ static void release(struct job *job) {
   for (size_t i = 0; i < t->operations_n; i++) {
     bytes_close(&t->operations[i].names);
     new_document_close(&t->operations[i].document);
+    draft_close(&t->operations[i].draft);
   }
   checks_free(t->checks, job->replica);
   refusal_close(&t->refusal);
   bytes_close(&t->text);
+  free(t->replay);
   free(t->operations);
   free(t);
 }
@@ -606,9 +733,12 @@ static struct transaction *single_write_new(struct exchange *x, const struct com
   return t;
 }
 
-enum api_action transaction_begin_put(struct exchange *x, const struct command *command) {
+enum api_action transaction_begin_put(struct exchange *x, const struct command *command, bool needs_base) {
   struct transaction *t = single_write_new(x, command, command->body);
   t->operations[0].command.body = slice_of_bytes(&t->text);
+  t->operations[0].draft.text = slice_of_bytes(&t->text);
+  t->operations[0].needs_base = needs_base;
+  t->makes_attempts = needs_base;
   if (x->body_id.at == NULL || json_type(x->body_id) == JSON_NULL) t->operations[0].id_choice = ID_INSERTED;
   return job_begin(x, &t->job, &change_type);
 }
@@ -617,7 +747,9 @@ enum api_action transaction_begin_patch(struct exchange *x, const struct command
                                         enum json_patch_kind kind, bool is_plain, bool creates) {
   struct transaction *t = single_write_new(x, command, json_trim(x->body));
   struct operation *op = &t->operations[0];
-  op->is_patch = t->has_patches = true;
+  t->makes_attempts = true;
+  op->is_patch = true;
+  op->needs_base = true;
   op->kind = kind;
   op->patch = slice_of_bytes(&t->text);
   op->is_plain = is_plain;
@@ -635,6 +767,7 @@ enum api_action transaction_post(struct exchange *x) {
   struct transaction *t = transaction_new(x, json_trim(x->body), TRANSACTION_BUCKETS);
   t->job.postpone = postpone;
   t->is_transaction = true;
+  t->is_folded = prefers_folded(x->request);
   if (!transaction_find_operations(x, slice_of_bytes(&t->text), &operations) ||
       !idempotency_claim_key(x, NULL)) {
     release(&t->job);

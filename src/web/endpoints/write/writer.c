@@ -30,7 +30,7 @@ static bool may_have_several_entries(const struct bulk_writer *w, const struct e
     return true;
   /* A duplicate stops a change by filter, and a patch that is repeated may find its value taken. */
   for (size_t i = 0; i < w->ready_n; i++)
-    if (w->writes[i].kind == WRITE_PATCH) return false;
+    if (w->writes[i].kind == WRITE_PATCH || w->writes[i].kind == WRITE_REPLACE_BASE) return false;
   return true;
 }
 
@@ -106,7 +106,7 @@ struct write *writer_next(const struct bulk_writer *w) {
 }
 
 static bool needs_base(const struct write *write) {
-  return write->kind == WRITE_PATCH || write->kind == WRITE_DELETE;
+  return write->kind == WRITE_PATCH || write->kind == WRITE_DELETE || write->kind == WRITE_REPLACE_BASE;
 }
 
 const struct store_record *writer_load_base(struct bulk_writer *w, const struct exchange *x) {
@@ -126,16 +126,25 @@ static void make_command(const struct write *write, struct command *command) {
                               .condition = write->kind == WRITE_REPLACE ? COMMAND_ALWAYS : COMMAND_CREATE,
                               .collection = write->collection,
                               .id = write->id,
-                              .body = write->text,
+                              .body = draft_document(&write->draft),
                               .lasts_ms = write->lasts_ms,
                               .stamp = write->stamp};
-  if (write->kind == WRITE_PATCH) {
-    command->body = slice_of_bytes(&write->patched);
+  if (write->kind == WRITE_PATCH || write->kind == WRITE_FILL)
     command->lasts_ms = patched_document_ttl(write->lasts_ms, base != NULL, base != NULL && base->expires);
-  }
   if (base == NULL) return;
   command->condition = write->kind == WRITE_DELETE ? COMMAND_IF_REVISION : COMMAND_IF_BASE;
   command->revision = base->revision;
+}
+
+/* The result of a patch depends on the strict schema, which may have changed since the last slice. */
+static void restart_patch_if_outdated(struct bulk_writer *w, const struct exchange *x) {
+  struct write *write = writer_next(w);
+  const uint64_t hash = newest_strict_schema_hash(x, write->collection);
+  if (hash == w->schema_hash) return;
+  stop_preparing(w);
+  w->schema_hash = hash;
+  w->stage = STAGE_HAS_BASE;
+  write->stamp = 0;
 }
 
 static enum writer_status apply_patch(struct bulk_writer *w, struct exchange *x, size_t *budget,
@@ -156,20 +165,34 @@ static enum writer_status apply_patch(struct bulk_writer *w, struct exchange *x,
 
 /* A unique index looks at each write, whether its values change or not. */
 static size_t count_index_updates(const struct store *store, const struct write *write) {
-  if (write->kind != WRITE_PATCH || write->base == NULL || store_has_unique_index(store, write->collection))
+  if (write->kind == WRITE_DELETE || write->base == NULL || store_has_unique_index(store, write->collection))
     return store_count_collection_indexes(store, write->collection);
-  return store_count_touched_indexes(store, write->base, slice_of_bytes(&write->patched));
+  return store_count_touched_indexes(store, write->base, draft_document(&write->draft));
 }
 
 static enum writer_status check_write(struct bulk_writer *w, struct exchange *x, size_t *budget,
                                       struct error *error) {
   struct write *write = writer_next(w);
   struct command command;
+  struct draft *draft = &write->draft;
+  draft->text = write->kind == WRITE_PATCH ? slice_of_bytes(&write->patched) : write->text;
+  draft->has_base = write->kind != WRITE_REPLACE;
+  draft->base = write->base != NULL ? store_record_body(write->base) : (struct slice){0};
   make_command(write, &command);
-  const enum schema_result checked = conformance_step(&w->conformance, x, &command, budget, error);
+  const enum schema_result checked = conformance_step(&w->conformance, x, draft, &command, budget, error);
+  write->stamp = command.stamp;
+  if (draft->awaits_base) write->kind = WRITE_REPLACE_BASE;
   if (checked == SCHEMA_MORE) return WRITER_MORE;
   if (checked == SCHEMA_INVALID && write->kind == WRITE_PATCH) patch_explain_violation(write->text, error);
   if (checked == SCHEMA_INVALID) return WRITER_VIOLATION;
+  const size_t completed_bytes = draft->completed.text.n;
+  if (write->kind == WRITE_FILL && completed_bytes == 0) {
+    writer_drop_next(w);
+    return WRITER_MORE;
+  }
+  /* Defaults may have made the document far larger than its batch had room for. */
+  const size_t bytes = write->copied_bytes + (completed_bytes > 0 ? completed_bytes : write->patched.n);
+  if (completed_bytes > 0 && w->ready_n > 0 && w->bytes + bytes > 2 * WRITER_BATCH_BYTES) return WRITER_FULL;
 
   uint64_t growth_bytes = w->growth_bytes;
   if (write->kind != WRITE_DELETE) growth_bytes += write_store_growth_bytes(x, &command);
@@ -177,9 +200,8 @@ static enum writer_status check_write(struct bulk_writer *w, struct exchange *x,
     write_explain_no_space(x, growth_bytes, error);
     return WRITER_REFUSED;
   }
-  write->stamp = command.stamp;
   w->growth_bytes = growth_bytes;
-  w->bytes += write->copied_bytes + write->patched.n;
+  w->bytes += bytes;
   w->cost += 1 + count_index_updates(replica_store(x->replica), write);
   w->ready_n++;
   if (w->cost >= COMMAND_BATCH_MAX && has_room_for_entry(w) && may_have_several_entries(w, x)) {
@@ -205,6 +227,7 @@ enum writer_status writer_prepare(struct bulk_writer *w, struct exchange *x, siz
   if (w->ready_n == w->n) return WRITER_READY;
   if (w->spans_entries && w->cost >= COMMAND_BATCH_MAX) return WRITER_FULL;
   if (needs_base(writer_next(w)) && w->stage < STAGE_HAS_BASE) return WRITER_NEEDS_BASE;
+  if (writer_next(w)->kind == WRITE_PATCH) restart_patch_if_outdated(w, x);
   enum writer_status status;
   if (writer_next(w)->kind == WRITE_PATCH && w->stage < STAGE_PATCHED)
     status = apply_patch(w, x, budget, error);
@@ -306,6 +329,7 @@ void writer_finish(struct bulk_writer *w, struct write *write) {
   store_record_unref(write->base);
   if (write->copy.data != NULL) bytes_close(&write->copy);
   if (write->patched.data != NULL) bytes_close(&write->patched);
+  draft_close(&write->draft);
   write->base = NULL;
   write->kind = WRITE_FINISHED;
 }
@@ -317,6 +341,7 @@ void writer_restart(struct bulk_writer *w) {
     if (w->writes[i].kind == WRITE_FINISHED) continue;
     w->writes[i].stamp = 0; /* a patch may give another document next time */
     bytes_close(&w->writes[i].patched);
+    draft_close(&w->writes[i].draft);
     w->writes[kept_n++] = w->writes[i];
   }
   w->n = kept_n;
@@ -326,7 +351,9 @@ void writer_restart(struct bulk_writer *w) {
 size_t writer_memory_bytes(const struct bulk_writer *w) {
   size_t bytes = w->capacity * sizeof *w->writes + w->small_copies.capacity + w->patcher.text_bytes +
                  conformance_memory_bytes(&w->conformance);
-  for (size_t i = 0; i < w->n; i++) bytes += w->writes[i].copy.capacity + w->writes[i].patched.capacity;
+  for (size_t i = 0; i < w->n; i++)
+    bytes += w->writes[i].copy.capacity + w->writes[i].patched.capacity +
+             w->writes[i].draft.completed.text.capacity;
   return bytes;
 }
 

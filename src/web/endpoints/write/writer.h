@@ -1,6 +1,7 @@
-/* The writer puts the documents of an import, a restore or a change by filter into the log, a batch at a
- * time. It patches each document, checks it against its schema and the free space, and repeats a write that
- * another one has overtaken. Its caller finds the documents, decides what a failure means, and responds.
+/* The writer puts the documents of an import, a restore, a filling or a change by filter into the log, a
+ * batch at a time. It patches and completes each document, checks it against its schema and the free space,
+ * and repeats a write that another one has overtaken. Its caller finds the documents, decides what a failure
+ * means, and responds.
  *
  * 1. Call writer_prepare(). Whenever it returns WRITER_READY, add a write, until the batch is full.
  * 2. Call writer_propose(). Operation i of the job's result belongs to writes[i].
@@ -23,7 +24,15 @@
 enum { WRITER_BATCH_BYTES = 256 * 1024 }; /* a larger document gets a batch of its own */
 enum { WRITER_ENTRIES_MAX = 16 };         /* of a batch */
 
-enum write_kind { WRITE_FINISHED, WRITE_CREATE, WRITE_REPLACE, WRITE_PATCH, WRITE_DELETE };
+enum write_kind {
+  WRITE_FINISHED,
+  WRITE_CREATE,
+  WRITE_REPLACE,
+  WRITE_REPLACE_BASE, /* the writer turns a WRITE_REPLACE into this if timestamps depend on the old version */
+  WRITE_PATCH,
+  WRITE_DELETE,
+  WRITE_FILL, /* comes with its base, whose body is its text; the writer drops it if that is complete */
+};
 
 struct write {
   enum write_kind kind;
@@ -31,9 +40,10 @@ struct write {
   struct slice collection, id, text; /* `text` is the document or the patch */
   uint64_t lasts_ms;                 /* the time to live that the request asks for */
   uint64_t line;                     /* the number of the line in the request's body */
-  struct store_record *base;         /* a reference to the version that is patched or deleted; NULL: none */
+  struct store_record *base;         /* a reference to the version that is changed; NULL: none */
   struct bytes copy, patched;        /* see writer_add_copy(); the result of the patch; both owned */
   size_t copied_bytes;               /* in `copy`, or in the writer's `small_copies` */
+  struct draft draft;                /* the caller sets only its rule for timestamps */
   uint64_t stamp;                    /* see conformance.h */
 };
 
@@ -59,6 +69,7 @@ struct bulk_writer {
   uint64_t growth_bytes;     /* how much the batch enlarges the store */
   struct bytes small_copies; /* saves an allocation for each short document; it never moves; owned */
   struct patcher patcher;
+  uint64_t schema_hash; /* newest_strict_schema_hash() for the patch of the next write */
   struct conformance conformance;
   struct latches latches;  /* the latch of writes[0], if its document is busy */
   struct bytes latched_id; /* owned */
