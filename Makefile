@@ -10,7 +10,7 @@ MODULE = $(ROOM)
 
 TORTURES = processes once sale bookings unique schemas strict search limits fill locks desk holders calls late replay undo moments power sim
 PYTHON_BENCHES = abuse change contention groups history_cost index_build lists overload postgres previous reads restart rolling sdk search small_host standby streams tls undo year
-BENCHES = $(sort backup busy checks compare distance export failover page schemas static strict turns unique validator $(PYTHON_BENCHES))
+BENCHES = $(sort backup busy checks compare distance export failover page schemas static strict tables turns unique validator $(PYTHON_BENCHES))
 
 CORACLE = $(BUILD)/release/coracle
 # Most tests wait more than they compute.
@@ -350,7 +350,7 @@ bench-failover: build | setup-all
 	@sh cmake/setup.sh clients
 	$(BENCH_PYTHON) test/bench/client_failover.py $(CORACLE) $(ARGS)
 
-bench-schemas bench-strict bench-unique: bench-%: build | setup-all
+bench-schemas bench-strict bench-tables bench-unique: bench-%: build | setup-all
 	$(BENCH_PYTHON) test/bench/declarations.py $(CORACLE) $* $(ARGS)
 
 bench-turns bench-validator: $(BUILD)/release/CTestTestfile.cmake

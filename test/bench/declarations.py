@@ -1,15 +1,17 @@
 #!/usr/bin/env python3
 """Measures what a unique index or a schema costs: the slowest write during its declaration, and the rate of writes.
 
-    python3 test/bench/declarations.py BUILD/coracle unique|schemas|strict [--documents 1000000]
+    python3 test/bench/declarations.py BUILD/coracle unique|schemas|strict|tables [--documents 1000000]
 
 Three nodes run on this machine, with two equal collections of orders. One of them gets a unique index on `created`, or
 a schema for ten fields. Meanwhile one client writes small documents, one after the other; the same period before shows
 the machine's own delays. Then PUTs replace orders in each collection in turn.
 
-`strict` compares the processor time of one node under a strict schema and under the same plain one."""
+`strict` compares the processor time of one node under a strict schema and under the same plain one. `tables` compares
+a table with a strict schema, under which the client sends the defaults and timestamps itself."""
 
 import argparse
+import json
 import os
 import statistics
 import time
@@ -157,9 +159,42 @@ def measure_strict(make_cluster: ClusterMaker, options: argparse.Namespace) -> N
             print(f"{what}: {statistics.median(times_us[False]):.1f} µs, and {ratio:.3f} times that if strict")
 
 
+def measure_tables(make_cluster: ClusterMaker, options: argparse.Namespace) -> None:
+    """Measures as measure_strict() does. Both collections store documents of the same size."""
+    node, _ = make_cluster(1, ["--storage=memory"]).start().wait_formed()
+    times = {name: "2026-03-01T09:00:00.000Z" for name in ("created", "updated")}
+    whole = json.loads("{" + FIELDS % (1, 1) + "}") | times
+    defaults = {name: PROPERTIES[name] | {"default": whole[name]} for name in ("status", "gift", "tags")}
+    short = {name: value for name, value in whole.items() if name not in defaults | times}
+
+    def time_us(connection: Connection, method: str, name: str, document: object) -> float:
+        paths = [f"/v1/collections/{name}" + (f"/{n}" if method == "PUT" else "") for n in range(15 * CONNECTIONS)]
+        body, headers = json.dumps(document, separators=(",", ":")), {"Prefer": "return=minimal"}
+        requests, before_s = [request_bytes(method, path, body, headers) for path in paths], node.processor_s()
+        for first in range(0, len(requests), CONNECTIONS):
+            connection.send(b"".join(requests[first:first + CONNECTIONS]))
+            assert all(connection.answer().status < 300 for _ in range(CONNECTIONS))
+        return (node.processor_s() - before_s) * 1e6 / len(requests)
+
+    for name, query in (("strict", "strict=true"), ("table", "table=true"), ("stamped", "table=true")):
+        fields = PROPERTIES | defaults | {field: {"type": "string", "format": "date-time"} for field in times}
+        if name == "stamped":
+            fields |= {field: fields[field] | {"x-timestamp": field} for field in times}
+        ask(node, "PUT", f"/v1/collections/{name}/schema/current?{query}", ORDER | {"properties": fields})
+    with Connection(node.port) as connection:
+        for method in ("PUT", "POST"):
+            runs: dict[str, list[float]] = {"strict": [], "table": [], "stamped": []}
+            for name in in_turns(list(runs), 4 * options.rounds):
+                runs[name].append(time_us(connection, method, name, short if name == "stamped" else whole))
+            print(f"{method} under a strict schema: {statistics.median(runs['strict']):.1f} µs")
+            for name, what in (("table", "a complete document"), ("stamped", "three defaults and two timestamps")):
+                low, ratio, high = statistics.quantiles(a / b for a, b in zip(runs[name], runs["strict"]))
+                print(f"  to a table, {what}: {ratio:.2f} times that (quartiles {low:.2f} and {high:.2f})")
+
+
 if __name__ == "__main__":
     parser = parser_of(__doc__, documents=1_000_000, rounds=15, seconds=1.0)
-    kinds = {"unique": measure_unique, "schemas": measure_schema, "strict": measure_strict}
+    kinds = {"unique": measure_unique, "schemas": measure_schema, "strict": measure_strict, "tables": measure_tables}
     parser.add_argument("kind", choices=kinds)
     arguments = parser.parse_args()
     run_benchmark(kinds[arguments.kind], arguments)

@@ -6,6 +6,7 @@ that is there before (unless the row makes none), and {etag} its ETag. The patte
 expressions; None: the header is not there."""
 
 import dataclasses
+import json
 import re
 
 ETAG = r'"\d+"'
@@ -152,7 +153,13 @@ INDEXES = [
 SCHEMA = COLLECTION + "/schema/current"
 NEEDS_N = '{"required":["n"]}'
 WITH_SCHEMA = [("PUT", SCHEMA, NEEDS_N, {})]
+UNFINISHED_TABLE = '{"collection":"{collection}","strict":true,"table":"unfinished","schema":%s}\n' % json.dumps(
+    '{"properties":{"n":true,"m":{"default":1}},"additionalProperties":true}')
+WITH_UNFINISHED = [("POST", ALL + "?existing=replace&edited=true", BACKUP.replace("\n", "\n" + UNFINISHED_TABLE, 1),
+                    {"Content-Type": NDJSON})]
 SCHEMAS = [
+    Row("list by a field that is being filled", "GET", COLLECTION + "?m:eq=1", 409, "field_being_filled",
+        before=WITH_UNFINISHED),
     *both(
         Row("schema", "GET", SCHEMA, 200, before=WITH_SCHEMA, shows=f"^{re.escape(NEEDS_N)}$"),
         Row("schema that is none", "GET", SCHEMA, 404, "schema_not_found"),

@@ -367,3 +367,11 @@ def test_members_and_tokens_without_others(make_cluster):
     other.kill()
     for method, path, body in [*changes, ("PUT", SCHEMA, "true"), ("GET", TOKENS, None), ("HEAD", TOKENS, None)]:
         wait_until("no leader", lambda r=(method, path + "?wait_ms=0", body): follower.request(*r).status == 503)
+
+
+@pytest.mark.parametrize("operation, status", [("test", 409), ("replace", 422)])
+def test_a_patch_in_an_overlay_fails_its_read(make_cluster, operation, status):
+    leader, _ = make_cluster(1).start().wait_formed()
+    patch = '[{"op":"%s","path":"/id/x","value":1}]' % operation
+    entry = '{"path":"items/a","writes":[{"method":"patch","body":%s}]}' % patch
+    assert leader.request("POST", "/v1/reads", '{"reads":[{"path":"items","overlay":[%s]}]}' % entry).status == status

@@ -36,6 +36,7 @@ START = [
         ("cluster-api.md", 6),
         ("unique.md", 7),
         ("schemas.md", 6),
+        ("tables.md", 10),
         ("declarations.md", 4),
         ("locks.md", 8),
         ("terminal.md", 9),

@@ -52,3 +52,32 @@ def test_strict_schemas_go_back(
     restored, _ = of_old_nodes(make_cluster(1)).start().wait_formed()
     command(restored, "restore", tmp_path / "backup", status=0)
     check_strict_schemas(restored)
+
+
+TABLE = ("PUT", "/v1/collections/items/schema/current?table=true&existing=fill", '{"properties":{"n":{"default":1}}}')
+
+
+def test_an_old_member_prevents_a_table_whoever_leads(make_cluster: Callable[..., Cluster]) -> None:
+    cluster = start_mixed(make_cluster, BINARY, OLD_BINARY, [*PATIENT, "--follower-writes", "forward"])
+    new, _, old = cluster.nodes
+    for leader in (old, new):
+        make_leader(cluster, leader)
+        assert leader.put("a", "{}").status < 300
+        assert new.request(*TABLE).code == "cluster_too_old"
+        assert old.request(*TABLE).code in ("invalid_parameter", "cluster_too_old")
+        assert (new.get("/v1/schemas").json(), new.get("/v1/collections/items").json()) == ([], [{"id": "a"}])
+    assert version(new) == 13
+
+
+def test_only_a_stored_table_ends_the_way_back(make_cluster: Callable[..., Cluster]) -> None:
+    cluster = of_old_nodes(make_cluster(1)).start()
+    node, _ = cluster.wait_formed()
+    node.put("a", "{}")
+    restart_as(cluster, node, BINARY)
+    method, path, schema = TABLE
+    assert node.request(method, path + "&dry_run=true", schema).json()["incomplete"] == 1
+    assert node.request(method, path.replace("fill", "check"), schema).code == "documents_need_filling"
+    restart_as(cluster, node, OLD_BINARY)
+    restart_as(cluster, node, BINARY)
+    assert node.request(*TABLE).json()["filled"] == 1
+    assert version(node) == 14

@@ -270,6 +270,7 @@ static bool end_list(struct footprint *f, bool conflicts, size_t *budget) {
 
 /* Continues to compare f->write with the current list. Returns true on a conflict. */
 static bool compare_with_list(struct footprint *f, size_t *budget) {
+  assert(f->lists_left > 0 && f->lists_left <= f->lists_n);
   struct footprint_list *list = &f->lists[f->lists_left - 1];
   const struct named_read *read = list->read;
   const struct selection *s = &read->listing->selection;
@@ -277,7 +278,7 @@ static bool compare_with_list(struct footprint *f, size_t *budget) {
   const struct slice old = f->old != NULL ? store_record_body(f->old) : (struct slice){0};
   enum bearing new_bearing;
   struct place new_place;
-  assert(f->lists_left <= f->lists_n);
+
   /* A stage returns false when its budget has run out, calls end_list() when it knows the answer, or
    * breaks for the next stage. */
   switch (f->stage) {

@@ -293,6 +293,7 @@ static const struct slice_request schemas[] = {
     {200, "PUT", SCHEMA "?dry_run=true", JSON, TEXTS("8")},
     {200, "PUT", SCHEMA "?dry_run=true&nullable=true", JSON, "{$SPACE\"nullable\":true,\"tpye\":1}"},
     {200, "PUT", SCHEMA "?dry_run=true&strict=true", JSON, TEXTS("8")},
+    {200, "PUT", SCHEMA "?dry_run=true&table=true&existing=fill", JSON, TEXTS("8")},
     {409, "PUT", SCHEMA "?existing=check", JSON, TEXTS("8")},
     {400, "PUT", SCHEMA, JSON, "{$SPACE\"properties\":{\"n\":{\"maximum\":\"$JSON\"}}}"},
     {201, "PUT", SCHEMA "?existing=check&wait_ms=5", "Content-Type: application/schema+json\r\n",
