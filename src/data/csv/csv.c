@@ -486,9 +486,11 @@ static void append_exported(struct csv *csv, const struct csv_column *column, co
                                      : slice_of_bytes(&csv->cell);
   const char first = text.n > 0 ? *text.at : ' ';
   /* An integer that is too long for a spreadsheet has the apostrophe too. If a spreadsheet saved the table
-   * again, most quotes are gone, and such an integer cannot be told from a string. */
+   * again, most quotes are gone, and such an integer cannot be told from a string. Nor can any number in a
+   * column with codes, which are digits that stand for text, such as the postcode 01067. */
   const bool is_number = !cell->is_quoted && (first == '-' || (first >= '0' && first <= '9')) &&
                          (csv->check->has_quoted_names || !(has_mark || column->has_codes));
+  /* The user has listed this column in the option `text`, which overrides the export's types. */
   if (column->stays_text) {
     name_quote(text, out);
     return;

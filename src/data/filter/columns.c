@@ -3,8 +3,8 @@
 #include "filter/internal.h"
 
 enum {
-  ROW_UNITS = 1, /* for comparing a row with eight bytes */
-  COMPARED_BYTES_MAX = 256,
+  ROW_UNITS = 1,            /* for comparing a row with eight bytes */
+  COMPARED_BYTES_MAX = 256, /* bounds the work on one row; a rough choice */
 };
 
 static void charge_comparison(uint64_t rows, size_t bytes, size_t *budget) {
@@ -60,9 +60,11 @@ static struct filtered_rows test_whole_column(const struct condition *c, const s
   case OPERATOR_GT:
   case OPERATOR_GTE:
   case OPERATOR_PREFIX:
+    /* Only a list of operands has a set, and of these operators only equality takes a list. */
     if (c->set != NULL && (c->operands_n > OPERANDS_MAX || (rows & column_numbers(column)) == 0))
       return look_up_texts(c, column, bases, rows, budget);
-    /* A row that leaves `rows` stays undecided: it neither matches nor fails. */
+    /* A row that leaves `rows` stays undecided: it neither matches nor fails. The loop below cannot pause, so
+     * long operands are left to the evaluator. */
     if (c->operands_n * c->text_bytes_max > COMPARED_BYTES_MAX) rows = 0;
     rows &= column->rows[ROWS_TEXTS] | column_numbers(column) | column->rows[ROWS_WORDS];
     for (size_t i = 0; i < c->operands_n && met != rows; i++) {

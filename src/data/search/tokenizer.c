@@ -167,7 +167,9 @@ static void look_ahead(struct tokenizer *t) {
   const int32_t first = take_punctuation(&rest, t->has_escapes);
   const int32_t second = take_punctuation(&rest, t->has_escapes);
   bool continues = classify(second) == CLASS_LETTER && joins(last, first, second);
-  /* An apostrophe joins O'Brien, but neither the possessive in Anna's nor the article in l'eau. */
+  /* An apostrophe joins O'Brien, but neither the possessive in Anna's nor the article in l'eau. That s
+   * and that l are clitics, which match.c may make optional in a query. The word before the apostrophe is
+   * marked so that inverter.c can also index both words as one, depending on the language. */
   if (continues && first == '\'') {
     if ((second | 0x20) == 's' && classify(take_punctuation(&rest, t->has_escapes)) == CLASS_SEPARATOR) {
       word->is_before_apostrophe = true;

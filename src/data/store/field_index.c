@@ -485,9 +485,11 @@ bool declared_indexes_scan_ahead(struct store *store, struct slice collection, s
   if (!has_long_arrays && !scan->is_repeated) return true;
 
   struct field_values after;
+  /* A deletion has an empty body. It is passed as NULL, which stands for no document. */
   m->work += field_values_find_in(&after, &paths, body.n > 0 ? body : (struct slice){0});
   declared_indexes_unshare(m);
-  /* The scan remembers how many indexes are prepared, so the next turn continues there. */
+  /* After a return of false, the replica resets m->work with store_take_index_work_count(), and this call is
+   * repeated. The scan remembers how many indexes are prepared, so it continues there. */
   while (scan->indexes_n < range.n) {
     const size_t work_before = m->work;
     prepare_long_array(m, &m->all[range.first + scan->indexes_n], fields[scan->indexes_n], scan, &after);

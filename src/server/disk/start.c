@@ -70,8 +70,10 @@ static int read_snapshot(struct disk *disk, struct disk_found *found, struct unb
   char name[FILES_NAME_BYTES_MAX];
   uint64_t *indexes;
   size_t n;
+  /* The folder may also hold the file "incoming", an incomplete snapshot, which is not listed. */
   int error = numbered_list(disk->files, SNAPSHOT_FOLDER, "incoming",
                             "not a snapshot: move it out of the data directory", &indexes, &n, fault);
+  /* Only `coracle recover` names a damaged snapshot. It needs no image, since it uses the history instead. */
   if (disk->options.damaged_snapshot != NULL) found->snapshot = *disk->options.damaged_snapshot;
   while (error == 0 && n > 0 && found->image == NULL) {
     const uint64_t index = indexes[--n];

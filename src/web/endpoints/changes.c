@@ -636,6 +636,7 @@ enum api_action changes_get(struct exchange *x) {
   f->api = x->api;
   ++*streams_counter(f->api);
   f->selection = list_parameters_of(x) != NULL ? &list_parameters_of(x)->selection : NULL;
+  /* GET /v1/activity counts the request under the shape of its query. */
   if (f->selection != NULL) shape_name_list(x, f->selection);
   f->since = since;
   f->media = x->media;

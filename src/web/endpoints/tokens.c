@@ -265,6 +265,8 @@ static bool change_grant(const struct exchange *x, const struct token_change *c,
     return error_set(error, PROBLEM_TOKEN_EXISTS,
                      "The cluster has reached its limit of %d tokens; remove an unused token first.",
                      GRANTS_MAX);
+  /* Only TOKEN_SET can succeed for "anyone". If it has a record, finishing or cancelling a renewal fails in
+   * the switch below, as for any token that is not being renewed. */
   if (is_anyone && c->kind != TOKEN_SET &&
       (!is_there || c->kind == TOKEN_RENEWED || c->kind == TOKEN_REMOVED))
     return reject(error, "\"anyone\" stands for requests without a token, so it cannot be renewed or "
@@ -321,6 +323,7 @@ static enum api_action propose(struct exchange *x, struct token_change *c) {
   struct grant grant = {0};
   struct bytes record = {0};
   struct error error;
+  /* A full disk stops ordinary writes, but tokens can still be changed while its reserved space lasts. */
   bool is_fine = x->view->has_reserve || leader_can_write(x->view, &error);
   if (is_fine) is_fine = require_protocol_version(x, PROTOCOL_TOKENS, &error);
   if (is_fine && current != NULL && !grant_decode(store_record_body(current), &grant))
@@ -349,7 +352,8 @@ static enum api_action propose(struct exchange *x, struct token_change *c) {
   c->is_proposed = true;
   if (c->wanted.tokens_n > 0 && !list_is_linked(&c->proposed))
     list_append(&token_state_of(x->api)->proposed, &c->proposed);
-  const enum api_action action = job_propose(x, &c->job, &command, 0);
+  const uint64_t growth_bytes = 0; /* a token does not count as growth of the stored documents */
+  const enum api_action action = job_propose(x, &c->job, &command, growth_bytes);
   bytes_close(&record);
   if (c->attempts == 0) access_audit(x, "%s %s", verbs[c->kind], c->wanted.name);
   c->attempts++;
@@ -396,7 +400,8 @@ static enum api_action begin(struct exchange *x, enum kind kind) {
   const bool makes_token = kind == TOKEN_ADDED || kind == TOKEN_RENEWED;
   if (!preconditions_require_none(x, "A token has no ETag; leave If-Match and If-None-Match out."))
     return API_RESPONDED;
-  /* Proxies may give keys to PUT and DELETE, which can be sent twice anyway. */
+  /* Only a token's hash is stored, so a response with a new token could not be replayed. The other requests
+   * tolerate a key, since proxies may add one and they can be sent twice anyway. */
   if (makes_token &&
       !idempotency_require_no_key(x, "Token requests do not support Idempotency-Key; leave it out."))
     return API_RESPONDED;

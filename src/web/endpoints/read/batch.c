@@ -115,6 +115,8 @@ static bool open_reads(struct exchange *x, struct batch *b, size_t *budget) {
  * index only while the store has not changed since the view. */
 static bool take_view(struct exchange *x, struct batch *b, size_t *budget) {
   struct reading *r = &b->reading;
+  /* A large transaction hides the indexes from new views while it changes them without memory for a copy. A
+   * list would then read every document, so it waits. */
   const bool awaits_indexes =
       store_hides_indexes(replica_store(x->replica)) && x->view->now_ms < b->deadline_ms;
   for (size_t i = 0; i < b->reads_n; i++) {
@@ -129,7 +131,8 @@ static bool take_view(struct exchange *x, struct batch *b, size_t *budget) {
     if (readiness == SEARCH_IS_REFUSED) return reject_read(x, i, &r->error);
     b->awaits_search = readiness == SEARCH_MUST_WAIT || awaits_indexes;
     if (b->awaits_search) return true;
-    x->call->job_kind = JOB_SCAN; /* a pause has given up the job slot */
+    /* search_pause() may have lifted the limit on this job. Its next step needs a slot for scans again. */
+    x->call->job_kind = JOB_SCAN;
   }
   /* No read has to wait. The response's head is written now, so that it describes the moment of the view. */
   reading_open(r, x);
@@ -146,6 +149,7 @@ static bool take_view(struct exchange *x, struct batch *b, size_t *budget) {
 
   size_t left = NODE_TURN_UNITS;
   for (size_t i = 0; i < b->reads_n && left > 0; i++) {
+    /* An overlay holds a client's uncommitted writes. Its list can begin only after they are parsed. */
     if (b->reads[i].id.at == NULL && b->reads[i].overlay.at == NULL)
       b->results[i] = read_result_new(&b->reads[i], r, x, &left);
     if (r->has_failed) return reject_read(x, i, &r->error);
