@@ -211,6 +211,11 @@ static enum verdict test_list(struct key_filter *f, const struct condition *c, s
   return condition_has_operand(c, slice_of_bytes(&f->value)) ? VERDICT_HOLDS : VERDICT_FAILS;
 }
 
+static enum verdict opposite_of(enum verdict verdict) {
+  if (verdict == VERDICT_UNKNOWN) return VERDICT_UNKNOWN;
+  return verdict == VERDICT_HOLDS ? VERDICT_FAILS : VERDICT_HOLDS;
+}
+
 /* Each of `parts` reaches to the end of the key. A key lacks the parts that follow an inexact one. */
 static enum verdict test_node(struct key_filter *f, size_t at, const struct slice parts[]) {
   const struct test_node *node = &f->nodes[at];
@@ -222,13 +227,13 @@ static enum verdict test_node(struct key_filter *f, size_t at, const struct slic
       if (verdict == decisive) return verdict;
       is_unknown = is_unknown || verdict == VERDICT_UNKNOWN;
     }
-    return is_unknown ? VERDICT_UNKNOWN : VERDICT_HOLDS - decisive;
+    return is_unknown ? VERDICT_UNKNOWN : opposite_of(decisive);
   }
   const struct slice part = parts[node->part];
   if (part.n == 0) return VERDICT_UNKNOWN;
   const enum verdict verdict = node->type == NODE_LIST ? test_list(f, node->condition, part)
                                                        : test_intervals(f, node, (const uint8_t *)part.at);
-  return node->condition->is_negated ? VERDICT_HOLDS - verdict : verdict;
+  return node->condition->is_negated ? opposite_of(verdict) : verdict;
 }
 
 bool key_filter_test(struct key_filter *f, struct slice key, uint64_t *met) {

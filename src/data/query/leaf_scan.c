@@ -327,8 +327,10 @@ struct batch_step leaf_scan_next(struct leaf_scan *l) {
   l->row = take_first_row(l, &l->left);
   step.record = l->records[l->row];
   if ((l->unparsed >> l->row & 1) != 0) {
-    ((l->matches >> l->row & 1) != 0 ? evaluator_begin_match
-                                     : evaluator_begin)(l->evaluator, store_record_body(step.record));
+    if ((l->matches >> l->row & 1) != 0)
+      evaluator_begin_match(l->evaluator, store_record_body(step.record));
+    else
+      evaluator_begin(l->evaluator, store_record_body(step.record));
     return step;
   }
   give_fields(l, l->of_query, l->evaluator->query->paths.n, &l->evaluator->finder);

@@ -69,7 +69,10 @@ int csv_command(int argc, char **argv) {
     return status;
   }
   const bool is_parsed = csv_read(&csv, slice_of_bytes(&file), &values.csv);
-  (is_parsed ? csv_describe : csv_explain)(&csv, &description);
+  if (is_parsed)
+    csv_describe(&csv, &description);
+  else
+    csv_explain(&csv, &description);
   if (!is_parsed) {
     status = print_file_error(values.file, bytes_text(&description));
     goto done;

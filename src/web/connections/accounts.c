@@ -192,13 +192,18 @@ void accounts_count(struct connections *c, struct client *client) {
 /* ---- The bound ---- */
 
 void connections_limit_memory(struct connections *c, uint64_t max_bytes, uint64_t left_bytes) {
-  /* The rest of the node needs what is left too, so clients take half of it, and nothing of its end. */
+  /* The rest of the node needs the free memory too. So clients leave its end alone, which is a sixteenth of
+   * the limit up to END_BYTES_MAX, and may take half of the remainder. These shares are rough choices, but
+   * memory_usable_bytes() in net/machine.c assumes the half and the sixteenth. */
   const uint64_t end_bytes = max_bytes / 16 < END_BYTES_MAX ? max_bytes / 16 : END_BYTES_MAX;
   const uint64_t spare_bytes = left_bytes > end_bytes ? (left_bytes - end_bytes) / 2 : 0;
   const uint64_t least = api_clients_bytes_min(c->document_bytes_max);
   c->ceiling_bytes = c->numbers.bytes + spare_bytes;
-  uint64_t bound = c->ceiling_bytes;
+  /* admission.c refuses a large read only if it would not fit even with the last sixteenth. */
   c->available_bytes = c->ceiling_bytes + smaller_of(left_bytes, max_bytes / 16);
+  /* With plenty of memory, the bound is a fixed part of the limit. In a shortage it falls with the ceiling,
+   * but not below `least`, so that a full node can still serve requests. */
+  uint64_t bound = c->ceiling_bytes;
   if (bound > max_bytes / API_CLIENTS_MEMORY_PART) bound = max_bytes / API_CLIENTS_MEMORY_PART;
   c->numbers.bytes_max = bound > least ? bound : least;
   c->may_resume = c->waiting_n + c->numbers.queued > 0;

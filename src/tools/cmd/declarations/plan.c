@@ -74,6 +74,12 @@ static void compare_strict_schemas(struct plan *plan, const struct declared *wan
     *ARRAY_PUSH(plan->steps) = (struct step){STEP_END_STRICT, PHASE_LOOSEN, true, wanted, present};
 }
 
+/* Compares two schemas, or two searches. */
+static bool settings_are_equal(const struct declared *wanted, const struct declared *present) {
+  const struct slice a = slice_of_bytes(&wanted->json), b = slice_of_bytes(&present->json);
+  return wanted->kind == DECLARED_SCHEMA ? schemas_are_equal(a, b) : searches_are_equal(a, b);
+}
+
 static void compare(struct plan *plan, const struct declared *wanted, const struct declared *present) {
   if (wanted->is_strict || (present != NULL && present->is_strict)) {
     compare_strict_schemas(plan, wanted, present);
@@ -82,8 +88,7 @@ static void compare(struct plan *plan, const struct declared *wanted, const stru
     *ARRAY_PUSH(plan->steps) = (struct step){STEP_ADD, phase, false, wanted, NULL};
   } else if (wanted->kind == DECLARED_INDEX) {
     compare_indexes(plan, wanted, present);
-  } else if (!(wanted->kind == DECLARED_SCHEMA ? schemas_are_equal : searches_are_equal)(
-                 slice_of_bytes(&wanted->json), slice_of_bytes(&present->json))) {
+  } else if (!settings_are_equal(wanted, present)) {
     *ARRAY_PUSH(plan->steps) = (struct step){STEP_REPLACE, PHASE_DECLARE, false, wanted, present};
   }
 }

@@ -178,8 +178,11 @@ static enum outcome export_documents(struct client *client, const struct documen
   if (options->limit != 0) bytes_printf(&path, "?limit=%" PRIu64, options->limit);
   add_parameter(&path, slice_of("sort"), options->sort);
   add_selection(&path, options);
-  const enum outcome outcome =
-      (has_file ? export_to_file : export_to_stdout)(client, options, bytes_text(&path));
+  enum outcome outcome;
+  if (has_file)
+    outcome = export_to_file(client, options, bytes_text(&path));
+  else
+    outcome = export_to_stdout(client, options, bytes_text(&path));
   bytes_close(&path);
   return outcome;
 }

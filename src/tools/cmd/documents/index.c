@@ -447,8 +447,10 @@ static enum outcome run(struct client *client, const struct document_options *op
   enum outcome outcome;
   if (options->action == REMOVE)
     outcome = remove_index(client, options, bytes_text(&path));
+  else if (options->ranked)
+    outcome = add_search(client, options, bytes_text(&path));
   else
-    outcome = (options->ranked ? add_search : add_index)(client, options, bytes_text(&path));
+    outcome = add_index(client, options, bytes_text(&path));
   if (options->ranked && reply_has_error_code(&client->reply, "not_found"))
     client_fail_node_too_old(client, "--ranked");
   bytes_close(&path);
