@@ -7,6 +7,7 @@ import functools
 import itertools
 
 import pytest
+from api_rows import WITH_UNFINISHED, Place
 from background import Background
 from client import NETWORK_ERRORS, observe, request_bytes, wait_until
 
@@ -369,9 +370,10 @@ def test_members_and_tokens_without_others(make_cluster):
         wait_until("no leader", lambda r=(method, path + "?wait_ms=0", body): follower.request(*r).status == 503)
 
 
-@pytest.mark.parametrize("operation, status", [("test", 409), ("replace", 422)])
-def test_a_patch_in_an_overlay_fails_its_read(make_cluster, operation, status):
+def test_reads_are_refused_for_a_table_or_a_patch(make_cluster):
     leader, _ = make_cluster(1).start().wait_formed()
-    patch = '[{"op":"%s","path":"/id/x","value":1}]' % operation
-    entry = '{"path":"items/a","writes":[{"method":"patch","body":%s}]}' % patch
-    assert leader.request("POST", "/v1/reads", '{"reads":[{"path":"items","overlay":[%s]}]}' % entry).status == status
+    method, path, backup, headers = WITH_UNFINISHED[0]
+    assert leader.request(method, path, Place("items").fill(backup), headers).status == 200
+    assert leader.request("POST", "/v1/reads", '{"reads":[{"path":"items","sort":"m"}]}').status == 409
+    entry = '{"path":"items/a","writes":[{"method":"patch","body":[{"op":"test","path":"/m","value":2}]}]}'
+    assert leader.request("POST", "/v1/reads", '{"reads":[{"path":"items","overlay":[%s]}]}' % entry).status == 422
