@@ -7,7 +7,7 @@
 #ifndef CORACLE_SCHEMA_CHANGED_PATHS_H
 #define CORACLE_SCHEMA_CHANGED_PATHS_H
 
-#include "base/bytes.h"
+#include "json/paths.h"
 
 enum { CHANGED_PATHS_BYTES_MAX = 2048 };
 
@@ -16,6 +16,10 @@ struct changed_paths {
   struct bytes text; /* the JSON array; empty if there is no path; owned */
 };
 
+/* Adds a JSON pointer, unless the set covers it. */
+void changed_paths_add(struct changed_paths *, struct slice pointer);
+/* Returns true if the path is above, at or below a path of the set with that text. */
+bool changed_paths_affect(struct slice text, struct json_path);
 void changed_paths_close(struct changed_paths *);
 
 #endif

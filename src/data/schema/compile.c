@@ -1,6 +1,7 @@
 /* Compiles a schema. The phases are: read the text onto a tape, index its names, turn each subschema into a
  * node, resolve the references, compile the patterns, and look for references that loop. A strict schema then
- * gets its field types, and one that is being declared its warnings and its translation. */
+ * gets its field types and a review, a table also its defaults. A schema that is being declared gets its
+ * warnings and its translation. */
 #include "schema/translation.h"
 
 #include "json/paths.h"
@@ -55,6 +56,8 @@ struct compiler {
     PHASE_PATTERNS,
     PHASE_REACH,
     PHASE_FIELD_TYPES,
+    PHASE_DEFAULTS,
+    PHASE_REVIEW,
     PHASE_WARN,
     PHASE_TRANSLATE
   } phase;
@@ -69,6 +72,7 @@ struct compiler {
   bool has_references;
   struct reach *reaches; /* by node */
   struct type_builder *type_builder;
+  struct defaults_builder *defaults_builder;
   struct bytes scratch;
 };
 
@@ -76,11 +80,18 @@ const char *keyword_name(enum keyword keyword) {
   return keywords[keyword].name.at;
 }
 
+const struct rule *schema_rule(const struct schema *s, uint32_t subschema, enum keyword keyword) {
+  static const struct rule none = {.properties = {0, 0}};
+  const struct node *node = schema_node(s, subschema);
+  for (uint32_t i = node->first_rule; i < node->first_rule + node->n_rules; i++)
+    if (s->rules.at[i].keyword == keyword) return &s->rules.at[i];
+  return &none;
+}
+
 /* ---- Refusals ---- */
 
-/* Refuses the schema with the sentence "SUBJECT at PLACE PREDICATE." Returns false. */
-__attribute__((format(printf, 5, 6))) static bool refuse(struct schema *s, const char *rule, uint32_t token,
-                                                         const char *subject, const char *predicate, ...) {
+bool schema_refuse(struct schema *s, const char *rule, uint32_t token, const char *subject,
+                   const char *predicate, ...) {
   char text[512];
   va_list arguments;
   va_start(arguments, predicate);
@@ -101,7 +112,7 @@ __attribute__((format(printf, 5, 6))) static bool refuse(struct schema *s, const
 }
 
 static bool refuse_value(struct schema *s, enum keyword keyword, uint32_t token, const char *expected) {
-  return refuse(s, keyword_name(keyword), token, "The value", "must be %s", expected);
+  return schema_refuse(s, keyword_name(keyword), token, "The value", "must be %s", expected);
 }
 
 /* ---- The index ---- */
@@ -135,9 +146,9 @@ static void index_token(struct schema *s, uint32_t token) {
   for (uint32_t item = token + 1; item < tape_next(tape, token); item = tape_next(tape, item + is_object))
     if (tape_type(tape, item) == JSON_STRING) index_string(s, token, item);
   if (tape_type(tape, token) == JSON_NUMBER && !number_is_within_limits(tape_text(tape, token)))
-    refuse(s, "limit", token, "The number",
-           "has more than %s characters, or an exponent of more than %d digits",
-           GROUPED(SCHEMA_NUMBER_BYTES_MAX), SCHEMA_EXPONENT_DIGITS_MAX);
+    schema_refuse(s, "limit", token, "The number",
+                  "has more than %s characters, or an exponent of more than %d digits",
+                  GROUPED(SCHEMA_NUMBER_BYTES_MAX), SCHEMA_EXPONENT_DIGITS_MAX);
 }
 
 /* ---- Keywords ---- */
@@ -156,7 +167,7 @@ static bool add_node(struct schema *s, enum keyword keyword, uint32_t token) {
     return refuse_value(s, keyword, token,
                         "one schema for all items. For a tuple, draft 2020-12 has \"prefixItems\"");
   if (token == 0 && !is_schema(&s->tape, token))
-    return refuse(s, "type", 0, "The schema", "must be an object, true or false");
+    return schema_refuse(s, "type", 0, "The schema", "must be an object, true or false");
   if (!is_schema(&s->tape, token))
     return refuse_value(s, keyword, token, "a schema: an object, true or false");
   if (s->meanings[token].node != 0) return true;
@@ -269,8 +280,9 @@ static bool read_value(struct schema *s, enum keyword keyword, uint32_t value) {
     }
     break;
   case FORM_UNSUPPORTED:
-    return refuse(s, keyword_name(keyword), value, "The keyword", "is not supported. Replace \"%s\" with %s",
-                  keyword_name(keyword), replacement_of(keyword));
+    return schema_refuse(s, keyword_name(keyword), value, "The keyword",
+                         "is not supported. Replace \"%s\" with %s", keyword_name(keyword),
+                         replacement_of(keyword));
   }
   return true;
 }
@@ -291,9 +303,9 @@ static void read_unknown(struct schema *s, uint32_t name) {
   s->meanings[name].ignored = IGNORED_UNKNOWN;
   for (unsigned keyword = 0; keyword < KEYWORD_DEFS; keyword++) {
     if (!is_misspelling(tape_text(&s->tape, name), keywords[keyword].name)) continue;
-    refuse(s, keywords[keyword].name.at, name, "The keyword",
-           "is unknown. Write \"%s\", or begin the name with \"x-\" if it is only a note",
-           keywords[keyword].name.at);
+    schema_refuse(s, keywords[keyword].name.at, name, "The keyword",
+                  "is unknown. Write \"%s\", or begin the name with \"x-\" if it is only a note",
+                  keywords[keyword].name.at);
     return;
   }
 }
@@ -310,7 +322,7 @@ static void read_field(struct schema *s, uint32_t name) {
     /* The translation may replace the keyword of an older draft, or drop it with KEYWORD_NONE. */
     const enum keyword given = keyword;
     const char *problem = translation_read_field(s, s->nodes.at[c->node].token, name, &keyword, &c->work);
-    if (problem != NULL) refuse(s, keyword_name(given), name, "The keyword", "%s", problem);
+    if (problem != NULL) schema_refuse(s, keyword_name(given), name, "The keyword", "%s", problem);
     if (problem != NULL || keyword == KEYWORD_NONE) return;
   }
   if (keyword == KEYWORDS_COUNT) {
@@ -324,14 +336,15 @@ static void read_field(struct schema *s, uint32_t name) {
    * are recorded at once. */
   if (keyword == KEYWORD_PATTERN) add_pattern(s, value);
   if (keyword == KEYWORD_SCHEMA && !slice_is(without_hash(tape_text(&s->tape, value)), draft))
-    refuse(s, "$schema", value, "The draft", "is not supported. Use \"%s\", or leave \"$schema\" out", draft);
+    schema_refuse(s, "$schema", value, "The draft", "is not supported. Use \"%s\", or leave \"$schema\" out",
+                  draft);
   if (keyword == KEYWORD_ID && c->node == 0) c->base = without_hash(tape_text(&s->tape, value));
   if (keyword == KEYWORD_ID && c->node != 0) c->inner_id = value;
   if (keyword == KEYWORD_ANCHOR || keyword == KEYWORD_DYNAMIC_ANCHOR) {
     struct meaning *anchor = &s->meanings[index_string(s, ANCHORS, value)];
     /* One subschema may have the same name as its $anchor and its $dynamicAnchor. */
     if (anchor->node != 0 && anchor->node != c->node + 1)
-      refuse(s, keyword_name(keyword), value, "The anchor", "has the same name as another one");
+      schema_refuse(s, keyword_name(keyword), value, "The anchor", "has the same name as another one");
     anchor->node = (uint16_t)(c->node + 1);
   }
 }
@@ -382,8 +395,8 @@ static bool make_rule(struct schema *s, struct node *node, struct rule *rule) {
   switch (rule->keyword) {
   case KEYWORD_MULTIPLE_OF:
     if (divisor_parse(tape_text(&s->tape, operand), &rule->divisor)) break;
-    return refuse(s, "multipleOf", operand, "The value",
-                  "must be above 0, with at most %d significant digits", SCHEMA_DIVISOR_DIGITS_MAX);
+    return schema_refuse(s, "multipleOf", operand, "The value",
+                         "must be above 0, with at most %d significant digits", SCHEMA_DIVISOR_DIGITS_MAX);
   case KEYWORD_CONTAINS:
     rule->contains.min = count_of(s, given[KEYWORD_MIN_CONTAINS], 1);
     rule->contains.max = count_of(s, given[KEYWORD_MAX_CONTAINS], UINT32_MAX);
@@ -478,10 +491,8 @@ static uint32_t follow_step(struct schema *s, uint32_t container, struct slice s
   if (tape_type(tape, container) != JSON_ARRAY || !pointer_token_index(step, &index) ||
       index >= tape_size(tape, container))
     return 0;
-  uint32_t item = container + 1;
   s->compiler->work += index;
-  for (; index > 0; index--) item = tape_next(tape, item);
-  return item;
+  return tape_element(tape, container, index);
 }
 
 /* `fragment` is a JSON pointer, or the name of an anchor. */
@@ -520,7 +531,7 @@ static void resolve(struct schema *s, struct rule *rule) {
   else if (s->translation != NULL)
     problem = translation_read_reference(s, rule->operand, rule->target);
   if (problem != NULL) {
-    refuse(s, "$ref", rule->operand, "The reference", "%s", problem);
+    schema_refuse(s, "$ref", rule->operand, "The reference", "%s", problem);
     return;
   }
   add_node(s, KEYWORD_REF, rule->target);
@@ -567,18 +578,18 @@ static bool add_reach(struct schema *s, struct reach *reach, const struct rule *
   const struct reach *inner = &s->compiler->reaches[node];
   s->compiler->work += TOKEN_UNITS / 2;
   if (inner->is_open)
-    return refuse(s, "$ref", rule->operand, "The schema",
-                  "is part of a loop of references that never moves on to a field or an item");
+    return schema_refuse(s, "$ref", rule->operand, "The schema",
+                         "is part of a loop of references that never moves on to a field or an item");
   if (depth < SCHEMA_CHAIN_MAX && !measure(s, node, depth + 1)) return false;
   if (depth == SCHEMA_CHAIN_MAX || depth + inner->chain > SCHEMA_CHAIN_MAX)
-    return refuse(s, "limit", rule->operand, "The schema",
-                  "is in a chain of more than %d subschemas for one value", SCHEMA_CHAIN_MAX);
+    return schema_refuse(s, "limit", rule->operand, "The schema",
+                         "is in a chain of more than %d subschemas for one value", SCHEMA_CHAIN_MAX);
   if (reach->chain <= inner->chain) reach->chain = (uint8_t)(inner->chain + 1);
   reach->names_id |= inner->names_id;
   reach->branches += inner->branches;
   if (reach->branches <= SCHEMA_BRANCHES_MAX) return true;
-  return refuse(s, "limit", rule->operand, "The schema", "applies more than %s subschemas to one value",
-                GROUPED(SCHEMA_BRANCHES_MAX));
+  return schema_refuse(s, "limit", rule->operand, "The schema",
+                       "applies more than %s subschemas to one value", GROUPED(SCHEMA_BRANCHES_MAX));
 }
 
 /* Fills in the node's reach. Returns false if it refuses the schema, for a loop or a limit. `depth` counts
@@ -621,7 +632,7 @@ static void compile_pattern(struct schema *s, uint32_t token) {
   struct compiler *c = s->compiler;
   c->scratch.n = 0;
   if (!patterns_add(&s->patterns, tape_text(&s->tape, token), &c->scratch, &c->work))
-    refuse(s, "pattern", token, "The pattern", "%s", bytes_text(&c->scratch));
+    schema_refuse(s, "pattern", token, "The pattern", "%s", bytes_text(&c->scratch));
 }
 
 static void step_translation(struct schema *s) {
@@ -629,16 +640,16 @@ static void step_translation(struct schema *s) {
   const bool is_needed = t->is_needed || (t->has_inner_id && s->compiler->has_references);
   s->result = is_needed ? translation_write(s, &s->compiler->work) : SCHEMA_VALID;
   if (s->result == SCHEMA_INVALID)
-    refuse(s, "limit", 0, "The schema",
-           "has more than %s bytes or %d levels in draft 2020-12. Share repeated parts with \"$ref\"",
-           GROUPED(SCHEMA_BYTES_MAX), JSON_DEPTH_MAX);
+    schema_refuse(s, "limit", 0, "The schema",
+                  "has more than %s bytes or %d levels in draft 2020-12. Share repeated parts with \"$ref\"",
+                  GROUPED(SCHEMA_BYTES_MAX), JSON_DEPTH_MAX);
 }
 
 /* Returns true when the field types are complete. */
 static bool step_field_types(struct schema *s) {
   const enum schema_result result = type_builder_step(s->compiler->type_builder, &s->compiler->work);
   if (result == SCHEMA_INVALID)
-    refuse(
+    schema_refuse(
         s, "limit", 0, "The schema",
         "combines its alternatives in too many ways to be strict. Simplify its recursive parts, or declare "
         "it with strict=false");
@@ -646,7 +657,7 @@ static bool step_field_types(struct schema *s) {
 }
 
 /* Does a short piece of the current phase. A case returns to stay in its phase, and breaks to begin the next
- * one. Compiling ends as soon as s->result is set, which refuse() does too. */
+ * one. Compiling ends as soon as s->result is set, which schema_refuse() does too. */
 static void step(struct schema *s) {
   assert(s->result == SCHEMA_MORE);
   struct compiler *c = s->compiler;
@@ -654,10 +665,11 @@ static void step(struct schema *s) {
   case PHASE_COMPACT:
     c->work += translation_compact(s);
     if (s->text.n > SCHEMA_BYTES_MAX)
-      refuse(s, "limit", 0, "The schema",
-             "has more than %s bytes without its white space. Share repeated parts with \"$ref\", or remove "
-             "descriptions",
-             GROUPED(SCHEMA_BYTES_MAX));
+      schema_refuse(
+          s, "limit", 0, "The schema",
+          "has more than %s bytes without its white space. Share repeated parts with \"$ref\", or remove "
+          "descriptions",
+          GROUPED(SCHEMA_BYTES_MAX));
     if (s->translation->spaced.n > 0) return;
     tape_begin(&s->tape, slice_of_bytes(&s->text), false);
     break;
@@ -677,8 +689,9 @@ static void step(struct schema *s) {
     if (c->node < s->nodes.n)
       step_node(s);
     else if (find_unsupported_id(s) != 0)
-      refuse(s, "$id", find_unsupported_id(s), "The keyword",
-             "is not supported below the top of a schema with references. Replace \"$id\" with \"$anchor\"");
+      schema_refuse(
+          s, "$id", find_unsupported_id(s), "The keyword",
+          "is not supported below the top of a schema with references. Replace \"$id\" with \"$anchor\"");
     else if (c->references.n > 0)
       resolve(s, &s->rules.at[c->references.at[--c->references.n]]);
     else
@@ -704,6 +717,14 @@ static void step(struct schema *s) {
     break;
   case PHASE_FIELD_TYPES:
     if (s->is_strict && !step_field_types(s)) return;
+    if (s->is_table) c->defaults_builder = defaults_builder_new(s);
+    break;
+  case PHASE_DEFAULTS:
+    if (s->is_table && !defaults_builder_step(c->defaults_builder, &c->work)) return;
+    break;
+  case PHASE_REVIEW:
+    if (s->is_strict) review_strict_schema(s, &c->work);
+    if (s->result == SCHEMA_INVALID) return;
     /* The remaining phases are only for a schema that is being declared. */
     if (s->translation == NULL) s->result = SCHEMA_VALID;
     c->token = 0;
@@ -727,6 +748,7 @@ static void end_compiling(struct schema *s) {
   free(c->patterns.at);
   free(c->reaches);
   type_builder_free(c->type_builder);
+  defaults_builder_free(c->defaults_builder);
   bytes_close(&c->scratch);
   free(c);
   s->compiler = NULL;
@@ -740,9 +762,9 @@ static struct schema *new_schema(struct slice text, struct translation *translat
   if (text.n > SCHEMA_BYTES_MAX && translation != NULL) {
     translation->spaced = text;
   } else if (text.n > SCHEMA_BYTES_MAX) {
-    refuse(s, "limit", 0, "The schema",
-           "has %s bytes, and may have at most %s. Share repeated parts with \"$ref\"", GROUPED(text.n),
-           GROUPED(SCHEMA_BYTES_MAX));
+    schema_refuse(s, "limit", 0, "The schema",
+                  "has %s bytes, and may have at most %s. Share repeated parts with \"$ref\"",
+                  GROUPED(text.n), GROUPED(SCHEMA_BYTES_MAX));
   } else {
     bytes_append_slice(&s->text, text);
     tape_begin(&s->tape, slice_of_bytes(&s->text), false);
@@ -759,6 +781,20 @@ struct schema *schema_new_strict(struct slice text) {
   struct schema *s = new_schema(text, NULL);
   s->is_strict = true;
   return s;
+}
+
+struct schema *schema_new_table(struct slice text) {
+  struct schema *s = schema_new_strict(text);
+  s->is_table = true;
+  return s;
+}
+
+bool schema_is_table(const struct schema *s) {
+  return s->is_table;
+}
+
+bool schema_has_timestamps(const struct schema *s) {
+  return s->timestamps != NULL;
 }
 
 struct schema *schema_new_translating(struct slice text, bool allows_nullable) {
@@ -798,6 +834,13 @@ void schema_release(struct schema *s) {
   free(s->slots);
   free(s->field_types.at);
   free(s->edges.at);
+  bytes_close(&s->lost_time);
+  free(s->automatic.at);
+  free(s->field_subschemas.at);
+  free(s->constants.at);
+  bytes_close(&s->defaults);
+  if (s->timestamps != NULL) json_paths_close(s->timestamps);
+  free(s->timestamps);
   trail_close(&s->refused);
   bytes_close(&s->refusal);
   if (s->translation != NULL) {
@@ -821,7 +864,10 @@ size_t schema_memory(const struct schema *s) {
   const struct compiler *c = s->compiler;
   size_t bytes = sizeof *s + s->text.capacity + tape_memory(&s->tape) + ARRAY_BYTES(s->nodes) +
                  ARRAY_BYTES(s->rules) + patterns_memory(&s->patterns) + trail_memory(&s->refused) +
-                 s->refusal.capacity + ARRAY_BYTES(s->field_types) + ARRAY_BYTES(s->edges);
+                 s->refusal.capacity + ARRAY_BYTES(s->field_types) + ARRAY_BYTES(s->edges) +
+                 s->lost_time.capacity + ARRAY_BYTES(s->automatic) + ARRAY_BYTES(s->field_subschemas) +
+                 ARRAY_BYTES(s->constants) + s->defaults.capacity;
+  if (s->timestamps != NULL) bytes += sizeof *s->timestamps;
   if (s->slots != NULL)
     bytes += (s->slot_mask + 1) * sizeof *s->slots + s->tape.tokens.n * sizeof *s->meanings;
   if (s->translation != NULL)
@@ -830,6 +876,7 @@ size_t schema_memory(const struct schema *s) {
     bytes += s->warnings.at[i].path.capacity + s->warnings.at[i].detail.capacity;
   if (c != NULL)
     bytes += sizeof *c + ARRAY_BYTES(c->references) + ARRAY_BYTES(c->patterns) + c->scratch.capacity +
-             s->nodes.n * sizeof *c->reaches + type_builder_memory(c->type_builder);
+             s->nodes.n * sizeof *c->reaches + type_builder_memory(c->type_builder) +
+             defaults_builder_memory(c->defaults_builder);
   return bytes;
 }

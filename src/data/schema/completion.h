@@ -10,7 +10,7 @@
 #define CORACLE_SCHEMA_COMPLETION_H
 
 #include "schema/changed_paths.h"
-#include "schema/schema.h"
+#include "schema/field_types.h"
 
 enum { SCHEMA_TIMESTAMPS_MAX = 8 }; /* fields of one table with "x-timestamp" */
 
@@ -64,6 +64,10 @@ struct completed_document {
 /* Like schema_validator_begin(). The struct is copied. A plain schema completes nothing. */
 void schema_validator_begin_completing(struct schema_validator *, const struct schema *,
                                        struct slice document, const struct completion *);
+/* Likewise for a value of that field type in a strict schema. The check is not CHECK_ALL_RULES. */
+void schema_validator_begin_completing_value(struct schema_validator *, const struct schema *,
+                                             const struct field_type *, struct slice value,
+                                             const struct completion *);
 /* After SCHEMA_VALID. Returns false, and leaves *completed empty, if the document needed no change. */
 bool schema_validator_take_completed(struct schema_validator *, struct completed_document *completed);
 /* Returns true if the other document has the same bytes, apart from the times that the clock has given. */

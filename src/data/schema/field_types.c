@@ -14,7 +14,7 @@ static struct slice field_name_at(const struct schema *s, const struct field_typ
 }
 
 const struct field_type *schema_document_type(const struct schema *s) {
-  assert(s->is_strict && s->result == SCHEMA_VALID);
+  assert(s->is_strict && s->field_types.n > FIELD_TYPE_DOCUMENT);
   return &s->field_types.at[FIELD_TYPE_DOCUMENT];
 }
 
@@ -35,11 +35,23 @@ bool field_type_lists_field(const struct schema *s, const struct field_type *of,
   return edge_of_field(s, of, name) < of->n_fields;
 }
 
+static struct type_edge find_edge(const struct schema *s, const struct field_type *of, struct slice name) {
+  if (of == &s->field_types.at[FIELD_TYPE_DOCUMENT] && slice_is(name, "id"))
+    return (struct type_edge){.field_type = FIELD_TYPE_ID};
+  return s->edges.at[of->first_edge + edge_of_field(s, of, name)];
+}
+
+bool field_type_has_nullable(const struct schema *s, const struct field_type *of, struct slice name) {
+  return find_edge(s, of, name).is_nullable;
+}
+
 const struct field_type *field_type_of_field(const struct schema *s, const struct field_type *of,
                                              struct slice name) {
-  if (of == &s->field_types.at[FIELD_TYPE_DOCUMENT] && slice_is(name, "id"))
-    return &s->field_types.at[FIELD_TYPE_ID];
-  return follow_edge(s, of, edge_of_field(s, of, name));
+  return &s->field_types.at[find_edge(s, of, name).field_type];
+}
+
+const struct field_type *field_type_of_other_fields(const struct schema *s, const struct field_type *of) {
+  return follow_edge(s, of, of->n_fields + of->n_leading + EDGE_OTHER_FIELDS);
 }
 
 const struct field_type *field_type_of_element(const struct schema *s, const struct field_type *of,
@@ -99,157 +111,97 @@ void field_type_append_fields(const struct schema *s, const struct field_type *o
   if (i < of->n_fields) bytes_append_string(out, " and more");
 }
 
-/* ---- Lost times: fields that are declared as times, but count as text ---- */
-
-/* The search walks the subschemas and the field types side by side. It gives up at these limits. */
-enum { SEARCH_VISITS_MAX = 16 * 1024, SEARCH_DEPTH_MAX = 128, SHOWN_NAME_BYTES = 64 };
-
-struct time_search {
-  const struct schema *schema;
-  const struct field_type **visited; /* for each node, its last field type */
-  uint32_t visits, depth;
-  struct bytes path; /* with a dot before each step */
-};
-
-static bool finds_lost_time(struct time_search *, uint32_t subschema, const struct field_type *);
-
-static bool finds_below(struct time_search *t, uint32_t subschema, const struct field_type *at,
-                        struct slice step) {
-  if (subschema == 0) return false;
-  const size_t before = t->path.n;
-  bytes_append_string(&t->path, ".");
-  text_append_cut(&t->path, step, SHOWN_NAME_BYTES);
-  if (finds_lost_time(t, subschema, at)) return true;
-  t->path.n = before;
-  return false;
-}
-
-static const struct field_type *other_fields(const struct schema *s, const struct field_type *of) {
-  return follow_edge(s, of, of->n_fields + of->n_leading + EDGE_OTHER_FIELDS);
-}
-
-/* Searches the array or object of subschemas that is the keyword's value. */
-static bool finds_among(struct time_search *t, enum keyword keyword, uint32_t container,
-                        const struct field_type *at) {
-  const struct schema *s = t->schema;
-  const struct tape *tape = &s->tape;
-  const bool is_map = tape_type(tape, container) == JSON_OBJECT;
-  if (container == 0) return false;
-  uint32_t item = container + 1;
-  for (uint32_t i = 0; item < tape_next(tape, container); i++) {
-    if (t->visits >= SEARCH_VISITS_MAX) break;
-    const uint32_t subschema = is_map ? item + 1 : item;
-    bool found;
-    if (keyword == KEYWORD_PROPERTIES)
-      found =
-          finds_below(t, subschema, field_type_of_field(s, at, tape_text(tape, item)), tape_text(tape, item));
-    else if (keyword == KEYWORD_PATTERN_PROPERTIES)
-      found = finds_below(t, subschema, other_fields(s, at), slice_of("KEY"));
-    else if (keyword == KEYWORD_PREFIX_ITEMS)
-      found = finds_below(t, subschema, field_type_of_element(s, at, i), slice_of("*"));
-    else
-      found = finds_lost_time(t, subschema, at);
-    if (found) return true;
-    item = tape_next(tape, subschema);
-  }
-  return false;
-}
-
-/* Searches the subschemas of a rule for values of the field type `at`. After a find, t->path leads to it. */
-static bool finds_in_rule(struct time_search *t, const struct rule *rule, const struct field_type *at) {
-  switch (rule->keyword) {
-  case KEYWORD_REF:
-    return finds_lost_time(t, rule->target, at);
-  case KEYWORD_ALL_OF:
-  case KEYWORD_ANY_OF:
-  case KEYWORD_ONE_OF:
-  case KEYWORD_DEPENDENT_SCHEMAS:
-    return finds_among(t, rule->keyword, rule->operand, at);
-  case KEYWORD_IF:
-    return (rule->condition.then != 0 && finds_lost_time(t, rule->condition.then, at)) ||
-           (rule->condition.otherwise != 0 && finds_lost_time(t, rule->condition.otherwise, at));
-  case KEYWORD_PROPERTIES:
-    /* "KEY" stands in the warning for any name that the schema does not list. */
-    return finds_among(t, KEYWORD_PROPERTIES, rule->operand, at) ||
-           finds_among(t, KEYWORD_PATTERN_PROPERTIES, rule->properties.patterns, at) ||
-           finds_below(t, rule->properties.additional, other_fields(t->schema, at), slice_of("KEY"));
-  case KEYWORD_ITEMS:
-    /* All elements from the index n_leading on have the same field type. */
-    return finds_among(t, KEYWORD_PREFIX_ITEMS, rule->prefix, at) ||
-           finds_below(t, rule->operand, field_type_of_element(t->schema, at, at->n_leading), slice_of("*"));
-  default:
-    return false;
-  }
-}
-
-static bool finds_lost_time(struct time_search *t, uint32_t subschema, const struct field_type *at) {
-  const struct schema *s = t->schema;
-  const struct node *node = schema_node(s, subschema);
-  const struct field_type **last = &t->visited[node - s->nodes.at];
-  t->visits++;
-  if (t->visits > SEARCH_VISITS_MAX || t->depth == SEARCH_DEPTH_MAX) return false;
-  if (*last == at || at == &s->field_types.at[FIELD_TYPE_ID]) return false;
-  *last = at;
-  const uint32_t format = schema_find(s, subschema, slice_of("format"));
-  bool found = (at->kinds & KIND_TEXT) != 0 && format != 0 &&
-               tape_type(&s->tape, format + 1) == JSON_STRING &&
-               slice_is(tape_text(&s->tape, format + 1), "date-time");
-  t->depth++;
-  for (uint32_t i = 0; i < node->n_rules && !found; i++)
-    found = finds_in_rule(t, &s->rules.at[node->first_rule + i], at);
-  t->depth--;
-  return found;
-}
-
-bool schema_warn_of_lost_time(const struct schema *s, struct bytes *out) {
-  struct time_search t = {.schema = s,
-                          .visited = memory_zalloc(s->nodes.n * sizeof(const struct field_type *))};
-  const bool found = finds_lost_time(&t, 0, schema_document_type(s));
-  if (found)
-    bytes_printf(out,
-                 "The field \"%s\" is checked and compared as text, not as a time, since the schema also "
-                 "allows other strings there. Declare it as a time in every alternative that allows it.",
-                 bytes_text(&t.path) + 1);
-  free(t.visited);
-  bytes_close(&t.path);
-  return found;
-}
-
 /* ---- Checking a value ---- */
 
-static bool fits(const struct field_type *field_type, const struct tape *tape, uint32_t value) {
+enum { VALUE_UNITS = 8 };
+
+size_t schema_convert_time(const struct schema *s, struct slice text, char converted[TIME_BYTES + 1]) {
+  const size_t n = time_convert(text, converted);
+  return s->is_table ? smaller_of(n, TIME_BYTES) : n;
+}
+
+int constant_compare(const struct tape *tape, uint32_t constant, enum json_type type, struct slice text) {
+  if (tape_type(tape, constant) != type) return (int)tape_type(tape, constant) - (int)type;
+  if (type == JSON_NUMBER) return json_numbers_compare(tape_text(tape, constant), text);
+  return type == JSON_STRING ? field_names_compare(tape_text(tape, constant), text) : 0;
+}
+
+bool field_type_allows(const struct schema *s, const struct field_type *of, enum json_type type,
+                       struct slice text) {
+  if ((of->listed_types >> type & 1) == 0) return true;
+  if (type == JSON_NUMBER && !number_is_within_limits(text)) return false;
+  const uint32_t end = of->first_constant + of->n_constants;
+  const uint64_t found = FIRST_WHERE(i, of->first_constant, end,
+                                     constant_compare(&s->tape, s->constants.at[i], type, text) >= 0);
+  return found < end && constant_compare(&s->tape, s->constants.at[found], type, text) == 0;
+}
+
+enum json_type field_type_constant(const struct schema *s, const struct field_type *of, uint32_t index,
+                                   struct slice *text) {
+  assert(index < of->n_constants);
+  const uint32_t token = s->constants.at[of->first_constant + index];
+  *text = tape_text(&s->tape, token);
+  return tape_type(&s->tape, token);
+}
+
+bool type_walk_fits(const struct type_walk *walk, const struct schema *s, const struct tape *tape,
+                    uint64_t *work) {
+  const struct field_type *field_type = walk->field_type;
+  const uint32_t value = walk->token;
   const enum json_type type = tape_type(tape, value);
+  if ((field_type->listed_types >> type & 1) != 0) {
+    *work += 2 * VALUE_UNITS + tape_size(tape, value);
+    if (!field_type_allows(s, field_type, type, tape_text(tape, value))) return false;
+  }
   if ((field_type->kinds >> type & 1) != 0) return true;
   if (type != JSON_STRING) return false;
   if ((field_type->kinds & KIND_TIME) != 0) return time_is_stored(tape_text(tape, value));
   return (field_type->kinds & KIND_DATE) != 0 && time_is_date(tape_text(tape, value));
 }
 
-bool type_walk_step(struct type_walk *walk, const struct schema *s, const struct tape *tape, uint64_t *work) {
-  enum { VALUE_UNITS = 8 };
-  while (walk->depth > 0 && walk->token == tape_next(tape, walk->levels[walk->depth - 1].container))
-    walk->depth--;
-  if (walk->depth > 0) {
-    struct type_level *level = &walk->levels[walk->depth - 1];
-    if (tape_type(tape, level->container) == JSON_OBJECT) {
-      *work += VALUE_UNITS + smaller_of(tape_size(tape, walk->token), SCHEMA_BYTES_MAX) / 8;
-      walk->field_type = field_type_of_field(s, level->field_type, tape_text(tape, walk->token++));
-    } else {
-      walk->field_type = field_type_of_element(s, level->field_type, level->index++);
-    }
-  }
+void type_walk_arrive(struct type_walk *walk, const struct schema *s, const struct tape *tape,
+                      uint64_t *work) {
   *work += VALUE_UNITS;
+  if (walk->depth == 0) return;
+  struct type_level *level = &walk->levels[walk->depth - 1];
+  if (tape_type(tape, level->container) == JSON_OBJECT) {
+    *work += VALUE_UNITS + smaller_of(tape_size(tape, walk->token), SCHEMA_BYTES_MAX) / 8;
+    level->edge = find_edge(s, level->field_type, tape_text(tape, walk->token++));
+    walk->field_type = &s->field_types.at[level->edge.field_type];
+  } else {
+    walk->field_type = field_type_of_element(s, level->field_type, level->index++);
+  }
+}
+
+void type_walk_advance(struct type_walk *walk, const struct schema *s, const struct tape *tape, bool enters) {
+  if (!enters || walk->field_type == &s->field_types.at[FIELD_TYPE_FREE])
+    walk->token = tape_next(tape, walk->token);
+  else
+    walk->levels[walk->depth++] =
+        (struct type_level){.field_type = walk->field_type, .container = walk->token++};
+}
+
+bool type_walk_step(struct type_walk *walk, const struct schema *s, const struct tape *tape, uint64_t *work) {
+  while (type_walk_is_at_end_of_level(walk, tape)) walk->depth--;
+  type_walk_arrive(walk, s, tape, work);
   const enum json_type type = tape_type(tape, walk->token);
   bool enters = type >= JSON_ARRAY;
   if (walk->checks_only_removals) {
     if (type == JSON_NULL && walk->field_type->kinds == 0) return false;
     enters = type == JSON_OBJECT && (walk->field_type->kinds & KIND_OBJECT) != 0;
-  } else if (!fits(walk->field_type, tape, walk->token)) {
+  } else if (!type_walk_fits(walk, s, tape, work)) {
     return false;
   }
-  if (!enters || walk->field_type == &s->field_types.at[FIELD_TYPE_FREE])
-    walk->token = tape_next(tape, walk->token);
-  else
-    walk->levels[walk->depth++] = (struct type_level){walk->field_type, walk->token++, 0};
+  type_walk_advance(walk, s, tape, enters);
   return true;
+}
+
+struct violation type_walk_violation(const struct type_walk *walk, const struct schema *s,
+                                     const struct tape *tape) {
+  const struct type_level *level = walk->depth > 0 ? &walk->levels[walk->depth - 1] : NULL;
+  struct violation violation = {.kind = VIOLATION_FIELD_TYPE, .value = walk->token};
+  violation.numbers[0] = (uint32_t)(walk->field_type - s->field_types.at);
+  if (level != NULL && tape_type(tape, level->container) == JSON_OBJECT)
+    violation.numbers[1] = (uint32_t)(level->field_type - s->field_types.at);
+  return violation;
 }

@@ -13,6 +13,7 @@
 #define CORACLE_SCHEMA_FIELD_TYPES_H
 
 #include "schema/schema.h"
+#include "schema/times.h"
 #include "json/paths.h"
 
 /* A set of kinds has the bit 1 << json_type for each type, except that there are three kinds of strings. */
@@ -35,6 +36,10 @@ struct field_type {
   unsigned kinds; /* none if the schema does not allow the path; at most one kind of string */
   /* Its edges lead to the named fields, the leading elements, and then those of enum last_edge. */
   uint32_t first_edge, n_fields, n_leading;
+  /* The rest is 0 unless the schema is a table. */
+  uint32_t first_automatic, n_automatic;
+  unsigned listed_types; /* Bit 1 << json_type: `enum` and `const` list all values of that type. */
+  uint32_t first_constant, n_constants;
 };
 
 /* These take a strict schema that has compiled, and never return NULL. The schema owns the results. */
@@ -50,6 +55,16 @@ const struct field_type *field_type_of_step(const struct schema *, const struct 
 
 /* Returns true if the schema lists that name there, which it does not for the keys of a map. */
 bool field_type_lists_field(const struct schema *, const struct field_type *, struct slice name);
+/* Returns true if a merge patch's null is stored in that field, which only a table does. */
+bool field_type_has_nullable(const struct schema *, const struct field_type *, struct slice name);
+/* Returns false if a table's `enum` and `const` rule the value out in every alternative. `text` is a decoded
+ * string or a number, and is not read for other types. */
+bool field_type_allows(const struct schema *, const struct field_type *, enum json_type, struct slice text);
+/* Returns the type and the text of one of the listed values. */
+enum json_type field_type_constant(const struct schema *, const struct field_type *, uint32_t index,
+                                   struct slice *text);
+/* Like time_convert(), but a table cuts the digits beyond milliseconds. */
+size_t schema_convert_time(const struct schema *, struct slice, char converted[TIME_BYTES + 1]);
 /* A field that is declared as a time counts as text if the schema also allows other strings there. Appends a
  * warning about the first such field, and returns false if it finds none. */
 bool schema_warn_of_lost_time(const struct schema *, struct bytes *out);
@@ -58,6 +73,8 @@ bool schema_warn_of_lost_time(const struct schema *, struct bytes *out);
 struct slice field_type_nearest_field(const struct schema *, const struct field_type *, struct slice unknown);
 /* Appends the names of the first fields, with commas. */
 void field_type_append_fields(const struct schema *, const struct field_type *, struct bytes *out);
+/* Appends the first of the listed values, such as `"open", "paid" or null`. */
+void field_type_append_constants(const struct schema *, const struct field_type *, struct bytes *out);
 /* Appends words such as "a number or null". */
 void kinds_append(unsigned kinds, struct bytes *out);
 

@@ -5,7 +5,7 @@
 #define CORACLE_SCHEMA_INTERNAL_H
 
 #include "schema/arithmetic.h"
-#include "schema/field_types.h"
+#include "schema/completion.h"
 #include "schema/pattern.h"
 #include "schema/tape.h"
 
@@ -119,13 +119,16 @@ struct node {
   uint8_t types;         /* The schema `false` allows none. */
   uint8_t tracked_types; /* Values of these types meet unevaluatedItems or unevaluatedProperties here. */
   bool is_target;        /* A $ref leads here. */
+  uint16_t kinds;        /* In a strict schema, it allows these together with its subschemas. */
 };
 
 /* The compiler records here which node or pattern a token stands for. */
 struct meaning {
-  uint16_t node;    /* A subschema or its anchor has 1 + the index of the node. */
-  uint16_t pattern; /* A pattern has its index in schema.patterns. */
-  bool is_required; /* This name in `properties` is also in `required`. */
+  uint16_t node;          /* A subschema or its anchor has 1 + the index of the node. */
+  uint16_t pattern;       /* A pattern has its index in schema.patterns. */
+  bool is_required;       /* This name in `properties` is also in `required`. */
+  bool is_placed;         /* This value of "x-timestamp" belongs to an automatic field. */
+  bool is_forbidden_null; /* This default is null, and breaks a rule. */
   enum __attribute__((packed)) ignored {
     IGNORED_NOT,
     IGNORED_UNKNOWN,
@@ -140,6 +143,25 @@ struct meaning {
 struct type_edge {
   uint16_t name;       /* the token of a field's name, or 0 */
   uint16_t field_type; /* The edge leads here. */
+  uint16_t automatic;  /* 1 + its index among the automatic fields of its object, or 0 */
+  bool is_nullable;
+};
+
+#define TIMESTAMP_KEYWORD "x-timestamp"
+enum __attribute__((packed)) timestamp { TIMESTAMP_NONE, TIMESTAMP_CREATED, TIMESTAMP_UPDATED };
+
+/* An *automatic field* is one that a table adds if it is missing: with a time, its default, or null. */
+struct automatic_field {
+  uint32_t name, given_default; /* tokens; the second may be 0 */
+  uint32_t edge;
+  uint32_t first_subschema, n_subschemas; /* in schema.field_subschemas; the default must fit them */
+  enum timestamp timestamp;
+  bool needs_null; /* It is required and nullable. */
+
+  bool is_ready;                      /* defaults.c has set the fields below. */
+  uint8_t timestamp_path;             /* in schema.timestamps */
+  uint8_t levels;                     /* of arrays and objects in the value */
+  uint32_t value_offset, value_bytes; /* in schema.defaults; the value may be empty */
 };
 
 struct warning {
@@ -175,12 +197,20 @@ struct schema {
   bool is_strict;
   ARRAY_OF(struct field_type) field_types;
   ARRAY_OF(struct type_edge) edges;
+  struct bytes lost_time; /* the quoted path for schema_warn_of_lost_time(), or empty */
+
+  bool is_table;
+  ARRAY_OF(struct automatic_field) automatic;
+  ARRAY_OF(uint16_t) field_subschemas;
+  ARRAY_OF(uint16_t) constants;  /* tokens; those of a field type are in the order of constant_compare() */
+  struct bytes defaults;         /* the completed values of the automatic fields */
+  struct json_paths *timestamps; /* owned; NULL if there are none */
 
   struct trail refused;
   const char *refused_rule;
   struct bytes refusal;
 
-  struct translation *translation; /* owned; only schema_new_translating() makes it, and the warnings */
+  struct translation *translation; /* owned; only schema_new_translating() makes it */
   ARRAY_OF(struct warning) warnings;
 };
 
@@ -222,6 +252,23 @@ static inline uint32_t schema_find(const struct schema *schema, uint32_t contain
   return text.n < schema->text.n ? schema_slot(schema, container, text)->token : 0;
 }
 
+/* Returns the value of a subschema's keyword, or 0. */
+static inline uint32_t schema_keyword(const struct schema *schema, uint32_t subschema, const char *keyword) {
+  const uint32_t name = schema_find(schema, subschema, slice_of(keyword));
+  return name != 0 ? name + 1 : 0;
+}
+
+static inline bool schema_string_is(const struct schema *schema, uint32_t token, const char *text) {
+  return tape_type(&schema->tape, token) == JSON_STRING && slice_is(tape_text(&schema->tape, token), text);
+}
+
+/* Returns a rule without operands if the subschema has none for that keyword. */
+const struct rule *schema_rule(const struct schema *, uint32_t subschema, enum keyword);
+
+/* Ends compiling with the sentence "SUBJECT at PLACE PREDICATE." Returns false. */
+__attribute__((format(printf, 5, 6))) bool schema_refuse(struct schema *, const char *rule, uint32_t token,
+                                                         const char *subject, const char *predicate, ...);
+
 /* ---- Field types: type_builder.c and field_types.c ---- */
 
 /* schema.field_types begins with these four. */
@@ -232,6 +279,14 @@ enum last_edge { EDGE_LATER_ELEMENTS, EDGE_ANY_ELEMENT, EDGE_OTHER_FIELDS, LAST_
 static inline int field_names_compare(struct slice a, struct slice b) {
   return a.n != b.n ? (a.n > b.n) - (a.n < b.n) : slice_compare(a, b);
 }
+
+static inline unsigned types_of_kinds(unsigned kinds) {
+  return (kinds & TYPE_ANY) | ((kinds & KIND_STRING) != 0 ? TYPE_STRING : 0);
+}
+
+/* Compares a constant of the schema with a value. Neither is an array or an object. */
+int constant_compare(const struct tape *, uint32_t constant, enum json_type, struct slice text);
+const struct field_type *field_type_of_other_fields(const struct schema *, const struct field_type *);
 
 /* The schema's nodes and rules must be complete. A step returns SCHEMA_INVALID if the field types exceed
  * a limit. */
@@ -249,14 +304,40 @@ struct type_walk {
   struct type_level {
     const struct field_type *field_type;
     uint32_t container, index;
+    struct type_edge edge; /* to the current field; all zero in an array */
   } levels[JSON_DEPTH_MAX];
 };
 
 /* Checks the next value, without its parts. If it does not fit, this returns false and stays at its token. */
 bool type_walk_step(struct type_walk *, const struct schema *, const struct tape *, uint64_t *work);
 
-/* ---- Warnings: warnings.c ---- */
+/* The completer makes its own step from these parts. The first moves to the next value of the innermost
+ * level, and finds its field type. The last moves into that value, or behind it. */
+void type_walk_arrive(struct type_walk *, const struct schema *, const struct tape *, uint64_t *work);
+bool type_walk_fits(const struct type_walk *, const struct schema *, const struct tape *, uint64_t *work);
+void type_walk_advance(struct type_walk *, const struct schema *, const struct tape *, bool enters);
 
+static inline bool type_walk_is_at_end_of_level(const struct type_walk *walk, const struct tape *tape) {
+  return walk->depth > 0 && walk->token == tape->tokens.at[walk->levels[walk->depth - 1].container].end;
+}
+
+/* ---- A table's defaults and timestamps: defaults.c ---- */
+
+/* The field types must be complete. A step returns true when all is done, and may refuse the schema. */
+struct defaults_builder *defaults_builder_new(struct schema *);
+bool defaults_builder_step(struct defaults_builder *, uint64_t *work);
+size_t defaults_builder_memory(const struct defaults_builder *); /* These two accept NULL. */
+void defaults_builder_free(struct defaults_builder *);
+void refuse_misplaced_timestamp(struct schema *, uint32_t value);
+
+/* Begins to complete a default, and to check it against one subschema, while the schema is being compiled. */
+void validator_begin_default(struct schema_validator *, const struct schema *, const struct field_type *,
+                             uint32_t subschema, struct slice value, size_t bytes_max);
+
+/* ---- Warnings: warnings.c and review.c ---- */
+
+/* Adds the warnings of a strict schema. It may still refuse a table's timestamp. */
+void review_strict_schema(struct schema *, uint64_t *work);
 /* Adds a warning if the token is an ignored keyword, and the first with its name. */
 void warn_of_keyword(struct schema *, uint32_t name, uint64_t *work);
 void warn_of_empty_schema(struct schema *, uint64_t *work);
@@ -270,7 +351,13 @@ struct violation {
     VIOLATION_FIELD_TYPE, /* `numbers` has the value's field type and, for a field, that of its object. */
     VIOLATION_NUMBER_LIMIT,
     VIOLATION_WORK_LIMIT,
+    /* The completed document would pass a limit. For the size, `numbers` has that limit. */
+    VIOLATION_SIZE,
+    VIOLATION_DEPTH,
+    VIOLATION_MEMBERS,
+    VIOLATION_DEFAULT_NOT_READY, /* Only compiling meets this. `numbers` has the automatic field. */
   } kind;
+  bool converts_times; /* for a field type: a time need not have the stored form */
   enum keyword keyword;
   uint8_t types;    /* for type: those that are allowed */
   uint32_t tagged;  /* If the value is the tag of an object, this is 1 + the object's token. */
@@ -281,9 +368,14 @@ struct violation {
   uint32_t numbers[2];
 };
 
+/* Describes the value at which the walk has stopped. */
+struct violation type_walk_violation(const struct type_walk *, const struct schema *, const struct tape *);
+/* After SCHEMA_INVALID. */
+const struct violation *validator_violation(const struct schema_validator *);
+
 /* `trail` leads to the violation's value, and is extended to a missing field. Returns the name of the rule.
- */
+ * With `is_part`, the tape has less than a document: a default, or a value of a filter or a patch. */
 const char *violation_describe(const struct violation *, const struct schema *, const struct tape *document,
-                               struct trail *trail, struct bytes *detail);
+                               bool is_part, struct trail *trail, struct bytes *detail);
 
 #endif

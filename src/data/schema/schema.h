@@ -80,7 +80,7 @@ struct schema *schema_new_translating(struct slice text, bool allows_nullable);
  * that has a translation cannot check documents itself. */
 struct slice schema_translation(const struct schema *);
 /* After SCHEMA_VALID. Returns false behind the last warning. `path` points to the first place of an ignored
- * keyword, or is empty. The texts live as long as the schema. */
+ * keyword, or is empty. The texts live as long as the schema. A strict schema has warnings of its own. */
 bool schema_warning(const struct schema *, size_t index, struct slice *path, struct slice *detail);
 
 /* ---- Documents ---- */

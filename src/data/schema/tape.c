@@ -1,5 +1,7 @@
 #include "schema/tape.h"
 
+#include <assert.h>
+
 #include "json/paths.h"
 #include "json/scan.h"
 
@@ -14,6 +16,7 @@ void tape_begin(struct tape *tape, struct slice text, bool hides_id) {
   tape->decoded.n = 0;
   tape->is_in_text = false;
   tape->hides_id = hides_id && text.at[0] == '{';
+  tape->has_hidden_id = false;
   tape->field = 1;
 }
 
@@ -38,6 +41,7 @@ static const char *read_string(struct tape *tape, struct token *token, const cha
   while (at < stop && *at != '"') {
     if (*at == '\\') {
       if (!token->is_decoded) {
+        bytes_append(&tape->decoded, &token->offset, sizeof token->offset);
         const uint32_t offset = (uint32_t)tape->decoded.n;
         bytes_append(&tape->decoded, tape->text.at + token->offset, token->size);
         *units += token->size / 16;
@@ -68,6 +72,7 @@ static bool keeps_field(struct tape *tape, uint32_t end) {
   const uint32_t name = tape->field;
   if (end != name && slice_is(tape_text(tape, name), "id")) {
     tape->hides_id = false; /* There is no second id to look for. */
+    tape->has_hidden_id = true;
     return false;
   }
   tape->field = end;
@@ -112,6 +117,7 @@ size_t tape_step(struct tape *tape) {
       const uint32_t outer_items = container->size;
       container->size = c == '}' ? items / 2 : items;
       container->end = n;
+      container->offset = offset - 1;
       items = outer_items;
       continue;
     } else if (c == '-' || (c >= '0' && c <= '9')) {
@@ -125,10 +131,10 @@ size_t tape_step(struct tape *tape) {
       added++;
       continue;
     } else if (c == 't' || c == 'n') {
-      tokens[n] = (struct token){.type = c == 't' ? JSON_TRUE : JSON_NULL};
+      tokens[n] = (struct token){.offset = offset - 1, .type = c == 't' ? JSON_TRUE : JSON_NULL};
       at += strlen("true") - 1; /* "null" has the same length. */
     } else if (c == 'f') {
-      tokens[n] = (struct token){.type = JSON_FALSE};
+      tokens[n] = (struct token){.offset = offset - 1, .type = JSON_FALSE};
       at += strlen("false") - 1;
     } else {
       continue; /* The text is valid, so this is white space or a colon. */
@@ -142,6 +148,29 @@ size_t tape_step(struct tape *tape) {
   tape->items = items;
   tape->at = at;
   return units + bytes / 4 + TOKEN_UNITS * added;
+}
+
+static struct slice value_at(const struct tape *tape, const char *begin) {
+  const char *end = begin;
+  json_skip(&(struct json_skip){0}, &end, tape->text.at + tape->text.n);
+  return (struct slice){begin, (size_t)(end - begin)};
+}
+
+struct slice tape_source(const struct tape *tape, uint32_t token) {
+  const struct token *t = &tape->tokens.at[token];
+  if (t->type == JSON_NULL) return (struct slice){tape->text.at + t->offset, strlen("null")};
+  assert(t->type == JSON_STRING);
+  if (!t->is_decoded) return (struct slice){tape->text.at + t->offset - 1, t->size + 2};
+  uint32_t offset;
+  memcpy(&offset, tape->decoded.data + t->offset - sizeof offset, sizeof offset);
+  return value_at(tape, tape->text.at + offset - 1);
+}
+
+struct slice tape_source_of_field(const struct tape *tape, uint32_t name) {
+  const struct slice source = tape_source(tape, name);
+  const char *at = source.at + source.n;
+  while (*at == ':' || scan_is_white(*at)) at++;
+  return value_at(tape, at);
 }
 
 /* ---- Trails ---- */

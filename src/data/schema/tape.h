@@ -11,8 +11,10 @@
 #include "json/text.h"
 
 struct token {
-  uint32_t offset; /* A string or number begins here, in the text or in tape.decoded. */
-  uint32_t size;   /* It counts the bytes of a string or number, or else the elements or fields. */
+  /* A string, number or word begins here, in the text or in tape.decoded. An array or object has its closing
+   * bracket here. */
+  uint32_t offset;
+  uint32_t size; /* It counts the bytes of a string or number, or else the elements or fields. */
   union {
     uint32_t end;        /* An array or object ends before this token. */
     uint32_t characters; /* A string has this many code points. */
@@ -26,11 +28,11 @@ struct token {
 struct tape {
   struct slice text; /* not owned */
   ARRAY_OF(struct token) tokens;
-  struct bytes decoded; /* the strings that have escapes */
+  struct bytes decoded; /* the strings that have escapes, each behind its 32-bit offset in the text */
 
   const char *at;  /* Reading continues here. */
   bool is_in_text; /* The last token is a string or number whose end is still to come. */
-  bool hides_id;
+  bool hides_id, has_hidden_id;
   uint32_t field; /* the name of the current top-level field */
   uint32_t items; /* The innermost open container has this many names and values so far. */
   uint32_t depth, open[JSON_DEPTH_MAX];
@@ -69,6 +71,18 @@ static inline struct slice tape_text(const struct tape *tape, uint32_t token) {
   return (struct slice){(t->is_decoded ? (const char *)tape->decoded.data : tape->text.at) + t->offset,
                         t->size};
 }
+
+/* Returns an element that the array has. This takes a step for each one before it. */
+static inline uint32_t tape_element(const struct tape *tape, uint32_t array, size_t index) {
+  uint32_t item = array + 1;
+  for (; index > 0; index--) item = tape_next(tape, item);
+  return item;
+}
+
+/* Returns a string or null as it stands in the text, with any quotes and escapes. */
+struct slice tape_source(const struct tape *, uint32_t token);
+/* Returns the value behind that name as it stands in the text. */
+struct slice tape_source_of_field(const struct tape *, uint32_t name);
 
 /* Appends the text, or its beginning and an ellipsis if it has more than `bytes_max`. */
 void text_append_cut(struct bytes *, struct slice text, size_t bytes_max);

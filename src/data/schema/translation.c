@@ -26,8 +26,7 @@ static bool has_type(const struct schema *s, uint32_t value, enum json_type type
 
 /* Returns the value of a subschema's keyword, or 0. */
 static uint32_t value_of(const struct schema *s, uint32_t object, enum keyword keyword) {
-  const uint32_t name = schema_find(s, object, slice_of(keyword_name(keyword)));
-  return name != 0 ? name + 1 : 0;
+  return schema_keyword(s, object, keyword_name(keyword));
 }
 
 static enum draft draft_of(const struct schema *s, uint32_t value) {

@@ -2,8 +2,11 @@
  *
  * A *term* says which subschemas apply to a value: one node's own keywords, all of several terms, or any of
  * them. Following a field or an element turns a term into another term. Equal terms are stored once, so a
- * recursive schema comes back to a known term. Each term that a path leads to gets a field type. */
-#include "schema/internal.h"
+ * recursive schema comes back to a known term. Each term that a path leads to gets a field type.
+ *
+ * A table tells more values apart: its terms keep `enum` and `const`, and one term gets a field type for each
+ * list of certain subschemas (placement.h) that it comes with. */
+#include "schema/placement.h"
 
 enum {
   /* These limit the memory, the recursion, one step and all steps. */
@@ -30,8 +33,16 @@ struct successor {
 };
 
 struct term {
-  enum term_type { TERM_KINDS, TERM_NODE, TERM_ALL, TERM_ANY } type;
+  enum term_type {
+    TERM_KINDS,
+    TERM_CONSTANTS, /* Its parts are the tokens of an `enum` or a `const`. */
+    TERM_PLACED, /* This only identifies a field type. Its parts are a term, and then certain subschemas. */
+    TERM_NODE,
+    TERM_ALL,
+    TERM_ANY
+  } type;
   unsigned kinds, depth;
+  unsigned listed_types;        /* as in struct field_type */
   uint32_t first_part, n_parts; /* ascending terms; TERM_NODE has one part, its subschema */
   uint32_t next;                /* 1 + the next term of its hash bucket, or 0 */
   uint32_t field_type;          /* 0 if it has none yet */
@@ -51,8 +62,10 @@ struct type_builder {
   ARRAY_OF(uint32_t) parts;
   ARRAY_OF(uint32_t) stack;      /* the parts of the terms that are being made */
   ARRAY_OF(uint32_t) type_terms; /* the term of each field type */
-  uint32_t *buckets;             /* as many as the schema has slots */
-  uint32_t *of_nodes;            /* 1 + the term of each node, or 0 */
+  ARRAY_OF(uint32_t) type_keys;  /* the same, or else its TERM_PLACED */
+  struct placement placement;
+  uint32_t *buckets;  /* as many as the schema has slots */
+  uint32_t *of_nodes; /* 1 + the term of each node, or 0 */
   uint32_t nodes_left;
   uint32_t field_type, edge; /* the next edge to follow; it is edges.n before its field type has any */
   uint32_t visit;
@@ -116,10 +129,16 @@ static int compare_terms(const void *a, const void *b) {
   return (int)*(const uint32_t *)a - (int)*(const uint32_t *)b;
 }
 
+/* Returns the types of which the term allows more values than it lists. */
+static unsigned open_types(const struct term *term) {
+  return types_of_kinds(term->kinds) & ~term->listed_types;
+}
+
 /* Takes the parts from `base` on off the stack, and returns the term of all or any of them. */
 static uint32_t join(struct type_builder *b, enum term_type type, uint32_t base) {
   struct term term = {.type = type, .kinds = type == TERM_ALL ? KIND_ANY : 0};
   uint32_t *parts = b->stack.at + base, n = 0;
+  unsigned open = types_of_kinds(term.kinds);
   b->work += (uint64_t)TERM_UNITS * (b->stack.n - base);
   if (has_failed(b)) b->stack.n = base;
   qsort(parts, b->stack.n - base, sizeof *parts, compare_terms);
@@ -127,11 +146,15 @@ static uint32_t join(struct type_builder *b, enum term_type type, uint32_t base)
     const struct term *part = &b->terms.at[parts[i]];
     if (n == 0 || parts[n - 1] != parts[i]) parts[n++] = parts[i];
     term.kinds = type == TERM_ALL ? term.kinds & part->kinds : term.kinds | part->kinds;
+    open = type == TERM_ALL ? open & open_types(part) : open | open_types(part);
     if (part->type != TERM_KINDS && part->depth >= term.depth) term.depth = part->depth + 1;
   }
   b->stack.n = base;
   if (n == 1) return parts[0];
-  if (term.depth == 0 || (term.kinds & (KIND_ARRAY | KIND_OBJECT)) == 0) return term_of_kinds(b, term.kinds);
+  /* The parts matter only if they describe fields or elements, or list values. */
+  term.listed_types = types_of_kinds(term.kinds) & ~open;
+  const bool describes_items = term.depth > 0 && (term.kinds & (KIND_ARRAY | KIND_OBJECT)) != 0;
+  if (!describes_items && term.listed_types == 0) return term_of_kinds(b, term.kinds);
   b->stack.n += n;
   return intern(b, term, base);
 }
@@ -154,20 +177,6 @@ static uint32_t without_repetitions(struct type_builder *b, uint32_t number, uin
 
 /* ---- The terms of subschemas ---- */
 
-/* Returns the value of a subschema's keyword, or 0. */
-static uint32_t value_of(const struct schema *s, uint32_t subschema, const char *keyword) {
-  const uint32_t name = schema_find(s, subschema, slice_of(keyword));
-  return name != 0 ? name + 1 : 0;
-}
-
-static const struct rule *rule_of(const struct schema *s, uint32_t subschema, enum keyword keyword) {
-  static const struct rule none = {.properties = {0, 0}};
-  const struct node *node = schema_node(s, subschema);
-  for (uint32_t i = node->first_rule; i < node->first_rule + node->n_rules; i++)
-    if (s->rules.at[i].keyword == keyword) return &s->rules.at[i];
-  return &none;
-}
-
 static unsigned kinds_of_types(unsigned types) {
   return (types & TYPE_ANY) | (types & TYPE_INTEGER ? KIND_NUMBER : 0) |
          (types & TYPE_STRING ? KIND_STRING : 0) | (types & TYPE_BOOLEAN ? KIND_BOOLEAN : 0);
@@ -175,8 +184,9 @@ static unsigned kinds_of_types(unsigned types) {
 
 static unsigned own_kinds(struct type_builder *b, uint32_t subschema) {
   const struct schema *s = b->schema;
-  const uint32_t format = value_of(s, subschema, "format"), constant = value_of(s, subschema, "const"),
-                 values = value_of(s, subschema, "enum"), negated = value_of(s, subschema, "not");
+  const uint32_t format = schema_keyword(s, subschema, "format"),
+                 constant = schema_keyword(s, subschema, "const"),
+                 values = schema_keyword(s, subschema, "enum"), negated = schema_keyword(s, subschema, "not");
   unsigned kinds = kinds_of_types(schema_node(s, subschema)->types), listed = 0;
   if (format != 0 && tape_type(&s->tape, format) == JSON_STRING) {
     if (slice_is(tape_text(&s->tape, format), "date-time")) kinds &= ~(unsigned)(KIND_TEXT | KIND_DATE);
@@ -205,10 +215,25 @@ static void add_subschemas(struct type_builder *b, enum term_type type, uint32_t
   b->work += tape_size(tape, container);
 }
 
+/* Only booleans, numbers and strings are listed. The kinds say all about null. */
+static uint32_t term_of_constants(struct type_builder *b, const struct rule *rule) {
+  const struct tape *tape = &b->schema->tape;
+  const struct term term = {
+      .type = TERM_CONSTANTS, .kinds = KIND_ANY, .listed_types = TYPE_BOOLEAN | TYPE_NUMBER | TYPE_STRING};
+  const uint32_t base = b->stack.n,
+                 first = rule->keyword == KEYWORD_CONST ? rule->operand : rule->operand + 1;
+  for (uint32_t item = first; item < tape_next(tape, rule->operand); item = tape_next(tape, item))
+    if ((term.listed_types >> tape_type(tape, item) & 1) != 0) push(b, item);
+  return intern(b, term, base);
+}
+
 /* Returns the term of the subschemas that a rule applies to the same value. */
 static uint32_t term_of_rule(struct type_builder *b, const struct rule *rule) {
   const uint32_t base = b->stack.n;
   switch (rule->keyword) {
+  case KEYWORD_CONST:
+  case KEYWORD_ENUM:
+    return b->schema->is_table ? term_of_constants(b, rule) : FREE;
   case KEYWORD_REF:
     return term_of(b, rule->target);
   case KEYWORD_ALL_OF:
@@ -316,8 +341,8 @@ static void collect_names(struct type_builder *b, uint32_t subschema) {
 /* Applies only the subschema's own keywords. Name 0 stands for a field that no subschema names. */
 static struct successor follow_field(struct type_builder *b, uint32_t subschema, uint32_t name) {
   const struct schema *s = b->schema;
-  const struct rule *rule = rule_of(s, subschema, KEYWORD_PROPERTIES);
-  const uint32_t names = rule_of(s, subschema, KEYWORD_PROPERTY_NAMES)->operand;
+  const struct rule *rule = schema_rule(s, subschema, KEYWORD_PROPERTIES);
+  const uint32_t names = schema_rule(s, subschema, KEYWORD_PROPERTY_NAMES)->operand;
   if (names != 0 && !allows_name(b, names, name)) return (struct successor){NOTHING, OMITTED_NEVER};
   if (name != 0 && rule->operand != 0) {
     const uint32_t property = schema_find(s, rule->operand, tape_text(&s->tape, name));
@@ -327,7 +352,7 @@ static struct successor follow_field(struct type_builder *b, uint32_t subschema,
   /* Any other name may match any pattern. */
   const uint32_t base = b->stack.n, additional = rule->properties.additional;
   const uint32_t rest =
-      additional != 0 ? additional : rule_of(s, subschema, KEYWORD_UNEVALUATED_PROPERTIES)->operand;
+      additional != 0 ? additional : schema_rule(s, subschema, KEYWORD_UNEVALUATED_PROPERTIES)->operand;
   if (rule->properties.patterns != 0) add_subschemas(b, TERM_ANY, rule->properties.patterns);
   if (rest != 0) add_part(b, TERM_ANY, term_of(b, rest));
   const bool describes_fields = rule->operand != 0 || rest != 0 || b->stack.n > base;
@@ -339,12 +364,12 @@ static struct successor follow_field(struct type_builder *b, uint32_t subschema,
 
 static struct successor follow_element(struct type_builder *b, uint32_t subschema, uint32_t index) {
   const struct tape *tape = &b->schema->tape;
-  const struct rule *rule = rule_of(b->schema, subschema, KEYWORD_ITEMS),
-                    *max = rule_of(b->schema, subschema, KEYWORD_MAX_ITEMS);
+  const struct rule *rule = schema_rule(b->schema, subschema, KEYWORD_ITEMS),
+                    *max = schema_rule(b->schema, subschema, KEYWORD_MAX_ITEMS);
   uint32_t item = rule->operand;
   if (rule->prefix != 0 && index < tape_size(tape, rule->prefix)) {
     b->work += index;
-    for (item = rule->prefix + 1; index > 0; index--) item = tape_next(tape, item);
+    item = tape_element(tape, rule->prefix, index);
   } else if (rule->prefix != 0 && max->operand != 0 && max->count <= index) {
     return (struct successor){NOTHING, OMITTED_NEVER};
   }
@@ -388,7 +413,8 @@ static struct successor follow(struct type_builder *b, uint32_t number, struct i
   struct successor next;
   b->work += TERM_UNITS;
   if ((term.kinds & item.container) == 0 || has_failed(b)) return (struct successor){NOTHING, OMITTED_NEVER};
-  if (term.type == TERM_KINDS) return (struct successor){NOTHING, OMITTED_FREE};
+  if (term.type == TERM_KINDS || term.type == TERM_CONSTANTS)
+    return (struct successor){NOTHING, OMITTED_FREE};
   if (term.visit == b->visit) return term.successor;
   if (term.type == TERM_ALL)
     next = follow_all(b, term, item);
@@ -403,13 +429,96 @@ static struct successor follow(struct type_builder *b, uint32_t number, struct i
   return next;
 }
 
+/* ---- The values that a table lists ---- */
+
+static int compare_values(const struct tape *tape, uint32_t a, uint32_t b) {
+  return constant_compare(tape, a, tape_type(tape, b), tape_text(tape, b));
+}
+
+static int compare_constants(const void *a, const void *b, void *tape) {
+  const int order = compare_values(tape, *(const uint32_t *)a, *(const uint32_t *)b);
+  return order != 0 ? order : compare_terms(a, b);
+}
+
+/* Pushes the term's values of one of its listed types, in order and each once. */
+static void push_constants(struct type_builder *b, uint32_t number, enum json_type type) {
+  struct tape *tape = &b->schema->tape;
+  const struct term term = b->terms.at[number];
+  const uint32_t base = b->stack.n;
+  uint32_t lists = 0;
+  b->work += term.n_parts;
+  for (uint32_t i = 0; i < term.n_parts && !has_failed(b); i++) {
+    const uint32_t part = b->parts.at[term.first_part + i];
+    if (term.type == TERM_CONSTANTS) {
+      if (tape_type(tape, part) == type) push(b, part);
+    } else if ((b->terms.at[part].listed_types >> type & 1) != 0) {
+      push_constants(b, part, type);
+      lists++;
+    }
+  }
+  if (lists == 1) return;
+
+  /* Sorting brings equal values together. TERM_ALL keeps those that each of its lists has. */
+  uint32_t *values = b->stack.at + base, kept = 0, repeats = 0;
+  const uint32_t n = b->stack.n - base, needed = term.type == TERM_ALL ? lists : 1;
+  b->work += (uint64_t)TERM_UNITS * n;
+  qsort_r(values, n, sizeof *values, compare_constants, tape);
+  for (uint32_t i = 0; i < n; i++) {
+    if (i > 0 && compare_values(tape, values[i - 1], values[i]) != 0) repeats = 0;
+    repeats++;
+    if (repeats == needed) values[kept++] = values[i];
+  }
+  b->stack.n = base + kept;
+}
+
+static void add_constants(struct type_builder *b, uint32_t term, struct field_type *field_type) {
+  struct schema *s = b->schema;
+  field_type->listed_types = b->terms.at[term].listed_types;
+  for (enum json_type type = JSON_FALSE; type <= JSON_STRING; type++)
+    if ((field_type->listed_types >> type & 1) != 0) push_constants(b, term, type);
+  field_type->first_constant = s->constants.n;
+  field_type->n_constants = b->stack.n;
+  for (uint32_t i = 0; i < b->stack.n; i++) *ARRAY_PUSH(s->constants) = (uint16_t)b->stack.at[i];
+  b->stack.n = 0;
+}
+
 /* ---- Field types ---- */
 
-static uint32_t add_field_type(struct type_builder *b, uint32_t term) {
+/* Returns what identifies the field type of a term, given the placement's certain subschemas. */
+static uint32_t key_of(struct type_builder *b, uint32_t term) {
+  const struct schema *s = b->schema;
+  if (!s->is_table || b->terms.at[term].type == TERM_KINDS) return term;
+  push(b, term);
+  for (uint32_t i = 0; i < b->placement.certain.n; i++) {
+    const uint32_t subschema = b->placement.certain.at[i];
+    if (schema_rule(s, subschema, KEYWORD_PROPERTIES)->types != 0 ||
+        schema_rule(s, subschema, KEYWORD_REQUIRED)->types != 0 ||
+        schema_rule(s, subschema, KEYWORD_ITEMS)->types != 0)
+      push(b, subschema);
+  }
+  return intern(b, (struct term){.type = TERM_PLACED}, 0);
+}
+
+/* Finds the certain subschemas of a field or an element of the current field type. */
+static void place_item(struct type_builder *b, struct item item) {
+  const struct term key = b->terms.at[b->type_keys.at[b->field_type]];
+  if (key.type != TERM_PLACED || (b->schema->field_types.at[b->field_type].kinds & item.container) == 0)
+    return;
+  for (uint32_t i = 1; i < key.n_parts; i++) {
+    if (item.container == KIND_OBJECT)
+      placement_follow_field(&b->placement, b->parts.at[key.first_part + i], item.name);
+    else
+      placement_follow_element(&b->placement, b->parts.at[key.first_part + i], item.index);
+  }
+}
+
+static uint32_t add_field_type(struct type_builder *b, uint32_t key) {
+  const uint32_t term = b->terms.at[key].type == TERM_PLACED ? b->parts.at[b->terms.at[key].first_part] : key;
   unsigned kinds = b->terms.at[term].kinds;
   if (__builtin_popcount(kinds & KIND_STRING) > 1) kinds = (kinds & ~(unsigned)KIND_STRING) | KIND_TEXT;
   *ARRAY_PUSH(b->schema->field_types) = (struct field_type){.kinds = kinds};
   *ARRAY_PUSH(b->type_terms) = term;
+  *ARRAY_PUSH(b->type_keys) = key;
   return b->type_terms.n - 1;
 }
 
@@ -418,7 +527,7 @@ static void collect_items(struct type_builder *b, uint32_t number, struct field_
   struct schema *s = b->schema;
   struct term *term = &b->terms.at[number];
   b->work++;
-  if (term->visit == b->visit) return;
+  if (term->visit == b->visit || term->type == TERM_CONSTANTS) return;
   term->visit = b->visit;
   if (term->type != TERM_NODE) {
     for (uint32_t i = 0; i < term->n_parts; i++)
@@ -426,9 +535,9 @@ static void collect_items(struct type_builder *b, uint32_t number, struct field_
     return;
   }
   const uint32_t subschema = b->parts.at[term->first_part];
-  const uint32_t map = rule_of(s, subschema, KEYWORD_PROPERTIES)->operand,
-                 prefix = rule_of(s, subschema, KEYWORD_ITEMS)->prefix,
-                 names = rule_of(s, subschema, KEYWORD_PROPERTY_NAMES)->operand;
+  const uint32_t map = schema_rule(s, subschema, KEYWORD_PROPERTIES)->operand,
+                 prefix = schema_rule(s, subschema, KEYWORD_ITEMS)->prefix,
+                 names = schema_rule(s, subschema, KEYWORD_PROPERTY_NAMES)->operand;
   if (names != 0) collect_names(b, names);
   for (uint32_t name = map + 1; map != 0 && name < tape_next(&s->tape, map);
        name = tape_next(&s->tape, name + 1))
@@ -445,6 +554,7 @@ static int compare_edges(const void *a, const void *b, void *tape) {
 static void add_edges(struct type_builder *b) {
   struct schema *s = b->schema;
   struct field_type *field_type = &s->field_types.at[b->field_type];
+  add_constants(b, b->type_terms.at[b->field_type], field_type);
   field_type->first_edge = s->edges.n;
   collect_items(b, b->type_terms.at[b->field_type], field_type);
   const uint32_t n = s->edges.n - field_type->first_edge;
@@ -461,13 +571,14 @@ static void add_edges(struct type_builder *b) {
   b->work += NAME_UNITS * n + field_type->n_leading;
 }
 
-/* Returns the term that the current edge leads to. */
+/* Returns the term that the current edge leads to, and gives the placement its certain subschemas. */
 static uint32_t term_of_edge(struct type_builder *b) {
   const struct schema *s = b->schema;
   const struct field_type *field_type = &s->field_types.at[b->field_type];
   const uint32_t elements = field_type->first_edge + field_type->n_fields,
                  last = elements + field_type->n_leading;
   if (b->edge == last + EDGE_ANY_ELEMENT) {
+    if (field_type->n_leading == 0) place_item(b, (struct item){.container = KIND_ARRAY});
     for (uint32_t edge = elements; edge < b->edge; edge++)
       add_part(b, TERM_ANY, b->type_terms.at[s->edges.at[edge].field_type]);
     return join(b, TERM_ANY, 0);
@@ -475,13 +586,29 @@ static uint32_t term_of_edge(struct type_builder *b) {
   struct item item = {.container = KIND_OBJECT, .name = s->edges.at[b->edge].name};
   if (b->edge >= elements && b->edge <= last + EDGE_LATER_ELEMENTS)
     item = (struct item){.container = KIND_ARRAY, .index = b->edge - elements};
+  place_item(b, item);
   const struct successor next = follow(b, b->type_terms.at[b->field_type], item);
   return next.omission == OMITTED_FREE ? FREE : next.term;
+}
+
+static void connect_edge(struct type_builder *b) {
+  struct schema *s = b->schema;
+  placement_begin(&b->placement);
+  const uint32_t key = key_of(b, term_of_edge(b));
+  if (key != NOTHING && b->terms.at[key].field_type == 0)
+    b->terms.at[key].field_type = add_field_type(b, key);
+  s->edges.at[b->edge].field_type = (uint16_t)b->terms.at[key].field_type;
+  placement_record(&b->placement, &s->field_types.at[b->field_type], b->edge);
+  b->edge++;
+  if (b->edge < s->edges.n) return;
+  placement_end_object(&b->placement, &s->field_types.at[b->field_type]);
+  b->field_type++;
 }
 
 struct type_builder *type_builder_new(struct schema *s) {
   struct type_builder *b = memory_zalloc(sizeof *b);
   b->schema = s;
+  b->placement = (struct placement){.schema = s, .work = &b->work};
   b->buckets = memory_zalloc((s->slot_mask + 1) * sizeof *b->buckets);
   b->of_nodes = memory_zalloc(s->nodes.n * sizeof *b->of_nodes);
   b->nodes_left = s->nodes.n;
@@ -499,31 +626,32 @@ enum schema_result type_builder_step(struct type_builder *b, uint64_t *work) {
   b->visit++;
   if (b->nodes_left > 0) {
     /* Inner nodes come last, so from the end most steps make one term. */
-    term_of(b, s->nodes.at[--b->nodes_left].token);
+    struct node *node = &s->nodes.at[--b->nodes_left];
+    const uint32_t term = term_of(b, node->token);
+    node->kinds = (uint16_t)b->terms.at[term].kinds;
   } else if (s->field_types.n == FIELD_TYPE_DOCUMENT) {
     add_part(b, TERM_ALL, term_of(b, 0));
     add_part(b, TERM_ALL, term_of_kinds(b, KIND_OBJECT));
-    add_field_type(b, join(b, TERM_ALL, 0));
+    placement_begin(&b->placement);
+    if (s->is_table) placement_add(&b->placement, 0);
+    add_field_type(b, key_of(b, join(b, TERM_ALL, 0)));
   } else if (b->edge == s->edges.n) {
     add_edges(b);
   } else {
-    const uint32_t term = term_of_edge(b);
-    if (term != NOTHING && b->terms.at[term].field_type == 0)
-      b->terms.at[term].field_type = add_field_type(b, term);
-    s->edges.at[b->edge].field_type = (uint16_t)b->terms.at[term].field_type;
-    b->edge++;
-    if (b->edge == s->edges.n) b->field_type++;
+    connect_edge(b);
   }
   *work += b->work;
   b->total_work += b->work;
   if (has_failed(b) || s->edges.n > EDGES_MAX || b->total_work > UNITS_MAX) return SCHEMA_INVALID;
+  if (s->constants.n > PARTS_MAX || s->field_subschemas.n > PARTS_MAX) return SCHEMA_INVALID;
   return b->field_type < s->field_types.n ? SCHEMA_MORE : SCHEMA_VALID;
 }
 
 size_t type_builder_memory(const struct type_builder *b) {
   if (b == NULL) return 0;
   return sizeof *b + ARRAY_BYTES(b->terms) + ARRAY_BYTES(b->parts) + ARRAY_BYTES(b->stack) +
-         ARRAY_BYTES(b->type_terms) + (b->schema->slot_mask + 1 + b->schema->nodes.n) * sizeof(uint32_t);
+         ARRAY_BYTES(b->type_terms) + ARRAY_BYTES(b->type_keys) + placement_memory(&b->placement) +
+         (b->schema->slot_mask + 1 + b->schema->nodes.n) * sizeof(uint32_t);
 }
 
 void type_builder_free(struct type_builder *b) {
@@ -532,6 +660,8 @@ void type_builder_free(struct type_builder *b) {
   free(b->parts.at);
   free(b->stack.at);
   free(b->type_terms.at);
+  free(b->type_keys.at);
+  placement_close(&b->placement);
   free(b->buckets);
   free(b->of_nodes);
   free(b);

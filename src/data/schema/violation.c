@@ -62,6 +62,31 @@ static void append_enum(struct bytes *out, const struct tape *tape, uint32_t arr
   if (left > 0) bytes_printf(out, ", or one of %s more", GROUPED(left));
 }
 
+static int compare_tokens(const void *a, const void *b) {
+  return *(const uint16_t *)a - *(const uint16_t *)b;
+}
+
+void field_type_append_constants(const struct schema *s, const struct field_type *of, struct bytes *out) {
+  enum { SHOWN_MAX = 32 };
+  const unsigned listed_kinds = of->listed_types | ((of->listed_types & TYPE_STRING) != 0 ? KIND_STRING : 0);
+  const unsigned other_kinds = of->kinds & ~listed_kinds;
+  if (of->n_constants == 0 && other_kinds == 0) bytes_append_string(out, "absent");
+  /* The values are shown in their author's order. */
+  uint16_t tokens[SHOWN_MAX];
+  const size_t n = smaller_of(of->n_constants, SHOWN_MAX), full = out->n + SHOWN_BYTES;
+  for (size_t i = 0; i < n; i++) tokens[i] = s->constants.at[of->first_constant + i];
+  qsort(tokens, n, sizeof *tokens, compare_tokens);
+  size_t shown = 0;
+  for (; shown < n && out->n < full; shown++) {
+    const bool is_last = shown + 1 == of->n_constants && other_kinds == 0;
+    if (shown > 0) bytes_append_string(out, is_last ? " or " : ", ");
+    append_constant(out, &s->tape, tokens[shown]);
+  }
+  if (shown < of->n_constants) bytes_printf(out, ", or one of %s more", GROUPED(of->n_constants - shown));
+  if (shown > 0 && other_kinds != 0) bytes_append_string(out, " or ");
+  kinds_append(other_kinds, out);
+}
+
 /* Names the field of `properties` that an unknown name is likely a misspelling of. Only the first fields are
  * compared, to keep the time short. */
 static void append_suggestion(struct bytes *out, const struct tape *tape, uint32_t properties,
@@ -166,7 +191,8 @@ static void append_rule(struct bytes *out, const struct violation *v, const stru
 /* Returns the name of the rule. */
 static const char *append_invalid_value(struct bytes *out, const struct violation *v,
                                         const struct schema *schema, const struct tape *document) {
-  const unsigned kinds = schema->field_types.at[v->numbers[0]].kinds;
+  const struct field_type *field_type = &schema->field_types.at[v->numbers[0]];
+  const unsigned kinds = field_type->kinds;
   const enum json_type type = tape_type(document, v->value);
   if (kinds == 0) {
     bytes_append_string(out, "is not in the strict schema.");
@@ -179,6 +205,12 @@ static const char *append_invalid_value(struct bytes *out, const struct violatio
     else
       bytes_append_string(out, " Leave it out, or add it to the schema.");
     return keyword_name(KEYWORD_ADDITIONAL_PROPERTIES);
+  }
+  if (!field_type_allows(schema, field_type, type, tape_text(document, v->value))) {
+    bytes_append_string(out, "must be ");
+    field_type_append_constants(schema, field_type, out);
+    bytes_append_string(out, ".");
+    return keyword_name(field_type->n_constants == 1 ? KEYWORD_CONST : KEYWORD_ENUM);
   }
   if (type != JSON_STRING || (kinds & KIND_STRING) == 0) {
     bytes_append_string(out, "must be ");
@@ -194,20 +226,29 @@ static const char *append_invalid_value(struct bytes *out, const struct violatio
   else if (tape_size(document, v->value) < SHOWN_BYTES &&
            time_convert(tape_text(document, v->value), time) > 0)
     bytes_printf(out, "must be a time in UTC with milliseconds. Write \"%.*s\".", TIME_BYTES, time);
+  else if (v->converts_times)
+    bytes_append_string(out, "must be a time with Z or an offset, such as \"" TIME_EXAMPLE "\".");
   else
     bytes_append_string(out, "must be a time in UTC with milliseconds, such as \"" TIME_EXAMPLE "\".");
   return "format";
 }
 
+static bool is_missing_timestamp(const struct violation *v, const struct schema *s) {
+  if (v->keyword != KEYWORD_REQUIRED || v->value != 0 || s->timestamps == NULL) return false;
+  for (size_t i = 0; i < s->timestamps->n; i++)
+    if (slice_equal(s->timestamps->paths[i].steps[0].name, tape_text(&s->tape, v->operand))) return true;
+  return false;
+}
+
 const char *violation_describe(const struct violation *v, const struct schema *schema,
-                               const struct tape *document, struct trail *trail, struct bytes *out) {
+                               const struct tape *document, bool is_part, struct trail *trail,
+                               struct bytes *out) {
   const bool is_rule = v->kind == VIOLATION_RULE;
   /* A missing field has no token, so the trail has only reached its object. */
   if (is_rule && (v->keyword == KEYWORD_REQUIRED || v->keyword == KEYWORD_DEPENDENT_REQUIRED))
     trail_append(trail, tape_text(&schema->tape, v->operand));
-  /* The subject of the sentence comes first. A value from a filter or a patch may be less than a document. */
+  /* The subject of the sentence comes first. */
   if (trail->pointer.n == 0) {
-    const bool is_part = v->kind == VIOLATION_FIELD_TYPE && v->numbers[0] != FIELD_TYPE_DOCUMENT;
     bytes_append_string(out, is_part ? "The value " : "The document ");
   } else {
     bytes_append_string(out, trail->ends_at_name ? "The name of the field " : "The field ");
@@ -228,6 +269,19 @@ const char *violation_describe(const struct violation *v, const struct schema *s
                  "exponent.",
                  GROUPED(SCHEMA_NUMBER_BYTES_MAX), SCHEMA_EXPONENT_DIGITS_MAX);
     return "limit";
+  case VIOLATION_SIZE:
+    bytes_printf(out, "would have more than %s bytes with %s. Make it smaller.", GROUPED(v->numbers[0]),
+                 schema->is_table ? "the table's defaults and times" : "its times in the stored form");
+    return SCHEMA_RULE_SIZE;
+  case VIOLATION_DEPTH:
+    bytes_printf(out, "would be nested more than %d levels deep with the table's defaults.", JSON_DEPTH_MAX);
+    return "limit";
+  case VIOLATION_MEMBERS:
+    bytes_printf(out, "would have more than %s fields with the table's defaults.", GROUPED(JSON_MEMBERS_MAX));
+    return "limit";
+  case VIOLATION_DEFAULT_NOT_READY:
+    bytes_append_string(out, "needs another default first.");
+    return "default";
   case VIOLATION_FORBIDDEN:
     bytes_append_string(out, "is not allowed by the schema.");
     if (v->keyword == KEYWORD_ADDITIONAL_PROPERTIES && v->numbers[0] != 0)
@@ -236,6 +290,9 @@ const char *violation_describe(const struct violation *v, const struct schema *s
   case VIOLATION_RULE:
     append_rule(out, v, &schema->tape, tape_type(document, v->value));
     bytes_append_string(out, ".");
+    if (!is_part && is_missing_timestamp(v, schema))
+      bytes_append_string(out,
+                          " A table invents no timestamp for an old document, so make the field nullable.");
     break;
   }
   return keyword_name(trail->ends_at_name ? KEYWORD_PROPERTY_NAMES : v->keyword);

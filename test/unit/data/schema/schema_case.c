@@ -26,10 +26,8 @@ struct verdict compile_in_slices(struct schema *schema, size_t slice_units) {
   return verdict;
 }
 
-struct verdict check_in_slices(struct schema_validator *validator, const struct schema *schema,
-                               struct slice document, size_t slice_units) {
+static struct verdict finish_in_slices(struct schema_validator *validator, size_t slice_units) {
   struct verdict verdict = {.result = SCHEMA_MORE};
-  schema_validator_begin(validator, schema, document);
   while (verdict.result == SCHEMA_MORE) {
     size_t budget = slice_units;
     verdict.result = schema_validator_step(validator, &budget);
@@ -37,6 +35,12 @@ struct verdict check_in_slices(struct schema_validator *validator, const struct 
   }
   if (verdict.result == SCHEMA_INVALID) describe(&verdict, schema_violation(validator));
   return verdict;
+}
+
+struct verdict check_in_slices(struct schema_validator *validator, const struct schema *schema,
+                               struct slice document, size_t slice_units) {
+  schema_validator_begin(validator, schema, document);
+  return finish_in_slices(validator, slice_units);
 }
 
 static void assert_same(const struct verdict *a, struct verdict b) {
@@ -76,4 +80,41 @@ struct verdict verdict_of(struct slice text, struct slice document, size_t slice
   }
   schema_release(schema);
   return verdict;
+}
+
+static struct verdict complete_in_slices(struct schema_validator *validator, const struct schema *schema,
+                                         struct slice document, const struct completion *completion,
+                                         size_t slice_units) {
+  schema_validator_begin_completing(validator, schema, document, completion);
+  struct verdict verdict = finish_in_slices(validator, slice_units);
+  struct completed_document completed;
+  if (verdict.result != SCHEMA_VALID) return verdict;
+  if (schema_validator_take_completed(validator, &completed)) {
+    assert(!slice_equal(slice_of_bytes(&completed.text), document));
+    verdict.words = completed.text;
+  } else {
+    bytes_append_slice(&verdict.words, document);
+  }
+  return verdict;
+}
+
+struct verdict completion_of(const struct schema *schema, struct slice document,
+                             const struct completion *completion, size_t slice_units) {
+  const uint8_t key[JSON_SEED_BYTES] = {0};
+  struct schema_validator *validator = schema_validator_new(key);
+  const struct verdict whole = complete_in_slices(validator, schema, document, completion, SIZE_MAX);
+  const struct slice words = slice_of_bytes(&whole.words);
+  struct verdict other = complete_in_slices(validator, schema, document, completion, slice_units);
+  assert(other.result == whole.result && slice_equal(slice_of_bytes(&other.words), words));
+  bytes_close(&other.words);
+  if (whole.result == SCHEMA_VALID) {
+    struct json_error error;
+    const bool is_json = json_check(words, key, &error);
+    assert(is_json);
+    other = complete_in_slices(validator, schema, words, completion, SIZE_MAX);
+    assert(other.result == SCHEMA_VALID && slice_equal(slice_of_bytes(&other.words), words));
+    bytes_close(&other.words);
+  }
+  schema_validator_free(validator);
+  return whole;
 }

@@ -2,7 +2,7 @@
 #ifndef TEST_SCHEMA_CASE_H
 #define TEST_SCHEMA_CASE_H
 
-#include "schema/schema.h"
+#include "schema/completion.h"
 
 struct verdict {
   enum schema_result result;
@@ -18,5 +18,10 @@ struct verdict check_in_slices(struct schema_validator *, const struct schema *,
 /* Returns the verdict on the document, or the refusal of the schema. Does all of it at once, and again in
  * slices, and aborts if the two differ. Both texts must be JSON. */
 struct verdict verdict_of(struct slice schema, struct slice document, size_t slice_units);
+
+/* Likewise completes a document. With SCHEMA_VALID, `words` has the result. Also aborts if that is no JSON,
+ * or if completing it again changes it. */
+struct verdict completion_of(const struct schema *, struct slice document, const struct completion *,
+                             size_t slice_units);
 
 #endif

@@ -1,0 +1,277 @@
+#include "schema/completer.h"
+
+#include <assert.h>
+
+#include "base/calendar.h"
+#include "json/scan.h"
+
+enum { CHANGE_UNITS = 16, COPIED_PER_UNIT = 16, QUOTED_TIME_BYTES = TIME_BYTES + 2 };
+
+/* ---- The new text ---- */
+
+static void append(struct completer *c, struct slice text) {
+  bytes_append_slice(&c->result.text, text);
+  *c->work += text.n / COPIED_PER_UNIT;
+}
+
+static void copy_until(struct completer *c, const char *end) {
+  enum { LIKELY_GROWTH_BYTES = 128 };
+  assert(end >= c->copied);
+  if (c->result.text.capacity == 0) bytes_reserve(&c->result.text, c->tape->text.n + LIKELY_GROWTH_BYTES);
+  append(c, (struct slice){c->copied, (size_t)(end - c->copied)});
+  c->copied = end;
+}
+
+static void append_time(struct completer *c, const char *time) {
+  append(c, slice_of("\""));
+  append(c, (struct slice){time, TIME_BYTES});
+  append(c, slice_of("\""));
+}
+
+static bool refuse(struct completer *c, enum violation_kind kind, uint32_t value, size_t number) {
+  *c->violation = (struct violation){.kind = kind, .value = value, .numbers = {(uint32_t)number}};
+  return false;
+}
+
+/* A document that was stored under a higher limit may keep its size. */
+static bool check_size(struct completer *c) {
+  if (c->result.text.n <= c->options.bytes_max || c->result.text.n <= c->tape->text.n) return true;
+  return refuse(c, VIOLATION_SIZE, 0, c->options.bytes_max);
+}
+
+/* Reports a change of the value that the levels' edges lead to. */
+static void note_change(struct completer *c) {
+  *c->work += CHANGE_UNITS;
+  if (c->options.changes == NULL) return;
+  c->scratch.n = 0;
+  for (uint32_t i = 0; i < c->walk->depth && c->scratch.n <= CHANGED_PATHS_BYTES_MAX; i++) {
+    const uint32_t name = c->walk->levels[i].edge.name;
+    pointer_append_token(&c->scratch, name != 0 ? tape_text(&c->schema->tape, name) : slice_of("*"));
+  }
+  changed_paths_add(c->options.changes, slice_of_bytes(&c->scratch));
+  *c->work += CHANGE_UNITS + c->scratch.n + c->options.changes->text.n / 2;
+}
+
+/* Replaces the current value, which is a string or null. */
+static void replace_with_time(struct completer *c, const char *time) {
+  const struct slice old = tape_source(c->tape, c->walk->token);
+  if (old.n == QUOTED_TIME_BYTES && memcmp(old.at + 1, time, TIME_BYTES) == 0) return;
+  copy_until(c, old.at);
+  append_time(c, time);
+  c->copied += old.n;
+  note_change(c);
+}
+
+/* ---- Timestamps ---- */
+
+static const char *clock_time(struct completer *c) {
+  if (c->clock[0] == '\0' || c->clock_ms != c->options.wall_ms) {
+    c->clock_ms = c->options.wall_ms;
+    memcpy(c->clock, ISO_TEXT((int64_t)c->clock_ms), TIME_BYTES);
+  }
+  return c->clock;
+}
+
+/* The base may be older than the table, so it can hold anything. */
+static bool read_base_time(struct completer *c, const struct automatic_field *field,
+                           char time[TIME_BYTES + 1]) {
+  if (c->options.base.n == 0) return false;
+  const struct slice value = c->base.found[field->timestamp_path];
+  if (value.at == NULL || json_type(value) != JSON_STRING) return false;
+  c->scratch.n = 0;
+  json_decode(value, &c->scratch);
+  *c->work += value.n / 4;
+  return time_convert(slice_of_bytes(&c->scratch), time) > 0;
+}
+
+enum own_value { OWN_NOTHING, OWN_ALLOWED_NULL, OWN_STRING };
+enum time_source { FROM_DOCUMENT, FROM_BASE, FROM_CLOCK };
+
+/* Applies enum timestamp_rule. Sets `time`, unless the document keeps what it has. */
+static enum time_source choose_timestamp(struct completer *c, const struct automatic_field *field,
+                                         enum own_value own, char time[TIME_BYTES + 1]) {
+  const enum timestamp_rule rule = c->options.timestamps;
+  if (field->timestamp == TIMESTAMP_NONE || rule == TIMESTAMPS_KEEP) return FROM_DOCUMENT;
+  if (rule == TIMESTAMPS_SET_MISSING && own != OWN_NOTHING) return FROM_DOCUMENT;
+  const bool base_has_time = read_base_time(c, field, time);
+  if (field->timestamp == TIMESTAMP_CREATED) {
+    if (rule == TIMESTAMPS_SET_UPDATED) return FROM_DOCUMENT;
+    if (base_has_time) return FROM_BASE;
+    if (own == OWN_STRING || c->options.base.n > 0) return FROM_DOCUMENT;
+  }
+  /* A base that is ahead of the clock stands in for it. */
+  if (!base_has_time || memcmp(time, clock_time(c), TIME_BYTES) < 0) memcpy(time, clock_time(c), TIME_BYTES);
+  return FROM_CLOCK;
+}
+
+/* Notes that a time of the clock will be written at this place of the old text. */
+static void note_clock(struct completer *c, const char *place) {
+  struct completed_document *result = &c->result;
+  assert(result->clock_offsets_n < SCHEMA_TIMESTAMPS_MAX);
+  const size_t quote = result->text.n + (size_t)(place - c->copied);
+  result->clock_offsets[result->clock_offsets_n++] = (uint32_t)quote + 1;
+}
+
+/* Returns false if the current value stays the document's own. */
+static bool overwrite_timestamp(struct completer *c, const struct automatic_field *field) {
+  const enum json_type type = tape_type(c->tape, c->walk->token);
+  if (type != JSON_STRING && type != JSON_NULL) return false;
+  enum own_value own = OWN_STRING;
+  if (type == JSON_NULL) own = (c->walk->field_type->kinds & KIND_NULL) != 0 ? OWN_ALLOWED_NULL : OWN_NOTHING;
+  char time[TIME_BYTES + 1];
+  const enum time_source source = choose_timestamp(c, field, own, time);
+  if (source == FROM_DOCUMENT) return false;
+  if (source == FROM_CLOCK) note_clock(c, tape_source(c->tape, c->walk->token).at);
+  replace_with_time(c, time);
+  return true;
+}
+
+/* ---- Missing fields ---- */
+
+/* Writes the name of a new last field of the object. White space before the closing brace stays there. */
+static void begin_field(struct completer *c, uint32_t object, const struct automatic_field *field) {
+  const char *end = c->tape->text.at + c->tape->tokens.at[object].offset;
+  if (c->extended_object != end) {
+    c->extended_object = end;
+    while (scan_is_white(end[-1])) end--;
+    copy_until(c, end);
+  }
+  if (c->result.text.data[c->result.text.n - 1] != '{') append(c, slice_of(","));
+  append(c, tape_source(&c->schema->tape, field->name));
+  append(c, slice_of(":"));
+}
+
+/* Adds the automatic fields that the innermost object lacks. Returns false after a violation. */
+static bool add_missing_fields(struct completer *c) {
+  const struct schema *s = c->schema;
+  struct type_level *level = &c->walk->levels[c->walk->depth - 1];
+  const uint32_t object = level->container, n = level->field_type->n_automatic;
+  uint32_t members = tape_size(c->tape, object);
+  if (object == 0 && c->tape->has_hidden_id) members++;
+  c->present.n -= n;
+  *c->work += n;
+  for (uint32_t i = 0; i < n; i++) {
+    if (c->present.at[c->present.n + i]) continue;
+    const uint32_t number = level->field_type->first_automatic + i;
+    const struct automatic_field *field = &s->automatic.at[number];
+    if (!field->is_ready) return refuse(c, VIOLATION_DEFAULT_NOT_READY, 0, number);
+
+    /* A field without a time and without a value stays missing. */
+    char time[TIME_BYTES + 1];
+    const enum time_source source = choose_timestamp(c, field, OWN_NOTHING, time);
+    if (source == FROM_DOCUMENT && field->value_bytes == 0) continue;
+    members++;
+    if (members > JSON_MEMBERS_MAX) return refuse(c, VIOLATION_MEMBERS, object, 0);
+    if (c->walk->depth + field->levels > JSON_DEPTH_MAX) return refuse(c, VIOLATION_DEPTH, object, 0);
+
+    begin_field(c, object, field);
+    if (source == FROM_CLOCK) note_clock(c, c->copied);
+    if (source == FROM_DOCUMENT)
+      append(c, (struct slice){(const char *)s->defaults.data + field->value_offset, field->value_bytes});
+    else
+      append_time(c, time);
+    level->edge = s->edges.at[field->edge];
+    note_change(c);
+    if (!check_size(c)) return false;
+  }
+  return true;
+}
+
+/* ---- The walk ---- */
+
+/* Returns false if the current value is no time that its field takes. */
+static bool convert_time(struct completer *c) {
+  const struct field_type *type = c->walk->field_type;
+  if ((type->kinds & KIND_TIME) == 0 || tape_type(c->tape, c->walk->token) != JSON_STRING) return false;
+  char time[TIME_BYTES + 1];
+  const struct slice text = tape_text(c->tape, c->walk->token);
+  *c->work += text.n;
+  if (schema_convert_time(c->schema, text, time) != TIME_BYTES) return false;
+  if (!field_type_allows(c->schema, type, JSON_STRING, (struct slice){time, TIME_BYTES})) return false;
+  replace_with_time(c, time);
+  return true;
+}
+
+/* Marks the current value as present, if it is an automatic field. Returns that field, or NULL. */
+static const struct automatic_field *mark_present(struct completer *c) {
+  if (c->walk->depth == 0) return NULL;
+  const struct type_level *level = &c->walk->levels[c->walk->depth - 1];
+  if (level->edge.automatic == 0) return NULL;
+  const uint32_t index = level->edge.automatic - 1U;
+  c->present.at[c->present.n - level->field_type->n_automatic + index] = true;
+  return &c->schema->automatic.at[level->field_type->first_automatic + index];
+}
+
+/* Completes and checks the next value, without its parts. Returns false after a violation. */
+static bool visit_value(struct completer *c) {
+  struct type_walk *walk = c->walk;
+  type_walk_arrive(walk, c->schema, c->tape, c->work);
+  const struct automatic_field *field = mark_present(c);
+  const bool is_overwritten =
+      field != NULL && field->timestamp != TIMESTAMP_NONE && overwrite_timestamp(c, field);
+  const bool fits = is_overwritten || type_walk_fits(walk, c->schema, c->tape, c->work) || convert_time(c);
+  if (!fits && c->options.check != CHECK_NOTHING) {
+    *c->violation = type_walk_violation(walk, c->schema, c->tape);
+    c->violation->converts_times = true;
+    return false;
+  }
+  const enum json_type type = tape_type(c->tape, walk->token);
+  const uint32_t n = walk->field_type->n_automatic;
+  if (fits && type == JSON_OBJECT && n > 0) {
+    ARRAY_RESERVE(c->present, c->present.n + n);
+    memset(c->present.at + c->present.n, 0, n * sizeof *c->present.at);
+    c->present.n += n;
+  }
+  type_walk_advance(walk, c->schema, c->tape, fits && type >= JSON_ARRAY);
+  return true;
+}
+
+void completer_begin(struct completer *c, const struct schema *schema, const struct completion *options) {
+  assert(c->result.text.n == 0);
+  c->schema = schema;
+  c->options = *options;
+  c->result.clock_offsets_n = 0;
+  c->copied = c->tape->text.at;
+  c->extended_object = NULL;
+  c->present.n = 0;
+  c->is_reading_base =
+      schema_has_timestamps(schema) && options->timestamps != TIMESTAMPS_KEEP && options->base.n > 0;
+  if (c->is_reading_base) json_finder_begin(&c->base, schema->timestamps, options->base);
+}
+
+enum schema_result completer_run(struct completer *c, uint64_t pause) {
+  enum { BASE_STEP_UNITS = 1024 }; /* Steps of one size count the same work in all slices. */
+  struct type_walk *walk = c->walk;
+  while (c->is_reading_base) {
+    if (*c->work >= pause) return SCHEMA_MORE;
+    size_t budget = BASE_STEP_UNITS;
+    c->is_reading_base = !json_finder_step(&c->base, &budget);
+    *c->work += BASE_STEP_UNITS - budget;
+  }
+  /* Each round visits a value, or leaves an object or array. */
+  while (walk->token < c->tape->tokens.n || walk->depth > 0) {
+    if (*c->work >= pause) return SCHEMA_MORE;
+    if (type_walk_is_at_end_of_level(walk, c->tape)) {
+      const bool is_object = tape_type(c->tape, walk->levels[walk->depth - 1].container) == JSON_OBJECT;
+      if (is_object && !add_missing_fields(c)) return SCHEMA_INVALID;
+      walk->depth--;
+    } else if (!visit_value(c)) {
+      return SCHEMA_INVALID;
+    }
+  }
+  if (c->result.text.n > 0) copy_until(c, c->tape->text.at + c->tape->text.n);
+  return check_size(c) ? SCHEMA_VALID : SCHEMA_INVALID;
+}
+
+bool completed_document_equals(const struct completed_document *document, struct slice other) {
+  const struct slice text = slice_of_bytes(&document->text);
+  if (text.n != other.n) return false;
+  size_t from = 0;
+  for (uint32_t i = 0; i < document->clock_offsets_n; i++) {
+    const size_t time = document->clock_offsets[i];
+    if (memcmp(text.at + from, other.at + from, time - from) != 0) return false;
+    if (!time_is_stored((struct slice){other.at + time, TIME_BYTES})) return false;
+    from = time + TIME_BYTES;
+  }
+  return from == text.n || memcmp(text.at + from, other.at + from, text.n - from) == 0;
+}
