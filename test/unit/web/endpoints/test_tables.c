@@ -9,7 +9,7 @@
 #define TIMESTAMP(kind)                                                                                      \
   "\"" kind "\":{\"type\":\"string\",\"format\":\"date-time\",\"x-timestamp\":\"" kind "\"}"
 #define STAMPED "{\"properties\":{" TIMESTAMP("created") "," TIMESTAMP("updated") "}}"
-#define INCREMENT "[{\"op\":\"increment\",\"path\":\"/n\",\"value\":1}]"
+#define INCREMENT "[{\"op\":\"increment\",\"path\":\"/n\",\"value\":1,\"from\":0}]"
 #define RESET "[{\"op\":\"remove\",\"path\":\"/n\"}]"
 #define LINES "Content-Type: application/x-ndjson\r\n"
 #define OPERATION(method, rest) "{\"operations\":[{\"method\":\"" method "\",\"path\":\"items/a\"," rest "}]}"
