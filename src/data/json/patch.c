@@ -107,6 +107,9 @@ struct json_patch {
   bool changed;     /* the tree has all changes, and is being written */
   size_t work_left; /* units */
   bool rejects_mistakes;
+  struct json_patch_rules rules; /* all zero if there are none */
+  struct bytes pointer, scratch; /* for the rules; owned */
+  size_t new_object_bytes;       /* of all objects that the rules have given */
   struct json_patch_fault fault;
   struct bytes advice; /* the fault's detail, if it quotes the patch; owned */
 };
@@ -240,6 +243,7 @@ static enum json_patch_progress begin_operation(struct json_patch *p) {
               !operation_types[type].has_from && slice_to_u64(o->members.merge, &o->merged_parents);
   o->value = o->members.value;
   o->levels_max = JSON_DEPTH_MAX - 2; /* the value is in an object in an array */
+  if (p->rules.context != NULL) o->levels_max = JSON_DEPTH_MAX;
 
   const struct slice path = slice_of_bytes(&o->path);
   if (!operation_types[type].has_from) {
@@ -383,6 +387,25 @@ static bool find_merged_parent(struct operations *o) {
   return true;
 }
 
+/* Sets *object if the rules have a new object for the pointer, which has `depth` steps. */
+static enum json_patch_progress ask_for_object(struct json_patch *p, struct slice pointer, size_t depth,
+                                               struct slice *object, size_t *budget) {
+  p->scratch.n = 0;
+  if (!p->rules.append_new_object(p->rules.context, pointer, &p->scratch)) return JSON_PATCH_MORE;
+  const size_t n = p->scratch.n;
+  const char *at = memcpy(arena_alloc(&p->tree.arena, n), p->scratch.data, n);
+  *object = (struct slice){at, n};
+  struct json_skip skip = {0};
+  json_skip(&skip, &at, at + n);
+  budget_spend(budget, pointer.n + n / 4);
+  p->new_object_bytes += n;
+  if (p->new_object_bytes > p->bytes_max)
+    return fail(p, JSON_PATCH_TOO_LARGE, "The document would become too large.");
+  if (depth + skip.levels_max > JSON_DEPTH_MAX)
+    return fail(p, JSON_PATCH_TOO_DEEP, "The document would be nested too deeply.");
+  return JSON_PATCH_MORE;
+}
+
 /* The path has led nowhere. If it ended at a missing or null field, "parents" lets it continue in a new
  * object. */
 static enum json_patch_progress make_parent(struct json_patch *p, size_t *budget) {
@@ -395,7 +418,15 @@ static enum json_patch_progress make_parent(struct json_patch *p, size_t *budget
     return fail(p, JSON_PATCH_NO_TARGET, l->detail);
   if (l->path.depth == JSON_DEPTH_MAX)
     return fail(p, JSON_PATCH_TOO_DEEP, "The document would be nested too deeply.");
-  if (place(p, slice_of("{}"), budget) == JSON_PATCH_FAILED) return JSON_PATCH_FAILED;
+  struct slice object = slice_of("{}");
+  if (p->rules.context != NULL) {
+    struct slice pointer = slice_of_bytes(&o->path), rest = pointer;
+    for (size_t i = 0; i < l->path.depth; i++) pointer_next_token(&rest, &p->scratch);
+    pointer.n -= rest.n;
+    if (ask_for_object(p, pointer, l->path.depth, &object, budget) == JSON_PATCH_FAILED)
+      return JSON_PATCH_FAILED;
+  }
+  if (place(p, object, budget) == JSON_PATCH_FAILED) return JSON_PATCH_FAILED;
   l->value = &l->part->value;
   if (replaces) locator_begin(l, &p->tree, slice_of_bytes(&o->path));
   return JSON_PATCH_MORE;
@@ -702,8 +733,39 @@ static bool names_elements(struct slice patch, size_t *last, size_t *budget) {
   return has_mark && has_position;
 }
 
-/* Merges a value of the patch, which is not null, into a field or element of the innermost open value. */
-static void merge_part(struct json_patch *p, struct part *part, struct slice patch, size_t *budget) {
+/* Returns the pointer to the current member of the patch. */
+static struct slice current_pointer(struct json_patch *p, size_t *budget) {
+  p->pointer.n = 0;
+  for (size_t i = 0; i < p->merger.path.depth; i++) {
+    p->scratch.n = 0;
+    json_decode(p->merger.members[i].item.name, &p->scratch);
+    pointer_append_token(&p->pointer, slice_of_bytes(&p->scratch));
+  }
+  budget_spend(budget, 4 * p->pointer.n);
+  return slice_of_bytes(&p->pointer);
+}
+
+/* The part has just got a value of the patch. If the rules have a new object there, it is merged into that.
+ */
+static enum json_patch_progress begin_new_value(struct json_patch *p, struct part *part, size_t *budget) {
+  struct merger *m = &p->merger;
+  const struct slice patch = part->value.text;
+  struct slice object = {0};
+  if (p->rules.context != NULL && json_type(patch) == JSON_OBJECT &&
+      ask_for_object(p, current_pointer(p, budget), m->path.depth, &object, budget) == JSON_PATCH_FAILED)
+    return JSON_PATCH_FAILED;
+  if (object.n == 0) {
+    expect_nulls(m, &part->value);
+  } else {
+    parts_replace(m->path.values[m->path.depth - 1]->parts, part, object);
+    descend(m, &part->value, patch);
+  }
+  return JSON_PATCH_MORE;
+}
+
+/* Merges a value of the patch, which is no removal, into a field or element of the innermost open value. */
+static enum json_patch_progress merge_part(struct json_patch *p, struct part *part, struct slice patch,
+                                           size_t *budget) {
   struct merger *m = &p->merger;
   const enum json_type type = json_type(patch) == JSON_OBJECT ? value_type(&part->value) : JSON_NULL;
   if (part->value.parts == NULL && part->value.text.at == patch.at) { /* merged with itself */
@@ -715,8 +777,9 @@ static void merge_part(struct json_patch *p, struct part *part, struct slice pat
     descend(m, &part->value, patch);
   } else {
     parts_replace(m->path.values[m->path.depth - 1]->parts, part, patch);
-    expect_nulls(m, &part->value);
+    return begin_new_value(p, part, budget);
   }
+  return JSON_PATCH_MORE;
 }
 
 /* The array has just been opened. If it lacks a position, the patch replaces it, as the RFC says. */
@@ -732,25 +795,26 @@ static void check_positions(struct merger *m) {
   m->elements_patch = (struct slice){0};
 }
 
-/* False: the member is null. */
-static bool merge_element(struct json_patch *p, struct slice name, struct slice patch, size_t *budget) {
+static enum json_patch_progress merge_element(struct json_patch *p, struct slice name, struct slice patch,
+                                              size_t *budget) {
   struct merger *m = &p->merger;
   const size_t depth = m->path.depth;
   const struct value *array = m->path.values[depth - 1];
   size_t index;
-  if (!pointer_token_index((struct slice){name.at + 1, name.n - 2}, &index)) return true; /* the mark */
-  if (json_type(patch) == JSON_NULL) return false;
+  if (!pointer_token_index((struct slice){name.at + 1, name.n - 2}, &index))
+    return JSON_PATCH_MORE; /* the mark */
+  if (json_type(patch) == JSON_NULL) return fail(p, JSON_PATCH_NO_TARGET, NULL_FOR_ELEMENT);
   struct part *part = parts_element(&p->tree, array->parts, index, budget);
   m->is_seeking = part == NULL;
-  if (part == NULL) return true;
+  if (part == NULL) return JSON_PATCH_MORE;
   const size_t bytes_before = value_bytes(array);
-  merge_part(p, part, patch, budget);
+  const enum json_patch_progress progress = merge_part(p, part, patch, budget);
   path_resized(&m->path, depth, bytes_before);
-  return true;
+  return progress;
 }
 
-/* False: the member is a mistake, which p->advice explains. */
-static bool merge_member(struct json_patch *p, struct slice name, struct slice patch, size_t *budget) {
+static enum json_patch_progress merge_member(struct json_patch *p, struct slice name, struct slice patch,
+                                             size_t *budget) {
   struct merger *m = &p->merger;
   const size_t depth = m->path.depth;
   const struct value *object = m->path.values[depth - 1];
@@ -763,19 +827,23 @@ static bool merge_member(struct json_patch *p, struct slice name, struct slice p
   struct part *part = parts_member(parts, decoded, hash, budget);
   if (part == NULL && p->rejects_mistakes && is_path(p, parts, decoded, budget)) {
     mistake_explain_path(m->members, depth, &p->advice);
-    return false;
+    return fail_with_advice(p);
   }
 
-  if (json_type(patch) == JSON_NULL) {
+  enum json_patch_progress progress = JSON_PATCH_MORE;
+  bool removes = json_type(patch) == JSON_NULL;
+  if (removes && p->rules.context != NULL)
+    removes = !p->rules.stores_null(p->rules.context, current_pointer(p, budget));
+  if (removes) {
     if (part != NULL) parts_remove(parts, part);
   } else if (part == NULL) {
     part = parts_append_member(&p->tree, parts, name, hash, patch, budget);
-    expect_nulls(m, &part->value);
+    progress = begin_new_value(p, part, budget);
   } else {
-    merge_part(p, part, patch, budget);
+    progress = merge_part(p, part, patch, budget);
   }
   path_resized(&m->path, depth, bytes_before);
-  return true;
+  return progress;
 }
 
 static enum json_patch_progress merge(struct json_patch *p, size_t *budget) {
@@ -795,14 +863,14 @@ static enum json_patch_progress merge(struct json_patch *p, size_t *budget) {
     switch (m->is_seeking ? WALKED_ITEM : walker_next(members, budget)) {
     case WALKED_MORE:
       return JSON_PATCH_MORE;
-    case WALKED_ITEM:
-      if (object->parts->is_object) {
-        if (!merge_member(p, members->item.name, members->item.value, budget)) return fail_with_advice(p);
-      } else if (!merge_element(p, members->item.name, members->item.value, budget)) {
-        return fail(p, JSON_PATCH_NO_TARGET, NULL_FOR_ELEMENT);
-      }
-      if (m->is_seeking) return JSON_PATCH_MORE;
+    case WALKED_ITEM: {
+      const struct item *item = &members->item;
+      const enum json_patch_progress progress = object->parts->is_object
+                                                    ? merge_member(p, item->name, item->value, budget)
+                                                    : merge_element(p, item->name, item->value, budget);
+      if (progress == JSON_PATCH_FAILED || m->is_seeking) return progress;
       break;
+    }
     case WALKED_ALL:
       /* Nulls further on in the patch may make room, so members are counted at the end of an object. */
       if (object->parts->is_object && object->parts->values > JSON_MEMBERS_MAX)
@@ -849,6 +917,8 @@ void json_patch_free(struct json_patch *p) {
   struct bytes *const buffers[] = {&o->path,          &o->from,          &o->name,        &o->computed,
                                    &o->locator.token, &o->comparer.name, &p->merger.name, &p->advice};
   for (size_t i = 0; i < sizeof buffers / sizeof buffers[0]; i++) bytes_close(buffers[i]);
+  bytes_close(&p->pointer);
+  bytes_close(&p->scratch);
   arena_close(&o->fresh);
   arena_close(&p->tree.arena);
   free(p);
@@ -856,6 +926,10 @@ void json_patch_free(struct json_patch *p) {
 
 void json_patch_reject_mistakes(struct json_patch *p) {
   p->rejects_mistakes = true;
+}
+
+void json_patch_set_rules(struct json_patch *p, struct json_patch_rules rules) {
+  p->rules = rules;
 }
 
 enum json_patch_progress json_patch_step(struct json_patch *p, size_t *budget) {

@@ -80,6 +80,18 @@ void json_patch_free(struct json_patch *); /* NULL is fine */
  * path such as "address.city" as the name of a new field. The fault shows the patch that works. */
 void json_patch_reject_mistakes(struct json_patch *);
 
+/* A table's schema changes two things about a patch. Each function gets `context` and a JSON pointer. */
+struct json_patch_rules {
+  const void *context;
+  /* Returns true if a merge patch's null is stored in that field, and does not remove it. */
+  bool (*stores_null)(const void *context, struct slice pointer);
+  /* Appends the object that "parents" or a merge patch starts with there. Returns false if neither that
+   * object nor any within it has fields from the start. */
+  bool (*append_new_object)(const void *context, struct slice pointer, struct bytes *out);
+};
+/* Gives a new patch such rules. The value of each operation may then have JSON_DEPTH_MAX levels. */
+void json_patch_set_rules(struct json_patch *, struct json_patch_rules);
+
 /* Does about *budget units of work and takes them off the budget, as json_checker_step() does. Called again
  * while it returns MORE; any budget but 0 makes progress. The last step may take JSON_STEP_UNITS_MAX more
  * than there were, and a few for each byte of a name, a path or a number; 0 is left then. */

@@ -167,7 +167,7 @@ static bool add_missing_fields(struct completer *c) {
     begin_field(c, object, field);
     if (source == FROM_CLOCK) note_clock(c, c->copied);
     if (source == FROM_DOCUMENT)
-      append(c, (struct slice){(const char *)s->defaults.data + field->value_offset, field->value_bytes});
+      append(c, automatic_value(s, field));
     else
       append_time(c, time);
     level->edge = s->edges.at[field->edge];

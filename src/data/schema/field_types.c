@@ -70,6 +70,24 @@ const struct field_type *field_type_of_step(const struct schema *s, const struct
   return field->kinds == 0 ? element : &s->field_types.at[FIELD_TYPE_FREE];
 }
 
+bool field_type_append_new_object(const struct schema *s, const struct field_type *of, struct bytes *out) {
+  const bool is_free =
+      of->n_fields == 0 && field_type_of_other_fields(s, of) == &s->field_types.at[FIELD_TYPE_FREE];
+  if ((of->kinds & KIND_OBJECT) == 0 || is_free) return false;
+  bytes_append_string(out, "{");
+  const size_t begin = out->n;
+  for (uint32_t i = 0; i < of->n_automatic; i++) {
+    const struct automatic_field *field = &s->automatic.at[of->first_automatic + i];
+    if (field->value_bytes == 0) continue;
+    if (out->n > begin) bytes_append_string(out, ",");
+    bytes_append_slice(out, tape_source(&s->tape, field->name));
+    bytes_append_string(out, ":");
+    bytes_append_slice(out, automatic_value(s, field));
+  }
+  bytes_append_string(out, "}");
+  return true;
+}
+
 /* ---- Words for messages ---- */
 
 /* Only the first fields of a huge object are compared, to keep the time short. */

@@ -57,6 +57,9 @@ const struct field_type *field_type_of_step(const struct schema *, const struct 
 bool field_type_lists_field(const struct schema *, const struct field_type *, struct slice name);
 /* Returns true if a merge patch's null is stored in that field, which only a table does. */
 bool field_type_has_nullable(const struct schema *, const struct field_type *, struct slice name);
+/* Appends an object that has only the defaults and nulls of a table. Returns false, and appends nothing, if
+ * the field type describes no fields. */
+bool field_type_append_new_object(const struct schema *, const struct field_type *, struct bytes *out);
 /* Returns false if a table's `enum` and `const` rule the value out in every alternative. `text` is a decoded
  * string or a number, and is not read for other types. */
 bool field_type_allows(const struct schema *, const struct field_type *, enum json_type, struct slice text);

@@ -323,6 +323,10 @@ static inline bool type_walk_is_at_end_of_level(const struct type_walk *walk, co
 
 /* ---- A table's defaults and timestamps: defaults.c ---- */
 
+static inline struct slice automatic_value(const struct schema *schema, const struct automatic_field *field) {
+  return (struct slice){(const char *)schema->defaults.data + field->value_offset, field->value_bytes};
+}
+
 /* The field types must be complete. A step returns true when all is done, and may refuse the schema. */
 struct defaults_builder *defaults_builder_new(struct schema *);
 bool defaults_builder_step(struct defaults_builder *, uint64_t *work);

@@ -75,7 +75,7 @@ bool patch_read_body(struct exchange *x, enum json_patch_kind *kind, bool *is_pl
 /* ---- Applying a patch ---- */
 
 bool patcher_is_open(const struct patcher *p) {
-  return p->patch != NULL;
+  return p->api != NULL;
 }
 
 /* Counts only half of the memory, to allow for fragmentation. */
@@ -90,24 +90,26 @@ static bool fits_in_memory(const struct measures *measures, size_t bytes, struct
                    "There is not enough memory for so large a patch now; try again, or PUT the document.");
 }
 
-/* The two multipliers come from measurements. */
-static size_t working_bytes(const struct patch_input *input) {
-  enum { DOCUMENT_TIMES = 8, PATCH_TIMES = 32 };
-  return DOCUMENT_TIMES * input->document.n + PATCH_TIMES * input->patch.n;
+/* The multipliers come from measurements. A table first reads the document with a validator. */
+static size_t working_bytes(const struct exchange *x, const struct patch_input *input) {
+  enum { DOCUMENT_TIMES = 8, TABLE_DOCUMENT_TIMES = 12, PATCH_TIMES = 32 };
+  const bool is_table = stored_schema_is_table(replica_newest_schema(x->replica, input->collection).body);
+  return (is_table ? TABLE_DOCUMENT_TIMES : DOCUMENT_TIMES) * input->document.n +
+         PATCH_TIMES * input->patch.n;
 }
 
 static void patcher_open(struct patcher *p, struct api *api, const struct patch_input *input) {
   p->text_bytes = input->document.n + input->patch.n;
   p->api = api;
-  p->patch = json_patch_new(input->kind, input->document, input->patch, api->document_bytes_max, api->secret);
-  if (input->is_plain) json_patch_reject_mistakes(p->patch);
+  p->binding =
+      (struct patch_binding){.kind = input->kind, .document = input->document, .patch = input->patch};
 }
 
 void patcher_close(struct patcher *p) {
   if (!patcher_is_open(p)) return;
   job_unreserve(&p->memory);
-  patch_times_close(&p->times);
   json_patch_free(p->patch);
+  patch_binding_close(&p->binding);
   *p = (struct patcher){0};
 }
 
@@ -167,7 +169,7 @@ enum json_patch_progress patcher_step(struct patcher *p, const struct exchange *
                                       const struct patch_input *input, struct bytes *result, size_t *budget,
                                       struct error *error) {
   if (!patcher_is_open(p)) {
-    if (!job_reserve(x, &p->memory, working_bytes(input), budget)) return JSON_PATCH_MORE;
+    if (!job_reserve(x, &p->memory, working_bytes(x, input), budget)) return JSON_PATCH_MORE;
     if (!fits_in_memory(x->view->measures, p->memory.bytes, error)) {
       job_unreserve(&p->memory);
       return JSON_PATCH_FAILED;
@@ -175,11 +177,12 @@ enum json_patch_progress patcher_step(struct patcher *p, const struct exchange *
     patcher_open(p, x->api, input);
   }
   assert(p->text_bytes == input->document.n + input->patch.n);
-  if (json_type(input->patch) == (input->kind == JSON_PATCH ? JSON_ARRAY : JSON_OBJECT)) {
-    const enum schema_result times =
-        patch_times_step(&p->times, x, input->collection, input->patch, budget, error);
-    if (times == SCHEMA_INVALID) patcher_close(p);
-    if (times != SCHEMA_VALID) return times == SCHEMA_MORE ? JSON_PATCH_MORE : JSON_PATCH_FAILED;
+  if (p->patch == NULL) {
+    const enum schema_result bound = patch_binding_step(&p->binding, x, input->collection, budget, error);
+    if (bound == SCHEMA_INVALID) patcher_close(p);
+    if (bound != SCHEMA_VALID) return bound == SCHEMA_MORE ? JSON_PATCH_MORE : JSON_PATCH_FAILED;
+    p->patch = patch_binding_start(&p->binding, x->api);
+    if (input->is_plain) json_patch_reject_mistakes(p->patch);
   }
   enum json_patch_progress progress = json_patch_step(p->patch, budget);
   if (progress == JSON_PATCH_MORE) return progress;
@@ -205,9 +208,9 @@ void patch_explain_violation(struct slice patch, struct error *error) {
       memmem(patch.at, n, slash + 1, (size_t)(error->path + error->path_bytes - slash - 1)) == NULL)
     return;
   struct bytes advice = {0};
-  bytes_append_string(
-      &advice, " In a merge patch, null removes a field. To store null, use setTo(null) in JavaScript, "
-               "set_to(None) in Python, or the JSON patch [{\"op\":\"add\",\"path\":");
+  bytes_append_string(&advice, " In a merge patch, null removes this field. To store null where the schema "
+                               "allows it, use setTo(null) in JavaScript, "
+                               "set_to(None) in Python, or the JSON patch [{\"op\":\"add\",\"path\":");
   name_quote((struct slice){error->path, error->path_bytes}, &advice);
   bytes_append_string(&advice, ",\"value\":null}].");
   if (used + advice.n < sizeof error->detail) memcpy(error->detail + used, bytes_text(&advice), advice.n + 1);

@@ -9,7 +9,7 @@
 #define CORACLE_ENDPOINTS_WRITE_PATCH_H
 
 #include "api/job.h"
-#include "endpoints/strict/patch_times.h"
+#include "endpoints/strict/patch_binding.h"
 #include "json/patch.h"
 
 enum {
@@ -35,10 +35,10 @@ struct patch_input {
 
 /* The state of applying one patch to one document. An all-zero struct is a closed patcher. */
 struct patcher {
-  struct api *api; /* not owned */
+  struct api *api; /* NULL while closed; not owned */
   struct reservation memory;
-  struct patch_times times;
-  struct json_patch *patch; /* the patch in progress; NULL while closed; owned */
+  struct patch_binding binding;
+  struct json_patch *patch; /* the patch in progress; NULL until it is bound; owned */
   size_t text_bytes;        /* size of the document and the patch together */
   bool has_inserted_id; /* after JSON_PATCH_DONE: neither the document nor the patch has supplied the id */
 };
@@ -48,7 +48,7 @@ struct patcher {
  *
  * Any other return value closes it. With JSON_PATCH_DONE, *result is the new document, with its id even if
  * the patch removed that. With JSON_PATCH_FAILED the error is filled in. It is PROBLEM_BUSY if memory is too
- * short; every other error follows from the patch and the document. */
+ * short; every other error follows from the patch, the document and the schema. */
 enum json_patch_progress patcher_step(struct patcher *, const struct exchange *, const struct patch_input *,
                                       struct bytes *result, size_t *budget, struct error *);
 bool patcher_is_open(const struct patcher *);
