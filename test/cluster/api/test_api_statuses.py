@@ -7,6 +7,7 @@ import functools
 import itertools
 
 import pytest
+from api_rows import WITH_UNFINISHED, Place
 from background import Background
 from client import NETWORK_ERRORS, observe, request_bytes, wait_until
 
@@ -367,3 +368,12 @@ def test_members_and_tokens_without_others(make_cluster):
     other.kill()
     for method, path, body in [*changes, ("PUT", SCHEMA, "true"), ("GET", TOKENS, None), ("HEAD", TOKENS, None)]:
         wait_until("no leader", lambda r=(method, path + "?wait_ms=0", body): follower.request(*r).status == 503)
+
+
+def test_reads_are_refused_for_a_table_or_a_patch(make_cluster):
+    leader, _ = make_cluster(1).start().wait_formed()
+    method, path, backup, headers = WITH_UNFINISHED[0]
+    assert leader.request(method, path, Place("items").fill(backup), headers).status == 200
+    assert leader.request("POST", "/v1/reads", '{"reads":[{"path":"items","sort":"m"}]}').status == 409
+    entry = '{"path":"items/a","writes":[{"method":"patch","body":[{"op":"test","path":"/m","value":2}]}]}'
+    assert leader.request("POST", "/v1/reads", '{"reads":[{"path":"items","overlay":[%s]}]}' % entry).status == 422
