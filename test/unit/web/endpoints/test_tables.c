@@ -15,6 +15,12 @@
 #define OPERATION(method, rest) "{\"operations\":[{\"method\":\"" method "\",\"path\":\"items/a\"," rest "}]}"
 #define COLLECTION "/v1/collections/{collection}"
 
+static void open_leader(struct client *c) {
+  client_open(c, LEADER, API_REDIRECT);
+  fake_replica_write(c->replica,
+                     &(struct command){.type = COMMAND_RAISE_PROTOCOL, .protocol = PROTOCOL_TABLES});
+}
+
 static void declare(struct client *c, const char *text) {
   fake_replica_write(
       c->replica, &(struct command){.type = text[0] != '\0' ? COMMAND_DECLARE_SCHEMA : COMMAND_REMOVE_SCHEMA,
@@ -100,7 +106,7 @@ static void check_probe(const struct probe *probe, const char *schema, int64_t e
   next_schema = schema;
   for (change_at_slice = 0; is_behind_change; change_at_slice++) {
     struct client c;
-    client_open(&c, LEADER, API_REDIRECT);
+    open_leader(&c);
     if (probe->needs_document) put(&c, ITEMS "/a", "{\"n\":5}");
     declare(&c, TABLE_MARK COUNTER("10"));
     changed_at = 0;
@@ -131,7 +137,7 @@ TEST(a_put_that_is_overtaken_takes_the_timestamps_of_the_new_version) {
       .type = COMMAND_PUT, .collection = slice_of("items"), .id = slice_of("a"), .body = slice_of(other)};
   for (int exists = 0; exists < 2; exists++) {
     struct client c;
-    client_open(&c, LEADER, API_REDIRECT);
+    open_leader(&c);
     declare(&c, TABLE_MARK STAMPED);
     if (exists) put(&c, ITEMS "/a", "{}");
     fake_replica_overtake(c.replica, &overtaking, 1);
@@ -163,7 +169,7 @@ TEST(an_interrupted_filling_is_not_done_until_it_is_repeated) {
   bool is_interrupted = true;
   for (change_at_slice = 0; is_interrupted; change_at_slice++) {
     struct client c;
-    client_open(&c, LEADER, API_REDIRECT);
+    open_leader(&c);
     put(&c, ITEMS "/a", "{}");
     put(&c, ITEMS "/b", "{\"n\":5}");
     c.budget = 64;
@@ -191,7 +197,7 @@ static void replace_unfinished_table_between(struct client *c) {
 
 TEST(a_filling_never_brings_a_replaced_schema_back) {
   struct client c;
-  client_open(&c, LEADER, API_REDIRECT);
+  open_leader(&c);
   put(&c, ITEMS "/a", "{}");
   c.between = replace_unfinished_table_between;
   ask(&c, "PUT", SCHEMA "?table=true&existing=fill", JSON, COUNTER("10"));
