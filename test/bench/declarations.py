@@ -167,9 +167,9 @@ def measure_tables(make_cluster: ClusterMaker, options: argparse.Namespace) -> N
     defaults = {name: PROPERTIES[name] | {"default": whole[name]} for name in ("status", "gift", "tags")}
     short = {name: value for name, value in whole.items() if name not in defaults | times}
 
-    def time_us(connection: Connection, method: str, name: str, document: object) -> float:
+    def time_us(connection: Connection, method: str, prefer: str, name: str, document: object) -> float:
         paths = [f"/v1/collections/{name}" + (f"/{n}" if method == "PUT" else "") for n in range(15 * CONNECTIONS)]
-        body, headers = json.dumps(document, separators=(",", ":")), {"Prefer": "return=minimal"}
+        body, headers = json.dumps(document, separators=(",", ":")), {"Prefer": prefer}
         requests, before_s = [request_bytes(method, path, body, headers) for path in paths], node.processor_s()
         for first in range(0, len(requests), CONNECTIONS):
             connection.send(b"".join(requests[first:first + CONNECTIONS]))
@@ -182,11 +182,13 @@ def measure_tables(make_cluster: ClusterMaker, options: argparse.Namespace) -> N
             fields |= {field: fields[field] | {"x-timestamp": field} for field in times}
         ask(node, "PUT", f"/v1/collections/{name}/schema/current?{query}", ORDER | {"properties": fields})
     with Connection(node.port) as connection:
-        for method in ("PUT", "POST"):
+        # The clients send order=any. Without it, a pipelined PUT with timestamps waits for the commit before it.
+        any_order = "return=minimal, order=any"
+        for method, prefer in (("POST", any_order), ("PUT", any_order), ("PUT", "return=minimal")):
             runs: dict[str, list[float]] = {"strict": [], "table": [], "stamped": []}
             for name in in_turns(list(runs), 4 * options.rounds):
-                runs[name].append(time_us(connection, method, name, short if name == "stamped" else whole))
-            print(f"{method} under a strict schema: {statistics.median(runs['strict']):.1f} µs")
+                runs[name].append(time_us(connection, method, prefer, name, short if name == "stamped" else whole))
+            print(f"{method} ({prefer}) under a strict schema: {statistics.median(runs['strict']):.1f} µs")
             for name, what in (("table", "a complete document"), ("stamped", "three defaults and two timestamps")):
                 low, ratio, high = statistics.quantiles(a / b for a, b in zip(runs[name], runs["strict"]))
                 print(f"  to a table, {what}: {ratio:.2f} times that (quartiles {low:.2f} and {high:.2f})")

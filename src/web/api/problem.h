@@ -69,6 +69,7 @@ struct store_record;
   X(TOO_MANY_SCHEMAS, 409, "too_many_schemas", "The maximum number of schemas is reached")                   \
   X(TOO_MANY_SEARCHES, 409, "too_many_searches", "The maximum number of searches is reached")                \
   X(NEEDS_ORDERED_WRITES, 409, "needs_ordered_writes", "The client has folded writes to a table")            \
+  X(SCHEMA_REPLACED, 409, "schema_replaced", "Another request has changed the schema")                       \
   X(DOCUMENTS_NEED_FILLING, 409, "documents_need_filling", "The table would change stored documents")        \
   X(FIELD_BEING_FILLED, 409, "field_being_filled", "Old documents still lack the field's value")             \
   X(DOCUMENTS_VIOLATE_SCHEMA, 409, "documents_violate_schema", "Stored documents violate the schema")        \

@@ -398,7 +398,7 @@ static enum api_action fill(struct exchange *x, struct schema_change *c, size_t 
     if (schema_is_declared(x, c->collection, c->text)) return respond_report(x, c, c->status);
     if (!newest.is_pending)
       return respond_problem(
-          &x->response, PROBLEM_WRITE_CONFLICT,
+          &x->response, PROBLEM_SCHEMA_REPLACED,
           "The filling has stopped, because another request has replaced or removed the collection's schema. "
           "Read the schema, and declare yours again if you still want it.");
     error_set(&error, PROBLEM_BUSY, "Another request is changing the schema.");

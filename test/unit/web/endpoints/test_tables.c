@@ -17,8 +17,7 @@
 
 static void open_leader(struct client *c) {
   client_open(c, LEADER, API_REDIRECT);
-  fake_replica_write(c->replica,
-                     &(struct command){.type = COMMAND_RAISE_PROTOCOL, .protocol = PROTOCOL_TABLES});
+  replica_raise_protocol_version(c->replica, PROTOCOL_TABLES);
 }
 
 static void declare(struct client *c, const char *text) {
@@ -201,7 +200,7 @@ TEST(a_filling_never_brings_a_replaced_schema_back) {
   put(&c, ITEMS "/a", "{}");
   c.between = replace_unfinished_table_between;
   ask(&c, "PUT", SCHEMA "?table=true&existing=fill", JSON, COUNTER("10"));
-  assert_problem(&c, 409, "write_conflict");
+  assert_problem(&c, 409, "schema_replaced");
   assert_false(is_finished_table(&c));
   client_close(&c);
 }
