@@ -92,7 +92,8 @@ static enum api_action start_again(struct exchange *x, struct transaction *t) {
   end_attempt(t);
   refusal_close(&t->refusal);
   t->stage = STAGE_BUILDING;
-  if (++t->attempts < PATCH_ATTEMPTS_MAX) return API_WORKING;
+  t->attempts++;
+  if (t->attempts < PATCH_ATTEMPTS_MAX) return API_WORKING;
   outcome_to_error(STORE_BASE_MOVED, NULL, &error);
   return respond_error(&x->response, &error);
 }
@@ -208,7 +209,7 @@ static void request_latches(struct exchange *x, struct transaction *t) {
     const struct operation *op = &t->operations[i];
     if (!op->needs_base) continue;
     latches_request(&t->latches, x, op->command.collection, op->command.id);
-    bytes += newest_version(x, op).body.n;
+    bytes += is_computed(op) ? newest_version(x, op).body.n : op->draft.text.n;
   }
   t->reserved_bytes = smaller_of(bytes, CORACLE_RAFT_ENTRY_BYTES_MAX);
 }
@@ -530,7 +531,8 @@ static enum api_action stop_at_checks(struct exchange *x, struct transaction *t,
   if (verdict == CHECKS_REJECTED)
     return transaction_reject_operation(x, t, outcome->position, &outcome->error);
   if (verdict == CHECKS_BLOCKED) {
-    if (++t->check_attempts == CHECK_ATTEMPTS_MAX || x->view->now_ms >= t->began_ms + WAIT_DEFAULT_MS)
+    t->check_attempts++;
+    if (t->check_attempts == CHECK_ATTEMPTS_MAX || x->view->now_ms >= t->began_ms + WAIT_DEFAULT_MS)
       return respond_checks_starved(x);
     t->blocking_index = outcome->index;
     t->blocking_order = replica_proposal_order(x->replica);
