@@ -169,12 +169,12 @@ static inline void choose_paths(struct json_finder *f, struct finder_level *leve
   for (uint64_t left = level->live & f->missing; left != 0; left &= left - 1) {
     const struct json_path *path = &f->paths->paths[__builtin_ctzll(left)];
     const struct json_step *step = &path->steps[f->depth - 1];
-    const size_t wanted_n = step->name.n + 2; /* with quotes; a name with escapes is longer */
+    const size_t wanted_n = step->name.n + 2; /* with quotes */
     bool leads_on;
     if (!level->is_object)
       leads_on = step->index == level->index || (level->every & left & -left) != 0;
     else if (is_escaped)
-      leads_on = name.n > wanted_n && name_is(name, step->name);
+      leads_on = name_is(name, step->name);
     else
       leads_on = name.n == wanted_n && memcmp(name.at + 1, step->name.at, step->name.n) == 0;
     if (!leads_on) continue;

@@ -295,7 +295,8 @@ enum pair_result pair_compare(struct pair *pair, size_t *units) {
  * allocates nothing, since a check asks it for each name. */
 bool name_is(struct slice name, struct slice wanted) {
   struct slice inner = {name.at + 1, name.n - 2};
-  if (inner.n == wanted.n) return memcmp(inner.at, wanted.at, wanted.n) == 0;
+  /* An escape is longer than what it means, so a name of the same length must have none. */
+  if (inner.n == wanted.n) return slice_equal(inner, wanted) && memchr(inner.at, '\\', inner.n) == NULL;
   if (inner.n < wanted.n || inner.n / 6 > wanted.n || memchr(inner.at, '\\', inner.n) == NULL) return false;
   for (const char *at = inner.at; at < inner.at + inner.n;) {
     uint8_t character[CHARACTER_BYTES_MAX];
