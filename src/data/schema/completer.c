@@ -186,7 +186,9 @@ static bool convert_time(struct completer *c) {
   char time[TIME_BYTES + 1];
   const struct slice text = tape_text(c->tape, c->walk->token);
   *c->work += text.n;
-  if (schema_convert_time(c->schema, text, time) != TIME_BYTES) return false;
+  const size_t n = time_convert(text, time);
+  /* Only a table cuts the digits beyond milliseconds. */
+  if (n == 0 || (n > TIME_BYTES && !c->schema->is_table)) return false;
   if (!field_type_allows(c->schema, type, JSON_STRING, (struct slice){time, TIME_BYTES})) return false;
   replace_with_time(c, time);
   return true;

@@ -3,6 +3,7 @@
 #include "schema/times.h"
 
 #include <assert.h>
+#include <ctype.h>
 
 static const struct field_type *follow_edge(const struct schema *s, const struct field_type *from,
                                             size_t edge) {
@@ -90,31 +91,51 @@ bool field_type_append_new_object(const struct schema *s, const struct field_typ
 
 /* ---- Words for messages ---- */
 
-/* Only the first fields of a huge object are compared, to keep the time short. */
+/* Only the first words of a huge object or enum are compared, to keep the time short. */
+enum { CANDIDATES_MAX = 128 };
+
+static struct slice nearest_candidate(const struct slice *candidates, size_t candidates_n,
+                                      struct slice unknown) {
+  enum { WORD_BYTES = 32 };
+  char texts[CANDIDATES_MAX][WORD_BYTES] = {{0}}, given[WORD_BYTES] = {0};
+  const char *words[CANDIDATES_MAX] = {0};
+  size_t n = 0;
+  if (unknown.n == 0 || unknown.n >= WORD_BYTES) return (struct slice){0};
+  /* nearest_word() takes C strings. Candidate i is copied to texts[i], so the result's address tells i. */
+  for (size_t i = 0; i < candidates_n; i++) {
+    if (candidates[i].n >= WORD_BYTES) continue;
+    if (slice_equal_caseless(candidates[i], unknown)) return candidates[i];
+    memcpy(texts[i], candidates[i].at, candidates[i].n);
+    words[n++] = texts[i];
+  }
+  memcpy(given, unknown.at, unknown.n);
+  const char *nearest = nearest_word(given, words, n);
+  for (size_t i = 0; i < candidates_n; i++)
+    if (nearest == texts[i]) return candidates[i];
+  return (struct slice){0};
+}
+
 struct slice field_type_nearest_field(const struct schema *s, const struct field_type *of,
                                       struct slice unknown) {
-  enum { NAMES_MAX = 128, NAME_BYTES = 32 };
-  char texts[NAMES_MAX][NAME_BYTES] = {{0}}, given[NAME_BYTES] = {0};
-  const char *names[NAMES_MAX];
-  size_t n = 0;
-  if (unknown.n == 0 || unknown.n >= NAME_BYTES) return (struct slice){0};
   /* Every document has an id, whether or not the schema lists it. */
   if (of == schema_document_type(s) && (slice_is_caseless(unknown, "id") || slice_is(unknown, "_id")))
     return slice_of("id");
-  /* nearest_word() takes C strings. Field i is copied to texts[i], so the result's address tells the
-   * field. */
-  for (uint32_t i = 0; i < of->n_fields && i < NAMES_MAX; i++) {
-    const struct slice name = field_name_at(s, of, i);
-    if (name.n >= NAME_BYTES || follow_edge(s, of, i)->kinds == 0) continue;
-    if (slice_equal_caseless(name, unknown)) return name;
-    memcpy(texts[i], name.at, name.n);
-    names[n++] = texts[i];
+  struct slice names[CANDIDATES_MAX];
+  size_t n = 0;
+  for (uint32_t i = 0; i < of->n_fields && i < CANDIDATES_MAX; i++)
+    if (follow_edge(s, of, i)->kinds != 0) names[n++] = field_name_at(s, of, i);
+  return nearest_candidate(names, n, unknown);
+}
+
+struct slice field_type_nearest_constant(const struct schema *s, const struct field_type *of,
+                                         struct slice unknown) {
+  struct slice strings[CANDIDATES_MAX];
+  size_t n = 0;
+  for (uint32_t i = 0; i < of->n_constants && n < CANDIDATES_MAX; i++) {
+    const uint32_t token = s->constants.at[of->first_constant + i];
+    if (tape_type(&s->tape, token) == JSON_STRING) strings[n++] = tape_text(&s->tape, token);
   }
-  memcpy(given, unknown.at, unknown.n);
-  const char *nearest = nearest_word(given, names, n);
-  for (uint32_t i = 0; i < NAMES_MAX; i++)
-    if (nearest == texts[i]) return field_name_at(s, of, i);
-  return (struct slice){0};
+  return nearest_candidate(strings, n, unknown);
 }
 
 void field_type_append_fields(const struct schema *s, const struct field_type *of, struct bytes *out) {
@@ -133,33 +154,44 @@ void field_type_append_fields(const struct schema *s, const struct field_type *o
 
 enum { VALUE_UNITS = 8 };
 
-size_t schema_convert_time(const struct schema *s, struct slice text, char converted[TIME_BYTES + 1]) {
-  const size_t n = time_convert(text, converted);
-  return s->is_table ? smaller_of(n, TIME_BYTES) : n;
+/* Strings that differ only in case are neighbours in this order, so one list serves both kinds of search. */
+static int compare_strings(struct slice a, struct slice b, bool ignores_case) {
+  if (a.n != b.n) return a.n < b.n ? -1 : 1;
+  int order_by_case = 0;
+  for (size_t i = 0; i < a.n; i++) {
+    const uint8_t x = (uint8_t)a.at[i], y = (uint8_t)b.at[i];
+    if (x == y) continue;
+    if (tolower(x) != tolower(y)) return tolower(x) - tolower(y);
+    if (order_by_case == 0) order_by_case = x - y;
+  }
+  return ignores_case ? 0 : order_by_case;
 }
 
-int constant_compare(const struct tape *tape, uint32_t constant, enum json_type type, struct slice text) {
+int constant_compare(const struct tape *tape, uint32_t constant, enum json_type type, struct slice text,
+                     bool ignores_case) {
   if (tape_type(tape, constant) != type) return (int)tape_type(tape, constant) - (int)type;
   if (type == JSON_NUMBER) return json_numbers_compare(tape_text(tape, constant), text);
-  return type == JSON_STRING ? field_names_compare(tape_text(tape, constant), text) : 0;
+  return type == JSON_STRING ? compare_strings(tape_text(tape, constant), text, ignores_case) : 0;
+}
+
+static bool allows(const struct schema *s, const struct field_type *of, enum json_type type,
+                   struct slice text, bool ignores_case) {
+  if ((of->listed_types >> type & 1) == 0) return true;
+  if (type == JSON_NUMBER && !number_is_within_limits(text)) return false;
+  const uint32_t end = of->first_constant + of->n_constants;
+  const uint64_t found =
+      FIRST_WHERE(i, of->first_constant, end,
+                  constant_compare(&s->tape, s->constants.at[i], type, text, ignores_case) >= 0);
+  return found < end && constant_compare(&s->tape, s->constants.at[found], type, text, ignores_case) == 0;
 }
 
 bool field_type_allows(const struct schema *s, const struct field_type *of, enum json_type type,
                        struct slice text) {
-  if ((of->listed_types >> type & 1) == 0) return true;
-  if (type == JSON_NUMBER && !number_is_within_limits(text)) return false;
-  const uint32_t end = of->first_constant + of->n_constants;
-  const uint64_t found = FIRST_WHERE(i, of->first_constant, end,
-                                     constant_compare(&s->tape, s->constants.at[i], type, text) >= 0);
-  return found < end && constant_compare(&s->tape, s->constants.at[found], type, text) == 0;
+  return allows(s, of, type, text, false);
 }
 
-enum json_type field_type_constant(const struct schema *s, const struct field_type *of, uint32_t index,
-                                   struct slice *text) {
-  assert(index < of->n_constants);
-  const uint32_t token = s->constants.at[of->first_constant + index];
-  *text = tape_text(&s->tape, token);
-  return tape_type(&s->tape, token);
+bool field_type_allows_caseless(const struct schema *s, const struct field_type *of, struct slice text) {
+  return allows(s, of, JSON_STRING, text, true);
 }
 
 bool type_walk_fits(const struct type_walk *walk, const struct schema *s, const struct tape *tape,

@@ -63,17 +63,17 @@ bool field_type_append_new_object(const struct schema *, const struct field_type
 /* Returns false if a table's `enum` and `const` rule the value out in every alternative. `text` is a decoded
  * string or a number, and is not read for other types. */
 bool field_type_allows(const struct schema *, const struct field_type *, enum json_type, struct slice text);
-/* Returns the type and the text of one of the listed values. */
-enum json_type field_type_constant(const struct schema *, const struct field_type *, uint32_t index,
-                                   struct slice *text);
-/* Like time_convert(), but a table cuts the digits beyond milliseconds. */
-size_t schema_convert_time(const struct schema *, struct slice, char converted[TIME_BYTES + 1]);
+/* Likewise for a string whose ASCII letters may have any case. */
+bool field_type_allows_caseless(const struct schema *, const struct field_type *, struct slice text);
 /* A field that is declared as a time counts as text if the schema also allows other strings there. Appends a
  * warning about the first such field, and returns false if it finds none. */
 bool schema_warn_of_lost_time(const struct schema *, struct bytes *out);
 
 /* Returns the field that an unknown name is likely a misspelling of, or an empty slice. */
 struct slice field_type_nearest_field(const struct schema *, const struct field_type *, struct slice unknown);
+/* Likewise returns one of the listed strings. */
+struct slice field_type_nearest_constant(const struct schema *, const struct field_type *,
+                                         struct slice unknown);
 /* Appends the names of the first fields, with commas. */
 void field_type_append_fields(const struct schema *, const struct field_type *, struct bytes *out);
 /* Appends the first of the listed values, such as `"open", "paid" or null`. */

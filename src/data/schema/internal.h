@@ -285,7 +285,8 @@ static inline unsigned types_of_kinds(unsigned kinds) {
 }
 
 /* Compares a constant of the schema with a value. Neither is an array or an object. */
-int constant_compare(const struct tape *, uint32_t constant, enum json_type, struct slice text);
+int constant_compare(const struct tape *, uint32_t constant, enum json_type, struct slice text,
+                     bool ignores_case);
 const struct field_type *field_type_of_other_fields(const struct schema *, const struct field_type *);
 
 /* The schema's nodes and rules must be complete. A step returns SCHEMA_INVALID if the field types exceed

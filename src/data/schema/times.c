@@ -3,6 +3,7 @@
 #include "schema/times.h"
 
 #include <assert.h>
+#include <ctype.h>
 
 enum part { YEAR, MONTH, DAY, HOUR, MINUTE, SECOND, MILLISECOND, PARTS };
 enum { HOUR_MINUTES = 60, DAY_MINUTES = 24 * HOUR_MINUTES };
@@ -52,6 +53,42 @@ bool time_has_stored_form(struct slice text) {
     if (!take(&text, parts[part].after)) return false;
   }
   return text.n == 0;
+}
+
+/* In a pattern, '?' stands for an unknown character. */
+static bool part_may_be(const char *pattern, enum part part, int value) {
+  for (int i = parts[part].digits - 1; i >= 0; i--) {
+    if (pattern[i] != '?' && pattern[i] != '0' + value % 10) return false;
+    value /= 10;
+  }
+  return true;
+}
+
+/* Returns true if the parts from this one up to the seconds can fit the pattern. */
+static bool find_parts(const char *pattern, int *time, enum part part) {
+  if (part == MILLISECOND) return true;
+  for (time[part] = parts[part].min; time[part] <= highest(time, part); time[part]++) {
+    if (!part_may_be(pattern, part, time[part])) continue;
+    if (find_parts(pattern + parts[part].digits + 1, time, part + 1)) return true;
+    if (part != MONTH) return false; /* Only another month can help a later part. */
+  }
+  return false;
+}
+
+bool time_may_have(struct slice text, size_t offset, bool ignores_case) {
+  char pattern[TIME_BYTES];
+  if (offset + text.n > TIME_BYTES) return false;
+  memset(pattern, '?', sizeof pattern);
+  for (size_t i = 0; i < text.n; i++) {
+    const int given = ignores_case ? toupper((uint8_t)text.at[i]) : (uint8_t)text.at[i];
+    const int example = (uint8_t)TIME_EXAMPLE[offset + i];
+    if (isdigit(example) ? !isdigit(given) : given != example) return false;
+    pattern[offset + i] = (char)given;
+  }
+  /* A year that is not given in full counts as the year 0, which has a leap day. */
+  int time[PARTS] = {0};
+  if (!take_part(&(struct slice){pattern, TIME_BYTES}, time, YEAR)) time[YEAR] = 0;
+  return find_parts(pattern + parts[YEAR].digits + 1, time, MONTH);
 }
 
 /* Reads Z, +03, +0300 or +03:00. */

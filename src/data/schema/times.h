@@ -21,6 +21,9 @@ static inline bool time_is_date(struct slice text) {
   return text.n == DATE_BYTES && time_has_stored_form(text);
 }
 
+/* Returns true if a stored time can have this text at that offset. */
+bool time_may_have(struct slice text, size_t offset, bool ignores_case);
+
 /* Converts a time with any offset and fraction, and returns the length of the result, or 0 if the text is no
  * such time. The first TIME_BYTES are its millisecond as it is stored. A time between two milliseconds has
  * one more byte, so that it sorts between them and equals neither. */

@@ -432,7 +432,7 @@ static struct successor follow(struct type_builder *b, uint32_t number, struct i
 /* ---- The values that a table lists ---- */
 
 static int compare_values(const struct tape *tape, uint32_t a, uint32_t b) {
-  return constant_compare(tape, a, tape_type(tape, b), tape_text(tape, b));
+  return constant_compare(tape, a, tape_type(tape, b), tape_text(tape, b), false);
 }
 
 static int compare_constants(const void *a, const void *b, void *tape) {

@@ -632,6 +632,11 @@ enum api_action changes_get(struct exchange *x) {
                            resumes ? "" : " Leave the parameter out to follow only new changes.");
   struct bytes followed = {0};
   if (!read_followed(x, &followed)) return API_RESPONDED;
+  struct error error;
+  if (since.type == POSITION_START && !feed_check_filling(x, slice_of_bytes(&followed), &error)) {
+    bytes_close(&followed);
+    return respond_error(&x->response, &error);
+  }
   struct feed *f = memory_zalloc(sizeof *f);
   f->api = x->api;
   ++*streams_counter(f->api);

@@ -7,7 +7,8 @@
 #include "endpoints/index_advice.h"
 #include "endpoints/read/expansion.h"
 #include "endpoints/strict/conditions.h"
-#include "schema/times.h"
+#include "endpoints/strict/unfinished.h"
+#include "schema/completion.h"
 
 /* These amounts of work are rough estimates. */
 enum {
@@ -32,6 +33,7 @@ struct binding {
   ARRAY_OF(struct leaf) leaves; /* the first parts */
   size_t at;                    /* the next part */
   struct list_parts invalid_parts, converted;
+  bool has_cut_time;
   ARRAY_OF(struct original) originals;
 };
 
@@ -64,7 +66,11 @@ static void convert_times(struct binding *b, struct condition *c, const uint8_t 
   const size_t before = b->originals.n;
   for (size_t i = 0; i < c->operands_n; i++) {
     char time[TIME_BYTES + 1];
-    const size_t n = convert(&c->operands[i], time);
+    size_t n = convert(&c->operands[i], time);
+    if (n > TIME_BYTES && schema_is_table(b->strict.schema)) {
+      n = TIME_BYTES;
+      b->has_cut_time = true;
+    }
     if (n > 0)
       *ARRAY_PUSH(b->originals) =
           (struct original){c, i, condition_replace_string(c, i, (struct slice){time, n})};
@@ -88,6 +94,7 @@ static void unbind(struct binding *b, const uint8_t *seed, size_t *budget) {
   b->stage = BINDING_NEW;
   b->at = 0;
   b->leaves.n = 0;
+  b->has_cut_time = false;
   b->invalid_parts = (struct list_parts){{0}};
   b->converted = (struct list_parts){{0}};
 }
@@ -261,7 +268,10 @@ enum schema_result list_bind_parts(struct list_parameters *listing, const struct
 
 enum schema_result list_bind(struct list_parameters *listing, const struct exchange *x,
                              struct slice collection, size_t *budget, struct error *error) {
-  return listing != NULL ? list_bind_parts(listing, x, collection, NULL, budget, error) : SCHEMA_VALID;
+  if (listing == NULL) return SCHEMA_VALID;
+  const enum schema_result result = list_bind_parts(listing, x, collection, NULL, budget, error);
+  if (result != SCHEMA_VALID || listing->binding == NULL) return result;
+  return list_check_filling(listing, x, collection, error) ? SCHEMA_VALID : SCHEMA_INVALID;
 }
 
 bool list_bind_leniently(struct list_parameters *listing, const struct exchange *x, struct slice collection,
@@ -276,6 +286,10 @@ struct list_parts list_invalid_parts(const struct list_parameters *listing) {
 
 struct list_parts list_converted_parts(const struct list_parameters *listing) {
   return listing->binding != NULL ? listing->binding->converted : (struct list_parts){{0}};
+}
+
+bool list_has_cut_time(const struct list_parameters *listing) {
+  return listing->binding != NULL && listing->binding->has_cut_time;
 }
 
 /* ---- A read that has no job yet ---- */

@@ -1,5 +1,5 @@
 /* Binds a list's parameters to the strict schema of its collection: checks every path in them, and converts
- * the times of the filter to the stored form.
+ * the times of the filter to the stored form. A field that is being filled is refused too (unfinished.h).
  *
  * Bind in the step that takes the view, after the rights, the read's wait and the replay of a key. So the
  * schema is that of the documents which are read. A request that starts again binds again, which costs one
@@ -23,7 +23,7 @@ enum schema_result list_bind(struct list_parameters *, const struct exchange *, 
 /* For a read without a job. Returns false if it has responded, or if the endpoint will run again. */
 bool list_bind_request(struct exchange *, enum api_action *);
 
-/* ---- For lists over several collections ---- */
+/* ---- For lists over several collections. These do not look at a filling. ---- */
 
 /* Like list_bind(), but a part that does not fit stays as it was written. Returns false if the budget ran
  * out. */
@@ -34,6 +34,8 @@ bool list_is_bound(const struct list_parameters *, const struct exchange *, stru
 /* These return the parts of a bound list that do not fit, and those whose times were converted. */
 struct list_parts list_invalid_parts(const struct list_parameters *);
 struct list_parts list_converted_parts(const struct list_parameters *);
+/* Returns true if a table has cut digits off one of those times. */
+bool list_has_cut_time(const struct list_parameters *);
 /* Like list_bind(), but refuses only these parts. */
 enum schema_result list_bind_parts(struct list_parameters *, const struct exchange *, struct slice collection,
                                    const struct list_parts *, size_t *budget, struct error *);

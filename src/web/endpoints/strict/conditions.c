@@ -1,9 +1,10 @@
 #include "endpoints/strict/conditions.h"
 
-#include "schema/times.h"
+#include "schema/completion.h"
 
 enum {
   OPERAND_UNITS = 4,
+  TABLE_OPERAND_UNITS = 32,
   TWIN_UNITS = 16,
   TWIN_DISTANCE = 2, /* within an `any`, each operator is two leaves */
   SHOWN_BYTES = 80,
@@ -92,34 +93,100 @@ static bool operand_fits(const struct condition *c, const struct operand *o, uns
          (o->is_text && text_fits(c, slice_of_bytes(&o->text), kinds));
 }
 
+/* ---- Values that a table rules out ---- */
+
+/* Returns the field type of what the operator compares for equality, or NULL. */
+static const struct field_type *equated_type(const struct schema *schema, const struct leaf *leaf) {
+  const enum query_operator op = leaf->condition->op;
+  if (op == OPERATOR_CONTAINS) return field_type_of_element(schema, leaf->values, FIELD_TYPE_ANY_ELEMENT);
+  return op == OPERATOR_EQ || op == OPERATOR_EQ_CASELESS ? leaf->values : NULL;
+}
+
+static bool searches_times(const struct leaf *leaf) {
+  const enum use use = use_of(leaf->condition);
+  return (use == USE_TEXT || use == USE_CONTAINED) && (leaf->values->kinds & (KIND_TIME | KIND_DATE)) != 0;
+}
+
+/* A date has the form of a time's beginning. */
+static bool may_find_in_time(const struct leaf *leaf, struct slice text) {
+  const enum query_operator op = leaf->condition->op;
+  const size_t length = (leaf->values->kinds & KIND_TIME) != 0 ? TIME_BYTES : DATE_BYTES;
+  const bool must_begin = op != OPERATOR_CONTAINS && op != OPERATOR_ENDS_WITH;
+  const bool must_end = op == OPERATOR_ENDS_WITH || op == OPERATOR_EQ_CASELESS;
+  if (text.n > length) return false;
+  const size_t first = must_end ? length - text.n : 0, last = must_begin ? 0 : length - text.n;
+  for (size_t offset = first; offset <= last; offset++)
+    if (time_may_have(text, offset, op != OPERATOR_PREFIX)) return true;
+  return false;
+}
+
+static bool table_allows_text(const struct schema *schema, const struct leaf *leaf, struct slice text) {
+  const struct condition *c = leaf->condition;
+  const struct field_type *equated = equated_type(schema, leaf);
+  /* `contains` may find the text in a string, or else as an element. */
+  if (c->op == OPERATOR_CONTAINS) {
+    if ((leaf->values->kinds & KIND_TEXT) != 0) return true;
+    if (searches_times(leaf) && may_find_in_time(leaf, text)) return true;
+  } else if (searches_times(leaf) && !may_find_in_time(leaf, text)) {
+    return false;
+  }
+  if (equated == NULL) return true;
+  if (c->op == OPERATOR_EQ_CASELESS) return field_type_allows_caseless(schema, equated, text);
+  char time[TIME_BYTES + 1];
+  if ((equated->kinds & KIND_TIME) != 0 && time_convert(text, time) > 0)
+    text = (struct slice){time, TIME_BYTES};
+  return (equated->kinds & KIND_STRING) != 0 && field_type_allows(schema, equated, JSON_STRING, text);
+}
+
+/* Like operand_fits(), but with a table's rules too. Those leave filters for null alone. */
+static bool operand_is_possible(const struct schema *schema, const struct leaf *leaf, const struct operand *o,
+                                unsigned kinds) {
+  if (!schema_is_table(schema) || o->type == JSON_NULL) return operand_fits(leaf->condition, o, kinds);
+  if (o->type != JSON_STRING && (kinds >> o->type & 1) != 0) {
+    const struct field_type *equated = equated_type(schema, leaf);
+    if (equated == NULL || field_type_allows(schema, equated, o->type, o->scalar)) return true;
+  }
+  const struct slice text = slice_of_bytes(&o->text);
+  return o->is_text && text_fits(leaf->condition, text, kinds) && table_allows_text(schema, leaf, text);
+}
+
+/* ---- Finding an invalid value ---- */
+
 /* A value's *twin* is the same text with or without quotes, as "5" is for 5. Appends the twin as JSON, if
  * there is one that fits. */
-static void append_twin(const struct condition *c, const struct operand *o, unsigned kinds,
-                        const uint8_t *seed, struct bytes *twin) {
+static void append_twin(const struct schema *schema, const struct leaf *leaf, const struct operand *o,
+                        unsigned kinds, const uint8_t *seed, struct bytes *twin) {
   const struct slice text = slice_of_bytes(&o->text);
   struct json_error syntax;
   if (text.n == 0 || text.n > FILTER_NUMBER_BYTES_MAX || json_trim(text).n != text.n) return;
-  if (!o->is_text) {
-    if (text_fits(c, text, kinds)) name_quote(text, twin);
-  } else if (json_check(text, seed, &syntax) && json_type(text) < JSON_STRING &&
-             (kinds >> json_type(text) & 1) != 0) {
-    bytes_append_slice(twin, text);
+  struct operand other = {.text = o->text, .scalar = text, .type = JSON_STRING, .is_text = !o->is_text};
+  if (o->is_text) {
+    if (!json_check(text, seed, &syntax) || json_type(text) >= JSON_STRING) return;
+    other.type = json_type(text);
   }
+  /* The clients' pair for null fits every text field, whatever its `enum` says. */
+  const bool is_null_pair = slice_is(text, "null") && (kinds & KIND_TEXT) != 0;
+  if (!is_null_pair && !operand_is_possible(schema, leaf, &other, kinds)) return;
+  if (other.is_text)
+    name_quote(text, twin);
+  else
+    bytes_append_slice(twin, text);
 }
 
 /* Returns the first value of leaves[at] that the field cannot have, or NULL. Such a value is tolerated if the
  * filter also names its twin, in this leaf or a nearby one with the same field and operator. */
-static const struct operand *find_invalid_value(const struct leaf *leaves, size_t n, size_t at,
-                                                unsigned kinds, const uint8_t *seed, size_t *budget) {
+static const struct operand *find_invalid_value(const struct schema *schema, const struct leaf *leaves,
+                                                size_t n, size_t at, unsigned kinds, const uint8_t *seed,
+                                                size_t *budget) {
   const struct condition *c = leaves[at].condition;
   const struct operand *invalid_value = NULL;
   struct bytes twin = {0};
-  budget_spend(budget, c->operands_n * OPERAND_UNITS);
+  budget_spend(budget, c->operands_n * (schema_is_table(schema) ? TABLE_OPERAND_UNITS : OPERAND_UNITS));
   for (size_t i = 0; i < c->operands_n && invalid_value == NULL; i++) {
-    if (operand_fits(c, &c->operands[i], kinds)) continue;
+    if (operand_is_possible(schema, &leaves[at], &c->operands[i], kinds)) continue;
     invalid_value = &c->operands[i];
     twin.n = 0;
-    append_twin(c, invalid_value, kinds, seed, &twin);
+    append_twin(schema, &leaves[at], invalid_value, kinds, seed, &twin);
     budget_spend(budget, TWIN_UNITS + twin.n / 8);
     for (size_t k = at - smaller_of(at, TWIN_DISTANCE); twin.n > 0 && k < n && k <= at + TWIN_DISTANCE; k++) {
       const struct condition *other = leaves[k].condition;
@@ -212,6 +279,31 @@ static void advise(const struct leaf *leaf, const struct operand *o, unsigned ki
   }
 }
 
+/* Returns false, and appends nothing, unless a table's own rules explain the invalid value best. */
+static bool advise_on_table(const struct schema *schema, const struct leaf *leaf, const struct operand *o,
+                            unsigned kinds, struct bytes *out) {
+  const struct field_type *equated = equated_type(schema, leaf);
+  const struct slice text = slice_of_bytes(&o->text);
+  const int shown = (int)smaller_of(text.n, SHOWN_BYTES);
+  if (o->type == JSON_NULL || o->type >= JSON_ARRAY || kinds == 0) return false;
+  if (searches_times(leaf) && o->is_text) {
+    bytes_printf(
+        out,
+        "Its values are stored like \"%s\", so %s never finds \"%.*s\" in one. Write the text in that form.",
+        (leaf->values->kinds & KIND_TIME) != 0 ? TIME_EXAMPLE : DATE_EXAMPLE, name_of(leaf->condition), shown,
+        text.at);
+    return true;
+  }
+  if (equated == NULL || equated->listed_types == 0) return false;
+  const char *quote = o->type == JSON_STRING ? "\"" : "";
+  bytes_append_string(out, equated == leaf->values ? "It can only be " : "Its elements can only be ");
+  field_type_append_constants(schema, equated, out);
+  bytes_printf(out, ", and never %s%.*s%s.", quote, shown, text.at, quote);
+  const struct slice nearest = field_type_nearest_constant(schema, equated, text);
+  if (nearest.n > 0) bytes_printf(out, " Did you mean \"%.*s\"?", (int)nearest.n, nearest.at);
+  return true;
+}
+
 /* ---- Conditions ---- */
 
 /* In a map, * would be the name of one key. A negated condition would then match every document. */
@@ -247,11 +339,13 @@ static bool fits_alone(const struct path_check *p, const struct leaf *leaves, si
   if (use_of(c) == USE_CONTAINER && operand_fits(c, c->operands, kinds))
     return container_fits(p, leaf, seed, budget);
   const struct operand *invalid_value =
-      use_of(c) == USE_CONTAINER ? c->operands : find_invalid_value(leaves, n, at, kinds, seed, budget);
+      use_of(c) == USE_CONTAINER ? c->operands
+                                 : find_invalid_value(p->schema, leaves, n, at, kinds, seed, budget);
   if (invalid_value == NULL) return true;
   if (p->error == NULL) return false;
   struct bytes advice = {0};
-  advise(leaf, invalid_value, kinds, &advice);
+  if (!advise_on_table(p->schema, leaf, invalid_value, kinds, &advice))
+    advise(leaf, invalid_value, kinds, &advice);
   path_refuse(p, c->field, leaf->values->kinds, "%s", bytes_text(&advice));
   bytes_close(&advice);
   return false;

@@ -2,7 +2,9 @@
  *
  * The clients send a number or a boolean together with its text, in one list or in two conditions, and test
  * for null with a second condition on "null". Such *twins* are one value, which must fit in one of its
- * readings. */
+ * readings.
+ *
+ * A table also refuses a value that `enum` or `const` rule out, and a text that no time or date can have. */
 #ifndef CORACLE_ENDPOINTS_STRICT_CONDITIONS_H
 #define CORACLE_ENDPOINTS_STRICT_CONDITIONS_H
 

@@ -4,6 +4,7 @@
 #include <xxhash.h>
 
 #include "api/access.h"
+#include "endpoints/strict/unfinished.h"
 #include "endpoints/write/conformance.h"
 
 enum { LOOKUP_UNITS = 32, PART_WORDS = LIST_PARTS_MAX / 64 };
@@ -41,6 +42,14 @@ bool feed_may_be_refused(const struct exchange *x, struct slice followed) {
   return true;
 }
 
+bool feed_check_filling(const struct exchange *x, struct slice followed, struct error *error) {
+  const struct list_parameters *listing = list_parameters_of(x);
+  if (listing == NULL) return true;
+  for (struct strict_collections c = collections_of(followed); next_collection(&c, x);)
+    if (!list_check_filling(listing, x, c.name, error)) return false;
+  return true;
+}
+
 bool feed_schemas_are_current(struct feed_schemas *f, const struct exchange *x, struct slice followed) {
   struct feed_schemas now = {0};
   for (struct strict_collections c = collections_of(followed); next_collection(&c, x); now.n++) {
@@ -63,6 +72,7 @@ static void add_collection(struct feed_schemas *f, const struct list_parameters 
     f->invalid_parts.bits[i] &= invalid_parts.bits[i];
     if (bits != 0) f->meaning += (uint32_t)XXH64(name.at, name.n, XXH64(&bits, sizeof bits, i));
   }
+  if (list_has_cut_time(listing)) f->meaning += (uint32_t)XXH64(name.at, name.n, 0);
   f->done_n++;
 }
 

@@ -1,8 +1,8 @@
 /* Strict schemas in the change feed, whose one filter serves several collections.
  *
  * A part of the request is refused only if every named collection refuses it. The filter's *meaning* is a
- * hash of which collections convert which of its times. Positions carry the meaning, so a reader gets a reset
- * when a schema changes it, even if it was not connected then. */
+ * hash of which collections convert or cut which of its times. Positions carry the meaning, so a reader gets
+ * a reset when a schema changes it, even if it was not connected then. */
 #ifndef CORACLE_ENDPOINTS_STRICT_FEED_H
 #define CORACLE_ENDPOINTS_STRICT_FEED_H
 
@@ -22,6 +22,10 @@ bool feed_may_be_refused(const struct exchange *, struct slice followed);
 /* Checks the request's parts. SCHEMA_INVALID sets *error. */
 enum schema_result feed_schemas_check(struct feed_schemas *, struct exchange *, struct slice followed,
                                       size_t *budget, struct error *);
+
+/* For a feed that begins by listing the documents. Returns false, and sets *error, if its filter depends on a
+ * field that is being filled. Other feeds continue, since they get each filled document as a change. */
+bool feed_check_filling(const struct exchange *, struct slice followed, struct error *);
 
 /* Returns true if `meaning` holds for the store as it is now. */
 bool feed_schemas_are_current(struct feed_schemas *, const struct exchange *, struct slice followed);

@@ -1,0 +1,12 @@
+/* Refuses a query whose result depends on a field that an unfinished table is still filling. The check holds
+ * for this node's store as it is now, so make it in each step that takes a view. */
+#ifndef CORACLE_ENDPOINTS_STRICT_UNFINISHED_H
+#define CORACLE_ENDPOINTS_STRICT_UNFINISHED_H
+
+#include "endpoints/endpoints.h"
+
+/* Returns false, and sets *error, if the list must wait for the filling. */
+bool list_check_filling(const struct list_parameters *, const struct exchange *, struct slice collection,
+                        struct error *);
+
+#endif
