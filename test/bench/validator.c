@@ -2,7 +2,7 @@
  * for the most expensive schemas and documents.
  *
  *     coracle-bench-validator [ROUNDS [DOCUMENT_BYTES]] */
-#include "schema/schema.h"
+#include "schema/completion.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -16,6 +16,30 @@ static double processor_us(void) {
   struct timespec now;
   clock_gettime(CLOCK_THREAD_CPUTIME_ID, &now);
   return (double)now.tv_sec * 1e6 + (double)now.tv_nsec / 1e3;
+}
+
+/* Releases the schema. */
+static void measure_small(const char *name, struct schema *schema, const char *text, long rounds) {
+  const struct completion completion = {.timestamps = TIMESTAMPS_SET, .bytes_max = SIZE_MAX};
+  const struct slice document = slice_of(text);
+  struct schema_validator *validator = schema_validator_new(seed);
+  size_t budget = SIZE_MAX;
+  if (schema_compile(schema, &budget) != SCHEMA_VALID) abort();
+  double best_us = 1e18;
+  for (int attempt = 0; attempt < 10; attempt++) {
+    const double begin = processor_us();
+    for (long i = 0; i < rounds; i++) {
+      budget = SIZE_MAX;
+      schema_validator_begin_completing(validator, schema, document, &completion);
+      if (schema_validator_step(validator, &budget) != SCHEMA_VALID) abort();
+    }
+    const double us = processor_us() - begin;
+    if (us < best_us) best_us = us;
+  }
+  printf("%-32s %5.0f ns, %zu units, for %zu bytes\n", name, best_us * 1e3 / (double)rounds,
+         SIZE_MAX - budget, document.n);
+  schema_validator_free(validator);
+  schema_release(schema);
 }
 
 /* The three strings add rules to the fields order, email and day. */
@@ -38,26 +62,27 @@ static void measure_order(const char *name, const char *uuid, const char *email,
       "\"tags\":{\"type\":\"array\",\"items\":{\"type\":\"string\"}}},\"required\":[\"order\",\"email\","
       "\"day\",\"name\",\"status\",\"quantity\",\"price\",\"gift\",\"note\",\"tags\"]}",
       uuid, email, day);
-  struct schema *schema = schema_new(slice_of_bytes(&text));
-  struct schema_validator *validator = schema_validator_new(seed);
-  size_t budget = SIZE_MAX;
-  if (schema_compile(schema, &budget) != SCHEMA_VALID) abort();
-  double best_us = 1e18;
-  for (int attempt = 0; attempt < 10; attempt++) {
-    const double begin = processor_us();
-    for (long i = 0; i < rounds; i++) {
-      budget = SIZE_MAX;
-      schema_validator_begin(validator, schema, slice_of(order));
-      if (schema_validator_step(validator, &budget) != SCHEMA_VALID) abort();
-    }
-    const double us = processor_us() - begin;
-    if (us < best_us) best_us = us;
-  }
-  printf("%-32s %5.0f ns, %zu units, for %zu bytes\n", name, best_us * 1e3 / (double)rounds,
-         SIZE_MAX - budget, strlen(order));
-  schema_validator_free(validator);
-  schema_release(schema);
+  measure_small(name, schema_new(slice_of_bytes(&text)), order, rounds);
   bytes_close(&text);
+}
+
+#define TASK_FIELDS                                                                                          \
+  "\"title\":{\"type\":\"string\"},\"due\":{\"type\":\"string\",\"format\":\"date-time\"},"                  \
+  "\"status\":{\"enum\":[\"open\",\"done\"],\"default\":\"open\"},\"points\":{\"type\":\"integer\","         \
+  "\"default\":1},"                                                                                          \
+  "\"tags\":{\"type\":\"array\",\"items\":{\"type\":\"string\"},\"default\":[]}"
+#define TIMESTAMP(kind)                                                                                      \
+  ",\"" kind "\":{\"type\":\"string\",\"format\":\"date-time\",\"x-timestamp\":\"" kind "\"}"
+#define TASK "\"id\":\"01JFZ8Q6X3V9K2M4N7P5R8T0WY\",\"title\":\"Mend the oar\",\"due\":\"" TIME_EXAMPLE "\""
+
+static void measure_tasks(long rounds) {
+  const struct slice fields = slice_of("{\"properties\":{" TASK_FIELDS "}}");
+  const struct slice stamped =
+      slice_of("{\"properties\":{" TASK_FIELDS TIMESTAMP("created") TIMESTAMP("updated") "}}");
+  const char *complete = "{" TASK ",\"status\":\"open\",\"points\":1,\"tags\":[]}";
+  measure_small("five fields, strict", schema_new_strict(fields), complete, rounds);
+  measure_small("five fields, table", schema_new_table(fields), complete, rounds);
+  measure_small("three defaults, two timestamps", schema_new_table(stamped), "{" TASK "}", rounds);
 }
 
 /* A text of `head`, as many copies of `part` as fit, and `tail`. Each '@' becomes the number of its copy. */
@@ -140,6 +165,7 @@ int main(int argc, char **argv) {
                 ",\"pattern\":\"^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$\"",
                 ",\"pattern\":\"^(?!\\\\.)(?!.*\\\\.\\\\.)[\\\\w.+-]+@([a-z0-9-]+\\\\.)+[a-z]{2,}$\"",
                 ",\"pattern\":\"^\\\\d{4}-(0[1-9]|1[0-2])-(0[1-9]|[12]\\\\d|3[01])$\"", rounds);
+  measure_tasks(rounds);
   for (size_t i = 0; document_bytes > 0 && i < sizeof heavy_cases / sizeof heavy_cases[0]; i++)
     measure_heavy(&heavy_cases[i], document_bytes);
   return 0;

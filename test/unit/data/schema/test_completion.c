@@ -105,6 +105,20 @@ TEST(defaults_apply_wherever_their_subschema_is_certain) {
   table("{'if':true,'then':" INNER "}", "{}", "{}");
 }
 
+TEST(a_translation_keeps_its_defaults_and_timestamps) {
+  struct bytes older = with_quotes(
+      "{'$schema':'http://json-schema.org/draft-07/schema#','properties':{"
+      "'l':{'items':[{'$ref':'#/definitions/i'}],'default':[{}]},'r':{'$ref':'#/definitions/i','default':{}},"
+      "'s':{'type':'string','nullable':true,'default':null},"
+      "'t':{" IS_TIME ",'nullable':true,'x-timestamp':'created'}},'definitions':{'i':" INNER "}}");
+  struct schema *schema = schema_new_translating(slice_of_bytes(&older), true);
+  assert_int_equal(compile_in_slices(schema, 1).result, SCHEMA_VALID);
+  completes(schema_new_table(schema_translation(schema)), usual, "{}",
+            "{'l':[{'n':1}],'r':{'n':1},'s':null,'t':" NOW "}");
+  schema_release(schema);
+  bytes_close(&older);
+}
+
 TEST(a_required_nullable_field_gets_null) {
   table("{'allOf':[{'required':['a','b','c']}],'properties':{'a':{'type':['string','null']},'b':{'enum':[1,"
         "null]},"
