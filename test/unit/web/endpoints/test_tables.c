@@ -9,11 +9,16 @@
 #define TIMESTAMP(kind)                                                                                      \
   "\"" kind "\":{\"type\":\"string\",\"format\":\"date-time\",\"x-timestamp\":\"" kind "\"}"
 #define STAMPED "{\"properties\":{" TIMESTAMP("created") "," TIMESTAMP("updated") "}}"
-#define INCREMENT "[{\"op\":\"increment\",\"path\":\"/n\",\"value\":1}]"
+#define INCREMENT "[{\"op\":\"increment\",\"path\":\"/n\",\"value\":1,\"from\":0}]"
 #define RESET "[{\"op\":\"remove\",\"path\":\"/n\"}]"
 #define LINES "Content-Type: application/x-ndjson\r\n"
 #define OPERATION(method, rest) "{\"operations\":[{\"method\":\"" method "\",\"path\":\"items/a\"," rest "}]}"
 #define COLLECTION "/v1/collections/{collection}"
+
+static void open_leader(struct client *c) {
+  client_open(c, LEADER, API_REDIRECT);
+  replica_raise_protocol_version(c->replica, PROTOCOL_TABLES);
+}
 
 static void declare(struct client *c, const char *text) {
   fake_replica_write(
@@ -100,7 +105,7 @@ static void check_probe(const struct probe *probe, const char *schema, int64_t e
   next_schema = schema;
   for (change_at_slice = 0; is_behind_change; change_at_slice++) {
     struct client c;
-    client_open(&c, LEADER, API_REDIRECT);
+    open_leader(&c);
     if (probe->needs_document) put(&c, ITEMS "/a", "{\"n\":5}");
     declare(&c, TABLE_MARK COUNTER("10"));
     changed_at = 0;
@@ -131,7 +136,7 @@ TEST(a_put_that_is_overtaken_takes_the_timestamps_of_the_new_version) {
       .type = COMMAND_PUT, .collection = slice_of("items"), .id = slice_of("a"), .body = slice_of(other)};
   for (int exists = 0; exists < 2; exists++) {
     struct client c;
-    client_open(&c, LEADER, API_REDIRECT);
+    open_leader(&c);
     declare(&c, TABLE_MARK STAMPED);
     if (exists) put(&c, ITEMS "/a", "{}");
     fake_replica_overtake(c.replica, &overtaking, 1);
@@ -163,7 +168,7 @@ TEST(an_interrupted_filling_is_not_done_until_it_is_repeated) {
   bool is_interrupted = true;
   for (change_at_slice = 0; is_interrupted; change_at_slice++) {
     struct client c;
-    client_open(&c, LEADER, API_REDIRECT);
+    open_leader(&c);
     put(&c, ITEMS "/a", "{}");
     put(&c, ITEMS "/b", "{\"n\":5}");
     c.budget = 64;
@@ -191,11 +196,11 @@ static void replace_unfinished_table_between(struct client *c) {
 
 TEST(a_filling_never_brings_a_replaced_schema_back) {
   struct client c;
-  client_open(&c, LEADER, API_REDIRECT);
+  open_leader(&c);
   put(&c, ITEMS "/a", "{}");
   c.between = replace_unfinished_table_between;
   ask(&c, "PUT", SCHEMA "?table=true&existing=fill", JSON, COUNTER("10"));
-  assert_problem(&c, 409, "write_conflict");
+  assert_problem(&c, 409, "schema_replaced");
   assert_false(is_finished_table(&c));
   client_close(&c);
 }
