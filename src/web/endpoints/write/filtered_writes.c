@@ -30,6 +30,7 @@
 #include "endpoints/endpoints.h"
 #include "endpoints/shapes.h"
 #include "endpoints/strict/binding.h"
+#include "endpoints/strict/unfinished.h"
 #include "endpoints/write/audit.h"
 #include "endpoints/write/change_request.h"
 #include "endpoints/write/claims.h"
@@ -539,7 +540,11 @@ static uint64_t matches_wanted(const struct exchange *x, const struct change *c)
 
 /* Opens the scan. An unsorted scan that is open continues on a new view, so that the old versions of the
  * changed documents are freed. A sorted one cannot: a patch may move a document ahead of the scan. */
-static void open_scan(struct exchange *x, struct change *c) {
+static enum api_action open_scan(struct exchange *x, struct change *c) {
+  /* A filling may have begun since the filter was bound. */
+  struct error error;
+  if (!list_check_filling(list_parameters_of(x), x, slice_of_bytes(&c->collection), &error))
+    return is_claim(c) ? refuse_candidate(x, c, &error) : fail(x, c, NULL, &error);
   const bool may_sort_too_many =
       c->selection->query.keys_n > 0 && c->limit > SELECTION_SORTED_MAX && c->progress->changed_n == 0;
   struct scan_goal goal = {.first = matches_wanted(x, c), .counts = may_sort_too_many};
@@ -550,6 +555,7 @@ static void open_scan(struct exchange *x, struct change *c) {
   scan_open(&c->scan, replica_store(x->replica), slice_of_bytes(&c->collection), c->selection, &goal);
   c->is_scanning = true;
   c->view_bytes = 0;
+  return API_WORKING;
 }
 
 static void add_candidate(struct exchange *x, struct change *c, const struct store_record *match,
@@ -582,9 +588,10 @@ static enum api_action find_candidate(struct exchange *x, struct change *c, size
     /* Each claim skips the documents of those before it, so permits limit how many run at once. */
     if (skips_pending_writes(c) && !claim_permit_acquire(&c->permit, x, slice_of_bytes(&c->collection)))
       return API_SLEEPING;
-    open_scan(x, c);
-  } else if (!is_sorted && c->view_bytes > VIEW_BYTES_MAX) {
-    open_scan(x, c);
+  }
+  if (!c->is_scanning || (!is_sorted && c->view_bytes > VIEW_BYTES_MAX)) {
+    const enum api_action action = open_scan(x, c);
+    if (action != API_WORKING) return action;
   }
 
   const enum scan_result found = scan_next(&c->scan, budget);
@@ -618,7 +625,7 @@ static enum api_action find_candidate(struct exchange *x, struct change *c, size
     else if (!c->is_exhausted && is_sorted)
       scan_want_more(&c->scan, matches_wanted(x, c));
     else if (!c->is_exhausted)
-      open_scan(x, c);
+      return open_scan(x, c);
   }
   return API_WORKING;
 }

@@ -285,3 +285,25 @@ TEST(every_kind_of_request_waits_for_a_filling) {
   }
   client_close(&c);
 }
+
+static void begin_filling_after_first_deletion(struct client *c) {
+  const struct store *store = replica_store(c->replica);
+  if (store_get(store, slice_of("items"), slice_of("a")) != NULL || fake_replica_waiting(c->replica) > 0)
+    return;
+  declare(c, UNFINISHED);
+  c->between = NULL;
+}
+
+TEST(a_running_change_takes_no_new_view_of_a_filling) {
+  enum { DOCUMENTS = 1500, PADDING_BYTES = 14000 }; /* more than a change takes from one view */
+  struct client c;
+  open_items(&c, STRICT_MARK "{}", "{}");
+  c.budget = 0;
+  for (int i = 0; i < DOCUMENTS; i++)
+    put(&c, quoted(ITEMS "/b%d", i), quoted("{'s':'%*s'}", PADDING_BYTES, ""));
+  c.between = begin_filling_after_first_deletion;
+  ask(&c, "DELETE", ITEMS "?paid:ne=false&limit=all", NULL, NULL);
+  assert_answer(&c, "the deletion", "change_incomplete");
+  assert_answer(&c, "the deletion", "field_being_filled");
+  client_close(&c);
+}
