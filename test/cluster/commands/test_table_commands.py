@@ -84,7 +84,8 @@ def test_schema_adds_a_field_and_goes_back(node: Node) -> None:
     assert (json.loads(shown.stdout), shown.stderr) == (OLD, "items is a table.\n")
 
     assert set_schema(node, NEW, "--fill").stdout.endswith("Filled 2 documents of items: /paid\n")
-    for option, wanted in (("--strict", "table"), ("--no-table", "strict"), ("--table", "table"), ("--no-strict", "plain")):
+    kinds = {"--strict": "table", "--no-table": "strict", "--table": "table", "--no-strict": "plain"}
+    for option, wanted in kinds.items():
         set_schema(node, NEW, option)
         assert (kind(node), count_unpaid(node)) == (wanted, 2)
 
@@ -117,6 +118,13 @@ def test_declarations_add_a_field_with_its_indexes(node: Node) -> None:
     assert count_unpaid(node) == 2
     assert json.loads(command(node, "declarations", "dump").stdout) == {"collections": {"items": file}}
     assert declarations(node, "apply", file, "--fill").stdout == "The cluster matches the file.\n"
+
+    # The index comes after the filling, so it sees the duplicates that a default makes.
+    schema["properties"]["slug"] = {"default": ""}
+    file["indexes"]["slug"] = {"unique": True}
+    assert "cannot be unique" in declarations(node, "apply", file, "--fill", status=CONFLICT).stderr
+    command(node, "patch", "items", "a", '{"slug":"a"}')
+    assert declarations(node, "apply", file).stdout.endswith("Made 1 change.\n")
 
 
 def test_a_file_ends_a_table_only_if_it_says_so(node: Node) -> None:
@@ -213,3 +221,4 @@ def test_timeout_limits_an_outage_but_no_filling(fake_node: Callable[[str], Fake
     done = fill(problem(504, "outcome_unknown", "The leader was lost."), UNAVAILABLE)
     assert "may be unfinished" in done.stderr and done.stdout == ""
     assert fill(ok("a proxy's page"), FAILED).stdout == ""
+    assert "replaced" in fill(problem(409, "schema_replaced", "It was replaced."), CONFLICT).stderr

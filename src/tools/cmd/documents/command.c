@@ -69,6 +69,11 @@ int run_command(struct option_command command, int argc, char **argv,
   enum outcome outcome = check_fields(&client, &options);
   if (outcome == OUTCOME_DONE) outcome = run(&client, &options);
   if (outcome == OUTCOME_INVALID) outcome = explain_rejection(&client, &options);
+  if (outcome == OUTCOME_FAILED && reply_has_error_code(&client.reply, "field_being_filled")) {
+    reword_error(&client, "that q searches", "that --search reads");
+    reword_error(&client, "declare the schema again with existing=fill",
+                 "run 'coracle schema --fill COLLECTION'");
+  }
   if (!client_flush_stdout(&client)) outcome = OUTCOME_FAILED;
   if (outcome != OUTCOME_DONE) client_print_error(&client);
   if (outcome == OUTCOME_MISSING) hint_about_collection(&client, &options);
@@ -196,4 +201,11 @@ enum outcome look_for_field(struct client *client, const struct document_options
 enum outcome fail_on_response(struct client *client) {
   client_fail(client, "the server at %s does not respond like a Coracle node; check --node", client->current);
   return OUTCOME_FAILED;
+}
+
+void reword_error(struct client *client, const char *words, const char *replacement) {
+  const char *found = strstr(client->error, words);
+  if (found != NULL)
+    client_fail(client, "%.*s%s%s", (int)(found - client->error), client->error, replacement,
+                found + strlen(words));
 }

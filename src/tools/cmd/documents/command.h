@@ -101,5 +101,7 @@ enum outcome look_for_field(struct client *, const struct document_options *, st
                             bool *exists);
 /* Reports a response that no node would give. */
 enum outcome fail_on_response(struct client *);
+/* Replaces these words in client->error, if it has them. A node's advice names parameters, not options. */
+void reword_error(struct client *, const char *words, const char *replacement);
 
 #endif

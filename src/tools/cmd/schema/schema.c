@@ -284,13 +284,6 @@ static void append_query(const struct schema_request *request, struct bytes *out
   if (request->no_table) bytes_append_string(out, "&table=false");
 }
 
-static void replace_in_error(struct client *client, const char *words, const char *replacement) {
-  const char *found = strstr(client->error, words);
-  if (found != NULL)
-    client_fail(client, "%.*s%s%s", (int)(found - client->error), client->error, replacement,
-                found + strlen(words));
-}
-
 /* The node's own words are about parameters and requests, which the user has not written. */
 static void explain_failure(struct client *client, const struct schema_request *request) {
   if (reply_has_error_code(&client->reply, "invalid_parameter")) {
@@ -303,11 +296,11 @@ static void explain_failure(struct client *client, const struct schema_request *
       client_fail_node_too_old(client, "strict schemas, which need 0.6.0 on every node");
   }
   if (reply_has_error_code(&client->reply, "write_conflict")) {
-    replace_in_error(client, "existing=fill", "--fill");
-    replace_in_error(client, "existing=keep", "--keep-existing");
+    reword_error(client, "existing=fill", "--fill");
+    reword_error(client, "existing=keep", "--keep-existing");
   }
   if (json_type(field_of(response_of(client, JSON_OBJECT), "unfinished")) == JSON_TRUE)
-    replace_in_error(client, "The same request", "The same command");
+    reword_error(client, "The same request", "The same command");
   else if (request->was_interrupted && !request->dry_run)
     client_fail(client, "the table may be unfinished, so repeat the command: %s", client->error);
 }
@@ -328,6 +321,7 @@ enum outcome declare_schema(struct client *client, struct schema_request *reques
   free(json);
   bytes_close(&query);
   bytes_close(&path);
+  if (reply_has_error_code(&client->reply, "schema_replaced")) return OUTCOME_CONFLICT;
   if (outcome != OUTCOME_DONE) explain_failure(client, request);
 
   /* Only the node's own count shows that a filling has ended. */
