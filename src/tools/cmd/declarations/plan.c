@@ -10,6 +10,8 @@
 #include "terminal/terminal.h"
 #include "json/equality.h"
 
+#include <assert.h>
+
 _Static_assert(UNIQUE_NONE < UNIQUE_EXACT && UNIQUE_EXACT < UNIQUE_CASELESS,
                "a stricter rule compares as greater");
 
@@ -289,6 +291,7 @@ void step_print(const struct step *step) {
                                       [STEP_RECREATE] = "recreate",
                                       [STEP_REMOVE] = "remove"};
   const struct declared *subject = step_subject(step);
+  assert(subject != NULL);
   struct bytes line = {0};
   bytes_printf(&line, "  %s: %s ", subject->collection, verbs[step->action]);
   /* The cluster's table may be only a schema in the file, and the reverse. */

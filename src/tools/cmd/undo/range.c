@@ -77,7 +77,7 @@ static void set_current(struct document *document, struct store_record *complete
                         const struct store_record *stored) {
   store_record_unref(document->current);
   document->current = completed;
-  document->is_current_copy = completed != stored;
+  document->is_current_copy = completed != NULL && completed != stored;
 }
 
 /* Makes a whole version the wanted one. */
