@@ -178,7 +178,7 @@ static void expand(struct fuzz_input *in, const char *form, unsigned levels, str
   static const char *const schemas[] = {
       "{}",
       "{'type':'null'}",
-      "{" IS_TIME "}",
+      "{'type':'string','format':'date-time'}",
       "{'$ref':'#'}",
       "{'default':{}}",
       "{'$ref':'#/properties/b'}",
@@ -193,7 +193,7 @@ static void expand(struct fuzz_input *in, const char *form, unsigned levels, str
       "{'patternProperties':{'a':@}}",
       "{'prefixItems':[@],'items':@}",
       "{'if':@,'then':@}",
-      "{" IS_TIME ",'x-timestamp':'updated'}",
+      "{'type':'string','format':'date-time','x-timestamp':'updated'}",
       "{'type':['string','null'],'format':'date-time','x-timestamp':'created'}"};
   static const char *const values[] = {
       "{}", "null", "1", "'a'", STORED, "'2026-03-01T09:00Z'", "[&,&]", "{'a':&}", "{'b':& ,'id':&,'a':& }"};

@@ -1,4 +1,4 @@
-/* Filters under a strict schema, through POST /v1/reads. An input is one of two kinds:
+/* Filters under a strict schema or a table, through POST /v1/reads. An input is one of two kinds:
  *
  * - A time in any spelling is compared with stored times. A regular expression and the C library's calendar
  *   say whether the text is a time, and which one.
@@ -10,9 +10,9 @@
 #include <time.h>
 
 /* Declares the schema of the collection "strict". */
-static void declare(struct node *node, const char *schema) {
+static void declare(struct node *node, bool is_table, const char *schema) {
   struct bytes text = {0};
-  bytes_append_string(&text, STRICT_MARK);
+  bytes_append_string(&text, is_table ? TABLE_MARK : STRICT_MARK);
   append_json(&text, schema);
   fake_replica_write(node->replica, &(struct command){.type = COMMAND_DECLARE_SCHEMA,
                                                       .collection = slice_of("strict"),
@@ -186,8 +186,10 @@ static long add_times_around(struct node *node, struct moment moment, const stru
 static void fuzz_time(struct fuzz_input *in, struct node *node, size_t slice_units) {
   const struct comparison *comparison = &CHOOSE(in, comparisons);
   struct bytes text = {0}, filter = {0};
-  declare(node, "{'properties':{'at':{'type':'string','format':'date-time'},"
-                "'all':{'type':'array','items':{'$ref':'#/properties/at'}}}}");
+  const bool is_table = fuzz_byte(in) % 2 == 1;
+  declare(node, is_table,
+          "{'properties':{'at':{'type':'string','format':'date-time'},"
+          "'all':{'type':'array','items':{'$ref':'#/properties/at'}}}}");
   write_time(in, &text);
   append_json(&filter, comparison->before);
   name_quote(slice_of_bytes(&text), &filter);
@@ -196,8 +198,10 @@ static void fuzz_time(struct fuzz_input *in, struct node *node, size_t slice_uni
   struct moment moment;
   long expected = REFUSED;
   if (read_moment(&text, &moment) ||
-      (comparison->takes_period && read_period(slice_of_bytes(&text), &moment)))
+      (comparison->takes_period && read_period(slice_of_bytes(&text), &moment))) {
+    if (is_table) moment.is_between = false; /* it cuts the further digits */
     expected = add_times_around(node, moment, comparison);
+  }
   FUZZ_CHECK(count_matches(node, "strict", &filter, slice_units) == expected);
   bytes_close(&text);
   bytes_close(&filter);
@@ -279,7 +283,7 @@ static void fuzz_paths(struct fuzz_input *in, struct node *node, size_t slice_un
   enum { LEVELS = 3, PATHS = 4 };
   struct bytes schema = {0}, value = {0}, document = {0};
   write_shape(in, containers[0], LEVELS, &schema, &value);
-  declare(node, bytes_text(&schema));
+  declare(node, fuzz_byte(in) % 2 == 1, bytes_text(&schema));
   append_json(&document, bytes_text(&value));
   add(node, "/v1/collections/plain", &document);
   add(node, "/v1/collections/strict", &document);

@@ -49,7 +49,12 @@ static void check_unknown_keyword(struct schema *s, uint32_t name) {
   }
 }
 
-static void add_timestamp_path(struct schema *s, struct automatic_field *field) {
+static void add_timestamp(struct schema *s, struct automatic_field *field) {
+  if ((s->field_types.at[s->edges.at[field->edge].field_type].listed_types & TYPE_STRING) != 0) {
+    schema_refuse(s, TIMESTAMP_KEYWORD, field->name, "The timestamp",
+                  "must allow any time. Remove its \"enum\" or \"const\"");
+    return;
+  }
   if (s->timestamps == NULL) s->timestamps = memory_zalloc(sizeof *s->timestamps);
   if (s->timestamps->n == SCHEMA_TIMESTAMPS_MAX) {
     schema_refuse(s, "limit", 0, "The schema", "has more than %d fields with \"" TIMESTAMP_KEYWORD "\"",
@@ -96,7 +101,7 @@ static void take_field(struct defaults_builder *b, uint32_t number, uint64_t *wo
   if (field->is_ready) return;
   if (field->given_default == 0) {
     set_value(s, field, slice_of(field->needs_null ? "null" : ""), work);
-    if (field->timestamp != TIMESTAMP_NONE && s->result == SCHEMA_MORE) add_timestamp_path(s, field);
+    if (field->timestamp != TIMESTAMP_NONE && s->result == SCHEMA_MORE) add_timestamp(s, field);
     return;
   }
   for (uint32_t i = 0; i < b->depth; i++) {

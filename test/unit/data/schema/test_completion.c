@@ -207,6 +207,7 @@ TEST(a_declaration_refuses_wrong_defaults_and_timestamps) {
   table(FIELDS("'a':{'$ref':'#','default':{'a':{}}}"), "{}", "never ends");
   table(FIELDS("'a':{" OR_NULL("{'$ref':'#'}") ",'default':{'a':null}}"), "{}", "{'a':{'a':null}}");
   table(FIELDS("'a':{" OR_NULL("{" IS_TIME ",'x-timestamp':'created'}") "}"), "{}", "{'a':" NOW "}");
+  table(FIELDS("'a':{" IS_TIME ",'x-timestamp':'created','const':" OWN "}"), "{}", "must allow any time");
   table(FIELDS("'a':" STAMPED), "{}", "is misplaced");
   table(FIELDS("'a':{'type':'string','x-timestamp':'created'}"), "{}", "is misplaced");
   table(FIELDS("'a':{" IS_TIME ",'x-timestamp':'created'},'b':{'$ref':'#'}"), "{}", "is misplaced");
