@@ -78,9 +78,14 @@ static bool read_base_time(struct completer *c, const struct automatic_field *fi
   if (c->options.base.n == 0) return false;
   const struct slice value = c->base.found[field->timestamp_path];
   if (value.at == NULL || json_type(value) != JSON_STRING) return false;
+  *c->work += value.n / 4;
+  /* Nearly every base has the stored form, which is much cheaper to recognise than to convert. */
+  if (time_is_stored((struct slice){value.at + 1, value.n - 2})) {
+    memcpy(time, value.at + 1, TIME_BYTES);
+    return true;
+  }
   c->scratch.n = 0;
   json_decode(value, &c->scratch);
-  *c->work += value.n / 4;
   return time_convert(slice_of_bytes(&c->scratch), time) > 0;
 }
 
