@@ -316,6 +316,7 @@ void step_print(const struct step *step) {
     bytes_append_string(&line, "; with --prune");
   bytes_append_string(&line, "\n");
   if (subject->kind == DECLARED_SCHEMA && step->action == STEP_REPLACE) {
+    assert(step->present != NULL && step->wanted != NULL);
     struct bytes path = {0};
     append_changed_rules(slice_of_bytes(&step->present->json), slice_of_bytes(&step->wanted->json), &path,
                          &line);

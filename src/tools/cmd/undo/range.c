@@ -64,6 +64,7 @@ static int compare_pointers(const void *a, const void *b) {
 /* Estimates the memory that a document takes beside the replay's store, with its part of the plan. */
 static uint64_t memory_of(const struct document *document) {
   enum { DOCUMENT_BYTES = 320 };
+  assert(!document->is_current_copy || document->current != NULL);
   return DOCUMENT_BYTES + document->name.id.n +
          (document->timeline != NULL ? sizeof *document->timeline + document->timeline->bytes : 0) +
          (document->base != document->current ? document->base->body_bytes : 0) +
@@ -77,7 +78,7 @@ static void set_current(struct document *document, struct store_record *complete
                         const struct store_record *stored) {
   store_record_unref(document->current);
   document->current = completed;
-  document->is_current_copy = completed != NULL && completed != stored;
+  document->is_current_copy = completed != stored;
 }
 
 /* Makes a whole version the wanted one. */
