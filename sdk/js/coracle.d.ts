@@ -1,13 +1,24 @@
 // The interface of Coracle's JavaScript client. docs/clients.md is its manual.
 
+import type {
+  Checked, CheckedGrouping, CollectionOf, Expands, Found, Grouping, HasModel, HasNoModel, Listing, Model, ModelField,
+  ModelFilter, ModelGroup, ModelTarget, RankedGrouping, Selected, Written,
+} from './models.js';
+
+export type { CollectionOf, DocumentOf, DraftOf, Model, ModelCollection, ModelField, ModelFilter } from './models.js';
+
 /** A client of one cluster. Make one, and share it. */
 export class Coracle {
   /** A node is `HOST:PORT` or a URL. In a web page, `''` is the page's own origin. */
   constructor(nodes: string | readonly string[], options?: ClientOptions);
   token: ClientOptions['token'];
+  /** Takes the types from a zod model. `add`, `addAll` and `put` fill its defaults, and `z.date()` is read as a Date. */
+  collection<M extends Model<object>>(name: string, options: { model: M }): CollectionOf<M>;
   /** A field of the type `Date` is written as a Date or a string, and read as a string. */
   collection<T extends object = Untyped>(name: IfDated<T, string>): DatedCollection<T>;
   collection<T extends object = Untyped>(name: string): Collection<T>;
+  /** The model describes a job's data. */
+  queue<M extends Model>(name: string, options: { model: M }): Queue<Written<M>, M['_zod']['output']>;
   queue<Data = any>(name: IfDated<Data, string>): Queue<Dates<Data, Date | string>, Dates<Data, string>>;
   queue<Data = any>(name: string): Queue<Data>;
   /** Makes the reads that `choose` returns in an array or an object, as of one moment. The results have that shape. */
@@ -276,17 +287,30 @@ export interface StandardJsonSchema {
   readonly '~standard': { readonly jsonSchema: { output(options: { target: 'draft-2020-12' }): object } };
 }
 
+/** Returns the JSON Schema that `schema()` declares for a table, as for a file of declarations. With `table: false`, it
+ *  is the one for other collections. */
+export function jsonSchema(model: StandardJsonSchema, options?: { table?: boolean }): Record<string, any>;
+
+type TimeModel<WithDefault> = Model<Date | string | null | undefined> & { default(value: never): WithDefault };
+/** Marks `z.date()` or `z.iso.datetime()` as the time at which a table has first stored the document. If old documents
+ *  lack it, write `createdAt(z.date().nullable())`. */
+export function createdAt<WithDefault>(time: TimeModel<WithDefault>): WithDefault;
+/** Like `createdAt`, for the time of the last write. */
+export function updatedAt<WithDefault>(time: TimeModel<WithDefault>): WithDefault;
+
 export interface SchemaOptions extends Abortable {
+  /** Declare a table: a strict schema that also sets defaults and timestamps. It stays one, until `false`. */
+  table?: boolean;
   /** Refuse unknown fields, also in queries, and compare times as times. Later schemas stay strict, until `false`. */
   strict?: boolean;
   /** With `'keep'`, an existing document must fit only when it is next written. A strict schema still checks its names,
-   *  types and times. */
-  existing?: 'check' | 'keep';
+   *  types and times. With `'fill'`, a table gives its defaults to the existing documents. */
+  existing?: 'check' | 'keep' | 'fill';
   /** Allow `null` where the schema has OpenAPI's `nullable: true`. */
   nullable?: boolean;
   /** Only check the existing documents. Violations are then a result, not an error. */
   dryRun?: boolean;
-  /** How long to wait for the response. The default is 300. */
+  /** How long to wait for the response. The default is 300, but a filling may take any time. */
   timeoutSeconds?: number;
 }
 
@@ -294,6 +318,13 @@ export interface SchemaCheck {
   collection: string;
   /** Present if the schema is strict. */
   strict?: true;
+  table?: true;
+  /** In a table, the number of existing documents that need filling. */
+  incomplete?: number;
+  /** JSON pointers to the fields that they need. */
+  filling?: string[];
+  /** The number of documents that the call's last attempt has filled. */
+  filled?: number;
   /** The number of existing documents that were checked. */
   checked: number;
   /** The number of those that violate the schema. */
@@ -487,7 +518,7 @@ export interface QueryPlan {
 }
 
 /** For each field that holds an id, the collection in which to look it up. */
-export type Expand = Record<string, string | Collection<any, any>>;
+export type Expand = Record<string, string | Collection<any, any> | HasModel>;
 type Expanding<T, E> = { expand: E & Record<Exclude<keyof E, Field<T>>, never> };
 /** Each `*` in the field's path makes an array. */
 type PerElement<F, D> = F extends `${string}${'.' | '/'}*${infer Rest}` ? PerElement<Rest, D>[] : D;
@@ -495,7 +526,12 @@ type PerElement<F, D> = F extends `${string}${'.' | '/'}*${infer Rest}` ? PerEle
 /** A document and those that it refers to. A missing one is `null`. */
 export interface Row<D, E> {
   document: Stored<D>;
-  expanded: { [F in keyof E]: PerElement<F, Stored<E[F] extends Collection<any, infer Read> ? Read : Untyped> | null> };
+  expanded: {
+    [F in keyof E]: PerElement<
+      F,
+      Stored<E[F] extends HasModel<infer Read> ? Read : E[F] extends Collection<any, infer Read> ? Read : Untyped> | null
+    >;
+  };
 }
 
 declare const unchecked: unique symbol;
@@ -591,7 +627,9 @@ export interface Task {
 // ---- Several reads, and transactions ----
 
 /** With a collection in place of its name, the document's type is checked. */
-type Target<T, Read = any> = string | Collection<T, Read>;
+type Target<T, Read = any> = string | (Collection<T, Read> & HasNoModel);
+/** `N` is what a collection with a model writes, and `never` for any other. */
+type Writes<T, N> = [N] extends [never] ? T : N;
 type Given<T> = [T][T extends unknown ? 0 : never]; // keeps a wrong document from changing what T is taken to be
 /** The whole call has one signal. */
 type Inner<Options> = Given<Omit<Options, 'signal'>>;
@@ -608,12 +646,18 @@ type Results<P> = { -readonly [K in keyof P]: P[K] extends Planned<infer R> ? R 
 
 /** Describes reads, like the calls of a collection. A page has at most 1,000 documents and 2 MiB. */
 export interface View {
+  get<D, E extends Expand = never>(from: ModelTarget<D>, id: Id, options?: Expands<D, E>): Planned<Found<D, never, E> | undefined>;
   get<E extends Expand, T = Untyped, Read = T>(
     from: Target<T, Read>,
     id: Id,
     options: Expanding<Given<T>, E>,
   ): Planned<Row<Read, E> | undefined>;
   get<T = Untyped, Read = T>(from: Target<T, Read>, id: Id): Planned<Stored<Read> | undefined>;
+  page<D, F extends ModelField<D> = never, E extends Expand = never, S extends boolean = false>(
+    from: ModelTarget<D>,
+    filter?: ModelFilter<Given<D>>,
+    options?: Listing<Inner<ListOptions<any>>, D, F, E, S>,
+  ): Planned<Page<Found<D, F, E, S>>>;
   page<T = Untyped, Read = T>(
     from: Target<T, Read>,
     filter: Given<Filter<T>>,
@@ -634,7 +678,13 @@ export interface View {
     filter?: Given<Filter<T>>,
     options?: Inner<ListOptions<T>>,
   ): Planned<Page<Stored<Read>>>;
+  count<D>(from: ModelTarget<D>, filter?: ModelFilter<Given<D>>, options?: Checked<RankedSearch<any>, D>): Planned<number>;
   count<T = Untyped>(from: Target<T>, filter?: Given<Filter<T>>, options?: Given<RankedSearch<T>>): Planned<number>;
+  groups<D, const G extends RankedGrouping<D>>(
+    from: ModelTarget<D>,
+    filter: ModelFilter<Given<D>>,
+    options: CheckedGrouping<G>,
+  ): Planned<ModelGroup<D, G>[]>;
   groups<T = Untyped>(from: Target<T>, filter: Given<Filter<T>>, options: Inner<GroupOptions<T>>): Planned<Group[]>;
 }
 
@@ -644,21 +694,38 @@ type OnlyFields<F> = { onlyFields: F | readonly F[]; fields?: undefined };
 type FirstName<F> = F extends `/${string}` ? string : F extends `${infer First}.${string}` ? First | F : F;
 type WithFields<T, F> = string extends keyof T ? Stored<T>
   : Pick<Stored<T>, (FirstName<F> | 'id') & keyof Stored<T>>;
+type MayHaveOnly<O> = { onlyFields?: O | readonly O[] };
+type AndId<O> = [O] extends [never] ? never : O | 'id';
 
 /** Each read shows the writes that the transaction has made before it. */
 export interface Transaction {
+  get<D, O extends ModelField<D> = never>(
+    from: ModelTarget<D>,
+    id: Id,
+    options?: MayHaveOnly<O>,
+  ): Promise<Selected<D, AndId<O>> | undefined>;
   get<T = Untyped, Read = T, F extends Field<T> = Field<T>>(
     from: Target<T, Read>,
     id: Id,
     options: OnlyFields<F>,
   ): Promise<WithFields<Read, F> | undefined>;
   get<T = Untyped, Read = T>(from: Target<T, Read>, id: Id): Promise<Stored<Read> | undefined>;
+  getMany<D, O extends ModelField<D> = never>(
+    from: ModelTarget<D>,
+    ids: Ids,
+    options?: MayHaveOnly<O>,
+  ): Promise<(Selected<D, AndId<O>> | undefined)[]>;
   getMany<T = Untyped, Read = T, F extends Field<T> = Field<T>>(
     from: Target<T, Read>,
     ids: Ids,
     options: OnlyFields<F>,
   ): Promise<(WithFields<Read, F> | undefined)[]>;
   getMany<T = Untyped, Read = T>(from: Target<T, Read>, ids: Ids): Promise<(Stored<Read> | undefined)[]>;
+  first<D, F extends ModelField<D> = never, O extends ModelField<D> = never, E extends Expand = never>(
+    from: ModelTarget<D>,
+    filter: ModelFilter<Given<D>>,
+    options?: Listing<Unranked<FirstOptions<any>>, D, F, E> & MayHaveOnly<O>,
+  ): Promise<Found<D, F | AndId<O>, E> | undefined>;
   first<T = Untyped, Read = T, F extends Field<T> = Field<T>>(
     from: Target<T, Read>,
     filter: Given<Filter<T>>,
@@ -669,6 +736,11 @@ export interface Transaction {
     filter: Given<Filter<T>>,
     options?: Unranked<FirstOptions<T>>,
   ): Promise<Stored<Read> | undefined>;
+  list<D, F extends ModelField<D> = never, O extends ModelField<D> = never, E extends Expand = never>(
+    from: ModelTarget<D>,
+    filter?: ModelFilter<Given<D>>,
+    options?: Listing<Unranked<ListOptions<any>>, D, F, E> & MayHaveOnly<O>,
+  ): Promise<Found<D, F | AndId<O>, E>[]>;
   list<E extends Expand, T = Untyped, Read = T, F extends Field<T> = Field<T>>(
     from: Target<T, Read>,
     filter: Given<Filter<T>>,
@@ -689,13 +761,39 @@ export interface Transaction {
     filter?: Given<Filter<T>>,
     options?: Unranked<ListOptions<T>>,
   ): Promise<Stored<Read>[]>;
+  count<D>(from: ModelTarget<D>, filter?: ModelFilter<Given<D>>, options?: Checked<Search<any>, D>): Promise<number>;
   count<T = Untyped>(from: Target<T>, filter?: Given<Filter<T>>, options?: Given<Search<T>>): Promise<number>;
+  groups<D, const G extends Grouping<D>>(
+    from: ModelTarget<D>,
+    filter: ModelFilter<Given<D>>,
+    options: CheckedGrouping<G>,
+  ): Promise<ModelGroup<D, G>[]>;
   groups<T = Untyped>(from: Target<T>, filter: Given<Filter<T>>, options: Unranked<GroupOptions<T>>): Promise<Group[]>;
   /** Returns the document's id. */
-  add<T = Untyped>(to: Target<T>, document: Given<Draft<T>>, options?: { expiresIn?: number }): Stored<T>['id'];
-  put<T = Untyped>(to: Target<T>, id: Id, document: Given<Draft<T>>, options?: PutOptions): void;
-  patch<T = Untyped>(to: Target<T>, id: Id, changes: Given<AnyPatch<T>>, options?: PatchOptions): void;
-  delete(from: Target<any>, id: Id, options?: Pick<Conditions, 'ifRevision'>): void;
+  add<T = Untyped, N = never>(
+    to: Target<T> | HasModel<unknown, N>,
+    document: Given<Draft<Writes<T, N>>>,
+    options?: { expiresIn?: number },
+  ): Stored<Writes<T, N>>['id'];
+  put<T = Untyped, N = never>(
+    to: Target<T> | HasModel<unknown, N>,
+    id: Id,
+    document: Given<Draft<Writes<T, N>>>,
+    options?: PutOptions,
+  ): void;
+  patch<T = Untyped, N = never>(
+    to: Target<T> | HasModel<unknown, N>,
+    id: Id,
+    changes: Given<AnyPatch<Writes<T, N>>>,
+    options?: PatchOptions,
+  ): void;
+  delete(from: Target<any> | HasModel, id: Id, options?: Pick<Conditions, 'ifRevision'>): void;
+  patchAll<D, N>(
+    to: ModelTarget<D, N>,
+    filter: ModelFilter<Given<D>>,
+    changes: Given<AnyPatch<N>>,
+    options?: Checked<Inner<Omit<PatchAllOptions<any>, 'timeoutSeconds'>>, D>,
+  ): Promise<number>;
   /** Lists the matches, patches each, and returns their number. If it fails, as with `transaction_too_large`
    *  beyond 1,000 writes, the whole transaction fails. */
   patchAll<T = Untyped>(
@@ -704,13 +802,21 @@ export interface Transaction {
     changes: Given<AnyPatch<T>>,
     options?: Inner<Omit<PatchAllOptions<T>, 'timeoutSeconds'>>,
   ): Promise<number>;
+  deleteAll<D>(
+    from: ModelTarget<D>,
+    filter: ModelFilter<Given<D>>,
+    options?: Checked<Inner<Omit<ChangeAllOptions<any>, 'timeoutSeconds'>>, D>,
+  ): Promise<number>;
   /** Like `patchAll`. An empty filter is an error. */
   deleteAll<T = Untyped>(
     from: Target<T>,
     filter: Given<Filter<T>>,
     options?: Inner<Omit<ChangeAllOptions<T>, 'timeoutSeconds'>>,
   ): Promise<number>;
-  queue<Data = any>(name: string): { push(data: Data, options?: PushOptions): string };
+  queue<Data = any, M extends Model = never>(
+    name: string,
+    options?: { model: M },
+  ): { push(data: Writes<Data, Written<M>>, options?: PushOptions): string };
   /** The transaction fails with `lock_lost` unless the lock is still held. */
   holding(lock: Lock): void;
 }

@@ -7,6 +7,8 @@
 // /client.js.
 
 export { Coracle } from './src/client.js';
+export { jsonSchema } from './src/convert.js';
 export { exclude, include, increment, mergePatch, setTo } from './src/encode.js';
 export { Conflict, CoracleError, Unavailable } from './src/errors.js';
 export { ExactNumber } from './src/json.js';
+export { createdAt, updatedAt } from './src/model.js';

@@ -4,6 +4,7 @@ import { MINIMAL } from './cluster.js';
 import { conditionHeaders, segment } from './encode.js';
 import { Conflict, hasCode, isMismatch, revisionOf } from './errors.js';
 import { jobLost } from './job.js';
+import { withModels } from './model.js';
 import { FUNCTION, check } from './options.js';
 import { runTransaction } from './transaction.js';
 
@@ -42,7 +43,7 @@ export class Claim {
     if (build) check('The argument of finish()', FUNCTION, build);
     const collect = (/** @type {Transaction} */ tx) => {
       tx.finishJob(this.#jobs.name, this.job.id);
-      return build?.(/** @type {any} */ (tx));
+      return build?.(/** @type {any} */ (withModels(tx)));
     };
     await runTransaction(this.#db, collect, {}, (tx) =>
       this.#write(() => {

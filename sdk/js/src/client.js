@@ -2,8 +2,10 @@
 
 import { Cluster } from './cluster.js';
 import { Collection } from './collection.js';
+import { warnOnce } from './errors.js';
 import { withLock } from './lock.js';
-import { ANY, FLAG, FUNCTION, check, checkOptions, isOn, optionsOf, refused } from './options.js';
+import { MODEL, withModels } from './model.js';
+import { ANY, FLAG, FUNCTION, check, checkOptions, isOn, isPlainObject, optionsOf, refused } from './options.js';
 import { Queue } from './queue.js';
 import { readTogether } from './reads.js';
 import { runTransaction } from './transaction.js';
@@ -25,7 +27,8 @@ const REQUEST = optionsOf('request()', {
 });
 // Python's queue() takes these options.
 const IN_WORK = refused('Pass it to work()');
-const QUEUE = optionsOf('queue()', { tries: IN_WORK, seconds: IN_WORK, concurrency: IN_WORK });
+const QUEUE = optionsOf('queue()', { tries: IN_WORK, seconds: IN_WORK, concurrency: IN_WORK, model: MODEL });
+const COLLECTION = optionsOf('collection()', { model: MODEL });
 const READ = optionsOf('read()', {});
 const TRANSACTION = optionsOf('transaction()', { combineWrites: FLAG });
 
@@ -45,15 +48,16 @@ export class Coracle extends Cluster {
     }
   }
 
-  /** @param {string} name */
-  collection(name) {
-    return new Collection(this, name);
+  /** @param {string} name @param {any} [options] which names.map() fills with an index */
+  collection(name, options) {
+    if (MODEL.test(options)) warnOnce('collection() ignores a model in place of its options. Write { model }.');
+    return new Collection(this, name, isPlainObject(options) ? checkOptions(COLLECTION, options).model : undefined);
   }
 
-  /** @param {string} name @param {unknown} [options] */
+  /** @param {string} name @param {any} [options] */
   queue(name, options) {
     if (typeof options === 'object' && options !== null) checkOptions(QUEUE, options);
-    return new Queue(this, name);
+    return new Queue(this, name, options?.model);
   }
 
   /** @param {Parameters<typeof readTogether>[1]} choose @param {api.Abortable} [options] */
@@ -66,7 +70,7 @@ export class Coracle extends Cluster {
   async transaction(build, options) {
     const checked = checkOptions(TRANSACTION, options);
     check('The first argument of transaction()', FUNCTION, build);
-    return runTransaction(this, build, checked);
+    return runTransaction(this, (tx) => build(withModels(tx)), checked);
   }
 
   /** @template R @param {string} name @param {api.LockOptions} options @param {(lock: Lock) => R} work */

@@ -12,11 +12,13 @@ import { getByIds } from './ids.js';
 import { importDocuments } from './import.js';
 import { live } from './live.js';
 import { fetchPage, tooOld } from './matches.js';
+import { MODEL_KEY, fillForAdd, fillForPut, reviveDocument } from './model.js';
 import {
   EXPIRY, FIELD_NAMES, FLAG, FUNCTION, NO_EXPAND, SORTING, WRITE, check, checkOptions, isOn, optionsOf, orWord, refused,
 } from './options.js';
 import { READ_CALLS, allPages, countQuery, groupsQuery, listQuery, pagesOf } from './queries.js';
 import { explainRead, readTogether } from './reads.js';
+import { documentOfReplay } from './replayed.js';
 import { declareSchema, deleteSchema, readSchema } from './schema.js';
 import { declareSearch, deleteSearch, readSearch } from './search.js';
 import { Turn } from './turns.js';
@@ -52,11 +54,12 @@ function ignoreMissing(error) {
 export class Collection {
   #db;
 
-  /** @param {Coracle} db @param {string} name */
-  constructor(db, name) {
+  /** @param {Coracle} db @param {string} name @param {unknown} [model] */
+  constructor(db, name, model) {
     this.#db = db;
     this.name = name;
     this.path = `/v1/collections/${segment(name)}`;
+    if (model) Object.defineProperty(this, MODEL_KEY, { value: model });
   }
 
   /** @param {api.Id} id @param {api.Abortable & {expand?: any}} [given] */
@@ -66,7 +69,7 @@ export class Collection {
       return (await readTogether(this.#db, (view) => [view.get(this, id, options)], options.signal))[0];
     }
     try {
-      return (await this.#read(id, options)).body;
+      return reviveDocument(this, (await this.#read(id, options)).body);
     } catch (error) {
       return ignoreMissing(error);
     }
@@ -81,7 +84,7 @@ export class Collection {
   /** @type {Methods['read']} */
   async read(id, options, next = undefined) {
     const reply = await this.#read(id, checkOptions(CALLS.read, unlessMapped(options, next))).catch(ignoreMissing);
-    return reply && { document: reply.body, revision: revisionOf(reply) };
+    return reply && { document: reviveDocument(this, reply.body), revision: revisionOf(reply) };
   }
 
   /** @type {Methods['timeLeft']} */
@@ -97,11 +100,12 @@ export class Collection {
 
   /** @type {Methods['add']} */
   async add(given, options, next = undefined) {
-    const document = newDocumentOf(given);
+    const document = newDocumentOf(fillForAdd(this, given));
     const checked = checkOptions(CALLS.add, unlessMapped(options, next));
-    const { body, headers } = await this.#write('POST', this.path, document, checked);
-    // A replayed response has no body.
-    return body ?? { id: headers.get('Location')?.split('/').pop(), ...copyAsJson(document) };
+    const reply = await this.#write('POST', this.path, document, checked);
+    if (reply.body) return reviveDocument(this, reply.body);
+    const id = String(copyAsJson(document).id ?? reply.headers.get('Location')?.split('/').pop());
+    return reviveDocument(this, await documentOfReplay(this.#db, this.name, id, document, reply, checked.signal));
   }
 
   /** @type {Methods['addAll']} */
@@ -111,9 +115,11 @@ export class Collection {
 
   /** @type {Methods['put']} */
   async put(id, given, options) {
-    const document = documentOf(given);
-    const { body } = await this.#write('PUT', `${this.path}/${segment(id)}`, document, checkOptions(CALLS.put, options));
-    return body ?? { id: String(id), ...copyAsJson(document) };
+    const document = documentOf(fillForPut(this, given));
+    const [path, checked] = [`${this.path}/${segment(id)}`, checkOptions(CALLS.put, options)];
+    const reply = await this.#write('PUT', path, document, checked);
+    if (reply.body) return reviveDocument(this, reply.body);
+    return reviveDocument(this, await documentOfReplay(this.#db, this.name, `${id}`, document, reply, checked.signal));
   }
 
   /** @type {Methods['patch']} */
@@ -123,10 +129,10 @@ export class Collection {
     const patch = encodePatch(changes);
     if (hasDottedName(changes, patch)) await rejectPathsInDocument(this.#db, path, patch, options.signal);
     const reply = await this.#write('PATCH', path, patch, options);
-    if (reply.body) return reply.body;
+    if (reply.body) return reviveDocument(this, reply.body);
     // The response is a replay. A later version would be wrong here, such as another client's number of a counter.
     const current = await this.#read(id, options).catch(() => undefined);
-    return current && revisionOf(current) === revisionOf(reply) ? current.body : undefined;
+    return current && revisionOf(current) === revisionOf(reply) ? reviveDocument(this, current.body) : undefined;
   }
 
   /** @type {Methods['update']} */
@@ -138,7 +144,7 @@ export class Collection {
     try {
       for (;;) {
         const reply = await this.#read(id, { signal });
-        const document = await change(reply.body);
+        const document = await change(reviveDocument(this, reply.body));
         if (!document) throw new TypeError('The function of update() must return the new document.');
         if (await turn.giveWay([key])) continue;
         try {
@@ -284,11 +290,11 @@ export class Collection {
 
   /** @type {Methods['changes']} */
   changes(filter = {}, options = undefined) {
-    return followChanges(this.#db, this.name, filter, options);
+    return followChanges(this.#db, this, filter, options);
   }
 
   /** @type {Methods['live']} */
   live(filter, show, options) {
-    return live(this.#db, this.name, filter, show, options);
+    return live(this.#db, this, filter, show, options);
   }
 }

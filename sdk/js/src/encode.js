@@ -46,6 +46,12 @@ export function query(parameters, filters) {
   return text && `?${text}`;
 }
 
+/** @param {string} path with dots, or a JSON pointer */
+export function stepsOfPath(path) {
+  if (!path.startsWith('/')) return path.split('.');
+  return path.slice(1).split('/').map((step) => step.replaceAll('~1', '/').replaceAll('~0', '~'));
+}
+
 /** An empty search box finds everything. @param {string} [q] @param {unknown} [search] */
 export const searchParameters = (q, search) => (q?.trim() ? { q, search } : {});
 

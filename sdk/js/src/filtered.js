@@ -9,6 +9,7 @@ import { encodeFilter } from './filter.js';
 import { guardChange } from './guards.js';
 import { stringify } from './json.js';
 import { sendChange } from './matches.js';
+import { reviveDocument } from './model.js';
 import {
   COUNT, EXPIRY, FIELDS, FUNCTION, SEARCH, SORTING, TIMEOUT, checkOptions, optionsOf, orNull, orWord,
 } from './options.js';
@@ -100,7 +101,9 @@ export async function claimMatch(db, collection, filter, changes, given) {
   const { reply, isRepeat } = await sendChange(matches, parameters, body, (path, encoded) =>
     sendNotingDoubt(db, 'PATCH', path, { encoded, headers: { 'Idempotency-Key': newId() }, signal }),
   );
-  if (reply.body.changed > 0) return { document: reply.body.documents[0], revision: revisionOf(reply) };
+  if (reply.body.changed > 0) {
+    return { document: reviveDocument(collection, reply.body.documents[0]), revision: revisionOf(reply) };
+  }
   // A node does not remember that a key has found nothing.
   if (isRepeat) throw unknownOutcome('No document matches now, but a lost attempt of this claim may still get one.');
   return undefined;

@@ -8,6 +8,7 @@ import { sendNotingDoubt, unknownOutcome } from './doubt.js';
 import { newDocumentOf, query } from './encode.js';
 import { Conflict, CoracleError, Unavailable } from './errors.js';
 import { parse, stringify } from './json.js';
+import { fillForAdd } from './model.js';
 import { COUNT, ID, check, checkOptions, describeValue, optionsOf } from './options.js';
 import { backoffMs, newId, now, pause } from './time.js';
 
@@ -30,10 +31,10 @@ const ADD_ALL = optionsOf('addAll()', {
   existing: { takes: "'replace' or 'merge'", test: (value) => value === 'replace' || value === 'merge' },
 });
 
-/** @param {unknown} given @param {number} index @returns {ImportLine} */
-function lineOf(given, index) {
+/** @param {unknown} given @param {number} index @param {(given: unknown) => unknown} fill @returns {ImportLine} */
+function lineOf(given, index, fill) {
   try {
-    const document = newDocumentOf(given);
+    const document = newDocumentOf(fill(given));
     const hasNewId = document.id === undefined;
     const id = hasNewId ? newId() : check('Its id', ID, document.id);
     return { id, text: stringify({ ...document, id }), hasNewId, isInDoubt: false };
@@ -77,7 +78,9 @@ async function sendLines(db, { path, prefer }, lines, signal) {
  *  @param {Collection} collection @param {ImportLine} line @param {AbortSignal} [signal] */
 async function recognizeOwn(collection, line, signal) {
   const read = async () => stringify((await collection.get(line.id, { signal })) ?? null);
-  if (line.hasNewId || (await read()) === stringify(parse(line.text))) line.result = { status: 201 };
+  // If the schema has changed the line, only the node can compare it.
+  const isOwn = line.hasNewId || (line.result.equal ?? (await read()) === stringify(parse(line.text)));
+  if (isOwn) line.result = { status: 201 };
 }
 
 /** @param {Coracle} db @param {Collection} collection @param {Import} target @param {ImportLine[]} batch
@@ -87,7 +90,8 @@ async function storeBatch(db, collection, target, batch, signal) {
   for (let lines = batch, failures = 0; ; failures++) {
     await sendLines(db, target, lines, signal);
     const existing = lines.filter(({ isInDoubt, result }) => isInDoubt && result?.code === 'document_exists');
-    await Promise.all(existing.map((line) => recognizeOwn(collection, line, signal)));
+    const withoutModel = db.collection(collection.name);
+    await Promise.all(existing.map((line) => recognizeOwn(withoutModel, line, signal)));
     lines = lines.filter(needsRetry);
     if (lines.length === 0) return;
     deadline ??= now() + db.retrySeconds * 1000;
@@ -118,7 +122,9 @@ export async function importDocuments(db, collection, documents, options) {
   if (typeof documents !== 'object' || !documents?.[Symbol.iterator]) {
     throw new TypeError(`addAll() has got ${describeValue(documents)}, but takes an array of documents.`);
   }
-  const lines = Array.from(documents, lineOf);
+  // In a merge, a default would overwrite the stored value.
+  const fill = (/** @type {unknown} */ given) => (existing === 'merge' ? given : fillForAdd(collection, given));
+  const lines = Array.from(documents, (given, index) => lineOf(given, index, fill));
   const prefer = `change=${newId()}, ${newAttemptId()}`;
   const target = { path: collection.path + query({ expires_in: expiresIn, existing }), prefer };
   try {

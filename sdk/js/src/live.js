@@ -5,6 +5,7 @@ import { findNoMatch } from './concerns.js';
 import { query, searchParameters } from './encode.js';
 import { encodeFilter } from './filter.js';
 import { changesOf } from './matches.js';
+import { reviveChanges } from './model.js';
 import {
   ANY, FIELDS, FUNCTION, NO_EXPAND, POSITIVE, SEARCH, SORTING, check, checkOptions, optionsOf,
 } from './options.js';
@@ -44,10 +45,11 @@ function windowQuery(collection, filter, { window, fields, q, search }) {
   return { ...wanted, parameters: { ...wanted.parameters, fields: fields && `${fields},id`, with: 'revision' } };
 }
 
-/** @param {Coracle} db @param {string} collection @param {unknown} filter
+/** @param {Coracle} db @param {{name: string}} source @param {unknown} filter
  *  @param {Parameters<api.Collection<any>['live']>[1]} show
  *  @param {api.LiveOptions<any>} [given] */
-export function live(db, collection, filter, show, given) {
+export function live(db, source, filter, show, given) {
+  const collection = source.name;
   check('The second argument of live()', FUNCTION, show);
   const options = checkOptions(LIVE_OPTIONS, given);
   const { fields, q, search, onError, signal: stop } = options;
@@ -88,7 +90,9 @@ export function live(db, collection, filter, show, given) {
   async function catchUp({ from, to }, signal) {
     if (windowed) {
       // Only the node knows which document moves up when one leaves the window, so the window is read again.
-      return replaceWindow(await readWindow(db, windowed, { retrySeconds, signal }), documents, revisions);
+      const rows = await readWindow(db, windowed, { retrySeconds, signal });
+      reviveChanges(source, rows);
+      return replaceWindow(rows, documents, revisions);
     }
     if (to === since || isEarlier(to, since)) return false;
     // A node that is cut off reports no changes, and no error either.
@@ -97,6 +101,7 @@ export function live(db, collection, filter, show, given) {
     const attemptSeconds = db.attemptSeconds + (since === '0' ? 60 : 5);
     const body = await fetchChanges({ since, wait_ms: 0 }, { attemptSeconds, retrySeconds, signal, lane: 'slow' });
     since = body.position;
+    reviveChanges(source, body.changes);
     return applyChanges(body.changes, documents, revisions);
   }
 

@@ -144,7 +144,9 @@ const OTHER_NAMES = {
 };
 
 /** These came after programs had options of their own, such as `math` and `bucket`. A similar name gets a warning. */
-const LATER_OPTIONS = ['match', 'buckets', 'withScore', 'window', 'ca', 'shape', 'onlyFields', 'combineWrites'];
+const LATER_OPTIONS = [
+  'match', 'buckets', 'withScore', 'window', 'ca', 'shape', 'onlyFields', 'combineWrites', 'model',
+];
 
 const LISTS = /^(list|page|paginate|first|count|groups|live|changes)\(/;
 const WRITES = /^(tx\.)?(add|addAll|put|patch|update|delete|push)\(/;

@@ -1,5 +1,7 @@
 // Makes the patterns in zod's JSON Schema match what zod accepts. A pattern has no flags, and zod just drops them.
 
+import { rulesOf } from './zod.js';
+
 const PATTERN_BYTES_MAX = 4096;
 const LAST_CASED_CHARACTER = 0x1e943;
 /** A class, an escape, the beginning of a named group, or any other character. */
@@ -51,10 +53,9 @@ export function patternOf({ source, flags }) {
 
 /** Returns the `override` for zod's converter, which calls it for each subschema. @param {string[]} warnings
  *  @returns {(subschema: {zodSchema: any, jsonSchema: any}) => void} */
-export const correctZodPatterns = (warnings) => ({ zodSchema, jsonSchema }) => {
-  for (const rule of [zodSchema, ...(zodSchema._zod.def.checks ?? [])]) {
-    const { pattern: regex, format } = rule._zod.def;
-    const holder = regex && [jsonSchema, ...(jsonSchema.allOf ?? [])].find((each) => each.pattern === regex.source);
+export const correctZodPatterns = (warnings) => ({ zodSchema, jsonSchema: json }) => {
+  for (const { pattern: regex, format } of rulesOf(zodSchema)) {
+    const holder = regex && [json, ...(json.allOf ?? [])].find((each) => each.pattern === regex.source);
     if (!holder) continue;
     // The position of includes() counts line ends too.
     const pattern = patternOf(format === 'includes' ? RegExp(regex, 's') : regex);

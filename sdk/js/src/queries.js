@@ -4,6 +4,7 @@ import { BUCKETS, encodeBuckets, withPeriodName } from './buckets.js';
 import { isGiven, nameOf, searchParameters } from './encode.js';
 import { encodeFilter } from './filter.js';
 import { LONG_PAGE_MAX, PAGE_MAX } from './matches.js';
+import { groupReviver, rowReviver } from './model.js';
 import {
   ANY, COUNT, FIELDS, FLAG, MATCHING, NO_EXPAND, POSITIVE, RANKED_SEARCH, SORTING, checkOptions, isOn, isPlainObject,
   optionsOf, orNull, refused,
@@ -15,7 +16,7 @@ import {
 
 /** `limit` counts for all pages together. `expanded` has the collections of `expand`.
  *  @typedef {Matches & {limit: number, isGrouped?: boolean, expanded?: string[], hasScores?: boolean,
- *                       periods?: PeriodNames}} Query */
+ *                       periods?: PeriodNames, reviveRow?: (row: any) => void}} Query */
 
 const COSTLY_FACTOR = 4; // a page is costly if the node examines so many documents for each that it returns
 const FIELDS_MAX = 64;
@@ -89,6 +90,7 @@ export function listQuery(call, collection, filter, given) {
     limit: Number(limit ?? DEFAULT_LIMITS[call]),
     expanded: expand ? Object.values(expand).map(nameOf) : [],
     hasScores,
+    reviveRow: rowReviver(collection, expand, hasScores),
     signal,
   };
 }
@@ -109,7 +111,8 @@ export function groupsQuery(collection, filter, given) {
   const grouping = { group: by, buckets: edges, sum, min, max, avg };
   const parameters = { ...grouping, sort, collation, offset, ...textParameters(options) };
   const [name, selection] = [nameOf(collection), encodeFilter(filter)];
-  return { name, selection, parameters, limit: Number(limit), isGrouped: true, periods, signal };
+  const reviveRow = groupReviver(collection);
+  return { name, selection, parameters, limit: Number(limit), isGrouped: true, periods, reviveRow, signal };
 }
 
 /** A write between two pages can move a document from an earlier page to a later one. @param {Query} wanted */
@@ -181,7 +184,15 @@ export function pageRequest(wanted, left, position, size = PAGE_MAX) {
 }
 
 /** @param {Query} wanted @param {Page} page @param {number} left @returns {Page} */
-export function finishPage({ isGrouped, periods, hasScores, parameters }, page, left) {
+export function finishPage(wanted, page, left) {
+  const finished = shapePage(wanted, page, left);
+  if (wanted.reviveRow) finished.documents.forEach(wanted.reviveRow);
+  return finished;
+}
+
+/** Gives the results the form that the call returns.
+ *  @param {Query} wanted @param {Page} page @param {number} left @returns {Page} */
+function shapePage({ isGrouped, periods, hasScores, parameters }, page, left) {
   // An average is rounded anyway, so it is a plain number.
   for (const { avg: averages = {} } of isGrouped ? page.documents : []) {
     for (const field of Object.keys(averages)) averages[field] &&= Number(averages[field]);

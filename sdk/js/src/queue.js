@@ -3,6 +3,7 @@
 import { segment } from './encode.js';
 import { hasCode, isMismatch } from './errors.js';
 import { newJob } from './job.js';
+import { jobModel } from './model.js';
 import { FUNCTION, POSITIVE, check, checkOptions, optionsOf } from './options.js';
 import { startTask } from './task.js';
 import { QueueWorker } from './worker.js';
@@ -22,10 +23,10 @@ const WORK_OPTIONS = optionsOf('work()', {
 export class Queue {
   #db;
 
-  /** @param {Coracle} db @param {string} name */
-  constructor(db, name) {
+  /** @param {Coracle} db @param {string} name @param {unknown} [model] of a job's data */
+  constructor(db, name, model) {
     this.#db = db;
-    this.jobs = db.collection(name);
+    this.jobs = db.collection(name, { model: model && jobModel(model) });
   }
 
   /** @type {api.Queue<any>['push']} */

@@ -3,6 +3,7 @@
 import { nameOf, segment } from './encode.js';
 import { CoracleError } from './errors.js';
 import { readOf, sendReads } from './matches.js';
+import { rowReviver } from './model.js';
 import { checkOptions, describeValue, isPlainObject } from './options.js';
 import { READ_CALLS, countQuery, encodeExpand, finishPage, groupsQuery, listQuery, pageRequest } from './queries.js';
 
@@ -35,9 +36,14 @@ const VIEW = Object.freeze({
   /** @param {unknown} collection @param {api.Id} id @param {{expand?: any}} [options] */
   get(collection, id, options) {
     const expand = encodeExpand(checkOptions(READ_CALLS.get, options).expand);
-    return new PlannedRead({ path: `${segment(nameOf(collection))}/${segment(id)}`, expand }, ({ document, expanded }) =>
-      document && expand ? { document, expanded } : (document ?? undefined),
-    );
+    const reviveRow = rowReviver(collection, options?.expand);
+    const path = `${segment(nameOf(collection))}/${segment(id)}`;
+    return new PlannedRead({ path, expand }, ({ document, expanded }) => {
+      if (!document) return undefined;
+      const row = expand ? { document, expanded } : document;
+      reviveRow?.(row);
+      return row;
+    });
   },
   /** @param {unknown} collection @param {unknown} filter @param {api.ListOptions<any>} [options] */
   page: (collection, filter = {}, options = undefined) =>

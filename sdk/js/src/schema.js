@@ -1,48 +1,41 @@
 // The calls for a collection's schema.
 
 import { findCurrentNode } from './cluster.js';
+import { convertModel, isModel } from './convert.js';
+import { unknownOutcome } from './doubt.js';
 import { query } from './encode.js';
-import { hasCode } from './errors.js';
+import { Unavailable, hasCode } from './errors.js';
 import { tooOld } from './matches.js';
-import { FLAG, TIMEOUT, check, checkOptions, isOn, isPlainObject, optionsOf } from './options.js';
-import { correctZodPatterns } from './patterns.js';
+import { modelOf } from './model.js';
+import { FLAG, TIMEOUT, checkOptions, isOn, optionsOf } from './options.js';
+import { now } from './time.js';
 
 /** @import * as api from '../coracle.js' */
 /** @import { Coracle } from './client.js' */
 /** @import { Collection } from './collection.js' */
-/** @import { Kind } from './options.js' */
 /** @import { Options } from './request.js' */
 
-/** @type {Kind} */
-const SCHEMA = {
-  takes: "a JSON Schema, or a schema that converts to one, as zod's do from 4.2 on. getSchema() reads the current one",
-  test: (value) => typeof value === 'boolean' || isPlainObject(value),
-};
+const CHECK_SECONDS = 300;
+const FILL_ATTEMPT_SECONDS = 3600;
+const FILL_ROUNDS_MAX = 10;
+// How a node before version 0.7.0 refuses a table.
+const NO_TABLES = /^table is not a parameter/;
+
 const DECLARE = optionsOf(
   'schema()',
   {
-    existing: { takes: "'check' or 'keep'", test: (value) => value === 'check' || value === 'keep' },
+    existing: { takes: "'check', 'keep' or 'fill'", test: (value) => ['check', 'keep', 'fill'].includes(value) },
+    table: FLAG,
     strict: FLAG,
     dryRun: FLAG,
     nullable: FLAG,
     timeoutSeconds: TIMEOUT,
   },
-  'It takes strict, existing, dryRun, nullable and timeoutSeconds.', // A misspelt dry run would declare the schema.
+  // A misspelt dry run would declare the schema.
+  'It takes table, strict, existing, dryRun, nullable and timeoutSeconds.',
 );
 const GET_SCHEMA = optionsOf('getSchema()', {});
 const REMOVE_SCHEMA = optionsOf('removeSchema()', {}, 'It removes the whole schema.');
-
-/** Converts a Standard Schema. Documents are what it puts out: they have its defaults, and no unknown fields.
- *  @param {any} given @param {string[]} warnings */
-function jsonSchemaOf(given, warnings) {
-  // The result of z.toJSONSchema() has a hidden "~standard" too, but is meant as it is.
-  if (isPlainObject(given) && !Object.keys(given).includes('~standard')) return given;
-  if (!given?.['~standard']) return given;
-  const { jsonSchema: converter, vendor } = given['~standard'];
-  const forZod = vendor === 'zod' && { libraryOptions: { override: correctZodPatterns(warnings) } };
-  if (converter) return converter.output({ target: 'draft-2020-12', ...forZod });
-  throw new TypeError('This schema does not convert itself to JSON Schema. Convert it, as with z.toJSONSchema().');
-}
 
 /** Returns nothing if the collection has no schema.
  *  @param {Coracle} db @param {Collection} collection @param {string} method @param {Options} options */
@@ -52,35 +45,82 @@ async function requestSchema(db, collection, method, options, parameters = {}) {
     return await db.request(method, path, { retry: 'plain', ...options });
   } catch (error) {
     if (hasCode(error, 'schema_not_found')) return undefined;
+    if (hasCode(error, 'invalid_parameter') && NO_TABLES.test(error.message)) throw tooOld('A table', error, '0.7.0');
     throw hasCode(error, 'not_found') ? tooOld('A schema', error) : error;
   }
+}
+
+/** Sends a declaration that fills documents. Its leader may fail long after the time for retries, so that time begins
+ *  again whenever a filling was interrupted. The same request continues the filling.
+ *  @param {Coracle} db @param {Collection} collection @param {Options} request @param {object} parameters */
+async function requestFilling(db, collection, request, parameters, timeoutSeconds = Infinity) {
+  const deadline = now() + timeoutSeconds * 1000;
+  const callerRepeats = db.retrySeconds > 0;
+  const options = { ...request, callerRepeats, attemptSeconds: Math.min(timeoutSeconds, FILL_ATTEMPT_SECONDS) };
+  for (let round = 1; ; round++) {
+    try {
+      return await requestSchema(db, collection, 'PUT', options, parameters);
+    } catch (error) {
+      if (!(error instanceof Unavailable)) throw error;
+      if (error.outcomeUnknown && callerRepeats && round < FILL_ROUNDS_MAX && now() < deadline) continue;
+      if (round === 1 && !error.outcomeUnknown) throw error;
+      throw unknownOutcome(`The table may be unfinished. Repeat the call to finish it. ${error.message}`, error);
+    }
+  }
+}
+
+/** @param {unknown} flag */
+const optionalFlag = (flag) => (flag === undefined || flag === null ? undefined : isOn(flag));
+
+/** Returns the warnings of the conversion and of the node, and prints them.
+ *  @param {Collection} collection @param {ReturnType<typeof convertModel>} converted
+ *  @param {Partial<api.SchemaCheck>} [report] */
+function printWarnings(collection, { warnings, ifStrict, computed }, report) {
+  const all = [...warnings];
+  if (report?.strict) all.push(...ifStrict);
+  if (!modelOf(collection)) {
+    const remedy = 'Write through db.collection(name, { model }), which fills it.';
+    for (const field of computed) all.push(`${field} has a computed default, which a table cannot have. ${remedy}`);
+  }
+  // The node cannot know that the model makes the ids.
+  const makesIds = computed.has('The field "id"');
+  all.push(...(report?.warnings ?? []).filter((warning) => !(makesIds && warning.includes('but generated ids are'))));
+  const distinct = [...new Set(all)];
+  for (const warning of distinct) console.warn(`coracle: schema() of "${collection.name}": ${warning}`);
+  return distinct;
 }
 
 /** @param {Coracle} db @param {Collection} collection @param {unknown} schema @param {api.SchemaOptions} [options]
  *  @returns {Promise<api.SchemaCheck>} */
 export async function declareSchema(db, collection, schema, options) {
-  const { strict, existing, dryRun, nullable, timeoutSeconds = 300, signal } = checkOptions(DECLARE, options);
-  /** @type {string[]} */
-  const warnings = [];
-  const body = check('The first argument of schema()', SCHEMA, jsonSchemaOf(schema, warnings));
-  await findCurrentNode(db, collection.name, { signal }); // A node that hangs must not get the long attempt.
-  const request = { body, attemptSeconds: timeoutSeconds, signal };
+  const { table, strict, existing, dryRun, nullable, timeoutSeconds, signal } = checkOptions(DECLARE, options);
   const parameters = {
+    table: optionalFlag(table),
     existing,
-    strict: strict === undefined || strict === null ? undefined : isOn(strict),
+    strict: optionalFlag(strict),
     dry_run: isOn(dryRun) || undefined,
     nullable: isOn(nullable) || undefined,
   };
-  const warn = (/** @type {{warnings?: string[]} | undefined} */ report) => {
-    warnings.push(...(report?.warnings ?? []));
-    for (const warning of warnings) console.warn(`coracle: schema() of "${collection.name}": ${warning}`);
-  };
-  const reply = await requestSchema(db, collection, 'PUT', request, parameters).catch((error) => {
-    warn(error?.problem); // An ignored "nullable" may be why documents violate the schema.
+  let converted = convertModel('schema()', schema, isOn(table));
+  // A table stays one without the option, and must not get computed defaults then either.
+  if (isModel(schema) && parameters.table === undefined && parameters.strict !== false) {
+    const current = await requestSchema(db, collection, 'GET', { signal });
+    if (current?.headers.get('Coracle-Table')) converted = convertModel('schema()', schema, true);
+  }
+  await findCurrentNode(db, collection.name, { signal }); // A node that hangs must not get the long attempt.
+  const request = { body: converted.schema, attemptSeconds: timeoutSeconds ?? CHECK_SECONDS, signal };
+  let reply;
+  try {
+    if (existing === 'fill') reply = await requestFilling(db, collection, request, parameters, timeoutSeconds);
+    else reply = await requestSchema(db, collection, 'PUT', request, parameters);
+  } catch (/** @type {any} */ error) {
+    printWarnings(collection, converted, error?.problem); // An ignored "nullable" may be why documents are invalid.
     throw error;
-  });
-  warn(reply?.body);
-  return warnings.length > 0 ? { ...reply?.body, warnings } : reply?.body;
+  }
+  const warnings = printWarnings(collection, converted, reply?.body);
+  const report = { ...reply?.body, warnings };
+  if (warnings.length === 0) delete report.warnings;
+  return report;
 }
 
 /** @param {Coracle} db @param {Collection} collection @param {api.Abortable} [options] */

@@ -5,6 +5,7 @@
 // finds the place of each document that those changes have moved.
 
 import { findCurrentNode } from './cluster.js';
+import { stepsOfPath } from './encode.js';
 import { LONG_PAGE_MAX, changesOf, fetchPage } from './matches.js';
 import { pageRequest } from './queries.js';
 
@@ -110,12 +111,7 @@ function mergeChanged(rows, changed, compare, isComplete) {
 // ---- Fields
 
 /** @param {string} listed a name in `fields` or `sort` */
-function stepsOfName(listed) {
-  /** @type {string} */
-  const name = listed.startsWith('"') ? JSON.parse(listed) : listed;
-  if (!name.startsWith('/')) return name.split('.');
-  return name.slice(1).split('/').map((step) => step.replaceAll('~1', '/').replaceAll('~0', '~'));
-}
+const stepsOfName = (listed) => stepsOfPath(listed.startsWith('"') ? JSON.parse(listed) : listed);
 
 /** Names whole top-level fields, since parts of an array would lose their positions. @param {string[][]} paths */
 function rootFields(paths) {

@@ -9,6 +9,7 @@ import { jobLost } from './job.js';
 import { Lease, RENEW_AFTER } from './lease.js';
 import { Lock } from './lock.js';
 import { fetchPage } from './matches.js';
+import { reviveDocument } from './model.js';
 import { allPages, pagesOf } from './queries.js';
 import { newId, now } from './time.js';
 import { Watch } from './watch.js';
@@ -217,12 +218,13 @@ export class QueueWorker {
 
   /** @param {Claim} claim @param {Lease} lease */
   async #perform(claim, lease) {
-    const { id, data, tries, error: lastError } = claim.job;
+    const { id, data, tries, error: lastError = null } = reviveDocument(this.#jobs, claim.job);
     const { tries: triesMax, onError } = this.#options;
     if (!lease.held) return claim.giveUp({ state: 'ready', tries: tries - 1 });
     if (tries > triesMax) {
       // With an error, this is a failed job that somebody has set to ready. Without one, its last try was abandoned.
-      if (lastError === undefined) return claim.giveUp({ state: 'failed', tries: tries - 1 }, UNFINISHED);
+      // A table may store null for no error.
+      if (lastError === null) return claim.giveUp({ state: 'failed', tries: tries - 1 }, UNFINISHED);
       await claim.patch({ error: null });
     }
     let isFinished = false;

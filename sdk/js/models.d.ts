@@ -1,0 +1,239 @@
+// The types of collections that have a zod model. They also check nested paths and the values of enums, and know which
+// fields a result has. `D` is a document as it is read, and `N` one as it is written.
+
+import type {
+  Abortable, ChangeAllOptions, Changes, ChangesOptions, ClaimOptions, Collection, CursorPage, Draft,
+  Expand, FirstOptions, GroupOptions, Id, IndexOptions, List, ListOptions, LiveOptions, Numeric, Operators, Page,
+  PaginateOptions, PatchAllOptions, QueryPlan, RankedSearch, Row, SearchOptions, Stored, Task,
+} from './coracle.js';
+
+type Some<V> = V | readonly V[];
+type Leaf = string | Numeric | boolean | Date | null | undefined;
+type Flat<V> = { [K in keyof V]: V[K] } & {};
+/** Keeps a wrong argument from changing what `V` is taken to be. */
+type Fixed<V> = [V][V extends unknown ? 0 : never];
+
+// ---- Documents ----
+
+/** A schema of zod 4.2 or later. */
+export interface Model<Output = unknown> {
+  readonly _zod: { readonly output: Output };
+}
+
+/** A document as it is read. */
+export type DocumentOf<M extends Model> = Stored<M['_zod']['output']>;
+/** A document as it is written. It may lack its id, timestamps, nullable fields and fields with defaults. */
+export type DraftOf<M extends Model> = WithOptionalId<Written<M>>;
+type WithOptionalId<V> = V extends unknown ? Flat<Draft<V>> : never;
+
+/** This follows the model's definition, since its output does not tell a time from any other string. */
+export type Written<M> = M extends { _zod: { def: infer Def; output: infer Output } }
+  ? Def extends { type: 'date' } | { format: 'datetime' } ? Date | string
+    : Def extends { shape: infer Shape } ? WrittenFields<Shape> & (string extends keyof Output ? Record<string, unknown> : {})
+    : Def extends { innerType: infer Inner } ? NonNullable<Written<Inner>> | Extract<Output, null | undefined> | IfUnknown<Output>
+    : Def extends { element: infer Element } ? readonly Written<Element>[]
+    : Def extends { type: 'record'; valueType: infer Value } ? { [K in keyof Output]: Written<Value> }
+    : Def extends { options: readonly (infer Option)[] } ? Written<Option>
+    : Def extends { left: infer Left; right: infer Right } ? Written<Left> & Written<Right>
+    : Def extends { out: infer Out } ? Written<Out>
+    : Output
+  : never;
+type IfUnknown<V> = unknown extends V ? unknown : never;
+type MayLack<M> = M extends { _zod: { optin: string } } ? true
+  : M extends Model<infer Output> ? (unknown extends Output ? false : null extends Output ? true : false)
+  : false;
+type WrittenFields<Shape> = Flat<
+  { -readonly [K in keyof Shape as MayLack<Shape[K]> extends true ? never : K]: Written<Shape[K]> } &
+  { -readonly [K in keyof Shape as MayLack<Shape[K]> extends true ? K : never]?: Written<Shape[K]> | undefined }
+>;
+
+// ---- Paths ----
+
+/** The paths inside `V`. Only five steps are checked, which also ends a recursive model. */
+type Paths<V, Steps extends 0[] = []> = unknown extends V ? string
+  : V extends Leaf ? never
+  : Steps['length'] extends 5 ? string
+  : V extends readonly (infer Element)[] ? PathsFrom<'*' | `${bigint}`, Element, Steps>
+  : string extends keyof V ? string
+  : { [K in keyof V & (string | number)]: PathsFrom<`${K}`, V[K], Steps> }[keyof V & (string | number)];
+type PathsFrom<Step extends string, V, Steps extends 0[]> = Step | `${Step}.${Paths<V, [...Steps, 0]>}`;
+/** A path such as `address.city` or `comments.*.by`; or a JSON pointer, which is not checked. */
+export type ModelField<D> = (Paths<D> & string) | `/${string}`;
+
+type Child<V, Step> = unknown extends V ? unknown
+  : V extends Leaf ? undefined
+  : V extends readonly (infer Element)[] ? Element
+  : Step extends keyof V ? V[Step]
+  : Step extends `${infer Key extends number}` ? V[Key & keyof V]
+  : undefined;
+type ValueAt<V, P> = string extends P ? unknown
+  : P extends `/${string}` ? unknown
+  : P extends `${infer Step}.${infer Rest}` ? ValueAt<Child<V, Step>, Rest>
+  : Child<V, P>;
+type ElementOf<V> = V extends readonly (infer Element)[] ? Element : V;
+
+type FirstStep<P> = P extends `${infer Step}.${string}` ? Step : P;
+type After<P, Step> = P extends `${Step & string}.${infer Rest}` ? Rest : never;
+type Projected<V, P> = V extends Leaf ? V
+  : V extends readonly (infer Element)[] ? Selected<Element, After<P, string>>[]
+  : string extends keyof V ? V
+  : { [K in keyof V as K extends FirstStep<P> ? K : never]: K extends P ? V[K] : Selected<V[K], After<P, K>> };
+/** What `fields` leaves of `V`. */
+export type Selected<V, F> = [F] extends [never] ? V
+  : unknown extends V ? V
+  : [Extract<F, `/${string}`>] extends [never] ? Projected<V, F>
+  : Partial<V>;
+
+// ---- Filters ----
+
+type Equal<V> = V extends Date ? Date | string
+  : V extends string ? (string extends V ? string | Date : V)
+  : V extends number | bigint ? (number extends V ? Numeric : bigint extends V ? Numeric : V)
+  : Extract<V, boolean | null>;
+type Several<V> = readonly V[] | ReadonlySet<V>;
+type Contained<V> = V extends readonly (infer Element)[] ? NonNullable<unknown extends Element ? Leaf : Equal<Element>>
+  : V extends string | Date ? string
+  : never;
+type TextOperator = 'prefix' | 'startsWith' | 'endsWith' | 'eqCaseless';
+interface ModelOperators<V>
+  extends Pick<Operators<V>, 'lt' | 'lte' | 'gt' | 'gte' | 'exists' | 'isNull' | 'inCaseless' | TextOperator> {
+  eq?: Equal<V> | Readonly<Exclude<V, Leaf>>;
+  ne?: Equal<V> | Readonly<Exclude<V, Leaf>>;
+  in?: Several<Equal<V>>;
+  notIn?: Several<Equal<V>>;
+  contains?: Contained<V>;
+  notContains?: Contained<V>;
+  containsAny?: Several<Contained<V>>;
+  any?: V extends readonly (infer Element)[]
+    ? [Element] extends [Leaf | readonly unknown[]] ? Junctions<ModelOperators<Element>> : ModelFilter<Element>
+    : never;
+}
+type Condition<V> = unknown extends V ? unknown : Equal<V> | ModelOperators<V>;
+type Junctions<F> = F & { $and?: readonly Junctions<F>[]; $or?: readonly Junctions<F>[]; $not?: Junctions<F> };
+export type ModelFilter<D> = Junctions<{ [P in ModelField<D>]?: Condition<ValueAt<D, P>> }>;
+
+// ---- Options and results ----
+
+type Order<Column extends string> = Some<Column | `-${Column}`>;
+/** The options of a call without a model, with checked paths. `F` has the paths of `fields`. */
+export type Checked<Options, D, F = never> = {
+  [K in keyof Options as Exclude<K, 'fields'>]: K extends 'sort' ? Order<ModelField<Fixed<D>>> | undefined
+    : K extends 'search' ? Some<ModelField<Fixed<D>>> | undefined
+    : K extends 'window' ? Checked<NonNullable<Options[K]>, D>
+    : Options[K];
+} & { fields?: F | readonly F[] | undefined };
+export type Expands<D, E> = { expand?: E & Record<Exclude<keyof E, ModelField<Fixed<D>>>, never> };
+export type Listing<Options, D, F, E, S = never> = Checked<Options, D, F> & Expands<D, E> & { withScore?: S };
+
+type Expanded<E> = [E] extends [never] ? unknown : Pick<Row<unknown, E>, 'expanded'>;
+/** A result of a list with the options `fields`, `expand` and `withScore`. */
+export type Found<D, F, E, S = false> = S extends true ? { document: Selected<D, F>; score: number } & Expanded<E>
+  : [E] extends [never] ? Selected<D, F>
+  : { document: Selected<D, F> } & Expanded<E>;
+
+type NumberField<D, P = ModelField<D>> = P extends unknown
+  ? unknown extends ValueAt<D, P> ? P : [Extract<ElementOf<ValueAt<D, P>>, Numeric>] extends [never] ? never : P
+  : never;
+export interface Grouping<D> extends Pick<GroupOptions<any>, 'buckets' | 'collation' | 'limit' | 'offset' | 'q'> {
+  by?: Some<ModelField<D> | `${ModelField<D>}:${number}`>;
+  sum?: Some<NumberField<D>>;
+  avg?: Some<NumberField<D>>;
+  min?: Some<ModelField<D>>;
+  max?: Some<ModelField<D>>;
+  search?: Some<ModelField<D>> | undefined;
+  sort?: Some<string>;
+}
+export type RankedGrouping<D> = Grouping<D> & Pick<GroupOptions<any>, 'match' | 'words'>;
+
+type Total = 'sum' | 'avg' | 'min' | 'max';
+type Listed<G, Option> = ElementOf<G[Option & keyof G]> & string;
+type Uncut<P> = P extends `${infer Field}:${number}` ? Field : P;
+type Column<G> = 'count' | `${'' | 'group.'}${Uncut<Listed<G, 'by'>>}` | { [T in Total]: `${T}.${Listed<G, T>}` }[Total];
+/** `G` itself, unless it has an unknown option, or sorts by a column that the groups lack. */
+export type CheckedGrouping<G> = G &
+  Fixed<{ sort?: Order<Column<G>> } & Record<Exclude<keyof G, keyof GroupOptions<any>>, never>>;
+type AsText<V> = V extends string | Date ? string : V;
+type GroupValue<D, G, P, V = ElementOf<ValueAt<D, Uncut<P>>>> = G extends { buckets: infer Buckets }
+  ? P extends (G extends { by: readonly [infer First, ...unknown[]] } ? First : P)
+    ? (Buckets extends readonly unknown[] ? V | AsText<V> : string) | undefined
+    : GroupValue<D, unknown, P>
+  : P extends Uncut<P> ? V : AsText<V>;
+/** A group has only the fields and totals that the options `G` ask for. */
+export type ModelGroup<D, G> = { count: number; group: { [P in Listed<G, 'by'> as Uncut<P>]: GroupValue<D, G, P> } } & {
+  [T in Total & keyof G]: {
+    [P in Listed<G, T>]: T extends 'sum' ? Numeric
+      : T extends 'avg' ? number | null
+      : Exclude<ElementOf<ValueAt<D, P>>, undefined> | null;
+  };
+};
+
+// ---- Collections ----
+
+declare const types: unique symbol;
+/** Tells a collection's types to transactions, views and `expand`. */
+export interface HasModel<D = unknown, N = unknown> {
+  readonly name: string;
+  readonly [types]: { document: D; draft: N };
+}
+export interface HasNoModel {
+  readonly [types]?: undefined;
+}
+/** An argument of the type `any` does not fit, so it keeps the types of a call without a model. */
+export type ModelTarget<D, N = unknown> = HasModel<D, N> & (unknown extends D ? never : unknown);
+
+type ModelPatch<N> = Parameters<Collection<N>['patch']>[1];
+type SameCalls = 'getMany' | 'read' | 'timeLeft' | 'add' | 'addAll' | 'put' | 'patch' | 'update' | 'delete' | 'drop'
+  | 'getSearch' | 'removeSearch' | 'schema' | 'getSchema' | 'removeSchema';
+
+/** The type of `db.collection(name, { model })`. */
+export type CollectionOf<M extends Model> = ModelCollection<DocumentOf<M>, DraftOf<M>>;
+
+/** It has the calls of `Collection`, which describes them. */
+export interface ModelCollection<D, N> extends HasModel<D, N>, Pick<Collection<N, D>, SameCalls> {
+  get<E extends Expand = never>(id: Id, options?: Expands<D, E> & Abortable): Promise<Found<D, never, E> | undefined>;
+  first<F extends ModelField<D> = never, E extends Expand = never>(
+    filter: ModelFilter<D>,
+    options?: Listing<FirstOptions<any>, D, F, E>,
+  ): Promise<Found<D, F, E> | undefined>;
+  list<F extends ModelField<D> = never, E extends Expand = never, S extends boolean = false>(
+    filter?: ModelFilter<D>,
+    options?: Listing<ListOptions<any>, D, F, E, S>,
+  ): List<Found<D, F, E, S>>;
+  page<F extends ModelField<D> = never, E extends Expand = never, S extends boolean = false>(
+    filter?: ModelFilter<D>,
+    options?: Listing<ListOptions<any>, D, F, E, S>,
+  ): Promise<Page<Found<D, F, E, S>>>;
+  paginate<F extends ModelField<D> = never, E extends Expand = never>(
+    filter?: ModelFilter<D>,
+    options?: Listing<PaginateOptions<any>, D, F, E>,
+  ): Promise<CursorPage<Found<D, F, E>>>;
+  count(filter?: ModelFilter<D>, options?: Checked<RankedSearch<any> & Abortable, D>): Promise<number>;
+  groups<const G extends RankedGrouping<D> & Abortable>(
+    filter: ModelFilter<D>,
+    options: CheckedGrouping<G>,
+  ): Promise<ModelGroup<D, G>[]>;
+  explain(
+    filter?: ModelFilter<D>,
+    options?: Checked<ListOptions<any> & { count?: unknown }, D, ModelField<D>> | (RankedGrouping<D> & Abortable),
+  ): Promise<QueryPlan>;
+  changes<F extends ModelField<D> = never>(
+    filter?: ModelFilter<D>,
+    options?: Checked<ChangesOptions<any>, D, F>,
+  ): AsyncGenerator<Changes<Selected<D, F>>, void>;
+  live<F extends ModelField<D> = never>(
+    filter: ModelFilter<D>,
+    show: (documents: Selected<D, Fixed<F>>[], revisions: Map<string, number>) => void,
+    options?: Checked<LiveOptions<any>, D, F>,
+  ): Task;
+  patchAll(filter: ModelFilter<D>, changes: ModelPatch<N>, options?: Checked<PatchAllOptions<any>, D>): Promise<number>;
+  deleteAll(filter: ModelFilter<D>, options?: Checked<ChangeAllOptions<any>, D>): Promise<number>;
+  claim(
+    filter: ModelFilter<D>,
+    changes: ModelPatch<N>,
+    options?: Checked<ClaimOptions<any>, D>,
+  ): Promise<{ document: D; revision: number } | undefined>;
+  index(fields: Some<ModelField<D> | '*'>, options?: IndexOptions): Promise<void>;
+  declareSearch(fields: { [F in ModelField<D>]?: number }, options?: SearchOptions): Promise<void>;
+}
+
+export {};

@@ -1,0 +1,122 @@
+// Collections and queues with a zod model: documents get its defaults when they are written, and its Dates when they
+// are read. Each function takes a collection or a name, and changes nothing if there is no model.
+
+import { documentOf, newDocumentOf, stepsOfPath } from './encode.js';
+import { check } from './options.js';
+import { revive, reviveAt, rulesOf, unwrapped, withDefaults } from './zod.js';
+
+/** @import { Kind } from './options.js' */
+/** @import { Transaction } from './transaction.js' */
+/** @import { Zod } from './zod.js' */
+
+/** The key of a collection's model. All copies of the client in a program share it. */
+export const MODEL_KEY = Symbol.for('coracle.model');
+
+/** @type {Kind} */
+export const MODEL = { takes: 'a schema of zod 4.2 or later', test: (value) => Boolean(value?._zod?.def) };
+/** @type {Kind} */
+const TIME_MODEL = {
+  takes: 'z.date() or z.iso.datetime(), which may be nullable()',
+  test(value) {
+    if (!MODEL.test(value) || !value.meta) return false;
+    const time = unwrapped(value);
+    return time._zod.def.type === 'date' || rulesOf(time).some(({ format }) => format === 'datetime');
+  },
+};
+
+/** @param {any} collection @returns {Zod} */
+export const modelOf = (collection) => collection?.[MODEL_KEY];
+
+/** Returns as much of z.object({ data }) as this client reads. @param {Zod} data */
+export const jobModel = (data) => ({ _zod: { def: { type: 'object', shape: { data } } } });
+
+/** The default serves only zod's own types and parse(). It reaches neither a JSON Schema nor a write.
+ *  @param {'created' | 'updated'} kind @param {Zod} time */
+function timestampModel(kind, time) {
+  check(`The argument of ${kind}At()`, TIME_MODEL, time);
+  const currentTime = () => revive(time, new Date().toISOString());
+  return time.default(currentTime).meta({ 'x-timestamp': kind, default: undefined });
+}
+
+/** @param {Zod} time */
+export const createdAt = (time) => timestampModel('created', time);
+/** @param {Zod} time */
+export const updatedAt = (time) => timestampModel('updated', time);
+
+// ---- Writing
+
+/** @param {unknown} collection @param {any} given */
+export function fillForAdd(collection, given) {
+  const model = modelOf(collection);
+  return model ? withDefaults(model, { ...newDocumentOf(given) }) : given;
+}
+
+/** The call names the id, so the id gets no default. @param {unknown} collection @param {any} given */
+export function fillForPut(collection, given) {
+  const model = modelOf(collection);
+  if (!model) return given;
+  const document = documentOf(given);
+  return { ...withDefaults(model, { id: null, ...document }), id: document.id };
+}
+
+// ---- Reading
+
+/** @param {unknown} collection @param {unknown} document is changed in place */
+export const reviveDocument = (collection, document) => revive(modelOf(collection), document);
+
+/** @param {unknown} collection @param {{document?: unknown}[]} changes */
+export function reviveChanges(collection, changes) {
+  for (const { document } of changes) reviveDocument(collection, document);
+}
+
+/** Returns a function that revives a result of a list in place, unless no model takes part.
+ *  @param {unknown} collection @param {Record<string, unknown> | undefined} expand
+ *  @returns {((row: any) => void) | undefined} */
+export function rowReviver(collection, expand, hasScores = false) {
+  const targets = Object.entries(expand ?? {}).filter(([, target]) => modelOf(target));
+  if (!modelOf(collection) && targets.length === 0) return undefined;
+  return (row) => {
+    reviveDocument(collection, expand || hasScores ? row.document : row);
+    for (const [field, target] of targets) {
+      // Each * in the field's path makes an array.
+      for (const document of [row.expanded[field]].flat(Infinity)) reviveDocument(target, document);
+    }
+  };
+}
+
+/** Like rowReviver(), for groups. @param {unknown} collection @returns {((row: any) => void) | undefined} */
+export function groupReviver(collection) {
+  const model = modelOf(collection);
+  if (!model) return undefined;
+  return ({ group, min = {}, max = {} }) => {
+    for (const values of [group, min, max]) {
+      for (const field of Object.keys(values)) values[field] = reviveAt(model, stepsOfPath(field), values[field]);
+    }
+  };
+}
+
+// ---- Transactions
+
+/** Makes the calls for single documents obey models. Lists and groups do so through their queries.
+ *  @param {Transaction} tx */
+export function withModels(tx) {
+  /** @type {Record<'get' | 'add' | 'put' | 'queue', Function>} */
+  const { get, add, put, queue } = tx;
+  tx.get = (collection, id, options) => {
+    const read = get.call(tx, collection, id, options);
+    if (modelOf(collection)) {
+      // This runs before the program gets the document. read.then() would count as the program's use of the read.
+      Promise.prototype.then.call(read, (document) => reviveDocument(collection, document), () => {});
+    }
+    return read;
+  };
+  tx.add = (collection, document, options) => add.call(tx, collection, fillForAdd(collection, document), options);
+  tx.put = (collection, id, document, options) =>
+    put.call(tx, collection, id, fillForPut(collection, document), options);
+  tx.queue = (name, options) => {
+    if (options?.model === undefined) return queue.call(tx, name);
+    const model = jobModel(check('The option model of tx.queue()', MODEL, options.model));
+    return queue.call(tx, { name, [MODEL_KEY]: model });
+  };
+  return tx;
+}

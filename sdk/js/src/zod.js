@@ -1,0 +1,168 @@
+// Walks a value along a schema of zod 4. The client does not import zod: it reads the definitions in `_zod`, which
+// zod offers to libraries. Nothing here validates, so a value that does not fit stays as it is.
+
+import { isPlainObject } from './options.js';
+import { isDate } from './realms.js';
+
+/** @typedef {any} Zod */
+
+const ZONED_TIME = /^\d{4}-\d\d-\d\dT\d\d:\d\d(:\d\d(\.\d+)?)?(Z|[+-]\d\d:\d\d)$/;
+const DEFAULT_TYPES = ['default', 'prefault', 'catch'];
+
+/** @param {unknown} value @returns {value is string} */
+export const isTimeText = (value) =>
+  typeof value === 'string' && ZONED_TIME.test(value) && !Number.isNaN(Date.parse(value));
+
+/** Returns the schema that optional(), lazy(), a pipe or the like puts out. @param {Zod} schema @returns {Zod} */
+const innerOf = ({ _zod: internals }) => internals.def.innerType ?? internals.def.out ?? internals.innerType;
+
+/** @param {Zod} schema @returns {Zod} */
+export const unwrapped = (schema) => (innerOf(schema) ? unwrapped(innerOf(schema)) : schema);
+
+/** Returns the definitions of a schema and of its checks. @param {Zod} schema */
+export const rulesOf = (schema) => [schema, ...(schema._zod.def.checks ?? [])].map((rule) => rule._zod.def);
+
+/** @param {Zod} schema @returns {boolean} */
+export const isTimestamp = (schema) =>
+  Boolean(schema) && (Boolean(schema.meta?.()?.['x-timestamp']) || isTimestamp(innerOf(schema)));
+
+/** @param {Zod} schema @returns {boolean} */
+export function hasDefault(schema) {
+  if (!schema) return false;
+  const { def } = schema._zod;
+  return DEFAULT_TYPES.includes(def.type) || hasDefault(def.in ?? innerOf(schema));
+}
+
+/** Returns the schema of a field or an element. @param {any} def @param {string} key @returns {Zod} */
+function childSchema(def, key) {
+  if (def.type === 'object') return Object.hasOwn(def.shape, key) ? def.shape[key] : def.catchall;
+  if (def.type === 'tuple') return def.items[Number(key)] ?? def.rest;
+  return def.element ?? def.valueType;
+}
+
+/** Returns a function that tells whether a schema has one of these types at any depth. A walk skips the other parts.
+ *  @param {string[]} types */
+function searchForTypes(types) {
+  /** @type {WeakMap<Zod, boolean>} */
+  const results = new WeakMap();
+  return (/** @type {Zod} */ schema) => {
+    if (!schema) return false;
+    if (results.has(schema)) return results.get(schema);
+    // The loop also visits what it adds, and the set ends a recursive schema.
+    const reached = new Set([schema]);
+    for (const each of reached) {
+      const { shape = {}, options, items, element, valueType, catchall, rest, left, right, in: input } = each._zod.def;
+      const parts = [Object.values(shape), options, items, element, valueType, catchall, rest, left, right, input];
+      for (const part of [innerOf(each), ...parts.flat()]) if (part?._zod) reached.add(part);
+    }
+    results.set(schema, [...reached].some((each) => types.includes(each._zod.def.type)));
+    return results.get(schema);
+  };
+}
+
+const containsDefaults = searchForTypes(DEFAULT_TYPES);
+const needsReviving = searchForTypes(['date', 'bigint']);
+
+// ---- Unions
+
+/** @type {Record<string, ((value: unknown) => boolean) | undefined>} */
+const TYPE_TESTS = {
+  string: (value) => typeof value === 'string' || isDate(value),
+  date: (value) => isTimeText(value) || isDate(value),
+  number: (value) => typeof value === 'number' || typeof value === 'bigint' || value instanceof Number,
+  bigint: (value) => typeof value === 'bigint' || Number.isInteger(value),
+  boolean: (value) => typeof value === 'boolean',
+  object: isPlainObject,
+  record: isPlainObject,
+  array: Array.isArray,
+  tuple: Array.isArray,
+};
+
+/** Counts the missing and the unknown fields. A wrong type or literal gives infinity. zod's own parser would not do:
+ *  a time is still text, a read may have only some fields, and a newer program may have added others.
+ *  @param {Zod} schema @param {any} value @returns {number} */
+function countDifferences(schema, value) {
+  if (value === undefined || value === null) return 0;
+  if (!schema) return 1;
+  const { def, values } = unwrapped(schema)._zod;
+  if (values) return values.has(value) ? 0 : Infinity;
+  if (def.type === 'never') return 1;
+  if (def.type === 'union') return Math.min(...differencesOfOptions(def, value));
+  if (def.type === 'intersection') return countDifferences(def.left, value) + countDifferences(def.right, value);
+  const hasType = TYPE_TESTS[def.type];
+  if (!hasType) return 0;
+  if (!hasType(value)) return Infinity;
+  if (!isPlainObject(value) && !Array.isArray(value)) return 0;
+  let count = Object.keys(def.shape ?? {}).filter((key) => !(key in value) && !def.shape[key]._zod.optin).length;
+  for (const key of Object.keys(value)) count += countDifferences(childSchema(def, key), value[key]);
+  return count;
+}
+
+/** @param {{options: Zod[]}} union @param {unknown} value */
+const differencesOfOptions = ({ options }, value) => options.map((option) => countDifferences(option, value));
+
+/** Returns the schemas of a union or an intersection that describe the value, and nothing for any other type.
+ *  @param {any} def @param {any} value @returns {Zod[] | undefined} */
+function branchesFor(def, value) {
+  if (def.type === 'intersection') return [def.left, def.right];
+  if (def.type !== 'union') return undefined;
+  const tag = def.discriminator && value[def.discriminator];
+  const counts = differencesOfOptions(def, tag === undefined ? value : { [def.discriminator]: tag });
+  const least = Math.min(...counts);
+  return least === Infinity ? [] : [def.options[counts.indexOf(least)]];
+}
+
+// ---- Writing and reading
+
+/** Returns the value of a missing field, if it has one. The leader sets the timestamps. @param {Zod} schema */
+function defaultOf(schema) {
+  if (!hasDefault(schema) || isTimestamp(schema)) return undefined;
+  const { def } = schema._zod;
+  return def.type === 'default' ? def.defaultValue : schema.safeParse(undefined).data;
+}
+
+/** Returns a copy of the value in which missing fields have their defaults.
+ *  @param {Zod} schema @param {any} given @returns {any} */
+export function withDefaults(schema, given) {
+  if (!containsDefaults(schema)) return given;
+  const value = given === undefined ? defaultOf(schema) : given;
+  if (!isPlainObject(value) && !Array.isArray(value)) return value;
+  const { def } = unwrapped(schema)._zod;
+  const branches = branchesFor(def, value);
+  if (branches) return branches.reduce((filled, branch) => withDefaults(branch, filled), value);
+  if (Array.isArray(value)) return value.map((element, i) => withDefaults(childSchema(def, `${i}`), element));
+  const fields = new Map(Object.entries(value));
+  for (const key of new Set([...fields.keys(), ...Object.keys(def.shape ?? {})])) {
+    const filled = withDefaults(childSchema(def, key), fields.get(key));
+    if (filled !== undefined) fields.set(key, filled);
+  }
+  return Object.fromEntries(fields);
+}
+
+/** Turns parsed JSON into a Date or a bigint where the schema has one. Objects and arrays are changed in place.
+ *  @param {Zod} schema @param {any} value @returns {any} */
+export function revive(schema, value) {
+  if (!needsReviving(schema) || value === undefined || value === null) return value;
+  const { def } = unwrapped(schema)._zod;
+  if (def.type === 'date') return isTimeText(value) ? new Date(value) : value;
+  if (def.type === 'bigint') return Number.isInteger(value) ? BigInt(value) : value;
+  const branches = branchesFor(def, value);
+  if (branches) return branches.reduce((revived, branch) => revive(branch, revived), value);
+  if (isPlainObject(value) || Array.isArray(value)) {
+    for (const key of Object.keys(value)) value[key] = revive(childSchema(def, key), value[key]);
+  }
+  return value;
+}
+
+/** Like revive(), for a group's value of the field at these steps.
+ *  @param {Zod} schema @param {string[]} steps @param {unknown} value @returns {unknown} */
+export function reviveAt(schema, steps, value) {
+  if (!needsReviving(schema)) return value;
+  const { def } = unwrapped(schema)._zod;
+  // An array makes a group of each element.
+  if (steps.length === 0) return revive(def.element ?? schema, value);
+  /** @type {Zod[] | undefined} */
+  const branches = def.type === 'intersection' ? [def.left, def.right] : def.options;
+  if (branches) return branches.reduce((revived, branch) => reviveAt(branch, steps, revived), value);
+  return reviveAt(childSchema(def, steps[0]), steps.slice(1), value);
+}
