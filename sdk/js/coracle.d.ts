@@ -627,7 +627,7 @@ export interface Task {
 // ---- Several reads, and transactions ----
 
 /** With a collection in place of its name, the document's type is checked. */
-type Target<T, Read = any> = string | (Collection<T, Read> & HasNoModel);
+type Target<T, Read = any> = string | (HasNoModel & Collection<T, Read>);
 /** `N` is what a collection with a model writes, and `never` for any other. */
 type Writes<T, N> = [N] extends [never] ? T : N;
 type Given<T> = [T][T extends unknown ? 0 : never]; // keeps a wrong document from changing what T is taken to be

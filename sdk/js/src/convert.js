@@ -5,7 +5,7 @@ import { constantOf, isStartTime, withoutComputedDefaults } from './defaults.js'
 import { copyOfPlainData } from './json.js';
 import { FLAG, check, checkOptions, isOn, isPlainObject, optionsOf } from './options.js';
 import { correctZodPatterns } from './patterns.js';
-import { hasDefault, isTimestamp, rulesOf, withDefaults } from './zod.js';
+import { hasDefault, isTimestamp, rulesOf, unwrapped, withDefaults } from './zod.js';
 
 /** @import { Kind } from './options.js' */
 /** @import { Zod } from './zod.js' */
@@ -93,6 +93,21 @@ function correctDefault(model, json, field, findings) {
   }
 }
 
+/** A table gives no null to a field that allows every type, such as a JSON column of drizzle-zod. If the model calls it
+ *  nullable, null becomes its default. @param {Zod} model @param {any} json */
+function addNullDefaults(model, json) {
+  for (const name of json.required ?? []) {
+    const field = model._zod.def.shape?.[name];
+    if (field?._zod.def.type !== 'nullable' || hasDefault(field) || !json.properties) continue;
+    const { type, options = [] } = unwrapped(field)._zod.def;
+    const isJson = options.some((/** @type {Zod} */ option) => option._zod.def.type === 'record');
+    // Other fields may share the subschema, so it stays as it is.
+    if (isJson || type === 'any' || type === 'unknown') {
+      json.properties[name] = { allOf: [json.properties[name]], default: null };
+    }
+  }
+}
+
 /** Returns the `override` for zod's converter, which calls it for each subschema, from the inside out.
  *  @param {boolean} isTable @param {Findings} findings
  *  @returns {(subschema: {zodSchema: Zod, jsonSchema: any, path: (string | number)[]}) => void} */
@@ -102,7 +117,10 @@ const correctZod = (isTable, findings) => (subschema) => {
   correctZodPatterns(findings.warnings)(subschema);
   correctType(model, json, field);
   correctTime(model, json, field, isTable, findings);
-  if (isTable) correctDefault(model, json, field, findings);
+  if (isTable) {
+    correctDefault(model, json, field, findings);
+    addNullDefaults(model, json);
+  }
   if (!isTimestamp(model)) return;
   findings.computed.delete(field);
   if (!isTable) findings.warnings.push(`${field} is a timestamp, which only a table sets. Pass { table: true }.`);
