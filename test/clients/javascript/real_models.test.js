@@ -1,0 +1,187 @@
+// Goal: a zod model is declared as a table, and stores its smallest instance with its defaults; or the declaration names
+// the field to change. No clock's value becomes a default. The models are model-written, in the styles of public
+// applications.
+
+import assert from 'node:assert/strict';
+import { randomUUID } from 'node:crypto';
+import { test } from 'node:test';
+import { toStandardJsonSchema } from '@valibot/to-json-schema';
+import * as pg from 'drizzle-orm/pg-core';
+import { createInsertSchema, createSelectSchema } from 'drizzle-zod';
+import * as v from 'valibot';
+import { z } from 'zod';
+import { Coracle, createdAt, jsonSchema, updatedAt } from '../../../sdk/js/coracle.js';
+import { withCluster } from '../lib/cluster.js';
+
+const cluster = withCluster();
+const open = (name, model) => new Coracle(cluster.leader.url).collection(name, { model });
+const DAY_MS = 24 * 3600 * 1000;
+const AT = new Date('2026-03-01T11:00:00Z');
+const started = new Date(Date.now() - 1);
+const [text, number] = [z.string(), z.number()];
+const nowAsText = () => new Date().toISOString();
+console.warn = () => {}; // the reports have the warnings too
+
+const articles = pg.pgTable('articles', {
+  id: pg.serial().primaryKey(),
+  slug: pg.varchar({ length: 80 }).notNull(),
+  stage: pg.pgEnum('stage', ['draft', 'live'])().notNull().default('draft'),
+  fee: pg.numeric(),
+  views: pg.bigint({ mode: 'bigint' }),
+  layout: pg.jsonb(),
+  topics: pg.text().array(),
+  written: pg.timestamp().notNull().defaultNow(),
+});
+const Money = z.object({ cents: z.int().default(0), currency: text.length(3).default('EUR') }).meta({ id: 'Money' });
+const Comment = z.object({
+  posted: z.date().default(() => new Date()),
+  get replies() {
+    return z.array(Comment).default([]);
+  },
+});
+let lastSeat = 0;
+
+// Each row has the fields or the model, its smallest instance, what the stored one has besides, and the defaults of the
+// declared schema. A class stands for any value of it.
+const STORED = {
+  member: [{ email: text.email(), role: z.enum(['guest', 'staff']).default('guest'), bio: text.nullable() },
+    { email: 'a@example.org' }, { role: 'guest', bio: null }, ['guest']],
+  chore: [{ done: z.boolean().optional().default(false), labels: z.array(text).default(() => []), due: z.date().nullish() },
+    {}, { done: false, labels: [] }, [false, []]],
+  note: [{ created: createdAt(z.date()), updated: updatedAt(z.iso.datetime()).describe('Last edit') },
+    {}, { created: Date, updated: String }, []],
+  contact: [{ created: createdAt(z.date().nullable()), updated: updatedAt(z.coerce.date()).nullable() },
+    {}, { created: Date, updated: Date }, []],
+  invitation: [{ id: z.uuid().default(randomUUID), sent: z.date().default(() => new Date()).describe('When') },
+    {}, { sent: Date }, []],
+  session: [{ issued: number.default(Date.now), ends: z.int().default(() => Math.floor(Date.now() / 1000) + 900) },
+    {}, { issued: Number, ends: Number }, []],
+  licence: [{ until: z.coerce.date().default(() => new Date(Date.now() + 3650 * DAY_MS)), bytes: z.int().default(2 ** 30) },
+    {}, { until: Date, bytes: 2 ** 30 }, [2 ** 30]],
+  expense: [{ amount: z.coerce.number().positive(), day: text.default(() => nowAsText().slice(0, 10)) },
+    { amount: 9.5 }, { day: String }, []],
+  budget: [{ year: z.int().default(started.getFullYear()), month: z.int().default(() => new Date().getMonth() + 1) },
+    {}, { year: Number, month: Number }, []],
+  receipt: [{ code: text.default(() => `R-${Date.now().toString(36)}`), printed: text.default(started.toDateString()) },
+    {}, { code: String, printed: String }, []],
+  trial: [{ arm: z.enum(['a', 'b']).default(() => (Math.random() < 0.5 ? 'a' : 'b')), seat: z.int().default(() => ++lastSeat) },
+    {}, { arm: String, seat: Number }, []],
+  settings: [{ alerts: z.object({ mail: z.boolean().default(true), from: text.default('08:00') }).prefault({}) },
+    {}, { alerts: { mail: true, from: '08:00' } }, [true, '08:00', { mail: true, from: '08:00' }]],
+  upload: [{ audit: z.object({ at: text.datetime().default(nowAsText), version: z.int().default(1) }).default({}) },
+    {}, { audit: { at: String, version: 1 } }, [1]],
+  basket: [{ lines: z.array(z.object({ key: text.default(randomUUID), n: z.int().min(1).default(1) })).nonempty() },
+    { lines: [{}] }, { lines: [{ key: String, n: 1 }] }, [1]],
+  product: [{ price: Money, deposit: Money.nullable().default(null), facts: z.record(text, z.unknown()).default({}) },
+    { price: {} }, { price: { cents: 0, currency: 'EUR' }, deposit: null, facts: {} }, [0, 'EUR', null, {}]],
+  comment: [Comment, { replies: [{}] }, { posted: Date, replies: [{ posted: Date, replies: [] }] }, [[]]],
+  booking: [z.object({ from: z.date(), nights: z.int().default(1) }).strict().refine(({ nights }) => nights < 30),
+    { from: AT }, { nights: 1 }, [1]],
+  profile: [z.object({ site: z.url().or(z.literal('')).default(''), theme: z.enum(['day', 'night']).catch('day') }).loose(),
+    {}, { site: '', theme: 'day' }, ['', 'day']],
+  sensor: [z.object({ place: z.tuple([number, number]).default([0, 0]) }).and(z.object({ seen: z.date().default(() => new Date()) })),
+    {}, { place: [0, 0], seen: Date }, [[0, 0]]],
+  server: [{ port: text.default('80').transform(Number).pipe(z.int()), since: z.preprocess((given) => new Date(given), z.date()) },
+    { since: AT }, { port: 80 }, [80]],
+  wallet: [{ units: z.bigint().default(0n), cap: z.bigint().default(2n ** 60n), memo: z.json().default(null) },
+    {}, { units: 0n, cap: 2n ** 60n, memo: null }, [0, null]],
+  drizzleInsert: [createInsertSchema(articles).omit({ id: true }), { slug: 'a', written: AT, views: 5n }, {}, []],
+  drizzleExtended: [
+    createSelectSchema(articles).omit({ id: true }).extend({ stage: z.enum(['draft', 'live']).default('draft'), written: createdAt(z.date()) }),
+    { slug: 'a' }, { stage: 'draft', fee: null, views: null, layout: null, topics: null, written: Date }, ['draft', null]],
+};
+
+// The fields or the model, and what the declaration says in a warning or an error.
+const NAMED = {
+  category: [{ added: z.date().default(started) }, /"added" defaults to the time at which the program started/],
+  tenant: [{ id: z.uuid() }, /id.* is a UUID/],
+  drizzleSerial: [createSelectSchema(articles), /id.* must be an integer/],
+  meeting: [{ begins: z.iso.datetime({ precision: 0 }) }, /begins.*precision/],
+  signup: [{ people: z.array(z.object({ mail: text.transform((mail) => mail.trim()) })) }, /"people\.\*\.mail".*\.pipe\(/],
+  attachment: [{ bytes: z.instanceof(Uint8Array).optional() }, /"bytes".*z\.instanceof/],
+  survey: [{ title: text.min(1).default('') }, /default.*title|title.*default/],
+};
+
+const modelOf = (given) => (given._zod ? given : z.object(given));
+const sorted = (values) => values.map((value) => JSON.stringify(value)).sort();
+
+const defaultsIn = (schema) =>
+  Object.entries(schema).flatMap(([key, part]) => {
+    if (key === 'default') return [part];
+    return typeof part === 'object' && part !== null ? defaultsIn(part) : [];
+  });
+
+function assertFits(actual, expected) {
+  if (typeof expected === 'function') return assert.equal(actual.constructor, expected);
+  if (![Object, Array].includes(expected?.constructor)) return assert.deepEqual(actual, expected);
+  assert.deepEqual(Object.keys(actual).sort(), Object.keys(expected).sort());
+  for (const key of Object.keys(expected)) assertFits(actual[key], expected[key]);
+}
+
+for (const [name, [fields, smallest, added, defaults]] of Object.entries(STORED)) {
+  test(`${name} stores its smallest instance`, async () => {
+    const model = modelOf(fields);
+    const collection = open(name, model);
+    const { table, warnings } = await collection.schema(model, { table: true });
+    assert.deepEqual([table, warnings], [true, undefined]);
+    assert.deepEqual(sorted(defaultsIn(await collection.getSchema())), sorted(defaults));
+    const { id } = await collection.add(smallest);
+    assertFits(await collection.get(id), { id, ...smallest, ...added });
+  });
+}
+
+for (const [name, [fields, advice]] of Object.entries(NAMED)) {
+  test(`${name} is told which field to change`, async () => {
+    const model = modelOf(fields);
+    const collection = open(name, model);
+    assert.match(await collection.schema(model, { table: true }).then(({ warnings }) => `${warnings}`, String), advice);
+    assert.deepEqual(defaultsIn((await collection.getSchema()) ?? {}), []);
+  });
+}
+
+test('the rules hold for a table when a later call omits the option, and for no other schema', async () => {
+  const model = z.object({ at: z.iso.datetime().default(nowAsText), n: z.int().default(1) });
+  const collection = open('later');
+  for (const [options, isTable] of [
+    [{ strict: true }, false], [{ table: true }, true], [undefined, true], [{ strict: true }, true],
+    [{ table: false }, false], [undefined, false], [{ table: true }, true], [{ strict: false }, false],
+  ]) {
+    const { table = false, warnings = [] } = await collection.schema(model, options);
+    const { properties, required } = await collection.getSchema();
+    assert.deepEqual([table, 'default' in properties.at, required], [isTable, !isTable, ['at', 'n']]);
+    assert.equal(/"at" has a computed default.*\{ model \}/.test(warnings), isTable);
+  }
+});
+
+test('a time with a further rule is a time in a table, and a strict schema warns', async () => {
+  for (const [name, due] of Object.entries({ prefix: z.iso.datetime().startsWith('20'), regex: text.datetime().regex(/Z$/) })) {
+    const [model, bills] = [z.object({ due: due.nullable() }), open(name)];
+    assert.equal((await bills.schema(model)).warnings, undefined);
+    assert.match((await bills.schema(model, { strict: true })).warnings[0], /"due" is compared as text/);
+    assert.equal((await bills.schema(model, { table: true })).warnings, undefined);
+    await bills.add({ due: AT });
+    assert.equal(await bills.count({ due: { lt: '2026-03-01T12:00:00+03:00' } }), 0);
+  }
+});
+
+test("somebody else's defaults stay out of a strict collection", async () => {
+  const collection = open('foreign');
+  await collection.schema(z.object({ retries: z.int().default(3).optional() }), { strict: true });
+  assert.deepEqual(await collection.put('a', {}), { id: 'a' });
+});
+
+test('a timestamp needs a time and a table, and has no default in any JSON Schema', async () => {
+  assert.throws(() => createdAt(z.number()), /must be z\.date\(\) or z\.iso\.datetime\(\)/);
+  const model = z.object({ created: createdAt(z.iso.datetime()) });
+  assert.deepEqual([z.toJSONSchema(model), jsonSchema(model, { table: false })].flatMap(defaultsIn), []);
+  assert.equal(typeof model.parse({}).created, 'string');
+  assert.match((await open('no-table').schema(model)).warnings[0], /"created" is a timestamp, which only a table sets/);
+});
+
+test("another library's computed defaults stay out of a table too", () => {
+  const withDefault = (value) => v.optional(v.string(), value);
+  const model = v.object({ key: withDefault(() => randomUUID()), default: withDefault(nowAsText), state: withDefault('new') });
+  assert.deepEqual(jsonSchema(toStandardJsonSchema(model)).properties, {
+    key: { type: 'string' }, default: { type: 'string' }, state: { type: 'string', default: 'new' },
+  });
+});
