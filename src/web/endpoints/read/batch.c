@@ -10,10 +10,12 @@
 #include "base/array.h"
 #include "base/memory.h"
 #include "base/node.h"
+#include "endpoints/read/expansion.h"
 #include "endpoints/read/explain.h"
 #include "endpoints/read/overlaid_read.h"
 #include "endpoints/read/search_wait.h"
 #include "endpoints/strict/binding.h"
+#include "endpoints/write/ordered_writes.h"
 #include "store/search.h"
 
 enum { READS_MAX = 1000 };
@@ -111,10 +113,24 @@ static bool open_reads(struct exchange *x, struct batch *b, size_t *budget) {
              READS_MAX);
 }
 
+static void append_tables(const struct exchange *x, const struct batch *b, struct bytes *out) {
+  struct bytes names = {0};
+  for (const struct named_read *read = b->reads; read < b->reads + b->reads_n; read++) {
+    table_names_add(&names, x, read->collection);
+    if (read->listing == NULL || read->listing->expansions == NULL) continue;
+    const struct expansions *expansions = read->listing->expansions;
+    for (size_t i = 0; i < expansions->n; i++)
+      table_names_add(&names, x, slice_of_bytes(&expansions->all[i].collection));
+  }
+  table_names_end(&names, out);
+}
+
 /* The lists begin in the same step as far as a turn allows, because a scan can use the table of a unique
  * index only while the store has not changed since the view. */
 static bool take_view(struct exchange *x, struct batch *b, size_t *budget) {
   struct reading *r = &b->reading;
+  /* A large transaction hides the indexes from new views while it changes them without memory for a copy. A
+   * list would then read every document, so it waits. */
   const bool awaits_indexes =
       store_hides_indexes(replica_store(x->replica)) && x->view->now_ms < b->deadline_ms;
   for (size_t i = 0; i < b->reads_n; i++) {
@@ -129,7 +145,8 @@ static bool take_view(struct exchange *x, struct batch *b, size_t *budget) {
     if (readiness == SEARCH_IS_REFUSED) return reject_read(x, i, &r->error);
     b->awaits_search = readiness == SEARCH_MUST_WAIT || awaits_indexes;
     if (b->awaits_search) return true;
-    x->call->job_kind = JOB_SCAN; /* a pause has given up the job slot */
+    /* search_pause() may have lifted the limit on this job. Its next step needs a slot for scans again. */
+    x->call->job_kind = JOB_SCAN;
   }
   /* No read has to wait. The response's head is written now, so that it describes the moment of the view. */
   reading_open(r, x);
@@ -138,6 +155,7 @@ static bool take_view(struct exchange *x, struct batch *b, size_t *budget) {
       store_view_pin_search(r->view, replica_store(x->replica), b->reads[i].collection);
   bytes_append_string(&r->text, "{");
   field_u64(&r->text, "revision", replica_applied(x->replica));
+  append_tables(x, b, &r->text);
   field_open_nested(&r->text, "results", "[");
   struct response head = x->response;
   head.out = &b->head;
@@ -146,6 +164,7 @@ static bool take_view(struct exchange *x, struct batch *b, size_t *budget) {
 
   size_t left = NODE_TURN_UNITS;
   for (size_t i = 0; i < b->reads_n && left > 0; i++) {
+    /* An overlay holds a client's uncommitted writes. Its list can begin only after they are parsed. */
     if (b->reads[i].id.at == NULL && b->reads[i].overlay.at == NULL)
       b->results[i] = read_result_new(&b->reads[i], r, x, &left);
     if (r->has_failed) return reject_read(x, i, &r->error);
