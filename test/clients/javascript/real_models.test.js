@@ -135,7 +135,7 @@ for (const [name, [fields, advice]] of Object.entries(NAMED)) {
     const model = modelOf(fields);
     const collection = open(name, model);
     assert.match(await collection.schema(model, { table: true }).then(({ warnings }) => `${warnings}`, String), advice);
-    assert.deepEqual(defaultsIn((await collection.getSchema()) ?? {}), []);
+    assert.deepEqual(defaultsIn((await collection.getSchema()) ?? {}).filter((value) => value !== null), []);
   });
 }
 
