@@ -1,0 +1,139 @@
+#include "schema/field_summary.h"
+
+#include "schema/completion.h"
+#include "schema/internal.h"
+
+#include <assert.h>
+
+enum { SUMMARY_UNITS_MAX = 128 * 1024, SUBSCHEMA_UNITS = 32 };
+
+/* What some subschemas say about the field. */
+struct field_facts {
+  unsigned types; /* TYPE_NUMBER always comes with TYPE_INTEGER, so that an intersection keeps the integers */
+  bool is_required, has_default;
+};
+
+static const struct field_facts NO_FACTS = {.types = TYPE_ANY | TYPE_INTEGER};
+
+struct field_search {
+  const struct schema *schema;
+  struct slice name;
+  size_t units;
+};
+
+/* The value that a subschema applies to. */
+enum subject { THE_DOCUMENT, THE_FIELD };
+
+static struct field_facts facts_of_types(unsigned types) {
+  if ((types & TYPE_NUMBER) != 0) types |= TYPE_INTEGER;
+  if ((types & TYPE_BOOLEAN) != 0) types |= TYPE_BOOLEAN;
+  return (struct field_facts){.types = types};
+}
+
+static struct field_facts both(struct field_facts a, struct field_facts b) {
+  return (struct field_facts){a.types & b.types, a.is_required || b.is_required,
+                              a.has_default || b.has_default};
+}
+
+static struct field_facts either(struct field_facts a, struct field_facts b) {
+  return (struct field_facts){a.types | b.types, a.is_required && b.is_required,
+                              a.has_default || b.has_default};
+}
+
+static struct field_facts facts_of_subschema(struct field_search *, uint32_t subschema, enum subject);
+
+/* Reads the keywords of a subschema that applies to the document, apart from references and combinations. */
+static struct field_facts own_facts_of_document(struct field_search *search, uint32_t subschema) {
+  const struct schema *s = search->schema;
+  const uint32_t properties = schema_find(s, subschema, slice_of("properties")),
+                 patterns = schema_find(s, subschema, slice_of("patternProperties")),
+                 additional = schema_find(s, subschema, slice_of("additionalProperties")),
+                 required = schema_find(s, subschema, slice_of("required"));
+  const uint32_t property = properties != 0 ? schema_find(s, properties + 1, search->name) : 0;
+  struct field_facts facts = NO_FACTS;
+  if (property != 0)
+    facts = facts_of_subschema(search, property + 1, THE_FIELD);
+  else if (additional != 0 && patterns == 0 && !slice_is(search->name, "id"))
+    facts.types = facts_of_subschema(search, additional + 1, THE_FIELD).types;
+  facts.is_required = required != 0 && schema_find(s, required + 1, search->name) != 0;
+  return facts;
+}
+
+/* Likewise for a subschema that applies to the field's value. */
+static struct field_facts own_facts_of_field(struct field_search *search, uint32_t subschema) {
+  const struct schema *s = search->schema;
+  const struct tape *tape = &s->tape;
+  const uint32_t constant = schema_find(s, subschema, slice_of("const")),
+                 values = schema_find(s, subschema, slice_of("enum"));
+  struct field_facts facts = facts_of_types(schema_node(s, subschema)->types);
+  facts.has_default = schema_find(s, subschema, slice_of("default")) != 0 ||
+                      schema_find(s, subschema, slice_of("x-timestamp")) != 0;
+  if (constant != 0) facts = both(facts, facts_of_types(1U << tape_type(tape, constant + 1)));
+  if (values == 0) return facts;
+  const uint32_t list = values + 1;
+  unsigned listed = 0;
+  for (uint32_t item = list + 1; item < tape_next(tape, list); item = tape_next(tape, item))
+    listed |= 1U << tape_type(tape, item);
+  search->units += tape_size(tape, list);
+  return both(facts, facts_of_types(listed));
+}
+
+/* The rule is allOf, anyOf or oneOf, whose list is never empty. */
+static struct field_facts facts_of_combination(struct field_search *search, const struct rule *rule,
+                                               enum subject subject) {
+  const struct tape *tape = &search->schema->tape;
+  const uint32_t first = rule->operand + 1, end = tape_next(tape, rule->operand);
+  assert(first < end);
+  struct field_facts facts = facts_of_subschema(search, first, subject);
+  for (uint32_t item = tape_next(tape, first); item < end; item = tape_next(tape, item)) {
+    const struct field_facts next = facts_of_subschema(search, item, subject);
+    facts = rule->keyword == KEYWORD_ALL_OF ? both(facts, next) : either(facts, next);
+  }
+  return facts;
+}
+
+/* The recursion ends, since a valid schema has no chain of more than SCHEMA_CHAIN_MAX subschemas. */
+static struct field_facts facts_of_subschema(struct field_search *search, uint32_t subschema,
+                                             enum subject subject) {
+  if (search->units > SUMMARY_UNITS_MAX) return NO_FACTS;
+  search->units += SUBSCHEMA_UNITS + search->name.n;
+  const struct node *node = schema_node(search->schema, subschema);
+  struct field_facts facts = subject == THE_DOCUMENT ? own_facts_of_document(search, subschema)
+                                                     : own_facts_of_field(search, subschema);
+  for (uint32_t i = 0; i < node->n_rules; i++) {
+    const struct rule *rule = &search->schema->rules.at[node->first_rule + i];
+    if (rule->keyword == KEYWORD_REF)
+      facts = both(facts, facts_of_subschema(search, rule->target, subject));
+    else if (rule->keyword == KEYWORD_ALL_OF || rule->keyword == KEYWORD_ANY_OF ||
+             rule->keyword == KEYWORD_ONE_OF)
+      facts = both(facts, facts_of_combination(search, rule, subject));
+  }
+  return facts;
+}
+
+bool schema_has_field_types(const struct schema *s) {
+  return s->is_strict;
+}
+
+struct field_summary schema_summarize_field(const struct schema *s, struct slice name, size_t *budget) {
+  assert(s->result == SCHEMA_VALID);
+  struct field_search search = {.schema = s, .name = name};
+  const bool is_ignored = slice_is(name, "id") && !s->names_id;
+  const struct field_facts facts = is_ignored ? NO_FACTS : facts_of_subschema(&search, 0, THE_DOCUMENT);
+  budget_spend(budget, search.units);
+  struct field_summary summary = {
+      .kinds = facts.types & TYPE_ANY,
+      .is_integer = (facts.types & (TYPE_NUMBER | TYPE_INTEGER)) == TYPE_INTEGER,
+      .is_required = facts.is_required,
+      .has_default = facts.has_default && schema_is_table(s),
+  };
+  if (summary.is_integer) summary.kinds |= KIND_NUMBER;
+  /* The field types know more, except about the id, which they allow as a number and as text. */
+  if (s->is_strict && !slice_is(name, "id")) {
+    const struct field_type *type = field_type_of_field(s, schema_document_type(s), name);
+    summary.kinds = type->kinds;
+    summary.element_kinds = field_type_of_element(s, type, FIELD_TYPE_ANY_ELEMENT)->kinds;
+  }
+  summary.is_nullable = (summary.kinds & KIND_NULL) != 0 && (summary.kinds & TYPE_ANY) != TYPE_ANY;
+  return summary;
+}

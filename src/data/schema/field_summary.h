@@ -1,0 +1,24 @@
+/* Summarises what a schema of any kind says about a top-level field, for readers of files without types.
+ *
+ * The summary errs on one side: it may allow a kind that the schema refuses, or miss that a field is
+ * required. So a document that contradicts the summary is certainly invalid. */
+#ifndef CORACLE_SCHEMA_FIELD_SUMMARY_H
+#define CORACLE_SCHEMA_FIELD_SUMMARY_H
+
+#include "schema/field_types.h"
+
+struct field_summary {
+  unsigned kinds;         /* as in struct field_type; only a strict schema has times and dates */
+  unsigned element_kinds; /* of an array's elements under a strict schema; otherwise 0 */
+  bool is_integer;        /* its numbers have no fraction */
+  bool is_nullable;       /* it allows null, but not every type */
+  bool is_required;
+  bool has_default; /* a table gives a missing field a default or a timestamp */
+};
+
+/* Returns true for a strict schema or a table. */
+bool schema_has_field_types(const struct schema *);
+/* The schema has compiled as valid. The work is bounded, and is taken off the budget. */
+struct field_summary schema_summarize_field(const struct schema *, struct slice name, size_t *budget);
+
+#endif
