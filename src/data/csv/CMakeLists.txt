@@ -1,2 +1,2 @@
 coracle_module(csv)
-target_link_libraries(coracle_csv PUBLIC Coracle::base Coracle::json)
+target_link_libraries(coracle_csv PUBLIC Coracle::base Coracle::json Coracle::schema)

@@ -206,6 +206,55 @@ bool csv_is_word(struct slice text) {
   return !is_dash_for_zero(trim(text));
 }
 
+/* ---- Numbers in columns that the schema declares numeric ---- */
+
+const char *csv_find_currency(struct slice text) {
+  static const char *const signs[] = {"€", "$", "£", "¥", "₹"};
+  text = trim(text);
+  skip(&text, minus(text));
+  for (size_t i = 0; i < sizeof signs / sizeof *signs; i++)
+    if (begins(text, signs[i]) || ends(text, signs[i])) return signs[i];
+  return NULL;
+}
+
+/* The cell cannot be a code, so it may have leading zeros and any length. Only the column's one currency is
+ * dropped: a second one would be another unit, and 12% may mean 0.12. */
+static bool read_declared_number(struct slice text, enum csv_decimal decimal, const char *currency,
+                                 struct bytes *out) {
+  text = trim(text);
+  if (minus(text) > 0) bytes_append(out, "-", 1);
+  skip(&text, begins(text, "+") ? 1 : minus(text));
+  if (currency != NULL && begins(text, currency)) {
+    skip(&text, strlen(currency));
+    skip(&text, csv_space(text));
+  } else if (currency != NULL && ends(text, currency)) {
+    text = csv_without_last_spaces((struct slice){text.at, text.n - strlen(currency)});
+  }
+  if (text.n == 0 || digits(text) < text.n) return read_number(text, decimal, true, out);
+  while (text.n > 1 && *text.at == '0') skip(&text, 1);
+  bytes_append_slice(out, text);
+  return true;
+}
+
+bool csv_column_number(const struct csv_column *column, struct slice text, enum csv_decimal decimal,
+                       struct bytes *out) {
+  const size_t out_n = out->n;
+  if (csv_number(text, decimal, column->has_numbers, out)) return true;
+  if (column->is_declared && read_declared_number(text, decimal, column->currency, out)) return true;
+  out->n = out_n;
+  return false;
+}
+
+/* ---- Text ---- */
+
+bool csv_has_export_mark(struct slice text) {
+  if (text.n < 2 || *text.at != '\'') return false;
+  skip(&text, 1);
+  /* Unusual spaces and full-width signs get the mark too, so anything beyond ASCII counts. */
+  const uint8_t first = (uint8_t)*text.at;
+  return first <= ' ' || first >= 0x80 || strchr("=+-@'[{", first) != NULL || digits(text) == text.n;
+}
+
 /* ---- Times ---- */
 
 bool csv_is_other_time(struct slice text) {
@@ -247,4 +296,17 @@ bool csv_boolean(struct slice text, bool *is_true) {
     return true;
   }
   return false;
+}
+
+bool csv_declared_boolean(struct slice text, bool *is_true) {
+  static const struct {
+    const char *yes, *no;
+  } words[] = {{"t", "f"},    {"1", "0"},     {"yes", "no"},      {"y", "n"},
+               {"on", "off"}, {"ja", "nein"}, {"wahr", "falsch"}, {"oui", "non"}};
+  text = trim(text);
+  for (size_t i = 0; i < sizeof words / sizeof *words; i++) {
+    *is_true = slice_is_caseless(text, words[i].yes);
+    if (*is_true || slice_is_caseless(text, words[i].no)) return true;
+  }
+  return csv_boolean(text, is_true);
 }

@@ -13,12 +13,6 @@ enum {
   LISTED_MAX = 12, /* columns that one question lists by name */
 };
 
-/* A cell that a question can show as an example. */
-struct csv_example {
-  uint64_t line; /* line number; 0: no example was found */
-  struct slice text;
-};
-
 /* Statistics about the cells of one column so far. The arrays of three are indexed by enum csv_decimal. */
 struct csv_stats {
   uint64_t copies; /* number of later columns with the same name */
@@ -32,6 +26,7 @@ struct csv_stats {
   size_t distinct_n;                /* number of distinct words, capped at WORDS_MAX + 1 */
   bool needs_groups;                /* an ambiguous cell is not a plain number with a decimal point */
   bool has_other;                   /* a cell is neither a word nor a number, even without its symbols */
+  bool has_quoted_cells;            /* the option `null` would not apply to these */
   bool needs_question;              /* a numeric column has other cells, and no question covers it yet */
   bool is_chosen;                   /* the current question covers the column */
 
@@ -208,7 +203,15 @@ static bool is_missing(const struct csv *csv, const struct csv_column *column, s
 }
 
 bool csv_is_null(const struct csv *csv, const struct csv_cell *cell) {
-  return csv->options.null != NULL && !cell->is_quoted && slice_is(cell->text, csv->options.null);
+  if (cell->is_quoted) return false;
+  if (cell->has_escapes && slice_is(cell->text, "\\N")) return true;
+  return csv->options.null != NULL && slice_is(cell->text, csv->options.null);
+}
+
+const char *csv_null_word(const struct csv *csv, const struct csv_cell *cell) {
+  if (csv->options.null != NULL || csv->options.exported || cell->is_quoted) return NULL;
+  if (slice_is(cell->text, "NULL")) return "NULL";
+  return slice_is(cell->text, "\\N") ? "\\N" : NULL;
 }
 
 static bool is_empty(const struct csv_column *column, struct slice text) {
@@ -222,7 +225,7 @@ bool csv_is_left_out(const struct csv *csv, const struct csv_column *column, str
 }
 
 static void note(struct csv_example *example, uint64_t line, struct slice text) {
-  if (example->line == 0) *example = (struct csv_example){line, text};
+  if (example->line == 0) *example = (struct csv_example){.line = line, .text = text};
 }
 
 /* Returns the approximate value of a JSON number, ignoring its exponent. Only used to detect totals. */
@@ -239,6 +242,15 @@ static double value_of(struct slice json) {
   return (*json.at == '-' ? -value : value) / scale;
 }
 
+static void count_word(struct csv_stats *stats, struct slice text) {
+  size_t i = 0;
+  stats->words++;
+  while (i < stats->distinct_n && i < WORDS_MAX && !slice_equal(stats->distinct[i], text)) i++;
+  /* A new word that finds the array full makes the count WORDS_MAX + 1, where it stays. */
+  if (i < WORDS_MAX) stats->distinct[i] = text;
+  if (i == stats->distinct_n) stats->distinct_n++;
+}
+
 static void count_cell(struct csv *csv, const struct csv_column *column, struct csv_stats *stats,
                        struct slice text) {
   const uint64_t line = csv->row.line;
@@ -251,7 +263,7 @@ static void count_cell(struct csv *csv, const struct csv_column *column, struct 
   json->n = 0;
   for (enum csv_decimal d = CSV_DECIMAL_COMMA; d <= CSV_DECIMAL_POINT; d++) {
     const size_t begin = json->n;
-    if (!csv_number(text, d, column->has_numbers, json)) {
+    if (!csv_column_number(column, text, d, json)) {
       note(&stats->no_number[d], line, text);
       continue;
     }
@@ -269,12 +281,7 @@ static void count_cell(struct csv *csv, const struct csv_column *column, struct 
     note(&stats->ambiguous, line, text);
     stats->needs_groups = stats->needs_groups || point_n == 0 || memchr(text.at, ',', text.n) != NULL;
   } else if (json->n == 0 && csv_is_word(text)) {
-    size_t i = 0;
-    stats->words++;
-    while (i < stats->distinct_n && i < WORDS_MAX && !slice_equal(stats->distinct[i], text)) i++;
-    /* A new word that finds the array full makes the count WORDS_MAX + 1, where it stays. */
-    if (i < WORDS_MAX) stats->distinct[i] = text;
-    if (i == stats->distinct_n) stats->distinct_n++;
+    count_word(stats, text);
   } else if (json->n == 0 && !stats->has_other) {
     stats->has_other =
         !csv_number(text, CSV_DECIMAL_COMMA, true, json) && !csv_number(text, CSV_DECIMAL_POINT, true, json);
@@ -337,6 +344,22 @@ static bool is_exported_code(struct slice text) {
   return first >= '0' && first <= '9';
 }
 
+/* Collects what the column's type, the spelling of its numbers and the advice on it depend on. */
+static void inspect_value(struct csv *csv, struct csv_column *column, struct csv_stats *stats,
+                          struct slice text) {
+  if (text.n > 1 && *text.at == '\'' && strchr("=+-@0[{", text.at[1]) != NULL) csv->has_apostrophes = true;
+  if (!column->has_numbers && csv_is_shortened(text)) note(&stats->shortened, csv->row.line, text);
+  if (column->is_id) {
+    column->has_integers = (column->filled == 1 || column->has_integers) && csv_is_integer(text);
+    return;
+  }
+  if (column->kind == CSV_TEXT && csv_is_other_time(text)) column->has_other_times = true;
+  if (!column->is_declared || column->kind == CSV_NUMBERS)
+    count_cell(csv, column, stats, text);
+  else if (csv_is_word(text))
+    count_word(stats, text);
+}
+
 void csv_columns_add_row(struct csv *csv) {
   struct csv_columns *columns = &csv->columns;
   struct csv_check *check = csv->check;
@@ -361,10 +384,8 @@ void csv_columns_add_row(struct csv *csv) {
     }
     stats->is_filled_last = false;
     if (is_empty(column, text) || csv_is_null(csv, &row->cells[i])) continue;
-    if (csv->options.null == NULL && !csv->options.exported && !row->cells[i].is_quoted) {
-      if (slice_is(text, "NULL")) column->null_word = "NULL";
-      if (slice_is(text, "\\N")) column->null_word = "\\N";
-    }
+    const char *null_word = csv_null_word(csv, &row->cells[i]);
+    if (null_word != NULL) column->null_word = null_word;
     if (column->name.n == 0) {
       if (should_ask_header(csv))
         offer_header(csv_ask(csv, columns->line, "has no name for column %zu, which has %s in line %" PRIu64,
@@ -377,19 +398,20 @@ void csv_columns_add_row(struct csv *csv) {
     filled_n++;
     if (is_missing(csv, column, text)) {
       stats->missing++;
+      if (column->missing_word.n == 0 && !row->cells[i].is_quoted) column->missing_word = text;
       continue;
     }
+    /* Where no text fits, the word can only mean "no value". That shows how the file writes it. */
+    if (null_word != NULL && column->is_declared && column->kind != CSV_TEXT) {
+      if (csv->null_word == NULL) csv->null_word = null_word;
+      if (slice_is(text, csv->null_word)) continue;
+    }
     stats->is_filled_last = true;
+    if (row->cells[i].is_quoted) stats->has_quoted_cells = true;
     column->filled++;
     if (csv->options.exported && is_exported_code(text)) column->has_codes = true;
-    /* The remaining statistics are only for columns whose type must be detected. */
-    if (column->stays_text || csv->options.exported) continue;
-    if (column->is_id)
-      column->has_integers = (column->filled == 1 || column->has_integers) && csv_is_integer(text);
-    if (!column->is_id && csv_is_other_time(text)) column->has_other_times = true;
-    if (text.n > 1 && *text.at == '\'' && strchr("=+-@0[{", text.at[1]) != NULL) csv->has_apostrophes = true;
-    if (!column->has_numbers && csv_is_shortened(text)) note(&stats->shortened, row->line, text);
-    if (!column->is_id) count_cell(csv, column, stats, text);
+    if (column->is_declared) csv_check_declared_cell(csv, i);
+    if (!column->stays_text && !csv->options.exported) inspect_value(csv, column, stats, text);
   }
 
   /* Any row may be the last, so this records what csv_columns_decide() needs to detect a footer or a
@@ -416,8 +438,7 @@ static bool can_be_listed(const struct csv *csv, struct slice text) {
   return text.n <= CSV_SHOWN_BYTES && memcmp(shown.text + strlen("“"), text.at, text.n) == 0;
 }
 
-/* Starts a question about column i that shows the example cell. */
-static struct csv_question *ask_about(struct csv *csv, size_t i, struct csv_example example) {
+struct csv_question *csv_ask_about(struct csv *csv, size_t i, struct csv_example example) {
   const struct slice name = slice_of_bytes(&csv->columns.all[i].name);
   struct csv_question *question =
       csv_ask(csv, example.line, "has %s in the column %s", csv_show(example.text).text, csv_show(name).text);
@@ -442,6 +463,11 @@ static void name_others(const struct csv *csv, struct csv_question *question, si
 /* Offers to add the chosen columns to the option. */
 static void offer_columns(const struct csv *csv, struct csv_question *question, const char *option,
                           const char *effect) {
+  /* An answer that contradicts the schema would only get the rows refused. */
+  const enum csv_kind kind = strcmp(option, "text") == 0 ? CSV_TEXT : CSV_NUMBERS;
+  for (size_t i = 0; i < csv->columns.n; i++)
+    if (csv->check->stats[i].is_chosen && csv->columns.all[i].is_declared && csv->columns.all[i].kind != kind)
+      return;
   struct bytes *list = &csv_offer(question, option, CSV_ADDS, (struct slice){0}, "%s", effect)->value;
   for (size_t i = 0; i < csv->columns.n; i++) {
     const struct slice name = slice_of_bytes(&csv->columns.all[i].name);
@@ -460,6 +486,7 @@ static bool is_numeric(const struct csv *csv, size_t i, enum csv_decimal decimal
   const struct csv_stats *stats = &csv->check->stats[i];
   const uint64_t numbers = stats->numbers[decimal];
   if (column->has_numbers) return column->filled > 0;
+  if (column->is_declared) return column->kind == CSV_NUMBERS && column->filled > 0;
   return stats->codes == 0 && numbers > 0 &&
          (numbers * 2 > column->filled ||
           (stats->distinct_n == 1 && numbers + stats->words == column->filled));
@@ -471,7 +498,7 @@ static void offer_decimal(struct csv *csv, struct csv_question *question, size_t
       csv_offer(question, "decimal", CSV_SETS, slice_of(decimal == CSV_DECIMAL_COMMA ? "comma" : "point"),
                 "%s is ", csv_show(text).text);
   csv->cell.n = 0;
-  const bool is_number = csv_number(text, decimal, csv->columns.all[i].has_numbers, &csv->cell);
+  const bool is_number = csv_column_number(&csv->columns.all[i], text, decimal, &csv->cell);
   bytes_append_slice(&answer->effect, is_number ? csv_shorten(slice_of_bytes(&csv->cell)) : slice_of("text"));
 }
 
@@ -501,7 +528,14 @@ static bool find_decimal(struct csv *csv) {
     } else {
       const bool has_ambiguous_number = (with_comma || with_point) && stats->ambiguous.line > 0;
       const bool takes_point_from_others = has_commas && point < n && !stats->needs_groups;
-      stats->is_chosen = has_ambiguous_number && !proves_comma && !proves_point && !takes_point_from_others;
+      /* Among declared integers, 1.250 has a thousands separator if the file's decimals have the other sign.
+       */
+      const bool has_other_sign =
+          has_ambiguous_number && (comma < n || point < n) &&
+          memchr(stats->ambiguous.text.at, comma < n ? ',' : '.', stats->ambiguous.text.n) == NULL;
+      const bool is_grouped_integer = csv->columns.all[i].field.is_integer && has_other_sign;
+      stats->is_chosen = has_ambiguous_number && !proves_comma && !proves_point && !takes_point_from_others &&
+                         !is_grouped_integer;
     }
     if (stats->is_chosen) first = i;
   }
@@ -510,7 +544,7 @@ static bool find_decimal(struct csv *csv) {
 
   const struct csv_example example =
       is_comma_ambiguous ? all_stats[first].proof[CSV_DECIMAL_COMMA] : all_stats[first].ambiguous;
-  struct csv_question *question = ask_about(csv, first, example);
+  struct csv_question *question = csv_ask_about(csv, first, example);
   bytes_append_string(&question->sentence, ", where the decimal separator is ambiguous");
   name_others(csv, question, first);
   if (is_comma_ambiguous && point < n)
@@ -528,6 +562,17 @@ static enum csv_decimal decimal_of(const struct csv *csv, size_t i, bool is_sett
   const uint64_t *numbers = csv->check->stats[i].numbers;
   if (is_settled) return csv->columns.decimal;
   return numbers[CSV_DECIMAL_COMMA] > numbers[CSV_DECIMAL_POINT] ? CSV_DECIMAL_COMMA : CSV_DECIMAL_POINT;
+}
+
+/* True if the word is one of the first in a column that has no numbers. */
+static bool is_among_text(const struct csv *csv, struct slice word, bool is_settled) {
+  for (size_t i = 0; i < csv->columns.n; i++) {
+    const struct csv_stats *stats = &csv->check->stats[i];
+    if (is_numeric(csv, i, decimal_of(csv, i, is_settled))) continue;
+    for (size_t j = 0; j < stats->distinct_n && j < WORDS_MAX; j++)
+      if (slice_equal(stats->distinct[j], word)) return true;
+  }
+  return false;
 }
 
 /* Asks about a non-numeric cell of column `first`. The question also covers other columns with that text. */
@@ -559,13 +604,19 @@ static void ask_about_words(struct csv *csv, size_t first, bool is_settled) {
     }
   }
 
-  struct csv_question *question = ask_about(csv, first, example);
-  bytes_append_string(&question->sentence, ", which otherwise has numbers");
+  struct csv_question *question = csv_ask_about(csv, first, example);
+  bytes_append_string(&question->sentence, csv->columns.all[first].is_declared
+                                               ? ", where the schema wants a number"
+                                               : ", which otherwise has numbers");
   name_others(csv, question, first);
   const char *null_word = csv->columns.all[first].null_word;
   if (null_word != NULL && slice_is(example.text, null_word)) {
     csv_offer(question, "null", CSV_SETS, example.text, "treat such cells as empty, in all columns");
   } else if (are_words && words_n > 0) {
+    /* R writes NA in every column, and the option `missing` would leave it in those of text. */
+    if (words_n == 1 && csv->options.null == NULL && !all_stats[first].has_quoted_cells &&
+        is_among_text(csv, words[0], is_settled))
+      csv_offer(question, "null", CSV_SETS, words[0], "treat such cells as empty, also in columns of text");
     struct bytes *list =
         &csv_offer(question, "missing", CSV_ADDS, words[0], "treat such cells as empty")->value;
     for (size_t i = 1; i < words_n; i++) bytes_printf(list, ",%.*s", (int)words[i].n, words[i].at);
@@ -586,7 +637,7 @@ static void ask_about_shortened(struct csv *csv) {
     are_numbers = are_numbers && !csv->columns.all[i].is_id && !all_stats[i].has_other;
   }
   if (first == csv->columns.n) return;
-  struct csv_question *question = ask_about(csv, first, all_stats[first].shortened);
+  struct csv_question *question = csv_ask_about(csv, first, all_stats[first].shortened);
   name_others(csv, question, first);
   bytes_append_string(
       &question->sentence,
@@ -633,22 +684,24 @@ void csv_columns_decide(struct csv *csv) {
     const enum csv_decimal decimal = decimal_of(csv, i, is_settled);
     if (column->filled == 0) continue;
     filled_n++;
+    stats->needs_question = is_numeric(csv, i, decimal) && stats->no_number[decimal].line > 0;
+    if (column->is_declared) continue;
     /* A column stays text unless all its values have another type. */
     if (stats->booleans == column->filled) column->kind = CSV_BOOLEANS;
     if (stats->numbers[columns->decimal] == column->filled) column->kind = CSV_NUMBERS;
     if (column->wants_integers && column->has_integers) column->kind = CSV_NUMBERS;
-    stats->needs_question = is_numeric(csv, i, decimal) && stats->no_number[decimal].line > 0;
   }
   for (size_t i = 0; i < columns->n && csv->questions_n < CSV_QUESTIONS_MAX; i++)
     if (check->stats[i].needs_question) ask_about_words(csv, i, is_settled);
   ask_about_shortened(csv);
+  if (csv->options.schema != NULL) csv_decide_declared_columns(csv);
   for (size_t i = 0; i < columns->n; i++) {
     struct csv_column *column = &columns->all[i];
     const struct csv_stats *stats = &check->stats[i];
     if (column->kind != CSV_TEXT || column->filled == 0 || column->stays_text || column->is_id) continue;
     const uint64_t numbers = stats->numbers[CSV_DECIMAL_COMMA] + stats->numbers[CSV_DECIMAL_POINT];
-    column->has_signs =
-        !column->has_numbers && !stats->has_other && numbers == 0 && stats->words * 2 < column->filled;
+    column->has_signs = !column->is_declared && !column->has_numbers && !stats->has_other && numbers == 0 &&
+                        stats->words * 2 < column->filled;
     column->could_be_values = numbers + stats->booleans + stats->missing > 0;
     /* In a column of text, the words of the option `missing` are ordinary values. */
     column->filled += stats->missing;

@@ -13,7 +13,7 @@ enum {
   ROWS_TRIED = 1000, /* rows sampled to detect the separator and the title */
   BYTES_TRIED = 128 * 1024,
   BYTE_UNITS = 3,   /* budget units per byte of a row */
-  SIGNS_UNITS = 24, /* budget units per byte if symbols are stripped from numbers */
+  SIGNS_UNITS = 24, /* budget units per byte if symbols are stripped, or the schema is read */
   CELL_UNITS = 64,
 };
 
@@ -36,7 +36,7 @@ size_t csv_space(struct slice text) {
   return 0;
 }
 
-static struct slice without_last_spaces(struct slice text) {
+struct slice csv_without_last_spaces(struct slice text) {
   enum { SPACE_BYTES_MAX = 3 };
   size_t n = 1; /* The last n bytes are tried as one space. */
   while (n <= SPACE_BYTES_MAX && n <= text.n) {
@@ -60,12 +60,22 @@ static bool is_at_cell_end(const struct csv_reader *reader) {
          *reader->at == '\r';
 }
 
+/* At a backslash that escapes a character, moves to that character and returns true. */
+static bool enter_escape(struct csv_reader *reader, struct csv_cell *cell) {
+  if (!reader->reads_escapes || *reader->at != '\\' || reader->end - reader->at < 2) return false;
+  cell->has_escapes = true;
+  reader->at++;
+  if (*reader->at == '\n') reader->line++;
+  return true;
+}
+
 /* Reads a quoted cell. The reader is at the opening quote. */
 static enum csv_found read_quoted(struct csv_reader *reader, struct csv_cell *cell) {
   const char *begin = ++reader->at;
   cell->is_quoted = true;
   for (;; reader->at++) {
     if (reader->at == reader->end) return CSV_OPEN_QUOTE;
+    if (enter_escape(reader, cell)) continue;
     const char next = reader->end - reader->at < 2 ? '\0' : reader->at[1];
     if (*reader->at == '"') {
       if (next != '"') break;
@@ -92,8 +102,8 @@ static enum csv_found read_cells(struct csv_reader *reader, struct csv_row *row)
       if (found != CSV_ROW) return found;
     } else {
       const char *begin = reader->at;
-      while (!is_at_cell_end(reader)) reader->at++;
-      cell->text = without_last_spaces((struct slice){begin, (size_t)(reader->at - begin)});
+      for (; !is_at_cell_end(reader); reader->at++) enter_escape(reader, cell);
+      cell->text = csv_without_last_spaces((struct slice){begin, (size_t)(reader->at - begin)});
     }
     if (reader->at == reader->end || *reader->at != reader->separator) return CSV_ROW;
   }
@@ -130,14 +140,28 @@ static enum csv_found read_row(struct csv_reader *reader, struct csv_row *row) {
   return found;
 }
 
+/* Returns the character that a backslash and `c` stand for in the files of MySQL and PostgreSQL. */
+static char unescape(char c) {
+  static const char letters[] = "0bfnrtvZ", meanings[] = "\0\b\f\n\r\t\v\x1A";
+  const char *letter = strchr(letters, c);
+  if (letter == NULL) return c;
+  return meanings[letter - letters];
+}
+
 void csv_cell_append(const struct csv_cell *cell, struct bytes *out) {
-  if (!cell->has_quotes) {
+  if (!cell->has_quotes && !cell->has_escapes) {
     bytes_append_slice(out, cell->text);
     return;
   }
   for (size_t i = 0; i < cell->text.n; i++) {
-    bytes_append(out, &cell->text.at[i], 1);
-    if (cell->text.at[i] == '"') i++;
+    char c = cell->text.at[i];
+    if (c == '"' && cell->has_quotes) {
+      i++;
+    } else if (c == '\\' && cell->has_escapes && i + 1 < cell->text.n) {
+      i++;
+      c = unescape(cell->text.at[i]);
+    }
+    bytes_append(out, &c, 1);
   }
 }
 
@@ -283,11 +307,31 @@ static void find_exported_header(struct csv *csv) {
   csv->options.header = csv->row.line;
 }
 
+static bool has_valid_quotes(struct csv *csv, bool reads_escapes) {
+  struct csv_reader ahead = sample_of(csv->reader);
+  ahead.reads_escapes = reads_escapes;
+  enum csv_found found = CSV_ROW;
+  while (found == CSV_ROW) found = read_row(&ahead, &csv->row);
+  /* The sample may end within a cell. */
+  return found == CSV_NO_ROW || (found == CSV_OPEN_QUOTE && ahead.end < csv->reader.end);
+}
+
+/* MySQL writes a quote within a cell as \". A file whose quotes are only valid that way has escapes. */
+static void detect_escapes(struct csv *csv, size_t *budget) {
+  const size_t n = smaller_of(csv->text.n, BYTES_TRIED);
+  if (n == 0 || memmem(csv->text.at, n, "\\\"", 2) == NULL) return;
+  budget_spend(budget, n * 2 * BYTE_UNITS);
+  if (has_valid_quotes(csv, false) || !has_valid_quotes(csv, true)) return;
+  csv->options.escapes = CSV_ESCAPES_BACKSLASH;
+  csv->reader.reads_escapes = true;
+}
+
 static void find_layout(struct csv *csv, size_t *budget) {
   const struct csv_options *options = &csv->options;
   csv->reader = (struct csv_reader){.at = csv->text.at,
                                     .end = csv->text.at + csv->text.n,
                                     .ignores_quotes = options->quotes == CSV_QUOTES_NONE,
+                                    .reads_escapes = options->escapes == CSV_ESCAPES_BACKSLASH,
                                     .is_limited = options->is_request,
                                     .line = 1};
   budget_spend(budget, (size_t)SEPARATORS_N * BYTE_UNITS * smaller_of(csv->text.n, BYTES_TRIED));
@@ -298,6 +342,10 @@ static void find_layout(struct csv *csv, size_t *budget) {
     csv->reader.separator = separators[options->separator].separator;
   if (is_found && options->header == 0 && options->exported) find_exported_header(csv);
   if (is_found && options->header == 0) skip_title(csv);
+  /* Lines that the options skip may have any quotes, and would prove nothing. */
+  const bool reads_all_lines = options->header == 0 && options->last == 0;
+  if (is_found && reads_all_lines && options->schema != NULL && options->escapes == CSV_ESCAPES_AUTO)
+    detect_escapes(csv, budget);
   csv->check->stage = is_found ? CSV_FINDING_NAMES : CSV_DONE;
 }
 
@@ -308,7 +356,8 @@ static enum csv_found take_row(struct csv *csv, size_t *budget) {
   const char *begin = csv->reader.at;
   if (csv->columns.n > 0 && csv->options.last > 0 && csv->reader.line > csv->options.last) return CSV_NO_ROW;
   const enum csv_found found = read_row(&csv->reader, &csv->row);
-  const size_t byte_units = csv->options.numbers != NULL ? SIGNS_UNITS : BYTE_UNITS;
+  const size_t byte_units =
+      csv->options.numbers != NULL || csv->options.schema != NULL ? SIGNS_UNITS : BYTE_UNITS;
   budget_spend(budget, byte_units * (size_t)(csv->reader.at - begin) + CELL_UNITS * csv->row.cells_n);
   return found;
 }
@@ -339,6 +388,8 @@ static void check_quotes(struct csv *csv, enum csv_found found, const char *begi
     question = csv_ask(
         csv, csv->row.line, "has %s. Put the whole cell in quotes, and write \"\" for each quote inside it",
         found == CSV_OPEN_QUOTE ? "a quote that is never closed" : "text after a closing quote");
+    if (!csv->reader.reads_escapes && memchr(begin, '\\', (size_t)(csv->reader.at - begin)) != NULL)
+      csv_offer_escapes(question);
   } else if (csv->options.quotes == CSV_QUOTES_AUTO && hides_rows(csv, begin)) {
     question = csv_ask(csv, csv->row.line,
                        "has a quote that is closed in line %" PRIu64
@@ -386,7 +437,7 @@ static void check_row(struct csv *csv, size_t *budget) {
     } else {
       budget_spend(budget, csv->row.cells_n * csv->row.cells_n); /* all pairs of names are compared */
       check->has_quoted_names = csv->row.cells[0].is_quoted;
-      check->stage = csv_columns_open(csv) ? CSV_READING_ROWS : CSV_DONE;
+      check->stage = csv_columns_open(csv) ? CSV_READING_SCHEMA : CSV_DONE;
       if (check->stage != CSV_DONE) csv->first = csv->reader;
     }
     csv->row.is_apart = false;
@@ -395,6 +446,16 @@ static void check_row(struct csv *csv, size_t *budget) {
   /* The table has ended, or cannot be read any further. */
   if (has_names) csv_columns_decide(csv);
   check->stage = CSV_DONE;
+}
+
+static void look_up_column(struct csv *csv, size_t *budget) {
+  struct csv_check *check = csv->check;
+  if (csv->options.schema != NULL && check->looked_up_n < csv->columns.n) {
+    csv_declare_column(csv, &csv->columns.all[check->looked_up_n++], budget);
+    return;
+  }
+  csv_check_date_options(csv);
+  check->stage = CSV_READING_ROWS;
 }
 
 void csv_open(struct csv *csv, struct slice file, const struct csv_options *options) {
@@ -413,6 +474,8 @@ static void check_until(struct csv *csv, enum csv_stage stage, size_t *budget) {
       csv_convert(csv, budget);
     else if (csv->check->stage == CSV_FINDING_SEPARATOR)
       find_layout(csv, budget);
+    else if (csv->check->stage == CSV_READING_SCHEMA)
+      look_up_column(csv, budget);
     else
       check_row(csv, budget);
   }
@@ -438,8 +501,9 @@ bool csv_decode(struct csv *csv, struct slice file) {
 }
 
 size_t csv_bytes(const struct csv *csv) {
-  enum { COLUMN_BYTES = 512 }; /* estimate for one column and its statistics */
-  size_t n = csv->decoded.capacity + csv->cell.capacity + csv->row.capacity * sizeof *csv->row.cells;
+  enum { COLUMN_BYTES = 640 }; /* estimate for one column and its statistics */
+  size_t n = csv->decoded.capacity + csv->zone_file.capacity + csv->cell.capacity +
+             csv->row.capacity * sizeof *csv->row.cells;
   for (size_t i = 0; i < csv->columns.n; i++)
     n += COLUMN_BYTES + csv->columns.all[i].name.capacity + csv->columns.all[i].member.capacity;
   return n;
@@ -461,6 +525,7 @@ void csv_close(struct csv *csv) {
   bytes_close(&csv->decoded);
   bytes_close(&csv->encoding);
   bytes_close(&csv->cell);
+  bytes_close(&csv->zone_file);
   *csv = (struct csv){0};
 }
 
@@ -473,83 +538,16 @@ void csv_rewind(struct csv *csv) {
     csv->reader.at = csv->reader.end;
 }
 
-/* Appends a cell of a table that Coracle exported. In an export, a string is quoted, and has a leading
- * apostrophe if a spreadsheet would misread it. An array or object is quoted JSON. */
-static void append_exported(struct csv *csv, const struct csv_column *column, const struct csv_cell *cell,
-                            struct bytes *out) {
-  struct json_error error;
-  bool is_true;
-  csv->cell.n = 0;
-  csv_cell_append(cell, &csv->cell);
-  const bool has_mark = cell->text.n > 0 && *cell->text.at == '\'';
-  const struct slice text = has_mark ? (struct slice){(const char *)csv->cell.data + 1, csv->cell.n - 1}
-                                     : slice_of_bytes(&csv->cell);
-  const char first = text.n > 0 ? *text.at : ' ';
-  /* An integer that is too long for a spreadsheet has the apostrophe too. If a spreadsheet saved the table
-   * again, most quotes are gone, and such an integer cannot be told from a string. */
-  const bool is_number = !cell->is_quoted && (first == '-' || (first >= '0' && first <= '9')) &&
-                         (csv->check->has_quoted_names || !(has_mark || column->has_codes));
-  if (column->stays_text) {
-    name_quote(text, out);
-    return;
-  }
-  const bool is_container = !has_mark && (first == '[' || first == '{');
-  if ((is_number || is_container) && json_check(text, csv->options.seed, &error)) {
-    /* A document takes one line. In valid JSON, a line break can only be white space. */
-    for (size_t i = 0; i < text.n; i++)
-      bytes_append(out, text.at[i] == '\n' || text.at[i] == '\r' ? " " : &text.at[i], 1);
-    return;
-  }
-  if (!cell->is_quoted && !has_mark && csv_boolean(text, &is_true)) {
-    bytes_append_string(out, is_true ? "true" : "false");
-    return;
-  }
-  if (is_number && !has_mark && csv->options.decimal == CSV_DECIMAL_COMMA) {
-    const bool is_appended = csv_number(text, CSV_DECIMAL_COMMA, false, out);
-    if (is_appended) return;
-  }
-  name_quote(text, out);
-}
-
 enum csv_step csv_next(struct csv *csv, struct bytes *out, size_t *budget) {
   const size_t out_n = out->n;
   do {
     if (*budget == 0) return CSV_MORE;
     if (take_row(csv, budget) >= CSV_NO_ROW) return CSV_END;
   } while (count_filled(&csv->row) == 0);
-  char before = '{';
-  for (size_t i = 0; i < csv->columns.n && i < csv->row.cells_n; i++) {
-    const struct csv_column *column = &csv->columns.all[i];
-    const struct csv_cell *cell = &csv->row.cells[i];
-    bool is_true;
-    if (csv_is_null(csv, cell)) continue;
-    const bool is_exported = csv->options.exported && !column->is_left_out && column->member.n > 0;
-    if (is_exported && !column->stays_text) {
-      /* In an export, "" is an empty string, and a cell with nothing in it has no value. */
-      if (cell->text.n == 0 && !cell->is_quoted) continue;
-    } else if (csv_is_left_out(csv, column, cell->text)) {
-      continue;
-    }
-    bytes_append(out, &before, 1);
-    bytes_append_slice(out, slice_of_bytes(&column->member));
-    bytes_append(out, ":", 1);
-    before = ',';
-    if (is_exported) {
-      append_exported(csv, column, cell, out);
-      continue;
-    }
-    /* While questions are open, a cell may not match its column's type. */
-    if (column->kind == CSV_NUMBERS && csv_number(cell->text, csv->columns.decimal, column->has_numbers, out))
-      continue;
-    if (column->kind == CSV_BOOLEANS && csv_boolean(cell->text, &is_true)) {
-      bytes_append_string(out, is_true ? "true" : "false");
-      continue;
-    }
-    csv->cell.n = 0;
-    csv_cell_append(cell, &csv->cell);
-    name_quote(slice_of_bytes(&csv->cell), out);
-  }
-  bytes_append_string(out, before == '{' ? "{}\n" : "}\n");
+  csv_append_document(csv, out);
+  /* The missing cells of a short row take some work too. */
+  if (csv->row.cells_n < csv->columns.n) budget_spend(budget, csv->columns.n * (CELL_UNITS / 8));
+  bytes_append_string(out, "\n");
   budget_spend(budget, out->n - out_n);
   return CSV_DOCUMENT;
 }
@@ -560,17 +558,50 @@ const char *csv_separator_name(const struct csv *csv) {
   return "other";
 }
 
-void csv_append_note(const struct csv *csv, const struct csv_column *column, struct bytes *out) {
-  if (column->null_word != NULL && column->kind == CSV_TEXT && column->filled > 0 && !column->is_id) {
-    bytes_printf(out, "%s stays text; if it means no value, use ", column->null_word);
-    bytes_append_string(out, csv->options.is_request ? "null=" : "--null=");
-    if (csv->options.is_request)
-      bytes_append_string(out, column->null_word);
-    else
-      shell_word_append(out, slice_of(column->null_word));
-    if (column->has_other_times) bytes_append_string(out, "; ");
+uint64_t csv_times_cut(const struct csv *csv) {
+  uint64_t n = 0;
+  for (size_t i = 0; i < csv->columns.n; i++) n += csv->columns.all[i].times_cut;
+  return n;
+}
+
+/* ---- Notes on columns ---- */
+
+/* Says what becomes of a word that may mean "no value". */
+static void note_null_word(const struct csv *csv, const struct csv_column *column, struct bytes *out) {
+  const struct slice word = column->null_word != NULL ? slice_of(column->null_word) : column->missing_word;
+  if (word.n == 0 || column->kind != CSV_TEXT || column->filled == 0 || column->is_id) return;
+  if (column->is_declared && csv->null_word != NULL && slice_is(word, csv->null_word)) {
+    bytes_printf(out, "%s means no value, as in other columns", csv->null_word);
+    return;
   }
+  bytes_printf(out, "%.*s stays text; if it means no value, use %snull=", (int)word.n, word.at,
+               csv->options.is_request ? "" : "--");
+  if (csv->options.is_request)
+    bytes_append_slice(out, word);
+  else
+    shell_word_append(out, word);
+}
+
+static void note_losses(const struct csv *csv, const struct csv_column *column, struct bytes *out) {
+  const size_t begin = out->n;
+  if (column->currency != NULL && !column->has_numbers)
+    bytes_printf(out, "the sign %s is dropped", column->currency);
+  if (column->times_cut > 0)
+    bytes_printf(out, "digits beyond milliseconds are cut from %" PRIu64 " time%s", column->times_cut,
+                 column->times_cut == 1 ? "" : "s");
+  if (column->has_local_times && csv->timezone.changes_n > 0)
+    bytes_printf(out, "%sa time that a change of the clocks skips or repeats needs its own offset",
+                 out->n > begin ? "; " : "");
+}
+
+void csv_append_note(const struct csv *csv, const struct csv_column *column, struct bytes *out) {
+  const size_t begin = out->n;
+  if (column->is_id && column->is_declared) return;
+  /* The first note is only for text, and the second never. */
+  note_null_word(csv, column, out);
+  note_losses(csv, column, out);
   if (column->has_other_times) {
+    if (out->n > begin) bytes_append_string(out, "; ");
     bytes_append_string(out, "these times are compared as text, and sort wrongly among the clients' times; "
                              "write them in UTC as 2026-03-01T23:30:00.000Z");
   } else if (column->wants_integers && !column->has_integers && !csv->options.exported) {
@@ -592,11 +623,14 @@ void csv_append_note(const struct csv *csv, const struct csv_column *column, str
 
 void csv_describe(const struct csv *csv, struct bytes *out) {
   static const char *const kinds[] = {
-      [CSV_TEXT] = "text", [CSV_NUMBERS] = "numbers", [CSV_BOOLEANS] = "true or false"};
+      [CSV_TEXT] = "text",   [CSV_NUMBERS] = "numbers", [CSV_BOOLEANS] = "true or false",
+      [CSV_DATES] = "dates", [CSV_TIMES] = "times",     [CSV_JSON] = "arrays or objects"};
   bytes_printf(out, "%" PRIu64 " document%s, from %.*s", csv->documents, csv->documents == 1 ? "" : "s",
                (int)csv->encoding.n, (const char *)csv->encoding.data);
   if (csv->columns.n > 1 && strcmp(csv_separator_name(csv), "other") != 0)
     bytes_printf(out, " with %ss", csv_separator_name(csv));
+  if (csv->reader.reads_escapes)
+    bytes_append_string(out, ", in which a backslash escapes the next character");
   if (csv->has_title)
     bytes_printf(out, "\nLine %" PRIu64 " has the column names. The text above it is skipped.",
                  csv->columns.line);
@@ -604,9 +638,10 @@ void csv_describe(const struct csv *csv, struct bytes *out) {
     bytes_printf(
         out, "\nSome cells begin with an apostrophe, which is kept. If Coracle exported this table, use %s.",
         csv->options.is_request ? "exported=true" : "--exported");
-  if (csv->options.exported) return; /* In an export each cell has its own type, so the columns have none. */
+
   for (size_t i = 0; i < csv->columns.n; i++) {
     const struct csv_column *column = &csv->columns.all[i];
+    if (csv->options.exported && !column->is_declared) continue; /* each cell has its own type */
     if (column->filled > 0)
       bytes_printf(out, "\n  %s %s", csv_show(slice_of_bytes(&column->name)).text, kinds[column->kind]);
     if (column->has_signs)
@@ -621,21 +656,22 @@ void csv_describe(const struct csv *csv, struct bytes *out) {
 
 /* ---- A file of rejected rows ---- */
 
-void csv_quote(struct slice text, struct bytes *out) {
+void csv_quote(const struct csv *csv, struct slice text, struct bytes *out) {
   bytes_append_string(out, "\"");
   for (size_t i = 0; i < text.n; i++) {
     if (text.at[i] == '"') bytes_append_string(out, "\"");
+    if (text.at[i] == '\\' && csv->reader.reads_escapes) bytes_append_string(out, "\\");
     bytes_append(out, &text.at[i], 1);
   }
   bytes_append_string(out, "\"");
 }
 
 void csv_append_names(const struct csv *csv, struct bytes *out) {
-  csv_quote(slice_of(CSV_REFUSED), out);
+  csv_quote(csv, slice_of(CSV_REFUSED), out);
   for (size_t i = 0; i < csv->columns.n; i++) {
     if (csv->columns.all[i].is_left_out) continue;
     bytes_append(out, &csv->reader.separator, 1);
-    csv_quote(slice_of_bytes(&csv->columns.all[i].name), out);
+    csv_quote(csv, slice_of_bytes(&csv->columns.all[i].name), out);
   }
   bytes_append_string(out, "\n");
 }
@@ -650,10 +686,14 @@ void csv_append_row(const struct csv *csv, struct bytes *out) {
     /* A cell begins with a quote if the input was read with quotes=none. Codes get the quotes back that a
      * spreadsheet has dropped, since the file of rejected rows is read like an untouched export. */
     const bool is_code = i < csv->columns.n && csv->columns.all[i].has_codes && !csv->check->has_quoted_names;
-    if (!cell->is_quoted && cell->text.n > 0 && (*cell->text.at == '"' || is_code))
-      csv_quote(cell->text, out);
-    else
+    if (!cell->is_quoted && cell->text.n > 0 && (*cell->text.at == '"' || is_code)) {
+      struct bytes text = {0};
+      csv_cell_append(cell, &text);
+      csv_quote(csv, slice_of_bytes(&text), out);
+      bytes_close(&text);
+    } else {
       bytes_append_slice(out, cell->text);
+    }
     if (cell->is_quoted) bytes_append_string(out, "\"");
   }
 }

@@ -12,12 +12,17 @@
  * which an option answers. csv_check() reads the whole file and collects all questions before the first
  * document is made. An error in the file is reported as a question too, possibly without answers.
  *
- * The module does no I/O, apart from iconv(3) loading its tables. Budgets are in the units of json/text.h. A
- * step handles at least one row, so it may exceed its budget. */
+ * With the collection's schema, a column whose field allows one type is read as that type. A cell that is
+ * no such value stays text, so that the schema refuses its row.
+ *
+ * The module does no I/O, apart from loading a time zone, and iconv(3) its converters. Budgets are in the
+ * units of json/text.h. A step handles at least one row, so it may exceed its budget. */
 #ifndef CORACLE_CSV_CSV_H
 #define CORACLE_CSV_CSV_H
 
 #include "base/bytes.h"
+#include "csv/timezone.h"
+#include "schema/field_summary.h"
 #include "json/text.h"
 
 /* ---- Options ---- */
@@ -26,12 +31,18 @@ enum csv_separator { CSV_SEPARATOR_AUTO, CSV_COMMA, CSV_SEMICOLON, CSV_TAB, CSV_
 enum csv_decimal { CSV_DECIMAL_AUTO, CSV_DECIMAL_COMMA, CSV_DECIMAL_POINT };
 enum csv_quotes { CSV_QUOTES_AUTO, CSV_QUOTES_DOUBLE, CSV_QUOTES_NONE };
 enum csv_short { CSV_SHORT_REFUSE, CSV_SHORT_ALLOW };
+enum csv_escapes { CSV_ESCAPES_AUTO, CSV_ESCAPES_BACKSLASH, CSV_ESCAPES_NONE };
+enum csv_dates { CSV_DATES_AUTO, CSV_DAY_FIRST, CSV_MONTH_FIRST };
 
 /* The values of these options, in the order of their enums. */
 #define CSV_SEPARATORS "auto|comma|semicolon|tab|bar"
 #define CSV_DECIMALS "auto|comma|point"
 #define CSV_QUOTES "auto|double|none"
 #define CSV_SHORTS "refuse|allow"
+#define CSV_ESCAPES "auto|backslash|none"
+#define CSV_DATE_ORDERS "auto|dmy|mdy"
+
+enum { CSV_CENTURY_MIN = 1000, CSV_CENTURY_MAX = 9900, CSV_TIMEZONE_BYTES_MAX = 64 };
 
 /* Limits for a table in an HTTP request. They bound the work of one step. */
 enum { CSV_COLUMNS_MAX = 1000, CSV_ROW_BYTES_MAX = 1024 * 1024, CSV_NAMES_BYTES_MAX = 64 * 1024 };
@@ -43,6 +54,7 @@ struct csv_options {
   enum csv_separator separator;
   enum csv_decimal decimal;
   enum csv_quotes quotes;
+  enum csv_escapes escapes;
   enum csv_short short_rows; /* the option `short`: whether rows may have fewer cells than the header */
   uint64_t header;           /* line number of the header; 0: the first line after any title */
   uint64_t last;             /* line number of the table's last row; 0: the end of the file */
@@ -52,7 +64,14 @@ struct csv_options {
   const char *null;          /* the word that means "no value" in any column, unless it is in quotes */
   const char *id;            /* the column that becomes the field "id"; NULL: the column named id; "": none */
   bool exported;             /* Coracle exported the table, so types are per cell instead of per column */
-  uint8_t seed[JSON_SEED_BYTES]; /* hash seed for json_check() of exported cells; secret in a request */
+  uint8_t seed[JSON_SEED_BYTES]; /* hash seed for json_check() of cells; secret in a request */
+
+  const struct schema *schema; /* the collection's, compiled; lives like the strings; may be NULL */
+  bool is_merge; /* the documents are merged into stored ones, so an empty cell must change nothing */
+  /* These three apply to the dates and times of a strict schema. */
+  const char *timezone; /* of times without one: UTC, an offset, or a name such as Europe/Berlin */
+  enum csv_dates dates; /* the order of day and month in 01/03/2026 and 01-03-2026 */
+  uint64_t century;     /* the first of the hundred years that two digits can mean; 0: unknown */
 
   /* The table arrives in an HTTP request. The limits above apply, only common encodings are allowed, and
    * messages spell an option as text= instead of --text=. */
@@ -80,6 +99,9 @@ struct csv_answer {
 
 enum { CSV_ANSWERS_MAX = 11, CSV_QUESTIONS_MAX = 32 };
 
+/* True if the command line has the answer's option without a value. */
+bool csv_answer_is_flag(const struct csv_answer *);
+
 /* All texts are UTF-8. The sentence and the effects have no control characters. */
 struct csv_question {
   uint64_t line;         /* line number of the first example; 0: the question is about the whole file */
@@ -95,7 +117,8 @@ struct csv_question {
 struct csv_cell {
   struct slice text; /* excludes the enclosing quotes or the surrounding spaces */
   bool is_quoted;
-  bool has_quotes; /* the text contains quotes, which are still doubled */
+  bool has_quotes;  /* the text contains quotes, which are still doubled */
+  bool has_escapes; /* the text contains escapes with a backslash */
 };
 
 struct csv_row {
@@ -110,6 +133,7 @@ struct csv_reader {
   const char *at, *end;
   char separator;
   bool ignores_quotes; /* a quote is a character like any other */
+  bool reads_escapes;  /* a backslash escapes the next character */
   bool is_limited;     /* CSV_COLUMNS_MAX and CSV_ROW_BYTES_MAX apply */
   uint64_t line, rows; /* the current line number, and the number of rows read */
 };
@@ -118,7 +142,14 @@ struct csv_reader {
  *
  * All cells of a column get the same type, so that a filter such as price:lt=20 finds every match. */
 
-enum csv_kind { CSV_TEXT, CSV_NUMBERS, CSV_BOOLEANS };
+enum csv_kind { CSV_TEXT, CSV_NUMBERS, CSV_BOOLEANS, CSV_DATES, CSV_TIMES, CSV_JSON };
+
+/* A cell that a question can show as an example. */
+struct csv_example {
+  uint64_t line; /* line number; 0: no example was found */
+  struct slice text;
+  size_t column; /* its index, if the example is kept for the whole file */
+};
 
 /* In a file of rejected rows, the column of this name gives the reason. An import skips that column. */
 #define CSV_REFUSED "refused because"
@@ -127,18 +158,27 @@ struct csv_column {
   struct bytes name;   /* owned; empty for a column without a name and without values */
   struct bytes member; /* owned; the field name as a JSON string; "id" for the id column */
   enum csv_kind kind;
-  uint64_t filled;       /* number of cells that become a field of their document */
-  const char *null_word; /* NULL or \N, if a cell has that without the option `null`; static */
-  bool is_id;            /* the column holds the ids, which stay text unless `wants_integers` */
-  bool wants_integers;   /* the option `numbers` lists the ids; it drops no symbol or word from those */
-  bool has_integers;     /* the ids are all integers, spelled as JSON spells them */
-  bool has_other_times;  /* a cell is a time that sorts wrongly among those of the clients */
-  bool is_left_out;      /* the column is CSV_REFUSED */
-  bool stays_text;       /* the option `text` lists the column */
-  bool has_numbers;      /* the option `numbers` lists the column */
-  bool has_codes;        /* in an exported table: a cell is a postcode, a phone number or the like */
-  bool has_signs;        /* a text column that the option `numbers` would make numeric */
-  bool could_be_values;  /* a text column in which some cells look like numbers or booleans */
+  uint64_t filled;           /* number of cells that become a field of their document */
+  const char *null_word;     /* NULL or \N, if a cell has that without the option `null`; static */
+  bool is_id;                /* the column holds the ids, which stay text unless `wants_integers` */
+  bool wants_integers;       /* the option `numbers` lists the ids; it drops no symbol or word from those */
+  bool has_integers;         /* the ids are all integers, spelled as JSON spells them */
+  bool has_other_times;      /* a cell is a time that sorts wrongly among those of the clients */
+  bool is_left_out;          /* the column is CSV_REFUSED */
+  bool stays_text;           /* the option `text` lists the column */
+  bool has_numbers;          /* the option `numbers` lists the column */
+  bool has_codes;            /* in an exported table: a cell is a postcode, a phone number or the like */
+  bool has_signs;            /* a text column that the option `numbers` would make numeric */
+  bool could_be_values;      /* a text column in which some cells look like numbers or booleans */
+  struct slice missing_word; /* the first unquoted cell that the option `missing` lists; may be empty */
+
+  struct field_summary field; /* all zero without a schema */
+  bool is_declared;     /* the schema has decided `kind`; only then is it CSV_DATES, CSV_TIMES or CSV_JSON */
+  const char *currency; /* the one sign that is dropped from declared numbers, or NULL; static */
+  uint64_t times_cut;   /* number of times that lose digits beyond their milliseconds */
+  bool has_local_times; /* a time has no zone of its own */
+  struct csv_example either_order; /* a date whose meaning depends on the order of day and month */
+  bool proves_order;               /* such a date is valid in only one order */
 };
 
 struct csv_columns {
@@ -146,6 +186,7 @@ struct csv_columns {
   size_t n, named_n;      /* number of columns, with and without the unnamed ones on the right */
   uint64_t line;          /* line number of the header */
   enum csv_decimal decimal;
+  enum csv_dates dates; /* CSV_DATES_AUTO if no date depends on it */
 };
 
 /* ---- The table ---- */
@@ -164,12 +205,15 @@ struct csv {
   uint64_t documents;       /* number of documents in the table; 0 if the check ended before the rows */
   bool has_title;           /* text above the header was skipped */
   bool has_apostrophes;     /* a cell starts with an export's apostrophe, but `exported` is not set */
+  const char *null_word;    /* NULL or \N, if a declared column has that where no text fits; static */
   struct csv_reader reader; /* positioned after `row` */
   struct csv_row row;       /* the row of the most recent document */
 
   struct csv_reader first; /* positioned at the first row below the header */
   struct bytes cell;       /* owned; scratch buffer for one cell */
   struct csv_check *check; /* owned; the state of csv_check() */
+  struct csv_timezone timezone;
+  struct bytes zone_file; /* owned; `timezone` points into it */
 };
 
 enum csv_step {
@@ -204,6 +248,8 @@ void csv_explain(const struct csv *, struct bytes *out);
 void csv_describe(const struct csv *, struct bytes *out);
 /* Appends advice on the column's ids, times or NULLs, as a sentence in lower case, if there is any. */
 void csv_append_note(const struct csv *, const struct csv_column *, struct bytes *out);
+/* Returns the number of times in the file that lose digits beyond their milliseconds. */
+uint64_t csv_times_cut(const struct csv *);
 /* Returns "comma", "semicolon", "tab" or "bar"; "other" if the file has named another with sep=. */
 const char *csv_separator_name(const struct csv *);
 
@@ -217,6 +263,6 @@ void csv_append_names(const struct csv *, struct bytes *out);
 /* Appends the row of the last document, with a separator in front of each cell. */
 void csv_append_row(const struct csv *, struct bytes *out);
 /* Appends the text as a cell in quotes. */
-void csv_quote(struct slice, struct bytes *out);
+void csv_quote(const struct csv *, struct slice, struct bytes *out);
 
 #endif

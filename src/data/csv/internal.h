@@ -1,10 +1,13 @@
 /* Private declarations of the CSV module, whose files are:
  *
- *     encoding.c   converts the file to UTF-8
- *     csv.c        splits the text into rows, and turns them into documents
- *     cells.c      parses a cell as a number or a boolean
- *     columns.c    names the columns, and decides their types
- *     questions.c  builds the questions, and parses the options that answer them */
+ *     encoding.c          converts the file to UTF-8
+ *     csv.c               splits the text into rows, and turns them into documents
+ *     cells.c             parses a cell as a number or a boolean
+ *     dates.c             parses a cell as a date or a time, with timezone.c
+ *     columns.c           names the columns, and decides their types
+ *     declared_columns.c  checks the columns whose type the schema gives
+ *     values.c            turns a cell into the value of its field
+ *     questions.c         builds the questions, and parses the options that answer them */
 #ifndef CORACLE_CSV_INTERNAL_H
 #define CORACLE_CSV_INTERNAL_H
 
@@ -17,6 +20,7 @@ enum csv_stage {
   CSV_DECODING,
   CSV_FINDING_SEPARATOR,
   CSV_FINDING_NAMES,
+  CSV_READING_SCHEMA, /* looks up the field of one column in each step */
   CSV_READING_ROWS,
   CSV_DONE,
 };
@@ -25,6 +29,13 @@ enum csv_stage {
 struct csv_position {
   uint64_t line; /* line number; 0: the position is not set */
   size_t at;     /* byte offset */
+};
+
+/* The first cell of each sort that the declared columns have. */
+struct csv_doubts {
+  struct csv_example day_first, month_first, dotted_month_first, short_year, local_time;
+  struct csv_example null_word, apostrophe, escape;
+  bool relies_on_schema; /* a cell fits its field only because the schema is read */
 };
 
 struct csv_check {
@@ -50,6 +61,10 @@ struct csv_check {
   uint64_t block_line;             /* line number of the row before the latest empty row */
   bool is_block_thin;              /* every row after `block_line` has just one value */
 
+  /* declared_columns.c */
+  size_t looked_up_n; /* columns whose fields are known */
+  struct csv_doubts doubts;
+
   bool has_quoted_names; /* the first column name is in quotes */
 
   /* Each flag is set once its question has been asked, so that the question is not repeated. */
@@ -63,10 +78,11 @@ void csv_convert(struct csv *, size_t *budget);
 
 /* ---- csv.c ---- */
 
-/* Appends the cell's text, with doubled quotes unescaped. */
+/* Appends the cell's text, with doubled quotes and escapes decoded. */
 void csv_cell_append(const struct csv_cell *, struct bytes *out);
 /* Returns the length in bytes of the space or no-break space that starts the text, or 0 if none does. */
 size_t csv_space(struct slice);
+struct slice csv_without_last_spaces(struct slice);
 
 /* ---- cells.c ---- */
 
@@ -74,6 +90,12 @@ size_t csv_space(struct slice);
  * and returns true. allows_symbols: the user declared the column numeric, so symbols such as $ are dropped.
  */
 bool csv_number(struct slice, enum csv_decimal, bool allows_symbols, struct bytes *out);
+/* Like csv_number(), with the spellings that the column's options and its field allow. */
+bool csv_column_number(const struct csv_column *, struct slice, enum csv_decimal, struct bytes *out);
+/* Returns the currency sign at either end of the text, or NULL. */
+const char *csv_find_currency(struct slice);
+/* True if the text begins with an apostrophe that an export may have added. */
+bool csv_has_export_mark(struct slice);
 /* True for digits that must stay text: they have a leading zero, or are too many for a double. */
 bool csv_is_code(struct slice);
 /* True for an integer that names the same document as its text, and that a column of numbers would take. */
@@ -86,6 +108,8 @@ bool csv_is_shortened(struct slice);
 bool csv_is_word(struct slice);
 /* Parses a boolean. Returns false if the text is not one. */
 bool csv_boolean(struct slice, bool *is_true);
+/* Likewise for a cell that must be a boolean, so that t, 1 and yes count too. */
+bool csv_declared_boolean(struct slice, bool *is_true);
 
 /* ---- columns.c ---- */
 
@@ -97,8 +121,28 @@ void csv_columns_add_row(struct csv *);
 void csv_columns_decide(struct csv *);
 /* True if the cell is omitted from its document. */
 bool csv_is_left_out(const struct csv *, const struct csv_column *, struct slice);
-/* True if the option `null` makes the cell empty. */
+/* True if the option `null` or `escapes` makes the cell empty. */
 bool csv_is_null(const struct csv *, const struct csv_cell *);
+
+/* Returns "NULL" or "\\N" if the cell is that word, and no option says what it means. Otherwise NULL. */
+const char *csv_null_word(const struct csv *, const struct csv_cell *);
+/* Starts a question about column i that shows the example cell. */
+struct csv_question *csv_ask_about(struct csv *, size_t i, struct csv_example);
+
+/* ---- declared_columns.c ---- */
+
+/* Sets csv->timezone, or asks. The columns have been declared. */
+void csv_check_date_options(struct csv *);
+/* Looks the column's field up in the schema. */
+void csv_declare_column(struct csv *, struct csv_column *, size_t *budget);
+/* Checks cell i of csv->row, which has a value. */
+void csv_check_declared_cell(struct csv *, size_t i);
+void csv_decide_declared_columns(struct csv *);
+
+/* ---- values.c ---- */
+
+/* Appends csv->row as a JSON object. */
+void csv_append_document(struct csv *, struct bytes *out);
 
 /* ---- questions.c ---- */
 
@@ -109,6 +153,7 @@ __attribute__((format(printf, 3, 4))) struct csv_question *csv_ask(struct csv *,
 __attribute__((format(printf, 5, 6))) struct csv_answer *csv_offer(struct csv_question *, const char *option,
                                                                    enum csv_answer_kind, struct slice value,
                                                                    const char *format, ...);
+void csv_offer_escapes(struct csv_question *);
 void csv_question_close(struct csv_question *);
 /* Cuts the text to CSV_SHOWN_BYTES, at a character boundary. */
 struct slice csv_shorten(struct slice);

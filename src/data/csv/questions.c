@@ -61,6 +61,14 @@ static bool set_text(const char **text, const char *value, size_t bytes_max, str
   return false;
 }
 
+static bool set_century(uint64_t *year, const char *value, struct bytes *why) {
+  if (slice_to_u64(slice_of(value), year) && *year >= CSV_CENTURY_MIN && *year <= CSV_CENTURY_MAX)
+    return true;
+  *year = 0;
+  bytes_printf(why, "a year from %d to %d", CSV_CENTURY_MIN, CSV_CENTURY_MAX);
+  return false;
+}
+
 bool csv_set_option(struct csv_options *options, const char *name, const char *value, struct bytes *why) {
   unsigned chosen = 0;
   bool is_right = false;
@@ -75,6 +83,8 @@ bool csv_set_option(struct csv_options *options, const char *name, const char *v
   if (strcmp(name, "numbers") == 0) return set_text(&options->numbers, value, LIST_BYTES_MAX, why);
   if (strcmp(name, "missing") == 0) return set_text(&options->missing, value, MISSING_BYTES_MAX, why);
   if (strcmp(name, "null") == 0) return set_text(&options->null, value, MISSING_BYTES_MAX, why);
+  if (strcmp(name, "timezone") == 0) return set_text(&options->timezone, value, CSV_TIMEZONE_BYTES_MAX, why);
+  if (strcmp(name, "century") == 0) return set_century(&options->century, value, why);
   if (strcmp(name, "encoding") == 0) {
     is_right = !options->is_request || choose(REQUEST_ENCODINGS, value, &chosen, why);
     if (is_right) options->encoding = value;
@@ -94,6 +104,12 @@ bool csv_set_option(struct csv_options *options, const char *name, const char *v
   } else if (strcmp(name, "quotes") == 0) {
     is_right = choose(CSV_QUOTES, value, &chosen, why);
     options->quotes = chosen;
+  } else if (strcmp(name, "escapes") == 0) {
+    is_right = choose(CSV_ESCAPES, value, &chosen, why);
+    options->escapes = chosen;
+  } else if (strcmp(name, "dates") == 0) {
+    is_right = choose(CSV_DATE_ORDERS, value, &chosen, why);
+    options->dates = chosen;
   }
   return is_right;
 }
@@ -161,6 +177,15 @@ struct csv_answer *csv_offer(struct csv_question *question, const char *option, 
   return answer;
 }
 
+void csv_offer_escapes(struct csv_question *question) {
+  csv_offer(question, "escapes", CSV_SETS, slice_of("backslash"),
+            "a backslash escapes the next character, as MySQL writes it");
+}
+
+bool csv_answer_is_flag(const struct csv_answer *answer) {
+  return strcmp(answer->option, "exported") == 0;
+}
+
 void csv_question_close(struct csv_question *question) {
   bytes_close(&question->column);
   bytes_close(&question->value);
@@ -187,11 +212,14 @@ void csv_explain(const struct csv *csv, struct bytes *out) {
     for (size_t j = 0; j < question->answers_n; j++) {
       const struct csv_answer *answer = &question->answers[j];
       const size_t begin = out->n;
-      bytes_printf(out, "\n  %s%s=", is_request ? "" : "--", answer->option);
-      if (is_request)
+      bytes_printf(out, "\n  %s%s", is_request ? "" : "--", answer->option);
+      if (is_request) {
+        bytes_append_string(out, "=");
         bytes_append_slice(out, slice_of_bytes(&answer->value));
-      else
+      } else if (!csv_answer_is_flag(answer)) {
+        bytes_append_string(out, "=");
         shell_word_append(out, slice_of_bytes(&answer->value));
+      }
       bytes_printf(out, "  %*s", (int)(OPTION_COLUMNS - smaller_of(out->n - begin, OPTION_COLUMNS)), "");
       bytes_append_slice(out, slice_of_bytes(&answer->effect));
       adds = adds || answer->kind == CSV_ADDS;

@@ -1,0 +1,142 @@
+#include "csv/dates.h"
+
+#include "base/calendar.h"
+
+enum { DATE_CELL_BYTES_MAX = 63 };
+
+static void skip_any(const char **at, const char *characters) {
+  *at += strspn(*at, characters);
+}
+
+/* Takes a month's English or German name, or at least three bytes of its beginning. */
+static bool take_month_name(const char **at, int *month) {
+  static const char *const names[] = {"january", "february", "march",     "april",   "may",      "june",
+                                      "july",    "august",   "september", "october", "november", "december",
+                                      "januar",  "februar",  "märz",      "april",   "mai",      "juni",
+                                      "juli",    "august",   "september", "oktober", "november", "dezember"};
+  const struct slice word = {*at, strcspn(*at, " .-/")};
+  for (size_t i = 0; word.n >= 3 && i < sizeof names / sizeof *names; i++) {
+    if (word.n > strlen(names[i]) || !slice_equal_caseless(word, (struct slice){names[i], word.n})) continue;
+    *month = (int)(i % 12) + 1;
+    *at += word.n;
+    skip_any(at, " .-/");
+    return true;
+  }
+  return false;
+}
+
+static bool take_year(const char **at, struct csv_date *date) {
+  const int digits = csv_take_digits(at, 4, &date->year);
+  date->has_short_year = digits == 2;
+  return digits == 2 || digits == 4;
+}
+
+static bool take_date(const char **at, struct csv_date *date) {
+  /* March 1, 2026 */
+  if (take_month_name(at, &date->month)) {
+    if (csv_take_digits(at, 2, &date->day) == 0) return false;
+    csv_take(at, ',');
+    return csv_take(at, ' ') && take_year(at, date);
+  }
+  int first;
+  const int digits = csv_take_digits(at, 4, &first);
+  const char separator = **at;
+  if (digits == 0 || strspn(*at, " .-/") == 0) return false;
+  ++*at;
+  /* 2026-03-01 */
+  if (digits == 4) {
+    date->year = first;
+    return csv_take_digits(at, 2, &date->month) > 0 && csv_take(at, separator) &&
+           csv_take_digits(at, 2, &date->day) > 0;
+  }
+  /* 1. März 2026, or 01-Mar-26 */
+  date->day = first;
+  csv_take(at, ' ');
+  if (take_month_name(at, &date->month)) return take_year(at, date);
+  /* 01.03.2026, or 3/1/2026 */
+  date->form = separator == '.' ? DATE_WITH_DOTS : DATE_IN_EITHER_ORDER;
+  if (csv_take_digits(at, 2, &date->month) == 0 || !csv_take(at, separator)) return false;
+  csv_take(at, ' ');
+  return take_year(at, date);
+}
+
+static bool take_time_of_day(const char **at, struct csv_date *date) {
+  int hour, minute, second = 0, ms = 0;
+  if (csv_take_digits(at, 2, &hour) == 0 || !csv_take(at, ':') || csv_take_digits(at, 2, &minute) != 2)
+    return false;
+  const bool has_seconds = csv_take(at, ':');
+  if (has_seconds && csv_take_digits(at, 2, &second) != 2) return false;
+  if (has_seconds && (csv_take(at, '.') || csv_take(at, ','))) {
+    const char *fraction = *at;
+    ms = (int)calendar_take_fraction_ms(at);
+    const size_t digits = (size_t)(*at - fraction);
+    if (digits == 0) return false;
+    date->is_cut = digits > 3 && strspn(fraction + 3, "0") < digits - 3;
+  }
+  /* Newer programs write a narrow no-break space before AM and PM. */
+  skip_any(at, " \xE2\x80\xAF");
+  const struct slice word = {*at, strcspn(*at, " ")};
+  const bool is_pm = slice_is_caseless(word, "pm");
+  if (is_pm || slice_is_caseless(word, "am")) {
+    if (hour < 1 || hour > 12) return false;
+    hour = hour % 12 + (is_pm ? 12 : 0);
+    *at += word.n;
+  }
+  date->time_ms = (hour * HOUR_S + minute * MINUTE_S + second) * 1000 + ms;
+  return hour < 24 && minute < 60 && second < 60;
+}
+
+bool csv_date_parse(struct slice cell, struct csv_date *date) {
+  char text[DATE_CELL_BYTES_MAX + 1] = {0};
+  const char *at = text;
+  *date = (struct csv_date){0};
+  if (cell.n == 0 || cell.n > DATE_CELL_BYTES_MAX || memchr(cell.at, '\0', cell.n) != NULL) return false;
+  memcpy(text, cell.at, cell.n);
+  if (!take_date(&at, date)) return false;
+  if (*at == '\0') return true;
+  if (strspn(at, "Tt, ") == 0) return false;
+  at++;
+  skip_any(&at, " ");
+  if (!take_time_of_day(&at, date)) return false;
+  skip_any(&at, " ");
+  date->has_offset = *at != '\0';
+  return !date->has_offset || csv_read_offset(at, &date->offset_s);
+}
+
+bool csv_date_find_day(const struct csv_date *date, enum csv_dates order, uint64_t century,
+                       int64_t *midnight_s) {
+  int year = date->year, month = date->month, day = date->day;
+  if (date->form == DATE_IN_EITHER_ORDER && order == CSV_MONTH_FIRST) {
+    month = date->day;
+    day = date->month;
+  }
+  if (date->has_short_year) {
+    year += (int)(century - century % 100);
+    if (year < (int)century) year += 100;
+  }
+  if (month < 1 || month > 12 || day < 1) return false;
+  const int64_t days = csv_days_since_1970(year, month, day);
+  *midnight_s = days * DAY_S;
+  return days < csv_days_since_1970(year, month + 1, 1);
+}
+
+bool csv_date_append(const struct csv *csv, enum csv_kind kind, struct slice text, struct bytes *out) {
+  struct csv_date date;
+  int64_t midnight_s;
+  if (!csv_date_parse(text, &date) ||
+      !csv_date_find_day(&date, csv->columns.dates, csv->options.century, &midnight_s))
+    return false;
+  if (kind == CSV_DATES) {
+    /* Programs without a type for dates write midnight. Any other time would be lost. */
+    if (date.time_ms != 0 || date.is_cut) return false;
+    name_quote(slice_of(UTC_TEXT(midnight_s * 1000, "YYYY-MM-DD")), out);
+    return true;
+  }
+  const int64_t local_s = midnight_s + date.time_ms / 1000;
+  if (!date.has_offset && !csv_timezone_find_offset(&csv->timezone, local_s, &date.offset_s)) return false;
+  const int64_t utc_s = local_s - date.offset_s;
+  if (utc_s < csv_days_since_1970(0, 1, 1) * DAY_S || utc_s >= csv_days_since_1970(10000, 1, 1) * DAY_S)
+    return false;
+  name_quote(slice_of(ISO_TEXT(utc_s * 1000 + date.time_ms % 1000)), out);
+  return true;
+}

@@ -1,0 +1,29 @@
+/* Reads dates and times as databases and spreadsheets write them:
+ *
+ *     2026-03-01 11:00:00.123456+00     2026/3/1     01.03.2026 11:00     3/1/26 1:05 PM     1 Mar 2026
+ *
+ * Parsing keeps what the cell leaves open: the order of day and month, the century and the zone. */
+#ifndef CORACLE_CSV_DATES_H
+#define CORACLE_CSV_DATES_H
+
+#include "csv/csv.h"
+
+struct csv_date {
+  enum { DATE_UNAMBIGUOUS, DATE_WITH_DOTS, DATE_IN_EITHER_ORDER } form;
+  int year, month, day; /* not checked yet; in either order, `day` is the first number */
+  bool has_short_year;
+  int time_ms; /* since midnight */
+  bool is_cut; /* a digit beyond the milliseconds is not 0 */
+  bool has_offset;
+  int offset_s;
+};
+
+/* Returns false if the text has no known form. */
+bool csv_date_parse(struct slice, struct csv_date *);
+/* Finds the date's midnight, in seconds since 1970. `century` is the option. Returns false if the calendar
+ * has no such day. */
+bool csv_date_find_day(const struct csv_date *, enum csv_dates order, uint64_t century, int64_t *midnight_s);
+/* Appends a cell as a JSON string in the stored form of CSV_DATES or CSV_TIMES, or returns false. */
+bool csv_date_append(const struct csv *, enum csv_kind, struct slice, struct bytes *out);
+
+#endif

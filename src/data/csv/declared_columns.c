@@ -1,0 +1,249 @@
+/* Checks the *declared* columns, whose fields allow one type in the collection's schema. Their type is known,
+ * but not always their spelling, so this asks for a zone, the order of day and month, and the like.
+ *
+ * A file that the schema accepts when it is read without the schema must give the same documents with it. So
+ * doubts about text, which any spelling fits, are only raised where that is not the case: see
+ * `relies_on_schema`. */
+#include "csv/dates.h"
+#include "csv/internal.h"
+#include "schema/completion.h"
+#include "schema/times.h"
+
+#include <assert.h>
+#include <inttypes.h>
+#include <stdio.h>
+
+/* ---- Before the rows ---- */
+
+/* Appends the file of a zone such as Europe/Berlin. A name has no dot, so it cannot leave the database. */
+static bool load_zone_file(const char *name, struct bytes *out) {
+  enum { ZONE_FILE_BYTES_MAX = 16 * 1024 };
+  static const char allowed[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789/_+-";
+  /* The names of zones begin with a capital. "localtime" would differ from node to node. */
+  if (*name < 'A' || *name > 'Z' || name[strspn(name, allowed)] != '\0') return false;
+  struct bytes path = {0};
+  bytes_printf(&path, "/usr/share/zoneinfo/%s", name);
+  FILE *file = fopen(bytes_text(&path), "rbe");
+  bytes_close(&path);
+  if (file == NULL) return false;
+  const size_t n = fread(bytes_reserve(out, ZONE_FILE_BYTES_MAX), 1, ZONE_FILE_BYTES_MAX, file);
+  out->n += n;
+  fclose(file);
+  return true;
+}
+
+static void offer_timezones(struct csv_question *question) {
+  csv_offer(question, "timezone", CSV_SETS, slice_of("UTC"), "the times are in UTC");
+  csv_offer(question, "timezone", CSV_ASKS, slice_of("ZONE"),
+            "the times are in a zone such as Europe/Berlin, or at an offset such as -05:00");
+}
+
+static void open_timezone(struct csv *csv) {
+  const char *name = csv->options.timezone;
+  int offset_s;
+  if (name == NULL) return;
+  if (csv_read_offset(name, &offset_s)) {
+    csv->timezone = (struct csv_timezone){.standard_s = offset_s, .summer_s = offset_s};
+    return;
+  }
+  if (load_zone_file(name, &csv->zone_file) &&
+      csv_timezone_read(&csv->timezone, slice_of_bytes(&csv->zone_file)))
+    return;
+  csv->timezone = (struct csv_timezone){0};
+  offer_timezones(csv_ask(
+      csv, 0, "the time zone %s is unknown. Check its spelling, and that the package tzdata is installed%s",
+      csv_show(slice_of(name)).text,
+      csv->options.is_request ? " at the leader. In a URL, write + as %2B" : ""));
+}
+
+void csv_check_date_options(struct csv *csv) {
+  const struct csv_options *options = &csv->options;
+  if (options->timezone == NULL && options->dates == CSV_DATES_AUTO && options->century == 0) return;
+  open_timezone(csv);
+  /* A script may give these options for all files of a database, though some have no dates. But where the
+   * schema knows no times at all, the user would wrongly trust that they were converted. */
+  if (options->schema == NULL || !schema_has_field_types(options->schema))
+    csv_ask(csv, 0,
+            "dates and times are only converted for a table or a strict schema. Declare one first, or leave "
+            "out %s",
+            options->is_request ? "timezone, dates and century" : "--timezone, --dates and --century");
+}
+
+void csv_declare_column(struct csv *csv, struct csv_column *column, size_t *budget) {
+  static const struct {
+    unsigned field_kinds;
+    enum csv_kind kind;
+  } readings[] = {{KIND_TEXT, CSV_TEXT},        {KIND_NUMBER, CSV_NUMBERS},
+                  {KIND_BOOLEAN, CSV_BOOLEANS}, {KIND_DATE, CSV_DATES},
+                  {KIND_TIME, CSV_TIMES},       {KIND_ARRAY, CSV_JSON},
+                  {KIND_OBJECT, CSV_JSON},      {KIND_ARRAY | KIND_OBJECT, CSV_JSON}};
+  assert(csv->options.schema != NULL);
+  if (column->member.n == 0 || column->is_left_out) return;
+  csv->cell.n = 0;
+  json_decode(slice_of_bytes(&column->member), &csv->cell);
+  column->field = schema_summarize_field(csv->options.schema, slice_of_bytes(&csv->cell), budget);
+  const unsigned kinds = column->field.kinds & ~(unsigned)KIND_NULL;
+  /* The user's options come before the schema. */
+  if (column->stays_text || ((column->has_numbers || column->wants_integers) && kinds != KIND_NUMBER)) return;
+  for (size_t i = 0; i < sizeof readings / sizeof *readings; i++) {
+    if (readings[i].field_kinds != kinds) continue;
+    column->is_declared = true;
+    column->kind = readings[i].kind;
+  }
+}
+
+/* ---- Cells ---- */
+
+/* Keeps the first example of its sort. */
+static void note_cell(const struct csv *csv, struct csv_example *example, size_t column) {
+  if (example->line == 0) *example = (struct csv_example){csv->row.line, csv->row.cells[column].text, column};
+}
+
+static void check_day_and_month(struct csv *csv, size_t i, const struct csv_date *date) {
+  struct csv_doubts *doubts = &csv->check->doubts;
+  struct csv_column *column = &csv->columns.all[i];
+  const bool needs_day_first = date->day > 12 && date->month <= 12,
+             needs_month_first = date->month > 12 && date->day <= 12;
+  if (date->form == DATE_WITH_DOTS && needs_month_first) note_cell(csv, &doubts->dotted_month_first, i);
+  if (date->form != DATE_IN_EITHER_ORDER || date->day == date->month) return;
+  note_cell(csv, &column->either_order, i);
+  if (date->has_short_year) return; /* 26/03/01 proves nothing, since it may begin with the year */
+  if (needs_day_first) note_cell(csv, &doubts->day_first, i);
+  if (needs_month_first) note_cell(csv, &doubts->month_first, i);
+  if (needs_day_first || needs_month_first) column->proves_order = true;
+}
+
+static void check_date(struct csv *csv, size_t i, struct slice text) {
+  struct csv_doubts *doubts = &csv->check->doubts;
+  struct csv_column *column = &csv->columns.all[i];
+  struct csv_date date;
+  if (column->kind == CSV_TIMES ? time_is_stored(text) : time_is_date(text)) return;
+  doubts->relies_on_schema = true;
+  if (!csv_date_parse(text, &date)) return; /* the schema will refuse this row */
+  check_day_and_month(csv, i, &date);
+  if (date.has_short_year) note_cell(csv, &doubts->short_year, i);
+  if (column->kind != CSV_TIMES) return;
+  if (date.is_cut) column->times_cut++;
+  if (date.has_offset) return;
+  note_cell(csv, &doubts->local_time, i);
+  column->has_local_times = true;
+}
+
+/* True if the cell looks as if MySQL had escaped it. Only its tab-separated output has \n and \t. */
+static bool has_escape(const struct csv *csv, const struct csv_column *column, struct slice text) {
+  const bool has_tabs = csv->reader.separator == '\t';
+  if (column->kind == CSV_JSON && !has_tabs) return false; /* JSON has escapes of its own */
+  const char *backslash = memchr(text.at, '\\', text.n - 1);
+  return backslash != NULL && strchr(has_tabs ? "\\\n\tnrt0" : "\\\n", backslash[1]) != NULL;
+}
+
+void csv_check_declared_cell(struct csv *csv, size_t i) {
+  struct csv_doubts *doubts = &csv->check->doubts;
+  struct csv_column *column = &csv->columns.all[i];
+  const struct csv_cell *cell = &csv->row.cells[i];
+  bool is_true;
+  assert(column->is_declared && cell->text.n > 0);
+  if (has_escape(csv, column, cell->text)) note_cell(csv, &doubts->escape, i);
+  switch (column->kind) {
+  case CSV_TEXT:
+    if (csv_has_export_mark(cell->text)) note_cell(csv, &doubts->apostrophe, i);
+    if (!column->is_id && csv_null_word(csv, cell) != NULL) note_cell(csv, &doubts->null_word, i);
+    break;
+  case CSV_NUMBERS:
+    if (csv_has_export_mark(cell->text)) note_cell(csv, &doubts->apostrophe, i);
+    if (column->currency == NULL) column->currency = csv_find_currency(cell->text);
+    break;
+  case CSV_BOOLEANS:
+    if (!csv_boolean(cell->text, &is_true)) doubts->relies_on_schema = true;
+    break;
+  case CSV_DATES:
+  case CSV_TIMES:
+    check_date(csv, i, cell->text);
+    break;
+  case CSV_JSON:
+    doubts->relies_on_schema = true;
+    break;
+  }
+}
+
+/* ---- After the last row ---- */
+
+static struct csv_question *ask_because(struct csv *csv, struct csv_example example, const char *reason) {
+  struct csv_question *question = csv_ask_about(csv, example.column, example);
+  bytes_append_string(&question->sentence, reason);
+  return question;
+}
+
+/* Each column must prove the order for itself, and all must agree. */
+static void decide_date_order(struct csv *csv) {
+  const struct csv_doubts *doubts = &csv->check->doubts;
+  struct csv_question *question = NULL;
+  csv->columns.dates = csv->options.dates;
+  if (doubts->dotted_month_first.line > 0 && csv->options.dates != CSV_DAY_FIRST)
+    csv_offer(
+        ask_because(csv, doubts->dotted_month_first,
+                    ", but a date with dots must begin with the day. If the month comes first, use slashes"),
+        "dates", CSV_SETS, slice_of("dmy"), "the day comes first; refuse such rows");
+  if (csv->options.dates != CSV_DATES_AUTO) return;
+  if (doubts->day_first.line > 0) csv->columns.dates = CSV_DAY_FIRST;
+  if (doubts->month_first.line > 0) csv->columns.dates = CSV_MONTH_FIRST;
+  if (doubts->day_first.line > 0 && doubts->month_first.line > 0) {
+    question = ask_because(csv, doubts->day_first, ", which begins with the day");
+    bytes_printf(&question->sentence, ", but line %" PRIu64 " has %s", doubts->month_first.line,
+                 csv_show(doubts->month_first.text).text);
+  }
+  for (size_t i = 0; i < csv->columns.n && question == NULL; i++) {
+    const struct csv_column *column = &csv->columns.all[i];
+    if (column->either_order.line > 0 && !column->proves_order)
+      question = ask_because(csv, column->either_order, ", where the order of day and month is unknown");
+  }
+  if (question == NULL) return;
+  csv_offer(question, "dates", CSV_SETS, slice_of("dmy"), "all dates are day/month/year");
+  csv_offer(question, "dates", CSV_SETS, slice_of("mdy"), "all dates are month/day/year");
+}
+
+static void offer_text(struct csv_question *question, struct csv_example example) {
+  struct csv_answer *answer =
+      csv_offer(question, "text", CSV_ADDS, slice_of("#"), "keep this column's text as it is");
+  bytes_append_u64(&answer->value, example.column + 1);
+}
+
+static void ask_about_text(struct csv *csv) {
+  const struct csv_doubts *doubts = &csv->check->doubts;
+  if (doubts->null_word.line > 0 && csv->null_word == NULL) {
+    struct csv_question *question = ask_because(csv, doubts->null_word, ", which may mean no value");
+    csv_offer(question, "null", CSV_SETS, doubts->null_word.text,
+              "treat such cells as empty, in all columns");
+    offer_text(question, doubts->null_word);
+  }
+  if (doubts->apostrophe.line > 0) {
+    struct csv_question *question =
+        ask_because(csv, doubts->apostrophe, ", with an apostrophe as Coracle's exports add it");
+    csv_offer(question, "exported", CSV_SETS, slice_of("true"),
+              "Coracle exported this file; remove such apostrophes");
+    offer_text(question, doubts->apostrophe);
+  }
+  if (doubts->escape.line > 0 && csv->options.escapes == CSV_ESCAPES_AUTO) {
+    struct csv_question *question =
+        ask_because(csv, doubts->escape, ", with a backslash that may be an escape");
+    csv_offer_escapes(question);
+    csv_offer(question, "escapes", CSV_SETS, slice_of("none"), "backslashes are part of the text");
+  }
+}
+
+void csv_decide_declared_columns(struct csv *csv) {
+  const struct csv_doubts *doubts = &csv->check->doubts;
+  decide_date_order(csv);
+  if (doubts->short_year.line > 0 && csv->options.century == 0) {
+    struct csv_question *question = ask_because(csv, doubts->short_year, ", whose year has only two digits");
+    csv_offer(question, "century", CSV_SETS, slice_of("2000"),
+              "such dates end with a year from 2000 to 2099");
+    csv_offer(question, "century", CSV_SETS, slice_of("1930"),
+              "such dates end with a year from 1930 to 2029");
+  }
+  if (doubts->local_time.line > 0 && csv->options.timezone == NULL)
+    offer_timezones(ask_because(csv, doubts->local_time, ", which has no time zone"));
+  const bool relies_on_schema =
+      doubts->relies_on_schema || csv->null_word != NULL || schema_is_table(csv->options.schema);
+  if (relies_on_schema && !csv->options.exported) ask_about_text(csv);
+}

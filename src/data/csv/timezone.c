@@ -1,0 +1,169 @@
+#include "csv/timezone.h"
+
+#include <assert.h>
+#include <ctype.h>
+
+int64_t csv_days_since_1970(int year, int month, int day) {
+  enum { DAYS_BEFORE_1970 = 719528 };
+  static const int days_before_month[] = {0, 31, 59, 90, 120, 151, 181, 212, 243, 273, 304, 334, 365};
+  assert(year >= 0 && month >= 1 && month <= 13);
+  /* Of the Februaries that have passed since the year 0, the first and every fourth had a leap day, except
+   * in three of four centuries. */
+  const int februaries = month > 2 ? year + 1 : year;
+  const int leap_days = (februaries + 3) / 4 - (februaries + 99) / 100 + (februaries + 399) / 400;
+  return (int64_t)365 * year + leap_days + days_before_month[month - 1] + day - 1 - DAYS_BEFORE_1970;
+}
+
+/* ---- Offsets and rules as text ---- */
+
+bool csv_take(const char **at, char c) {
+  if (**at != c) return false;
+  ++*at;
+  return true;
+}
+
+int csv_take_digits(const char **at, int digits_max, int *value) {
+  int n = 0;
+  *value = 0;
+  for (; n < digits_max && **at >= '0' && **at <= '9'; n++, ++*at) *value = 10 * *value + (**at - '0');
+  return n;
+}
+
+/* Takes hours with an optional sign, minutes and seconds. */
+static bool take_duration(const char **at, int *duration_s) {
+  int hours, minutes = 0, seconds = 0;
+  const bool is_negative = csv_take(at, '-');
+  if (!is_negative) csv_take(at, '+');
+  if (csv_take_digits(at, 2, &hours) == 0) return false;
+  const bool has_minutes = csv_take(at, ':') || isdigit((unsigned char)**at);
+  if (has_minutes && csv_take_digits(at, 2, &minutes) != 2) return false;
+  if (csv_take(at, ':') && csv_take_digits(at, 2, &seconds) != 2) return false;
+  *duration_s = hours * HOUR_S + minutes * MINUTE_S + seconds;
+  if (is_negative) *duration_s = -*duration_s;
+  return minutes < 60 && seconds < 60;
+}
+
+bool csv_read_offset(const char *text, int *offset_s) {
+  const struct slice name = {text, strcspn(text, "+-")};
+  const bool names_utc = slice_is_caseless(name, "utc") || slice_is_caseless(name, "gmt");
+  *offset_s = 0;
+  text += name.n;
+  if (*text == '\0') return names_utc || slice_is_caseless(name, "z");
+  if (name.n > 0 && !names_utc) return false;
+  return take_duration(&text, offset_s) && *text == '\0' && *offset_s > -DAY_S && *offset_s < DAY_S;
+}
+
+/* Skips an abbreviation such as CET or <+03>. */
+static void skip_abbreviation(const char **at) {
+  if (csv_take(at, '<')) {
+    *at += strcspn(*at, ">\n");
+    csv_take(at, '>');
+  }
+  while (isalpha((unsigned char)**at)) ++*at;
+}
+
+/* Takes a change such as ",M10.5.0/3". */
+static bool take_change(const char **at, struct clock_change *change) {
+  if (!csv_take(at, ',') || !csv_take(at, 'M') || csv_take_digits(at, 2, &change->month) == 0) return false;
+  if (!csv_take(at, '.') || csv_take_digits(at, 1, &change->week) == 0) return false;
+  if (!csv_take(at, '.') || csv_take_digits(at, 1, &change->weekday) == 0) return false;
+  change->time_s = 2 * HOUR_S; /* the default of POSIX */
+  if (csv_take(at, '/') && !take_duration(at, &change->time_s)) return false;
+  return change->month >= 1 && change->month <= 12;
+}
+
+/* Reads a line such as "CET-1CEST,M3.5.0,M10.5.0/3", whose offsets count westwards. */
+static bool read_rule(struct csv_timezone *zone, const char *at) {
+  int west_s;
+  skip_abbreviation(&at);
+  if (!take_duration(&at, &west_s)) return false;
+  zone->standard_s = -west_s;
+  zone->summer_s = -west_s;
+  if (*at == '\n') return true;
+  skip_abbreviation(&at);
+  zone->summer_s = take_duration(&at, &west_s) ? -west_s : zone->standard_s + HOUR_S;
+  return take_change(&at, &zone->summer_begin) && take_change(&at, &zone->summer_end) && *at == '\n';
+}
+
+/* ---- A zone's file: a block with 32-bit times, the same with 64-bit times, and the rule ---- */
+
+enum { COUNTS_OFFSET = 20, HEADER_BYTES = 44, TYPE_BYTES = 6 };
+enum header_count { UTC_FLAGS, STANDARD_FLAGS, LEAP_SECONDS, CHANGES, TYPES, NAME_BYTES, HEADER_COUNTS };
+
+static uint64_t read_big_endian(const uint8_t *at, size_t bytes) {
+  uint64_t value = 0;
+  for (size_t i = 0; i < bytes; i++) value = value << 8 | at[i];
+  return value;
+}
+
+static bool take_block(struct csv_timezone *zone, struct slice *rest, size_t instant_bytes) {
+  const uint8_t *header = (const uint8_t *)rest->at;
+  uint64_t counts[HEADER_COUNTS];
+  if (rest->n < HEADER_BYTES || memcmp(header, "TZif", 4) != 0) return false;
+  for (size_t i = 0; i < HEADER_COUNTS; i++) counts[i] = read_big_endian(header + COUNTS_OFFSET + 4 * i, 4);
+  const uint64_t bytes = HEADER_BYTES + counts[CHANGES] * (instant_bytes + 1) + counts[TYPES] * TYPE_BYTES +
+                         counts[NAME_BYTES] + counts[STANDARD_FLAGS] + counts[UTC_FLAGS];
+  if (counts[LEAP_SECONDS] > 0 || bytes > rest->n) return false;
+  zone->changes_n = counts[CHANGES];
+  zone->instants = header + HEADER_BYTES;
+  zone->type_indexes = zone->instants + zone->changes_n * instant_bytes;
+  zone->types = zone->type_indexes + zone->changes_n;
+  for (size_t i = 0; i < zone->changes_n; i++)
+    if (zone->type_indexes[i] >= counts[TYPES]) return false;
+  *rest = (struct slice){rest->at + bytes, rest->n - bytes};
+  return true;
+}
+
+bool csv_timezone_read(struct csv_timezone *zone, struct slice file) {
+  if (!take_block(zone, &file, sizeof(int32_t)) || !take_block(zone, &file, sizeof(int64_t))) return false;
+  /* The last line end keeps read_rule() within the file. */
+  return file.n >= 2 && file.at[0] == '\n' && file.at[file.n - 1] == '\n' && read_rule(zone, file.at + 1);
+}
+
+/* ---- Looking up ---- */
+
+/* Returns the local time of that year's change. */
+static int64_t time_of_change(const struct clock_change *change, int year) {
+  enum { WEEKDAY_OF_1970 = 4 };
+  const int64_t first = csv_days_since_1970(year, change->month, 1);
+  const int64_t first_weekday = (first + WEEKDAY_OF_1970) % 7;
+  int64_t day = first + (change->weekday - first_weekday + 7) % 7 + (int64_t)7 * (change->week - 1);
+  if (day >= csv_days_since_1970(year, change->month + 1, 1)) day -= 7;
+  return day * DAY_S + change->time_s;
+}
+
+static int offset_by_rule(const struct csv_timezone *zone, int64_t instant_s) {
+  enum { MEAN_YEAR_S = 31556952 };
+  if (zone->summer_s == zone->standard_s || instant_s < 0) return zone->standard_s;
+  /* The year can be wrong within two days of New Year, when no rule changes the clocks. */
+  const int year = 1970 + (int)(instant_s / MEAN_YEAR_S);
+  const int64_t begin_s = time_of_change(&zone->summer_begin, year) - zone->standard_s,
+                end_s = time_of_change(&zone->summer_end, year) - zone->summer_s;
+  const bool has_begun = instant_s >= begin_s, has_ended = instant_s >= end_s;
+  /* In the south, a year begins and ends in summer. */
+  const bool is_summer = begin_s < end_s ? has_begun && !has_ended : has_begun || !has_ended;
+  return is_summer ? zone->summer_s : zone->standard_s;
+}
+
+static int offset_at(const struct csv_timezone *zone, int64_t instant_s) {
+  size_t passed_n = 0;
+  for (size_t high = zone->changes_n; passed_n < high;) {
+    const size_t middle = (passed_n + high) / 2;
+    if ((int64_t)read_big_endian(zone->instants + middle * sizeof(int64_t), sizeof(int64_t)) <= instant_s)
+      passed_n = middle + 1;
+    else
+      high = middle;
+  }
+  if (passed_n == zone->changes_n) return offset_by_rule(zone, instant_s);
+  const size_t type = passed_n > 0 ? zone->type_indexes[passed_n - 1] : 0;
+  return (int32_t)read_big_endian(zone->types + type * TYPE_BYTES, sizeof(int32_t));
+}
+
+bool csv_timezone_find_offset(const struct csv_timezone *zone, int64_t local_s, int *offset_s) {
+  /* An offset is less than a day, so it is that of the day before or that of the day after. */
+  const int before_s = offset_at(zone, local_s - DAY_S), after_s = offset_at(zone, local_s + DAY_S);
+  const bool fits_before = offset_at(zone, local_s - before_s) == before_s;
+  const bool fits_after = after_s != before_s && offset_at(zone, local_s - after_s) == after_s;
+  *offset_s = fits_before ? before_s : after_s;
+  return fits_before != fits_after;
+}

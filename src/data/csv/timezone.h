@@ -1,0 +1,42 @@
+/* Converts local times to UTC, by a fixed offset or by a zone of the host's database (RFC 8536).
+ *
+ * The C library has one zone for the whole process, which a node cannot change for a request. */
+#ifndef CORACLE_CSV_TIMEZONE_H
+#define CORACLE_CSV_TIMEZONE_H
+
+#include "base/bytes.h"
+
+enum { MINUTE_S = 60, HOUR_S = 60 * MINUTE_S, DAY_S = 24 * HOUR_S };
+
+/* A yearly change of the clocks, such as at 02:00 on the last Sunday of March. */
+struct clock_change {
+  int month, week, weekday; /* from 1; from 1, and 5 is the last; from 0 for Sunday */
+  int time_s;               /* after local midnight, by the clock before the change */
+};
+
+/* All offsets count eastwards. An all-zero struct is UTC. */
+struct csv_timezone {
+  /* The changes that the zone's file lists. These point into the file. */
+  const uint8_t *instants, *type_indexes, *types;
+  size_t changes_n;
+  /* The rule for all later times. */
+  int standard_s, summer_s;
+  struct clock_change summer_begin, summer_end; /* unused if the two offsets are equal */
+};
+
+/* Reads Z, UTC, GMT, +02, +0200, +02:00 or +00:53:28. An offset may also follow UTC or GMT. */
+bool csv_read_offset(const char *text, int *offset_s);
+/* Reads a zone's file, which must stay in place. Returns false if it is none, or counts leap seconds. */
+bool csv_timezone_read(struct csv_timezone *, struct slice file);
+/* Finds the offset of a local time, which is given in seconds as if it were UTC. Returns false if a change of
+ * the clocks has skipped or repeated that time. */
+bool csv_timezone_find_offset(const struct csv_timezone *, int64_t local_s, int *offset_s);
+
+/* Returns the days since 1970-01-01. The year is 0 or later, and month 13 is the next January. */
+int64_t csv_days_since_1970(int year, int month, int day);
+/* Takes the character off the text, if the text begins with it. */
+bool csv_take(const char **at, char);
+/* Takes up to `digits_max` digits off the text, and returns how many there were. */
+int csv_take_digits(const char **at, int digits_max, int *value);
+
+#endif

@@ -1,0 +1,217 @@
+/* Turns the cells of a row into the values of a document. */
+#include "csv/dates.h"
+#include "csv/internal.h"
+#include "schema/completion.h"
+
+/* ---- Cells with a value ---- */
+
+static bool append_json(const struct csv *csv, struct slice text, struct bytes *out) {
+  struct json_error error;
+  if (!json_check(text, csv->options.seed, &error)) return false;
+  /* A document takes one line. In valid JSON, a line break can only be white space. */
+  for (size_t i = 0; i < text.n; i++)
+    bytes_append(out, text.at[i] == '\n' || text.at[i] == '\r' ? " " : &text.at[i], 1);
+  return true;
+}
+
+static bool append_boolean(struct slice text, struct bytes *out) {
+  bool is_true;
+  if (!csv_declared_boolean(text, &is_true)) return false;
+  bytes_append_string(out, is_true ? "true" : "false");
+  return true;
+}
+
+/* Takes an element of PostgreSQL's array off the text, and decodes it. The comma stays. */
+static bool take_element(struct slice *rest, struct bytes *element) {
+  bool is_in_quotes = false;
+  size_t i = 0;
+  element->n = 0;
+  for (; i < rest->n && (is_in_quotes || rest->at[i] != ','); i++) {
+    if (rest->at[i] == '"') {
+      /* Quotes enclose a whole element, which tells an array from a JSON object. */
+      const bool is_at_end = i + 1 == rest->n || rest->at[i + 1] == ',';
+      if (is_in_quotes ? !is_at_end : i > 0) return false;
+      is_in_quotes = !is_in_quotes;
+      continue;
+    }
+    if (!is_in_quotes && strchr("{} ", rest->at[i]) != NULL) return false;
+    if (rest->at[i] == '\\' && i + 1 < rest->n) i++;
+    bytes_append(element, &rest->at[i], 1);
+  }
+  *rest = (struct slice){rest->at + i, rest->n - i};
+  return i > 0 && !is_in_quotes;
+}
+
+static bool append_element(const struct csv *csv, unsigned kinds, struct slice text, struct bytes *out) {
+  kinds &= ~(unsigned)KIND_NULL;
+  if (kinds == KIND_BOOLEAN) return append_boolean(text, out);
+  if (kinds == KIND_NUMBER || kinds == KIND_OBJECT) return append_json(csv, text, out);
+  if (kinds != KIND_TEXT && kinds != KIND_DATE && kinds != KIND_TIME) return false;
+  name_quote(text, out);
+  return true;
+}
+
+/* Converts an array of one dimension, such as {a,"b c",NULL}. After a failure, a part may be appended. */
+static bool append_postgresql_array(const struct csv *csv, unsigned element_kinds, struct slice text,
+                                    struct bytes *out) {
+  if (text.n < 2 || text.at[text.n - 1] != '}') return false;
+  struct slice rest = {text.at + 1, text.n - 2};
+  struct bytes element = {0};
+  bool is_valid = true, has_more = rest.n > 0;
+  bytes_append_string(out, "[");
+  while (is_valid && has_more) {
+    const bool is_quoted = *rest.at == '"'; /* the closing brace follows an empty rest */
+    is_valid = take_element(&rest, &element);
+    if (!is_quoted && slice_is(slice_of_bytes(&element), "NULL"))
+      bytes_append_string(out, "null");
+    else if (is_valid)
+      is_valid = append_element(csv, element_kinds, (struct slice){bytes_text(&element), element.n}, out);
+    has_more = rest.n > 0;
+    if (has_more) {
+      bytes_append_string(out, ",");
+      rest = (struct slice){rest.at + 1, rest.n - 1};
+    }
+  }
+  bytes_append_string(out, "]");
+  bytes_close(&element);
+  return is_valid;
+}
+
+/* Returns false if the text, which is not empty, stays text. A part may be appended then. */
+static bool append_converted(const struct csv *csv, const struct csv_column *column, struct slice text,
+                             struct bytes *out) {
+  switch (column->kind) {
+  case CSV_TEXT:
+    return false;
+  case CSV_NUMBERS:
+    /* An id keeps its spelling, or it would name another document. */
+    if (column->is_id) return strchr("-0123456789", *text.at) != NULL && append_json(csv, text, out);
+    return csv_column_number(column, text, csv->columns.decimal, out);
+  case CSV_BOOLEANS:
+    return append_boolean(text, out);
+  case CSV_DATES:
+  case CSV_TIMES:
+    return csv_date_append(csv, column->kind, text, out);
+  case CSV_JSON:
+    if (*text.at == '{' && (column->field.kinds & KIND_OBJECT) == 0)
+      return append_postgresql_array(csv, column->field.element_kinds, text, out);
+    /* A cell with JSON's null removes the field in a merge, as it does in NDJSON. */
+    return append_json(csv, text, out);
+  }
+  return false;
+}
+
+/* Appends a cell of a table that Coracle exported. In an export, a string is quoted, and has a leading
+ * apostrophe if a spreadsheet would misread it. An array or object is quoted JSON. */
+static void append_exported(struct csv *csv, const struct csv_column *column, const struct csv_cell *cell,
+                            struct bytes *out) {
+  bool is_true;
+  csv->cell.n = 0;
+  csv_cell_append(cell, &csv->cell);
+  const bool has_mark = cell->text.n > 0 && *cell->text.at == '\'';
+  const struct slice text = has_mark ? (struct slice){(const char *)csv->cell.data + 1, csv->cell.n - 1}
+                                     : slice_of_bytes(&csv->cell);
+  const char first = text.n > 0 ? *text.at : ' ';
+  /* An integer that is too long for a spreadsheet has the apostrophe too. If a spreadsheet saved the table
+   * again, most quotes are gone, and such an integer cannot be told from a string. */
+  const bool is_number = !cell->is_quoted && (first == '-' || (first >= '0' && first <= '9')) &&
+                         (csv->check->has_quoted_names || !(has_mark || column->has_codes));
+  if (column->stays_text || (column->is_declared && column->kind == CSV_TEXT)) {
+    name_quote(text, out);
+    return;
+  }
+  const bool is_container = !has_mark && (first == '[' || first == '{');
+  if ((is_number || is_container) && append_json(csv, text, out)) return;
+  if (!cell->is_quoted && !has_mark && csv_boolean(text, &is_true)) {
+    bytes_append_string(out, is_true ? "true" : "false");
+    return;
+  }
+  if (is_number && !has_mark && csv->options.decimal == CSV_DECIMAL_COMMA) {
+    const bool is_appended = csv_number(text, CSV_DECIMAL_COMMA, false, out);
+    if (is_appended) return;
+  }
+  name_quote(text, out);
+}
+
+static void append_value(struct csv *csv, const struct csv_column *column, const struct csv_cell *cell,
+                         struct bytes *out) {
+  /* A spreadsheet that saves an export again may change the spelling of these kinds. */
+  const bool is_converted =
+      column->kind == CSV_BOOLEANS || column->kind == CSV_DATES || column->kind == CSV_TIMES;
+  if (csv->options.exported && !is_converted) {
+    append_exported(csv, column, cell, out);
+    return;
+  }
+  const size_t out_n = out->n;
+  csv->cell.n = 0;
+  csv_cell_append(cell, &csv->cell);
+  if (append_converted(csv, column, slice_of_bytes(&csv->cell), out)) return;
+  out->n = out_n;
+  name_quote(slice_of_bytes(&csv->cell), out);
+}
+
+/* ---- Cells without a value ---- */
+
+static bool has_value(const struct csv *csv, const struct csv_column *column, const struct csv_cell *cell) {
+  if (csv_is_null(csv, cell)) return false;
+  if (csv->null_word != NULL && column->is_declared && !column->is_id && !cell->is_quoted &&
+      slice_is(cell->text, csv->null_word))
+    return false;
+  if (!csv->options.exported || column->stays_text) return !csv_is_left_out(csv, column, cell->text);
+  /* In an export, "" is an empty string, and a cell with nothing in it has no value. */
+  return cell->text.n > 0 || (cell->is_quoted && column->kind == CSV_TEXT);
+}
+
+/* True if the file tells an empty string from no value, and the cell is the former. */
+static bool is_empty_string(const struct csv *csv, const struct csv_column *column,
+                            const struct csv_cell *cell, bool is_all_quoted) {
+  const struct field_summary *field = &column->field;
+  if (cell->text.at == NULL || cell->text.n > 0 || (field->kinds & ~(unsigned)KIND_NULL) != KIND_TEXT)
+    return false;
+  if (csv->options.null != NULL || csv->null_word != NULL || csv->reader.reads_escapes) return true;
+  /* A program that quotes every cell writes "" for both. Then it is a string only if nothing else fits. */
+  if (is_all_quoted) return field->is_required && !field->is_nullable && !field->has_default;
+  return cell->is_quoted;
+}
+
+/* Returns the JSON for a cell without a value, or NULL if its field is left out. */
+static const char *value_of_empty_cell(const struct csv *csv, const struct csv_column *column,
+                                       const struct csv_cell *cell, bool is_all_quoted) {
+  const struct field_summary *field = &column->field;
+  if (csv->options.schema == NULL || csv->options.is_merge || column->is_id) return NULL;
+  /* Outside tables, a row that is valid without the field is stored as it is without a schema. */
+  if (!field->is_required && !schema_is_table(csv->options.schema)) return NULL;
+  if (is_empty_string(csv, column, cell, is_all_quoted)) return "\"\"";
+  /* Databases export null as an empty cell, which a default must not replace. */
+  if (field->is_nullable && (field->is_required || field->has_default)) return "null";
+  return NULL;
+}
+
+/* ---- The row ---- */
+
+void csv_append_document(struct csv *csv, struct bytes *out) {
+  static const struct csv_cell missing_cell = {0};
+  const struct csv_row *row = &csv->row;
+  bool is_all_quoted = true;
+  for (size_t i = 0; i < row->cells_n && is_all_quoted; i++) is_all_quoted = row->cells[i].is_quoted;
+  bytes_append_string(out, "{");
+  const size_t begin = out->n;
+  for (size_t i = 0; i < csv->columns.n; i++) {
+    const struct csv_column *column = &csv->columns.all[i];
+    const struct csv_cell *cell = i < row->cells_n ? &row->cells[i] : &missing_cell;
+    if (column->is_left_out || column->member.n == 0) continue;
+    const char *empty_value = NULL;
+    if (!has_value(csv, column, cell)) {
+      empty_value = value_of_empty_cell(csv, column, cell, is_all_quoted);
+      if (empty_value == NULL) continue;
+    }
+    if (out->n > begin) bytes_append_string(out, ",");
+    bytes_append_slice(out, slice_of_bytes(&column->member));
+    bytes_append_string(out, ":");
+    if (empty_value != NULL)
+      bytes_append_string(out, empty_value);
+    else
+      append_value(csv, column, cell, out);
+  }
+  bytes_append_string(out, "}");
+}
