@@ -64,6 +64,13 @@
                   "stray quotes might swallow rows.",                                                        \
       },                                                                                                     \
       {                                                                                                      \
+          CHOICE_OPTION("escapes", offsetof(type, csv.escapes)),                                             \
+          .choices = CSV_ESCAPES,                                                                            \
+          .initial = "auto",                                                                                 \
+          .help = "With backslash, a backslash escapes the next character, as in the files of MySQL. "       \
+                  "auto means none, but an import with a schema may detect escapes, or ask.",                \
+      },                                                                                                     \
+      {                                                                                                      \
           FLAG_OPTION("exported", offsetof(type, csv.exported)),                                             \
           .help = "Read the file as a CSV export from Coracle: restore each cell's original JSON type, and " \
                   "remove the leading apostrophe that the export adds to keep spreadsheets from changing a " \

@@ -41,7 +41,7 @@ export class ImportDialog {
       oninput: () => this.type(),
     });
     const ways = Object.entries(EXISTING).map(([value, text]) => make('option', { value }, text));
-    this.existing = make('select', { onchange: () => this.showLine() }, ...ways);
+    this.existing = make('select', { onchange: () => this.chooseExisting() }, ...ways);
     this.state = make('p', { class: 'about', role: 'status' });
     this.bar = make('progress', { 'aria-label': 'Progress', max: 1, hidden: true });
     this.faults = make('ul', { class: 'faults', tabindex: 0, 'aria-label': 'Rejected documents', hidden: true });
@@ -86,6 +86,11 @@ export class ImportDialog {
       make('footer', { class: 'actions' }, this.start, this.cancel, this.download),
       this.line.element,
     );
+  }
+
+  chooseExisting() {
+    this.reading.setMerging(this.existing.value === 'merge');
+    this.showLine();
   }
 
   type() {

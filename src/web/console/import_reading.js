@@ -16,6 +16,7 @@ const ENCODINGS = [
   ...['macintosh', 'shift_jis', 'gbk', 'big5', 'euc-kr'],
 ];
 const NO_OR_YES = [['', 'no'], ['true', 'yes']]; // prettier-ignore
+const DATE_ORDERS = [['dmy', 'day/month/year'], ['mdy', 'month/day/year']]; // prettier-ignore
 const ID_NAME = /^(?:_?id|key|sku|ean|gtin|isbn|code|slug|uuid|guid|nr|no|number|nummer)\.?$/i;
 const ID_ENDING = /(?:_id|Id|ID|[-_ ](?:[Nn]r|[Nn]o|[Cc]ode|[Kk]ey))\.?$/;
 const ID_VALUE = /^(?:"[^]+"|\d+|\{\s*"\$oid"[^]+)$/;
@@ -73,6 +74,7 @@ export class Reading {
     this.options = {};
     /** Of the members. @type {string[]} */
     this.names = [];
+    this.isMerging = false;
     this.isOpen = false; // the part with how the table is read
     this.looking = new AbortController();
   }
@@ -98,6 +100,13 @@ export class Reading {
     this.look({});
   }
 
+  /** A merge leaves out the empty cells that would otherwise become null. @param {boolean} isMerging */
+  setMerging(isMerging) {
+    if (isMerging === this.isMerging) return;
+    this.isMerging = isMerging;
+    if (this.source instanceof TableFile) this.look({});
+  }
+
   /** Reads the file with what was chosen now. @param {ReadingOptions} chosen */
   async look(chosen) {
     const signal = this.restart();
@@ -105,7 +114,7 @@ export class Reading {
     if (!source) return;
     const { id } = this.options;
     const open = () => source.open(this.options, LOOKED_AT, signal, this.onRead);
-    this.options = { ...this.options, id: undefined, ...chosen };
+    this.options = { ...this.options, id: undefined, existing: this.isMerging ? 'merge' : undefined, ...chosen };
     this.onRead(0);
     /** @type {Question[]} */
     let questions;
@@ -179,10 +188,12 @@ export class Reading {
     const ids = [['', 'generate ids'], ...(this.names ?? []).map((name) => [name])];
     const report = this.source instanceof TableFile ? this.source.report : {};
     const signed = report.columns?.filter((column) => column.has_signs) ?? [];
+    const noted = report.columns?.filter(({ name, note }) => note && name !== this.options.id) ?? [];
     const before = this.options.numbers ? `${this.options.numbers},` : '';
     this.renew(
       choose('Field to use as id', ids, this.options.id, (id = '') => this.look({ id })),
       make('div', { class: 'scroll', role: 'region', tabindex: 0, 'aria-label': 'The first documents' }, table),
+      ...noted.map(({ name, note }) => make('p', { class: 'about' }, `${name}: ${note}.`)),
       report.looks_exported &&
         this.offer({ label: 'Read the file as a Coracle export', parameter: 'exported', value: 'true' }),
       ...signed.map(({ name }) =>
@@ -196,9 +207,10 @@ export class Reading {
   ways() {
     const { source, options } = this;
     if (!(source instanceof TableFile)) return undefined;
-    const { encoding, separator, decimal, quotes, exported, header, last } = options;
-    const line = (/** @type {string} */ label, /** @type {'header' | 'last'} */ name, value = '') => {
-      const input = make('input', { type: 'number', min: 1, value: value || undefined, 'data-key': name });
+    const { encoding, separator, decimal, quotes, exported, escapes, dates, header } = options;
+    /** @param {string} label @param {string} name @param {'number' | 'text'} type */
+    const field = (label, name, type, value = options[name]) => {
+      const input = make('input', { type, min: type === 'number' && 1, value, 'data-key': name });
       input.addEventListener('change', () => this.look({ [name]: input.value || undefined }));
       return make('label', {}, label, input);
     };
@@ -219,8 +231,13 @@ export class Reading {
         choose('Decimal separator', decimals, decimal, (value) => this.look({ decimal: value })),
         choose('Quotes', [found(''), ['double'], ['none']], quotes, (value) => this.look({ quotes: value })),
         choose('Exported by Coracle', NO_OR_YES, exported, (value) => this.look({ exported: value })),
-        line('Header line', 'header', header ?? report.header?.toString()),
-        line('Last line to import', 'last', last),
+        choose('Escapes', [found(report.escapes), ['backslash'], ['none']], escapes, (value) => this.look({ escapes: value })),
+        choose('Dates', [found(''), ...DATE_ORDERS], dates, (value) => this.look({ dates: value })),
+        field('Time zone', 'timezone', 'text'),
+        field('Two-digit years from', 'century', 'number'),
+        field('Word for no value', 'null', 'text'),
+        field('Header line', 'header', 'number', header ?? report.header?.toString()),
+        field('Last line to import', 'last', 'number'),
       ),
     );
   }

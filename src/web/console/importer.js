@@ -131,6 +131,12 @@ export class Importer {
     return answers;
   }
 
+  /** @param {Item} item @param {string} id
+   * @param {boolean | undefined} equal the node's comparison, if the schema has completed the document */
+  async isStored(item, id, equal) {
+    return equal ?? (await stored(this.collection, id))?.text === item.text;
+  }
+
   /** Counts what became of the documents. @param {Item[]} items @param {any[]} answers @param {boolean} isEnd
    * @param {boolean} wasLost they may have come in before, with a request whose answer was lost
    * @returns {Promise<Item[]>} those that the cluster could not take now */
@@ -139,11 +145,11 @@ export class Importer {
     this.progress.created += created;
     this.progress.replaced += replaced;
     const again = [];
-    for (const { line, status, code, id, detail } of answers) {
+    for (const { line, status, code, id, detail, equal } of answers) {
       const item = items[line - 1];
       const exists = code === 'document_exists';
       if ((status === 503 || status === OUTCOME_UNKNOWN) && !isEnd) again.push(item);
-      else if (exists && wasLost && (await stored(this.collection, id))?.text === item.text) this.progress.created++;
+      else if (exists && wasLost && (await this.isStored(item, id, equal))) this.progress.created++;
       else this.fail(item, exists ? `${id} exists already` : detail);
     }
     return again;

@@ -17,6 +17,13 @@ function itemOf(line) {
   return { text: line.slice(at + DOCUMENT.length, -1), number, source: cells };
 }
 
+/** Adds the browser's time zone to the choices of a question for one. @param {Choice[]} choices */
+function offerOwnZone(choices) {
+  const { timeZone } = Intl.DateTimeFormat().resolvedOptions();
+  if (choices[0]?.parameter !== 'timezone' || timeZone === 'UTC') return;
+  choices.unshift({ label: `the times are in ${timeZone}`, parameter: 'timezone', value: timeZone });
+}
+
 export class TableFile {
   /** @param {Blob} file @param {string} collection */
   constructor(file, collection) {
@@ -65,6 +72,7 @@ export class TableFile {
     const asking = questions.filter(({ choices }) => choices.some(asksForLine));
     for (const question of asking) question.choices = question.choices.filter((choice) => !asksForLine(choice));
     asking[0]?.choices.push(...(await this.linesBelow(table)));
+    for (const { choices } of questions) offerOwnZone(choices);
     signal.throwIfAborted();
     this.report = table;
     this.items = lines.map(itemOf);
@@ -105,7 +113,8 @@ export class TableFile {
 
   /** A row for a file with those that were refused. @param {string} cells @param {string} why */
   refusal(cells, why) {
-    return `"${why.replaceAll('"', '""')}"${cells}\n`;
+    const reason = this.report.escapes === 'backslash' ? why.replaceAll('\\', '\\\\') : why;
+    return `"${reason.replaceAll('"', '""')}"${cells}\n`;
   }
 
   /** Its first line, with the mark by which spreadsheets know UTF-8. */

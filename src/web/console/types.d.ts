@@ -241,10 +241,11 @@ interface TableReport {
   encoding?: string;
   separator?: string;
   decimal?: string;
+  escapes?: string;
   header?: number;
   rows?: number;
   looks_exported?: boolean;
-  columns?: { name: string; has_signs: boolean }[];
+  columns?: { name: string; has_signs: boolean; note?: string }[];
   cells?: string;
 }
 

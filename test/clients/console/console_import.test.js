@@ -162,6 +162,34 @@ for (const [lost, answer] of Object.entries(LOSSES)) {
   });
 }
 
+test('a file is read by the schema, also for a merge and after a lost response', { timeout: LIMIT_MS }, async (t) => {
+  const at = { type: 'string', format: 'date-time' };
+  const properties = { at, zip: { type: ['string', 'null'] }, paid: { type: 'boolean', default: false } };
+  const body = { properties, required: ['zip'] };
+  await ask(cluster.leader, 'PUT', '/v1/collections/visits/schema/current?table=true', { body });
+  const page = await open(t, `${cluster.followers[0].url}/#/c/visits`, { timezoneId: 'Europe/Berlin' });
+  const dialog = page.getByRole('dialog');
+  await press(page, 'Import');
+  await choose(page, 'visits.csv', 'id;at;zip\na;01.07.2026 12:00:00,1234;80331\n');
+  await press(dialog, 'the times are in Europe/Berlin');
+  await dialog.getByText('digits beyond milliseconds are cut from 1 time').waitFor();
+  const loseResponse = async (route) => {
+    await route.fetch();
+    await route.abort();
+  };
+  await page.route('**/v1/collections/visits?summary=true', loseResponse, { times: 1 });
+  await press(dialog, 'Import');
+  await page.getByText('Done. 1 document read: 1 new.').waitFor();
+
+  await choose(page, 'paid.csv', 'id;zip;paid\na;;t\n');
+  await dialog.getByRole('cell', { name: 'null' }).waitFor();
+  await dialog.getByLabel('If an id exists already').selectOption('merge');
+  await dialog.getByRole('cell', { name: 'null' }).waitFor({ state: 'detached' });
+  await press(dialog, 'Import');
+  await page.getByText('Done. 1 document read: 0 new, 1 merged.').waitFor();
+  assert.deepEqual(await get('visits/a'), { id: 'a', at: '2026-07-01T10:00:00.123Z', zip: '80331', paid: true });
+});
+
 test('a large import is cancelled', { timeout: LIMIT_MS }, async (t) => {
   const page = await open(t, `${cluster.leader.url}/#/c/large`);
   const dialog = page.getByRole('dialog');

@@ -156,10 +156,11 @@ def test_a_time_that_is_text_gets_a_warning(leader):
 
 
 def test_an_import_names_the_option_for_text(leader, tmp_path):
+    """The field allows two types, so the schema does not decide how its column is read."""
     (tmp_path / "zips.csv").write_text("id,zip\na,12345\n")
     words = ("import", tmp_path / "zips.csv", "--node", leader.address)
     for strict in ("true", "false"):
-        declare(leader, "zips", f"?strict={strict}", zip=TEXT)
+        declare(leader, "zips", f"?strict={strict}", zip={"type": ["string", "array"]})
         assert "--text=COLUMN" in run(tmp_path, *words).stderr
     run(tmp_path, *words, "--text=zip", status=0)
 

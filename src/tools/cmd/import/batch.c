@@ -141,6 +141,22 @@ static bool is_compared(const struct import_target *target, const struct import_
   return item->outcome == IMPORT_WAITS && (item->exists || target->existing == IMPORT_REPLACE);
 }
 
+/* Settles an item whose id exists, unless it has to replace a different document. */
+static void take_comparison(struct import_target *target, struct import_item *item, bool is_equal) {
+  if (is_equal && item->may_be_stored) {
+    /* An earlier attempt may have stored it, and its answer was lost. */
+    settle(target, item, item->is_other ? IMPORT_REPLACED : IMPORT_CREATED);
+  } else if (is_equal) {
+    settle(target, item, IMPORT_UNCHANGED);
+  } else if (target->existing == IMPORT_REPLACE) {
+    item->is_other = true;
+  } else {
+    refuse(target, item,
+           slice_of("a different document with this id already exists. Pass --existing=replace or "
+                    "--existing=merge to change the existing document"));
+  }
+}
+
 /* Compares a document of the cluster with the one of the batch that has its id. */
 static void compare(struct import_target *target, struct slice there) {
   const struct import_batch *batch = target->batch;
@@ -154,19 +170,7 @@ static void compare(struct import_target *target, struct slice there) {
   bytes_close(&id);
   if (i == target->asked_end) return;
   struct import_item *item = &batch->items[i];
-  if (slice_equal(import_slice(batch, item->text), there)) {
-    /* An earlier attempt may have stored it, and its answer was lost. */
-    settle(target, item,
-           !item->may_be_stored ? IMPORT_UNCHANGED
-           : item->is_other     ? IMPORT_REPLACED
-                                : IMPORT_CREATED);
-  } else if (target->existing == IMPORT_REPLACE) {
-    item->is_other = true;
-  } else {
-    refuse(target, item,
-           slice_of("a different document with this id already exists. Pass --existing=replace or "
-                    "--existing=merge to change the existing document"));
-  }
+  take_comparison(target, item, slice_equal(import_slice(batch, item->text), there));
 }
 
 static bool take_documents(void *context, struct slice piece) {
@@ -253,7 +257,11 @@ static void take_result(struct import_target *target, struct slice result) {
   const char *first_end =
       slice_is(slice_of_bytes(&code), "document_too_large") ? memmem(detail.data, detail.n, ". ", 2) : NULL;
   if (first_end != NULL) detail.n = (size_t)(first_end - (const char *)detail.data);
-  if (slice_is(slice_of_bytes(&code), "document_exists"))
+  const bool exists = slice_is(slice_of_bytes(&code), "document_exists");
+  /* If the schema has completed the line, only the node can compare it with the stored document. */
+  if (exists && json_member(result, "equal", &value))
+    take_comparison(target, item, json_type(value) == JSON_TRUE);
+  else if (exists)
     item->exists = true;
   else if (status >= 500 || slice_is(slice_of_bytes(&code), "write_conflict")) /* it can be sent again */
     client_fail(target->client, "%s", bytes_text(&detail));

@@ -124,6 +124,28 @@ static const struct option OPTIONS[] = {
     },
     TABLE_OPTIONS(struct import_options),
     {
+        TEXT_OPTION("timezone", "ZONE", offsetof(struct import_options, csv.timezone)),
+        .initial_help = "asked for",
+        .max = CSV_TIMEZONE_BYTES_MAX,
+        .help = "The zone of a CSV file's times that have none: UTC, a name such as Europe/Berlin, or an "
+                "offset such as -05:00. It applies to the times of a table or a strict schema.",
+    },
+    {
+        CHOICE_OPTION("dates", offsetof(struct import_options, csv.dates)),
+        .choices = CSV_DATE_ORDERS,
+        .initial = "auto",
+        .help = "Whether a date such as 01/03/2026 begins with the day or the month. It applies to the dates "
+                "and times of a table or a strict schema. A date with dots always begins with the day.",
+    },
+    {
+        NUMBER_OPTION("century", "YEAR", offsetof(struct import_options, csv.century)),
+        .initial_help = "asked for",
+        .min = CSV_CENTURY_MIN,
+        .max = CSV_CENTURY_MAX,
+        .help = "The first of the hundred years that a date with a two-digit year can mean. With 1930, "
+                "01.03.29 is in 2029, and 01.03.30 in 1930.",
+    },
+    {
         FLAG_OPTION("yes", offsetof(struct import_options, yes)),
         .help = "Do not ask questions. Without a terminal the command never asks; pass the answers as "
                 "options instead.",
@@ -152,6 +174,7 @@ struct import {
   struct import_source source;
   struct import_ids ids;
   struct import_target target;
+  struct schema *schema; /* owned; the collection's, if the file is CSV; may be NULL */
   struct import_batch batch;
   struct import_refused refused;
   bool keeps_refused; /* its files are complete */
@@ -178,21 +201,25 @@ static bool refuse_file(const struct import *import, const char *why) {
   return false;
 }
 
-/* Opens the file, and asks how it is to be read until that is clear. */
 static bool open_file(struct import *import) {
   struct bytes why = {0};
-  bool is_open = false, is_answered = true;
-  while (!is_open && is_answered) {
-    why.n = 0;
-    is_open = import_open(&import->source, import->options.file, &import->reading, &why);
-    if (is_open) break;
-    is_answered =
-        import->asks && import->source.is_file && import_ask_reading(&import->source.csv, &import->reading);
-    if (!is_answered) refuse_file(import, bytes_text(&why));
-    import_close(&import->source);
-  }
+  const bool is_open = import_open(&import->source, import->options.file, &import->reading, &why);
+  if (!is_open) refuse_file(import, bytes_text(&why));
   bytes_close(&why);
   return is_open;
+}
+
+/* Checks a CSV file, and asks how it is to be read until that is clear. */
+static bool check_csv(struct import *import) {
+  struct bytes why = {0};
+  bool is_clear = import_check_csv(&import->source, &why);
+  while (!is_clear && import->asks && import_ask_reading(&import->source.csv, &import->reading)) {
+    why.n = 0;
+    is_clear = import_check_csv(&import->source, &why);
+  }
+  if (!is_clear) refuse_file(import, bytes_text(&why));
+  bytes_close(&why);
+  return is_clear;
 }
 
 /* Refuses options that would do nothing. */
@@ -202,7 +229,8 @@ static bool check_form(const struct import *import) {
                          csv->header > 0 || csv->last > 0 || csv->decimal != CSV_DECIMAL_AUTO ||
                          csv->separator != CSV_SEPARATOR_AUTO || csv->missing != NULL || csv->null != NULL ||
                          csv->short_rows != CSV_SHORT_REFUSE || csv->exported ||
-                         csv->quotes != CSV_QUOTES_AUTO;
+                         csv->quotes != CSV_QUOTES_AUTO || csv->escapes != CSV_ESCAPES_AUTO ||
+                         csv->timezone != NULL || csv->dates != CSV_DATES_AUTO || csv->century > 0;
   if (import->source.is_empty) return true;
   if (import->source.form == IMPORT_TABLE && import->options.extended_json)
     return refuse_file(import, "this file is CSV, but --extended-json applies only to JSON");
@@ -212,7 +240,8 @@ static bool check_form(const struct import *import) {
   return !has_other ||
          refuse_file(import,
                      "this file is JSON, but --text, --numbers, --missing, --null, --decimal, --separator, "
-                     "--quotes, --header, --last, --short, --exported and --encoding apply only to CSV");
+                     "--quotes, --escapes, --timezone, --dates, --century, --header, --last, --short, "
+                     "--exported and --encoding apply only to CSV");
 }
 
 /* Refuses a file that is one object without an id, and has documents within it. With new ids it only warns.
@@ -295,6 +324,24 @@ static bool choose_collection(struct import *import) {
                                          "--collection=NAME, with letters, digits, '-', '_' and '.'");
 }
 
+static bool find_target(struct import *import) {
+  if (!choose_collection(import)) return false;
+  bool is_found = import_find_cluster(&import->target);
+  if (is_found && import->source.form == IMPORT_TABLE)
+    is_found = import_fetch_schema(&import->target, &import->schema);
+  if (!is_found) client_print_error(&import->client);
+  import->reading.csv.schema = import->schema;
+  return is_found;
+}
+
+/* Finds the collection, and the mistakes that concern the whole file. Only CSV needs the schema for that. */
+static bool prepare(struct import *import, bool *has_id) {
+  if (!check_form(import)) return false;
+  if (import->source.form == IMPORT_TABLE)
+    return find_target(import) && check_csv(import) && look_at_first(import, has_id);
+  return look_at_first(import, has_id) && find_target(import);
+}
+
 /* Settles which member has the ids, or that new ones are made. False: the user has no answer, or the file
  * cannot be read again. */
 static bool choose_ids(struct import *import, bool has_id) {
@@ -307,10 +354,8 @@ static bool choose_ids(struct import *import, bool has_id) {
     if (!is_answered) return false;
     import->reading.csv.id = id = import->id;
     makes_new = id == NULL;
-    if (id != NULL && import->source.form == IMPORT_TABLE) { /* its cells stay text */
-      import_close(&import->source);
-      if (!open_file(import)) return false;
-    }
+    /* The column of the ids is read by other rules. */
+    if (id != NULL && import->source.form == IMPORT_TABLE && !check_csv(import)) return false;
   }
   /* A table's column has become the member "id". */
   import_ids_open(&import->ids, import->source.form == IMPORT_TABLE ? NULL : id, options->first_id);
@@ -517,8 +562,14 @@ static void append_command_for_refused(const struct import *import, struct bytes
   options.first_id = options.documents = options.keys = NULL;
   const struct csv_options *reading = &import->reading.csv;
   struct bytes numbers = {0}, id = {0};
-  options.csv =
-      (struct csv_options){.missing = reading->missing, .null = reading->null, .exported = reading->exported};
+  options.csv = (struct csv_options){.missing = reading->missing,
+                                     .null = reading->null,
+                                     .exported = reading->exported,
+                                     .escapes = import->source.csv.options.escapes,
+                                     .timezone = reading->timezone,
+                                     .dates = columns->dates,
+                                     .century = reading->century};
+  if (reading->null == NULL) options.csv.null = import->source.csv.null_word;
   options.csv.header = reading->header > 0;
   if (reading->quotes != CSV_QUOTES_AUTO) options.csv.quotes = CSV_QUOTES_DOUBLE;
   for (size_t i = 0, place = 1; i < columns->n; i++) {
@@ -601,6 +652,11 @@ static void print_summary(const struct import *import) {
     else
       bytes_printf(&line, "%s%s %s", is_first ? "" : ", ", GROUPED(import->outcomes[i]), names[i]);
   }
+  const uint64_t times_cut = csv_times_cut(&import->source.csv);
+  if (times_cut > 0 && is_json)
+    bytes_printf(&line, ",\"times_cut\":%" PRIu64, times_cut);
+  else if (times_cut > 0)
+    bytes_printf(&line, "; %s time%s cut to milliseconds", GROUPED(times_cut), times_cut == 1 ? "" : "s");
   bytes_append_string(&line, is_json ? "}\n" : "\n");
   client_print(&line);
   bytes_close(&line);
@@ -641,6 +697,7 @@ int import_command(int argc, char **argv) {
   client_open(&import.client, COMMAND.name, &import.options.client);
   client_choose_node(&import.client);
   import.reading.csv = import.options.csv;
+  import.reading.csv.is_merge = import.options.existing == IMPORT_MERGE;
   import.reading.documents = import.options.documents;
   import.reading.keys = import.options.keys;
   import.reading.has_collection = import.options.collection != NULL;
@@ -657,14 +714,11 @@ int import_command(int argc, char **argv) {
   import.target.client = &import.client;
   import.target.existing = import.options.existing;
   memcpy(import.target.seed, import.source.seed, sizeof import.target.seed);
-  if (!check_form(&import) || !look_at_first(&import, &has_id) || !choose_collection(&import)) goto done;
-  if (!import_find_cluster(&import.target)) {
-    client_print_error(&import.client);
-    goto done;
-  }
+  if (!prepare(&import, &has_id)) goto done;
   if (choose_ids(&import, has_id) && is_wanted(&import)) status = store(&import);
 done:
   import_close(&import.source);
+  schema_release(import.schema);
   import_ids_close(&import.ids);
   import_batch_close(&import.batch);
   import_target_close(&import.target);

@@ -3,6 +3,7 @@
  *     source.c     reads the documents of a CSV, JSON or NDJSON file
  *     extended_json.c  unwraps the values of a file from MongoDB
  *     ids.c        finds or makes their ids
+ *     target_schema.c  fetches the collection's schema, by which a CSV file is read
  *     batch.c      stores them, a batch at a time, also when a node dies meanwhile
  *     refused.c    writes the documents that were not taken to a file
  *     questions.c  shows the documents at a terminal, and asks what the file leaves open
@@ -71,9 +72,12 @@ struct import_document {
   struct slice object; /* the same in JSON, checked; .n is 0: it is no object */
 };
 
-/* Opens the file, and reads a table or an array to its end: mistakes in it are found before anything is
+/* Opens the file, and reads an array to its end: mistakes in it are found before anything is
  * stored. False: `why` has the rest of a sentence about the file. To be closed either way. */
 bool import_open(struct import_source *, const char *name, const struct import_reading *, struct bytes *why);
+/* Checks an open CSV file with the options that source->reading has now. That must succeed before the first
+ * document is read. False: `why` has the questions. */
+bool import_check_csv(struct import_source *, struct bytes *why);
 void import_close(struct import_source *);
 /* Finds the next document, which lives until the next call. If it is no object, `why` gets the reason. False:
  * there is none, or the file could not be read: source->error. */
@@ -194,6 +198,12 @@ void import_catch_signals(void);
 bool import_is_ended(void);
 /* Ends the process by the signal that has ended the import, if any, so that a shell's loop ends, too. */
 void import_end_by_signal(void);
+
+/* ---- The collection's schema: target_schema.c ---- */
+
+/* Sets *schema to the compiled schema, which the caller releases, or to NULL if there is none. False:
+ * client->error has the reason. */
+bool import_fetch_schema(const struct import_target *, struct schema **schema);
 
 /* ---- Documents that were not taken: refused.c ---- */
 

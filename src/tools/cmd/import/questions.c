@@ -65,9 +65,10 @@ static bool ask_question(const struct csv_question *question, struct import_read
   bytes_append_slice(&text, slice_of_bytes(&question->sentence));
   for (size_t i = 0; i < question->answers_n; i++) {
     const struct csv_answer *answer = &question->answers[i];
-    bytes_printf(&text, "\n%3zu  --%s=", i + 1, answer->option);
-    const size_t width =
-        strlen(answer->option) + terminal_show(slice_of_bytes(&answer->value), CELL_COLUMNS_MAX, &text);
+    const bool is_flag = csv_answer_is_flag(answer);
+    bytes_printf(&text, "\n%3zu  --%s%s", i + 1, answer->option, is_flag ? " " : "=");
+    size_t width = strlen(answer->option);
+    if (!is_flag) width += terminal_show(slice_of_bytes(&answer->value), CELL_COLUMNS_MAX, &text);
     bytes_printf(&text, "%*s", width < ANSWER_COLUMNS ? (int)(ANSWER_COLUMNS - width) : 2, "");
     bytes_append_slice(&text, slice_of_bytes(&answer->effect));
   }

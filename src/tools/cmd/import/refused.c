@@ -95,7 +95,7 @@ void import_refuse(struct import_refused *refused, const struct import_source *s
   }
   terminal_show(why, SIZE_MAX, &reason);
   if (is_table)
-    csv_quote(slice_of_bytes(&reason), text);
+    csv_quote(&source->csv, slice_of_bytes(&reason), text);
   else
     bytes_printf(&refused->reasons.text, "line %" PRIu64 " (%" PRIu64 " in the imported file): %s\n",
                  refused->n, line, bytes_text(&reason));

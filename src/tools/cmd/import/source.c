@@ -333,9 +333,10 @@ static bool check_path(struct import_source *source, struct bytes *why) {
 
 /* ---- Opening ---- */
 
-static bool open_table(struct import_source *source, const struct csv_options *options, struct bytes *why) {
+bool import_check_csv(struct import_source *source, struct bytes *why) {
   static const char *const with_tabs[] = {".tsv", ".tab", NULL};
-  struct csv_options chosen = *options;
+  struct csv_options chosen = source->reading->csv;
+  csv_close(&source->csv);
   if (chosen.separator == CSV_SEPARATOR_AUTO && has_ending(source->name, with_tabs))
     chosen.separator = CSV_TAB;
   if (csv_read(&source->csv, slice_of_bytes(&source->text), &chosen)) return true;
@@ -397,7 +398,7 @@ bool import_open(struct import_source *source, const char *name, const struct im
     source->form = IMPORT_LINES;
     return source->is_empty || refuse(why, "the file is empty. If that is expected, pass --allow-empty");
   }
-  if (source->form == IMPORT_TABLE) return open_table(source, &reading->csv, why);
+  if (source->form == IMPORT_TABLE) return true;
   if (is_utf_16 && !decode(source, why)) return false;
   if (may_be_lines && is_utf_16 && is_in_lines(source)) source->form = IMPORT_LINES;
   if (source->form == IMPORT_LINES) return true;

@@ -27,10 +27,12 @@ struct import_table *import_table_new(struct exchange *);
 void import_table_free(struct import_table *); /* accepts NULL */
 /* Returns the bytes that the CSV reader has allocated, not counting the request body. */
 size_t import_table_memory_bytes(const struct import_table *);
+/* Appends the fields that only the summary of a CSV import has. */
+void import_table_append_summary(const struct import_table *, struct bytes *out);
 
 /* Receives and checks the CSV body in steps. Returns true once its rows can be stored; else sets *action. */
-bool import_table_check_body(struct exchange *, struct import_table *, size_t *budget,
-                             enum api_action *action);
+bool import_table_check_body(struct exchange *, struct import_table *, struct slice collection,
+                             size_t *budget, enum api_action *action);
 /* Converts the next row to JSON, like import_reader_next(). *text is valid until the next row is read. */
 enum import_found import_table_peek_row(struct import_table *, size_t bytes_max, size_t *budget,
                                         struct slice *text);

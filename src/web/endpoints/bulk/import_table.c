@@ -11,12 +11,13 @@
 
 enum { DRY_RUN_ROWS = 10 };
 
-enum table_state { TABLE_RECEIVING, TABLE_CHECKING, TABLE_SHOWING, TABLE_STORING };
+enum table_state { TABLE_RECEIVING, TABLE_COMPILING, TABLE_CHECKING, TABLE_SHOWING, TABLE_STORING };
 
 struct import_table {
   enum table_state state;
   struct csv_options options;
-  struct bytes values; /* the texts of the options, each with a NUL behind; owned */
+  struct bytes values;   /* the texts of the options, each with a NUL behind; owned */
+  struct schema *schema; /* the collection's, when the body was complete; owned; may be NULL */
   struct csv csv;
   bool is_dry_run;
   uint64_t rows_left;    /* that a dry run still shows */
@@ -46,6 +47,10 @@ const struct parameter csv_parameters[] = {
     {"last", ONLY_FOR_TABLES},
     {"encoding", ONLY_FOR_TABLES},
     {"exported", ONLY_FOR_TABLES},
+    {"escapes", ONLY_FOR_TABLES},
+    {"timezone", ONLY_FOR_TABLES},
+    {"dates", ONLY_FOR_TABLES},
+    {"century", ONLY_FOR_TABLES},
     {0},
 };
 
@@ -112,6 +117,7 @@ struct import_table *import_table_new(struct exchange *x) {
   if (slice_is_caseless(charset, "us-ascii")) charset.n = 0; /* every detected encoding reads ASCII too */
   struct import_table *t = memory_zalloc(sizeof *t);
   t->options.is_request = true;
+  t->options.is_merge = parameter_equals(x, "existing", "merge");
   memcpy(t->options.seed, x->api->secret, sizeof t->options.seed);
   t->is_dry_run = parameter_equals(x, "dry_run", "true");
   t->rows_left = parameter_number(x, "rows", DRY_RUN_ROWS);
@@ -132,13 +138,20 @@ struct import_table *import_table_new(struct exchange *x) {
 void import_table_free(struct import_table *t) {
   if (t == NULL) return;
   csv_close(&t->csv);
+  schema_release(t->schema);
   bytes_close(&t->values);
   bytes_close(&t->document);
   free(t);
 }
 
 size_t import_table_memory_bytes(const struct import_table *t) {
-  return t->values.capacity + csv_bytes(&t->csv) + t->document.capacity;
+  const size_t schema_bytes = t->schema != NULL ? schema_memory(t->schema) : 0;
+  return t->values.capacity + schema_bytes + csv_bytes(&t->csv) + t->document.capacity;
+}
+
+void import_table_append_summary(const struct import_table *t, struct bytes *out) {
+  const uint64_t times_cut = csv_times_cut(&t->csv);
+  if (times_cut > 0) field_u64(out, "times_cut", times_cut);
 }
 
 /* ---- Questions, and how the table was read ---- */
@@ -202,9 +215,14 @@ static void field_cells(struct bytes *out, const struct csv *csv,
   bytes_close(&cells);
 }
 
+static const char *type_name(const struct csv_column *column) {
+  if (column->kind == CSV_NUMBERS) return "number";
+  if (column->kind == CSV_BOOLEANS) return "boolean";
+  if (column->kind == CSV_JSON) return (column->field.kinds & KIND_OBJECT) != 0 ? "object" : "array";
+  return "string";
+}
+
 static void append_report(const struct csv *csv, struct bytes *out) {
-  static const char *const types[] = {
-      [CSV_TEXT] = "string", [CSV_NUMBERS] = "number", [CSV_BOOLEANS] = "boolean"};
   bytes_append_string(out, "{\"table\":{");
   field_u64(out, "rows", csv->documents);
   if (csv->encoding.n > 0) field_string(out, "encoding", slice_of_bytes(&csv->encoding));
@@ -212,6 +230,7 @@ static void append_report(const struct csv *csv, struct bytes *out) {
     field_text(out, "separator", csv_separator_name(csv));
     field_text(out, "decimal", csv->columns.decimal == CSV_DECIMAL_COMMA ? "comma" : "point");
     field_u64(out, "header", csv->columns.line);
+    if (csv->reader.reads_escapes) field_text(out, "escapes", "backslash");
     if (csv->has_apostrophes) field_bool(out, "looks_exported", true);
     field_cells(out, csv, csv_append_names);
     field_name(out, "columns");
@@ -219,7 +238,7 @@ static void append_report(const struct csv *csv, struct bytes *out) {
       const struct csv_column *column = &csv->columns.all[i];
       bytes_append_string(out, i == 0 ? "[{" : ",{");
       field_string(out, "name", slice_of_bytes(&column->name));
-      field_text(out, "type", types[column->kind]);
+      field_text(out, "type", type_name(column));
       if (column->has_signs) field_bool(out, "has_signs", true);
       struct bytes note = {0};
       csv_append_note(csv, column, &note);
@@ -279,8 +298,17 @@ static enum api_action show(struct exchange *x, struct import_table *t, size_t *
   return response_end_stream(&x->response);
 }
 
-bool import_table_check_body(struct exchange *x, struct import_table *t, size_t *budget,
-                             enum api_action *action) {
+/* Opens the file once the schema is compiled. If that is invalid, each row's write will report it. */
+static void compile_schema(struct import_table *t, struct slice file, size_t *budget) {
+  const enum schema_result result = t->schema != NULL ? schema_compile(t->schema, budget) : SCHEMA_VALID;
+  if (result == SCHEMA_MORE) return;
+  if (result == SCHEMA_VALID) t->options.schema = t->schema;
+  csv_open(&t->csv, file, &t->options);
+  t->state = TABLE_CHECKING;
+}
+
+bool import_table_check_body(struct exchange *x, struct import_table *t, struct slice collection,
+                             size_t *budget, enum api_action *action) {
   struct api_call *call = x->call;
   *action = API_RESPONDED;
   if (t->state == TABLE_STORING) return true;
@@ -291,17 +319,20 @@ bool import_table_check_body(struct exchange *x, struct import_table *t, size_t 
     return false;
   }
   if (t->state == TABLE_RECEIVING && call->body_ended) {
-    t->state = TABLE_CHECKING;
+    t->state = TABLE_COMPILING;
     /* The node's bound counts the capacity, which may be twice the length. */
     if (call->body.n > 0) {
       call->body.data = memory_realloc(call->body.data, call->body.n);
       call->body.capacity = call->body.n;
     }
-    csv_open(&t->csv, slice_of_bytes(&call->body), &t->options);
+    const struct document_version schema = replica_newest_schema(x->replica, collection);
+    if (schema.revision != 0) t->schema = schema_of_stored(schema.body);
   }
+  if (t->state == TABLE_COMPILING) compile_schema(t, slice_of_bytes(&call->body), budget);
   if (t->state == TABLE_RECEIVING) {
     *action = API_NEEDS_BODY;
-  } else if (t->state == TABLE_CHECKING && csv_check(&t->csv, budget) == CSV_MORE) {
+  } else if (t->state == TABLE_COMPILING ||
+             (t->state == TABLE_CHECKING && csv_check(&t->csv, budget) == CSV_MORE)) {
     *action = API_WORKING;
   } else if (t->is_dry_run) {
     *action = show(x, t, budget);

@@ -1,0 +1,65 @@
+#include "cmd/import/import.h"
+
+#include "cmd/documents/index.h"
+#include "schema/completion.h"
+#include "store/stored_schema.h"
+
+/* Reads a path, and sets *json to the response. That stays empty if there is no such resource, as at a node
+ * without schemas, or if a proxy in front of the node does not pass the path on. */
+static bool fetch_json(struct client *client, const char *path, struct slice *json) {
+  *json = (struct slice){0};
+  if (!client_request(client, "GET", path, NULL)) return client->reply.status / 100 == 4;
+  const struct slice body = json_trim(slice_of_bytes(&client->reply.body));
+  if (!client_is_json(body)) return client_fail(client, "the response to GET %s is not JSON", path);
+  *json = body;
+  return true;
+}
+
+/* Finds the collection in the response to GET /v1/schemas. */
+static bool find_kind(struct slice list, const char *collection, enum schema_kind *kind) {
+  if (list.n == 0 || json_type(list) != JSON_ARRAY) return false;
+  struct json_cursor rows = json_open(list);
+  for (struct slice row; json_next_element(&rows, &row);) {
+    /* A collection's name has no character that JSON escapes. */
+    const struct slice name = field_of(row, "collection");
+    if (json_type(name) != JSON_STRING || !slice_is((struct slice){name.at + 1, name.n - 2}, collection))
+      continue;
+    *kind = SCHEMA_PLAIN;
+    if (slice_is(field_of(row, "strict"), "true")) *kind = SCHEMA_STRICT;
+    if (slice_is(field_of(row, "table"), "true")) *kind = SCHEMA_TABLE;
+    return true;
+  }
+  return false;
+}
+
+/* Returns NULL for a schema that only a later version understands. The node still checks each document. */
+static struct schema *compile(const struct import_target *target, struct slice json, enum schema_kind kind) {
+  struct json_error error;
+  struct schema *schema;
+  if (!json_check(json, target->seed, &error)) return NULL;
+  if (kind == SCHEMA_TABLE)
+    schema = schema_new_table(json);
+  else if (kind == SCHEMA_STRICT)
+    schema = schema_new_strict(json);
+  else
+    schema = schema_new(json);
+  enum schema_result result = SCHEMA_MORE;
+  while (result == SCHEMA_MORE) result = schema_compile(schema, &(size_t){SIZE_MAX});
+  if (result == SCHEMA_VALID) return schema;
+  schema_release(schema);
+  return NULL;
+}
+
+bool import_fetch_schema(const struct import_target *target, struct schema **schema) {
+  struct slice json;
+  enum schema_kind kind;
+  *schema = NULL;
+  if (!fetch_json(target->client, "/v1/schemas", &json)) return false;
+  if (!find_kind(json, target->collection, &kind)) return true;
+  struct bytes path = {0};
+  bytes_printf(&path, "/v1/collections/%s/schema/current", target->collection);
+  const bool is_fetched = fetch_json(target->client, bytes_text(&path), &json);
+  bytes_close(&path);
+  if (json.n > 0) *schema = compile(target, json, kind);
+  return is_fetched;
+}
