@@ -350,6 +350,7 @@ static enum api_action finish(struct exchange *x, struct import *i) {
     field_u64(&text, "created", i->created);
     field_u64(&text, "replaced", i->replaced);
     field_u64(&text, "failed", i->failed);
+    if (i->table != NULL) import_table_append_summary(i->table, &text);
     bytes_append_string(&text, "}}\n");
     response_write_chunk(&x->response, &text);
   }
@@ -450,7 +451,8 @@ static enum api_action write_lines(struct exchange *x, struct import *i, size_t 
 static enum api_action step(struct exchange *x, struct job *job, size_t *budget) {
   struct import *i = CONTAINER_OF(job, struct import, job);
   enum api_action action;
-  if (i->table == NULL || import_table_check_body(x, i->table, budget, &action)) {
+  if (i->table == NULL ||
+      import_table_check_body(x, i->table, slice_of_bytes(&i->collection), budget, &action)) {
     /* A client that reads no results must not stop in the middle of a patch, for which others wait. */
     const size_t output_max = x->response.out->n + (i->kind == WRITE_PATCH ? 0 : API_STREAM_BYTES);
     action = API_WORKING;
