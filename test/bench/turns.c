@@ -217,7 +217,7 @@ static void restore_text(struct bench *b) {
 static void post_table(struct bench *b, const char *query, const char *names, const char *row) {
   struct bytes table = {0};
   bytes_append_string(&table, names);
-  const size_t bytes = b->documents < API_TABLE_BYTES_MAX / 128 ? b->documents * 128 : API_TABLE_BYTES_MAX;
+  const size_t bytes = b->documents < API_CSV_BYTES_MAX / 128 ? b->documents * 128 : API_CSV_BYTES_MAX;
   do bytes_append_string(&table, row);
   while (table.n + strlen(row) <= bytes);
   bytes_printf(&b->sent,
@@ -230,7 +230,7 @@ static void post_table(struct bench *b, const char *query, const char *names, co
   bytes_close(&table);
 }
 
-static void import_table(struct bench *b) {
+static void import_csv(struct bench *b) {
   post_table(b, "?encoding=windows-1252", "name;price;in stock;note\n",
              "S\xe4ge of some length;1.234,50;WAHR;\"A note; with \"\"quotes\"\" in it\"\n");
   b->second_is_full = true;
@@ -864,7 +864,7 @@ static const struct kind kinds[] = {
     {"a read with 10,000 ids, a megabyte", NULL, read_by_long_filter},
     {"groups with totals", NULL, group_all},
     {"an import of up to 200,000 lines", empty_second, import_second},
-    {"a table of up to 16 MiB, imported", empty_second, import_table},
+    {"a table of up to 16 MiB, imported", empty_second, import_csv},
     {"such a table with rows of a megabyte, dry run", NULL, check_wide_table},
     {"such a table with cells of a digit, dry run", NULL, check_small_cells},
     {"a backup", NULL, back_up},

@@ -30,7 +30,7 @@ struct csv_stats {
   bool needs_question;              /* a numeric column has other cells, and no question covers it yet */
   bool is_chosen;                   /* the current question covers the column */
 
-  /* These fields detect a row of totals at the end of the table. */
+  /* These fields detect a row of totals at the end of the sheet. */
   double sums[3], last[3]; /* the sum of all rows but the latest, and the latest row's value */
   bool is_filled_last;
 };
@@ -173,7 +173,7 @@ bool csv_columns_open(struct csv *csv) {
       offer_header(
           csv_ask(
               csv, names->line,
-              "should have the column names, but has the number %s. If the table has no header line, add one",
+              "should have the column names, but has the number %s. If the sheet has no header line, add one",
               csv_show(text).text),
           "use this line as the header");
     if (find_name(columns, slice_of_bytes(name)) != NULL && should_ask_header(csv))
@@ -291,7 +291,7 @@ static void count_cell(struct csv *csv, const struct csv_column *column, struct 
 static void offer_last(struct csv_question *question, uint64_t line) {
   char digits[U64_DIGITS_MAX];
   csv_offer(question, "last", CSV_SETS, slice_of_u64(line, digits),
-            "the table ends with line %" PRIu64 "; skip all later lines", line);
+            "the sheet ends with line %" PRIu64 "; skip all later lines", line);
 }
 
 /* Asks about the first row that has too few cells, and the first that has too many. Returns false. */
@@ -337,7 +337,7 @@ static bool is_complete(struct csv *csv) {
 }
 
 /* True for digits that an export has marked as text, such as '01067 or '+49 30 1234. Some spreadsheets drop
- * the apostrophe when they save the table. */
+ * the apostrophe when they save the sheet. */
 static bool is_exported_code(struct slice text) {
   if (text.n < 3 || *text.at != '\'') return *text.at == '0' && csv_is_code(text);
   const char first = text.at[text.at[1] == '+' ? 2 : 1];
@@ -642,7 +642,7 @@ static void ask_about_shortened(struct csv *csv) {
   bytes_append_string(
       &question->sentence,
       ". Spreadsheets save long numbers in scientific notation, and lose the last digits. If the value is a "
-      "barcode or an id, format the column as text in the spreadsheet, and save the table again");
+      "barcode or an id, format the column as text in the spreadsheet, and save the sheet again");
   if (are_numbers) offer_columns(csv, question, "numbers", "import the rounded values as numbers");
   offer_columns(csv, question, "text", "import these columns as text");
 }
@@ -708,7 +708,7 @@ void csv_columns_decide(struct csv *csv) {
   }
 
   if (csv->options.last > 0 || csv->options.exported) return;
-  /* Rows with a single value stand out only if the table has more than two columns with values. */
+  /* Rows with a single value stand out only if the sheet has more than two columns with values. */
   const bool has_footer = check->is_block_thin && filled_n > 2;
   if (!has_total && !has_footer) return;
   char digits[U64_DIGITS_MAX];

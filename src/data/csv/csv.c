@@ -248,7 +248,7 @@ static bool find_separator(struct csv *csv) {
 }
 
 /* True if the row could be a header in which some names are missing. `widest` counts the values of the
- * table's fullest row. If an empty row follows every row, as with CR CR LF, it does not set a title apart. */
+ * sheet's fullest row. If an empty row follows every row, as with CR CR LF, it does not set a title apart. */
 static bool may_be_header(const struct csv_row *row, size_t widest, bool is_spaced) {
   const size_t filled_n = count_filled(row);
   const struct slice first = row->cells[0].text;
@@ -260,14 +260,14 @@ static bool may_be_header(const struct csv_row *row, size_t widest, bool is_spac
   return first.n == 0 ? 2 * filled_n >= widest : 2 * filled_n > widest;
 }
 
-/* Skips title rows above the header, which have fewer cells than the table. A short row might also be the
- * header of a malformed table. So it is skipped only if an empty row follows, if it is padded with empty
+/* Skips title rows above the header, which have fewer cells than the sheet. A short row might also be the
+ * header of a malformed sheet. So it is skipped only if an empty row follows, if it is padded with empty
  * cells, or if it is a comment. A row that may be the header is never skipped; it raises a question. */
 static void skip_title(struct csv *csv) {
   struct csv_reader ahead = sample_of(csv->reader);
   size_t widest = 0, wide_n = 0; /* wide_n counts rows with several cells since the last skipped row */
   bool has_text = false, is_spaced = true;
-  /* The first pass finds the table's width, and whether empty rows separate all the others. */
+  /* The first pass finds the sheet's width, and whether empty rows separate all the others. */
   for (size_t i = 0, before_n = 0; i < ROWS_TRIED; i++) {
     if (read_row(&ahead, &csv->row) >= CSV_NO_ROW) break;
     const size_t filled_n = count_filled(&csv->row);
@@ -292,7 +292,7 @@ static void skip_title(struct csv *csv) {
       wide_n = 0;
     } else if (filled_n > 1) {
       wide_n++;
-      if (wide_n > 1) return; /* Two such rows may already be the table. */
+      if (wide_n > 1) return; /* Two such rows may already be the sheet. */
     }
   }
 }
@@ -351,7 +351,7 @@ static void find_layout(struct csv *csv, size_t *budget) {
 
 /* ---- The check ---- */
 
-/* Reads the next row of the table, which may be blank, and subtracts the work from the budget. */
+/* Reads the next row of the sheet, which may be blank, and subtracts the work from the budget. */
 static enum csv_found take_row(struct csv *csv, size_t *budget) {
   const char *begin = csv->reader.at;
   if (csv->columns.n > 0 && csv->options.last > 0 && csv->reader.line > csv->options.last) return CSV_NO_ROW;
@@ -443,7 +443,7 @@ static void check_row(struct csv *csv, size_t *budget) {
     csv->row.is_apart = false;
     return;
   }
-  /* The table has ended, or cannot be read any further. */
+  /* The sheet has ended, or cannot be read any further. */
   if (has_names) csv_columns_decide(csv);
   check->stage = CSV_DONE;
 }
@@ -608,7 +608,7 @@ void csv_append_note(const struct csv *csv, const struct csv_column *column, str
     bytes_append_string(
         out, "the ids stay text, since not all are integers of up to 15 digits without leading zeros");
   } else if (column->has_integers && !column->wants_integers) {
-    bytes_printf(out, "if other tables refer to these ids by number, use %s",
+    bytes_printf(out, "if other sheets refer to these ids by number, use %s",
                  csv->options.is_request ? "numbers=" : "--numbers=");
     /* Other columns are named by position, as #3. The # is escaped for a URL, or quoted for a shell. */
     const size_t position = (size_t)(column - csv->columns.all) + 1;
@@ -636,7 +636,7 @@ void csv_describe(const struct csv *csv, struct bytes *out) {
                  csv->columns.line);
   if (csv->has_apostrophes)
     bytes_printf(
-        out, "\nSome cells begin with an apostrophe, which is kept. If Coracle exported this table, use %s.",
+        out, "\nSome cells begin with an apostrophe, which is kept. If Coracle exported this sheet, use %s.",
         csv->options.is_request ? "exported=true" : "--exported");
 
   for (size_t i = 0; i < csv->columns.n; i++) {

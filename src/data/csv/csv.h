@@ -1,4 +1,4 @@
-/* Converts a table that a spreadsheet or database saved as CSV into JSON documents, one object per row.
+/* Converts a file that a spreadsheet or database saved as CSV into JSON documents, one object per row.
  *
  *     struct csv csv;
  *     csv_open(&csv, file, &options);
@@ -44,7 +44,7 @@ enum csv_dates { CSV_DATES_AUTO, CSV_DAY_FIRST, CSV_MONTH_FIRST };
 
 enum { CSV_CENTURY_MIN = 1000, CSV_CENTURY_MAX = 9900, CSV_TIMEZONE_BYTES_MAX = 64 };
 
-/* Limits for a table in an HTTP request. They bound the work of one step. */
+/* Limits for a sheet in an HTTP request. They bound the work of one step. */
 enum { CSV_COLUMNS_MAX = 1000, CSV_ROW_BYTES_MAX = 1024 * 1024, CSV_NAMES_BYTES_MAX = 64 * 1024 };
 
 /* All zero selects the defaults. The strings are not owned, and must live until csv_close(). Lists are
@@ -57,13 +57,13 @@ struct csv_options {
   enum csv_escapes escapes;
   enum csv_short short_rows; /* the option `short`: whether rows may have fewer cells than the header */
   uint64_t header;           /* line number of the header; 0: the first line after any title */
-  uint64_t last;             /* line number of the table's last row; 0: the end of the file */
+  uint64_t last;             /* line number of the sheet's last row; 0: the end of the file */
   const char *text;          /* list of the columns that stay text */
   const char *numbers;       /* list of the numeric columns, from which symbols and words are dropped */
   const char *missing;       /* list of the words that mean "no value" among numbers or booleans */
   const char *null;          /* the word that means "no value" in any column, unless it is in quotes */
   const char *id;            /* the column that becomes the field "id"; NULL: the column named id; "": none */
-  bool exported;             /* Coracle exported the table, so types are per cell instead of per column */
+  bool exported;             /* Coracle exported the sheet, so types are per cell instead of per column */
   uint8_t seed[JSON_SEED_BYTES]; /* hash seed for json_check() of cells; secret in a request */
 
   const struct schema *schema; /* the collection's, compiled; lives like the strings; may be NULL */
@@ -73,7 +73,7 @@ struct csv_options {
   enum csv_dates dates; /* the order of day and month in 01/03/2026 and 01-03-2026 */
   uint64_t century;     /* the first of the hundred years that two digits can mean; 0: unknown */
 
-  /* The table arrives in an HTTP request. The limits above apply, only common encodings are allowed, and
+  /* The sheet arrives in an HTTP request. The limits above apply, only common encodings are allowed, and
    * messages spell an option as text= instead of --text=. */
   bool is_request;
 };
@@ -167,7 +167,7 @@ struct csv_column {
   bool is_left_out;          /* the column is CSV_REFUSED */
   bool stays_text;           /* the option `text` lists the column */
   bool has_numbers;          /* the option `numbers` lists the column */
-  bool has_codes;            /* in an exported table: a cell is a postcode, a phone number or the like */
+  bool has_codes;            /* in an exported sheet: a cell is a postcode, a phone number or the like */
   bool has_signs;            /* a text column that the option `numbers` would make numeric */
   bool could_be_values;      /* a text column in which some cells look like numbers or booleans */
   struct slice missing_word; /* the first unquoted cell that the option `missing` lists; may be empty */
@@ -189,7 +189,7 @@ struct csv_columns {
   enum csv_dates dates; /* CSV_DATES_AUTO if no date depends on it */
 };
 
-/* ---- The table ---- */
+/* ---- The sheet ---- */
 
 /* Callers may read the fields once csv_check() has ended. */
 struct csv {
@@ -202,7 +202,7 @@ struct csv {
   struct bytes decoded;  /* owned; empty if the file is UTF-8 */
   struct bytes encoding; /* owned; name of the encoding that was used */
   struct csv_columns columns;
-  uint64_t documents;       /* number of documents in the table; 0 if the check ended before the rows */
+  uint64_t documents;       /* number of documents in the sheet; 0 if the check ended before the rows */
   bool has_title;           /* text above the header was skipped */
   bool has_apostrophes;     /* a cell starts with an export's apostrophe, but `exported` is not set */
   const char *null_word;    /* NULL or \N, if a declared column has that where no text fits; static */
@@ -229,7 +229,7 @@ void csv_open(struct csv *, struct slice file, const struct csv_options *);
 enum csv_step csv_check(struct csv *, size_t *budget);
 /* Opens the file and runs the whole check. Returns false if there are questions. */
 bool csv_read(struct csv *, struct slice file, const struct csv_options *);
-/* Like csv_read(), for a file that is not a table: only sets csv->text and csv->encoding. */
+/* Like csv_read(), for a file that is not CSV: only sets csv->text and csv->encoding. */
 bool csv_decode(struct csv *, struct slice file);
 /* Returns the approximate memory use in bytes, excluding the file. */
 size_t csv_bytes(const struct csv *);

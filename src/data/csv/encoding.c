@@ -113,7 +113,7 @@ static const char *find_encoding(struct csv *csv) {
   const size_t *zeros = check->zeros, n = check->file.n;
   const bool is_named = csv->options.encoding != NULL; /* the option can only be UTF-8 here */
   if (check->zero.line > 0 && !is_named) {
-    /* In UTF-16, every other byte of ASCII text is zero, and tables are mostly ASCII. With n / 4 zeros,
+    /* In UTF-16, every other byte of ASCII text is zero, and sheets are mostly ASCII. With n / 4 zeros,
      * half of the n / 2 characters are. */
     if (n % 2 == 0 && (zeros[0] == 0 || zeros[1] == 0) && zeros[0] + zeros[1] >= n / 4)
       return zeros[0] > 0 ? "utf-16be" : "utf-16le";

@@ -101,7 +101,7 @@ static bool append_converted(const struct csv *csv, const struct csv_column *col
   return false;
 }
 
-/* Appends a cell of a table that Coracle exported. In an export, a string is quoted, and has a leading
+/* Appends a cell of a sheet that Coracle exported. In an export, a string is quoted, and has a leading
  * apostrophe if a spreadsheet would misread it. An array or object is quoted JSON. */
 static void append_exported(struct csv *csv, const struct csv_column *column, const struct csv_cell *cell,
                             struct bytes *out) {
@@ -112,7 +112,7 @@ static void append_exported(struct csv *csv, const struct csv_column *column, co
   const struct slice text = has_mark ? (struct slice){(const char *)csv->cell.data + 1, csv->cell.n - 1}
                                      : slice_of_bytes(&csv->cell);
   const char first = text.n > 0 ? *text.at : ' ';
-  /* An integer that is too long for a spreadsheet has the apostrophe too. If a spreadsheet saved the table
+  /* An integer that is too long for a spreadsheet has the apostrophe too. If a spreadsheet saved the sheet
    * again, most quotes are gone, and such an integer cannot be told from a string. Nor can any number in a
    * column with codes, which are digits that stand for text, such as the postcode 01067. */
   const bool is_number = !cell->is_quoted && (first == '-' || (first >= '0' && first <= '9')) &&

@@ -1,6 +1,6 @@
 /* `coracle csv`: prints the rows of a CSV file as JSON documents. */
 #include "cmd/commands.h"
-#include "cmd/table_options.h"
+#include "cmd/csv_options.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -43,7 +43,7 @@ int csv_command(int argc, char **argv) {
           .help = "The column that holds the document ids, such as an article number. With stable ids, "
                   "importing the file again creates no duplicates.",
       },
-      TABLE_OPTIONS(struct csv_command_options),
+      CSV_OPTIONS(struct csv_command_options),
   };
   static const struct option_command command = {
       .name = "csv",

@@ -73,12 +73,12 @@ bool api_has_tls(const struct api *);
 /* ---- Requests ---- */
 
 #define API_STREAMED_TYPE "application/x-ndjson"
-#define API_TABLE_TYPE "text/csv"
+#define API_CSV_TYPE "text/csv"
 /* Request bodies of these media types are always streamed. Pass the list to http_parser_new(). */
-#define API_STREAMED_TYPES API_STREAMED_TYPE ", " API_TABLE_TYPE
+#define API_STREAMED_TYPES API_STREAMED_TYPE ", " API_CSV_TYPE
 
 enum {
-  API_TABLE_BYTES_MAX = 16 * 1024 * 1024, /* size limit of a CSV body; console/table_file.js has a copy */
+  API_CSV_BYTES_MAX = 16 * 1024 * 1024, /* size limit of a CSV body; console/csv_file.js has a copy */
   API_STREAM_BYTES = 64 * 1024,           /* a streamed response pauses when this many bytes are unsent */
 };
 

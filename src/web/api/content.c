@@ -276,7 +276,7 @@ static void append_upload_advice(const struct exchange *x, struct bytes *out) {
     bytes_append_string(
         out,
         "This spreadsheet format is not supported. Save the table as CSV, and import the CSV file with: ");
-    request_append_curl_command(x, API_TABLE_TYPE, out);
+    request_append_curl_command(x, API_CSV_TYPE, out);
   } else if (can_import && content_type_is_one_of(request, line_types)) {
     bytes_append_string(out, "To import many documents, one per line, run: ");
     request_append_curl_command(x, API_STREAMED_TYPE, out);

@@ -11,7 +11,7 @@ import { here } from './nodes.js';
 import { tell } from './notices.js';
 import { leaderLink, messageOf, pathOf } from './request.js';
 import { queryText, withValue } from './route.js';
-import { TableFile } from './table_file.js';
+import { CsvFile } from './csv_file.js';
 import { save } from './transfer.js';
 import { written } from './written.js';
 
@@ -123,8 +123,8 @@ export class ImportDialog {
     const existing = this.existing.value;
     const query = withValue([], 'existing', existing === 'fail' ? '' : existing);
     const [path, type, options] =
-      source instanceof TableFile
-        ? [source.path(Object.fromEntries(query)), 'text/csv', ['--data-binary', quote(`@${this.name || 'table.csv'}`)]]
+      source instanceof CsvFile
+        ? [source.path(Object.fromEntries(query)), 'text/csv', ['--data-binary', quote(`@${this.name || 'sheet.csv'}`)]]
         : [pathOf(this.collection) + queryText(query), 'application/x-ndjson', ['-T', 'documents.ndjson']];
     this.line.show(curl(here().url + path, { method: 'POST', headers: { 'Content-Type': type }, options }));
   }
@@ -175,7 +175,7 @@ export class ImportDialog {
   }
 
   saveRefused() {
-    const ending = this.reading.source instanceof TableFile ? 'csv' : 'ndjson';
+    const ending = this.reading.source instanceof CsvFile ? 'csv' : 'ndjson';
     save(new Blob(this.importer?.refused), `${this.collection}.refused.${ending}`);
   }
 }

@@ -1,12 +1,12 @@
 // How a file is read before its documents are imported: what the page has found out, what it has to ask, the id, and
-// the first documents as a table.
+// the first documents as a grid.
 
 import { cell, columnsOf, isNumeric, restOf } from './columns.js';
 import { button, make, renew } from './dom.js';
 import { labelOf, valueAt } from './fields.js';
 import { read } from './json.js';
 import { JsonFile } from './json_file.js';
-import { TableFile } from './table_file.js';
+import { CsvFile } from './csv_file.js';
 
 const SHOWN = 10; // documents
 const LOOKED_AT = 1000; // for the id
@@ -27,7 +27,7 @@ const JSON_TEXT = /^(?:\s*\/\/.*)*\s*(?:\{|\[\s*(?:[{\]]|$))/;
 async function sourceOf(file, collection) {
   const bytes = new Uint8Array(await file.slice(0, 2000).arrayBuffer()).filter((byte) => byte > 0 && byte < 128);
   const isJson = JSON_NAME.test(file.name) || JSON_TEXT.test(new TextDecoder().decode(bytes));
-  return isJson ? new JsonFile(file) : new TableFile(file, collection);
+  return isJson ? new JsonFile(file) : new CsvFile(file, collection);
 }
 
 /** The member that tells the documents apart: by its name, and since no two have the same. @param {string[]} names
@@ -75,7 +75,7 @@ export class Reading {
     /** Of the members. @type {string[]} */
     this.names = [];
     this.isMerging = false;
-    this.isOpen = false; // the part with how the table is read
+    this.isOpen = false; // the part with how the CSV file is read
     this.looking = new AbortController();
   }
 
@@ -104,7 +104,7 @@ export class Reading {
   setMerging(isMerging) {
     if (isMerging === this.isMerging) return;
     this.isMerging = isMerging;
-    if (this.source instanceof TableFile) this.look({});
+    if (this.source instanceof CsvFile) this.look({});
   }
 
   /** Reads the file with what was chosen now. @param {ReadingOptions} chosen */
@@ -186,7 +186,7 @@ export class Reading {
     const head = make('thead', {}, make('tr', {}, ...heads, more));
     const table = make('table', {}, head, make('tbody', {}, ...lines));
     const ids = [['', 'generate ids'], ...(this.names ?? []).map((name) => [name])];
-    const report = this.source instanceof TableFile ? this.source.report : {};
+    const report = this.source instanceof CsvFile ? this.source.report : {};
     const signed = report.columns?.filter((column) => column.has_signs) ?? [];
     const noted = report.columns?.filter(({ name, note }) => note && name !== this.options.id) ?? [];
     const before = this.options.numbers ? `${this.options.numbers},` : '';
@@ -203,10 +203,10 @@ export class Reading {
     );
   }
 
-  /** How the table is read, to be changed. */
+  /** How the CSV file is read, to be changed. */
   ways() {
     const { source, options } = this;
-    if (!(source instanceof TableFile)) return undefined;
+    if (!(source instanceof CsvFile)) return undefined;
     const { encoding, separator, decimal, quotes, exported, escapes, dates, header } = options;
     /** @param {string} label @param {string} name @param {'number' | 'text'} type */
     const field = (label, name, type, value = options[name]) => {

@@ -218,7 +218,7 @@ interface Stored {
   expires?: number;
 }
 
-/** How a file is to be read, as the parameters of a table's import; what is missing is found out, or asked for. `id`
+/** How a file is to be read, as the parameters of a CSV import; what is missing is found out, or asked for. `id`
  * is the column or member that becomes the id; '': none. `member` is the array of a JSON file that has the
  * documents; '': the file is one document. */
 type ReadingOptions = Record<string, string | undefined>;
@@ -236,8 +236,8 @@ interface Question {
   choices: Choice[];
 }
 
-/** What a dry run has found out about a table. */
-interface TableReport {
+/** What a dry run has found out about a CSV file. */
+interface CsvReport {
   encoding?: string;
   separator?: string;
   decimal?: string;

@@ -9,7 +9,7 @@ import { withCluster } from '../lib/cluster.js';
 import { LIMIT_MS, open, press, type } from './browser.js';
 
 const cluster = withCluster();
-const CASES = JSON.parse(readFileSync(new URL('../../tables/cases.json', import.meta.url), 'utf8'));
+const CASES = JSON.parse(readFileSync(new URL('../../csv/cases.json', import.meta.url), 'utf8'));
 const { signal } = new AbortController();
 
 async function documentsOf(source, options) {

@@ -92,7 +92,7 @@ TRIED = {
     "Headers of a request": lambda size: headers(8192, size),
 }
 CONSTANTS = {
-    "Bytes of a [table](import-export.md) sent over HTTP": ("API_TABLE_BYTES_MAX", 1),
+    "Bytes of a [table](import-export.md) sent over HTTP": ("API_CSV_BYTES_MAX", 1),
     "Columns of a table sent over HTTP": ("CSV_COLUMNS_MAX", 1),
     "Columns of a CSV export": ("CSV_COLUMNS_MAX", 1),
     "Sorted documents that `offset` and `limit` reach": ("SELECTION_SORTED_MAX", 1),

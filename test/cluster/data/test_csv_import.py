@@ -41,7 +41,7 @@ def test_nothing_is_printed_of_half_a_table(tmp_path):
 def test_each_form_of_a_table_is_read():
     """Goal: tables of all forms that spreadsheets save give their documents, or a question with the option that answers
     it. The console reads the same cases (test/clients/console/console_import.test.js), so both have the same rules."""
-    cases = pathlib.Path(__file__).parents[2] / "tables" / "cases.json"
+    cases = pathlib.Path(__file__).parents[2] / "csv" / "cases.json"
     for case in json.loads(cases.read_text(encoding="utf-8")):
         file = case["text"].encode() if "text" in case else case["bytes"].encode("latin-1")
         options = [f"--{name}={value}" for name, value in case.get("options", {}).items()]

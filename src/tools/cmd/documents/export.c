@@ -231,7 +231,7 @@ int export_command(int argc, char **argv) {
       PARAMETER_OPTION(fields, "FIELD,...", "Export only these fields of each document."),
       PARAMETER_OPTION(
           sort, "FIELD,...",
-          "Order the rows of a CSV table by these fields. A minus sign before a field reverses its order."),
+          "Order the rows of a CSV file by these fields. A minus sign before a field reverses its order."),
       LIMIT_OPTION("Export at most this many documents."),
       COMMON_OPTIONS,
   };
@@ -239,7 +239,7 @@ int export_command(int argc, char **argv) {
       .name = "export",
       .summary =
           "Exports the documents that match all filters, as they were at one moment. Filters are as for "
-          "'coracle list'. 'coracle import' reads the result, a CSV table with --exported. For all "
+          "'coracle list'. 'coracle import' reads the result, a CSV file with --exported. For all "
           "collections, with their indexes, schemas and times to live, use 'coracle "
           "backup'." EXIT_STATUSES_WITH(
               "3 if a collection without documents would empty FILE and --allow-empty is missing, "),

@@ -3,7 +3,7 @@
 
 #include "base/shell_word.h"
 #include "cmd/commands.h"
-#include "cmd/table_options.h"
+#include "cmd/csv_options.h"
 #include "terminal/clock.h"
 
 #include <inttypes.h>
@@ -122,7 +122,7 @@ static const struct option OPTIONS[] = {
         .help = "Turn the wrappers that mongoexport writes, such as $oid, $date and $numberDecimal, into "
                 "plain strings and numbers. Use it with --id=_id.",
     },
-    TABLE_OPTIONS(struct import_options),
+    CSV_OPTIONS(struct import_options),
     {
         TEXT_OPTION("timezone", "ZONE", offsetof(struct import_options, csv.timezone)),
         .initial_help = "asked for",
@@ -232,9 +232,9 @@ static bool check_form(const struct import *import) {
                          csv->quotes != CSV_QUOTES_AUTO || csv->escapes != CSV_ESCAPES_AUTO ||
                          csv->timezone != NULL || csv->dates != CSV_DATES_AUTO || csv->century > 0;
   if (import->source.is_empty) return true;
-  if (import->source.form == IMPORT_TABLE && import->options.extended_json)
+  if (import->source.form == IMPORT_CSV && import->options.extended_json)
     return refuse_file(import, "this file is CSV, but --extended-json applies only to JSON");
-  if (import->source.form == IMPORT_TABLE)
+  if (import->source.form == IMPORT_CSV)
     return import->options.documents == NULL ||
            refuse_file(import, "this file is CSV, but --documents applies only to JSON");
   return !has_other ||
@@ -261,7 +261,7 @@ static bool check_wrapper(struct import *import, struct slice first) {
             "one of:"
           : "the file is a single object without an id. To import the documents inside it, pass one of:");
   const size_t sentence_n = text.n;
-  if (source->form != IMPORT_TABLE && options->documents == NULL && source->elements.rest.at == NULL &&
+  if (source->form != IMPORT_CSV && options->documents == NULL && source->elements.rest.at == NULL &&
       !import_member(first, slice_of_bytes(&id), &name, &value))
     import_offer_documents(&import->reading, first, &text);
   const bool is_wrapper = text.n > sentence_n && !import_next(source, &second, &ignored);
@@ -327,7 +327,7 @@ static bool choose_collection(struct import *import) {
 static bool find_target(struct import *import) {
   if (!choose_collection(import)) return false;
   bool is_found = import_find_cluster(&import->target);
-  if (is_found && import->source.form == IMPORT_TABLE)
+  if (is_found && import->source.form == IMPORT_CSV)
     is_found = import_fetch_schema(&import->target, &import->schema);
   if (!is_found) client_print_error(&import->client);
   import->reading.csv.schema = import->schema;
@@ -337,7 +337,7 @@ static bool find_target(struct import *import) {
 /* Finds the collection, and the mistakes that concern the whole file. Only CSV needs the schema for that. */
 static bool prepare(struct import *import, bool *has_id) {
   if (!check_form(import)) return false;
-  if (import->source.form == IMPORT_TABLE)
+  if (import->source.form == IMPORT_CSV)
     return find_target(import) && check_csv(import) && look_at_first(import, has_id);
   return look_at_first(import, has_id) && find_target(import);
 }
@@ -355,10 +355,10 @@ static bool choose_ids(struct import *import, bool has_id) {
     import->reading.csv.id = id = import->id;
     makes_new = id == NULL;
     /* The column of the ids is read by other rules. */
-    if (id != NULL && import->source.form == IMPORT_TABLE && !check_csv(import)) return false;
+    if (id != NULL && import->source.form == IMPORT_CSV && !check_csv(import)) return false;
   }
-  /* A table's column has become the member "id". */
-  import_ids_open(&import->ids, import->source.form == IMPORT_TABLE ? NULL : id, options->first_id);
+  /* A CSV file's column has become the member "id". */
+  import_ids_open(&import->ids, import->source.form == IMPORT_CSV ? NULL : id, options->first_id);
   import->ids.makes_new = makes_new;
   import->ids.may_repeat = options->existing == IMPORT_MERGE;
   memcpy(import->first_id, import->ids.next, sizeof import->first_id);
@@ -367,7 +367,7 @@ static bool choose_ids(struct import *import, bool has_id) {
 
 static bool next_document(struct import *import, struct import_document *document, struct bytes *why) {
   if (!import_next(&import->source, document, why)) return false;
-  if (document->object.n > 0 && import->source.form != IMPORT_TABLE)
+  if (document->object.n > 0 && import->source.form != IMPORT_CSV)
     import->wrappers |= import_find_wrappers(document->object, slice_of_bytes(&import->ids.member));
   return true;
 }
@@ -405,7 +405,7 @@ static bool is_wanted(struct import *import) {
   struct import_source *source = &import->source;
   struct import_document document;
   struct bytes text = {0};
-  if (source->form == IMPORT_TABLE) {
+  if (source->form == IMPORT_CSV) {
     import->target.total = source->csv.documents;
     csv_describe(&source->csv, &text);
   } else if (import->asks) {
@@ -477,8 +477,7 @@ static void count(struct import *import) {
     bytes_printf(&import->reasons, "  line %" PRIu64 ": ", item->line);
     const size_t begin = import->reasons.n;
     terminal_show(import_slice(batch, item->why), SIZE_MAX, &import->reasons);
-    if (import->source.form == IMPORT_TABLE &&
-        strstr(bytes_text(&import->reasons) + begin, "must be a string"))
+    if (import->source.form == IMPORT_CSV && strstr(bytes_text(&import->reasons) + begin, "must be a string"))
       bytes_append_string(&import->reasons, " To read a column as text, pass --text=COLUMN.");
     bytes_append_string(&import->reasons, "\n");
   }
@@ -551,7 +550,7 @@ static void append_column(const struct csv_column *column, size_t place, struct 
   bytes_append(list, "", 1);
 }
 
-/* Appends the command for the refused documents. It reads a few rows as all of the table was read. */
+/* Appends the command for the refused documents. It reads a few rows as all of the CSV file was read. */
 static void append_command_for_refused(const struct import *import, struct bytes *out) {
   const struct csv_columns *columns = &import->source.csv.columns;
   struct import_options options = import->options;
@@ -585,7 +584,7 @@ static void append_command_for_refused(const struct import *import, struct bytes
   options.csv.id = (const char *)id.data;
   options.csv.numbers = (const char *)numbers.data;
   options.csv.text = (const char *)text.data;
-  if (import->source.form != IMPORT_TABLE) options.csv.id = reading->id;
+  if (import->source.form != IMPORT_CSV) options.csv.id = reading->id;
   append_command(&options, out);
   bytes_close(&text);
   bytes_close(&numbers);

@@ -23,7 +23,7 @@
 /* ---- The file: source.c ---- */
 
 enum import_form {
-  IMPORT_TABLE,  /* CSV */
+  IMPORT_CSV,    /* CSV */
   IMPORT_VALUES, /* JSON: an array of documents, one document, or several that go over several lines */
   IMPORT_LINES,  /* NDJSON */
 };
@@ -47,7 +47,7 @@ struct import_source {
   enum import_form form;
   uint8_t seed[JSON_SEED_BYTES];
 
-  struct csv csv; /* TABLE */
+  struct csv csv; /* CSV */
   bool has_mark;  /* a byte order mark */
 
   struct bytes text;                    /* all of the file; of LINES what was read last; owned */
@@ -68,7 +68,7 @@ struct import_source {
 
 struct import_document {
   uint64_t line;       /* of the file, from 1 on */
-  struct slice source; /* as in the file; the row of a table has a separator in front of each cell */
+  struct slice source; /* as in the file; the row of a CSV file has a separator in front of each cell */
   struct slice object; /* the same in JSON, checked; .n is 0: it is no object */
 };
 
@@ -207,9 +207,9 @@ bool import_fetch_schema(const struct import_target *, struct schema **schema);
 
 /* ---- Documents that were not taken: refused.c ---- */
 
-/* A new file beside the import's, with these documents. A table has the reasons in its first column, which is
- * no part of the documents when it is imported (CSV_REFUSED). JSON has them in a second file. All zero: none
- * yet. */
+/* A new file beside the import's, with these documents. A CSV file has the reasons in its first column, which
+ * is no part of the documents when it is imported (CSV_REFUSED). JSON has them in a second file. All zero:
+ * none yet. */
 struct import_refused {
   struct import_file {
     char *name; /* owned; NULL: there is no such file */
@@ -232,12 +232,12 @@ void import_refused_close(struct import_refused *, bool keeps);
 
 /* ---- At a terminal: questions.c ---- */
 
-/* Shows all questions about a table, and takes the answers. False: the user has given none. */
+/* Shows all questions about a CSV file, and takes the answers. False: the user has given none. */
 bool import_ask_reading(const struct csv *, struct import_reading *);
 /* Asks for the member that has the ids. Returns its name, which is the caller's to free; NULL: new ids are to
  * be made. *is_answered is false at the end of the input. */
 char *import_ask_id(struct import_source *, bool *is_answered);
-/* Shows the first documents as a table. */
+/* Shows the first documents as a grid. */
 void import_preview(struct import_source *);
 /* Asks a question that yes is the answer to by default. */
 bool import_ask(const char *question);

@@ -40,7 +40,7 @@ bool import_ask(const char *question) {
   return is_yes;
 }
 
-/* ---- Readings of a table ---- */
+/* ---- Readings of a CSV file ---- */
 
 /* Sets the answer's option. False: the value is wrong. */
 static bool apply(struct import_reading *reading, const struct csv_answer *answer, struct slice value) {
@@ -112,7 +112,7 @@ static void list_members(struct import_source *source, struct bytes *names) {
     bytes_append(names, "", 1);
   }
   import_rewind(source);
-  if (source->form != IMPORT_TABLE && import_next(source, &document, &why) && document.object.n > 0) {
+  if (source->form != IMPORT_CSV && import_next(source, &document, &why) && document.object.n > 0) {
     struct json_cursor cursor = json_open(document.object);
     struct slice name, value;
     while (json_next_member(&cursor, &name, &value)) {
@@ -133,8 +133,8 @@ char *import_ask_id(struct import_source *source, bool *is_answered) {
   for (const char *at = begin; at < end && proposal == NULL; at += strlen(at) + 1)
     if (import_is_key(source, slice_of(at))) proposal = at;
 
-  bytes_append_string(&question, source->form == IMPORT_TABLE ? "No column is called \"id\"."
-                                                              : "The documents have no \"id\".");
+  bytes_append_string(&question, source->form == IMPORT_CSV ? "No column is called \"id\"."
+                                                            : "The documents have no \"id\".");
   bytes_append_string(&question, " With stable ids, importing again creates no duplicates.\n"
                                  "Which column or field has the ids? Type its name, or - to generate ids [");
   if (proposal != NULL) json_decode(slice_of(proposal), &name);

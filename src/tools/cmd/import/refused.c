@@ -62,7 +62,7 @@ static void make_files(struct import_refused *refused, const struct import_sourc
   else
     bytes_append_string(&stem, collection);
   for (unsigned i = 1; i <= NAMES_MAX && !is_made; i++) {
-    if (source->form == IMPORT_TABLE) {
+    if (source->form == IMPORT_CSV) {
       is_made = make_file(refused, &refused->documents, &stem, i, ".csv");
     } else {
       is_made = make_file(refused, &refused->documents, &stem, i, ".ndjson") &&
@@ -85,23 +85,23 @@ void import_refuse(struct import_refused *refused, const struct import_source *s
                    uint64_t line, struct slice document, struct slice why) {
   struct bytes *text = &refused->documents.text;
   struct bytes reason = {0};
-  const bool is_table = source->form == IMPORT_TABLE;
+  const bool is_csv = source->form == IMPORT_CSV;
   if (refused->n++ == 0) {
     make_files(refused, source, collection);
     /* Spreadsheets take UTF-8 for something else if it has no mark. */
-    if (is_table && (source->has_mark || !slice_is(slice_of_bytes(&source->csv.encoding), "utf-8")))
+    if (is_csv && (source->has_mark || !slice_is(slice_of_bytes(&source->csv.encoding), "utf-8")))
       bytes_append_string(text, "\xEF\xBB\xBF");
-    if (is_table) csv_append_names(&source->csv, text);
+    if (is_csv) csv_append_names(&source->csv, text);
   }
   terminal_show(why, SIZE_MAX, &reason);
-  if (is_table)
+  if (is_csv)
     csv_quote(&source->csv, slice_of_bytes(&reason), text);
   else
     bytes_printf(&refused->reasons.text, "line %" PRIu64 " (%" PRIu64 " in the imported file): %s\n",
                  refused->n, line, bytes_text(&reason));
   const size_t begin = text->n;
   bytes_append_slice(text, document);
-  for (size_t i = begin; i < text->n && !is_table; i++)
+  for (size_t i = begin; i < text->n && !is_csv; i++)
     if (text->data[i] == '\n') text->data[i] = ' ';
   bytes_append_string(text, "\n");
   if (text->n > WRITE_BYTES) write_file(refused, &refused->documents);

@@ -42,7 +42,7 @@ static bool begins(const struct bytes *text, const char *with, size_t n) {
   return text->n >= n && memcmp(text->data, with, n) == 0;
 }
 
-/* Recognises what people take for a table or for JSON, by its first bytes. NULL: it is none of these. */
+/* Recognises what people take for CSV or for JSON, by its first bytes. NULL: it is none of these. */
 static const char *find_stranger(const struct bytes *text) {
   static const struct {
     const char *bytes;
@@ -87,10 +87,10 @@ static struct slice pass_notes(struct slice text) {
   return text;
 }
 
-/* Tells a table from JSON by the file's name, or by its first character. */
-static bool is_table(const struct import_source *source) {
-  static const char *const tables[] = {".csv", ".tsv", ".tab", NULL}, *const json[] = {".json", ".ndjson",
-                                                                                       ".jsonl", NULL};
+/* Tells CSV from JSON by the file's name, or by its first character. */
+static bool is_csv(const struct import_source *source) {
+  static const char *const csv[] = {".csv", ".tsv", ".tab", NULL}, *const json[] = {".json", ".ndjson",
+                                                                                    ".jsonl", NULL};
   struct bytes head = {0}; /* without the mark and the zeros of UTF-16 */
   for (size_t i = 0; i < source->text.n; i++)
     if (source->text.data[i] > 0 && source->text.data[i] < 0xFE)
@@ -98,7 +98,7 @@ static bool is_table(const struct import_source *source) {
   const struct slice text = pass_notes(slice_of_bytes(&head));
   const bool is_json = has_ending(source->name, json) || (text.n > 0 && (*text.at == '{' || *text.at == '['));
   bytes_close(&head);
-  return has_ending(source->name, tables) || !is_json;
+  return has_ending(source->name, csv) || !is_json;
 }
 
 /* JSON is in lines if the file's name says so, or if the first line is a document. An array of documents
@@ -383,7 +383,7 @@ bool import_open(struct import_source *source, const char *name, const struct im
   if (source->has_mark) bytes_consume(&source->text, sizeof mark - 1);
   const bool is_utf_16 = begins(&source->text, "\xFF\xFE", 2) ||
                          memchr(source->text.data, '\0', smaller_of(source->text.n, 4)) != NULL;
-  source->form = is_table(source) ? IMPORT_TABLE : IMPORT_VALUES;
+  source->form = is_csv(source) ? IMPORT_CSV : IMPORT_VALUES;
   const bool may_be_lines = source->form == IMPORT_VALUES && reading->documents == NULL;
   if (may_be_lines && !is_utf_16 && is_in_lines(source)) source->form = IMPORT_LINES;
   while (source->form != IMPORT_LINES && read_more(source, &source->text)) continue;
@@ -398,7 +398,7 @@ bool import_open(struct import_source *source, const char *name, const struct im
     source->form = IMPORT_LINES;
     return source->is_empty || refuse(why, "the file is empty. If that is expected, pass --allow-empty");
   }
-  if (source->form == IMPORT_TABLE) return true;
+  if (source->form == IMPORT_CSV) return true;
   if (is_utf_16 && !decode(source, why)) return false;
   if (may_be_lines && is_utf_16 && is_in_lines(source)) source->form = IMPORT_LINES;
   if (source->form == IMPORT_LINES) return true;
@@ -532,7 +532,7 @@ static bool next_line(struct import_source *source, struct import_document *docu
 bool import_next(struct import_source *source, struct import_document *document, struct bytes *why) {
   struct json_error error;
   switch (source->form) {
-  case IMPORT_TABLE:
+  case IMPORT_CSV:
     return next_row(source, document);
   case IMPORT_VALUES:
     if (!next_value(source, document)) return false;

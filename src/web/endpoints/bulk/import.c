@@ -1,4 +1,4 @@
-/* An import stores many documents (NDJSON, or the rows of a table), and answers line by line.
+/* An import stores many documents (NDJSON, or the rows of a CSV file), and answers line by line.
  *
  * Each line is a write of its own and succeeds or fails alone, since an import has any size, and no entry of
  * the log could hold it. Lines share an entry, a batch at a time: an entry for each would cost each the way
@@ -58,8 +58,8 @@ struct import {
   bool has_begun;          /* the answer has */
   bool is_over;            /* this node does not lead any more: no further line is tried */
   struct import_reader reader;
-  struct import_table *table; /* is read instead of `reader`; owned; NULL: the body is JSON */
-  uint64_t number;            /* of the line that is dealt with */
+  struct import_csv *csv; /* is read instead of `reader`; owned; NULL: the body is JSON */
+  uint64_t number;        /* of the line that is dealt with */
   struct bulk_writer writer;
   /* Lines that have failed before the log wait for the batch, so that results come in the order of the lines.
    */
@@ -238,9 +238,9 @@ static void take_line(struct exchange *x, struct import *i, enum import_found fo
   const struct slice json = body_without_bom(text);
   struct json_error syntax;
   struct error error;
-  if (i->table == NULL) import_reader_take(&i->reader);
-  i->number = i->table != NULL ? import_table_consume_row(i->table) : i->reader.number;
-  if (found == IMPORT_LONG && i->table != NULL) {
+  if (i->csv == NULL) import_reader_take(&i->reader);
+  i->number = i->csv != NULL ? import_csv_consume_row(i->csv) : i->reader.number;
+  if (found == IMPORT_LONG && i->csv != NULL) {
     error_set_too_large(&error, x->api);
     fail(i, &error);
   } else if (found == IMPORT_LONG) {
@@ -350,7 +350,7 @@ static enum api_action finish(struct exchange *x, struct import *i) {
     field_u64(&text, "created", i->created);
     field_u64(&text, "replaced", i->replaced);
     field_u64(&text, "failed", i->failed);
-    if (i->table != NULL) import_table_append_summary(i->table, &text);
+    if (i->csv != NULL) import_csv_append_summary(i->csv, &text);
     bytes_append_string(&text, "}}\n");
     response_write_chunk(&x->response, &text);
   }
@@ -370,8 +370,8 @@ static enum api_action read_line(struct exchange *x, struct import *i, size_t *b
     return API_WORKING;
   }
   const size_t bytes_max = x->api->document_bytes_max, lines_n = i->writer.n + i->failures.n;
-  const enum import_found found = i->table != NULL
-                                      ? import_table_peek_row(i->table, bytes_max, budget, &text)
+  const enum import_found found = i->csv != NULL
+                                      ? import_csv_peek_row(i->csv, bytes_max, budget, &text)
                                       : import_reader_next(&i->reader, x->call, bytes_max, budget, &text);
   if (found == IMPORT_MORE) return API_WORKING;
   const bool is_text = found == IMPORT_DOCUMENT || found == IMPORT_LONG;
@@ -389,7 +389,7 @@ static enum api_action read_line(struct exchange *x, struct import *i, size_t *b
   if (found == IMPORT_END) return finish(x, i);
   if (found == IMPORT_PART) return API_NEEDS_BODY;
   budget_spend(budget, IMPORT_LINE_UNITS);
-  const bool is_first = i->table == NULL && i->reader.number == 0;
+  const bool is_first = i->csv == NULL && i->reader.number == 0;
   if (is_first && found == IMPORT_DOCUMENT && begins_backup(x, text)) return reject_backup(x, i);
   take_line(x, i, found, text, budget);
   return API_WORKING;
@@ -451,17 +451,16 @@ static enum api_action write_lines(struct exchange *x, struct import *i, size_t 
 static enum api_action step(struct exchange *x, struct job *job, size_t *budget) {
   struct import *i = CONTAINER_OF(job, struct import, job);
   enum api_action action;
-  if (i->table == NULL ||
-      import_table_check_body(x, i->table, slice_of_bytes(&i->collection), budget, &action)) {
+  if (i->csv == NULL || import_csv_check_body(x, i->csv, slice_of_bytes(&i->collection), budget, &action)) {
     /* A client that reads no results must not stop in the middle of a patch, for which others wait. */
     const size_t output_max = x->response.out->n + (i->kind == WRITE_PATCH ? 0 : API_STREAM_BYTES);
     action = API_WORKING;
     while (action == API_WORKING && *budget > 0 && !x->call->ends_turn && x->response.out->n <= output_max)
       action = write_lines(x, i, budget);
   }
-  if (i->table == NULL) import_reader_make_room(&i->reader, x->call, action == API_NEEDS_BODY);
+  if (i->csv == NULL) import_reader_make_room(&i->reader, x->call, action == API_NEEDS_BODY);
   job->bytes = writer_memory_bytes(&i->writer) + i->failures_bytes + i->large.capacity;
-  if (i->table != NULL) job->bytes += import_table_memory_bytes(i->table);
+  if (i->csv != NULL) job->bytes += import_csv_memory_bytes(i->csv);
   return action;
 }
 
@@ -471,7 +470,7 @@ static void release(struct job *job) {
   for (size_t n = 0; n < i->failures.n; n++)
     bytes_close(&((struct failure *)queue_at(&i->failures, n))->result);
   queue_close(&i->failures);
-  import_table_free(i->table);
+  import_csv_free(i->csv);
   json_checker_free(i->checker);
   bytes_close(&i->collection);
   bytes_close(&i->large);
@@ -492,15 +491,15 @@ enum api_action collection_import(struct exchange *x) {
   const struct command put = {.type = COMMAND_PUT, .lasts_ms = parameter_ttl_ms(x)};
   if (!require_protocol_version(x, command_protocol(&put), &error))
     return respond_error(&x->response, &error);
-  const bool is_table = content_type_is_one_of(x->request, API_TABLE_TYPE);
-  struct import_table *table = is_table ? import_table_new(x) : NULL;
-  if (is_table && table == NULL) return API_RESPONDED;
-  if (!import_admit_request(x, is_table ? API_TABLE_BYTES_MAX : x->api->document_bytes_max)) {
-    import_table_free(table);
+  const bool is_csv = content_type_is_one_of(x->request, API_CSV_TYPE);
+  struct import_csv *csv = is_csv ? import_csv_new(x) : NULL;
+  if (is_csv && csv == NULL) return API_RESPONDED;
+  if (!import_admit_request(x, is_csv ? API_CSV_BYTES_MAX : x->api->document_bytes_max)) {
+    import_csv_free(csv);
     return API_RESPONDED;
   }
   struct import *i = memory_zalloc(sizeof *i);
-  i->table = table;
+  i->csv = csv;
   i->kind = parameter_equals(x, "existing", "replace") ? WRITE_REPLACE : WRITE_CREATE;
   if (parameter_equals(x, "existing", "merge")) i->kind = WRITE_PATCH;
   i->writer.patch_kind = JSON_MERGE_PATCH;
@@ -509,6 +508,6 @@ enum api_action collection_import(struct exchange *x) {
   i->summarizes = parameter_equals(x, "summary", "true");
   i->lasts_ms = parameter_ttl_ms(x);
   bytes_append_slice(&i->collection, x->collection);
-  x->call->streams = !is_table;
+  x->call->streams = !is_csv;
   return job_begin(x, &i->job, &type);
 }

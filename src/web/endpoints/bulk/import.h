@@ -14,29 +14,29 @@ enum { IMPORT_LINE_UNITS = 512 }; /* work budget charged per line, in addition t
  * request has preconditions or an Idempotency-Key, or too many imports are running. */
 bool import_admit_request(struct exchange *, size_t line_bytes_max);
 
-/* ---- CSV imports: import_table.c ----
+/* ---- CSV imports: import_csv.c ----
  *
  * A column's last cell may decide its type, so the whole body is buffered and checked before any row is
  * stored. An ambiguous file is rejected with questions for the user. A dry run stores nothing, and responds
  * with those questions and the first documents. */
 
-struct import_table;
+struct import_csv;
 
 /* Creates a CSV reader from the query parameters. Returns NULL after an error response if one is invalid. */
-struct import_table *import_table_new(struct exchange *);
-void import_table_free(struct import_table *); /* accepts NULL */
+struct import_csv *import_csv_new(struct exchange *);
+void import_csv_free(struct import_csv *); /* accepts NULL */
 /* Returns the bytes that the CSV reader has allocated, not counting the request body. */
-size_t import_table_memory_bytes(const struct import_table *);
+size_t import_csv_memory_bytes(const struct import_csv *);
 /* Appends the fields that only the summary of a CSV import has. */
-void import_table_append_summary(const struct import_table *, struct bytes *out);
+void import_csv_append_summary(const struct import_csv *, struct bytes *out);
 
 /* Receives and checks the CSV body in steps. Returns true once its rows can be stored; else sets *action. */
-bool import_table_check_body(struct exchange *, struct import_table *, struct slice collection,
-                             size_t *budget, enum api_action *action);
+bool import_csv_check_body(struct exchange *, struct import_csv *, struct slice collection, size_t *budget,
+                           enum api_action *action);
 /* Converts the next row to JSON, like import_reader_next(). *text is valid until the next row is read. */
-enum import_found import_table_peek_row(struct import_table *, size_t bytes_max, size_t *budget,
-                                        struct slice *text);
-/* Consumes the row that import_table_peek_row() returned, and returns its line number. */
-uint64_t import_table_consume_row(struct import_table *);
+enum import_found import_csv_peek_row(struct import_csv *, size_t bytes_max, size_t *budget,
+                                      struct slice *text);
+/* Consumes the row that import_csv_peek_row() returned, and returns its line number. */
+uint64_t import_csv_consume_row(struct import_csv *);
 
 #endif

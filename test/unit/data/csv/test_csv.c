@@ -215,7 +215,7 @@ TEST(messages) {
        "line 4 looks like a footer: it has one cell and follows an empty row",
        {0}},
       {"a;b;c\nx;2;3\ny;3;4\nTotal;5;7\n", "line 4 looks like a total of the rows above", {0}},
-      {"a;b\nx;2\ny;3\nSource: z\n", "--last=3                 the table ends with line 3", {0}},
+      {"a;b\nx;2\ny;3\nSource: z\n", "--last=3                 the sheet ends with line 3", {0}},
       {"7;Oar\n8;Sail\n", "line 1 should have the column names, but has the number “7”", {0}},
       {"a;b\n\"x;2\n", "line 2 has a quote that is never closed", {.separator = CSV_SEMICOLON}},
       {"a;b\n\"x\" y;2\n", "line 2 has text after a closing quote", {.separator = CSV_SEMICOLON}},

@@ -1,11 +1,11 @@
 /* CSV options of `coracle csv` and `coracle import`. `type` must have the field `struct csv_options csv`. */
-#ifndef CORACLE_CMD_TABLE_OPTIONS_H
-#define CORACLE_CMD_TABLE_OPTIONS_H
+#ifndef CORACLE_CMD_CSV_OPTIONS_H
+#define CORACLE_CMD_CSV_OPTIONS_H
 
 #include "csv/csv.h"
 #include "terminal/options.h"
 
-#define TABLE_OPTIONS(type)                                                                                  \
+#define CSV_OPTIONS(type)                                                                                    \
   {                                                                                                          \
       TEXT_OPTION("text", "COLUMN,...", offsetof(type, csv.text)),                                           \
       .initial_help = "none",                                                                                \

@@ -136,8 +136,8 @@ TEST(a_long_row_fails_alone) {
 TEST(a_larger_table_is_for_the_command) {
   struct client c;
   struct bytes table = {0};
-  memset(bytes_reserve(&table, API_TABLE_BYTES_MAX + 1), 'x', API_TABLE_BYTES_MAX + 1);
-  table.n = API_TABLE_BYTES_MAX + 1;
+  memset(bytes_reserve(&table, API_CSV_BYTES_MAX + 1), 'x', API_CSV_BYTES_MAX + 1);
+  table.n = API_CSV_BYTES_MAX + 1;
   client_open(&c, FOLLOWER, API_REDIRECT);
   ask_bytes(&c, "POST", ITEMS, CSV, slice_of_bytes(&table));
   assert_problem(&c, 413, "table_too_large");

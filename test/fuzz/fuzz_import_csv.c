@@ -67,7 +67,7 @@ static int post_table(struct node *node, const struct bytes *target, const char 
   struct bytes url = {0}, out = {0};
   struct json_error error;
   bytes_printf(&url, "%.*s%s%c", (int)target->n, (const char *)target->data, more, '\0');
-  post_as(API_TABLE_TYPE, node, (const char *)url.data, slice_of_bytes(table), step, step, &out);
+  post_as(API_CSV_TYPE, node, (const char *)url.data, slice_of_bytes(table), step, step, &out);
   bytes_append(&out, "", 1);
   const int status = (int)strtol((const char *)out.data + strlen("HTTP/1.1 "), NULL, 10);
   if (status == 200)

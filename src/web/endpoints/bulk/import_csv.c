@@ -11,10 +11,10 @@
 
 enum { DRY_RUN_ROWS = 10 };
 
-enum table_state { TABLE_RECEIVING, TABLE_COMPILING, TABLE_CHECKING, TABLE_SHOWING, TABLE_STORING };
+enum sheet_state { SHEET_RECEIVING, SHEET_COMPILING, SHEET_CHECKING, SHEET_SHOWING, SHEET_STORING };
 
-struct import_table {
-  enum table_state state;
+struct import_csv {
+  enum sheet_state state;
   struct csv_options options;
   struct bytes values;   /* the texts of the options, each with a NUL behind; owned */
   struct schema *schema; /* the collection's, when the body was complete; owned; may be NULL */
@@ -26,31 +26,31 @@ struct import_table {
 
 /* ---- The request ---- */
 
-#define ONLY_FOR_TABLES                                                                                      \
-  .body_types = API_TABLE_TYPE,                                                                              \
+#define ONLY_FOR_CSV                                                                                         \
+  .body_types = API_CSV_TYPE,                                                                                \
   .wrong_type = "is only valid for a CSV import (Content-Type: text/csv). Nothing was stored."
 
 /* The rows of kind PARAMETER_TEXT are the options of csv/csv.h, which validates their values. */
 const struct parameter csv_parameters[] = {
-    {"dry_run", PARAMETER_BOOLEAN, ONLY_FOR_TABLES},
-    {"rows", PARAMETER_NUMBER, 0, UINT64_MAX, .allowed = "a number from 0 on", ONLY_FOR_TABLES},
-    {"id", ONLY_FOR_TABLES},
-    {"text", ONLY_FOR_TABLES},
-    {"numbers", ONLY_FOR_TABLES},
-    {"missing", ONLY_FOR_TABLES},
-    {"null", ONLY_FOR_TABLES},
-    {"decimal", ONLY_FOR_TABLES},
-    {"separator", ONLY_FOR_TABLES},
-    {"quotes", ONLY_FOR_TABLES},
-    {"short", ONLY_FOR_TABLES},
-    {"header", ONLY_FOR_TABLES},
-    {"last", ONLY_FOR_TABLES},
-    {"encoding", ONLY_FOR_TABLES},
-    {"exported", ONLY_FOR_TABLES},
-    {"escapes", ONLY_FOR_TABLES},
-    {"timezone", ONLY_FOR_TABLES},
-    {"dates", ONLY_FOR_TABLES},
-    {"century", ONLY_FOR_TABLES},
+    {"dry_run", PARAMETER_BOOLEAN, ONLY_FOR_CSV},
+    {"rows", PARAMETER_NUMBER, 0, UINT64_MAX, .allowed = "a number from 0 on", ONLY_FOR_CSV},
+    {"id", ONLY_FOR_CSV},
+    {"text", ONLY_FOR_CSV},
+    {"numbers", ONLY_FOR_CSV},
+    {"missing", ONLY_FOR_CSV},
+    {"null", ONLY_FOR_CSV},
+    {"decimal", ONLY_FOR_CSV},
+    {"separator", ONLY_FOR_CSV},
+    {"quotes", ONLY_FOR_CSV},
+    {"short", ONLY_FOR_CSV},
+    {"header", ONLY_FOR_CSV},
+    {"last", ONLY_FOR_CSV},
+    {"encoding", ONLY_FOR_CSV},
+    {"exported", ONLY_FOR_CSV},
+    {"escapes", ONLY_FOR_CSV},
+    {"timezone", ONLY_FOR_CSV},
+    {"dates", ONLY_FOR_CSV},
+    {"century", ONLY_FOR_CSV},
     {0},
 };
 
@@ -69,9 +69,9 @@ static void reject_size(const struct response *a) {
   struct error error;
   error_set(&error, PROBLEM_TABLE_TOO_LARGE,
             "A CSV request can have at most %d MiB, so nothing was stored. Use 'coracle import FILE' for "
-            "larger tables.",
-            API_TABLE_BYTES_MAX / 1024 / 1024);
-  error.limit = API_TABLE_BYTES_MAX;
+            "larger CSV files.",
+            API_CSV_BYTES_MAX / 1024 / 1024);
+  error.limit = API_CSV_BYTES_MAX;
   respond_error(a, &error);
 }
 
@@ -83,15 +83,16 @@ bool csv_import_validate_request(struct exchange *x) {
                           "The parameter rows requires dry_run=true. To import only the beginning of the "
                           "file, give the last line number as last=LINE.");
   if (slice_is_caseless(type_parameter(x->request, "header"), "absent") && !parameter_is_given(x, "header"))
-    return reject_request(x, PROBLEM_UNSUPPORTED_MEDIA_TYPE,
-                          "Content-Type says header=absent, but a table needs column names, which become the "
-                          "documents' fields. Add a first line with the names. Nothing was stored.");
+    return reject_request(
+        x, PROBLEM_UNSUPPORTED_MEDIA_TYPE,
+        "Content-Type says header=absent, but a CSV file needs column names, which become the "
+        "documents' fields. Add a first line with the names. Nothing was stored.");
   if (slice_to_u64(http_request_header(x->request, HTTP_CONTENT_LENGTH), &bytes) &&
-      bytes > API_TABLE_BYTES_MAX) {
+      bytes > API_CSV_BYTES_MAX) {
     reject_size(&x->response);
     return false;
   }
-  /* An older follower forwards a table like a document, over the connection that all its clients share. */
+  /* An older follower forwards a CSV file like a document, over the connection that all its clients share. */
   const bool follower_is_old = x->call->is_shared && x->request->body.n > 0;
   if (!follower_is_old && (leader == NULL || leader->level == 0 || leader->level >= PROTOCOL_CSV_IMPORT))
     return true;
@@ -101,7 +102,7 @@ bool csv_import_validate_request(struct exchange *x) {
       follower_is_old ? "The node that forwarded this request" : "The leader");
 }
 
-static bool set_option(struct exchange *x, struct import_table *t, const char *name, struct slice value) {
+static bool set_option(struct exchange *x, struct import_csv *t, const char *name, struct slice value) {
   struct bytes allowed = {0};
   const char *text = (const char *)t->values.data + t->values.n;
   bytes_append_slice(&t->values, value);
@@ -112,10 +113,10 @@ static bool set_option(struct exchange *x, struct import_table *t, const char *n
   return is_right;
 }
 
-struct import_table *import_table_new(struct exchange *x) {
+struct import_csv *import_csv_new(struct exchange *x) {
   struct slice charset = type_parameter(x->request, "charset");
   if (slice_is_caseless(charset, "us-ascii")) charset.n = 0; /* every detected encoding reads ASCII too */
-  struct import_table *t = memory_zalloc(sizeof *t);
+  struct import_csv *t = memory_zalloc(sizeof *t);
   t->options.is_request = true;
   t->options.is_merge = parameter_equals(x, "existing", "merge");
   memcpy(t->options.seed, x->api->secret, sizeof t->options.seed);
@@ -131,11 +132,11 @@ struct import_table *import_table_new(struct exchange *x) {
       is_right = set_option(x, t, option->name, x->request->parameters[i].value);
   }
   if (is_right) return t;
-  import_table_free(t);
+  import_csv_free(t);
   return NULL;
 }
 
-void import_table_free(struct import_table *t) {
+void import_csv_free(struct import_csv *t) {
   if (t == NULL) return;
   csv_close(&t->csv);
   schema_release(t->schema);
@@ -144,17 +145,17 @@ void import_table_free(struct import_table *t) {
   free(t);
 }
 
-size_t import_table_memory_bytes(const struct import_table *t) {
+size_t import_csv_memory_bytes(const struct import_csv *t) {
   const size_t schema_bytes = t->schema != NULL ? schema_memory(t->schema) : 0;
   return t->values.capacity + schema_bytes + csv_bytes(&t->csv) + t->document.capacity;
 }
 
-void import_table_append_summary(const struct import_table *t, struct bytes *out) {
+void import_csv_append_summary(const struct import_csv *t, struct bytes *out) {
   const uint64_t times_cut = csv_times_cut(&t->csv);
   if (times_cut > 0) field_u64(out, "times_cut", times_cut);
 }
 
-/* ---- Questions, and how the table was read ---- */
+/* ---- Questions, and how the CSV file was read ---- */
 
 /* A choice has the whole new value of its parameter, so a client need not know which ones are lists. */
 static void append_choice(const struct csv *csv, const struct csv_answer *answer, struct bytes *out) {
@@ -255,8 +256,8 @@ static void append_report(const struct csv *csv, struct bytes *out) {
 
 /* ---- Rows ---- */
 
-enum import_found import_table_peek_row(struct import_table *t, size_t bytes_max, size_t *budget,
-                                        struct slice *text) {
+enum import_found import_csv_peek_row(struct import_csv *t, size_t bytes_max, size_t *budget,
+                                      struct slice *text) {
   const enum csv_step step = t->document.n > 0 ? CSV_DOCUMENT : csv_next(&t->csv, &t->document, budget);
   *text = (struct slice){0};
   if (step != CSV_DOCUMENT) return step == CSV_END ? IMPORT_END : IMPORT_MORE;
@@ -264,17 +265,17 @@ enum import_found import_table_peek_row(struct import_table *t, size_t bytes_max
   return text->n > bytes_max ? IMPORT_LONG : IMPORT_DOCUMENT;
 }
 
-uint64_t import_table_consume_row(struct import_table *t) {
+uint64_t import_csv_consume_row(struct import_csv *t) {
   t->document.n = 0;
   return t->csv.row.line;
 }
 
-/* Answers a dry run in parts, since the documents can be far larger than the table. */
-static enum api_action show(struct exchange *x, struct import_table *t, size_t *budget) {
+/* Answers a dry run in parts, since the documents can be far larger than the CSV file. */
+static enum api_action show(struct exchange *x, struct import_csv *t, size_t *budget) {
   struct bytes text = {0};
   enum import_found found = IMPORT_MORE;
-  if (t->state != TABLE_SHOWING) {
-    t->state = TABLE_SHOWING;
+  if (t->state != SHEET_SHOWING) {
+    t->state = SHEET_SHOWING;
     x->call->streams = true;
     response_begin(&x->response, 200, CACHE_NO_STORE);
     response_begin_stream(&x->response, media_name(MEDIA_NDJSON));
@@ -282,11 +283,11 @@ static enum api_action show(struct exchange *x, struct import_table *t, size_t *
   }
   while (t->rows_left > 0 && *budget > 0 && text.n < API_STREAM_BYTES) {
     struct slice document;
-    found = import_table_peek_row(t, SIZE_MAX, budget, &document);
+    found = import_csv_peek_row(t, SIZE_MAX, budget, &document);
     if (found != IMPORT_DOCUMENT) break;
     t->rows_left--;
     bytes_append_string(&text, "{\"line\":");
-    bytes_append_u64(&text, import_table_consume_row(t));
+    bytes_append_u64(&text, import_csv_consume_row(t));
     field_cells(&text, &t->csv, csv_append_row);
     field_name(&text, "document");
     bytes_append_slice(&text, document);
@@ -299,27 +300,27 @@ static enum api_action show(struct exchange *x, struct import_table *t, size_t *
 }
 
 /* Opens the file once the schema is compiled. If that is invalid, each row's write will report it. */
-static void compile_schema(struct import_table *t, struct slice file, size_t *budget) {
+static void compile_schema(struct import_csv *t, struct slice file, size_t *budget) {
   const enum schema_result result = t->schema != NULL ? schema_compile(t->schema, budget) : SCHEMA_VALID;
   if (result == SCHEMA_MORE) return;
   if (result == SCHEMA_VALID) t->options.schema = t->schema;
   csv_open(&t->csv, file, &t->options);
-  t->state = TABLE_CHECKING;
+  t->state = SHEET_CHECKING;
 }
 
-bool import_table_check_body(struct exchange *x, struct import_table *t, struct slice collection,
-                             size_t *budget, enum api_action *action) {
+bool import_csv_check_body(struct exchange *x, struct import_csv *t, struct slice collection, size_t *budget,
+                           enum api_action *action) {
   struct api_call *call = x->call;
   *action = API_RESPONDED;
-  if (t->state == TABLE_STORING) return true;
-  if (call->body.n > API_TABLE_BYTES_MAX) {
+  if (t->state == SHEET_STORING) return true;
+  if (call->body.n > API_CSV_BYTES_MAX) {
     call->keep_alive = false; /* the rest of the body is not waited for */
     x->response.keep_alive = false;
     reject_size(&x->response);
     return false;
   }
-  if (t->state == TABLE_RECEIVING && call->body_ended) {
-    t->state = TABLE_COMPILING;
+  if (t->state == SHEET_RECEIVING && call->body_ended) {
+    t->state = SHEET_COMPILING;
     /* The node's bound counts the capacity, which may be twice the length. */
     if (call->body.n > 0) {
       call->body.data = memory_realloc(call->body.data, call->body.n);
@@ -328,19 +329,19 @@ bool import_table_check_body(struct exchange *x, struct import_table *t, struct 
     const struct document_version schema = replica_newest_schema(x->replica, collection);
     if (schema.revision != 0) t->schema = schema_of_stored(schema.body);
   }
-  if (t->state == TABLE_COMPILING) compile_schema(t, slice_of_bytes(&call->body), budget);
-  if (t->state == TABLE_RECEIVING) {
+  if (t->state == SHEET_COMPILING) compile_schema(t, slice_of_bytes(&call->body), budget);
+  if (t->state == SHEET_RECEIVING) {
     *action = API_NEEDS_BODY;
-  } else if (t->state == TABLE_COMPILING ||
-             (t->state == TABLE_CHECKING && csv_check(&t->csv, budget) == CSV_MORE)) {
+  } else if (t->state == SHEET_COMPILING ||
+             (t->state == SHEET_CHECKING && csv_check(&t->csv, budget) == CSV_MORE)) {
     *action = API_WORKING;
   } else if (t->is_dry_run) {
     *action = show(x, t, budget);
   } else if (t->csv.questions_n > 0) {
     reject_questions(&x->response, &t->csv);
   } else {
-    t->state = TABLE_STORING;
+    t->state = SHEET_STORING;
     call->streams = true;
   }
-  return t->state == TABLE_STORING;
+  return t->state == SHEET_STORING;
 }

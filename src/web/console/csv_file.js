@@ -1,4 +1,4 @@
-// The documents of a table (CSV). A node reads the file in a dry run, which stores nothing. The console then imports
+// The documents of a CSV file. A node reads the file in a dry run, which stores nothing. The console then imports
 // them like any others, so it can continue at another node without storing a row twice.
 
 import { ask, pathOf } from './request.js';
@@ -24,7 +24,7 @@ function offerOwnZone(choices) {
   choices.unshift({ label: `the times are in ${timeZone}`, parameter: 'timezone', value: timeZone });
 }
 
-export class TableFile {
+export class CsvFile {
   /** @param {Blob} file @param {string} collection */
   constructor(file, collection) {
     this.file = file;
@@ -32,13 +32,13 @@ export class TableFile {
     this.unit = 'Line';
     /** @type {ReadingOptions} */
     this.options = {};
-    /** What the node has found out. @type {TableReport} */
+    /** What the node has found out. @type {CsvReport} */
     this.report = {};
     /** @type {Item[]} */
     this.items = [];
   }
 
-  /** The request that imports the table. @param {Record<string, string>} [more] parameters */
+  /** The request that imports the file. @param {Record<string, string>} [more] parameters */
   path(more = {}) {
     const query = new URLSearchParams(more);
     for (const [name, value] of Object.entries(this.options)) if (value !== undefined) query.set(name, value);
@@ -66,20 +66,20 @@ export class TableFile {
     this.file = new Blob([await this.file.arrayBuffer()]);
     this.options = options;
     const [first, ...lines] = (await (await this.dryRun(count, signal)).text()).trimEnd().split('\n');
-    /** @type {{table: TableReport, questions: Question[]}} */
-    const { table, questions } = JSON.parse(first);
+    /** @type {{table: CsvReport, questions: Question[]}} */
+    const { table: report, questions } = JSON.parse(first);
     const asksForLine = (/** @type {Choice} */ { parameter, value }) => parameter === 'header' && !value;
     const asking = questions.filter(({ choices }) => choices.some(asksForLine));
     for (const question of asking) question.choices = question.choices.filter((choice) => !asksForLine(choice));
-    asking[0]?.choices.push(...(await this.linesBelow(table)));
+    asking[0]?.choices.push(...(await this.linesBelow(report)));
     for (const { choices } of questions) offerOwnZone(choices);
     signal.throwIfAborted();
-    this.report = table;
+    this.report = report;
     this.items = lines.map(itemOf);
     return questions;
   }
 
-  /** The lines that could have the names of the columns. @param {TableReport} table @returns {Promise<Choice[]>} */
+  /** The lines that could have the names of the columns. @param {CsvReport} report @returns {Promise<Choice[]>} */
   async linesBelow({ encoding = '', header = 0 }) {
     const decoder = new TextDecoder(/^(?:utf-16|windows-125)/i.test(encoding) ? encoding : 'utf-8');
     const lines = decoder.decode(await this.file.slice(0, 1 << 16).arrayBuffer()).split(/\r\n?|\n/);
