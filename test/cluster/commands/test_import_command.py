@@ -189,7 +189,7 @@ def test_what_is_refused_as_a_whole(shared_trio, tmp_path):
         "kinds.csv": (b"kind,n\na,1\na,2\na,3\n", ["--id=kind"], "used in line 2"),
         "two words.csv": (b"id\na\n", [], "--collection=NAME"),
         "lines.ndjson": (b'{"id":1}', ["--header=2"], "only to CSV"),
-        "escape\x1b[2J.csv": (b"id;\x1b]0,x\x07\na;1.234\n", [], "--decimal=comma"),
+        "escape\x1b[2J.csv": (b"id;\x1b]0,x\x07\na;1.234\n", ["--collection=escape"], "--decimal=comma"),
     }
     (tmp_path / "folder").mkdir()
     before = leader.get("/v1/collections").json()
