@@ -218,6 +218,7 @@ export class Reading {
     const { report } = source;
     const encodings = [found(report.encoding), ...ENCODINGS.map((name) => [name])];
     const separators = [found(report.separator), ...SEPARATORS.map((name) => [name])];
+    const escapings = [found(report.escapes), ['backslash'], ['none']];
     const decimals = [found(report.decimal), ['comma'], ['point']];
     return make(
       'details',
@@ -231,7 +232,7 @@ export class Reading {
         choose('Decimal separator', decimals, decimal, (value) => this.look({ decimal: value })),
         choose('Quotes', [found(''), ['double'], ['none']], quotes, (value) => this.look({ quotes: value })),
         choose('Exported by Coracle', NO_OR_YES, exported, (value) => this.look({ exported: value })),
-        choose('Escapes', [found(report.escapes), ['backslash'], ['none']], escapes, (value) => this.look({ escapes: value })),
+        choose('Escapes', escapings, escapes, (value) => this.look({ escapes: value })),
         choose('Dates', [found(''), ...DATE_ORDERS], dates, (value) => this.look({ dates: value })),
         field('Time zone', 'timezone', 'text'),
         field('Two-digit years from', 'century', 'number'),
