@@ -247,8 +247,10 @@ static const struct slice_request indexes[] = {
 #define LINES                                                                                                \
   "{" LARGE ",\"id\":\"1\"}\r\n\n{\"id\":\"new\"," LARGE "}\n{\"id\":\"bad\"," LARGE "\n{\"id\":2,\"n\":"    \
   "null}"
-#define TABLE                                                                                                \
+#define SHEET                                                                                                \
   "Goods\r\n\r\nsku;price;zip;note\r\na;1,5;01067;\"$CELL\"\r\nb;N/A;80331;\"$CELL\"\r\nc;2\r\nsum;3,5;;"
+#define VISITS "/v1/collections/visits"
+#define VISIT "id;at;note\na;1/3/26 11:00;\"$CELL\"\n"
 #define BACKUP(document)                                                                                     \
   "{\"coracle_backup\":1}\n{\"collection\":\"items\",\"document\":" document                                 \
   "}\n{\"end\":true,\"documents\":1}\n"
@@ -260,13 +262,13 @@ static const struct slice_request imports[] = {
     {200, "POST", ITEMS, NDJSON,
      "{\"id\":\"long\"," LARGE
      ",\"z\":\"$JSON$JSON$JSON$JSON$JSON$JSON$JSON$JSON$JSON$JSON\"}\n{\"id\":\"next\"}\n"},
-    {400, "POST", ITEMS, CSV, TABLE},
+    {400, "POST", ITEMS, CSV, SHEET},
     {200, "POST", ITEMS "?dry_run=true&rows=2&decimal=auto&separator=auto&quotes=auto&short=refuse", CSV,
-     TABLE},
+     SHEET},
     {200, "POST",
      ITEMS "?id=sku&text=zip&numbers=price&null=NULL&missing=N/"
            "A&decimal=comma&separator=semicolon&quotes=double&short=allow&header=3&last=8&encoding=utf-8",
-     CSV, TABLE},
+     CSV, SHEET},
     {200, "POST", ITEMS "?id=id&existing=merge&separator=tab&decimal=point", CSV,
      "id\tn\tt\n3\t1.250\t\"$CELL\"\n"},
     {200, "POST", ITEMS "?id=id&separator=bar&quotes=none&encoding=latin1", CSV, "id|t\nq|\"\xe4\n"},
@@ -292,6 +294,13 @@ static const struct slice_request imports[] = {
 static const struct slice_request schemas[] = {
     {200, "PUT", SCHEMA "?dry_run=true", JSON, TEXTS("8")},
     {200, "PUT", SCHEMA "?dry_run=true&nullable=true", JSON, "{$SPACE\"nullable\":true,\"tpye\":1}"},
+    {201, "PUT", VISITS "/schema/current?strict=true", JSON,
+     "{\"properties\":{\"at\":{\"type\":\"string\",\"format\":\"date-time\"},\"note\":{\"type\":\"string\"}}"
+     "}"},
+    {400, "POST", VISITS "?dates=auto&escapes=auto", CSV, VISIT},
+    {200, "POST", VISITS "?dates=dmy&century=2000&timezone=UTC&escapes=none", CSV, VISIT},
+    {200, "POST", VISITS "?dry_run=true&dates=mdy&century=1930&timezone=-05:00&escapes=backslash", CSV,
+     VISIT},
     {200, "PUT", SCHEMA "?dry_run=true&strict=true", JSON, TEXTS("8")},
     {200, "PUT", SCHEMA "?dry_run=true&table=true&existing=fill", JSON, TEXTS("8")},
     {409, "PUT", SCHEMA "?existing=check", JSON, TEXTS("8")},
