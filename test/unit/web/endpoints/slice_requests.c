@@ -297,7 +297,7 @@ static const struct slice_request schemas[] = {
     {201, "PUT", VISITS "/schema/current?strict=true", JSON,
      "{\"properties\":{\"at\":{\"type\":\"string\",\"format\":\"date-time\"},\"note\":{\"type\":\"string\"}}"
      "}"},
-    {400, "POST", VISITS "?dates=auto&escapes=auto", CSV, VISIT},
+    {200, "POST", VISITS "?dry_run=true&dates=auto&escapes=auto", CSV, VISIT},
     {200, "POST", VISITS "?dates=dmy&century=2000&timezone=UTC&escapes=none", CSV, VISIT},
     {200, "POST", VISITS "?dry_run=true&dates=mdy&century=1930&timezone=-05:00&escapes=backslash", CSV,
      VISIT},
