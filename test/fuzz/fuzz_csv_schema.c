@@ -1,0 +1,68 @@
+/* Any cells under a table with a field of each type: every row becomes a JSON object in one line.
+ *
+ * An input is one byte for the options, and bytes that choose the pieces of the cells. */
+#include "fuzz.h"
+
+#include "csv/csv.h"
+#include "schema/completion.h"
+
+static const uint8_t seed[JSON_SEED_BYTES] = {3, 1, 4};
+
+static const struct schema *table(void) {
+  static struct schema *schema;
+  if (schema != NULL) return schema;
+  schema = schema_new_table(slice_of(
+      "{\"required\":[\"s\"],\"properties\":{\"id\":{\"type\":\"integer\"},\"n\":{\"type\":\"number\"},"
+      "\"s\":{\"type\":[\"string\",\"null\"]},\"b\":{\"type\":\"boolean\"},\"o\":{\"type\":\"object\"},"
+      "\"d\":{\"type\":\"string\",\"format\":\"date\"},\"t\":{\"type\":\"string\",\"format\":\"date-time\"},"
+      "\"a\":{\"type\":\"array\",\"items\":{\"type\":\"string\"}}}}"));
+  FUZZ_CHECK(schema_compile(schema, &(size_t){SIZE_MAX}) == SCHEMA_VALID);
+  return schema;
+}
+
+/* Each row has one cell of up to four pieces, repeated in all columns. */
+static void append_row(struct fuzz_input *in, struct bytes *file) {
+  static const char *const pieces[] = {
+      "0000-01-01", "9999-12-31", "1/13/", "29.2.", "1 Mar ", "26", "2050", " 2:30", ":59.9999", " PM",
+      "+14",        "-",          "0",     "1.250", ",",      "e",  "€",    "{",     "}",        "[]",
+      "\"",         "\\",         "N",     "NULL",  "'",      "t",  " ",    "\n",    ""};
+  enum { PIECES_N = sizeof pieces / sizeof *pieces, COLUMNS = 8 };
+  struct bytes cell = {0};
+  for (int n = 1 + fuzz_byte(in) % 4; n > 0; n--)
+    bytes_append_string(&cell, pieces[fuzz_byte(in) % PIECES_N]);
+  for (int i = 0; i < COLUMNS; i++) bytes_printf(file, "%c%s", i == 0 ? '\n' : ';', bytes_text(&cell));
+  bytes_close(&cell);
+}
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n) {
+  struct fuzz_input in = {data, data + n};
+  const uint8_t choice = fuzz_byte(&in);
+  const struct csv_options options = {
+      .schema = table(),
+      .timezone = choice & 1 ? "Europe/Berlin" : NULL,
+      .century = choice & 2 ? CSV_CENTURY_MAX : 0,
+      .escapes = choice & 4 ? CSV_ESCAPES_BACKSLASH : CSV_ESCAPES_AUTO,
+      .quotes = choice & 8 ? CSV_QUOTES_NONE : CSV_QUOTES_AUTO,
+      .is_merge = choice & 16,
+      .exported = choice & 32,
+  };
+  struct bytes file = {0}, out = {0};
+  struct csv csv;
+  uint64_t documents = 0;
+  bytes_append_string(&file, "id;n;s;b;o;d;t;a");
+  while (in.at < in.end) append_row(&in, &file);
+  csv_open(&csv, slice_of_bytes(&file), &options);
+  while (csv_check(&csv, &(size_t){1}) == CSV_MORE) continue;
+  for (; csv_next(&csv, &out, &(size_t){SIZE_MAX}) == CSV_DOCUMENT; out.n = 0) {
+    struct json_error error;
+    FUZZ_CHECK(json_check(slice_of_bytes(&out), seed, &error));
+    FUZZ_CHECK(memchr(out.data, '\n', out.n - 1) == NULL);
+    csv_append_row(&csv, &out);
+    documents++;
+  }
+  FUZZ_CHECK(documents == csv.documents);
+  csv_close(&csv);
+  bytes_close(&file);
+  bytes_close(&out);
+  return 0;
+}
