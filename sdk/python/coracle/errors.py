@@ -93,8 +93,14 @@ def _is_from_signal(error: BaseException) -> bool:
 def _is_final(error: CoracleError) -> bool:
     """The cluster remembers these refusals with the idempotency key. After any other error, an earlier attempt may
     still take effect."""
-    is_conflict = error.status in (409, 412) and error.code not in ("cluster_too_old", "write_conflict")
+    may_pass = error.code in ("cluster_too_old", "write_conflict", "field_being_filled")
+    is_conflict = error.status in (409, 412) and not may_pass
     return is_conflict or error.code == "schema_violated"
+
+
+def _is_outage(error: CoracleError) -> bool:
+    """Live lists and workers log these errors, and try again."""
+    return isinstance(error, Unavailable) or error.code == "field_being_filled"
 
 
 def _unavailable(request: str, cause: Exception, outcome_unknown: bool) -> Unavailable:

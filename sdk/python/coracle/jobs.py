@@ -18,7 +18,7 @@ from .claim import _NO_FIT, _Claim, _new_job
 from .clock import _now_ms
 from .cluster import _Cluster
 from .collection import AsyncCollection, Collection
-from .errors import _MISMATCH, CoracleError, Document, Unavailable, _ignoring, _log
+from .errors import _MISMATCH, CoracleError, Document, Unavailable, _ignoring, _is_outage, _log
 from .runtime import _E
 from .transaction import _Transaction
 from .worker import _Worker
@@ -179,7 +179,7 @@ class _Queue(Generic[_J]):
                             return
                         await job._fail("The loop went on without finishing the job. Use `with job:`.")
                 except CoracleError as error:
-                    is_passing = isinstance(error, Unavailable) or error.status == 507
+                    is_passing = _is_outage(error) or error.status == 507
                     if not is_passing and error.code not in ("job_lost", "schema_violated"):
                         raise
                     _log.warning("%s", error)

@@ -8,7 +8,7 @@ from typing import Any, TypedDict
 from .arguments import Fields, _positive, _query, _wrong
 from .cluster import _Cluster
 from .concerns import _find_no_match
-from .errors import Document, Unavailable, _log
+from .errors import CoracleError, Document, _is_outage, _log
 from .lists import _find_current_node
 from .matches import _fetch_changes
 from .names import _check_computed
@@ -64,7 +64,9 @@ async def _live_window(db: _Cluster, query: _Query) -> AsyncIterator[list[Any]]:
             try:
                 await _check_computed(db, query.collection, query.unstored)
                 rows = await _read_window(db, query)
-            except Unavailable as error:
+            except CoracleError as error:
+                if not _is_outage(error):
+                    raise
                 _log.warning("%s", error)
                 await db._runtime.sleep(1)
                 continue
@@ -98,7 +100,9 @@ async def _live(db: _Cluster, query: _Query) -> AsyncIterator[list[Any]]:
                     if not notice.end:  # A node that is cut off reports no changes, and no error either.
                         await _find_current_node(db, query.collection)
                     news = await _fetch_changes(db, query, since, 0, attempt_seconds=seconds, lane="slow")
-                except Unavailable as error:
+                except CoracleError as error:
+                    if not _is_outage(error):
+                        raise
                     _log.warning("%s", error)
                     await db._runtime.sleep(1)
                     notice = _Notice()

@@ -77,7 +77,7 @@ class _Worker:
             return None
         if tries > self._tries:
             # With an error, this is a failed job that was set to ready by hand. Otherwise its last try was abandoned.
-            if "error" not in claim.job:
+            if claim.job.get("error") is None:  # A table stores null in place of a missing error.
                 await claim.give_up("failed", _UNFINISHED, tries=tries - 1)
                 return None
             await claim.patch({"error": None})
@@ -178,9 +178,7 @@ class _Worker:
     async def _put_back_abandoned(self) -> None:
         """Jobs are listed first: a worker exists before its claims, so one that is missing afterwards is gone for
         good."""
-        selection = _encode_filter({"state": "running", "due": {"exists": True}, "tries": {"exists": True}})
-        parameters = {"fields": "id,state,worker,tries,due", "with": "revision", "count": False}
-        running = (await _Pages(self._db, _Query(self._jobs.name, selection, parameters)).all()).documents
+        running = await self._running_jobs()
         living = {worker["id"] async for worker in self._workers.list(fields="id")} if running else set()
         for row in running:
             worker = row["document"].get("worker")
@@ -192,6 +190,23 @@ class _Worker:
                     if not _concerns_one_job(error):
                         raise
                     _log.error('The job "%s" cannot be put back. %s', row["document"]["id"], error)
+
+    async def _running_jobs(self) -> list[Document]:
+        selection = _encode_filter({"state": "running", "due": {"exists": True}, "tries": {"exists": True}})
+        parameters = {"fields": "id,state,worker,tries,due", "with": "revision", "count": False}
+        try:
+            return (await _Pages(self._db, _Query(self._jobs.name, selection, parameters)).all()).documents
+        except CoracleError as error:
+            if error.code != "invalid_field" or await self._allows_running():
+                raise
+            return []
+
+    async def _allows_running(self) -> bool:
+        """A table refuses the filter if its enum lacks that state. Its jobs are then postponed while they run."""
+        with _ignoring("invalid_field"):
+            await self._jobs.first({"state": "running"}, fields="id")
+            return True
+        return False
 
     async def _put_back(self, claim: _Claim, is_own: bool) -> None:
         tries = claim.job["tries"] if isinstance(claim.job["tries"], int) else 0
