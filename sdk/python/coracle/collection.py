@@ -32,6 +32,7 @@ from .live import Window, _live, _live_window, _window_query
 from .loading import _load_document
 from .matches import _changes_query, _collection_path, _send_change, _too_old
 from .messages import Reply
+from .model_schemas import Schema
 from .models import _dump_model, _is_model
 from .names import _listed_paths, _patch_paths, _UnstoredName, _unstored_names, _warn_of_hidden_changes
 from .patches import Patch, _EncodedPatch, _pointer
@@ -41,7 +42,8 @@ from .queries import (
     _with_unstored,
 )
 from .reads import _explain, _read_together
-from .schemas import Schema, SchemaCheck, _declare_schema, _request_schema
+from .replays import _replayed_document
+from .schemas import SchemaCheck, _declare_schema, _request_schema
 from .signatures import _First, _Get, _Later, _List, _Paginate, _Stream
 from .silence import _Silence
 from .turns import _Turn
@@ -112,9 +114,9 @@ class _Collection(_Named[T]):
         reply = await self._db._request("POST", self._path + _query(**_write_options(expires_in)), body)
         if reply.body:
             return self._load(reply.body)
-        # A replayed response has no body.
-        id = body.get("id")
-        return self._load({**body, "id": reply.headers.get("Location", "").rpartition("/")[2] if id is None else id})
+        if body.get("id") is None:
+            body = {**body, "id": reply.headers.get("Location", "").rpartition("/")[2]}
+        return self._load(await _replayed_document(self._db, self.name, body["id"], body, reply.revision))
 
     @_call
     async def put(
@@ -128,15 +130,15 @@ class _Collection(_Named[T]):
         path = f"{self._path}/{_segment(id)}{_query(**options) if options else ''}"
         body = _returned_document(self._db, self._model, document, id)
         reply = await self._db._request("PUT", path, body, headers=conditions)
-        return self._load(reply.body or {"id": _name(id), **body})
+        return self._load(reply.body or await _replayed_document(self._db, self.name, id, body, reply.revision))
 
     @_call
     async def patch(
         self, id: Id, changes: Patch, *, create: bool = False, expires_in: Expiry = None, renew: bool | None = None,
         if_revision: int | None = None,
     ) -> T | None:
-        """Sets fields; None removes one. Returns the patched document, or None if the response was lost and that
-        version is gone already."""
+        """Sets fields; None removes one, unless a table allows null there. Returns the patched document, or None if
+        the response was lost and that version is gone already."""
         path = f"{self._path}/{_segment(id)}{_query(**_write_options(expires_in, renew, create))}"
         patch, conditions = _encode_patch(self._db, self, changes), _conditions(if_revision)
         if patch.dotted:
@@ -466,19 +468,28 @@ class _Collection(_Named[T]):
 
     @_call
     async def schema(
-        self, schema: Schema, *, existing: Literal["check", "keep"] = "check", dry_run: bool = False,
-        strict: bool | None = None, nullable: bool = False, timeout_seconds: float = 300,
+        self, schema: Schema, *, existing: Literal["check", "keep", "fill"] = "check", dry_run: bool = False,
+        strict: bool | None = None, table: bool | None = None, nullable: bool = False,
+        timeout_seconds: float | None = None,
     ) -> SchemaCheck:
         """Declares the JSON Schema, or pydantic model, that all later writes must fit. If existing documents violate
         it, this raises documents_violate_schema, unless `existing` is "keep". A dry run only checks them. `nullable`
         allows None where the schema has that keyword of OpenAPI. A `strict` schema refuses unknown fields, also in
-        queries, and compares times as times. Later schemas stay strict, until `strict` is False."""
-        if existing not in ("check", "keep"):
-            raise _wrong("existing", existing, '"check" or "keep"')
-        flags = {"dry_run": _flag("dry_run", dry_run) or None, "nullable": _flag("nullable", nullable) or None}
-        mark = None if strict is None else _flag("strict", strict)
-        query, seconds = _query(existing=existing, strict=mark, **flags), _timeout("timeout_seconds", timeout_seconds)
-        return cast(SchemaCheck, await _declare_schema(self._db, self.name, schema, mark, query, seconds))
+        queries, and compares times as times. Later schemas stay strict, until `strict` is False.
+
+        A `table` is strict, and also stores defaults and timestamps. It stays one until `table` is False. With
+        existing="fill", old documents get the defaults too. That has no timeout by default; else it is 300 seconds."""
+        if existing not in ("check", "keep", "fill"):
+            raise _wrong("existing", existing, '"check", "keep" or "fill"')
+        options = {
+            "table": None if table is None else _flag("table", table),
+            "existing": existing,
+            "strict": None if strict is None else _flag("strict", strict),
+            "dry_run": _flag("dry_run", dry_run) or None,
+            "nullable": _flag("nullable", nullable) or None,
+        }
+        seconds = None if timeout_seconds is None else _timeout("timeout_seconds", timeout_seconds)
+        return cast(SchemaCheck, await _declare_schema(self._db, self.name, schema, options, seconds))
 
     @_call
     async def get_schema(self) -> Document | bool | None:

@@ -20,6 +20,7 @@ from .merges import _Merge
 from .models import _is_model
 from .patches import _EncodedPatch, _has_change
 from .silence import _Silence
+from .timestamps import _without_unset_timestamps
 from .values import _THROUGH_JSON, _Encoded, _stringify
 
 _BATCH_LINES_MAX, _BATCH_CHARACTERS_MAX = 1000, 512 * 1024
@@ -41,7 +42,8 @@ async def _import(
     lines: list[_Line] = []
     merging: list[tuple[_Line, _Merge]] = []
     for number, each in enumerate(documents):  # Each is encoded at once, since a generator may reuse its document.
-        lines.append(line := _encode_line(db, number, body := _document(db, model, each)))
+        body = _without_unset_timestamps(type(each), _document(db, model, each))
+        lines.append(line := _encode_line(db, number, body))
         if options["existing"] == "merge" and _is_model(type(each)) and not line.has_new_id:
             merging.append((line, _Merge(model, each, body, _THROUGH_JSON[db._time_format])))
     found = await _get_by_ids(db, collection, [line.id for line, _ in merging], lambda query: _Pages(db, query).all())
@@ -162,6 +164,8 @@ class _Import:
         if result["code"] != "document_exists":
             return False
         if not line.has_new_id and line.number in self._in_doubt:
+            if "equal" in result:  # The node has completed the line, so only the node can compare it.
+                return bool(result["equal"])
             with _ignoring("document_not_found"):
                 stored = (await self._db._request("GET", f"{self._path}/{_segment(line.id)}")).body
                 return bool({**stored, "id": None} == {**self._db._parse(line.text.encode()), "id": None})

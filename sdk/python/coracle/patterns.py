@@ -5,7 +5,9 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator
-from typing import Any
+from typing import Any, Optional
+
+_PatternUses = dict[str, set[Optional[int]]]  # the flags with which a model runs each pattern; None for Rust's engine
 
 _PATTERN_BYTES_MAX = 4096
 _LOOKAROUNDS_MAX = 12
@@ -90,14 +92,19 @@ def _pattern_holders(value: object, uses_re: bool = False) -> Iterator[tuple[dic
             yield from _pattern_holders(inner, uses_re)
 
 
-def _correct_patterns(schema: object, model: object) -> list[str]:
-    """Changes the model's JSON Schema, and returns warnings. Only the core schema knows a pattern's engine and flags.
-    Patterns that it does not run, such as a Decimal's, were written for JSON Schema, and stay."""
-    uses: dict[str, set[int | None]] = {}
+def _pattern_uses(model: object) -> _PatternUses:
+    """Only the core schema of pydantic 2 knows a pattern's engine and flags."""
+    uses: _PatternUses = {}
     for holder, uses_re in _pattern_holders(getattr(model, "__pydantic_core_schema__", None)):
         if holder.get("type") == "str":
             given = re.compile(holder["pattern"]) if uses_re else holder["pattern"]
             uses.setdefault(getattr(given, "pattern", given), set()).add(getattr(given, "flags", None))
+    return uses
+
+
+def _correct_patterns(schema: object, uses: _PatternUses) -> list[str]:
+    """Changes a model's JSON Schema, and returns warnings. Patterns that the model does not run, such as a Decimal's,
+    were written for JSON Schema, and stay."""
     left_out = []
     for holder, source in [(each, each["pattern"]) for each, _ in _pattern_holders(schema) if each["pattern"] in uses]:
         try:

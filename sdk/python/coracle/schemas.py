@@ -2,35 +2,38 @@
 
 from __future__ import annotations
 
-import sys
+import math
+import time
 from collections.abc import Mapping
-from typing import Any, Protocol, TypedDict, Union
+from contextlib import suppress
+from typing import Any, TypedDict
 
-from .arguments import _wrong
+from .arguments import _query, _wrong
+from .attempts import _new_attempt_id
 from .cluster import _Cluster
-from .errors import CoracleError, Violation, _log
-from .layouts import _layout_of
-from .lists import _find_current_node
+from .errors import CoracleError, Document, Unavailable, Violation, _log
+from .filters import _encode_filter
+from .lists import _find_current_node, _Pages
 from .matches import _collection_path, _too_old
 from .messages import Reply
-from .models import _is_model
-from .patterns import _correct_patterns
+from .model_schemas import _has_json_schema, _schema_of_model, _stores_other_names
+from .patches import _pointer
+from .queries import _Query
 
-
-class _Model(Protocol):
-    """The class of a pydantic model."""
-
-    def model_json_schema(self) -> dict[str, Any]: ...
-
-
-Schema = Union[Mapping[str, Any], bool, _Model]
+_DECLARATION_SECONDS = 300
+_FILLING_ATTEMPT_SECONDS = 3600  # It ends only a connection that has vanished. The next attempt continues the filling.
+_FILLING_INTERRUPTIONS_MAX = 20
 
 
 class _SchemaWarnings(TypedDict, total=False):
     """Pointers to the keywords that check nothing, and a sentence for each part of the schema that is not checked.
-    `strict` is present if the schema is strict."""
+    `strict` is present if the schema is strict, and `table` if it is a table."""
 
     strict: bool
+    table: bool
+    incomplete: int  # the number of stored documents that the table would change
+    filling: list[str]  # pointers to their fields
+    filled: int  # the number of documents that the last attempt has filled
     ignored: list[str]
     warnings: list[str]
 
@@ -44,39 +47,6 @@ class SchemaCheck(_SchemaWarnings):
     documents: list[Violation]
 
 
-def _json_schema(schema: object) -> object:
-    """A model's schema for validation allows a Decimal both as a number and as a string, so either dump passes."""
-    if isinstance(schema, (Mapping, bool)):
-        return schema
-    if hasattr(schema, "model_json_schema"):
-        return schema.model_json_schema()
-    raise _wrong("The schema", schema, "a JSON Schema as a dict, or a model of pydantic 2")
-
-
-def _stores_other_names(model: object) -> bool:
-    fields = _layout_of(model).deep_fields if _is_model(model) else []
-    return any(field.inputs and field.inputs[0] != (field.stored,) for field in fields)
-
-
-def _schema_with_stored_names(model: Any) -> object:
-    """pydantic's schema for serialization has these names too, but also other types, and the computed fields."""
-    base = sys.modules["pydantic.json_schema"].GenerateJsonSchema
-
-    def renamed(name: str, field: Any) -> Any:
-        stored = field.get("serialization_alias") or name
-        return {**field, "name": stored, "validation_alias": stored}
-
-    def generate_inner(self: object, schema: Any) -> Any:
-        if schema.get("type") == "dataclass-args":
-            schema = {**schema, "fields": [renamed(field["name"], field) for field in schema["fields"]]}
-        elif schema.get("type") in ("model-fields", "typed-dict"):
-            fields = (renamed(*each) for each in schema["fields"].items())
-            schema = {**schema, "fields": {field["name"]: field for field in fields}}
-        return base.generate_inner(self, schema)
-
-    return model.model_json_schema(schema_generator=type("StoredNames", (base,), {"generate_inner": generate_inner}))
-
-
 async def _request_schema(db: _Cluster, collection: str, method: str, query: str = "", **options: Any) -> Reply | None:
     """Returns None if the collection has no schema."""
     try:
@@ -85,6 +55,8 @@ async def _request_schema(db: _Cluster, collection: str, method: str, query: str
     except CoracleError as error:
         if error.code == "not_found":
             raise _too_old("A schema") from error
+        if str(error).startswith("table is not a parameter"):
+            raise _too_old("A table", "0.7.0") from error
         if error.code != "schema_not_found":
             raise
         return None
@@ -100,19 +72,84 @@ async def _is_strict(db: _Cluster, collection: str) -> bool:
     return any(each["collection"] == collection and each.get("strict") for each in reply.body)
 
 
+async def _is_table(db: _Cluster, collection: str) -> bool:
+    reply = await _request_schema(db, collection, "GET")
+    return reply is not None and "Coracle-Table" in reply.headers
+
+
+async def _schema_to_send(db: _Cluster, collection: str, schema: object, options: Document) -> tuple[Any, list[str]]:
+    """Returns the JSON Schema and the client's warnings. Without an option, the collection stays what it is."""
+    if isinstance(schema, (Mapping, bool)):
+        return schema, []
+    if not _has_json_schema(schema):
+        raise _wrong("The schema", schema, "a JSON Schema as a dict, or a model of pydantic")
+    is_table, is_strict = options["table"], options["strict"]
+    if is_table is None and is_strict is not False:
+        is_table = await _is_table(db, collection)
+    if is_strict is None and not is_table and _stores_other_names(schema):
+        is_strict = await _is_strict(db, collection)
+    return _schema_of_model(schema, bool(is_table), bool(is_strict))
+
+
+async def _fill_table(db: _Cluster, collection: str, query: str, body: object, seconds: float) -> Reply | None:
+    """A request's own retries count from its start, so they may be over when a leader dies. The same request continues
+    the filling. So it is repeated if the cluster recovers within the client's `retry_seconds`."""
+    deadline, interruptions = time.monotonic() + seconds, 0
+    headers = {"Prefer": _new_attempt_id()}
+    try:
+        while True:
+            try:
+                return await _request_schema(
+                    db, collection, "PUT", query, body=body, headers=headers, caller_repeats=db.retry_seconds > 0,
+                    attempt_seconds=min(seconds, _FILLING_ATTEMPT_SECONDS),
+                    retry_seconds=min(seconds, db.retry_seconds),
+                )
+            except Unavailable as error:
+                seconds = deadline - time.monotonic()
+                has_begun = error.outcome_unknown or interruptions > 0
+                if not has_begun or not db.retry_seconds or seconds <= 0 or interruptions == _FILLING_INTERRUPTIONS_MAX:
+                    raise
+            interruptions += 1
+            await _find_current_node(db, collection)
+    except CoracleError as error:
+        error.outcome_unknown |= interruptions > 0
+        raise
+
+
+async def _missing_defaults(db: _Cluster, collection: str, schema: Document) -> list[str]:
+    """Returns a warning if a stored document lacks a field that the model reads as its default."""
+    if "$ref" in schema:  # The model is recursive.
+        schema = schema.get("$defs", schema.get("definitions", {})).get(schema["$ref"].rpartition("/")[2], {})
+    names = [name for name in schema.get("properties", {}) if name not in ("id", *schema.get("required", []))]
+    if not names:
+        return []
+    selection = _encode_filter({"$or": [{_pointer([name]): {"exists": False}} for name in names]})
+    with suppress(CoracleError):  # The declaration has succeeded, so a warning must not fail it.
+        for document in (await _Pages(db, _Query(collection, selection, {"count": False}, limit=1)).all()).documents:
+            missing = ", ".join(f'"{name}"' for name in names if name not in document)
+            return [
+                f'The document "{document["id"]}" lacks {missing}. The model reads a default there, but filters and '
+                'sums do not. To store the defaults, declare the schema with table=True and existing="fill".'
+            ]
+    return []
+
+
 async def _declare_schema(
-    db: _Cluster, collection: str, schema: object, is_strict: bool | None, query: str, seconds: float
+    db: _Cluster, collection: str, schema: object, options: Document, seconds: float | None
 ) -> Any:
-    body = _json_schema(schema)
-    # A plain schema keeps the names for validation, which programs may rely on.
-    if _stores_other_names(schema) and (await _is_strict(db, collection) if is_strict is None else is_strict):
-        body = _schema_with_stored_names(schema)
-    sentences = [] if body is schema else _correct_patterns(body, schema)
+    body, sentences = await _schema_to_send(db, collection, schema, options)
+    query = _query(**options)
     await _find_current_node(db, collection)  # A node that hangs must not get the long attempt.
     try:
-        reply = await _request_schema(db, collection, "PUT", query, body=body, attempt_seconds=seconds)
+        if options["existing"] == "fill" and not options["dry_run"]:
+            reply = await _fill_table(db, collection, query, body, seconds or math.inf)
+        else:
+            seconds = seconds or _DECLARATION_SECONDS
+            reply = await _request_schema(db, collection, "PUT", query, body=body, attempt_seconds=seconds)
         check = reply.body if reply else {}
         sentences += check.get("warnings", [])
+        if body is not schema and check.get("strict") and not check.get("table") and check["checked"]:
+            sentences += await _missing_defaults(db, collection, body)
         return {**check, "warnings": sentences} if sentences else check
     except CoracleError as error:
         sentences += error.problem.get("warnings", [])  # An ignored "nullable" may be why documents violate it.

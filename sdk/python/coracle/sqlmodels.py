@@ -57,3 +57,16 @@ def _warn_of_relationships(instance: object) -> None:
         if vars(instance).get(name):  # The attribute would ask the SQL database for a relationship that is not loaded.
             message = 'The relationship "%s" of %s is not stored. Store its objects yourself, and set the foreign keys.'
             _warn_once(message, name, type(instance).__name__, key=(type(instance).__name__, name))
+
+
+def _is_filled_by_sql(model: Any, name: str) -> bool:
+    """Tells whether SQLAlchemy or its database would give the field a value that the model does not give."""
+    column = model.__mapper__.columns.get(name) if _is_sql_table(model) and hasattr(model, "__mapper__") else None
+    if column is None:
+        return False
+    if column.onupdate is not None or column.server_onupdate is not None:
+        return True
+    field = model.model_fields[name]
+    has_own_value = not field.is_required() and field.default is not None
+    is_counter = column.primary_key and not column.foreign_keys and field.default is None
+    return not has_own_value and (is_counter or column.default is not None or column.server_default is not None)

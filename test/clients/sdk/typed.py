@@ -8,6 +8,7 @@ from typing import TypedDict
 from coracle import (
     AsyncCoracle, AsyncJob, AsyncTransaction, Conflict, Coracle, Document, Job, Page, Row, T, Transaction, increment,
 )
+from coracle import CreatedAt, json_schema
 
 
 class Ticket(TypedDict, total=False):
@@ -93,6 +94,12 @@ print(tickets.schema(Model, dry_run=True)["documents"][0]["path"].upper())
 tickets.schema(tickets.get_schema() or {"type": "object"}, existing="keep")
 tickets.schema(Ticket)  # type: ignore
 tickets.schema({}, existing="merge")  # type: ignore
+print(tickets.schema(json_schema(Model, table=True), table=True, existing="fill")["filled"] + 1)
+
+
+def year_of(created: CreatedAt = None) -> int:
+    print(created.year)  # type: ignore
+    return created.year if created else 0
 
 
 def ids_of(name: str, shape: type[T]) -> list[str]:

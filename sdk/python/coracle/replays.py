@@ -1,0 +1,31 @@
+"""Finds the document that add() or put() has stored, if the response was a replay and so had no body. It may differ
+from the one that was sent: a strict schema converts times, and a table adds defaults and timestamps."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Any
+
+from .arguments import Id, _name, _segment
+from .cluster import _Cluster
+from .errors import CoracleError, _ignoring, _unavailable
+from .matches import _collection_path, _fetch_reads
+from .queries import _document_path
+
+
+async def _replayed_document(db: _Cluster, collection: str, id: Id, sent: Mapping[str, Any], revision: int) -> Any:
+    path = _document_path(collection, id)
+    try:
+        with _ignoring("document_not_found"):
+            current = await db._request("GET", f"{_collection_path(collection)}/{_segment(id)}", lane="read")
+            if current.revision == revision:
+                return current.body
+        # That version is gone. A node completes the document of an overlay as it does for a put.
+        with _ignoring("cluster_too_old", "invalid_read"):
+            reply = await _fetch_reads(db, [{"path": path, "overlay": [{"path": path, "document": sent}]}])
+            return reply["results"][0]["document"]
+    except CoracleError as error:
+        # Any other error would tell the program that it may repeat the write.
+        cause = ConnectionError(f"The document was stored, but cannot be read back. {error}")
+        raise _unavailable(f'The write of "{path}"', cause, outcome_unknown=True) from error
+    return {"id": _name(id), **sent}  # A node that knows no overlays stores each document as it is sent.
