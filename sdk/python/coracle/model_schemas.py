@@ -30,8 +30,9 @@ class _OldModel(Protocol):
 Schema = Union[Mapping[str, Any], bool, _Model, _OldModel]
 
 
-def json_schema(model: _Model | _OldModel, *, table: bool = False, strict: bool = False) -> Document:
-    """Returns the JSON Schema that schema() sends for a model with these options, and logs the client's warnings."""
+def json_schema(model: _Model | _OldModel, *, table: bool = True, strict: bool = False) -> Document:
+    """Returns the JSON Schema that schema() sends for a table, and logs the client's warnings. With table=False, it
+    is the one for a plain or a `strict` schema."""
     if not _has_json_schema(model):
         raise _wrong("The model", model, "a model of pydantic")
     schema, warnings = _schema_of_model(model, bool(_flag("table", table)), bool(_flag("strict", strict)))
