@@ -5,20 +5,16 @@ from __future__ import annotations
 import math
 import time
 from collections.abc import Mapping
-from contextlib import suppress
 from typing import Any, TypedDict
 
 from .arguments import _query, _wrong
 from .attempts import _new_attempt_id
 from .cluster import _Cluster
 from .errors import CoracleError, Document, Unavailable, Violation, _log
-from .filters import _encode_filter
-from .lists import _find_current_node, _Pages
+from .lists import _find_current_node
 from .matches import _collection_path, _too_old
 from .messages import Reply
 from .model_schemas import _has_json_schema, _schema_of_model, _stores_other_names
-from .patches import _pointer
-from .queries import _Query
 
 _DECLARATION_SECONDS = 300
 _FILLING_ATTEMPT_SECONDS = 3600  # It ends only a connection that has vanished. The next attempt continues the filling.
@@ -116,24 +112,6 @@ async def _fill_table(db: _Cluster, collection: str, query: str, body: object, s
         raise
 
 
-async def _missing_defaults(db: _Cluster, collection: str, schema: Document) -> list[str]:
-    """Returns a warning if a stored document lacks a field that the model reads as its default."""
-    if "$ref" in schema:  # The model is recursive.
-        schema = schema.get("$defs", schema.get("definitions", {})).get(schema["$ref"].rpartition("/")[2], {})
-    names = [name for name in schema.get("properties", {}) if name not in ("id", *schema.get("required", []))]
-    if not names:
-        return []
-    selection = _encode_filter({"$or": [{_pointer([name]): {"exists": False}} for name in names]})
-    with suppress(CoracleError):  # The declaration has succeeded, so a warning must not fail it.
-        for document in (await _Pages(db, _Query(collection, selection, {"count": False}, limit=1)).all()).documents:
-            missing = ", ".join(f'"{name}"' for name in names if name not in document)
-            return [
-                f'The document "{document["id"]}" lacks {missing}. The model reads a default there, but filters and '
-                'sums do not. To store the defaults, declare the schema with table=True and existing="fill".'
-            ]
-    return []
-
-
 async def _declare_schema(
     db: _Cluster, collection: str, schema: object, options: Document, seconds: float | None
 ) -> Any:
@@ -148,8 +126,6 @@ async def _declare_schema(
             reply = await _request_schema(db, collection, "PUT", query, body=body, attempt_seconds=seconds)
         check = reply.body if reply else {}
         sentences += check.get("warnings", [])
-        if body is not schema and check.get("strict") and not check.get("table") and check["checked"]:
-            sentences += await _missing_defaults(db, collection, body)
         return {**check, "warnings": sentences} if sentences else check
     except CoracleError as error:
         sentences += error.problem.get("warnings", [])  # An ignored "nullable" may be why documents violate it.

@@ -46,14 +46,13 @@ def code_of(call: Any, *values: Any, **options: Any) -> str:
 def test_a_new_default_is_warned_of_or_filled(of: Any, plain: Any) -> None:
     plain.schema(OldInvoice, strict=True)
     plain.put("a", {"total": 10})
-    assert '"paid"' in str(plain.schema(Invoice)["warnings"])
+    assert "paid" in str(plain.schema(Invoice)["warnings"])
     assert code_of(plain.schema, Invoice, table=True) == "documents_need_filling"
     assert plain.schema(Invoice, table=True, existing="fill", dry_run=True)["incomplete"] == 1
     assert plain.count({"paid": False}) == 0
     check = plain.schema(Invoice, table=True, existing="fill")
     assert check["filled"] == 1 and "warnings" not in check
     assert list(of(Invoice).list({"paid": False, "created": None})) == [Invoice(total=10)]
-    assert "warnings" not in plain.schema(Invoice, table=False)
 
 
 def test_the_rules_hold_as_long_as_the_table(plain: Any) -> None:
@@ -304,6 +303,15 @@ def test_a_patch_with_an_instance_that_has_other_names(of: Any, plain: Any) -> N
     plain.schema(model, table=True)
     plain.put("a", {"part": {}})
     assert of(model).patch("a", {"part": part(size=2)}).part.size == 2
+
+
+def test_a_patch_reaches_into_a_null_object(of: Any, plain: Any) -> None:
+    stats = create_model("Stats", views=(int, 0), by_day=(Dict[str, int], {}))
+    model = create_model("Post", stats=(Optional[stats], None))
+    plain.schema(model, table=True)
+    for change in (stats(views=1), {"views": 1}, {"views": increment(1)}):
+        plain.put("a", {})
+        assert of(model).patch("a", {"stats": change}).stats == stats(views=1)
 
 
 def test_an_unreadable_instance_is_not_written(of: Any, plain: Any) -> None:

@@ -150,8 +150,10 @@ def test_readers_wait_for_a_filling(client: Any, run: Any, make_cluster: Any, re
 
     with Coracle(node.url) as other, ThreadPoolExecutor() as pool:
         reading = pool.submit(read)
-        wait_until("the reader waits", lambda: "fill" in caplog.text or reading.done())
-        other["mail"].schema(schema, existing="fill")
+        try:
+            wait_until("the reader waits", lambda: "fill" in caplog.text or reading.done())
+        finally:
+            other["mail"].schema(schema, existing="fill")
         assert reading.result() == ["a"] and "fill" in caplog.text
     make_cluster.end(cluster)
 
