@@ -1,7 +1,10 @@
 // Turns several writes to one document into one write with the same effect.
 //
-// Patches are joined into one JSON patch where that is exact, so that a counter needs no read. Other writes are
-// replayed here, mostly on the stored document, which the transaction then depends on.
+// The client usually *folds* them. Patches are joined into one JSON patch where that is exact, so that a counter needs
+// no read. Other writes are replayed here, mostly on the stored document, which the transaction then depends on.
+//
+// Where a node changes the document after each write, the client sends *ordered writes*, which the node replays. These
+// have no conditions and no expiry of their own, so the client works those out in either case.
 
 import { rejectPaths } from './dotted.js';
 import { copyAsJson, operationsOfMerge, pointerStep } from './encode.js';
@@ -12,12 +15,15 @@ import { applyPatch } from './patch.js';
 
 /** @typedef {{expires_in?: number | string, renew?: boolean}} Expiry */
 /** @typedef {Expiry & {method: string, path: string, body: any, if_match?: string, if_none_match?: string,
- *                      create?: boolean}} Write */
+ *                      create?: boolean, writes?: object[]}} Write */
 /** One write of the program. `index` counts its writes, `called` orders its calls, and `path` names the document.
  *  @typedef {{write: Write, index: number, called: number, path: string, isMerge?: boolean}} WriteStep */
 /** A stored document. A missing one has neither field. @typedef {{document?: any, revision?: number}} Base */
 
 const PATCH_OPERATIONS_MAX = 4096;
+const ORDERED_WRITES_MAX = 1000;
+const TIME_WITH_ZONE = /^\d{4}-\d\d-\d\d[t ]\d\d:[\d:.]+(z|[+-][\d:]+)$/i;
+const TIME_AS_STORED = /^.{10}T.{8}\.\d{3}Z$/;
 // The meaning of such a name in a merge patch depends on the document, or the node would refuse it.
 const SPECIAL_NAME = /^(\d+|-)$|^\$|[.[]/;
 const UPDATE_OPERATOR = /^\$(set|unset|inc|push|addToSet|pop|pull|rename)$/;
@@ -27,6 +33,9 @@ const UNMET_CONDITIONS = {
   precondition_failed: { status: 412, detail: 'The document does not meet the condition of this write.' },
 };
 
+/** @param {string} path of a document, or of a collection */
+export const collectionOfPath = (path) => path.split('/', 1)[0];
+
 /** @param {string} path of a document */
 export const idOfPath = (path) => decodeURIComponent(path.slice(path.indexOf('/') + 1));
 
@@ -35,7 +44,7 @@ export const describeStep = ({ write: { method }, index, path }) =>
   `Operation ${index} (the first is 0), the ${method === 'post' ? 'add' : method} of "${path}",`;
 
 /** Returns the error that a node gives for a failed write. @param {WriteStep} step @param {any} problem */
-function failureOf(step, problem) {
+export function failureOf(step, problem) {
   const detail = `${describeStep(step)} failed, so no operation took effect.`;
   return new Conflict({ code: 'transaction_failed', status: 409, detail, operation: step.index, problem });
 }
@@ -81,24 +90,38 @@ function patchedBy(document, step) {
   }
 }
 
-/** Returns the document after its writes, or throws the error of the first that fails. Without a base the first write,
- *  which is no patch, counts as a success. @param {WriteStep[]} steps @param {Base} [base] */
-export function replay(steps, base) {
-  let document = base?.document && copyAsJson(base.document);
+/** Follows the conditions and the expiry, which do not depend on the document's fields. `passed` has the steps before
+ *  the `failure` of a condition, or all. Without a base the first write counts as a success.
+ *  @param {WriteStep[]} steps @param {Base} [base] */
+export function followConditions(steps, base) {
+  let exists = Boolean(base?.document);
   /** @type {Expiry | undefined} */
   let expiry;
-  for (const step of steps) {
-    const { method, body, expires_in } = step.write;
-    const isKnown = base !== undefined || step !== steps[0];
-    const code = isKnown && unmetCondition(step.write, Boolean(document), base);
-    if (code) throw failureOf(step, { code, ...UNMET_CONDITIONS[code] });
-    if (document || !isKnown) expiry = expiryAfter(expiry, step.write);
+  for (const [i, step] of steps.entries()) {
+    const { method, expires_in } = step.write;
+    const isKnown = base !== undefined || i > 0;
+    const code = isKnown && unmetCondition(step.write, exists, base);
+    if (code) return { passed: steps.slice(0, i), failure: failureOf(step, { code, ...UNMET_CONDITIONS[code] }) };
+    if (exists || !isKnown) expiry = expiryAfter(expiry, step.write);
     else expiry = { expires_in: expires_in === 'keep' ? undefined : expires_in, renew: undefined };
+    exists = method !== 'delete';
+  }
+  return { passed: steps, expiry };
+}
+
+/** Returns the document after its writes, or throws the error of the first that fails.
+ *  @param {WriteStep[]} steps @param {Base} [base] which is needed if the first write is a patch */
+export function replay(steps, base) {
+  const { passed, failure, expiry } = followConditions(steps, base);
+  let document = base?.document && copyAsJson(base.document);
+  for (const step of passed) {
+    const { method, body } = step.write;
     const id = document?.id;
     document = method === 'patch' ? patchedBy(document ?? {}, step) : body && copyAsJson(body);
     // The id keeps its type.
     if (document && id !== undefined) document = Object.assign({ id }, document, { id: document.id ?? id });
   }
+  if (failure) throw failure;
   return { document, expiry };
 }
 
@@ -129,7 +152,7 @@ function differenceOf(from, to) {
 
 /** Returns nothing if the writes cancel out.
  *  @param {WriteStep[]} steps @param {Base} [base] if needsBase() @returns {Write | undefined} */
-export function combine(steps, base) {
+export function foldWrites(steps, base) {
   const [{ path }, writes] = [steps[0], steps.map(({ write }) => write)];
   const [first] = writes;
   if (!base && first.method === 'patch') {
@@ -146,9 +169,42 @@ export function combine(steps, base) {
   return { method: 'put', path, body: document, ...expiry };
 }
 
+/** @param {any} value @returns {boolean} */
+function hasUnconvertedTime(value) {
+  if (typeof value === 'string') return TIME_WITH_ZONE.test(value) && !TIME_AS_STORED.test(value);
+  return (Array.isArray(value) || isPlainObject(value)) && Object.values(value).some(hasUnconvertedTime);
+}
+
+/** Tells whether the node's result could differ from the folded one.
+ *  @param {WriteStep[]} steps @param {string | undefined} kind of the collection's schema */
+export function needsOrder(steps, kind) {
+  if (kind !== 'strict') return kind === 'table';
+  return steps.length <= ORDERED_WRITES_MAX && steps.some(({ write }) => hasUnconvertedTime(write.body));
+}
+
+/** Returns the field `writes` of an operation, or of an overlay's entry. @param {WriteStep[]} steps */
+export const orderedWrites = (steps) =>
+  steps.map(({ write: { method, body } }) => ({ method: method === 'post' ? 'put' : method, body }));
+
+/** @param {WriteStep[]} steps */
+export const endsWithDelete = (steps) => steps[steps.length - 1].write.method === 'delete';
+
+/** Like foldWrites(), for steps that meet their conditions, but leaves the replay to the node.
+ *  @param {WriteStep[]} steps @param {Base} [base] if needsBase() @returns {Write | undefined} */
+export function orderWrites(steps, base) {
+  const [{ path, write: first }] = steps;
+  if (endsWithDelete(steps)) return base?.document && { method: 'delete', path, body: undefined };
+  const content = { path, body: undefined, writes: orderedWrites(steps), ...followConditions(steps, base).expiry };
+  if (!base) return { ...first, ...content };
+  const onlyPatches = base.document && steps.every(({ write }) => write.method === 'patch');
+  return { method: onlyPatches ? 'patch' : 'put', ...content };
+}
+
 /** Returns the step that is to blame for the problem of a combined write, and the problem as that step would have it.
  *  @param {WriteStep[]} steps @param {any} problem @returns {[WriteStep, any]} */
 export function blame(steps, problem) {
+  const { write, ...own } = problem ?? {};
+  if (write !== undefined) return [steps[write], own];
   if (Object.hasOwn(UNMET_CONDITIONS, problem?.code)) return [steps[0], problem];
   let operation = problem?.operation;
   for (const step of operation !== undefined && areJoinable(steps) ? steps : []) {

@@ -1,7 +1,8 @@
-// Sends a transaction's operations, and finds out what has become of them if the leader is too old for a content check.
+// Sends a transaction's operations, and finds out what has become of them if the leader needs them in another form.
 //
-// Such a leader answers 400 before it looks up the idempotency key. A newer leader may have committed the request
-// already, even at the client's first attempt, since a follower resends requests by itself. See docs/internals/http.md.
+// The cluster does not remember such a refusal for the idempotency key, and an older leader does not even look the key
+// up. Another leader may have committed the request already, or may still do so. That holds even at the client's first
+// attempt, since a follower resends requests by itself. See docs/internals/http.md.
 
 import { MINIMAL } from './cluster.js';
 import { Unavailable, hasCode } from './errors.js';
@@ -9,8 +10,20 @@ import { newKey } from './request.js';
 import { backoffMs, now, pause } from './time.js';
 
 /** @import { Coracle } from './client.js' */
+/** @import { CoracleError } from './errors.js' */
 
-/** @typedef {{method: string, path: string, etag?: string}} Step */
+/** @typedef {{method: string, path: string, etag?: string, writes?: object[]}} Step */
+
+const FOLDED_COMMIT = { Prefer: `${MINIMAL.Prefer}, folded` };
+
+/** Tells whether the leader needs ordered writes, or is too old for them or for a content check.
+ *  @param {unknown} error @param {Step[]} operations @returns {error is CoracleError} */
+function refusesForm(error, operations) {
+  if (hasCode(error, 'invalid_read')) return Boolean(operations[error.problem.operation]?.etag);
+  if (hasCode(error, 'invalid_transaction')) return error.message.includes('unknown field "writes"');
+  if (hasCode(error, 'cluster_too_old')) return operations.some(({ writes }) => writes);
+  return hasCode(error, 'needs_ordered_writes');
+}
 
 /** The operations never write, since one of the checks fails. The cluster then remembers the key as refused.
  *  @param {Step} write whose collection the token may change */
@@ -20,38 +33,39 @@ function closingOperations(write) {
   return [...checks, { method: 'delete', path }];
 }
 
-/** Returns false if the leader is too old for a content check, and no copy of the request can ever take effect.
- *  @param {Coracle} db @param {Step[]} operations of which the first is a write @param {AbortSignal} [signal] */
-export async function sendCommit(db, operations, signal) {
-  const headers = { 'Idempotency-Key': newKey(), ...MINIMAL };
+/** Returns the leader's refusal if it needs another form, and no copy of the request can ever take effect.
+ *  @param {Coracle} db @param {Step[]} operations of which the first is a write @param {boolean} isFolded
+ *  @param {AbortSignal} [signal] */
+export async function sendCommit(db, operations, isFolded, signal) {
+  const headers = { 'Idempotency-Key': newKey(), ...(isFolded ? FOLDED_COMMIT : MINIMAL) };
   const send = (/** @type {Step[]} */ some) =>
     db.request('POST', '/v1/transactions', { body: { operations: some }, headers, signal });
-  const isTooNew = (/** @type {unknown} */ error) =>
-    hasCode(error, 'invalid_read') && Boolean(operations[error.problem.operation]?.etag);
+  let refusal;
   try {
     await send(operations);
-    return true;
+    return undefined;
   } catch (error) {
-    if (!isTooNew(error)) throw error;
+    if (!refusesForm(error, operations)) throw error;
+    refusal = error;
   }
 
   const deadline = now() + db.retrySeconds * 1000;
   /** @type {any} */
   let cause = await send(closingOperations(operations[0])).catch((error) => error);
-  if (hasCode(cause, 'transaction_failed')) return false;
+  if (hasCode(cause, 'transaction_failed')) return refusal;
   // A copy was committed or refused, and only a newer leader tells which.
   let mayRepeat = hasCode(cause, 'idempotency_key_reused');
   for (let attempts = 0; mayRepeat && now() < deadline; attempts++) {
     await pause(backoffMs(attempts), signal);
     try {
       await send(operations);
-      return true;
+      return undefined;
     } catch (error) {
       if (hasCode(error, 'transaction_failed', 'schema_violated')) throw error;
-      [cause, mayRepeat] = [error, isTooNew(error)];
+      [cause, mayRepeat] = [error, refusesForm(error, operations)];
     }
   }
   signal?.throwIfAborted();
-  const detail = `The transaction may have taken effect, but a leader before version 0.5.0 cannot tell: ${cause.message}`;
+  const detail = `The transaction may have taken effect, but the leader cannot tell: ${cause.message}`;
   throw Object.assign(new Unavailable({ code: 'outcome_unknown', detail }, { cause }), { outcomeUnknown: true });
 }

@@ -107,9 +107,9 @@ function shapeOfRead(read) {
  *  @param {Coracle} db @param {{path: string}[]} reads @param {Options} options */
 export const sendReads = async (db, reads, options) => (await fetchReads(db, reads, options)).results;
 
-/** Returns the results of reads, and the revision that they show.
+/** Returns the results of reads, the revision that they show, and which of their collections are tables.
  *  @param {Coracle} db @param {{path: string}[]} reads @param {Options} options
- *  @returns {Promise<{results: any[], revision: number}>} */
+ *  @returns {Promise<{results: any[], revision: number, tables?: string[]}>} */
 export async function fetchReads(db, reads, options) {
   const lane = reads.every(isQuickRead) ? 'read' : 'slow';
   const shape = lane === 'slow' ? reads.map(shapeOfRead).join() : undefined;

@@ -2,6 +2,7 @@
 // a whole, so it would remove those fields if it stored such elements again.
 
 import { isPosition } from './encode.js';
+import { CoracleError } from './errors.js';
 import { Change, parse, stringify } from './json.js';
 import { fetchReads } from './matches.js';
 import { isPlainObject } from './options.js';
@@ -91,7 +92,16 @@ export class PartialElements {
   async check(db, signal) {
     for (const read of new Set(this.#reused.map((each) => each.read))) {
       const { path, fields, text, overlay } = read;
-      const own = overlay?.find((each) => each.path === path);
+      let own = overlay?.find((each) => each.path === path);
+      if (own?.writes) {
+        const overlaid = { path, overlay: [own] };
+        try {
+          [own] = (await fetchReads(db, [overlaid], { signal })).results;
+        } catch (error) {
+          if (!(error instanceof CoracleError) || error.problem.overlay === undefined) throw error;
+          continue; // The stored document has changed, which the commit will report.
+        }
+      }
       const reads = [{ path, fields }, { path }];
       const [part, whole] = own ? [{ document: parse(text) }, own] : (await fetchReads(db, reads, { signal })).results;
       if (stringify(part.document) !== text) continue; // The commit will report the conflict.

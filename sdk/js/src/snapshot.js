@@ -7,17 +7,19 @@
 // A read with an overlay is not repeated. The node names plain reads on which its result depends, and these count as
 // the transaction's reads.
 
+import { collectionOfPath } from './combine.js';
 import { copyAsJson } from './encode.js';
 import { Conflict, CoracleError } from './errors.js';
 import { stringify } from './json.js';
 import { LONG_PAGE_MAX, PAGE_MAX, fetchReads, readOf } from './matches.js';
+import { schemaKindsOf } from './schema_kinds.js';
 import { nextTask, now } from './time.js';
 
 /** @import { Coracle } from './client.js' */
 /** @import { Matches, Page } from './matches.js' */
 
 /** @typedef {{path: string, limit?: string, count?: unknown, guard?: unknown, fields?: string, etag?: string,
- *             overlay?: {path: string, document: unknown, checked?: boolean}[]}} Read */
+ *             overlay?: {path: string, document?: unknown, writes?: object[], checked?: boolean}[]}} Read */
 
 const READS_MAX = 1000;
 const REPEATED_READS_MAX = 16; // So many earlier reads cost less than the risk of a second request.
@@ -46,7 +48,7 @@ function clarifyOverlayError(cause, path) {
     const text = `This read of "${path}" would not show the transaction's writes at a node before version 0.6.0.`;
     return new TypeError(`${text} Read before them, or upgrade all nodes.`, { cause });
   }
-  if (cause?.status !== 413) return cause;
+  if (cause?.status !== 413 || cause.problem.overlay !== undefined) return cause;
   const detail =
     `The read of "${path}" must send the documents that the transaction has written there, and they exceed the size ` +
     'of a request (--max-document-bytes). Read before the writes, or write fewer documents.';
@@ -76,8 +78,8 @@ class ReadPromise extends Promise {
 export class Snapshot {
   /** Is set when something that was read has changed. @type {Conflict | undefined} */
   conflict;
-  /** The conflict only means that the reads must be made again in their older form. */
-  needsOldForm = false;
+  /** The conflict only means that the reads must be made again in another form. */
+  needsOtherForm = false;
   /** The key of the read that has changed. */
   changed = '';
   /** The reads so far. The key of a document's read is its path, and that of a list its JSON. A missing document has
@@ -85,6 +87,9 @@ export class Snapshot {
   seen = new Map();
   /** The written documents whose stored state these reads cover. @type {Set<string>} */
   checkedPaths = new Set();
+  /** The collections of which the function has seen folded writes. @type {Set<string>} */
+  folded = new Set();
+  kinds;
   #db;
   #signal;
   /** @type {Set<ReadPromise>} */
@@ -107,6 +112,7 @@ export class Snapshot {
   constructor(db, signal) {
     this.#db = db;
     this.#signal = signal;
+    this.kinds = schemaKindsOf(db);
     this.#hasContentEtags = now() >= (oldFormEnds.get(db) ?? 0);
   }
 
@@ -197,9 +203,39 @@ export class Snapshot {
   /** Notes that a node cannot check the content etags of this run, and returns the conflict. */
   useOldForm() {
     oldFormEnds.set(this.#db, now() + OLD_FORM_MS);
-    this.needsOldForm = true;
+    this.needsOtherForm = true;
     const detail = 'A node before version 0.5.0 cannot check what the transaction has read. It had no effect.';
     return (this.conflict = new Conflict({ code: 'transaction_conflict', status: 409, detail }));
+  }
+
+  /** @param {string[]} collections */
+  async loadKinds(collections) {
+    if (!this.#isClosed) await this.kinds.load(collections, this.#signal);
+  }
+
+  /** Asks a node whether one of these collections has become a table, unless a read of this run has told that.
+   *  @param {Iterable<string>} collections */
+  async findsNewTable(collections) {
+    const unknown = new Set([...collections].filter((collection) => this.kinds.of(collection) !== 'table'));
+    for (const { read } of this.seen.values()) unknown.delete(collectionOfPath(read.path));
+    if (unknown.size === 0) return false;
+    const reads = Array.from(unknown, (collection) => ({ path: `${collection}/0`, fields: 'id' }));
+    try {
+      const { tables } = await fetchReads(this.#db, reads, { signal: this.#signal });
+      this.kinds.noteTables(tables);
+      return tables !== undefined;
+    } catch {
+      return false; // The caller has an error of its own to report.
+    }
+  }
+
+  /** Notes a conflict if the function has seen folded writes of a table. */
+  checkFolded() {
+    const table = [...this.folded].find((collection) => this.kinds.of(collection) === 'table');
+    if (table === undefined || this.conflict) return;
+    const detail = `"${table}" has become a table, which the transaction's reads did not show. It had no effect.`;
+    this.needsOtherForm = true;
+    this.conflict = new Conflict({ code: 'transaction_conflict', status: 409, detail });
   }
 
   /** Notes that a read has changed, and returns the conflict. @param {number} index @param {unknown} [cause] */
@@ -258,7 +294,9 @@ export class Snapshot {
     requireFewReads(this.seen.size + 1);
     const marked = overlay.map((own) => (this.checkedPaths.has(own.path) ? { ...own, checked: true } : own));
     const wanted = new Map([['', { ...given, overlay: marked }]]);
-    const results = await this.#fetchAll(wanted, [...wanted]).catch((error) => {
+    const results = await this.#fetchAll(wanted, [...wanted]).catch(async (error) => {
+      // An ordered write may have failed only because its document has changed since it was read.
+      if (error?.problem?.overlay !== undefined && this.seen.size > 0) await this.#fetchAll(new Map(), []);
       throw clarifyOverlayError(error, given.path);
     });
     const result = results.get('');
@@ -323,7 +361,9 @@ export class Snapshot {
       return { ...read, guard: undefined, documents: this.#hasOldNode ? undefined : false };
     });
     try {
-      return await fetchReads(this.#db, brief, { signal: this.#signal });
+      const reply = await fetchReads(this.#db, brief, { signal: this.#signal });
+      this.kinds.noteTables(reply.tables);
+      return reply;
     } catch (error) {
       if (!this.#hasOldNode && String(error).includes('unknown field "documents"')) this.#hasOldNode = true;
       else if (!this.#hasOldGuard && String(error).includes('guard of a read must be')) this.#hasOldGuard = true;
@@ -343,6 +383,7 @@ export class Snapshot {
 
   #requireOpen() {
     if (this.#isClosed) throw new TypeError('The transaction has ended. Await all work inside its function.');
+    this.checkFolded();
     if (this.conflict) throw this.conflict;
   }
 }

@@ -1,9 +1,10 @@
 // Writes that take effect together or not at all, and only if all that the transaction has read is still so.
 
+import { collectionOfPath } from './combine.js';
 import { sendCommit } from './commit.js';
 import { fieldsForPaths, hasDottedName, rejectPaths, rejectPathsInDocument } from './dotted.js';
 import { copyAsJson, documentOf, encodePatch, nameOf, segment, writeParameters } from './encode.js';
-import { Conflict, CoracleError, hasCode, isMismatch } from './errors.js';
+import { Conflict, CoracleError, Unavailable, hasCode, isMismatch } from './errors.js';
 import { TX_CHANGES, matchesOf } from './filtered.js';
 import { getByIds, idValue } from './ids.js';
 import { jobLost, newJob } from './job.js';
@@ -12,12 +13,11 @@ import {
   FIELD_NAMES, ID, NO_EXPAND, NO_MATCH, WRITE, check, checkOptions, isOn, optionsOf, orNull,
 } from './options.js';
 import { PartialElements } from './partial.js';
-import { applyPatch } from './patch.js';
 import { allPages, countQuery, groupsQuery, listQuery, pagesOf } from './queries.js';
 import { Snapshot } from './snapshot.js';
 import { newId, nextTask } from './time.js';
 import { Turn } from './turns.js';
-import { Writes, collectionOfPath } from './writes.js';
+import { Writes } from './writes.js';
 
 /** @import * as api from '../coracle.js' */
 /** @import { Coracle } from './client.js' */
@@ -90,18 +90,25 @@ export async function runTransaction(db, build, { signal, combineWrites }, commi
     for (;;) {
       const snapshot = new Snapshot(db, signal);
       const tx = new Transaction(db, snapshot, isOn(combineWrites ?? db.combineWrites), signal);
+      let isCommitting = false;
       try {
         const result = await build(tx);
         await snapshot.settle(() => tx.combine());
         if (await turn.giveWay(...tx.readsItChanges())) continue;
+        isCommitting = true;
         await commit(tx);
         turn.succeed((key) => snapshot.seen.get(key)?.etag, tx.writtenPaths());
         return result;
       } catch (error) {
         snapshot.close();
+        if (!isCommitting && !snapshot.conflict && !(error instanceof Unavailable)) {
+          // The function may have failed only because a folded document lacked its defaults.
+          await snapshot.findsNewTable(snapshot.folded);
+          snapshot.checkFolded();
+        }
         if (!snapshot.conflict) throw error;
       }
-      if (snapshot.needsOldForm) continue;
+      if (snapshot.needsOtherForm) continue;
       const { changed, seen, conflict } = snapshot;
       if (!(await turn.afterConflict(changed, [...seen.keys()], seen.get(changed)?.read.path))) throw conflict;
     }
@@ -119,7 +126,7 @@ export class Transaction {
   /** The number of writes to documents that already had one. */
   #repeats = 0;
   #calls = 0;
-  /** The paths of the written documents and of their collections, each with a write. @type {Map<string, Write>} */
+  /** The paths of the written documents and of their collections, each with a write. @type {Map<string, WriteStep>} */
   #written = new Map();
   /** The error to throw if the operation at an index fails. @type {Map<number, () => unknown>} */
   #errors = new Map();
@@ -153,27 +160,29 @@ export class Transaction {
     if (own ? part || this.#combines : this.#combines && this.#changes.size > 0) {
       return this.#getOverlaid(name, path, id, part);
     }
-    if (own && own.method !== 'patch') return own.body && { id, ...copyAsJson(own.body) };
+    if (own && own.write.method !== 'patch') return this.#writes.preview(own);
     const earlier = [...this.#changes];
     const { document: stored } = await this.#snapshot.read({ path, ...part });
     if (earlier.length > 0 && (await this.#missedChange(earlier, [name]))) return this.#get(name, path, id, part);
     if (stored) this.#noteRead(name, stored, part);
-    const document = stored ?? (own?.create ? { id } : undefined);
-    return own && document ? applyPatch(document, copyAsJson(own.body)) : document;
+    return own ? this.#writes.preview(own, stored) : (stored ?? undefined);
   }
 
   /** @param {string} name @param {string} path @param {string} id @param {object} [part] */
   async #getOverlaid(name, path, id, part) {
     const steps = (await this.#stepsBefore(this.#now(), [name])).filter((step) => step.path === path);
-    const overlay = steps.length > 0 ? await this.#writes.overlay(steps) : undefined;
-    const own = overlay?.[0];
-    // Only the node knows whether it would store such an id as a number.
-    const needsId = own?.document && (own.document.id ?? null) === null && idValue(id) !== id;
-    const { document } = own && !part && !needsId ? own : await this.#snapshot.read({ path, ...part, overlay });
-    if (!document) return undefined;
-    document.id ??= id;
-    this.#noteRead(name, document, part, overlay);
-    return document;
+    const read = async (/** @type {Overlay | undefined} */ overlay) => {
+      const own = overlay?.[0];
+      // Only the node knows whether it would store such an id as a number.
+      const needsId = own?.document && (own.document.id ?? null) === null && idValue(id) !== id;
+      const isKnown = own && !own.writes && !part && !needsId;
+      const { document } = isKnown ? own : await this.#snapshot.read({ path, ...part, overlay });
+      if (!document) return undefined;
+      document.id ??= id;
+      this.#noteRead(name, document, part, overlay);
+      return document;
+    };
+    return this.#writes.readOverlaid(steps, read, !part);
   }
 
   /** @param {unknown} collection @param {Iterable<api.Id>} ids @param {object} [options] */
@@ -253,8 +262,10 @@ export class Transaction {
   /** @param {Query} wanted @param {Moment} moment @param {string[]} names of the collections that it reads */
   async #readOverlaid(wanted, moment, names) {
     const steps = await this.#stepsBefore(moment, names);
-    const overlay = steps.length > 0 ? await this.#writes.overlay(steps) : undefined;
-    return { ...(await allPages(pagesOf(wanted, this.#snapshot.pageReader(wanted.limit, overlay)))), overlay };
+    return this.#writes.readOverlaid(steps, async (overlay) => {
+      const all = await allPages(pagesOf(wanted, this.#snapshot.pageReader(wanted.limit, overlay)));
+      return { ...all, overlay };
+    });
   }
 
   /** Returns the writes that a read of these collections shows. @param {Moment} moment @param {string[]} names */
@@ -415,7 +426,7 @@ export class Transaction {
     // A deleted document has no fields left that a put could lose.
     if (this.#combines && method === 'delete') this.#isPartial.delete(decodeURIComponent(step.path));
     if (this.#written.has(step.path)) this.#repeats++;
-    this.#written.set(step.path, operation).set(name, operation);
+    this.#written.set(step.path, step).set(name, step);
     return step;
   }
 
@@ -432,7 +443,7 @@ export class Transaction {
     /** @type {[string[], string[], string[]]} */
     const [sure, possible, checked] = [[], [], []];
     for (const [key, { read }] of this.#snapshot.seen) {
-      const write = this.#written.get(read.path);
+      const write = this.#written.get(read.path)?.write;
       if (write) (read.path.includes('/') && changesFields(write, read.fields) ? sure : possible).push(key);
       else if (this.#writes.steps.length > 0) checked.push(key);
     }
@@ -449,14 +460,32 @@ export class Transaction {
 
   /** Without writes there is nothing to send, since the last read has confirmed all others. */
   async commit() {
-    const [db, signal, writes] = [this.#db, this.#signal, this.#writes.operations()];
+    const [db, signal, snapshot] = [this.#db, this.#signal, this.#snapshot];
     this.#isSent = true;
-    if (writes.length === 0) return;
-    for (const { path, body } of this.#dotted) await rejectPathsInDocument(db, `/v1/collections/${path}`, body, signal);
-    await this.#partialElements.check(db, signal);
+    for (;;) {
+      snapshot.checkFolded();
+      if (snapshot.conflict) throw snapshot.conflict;
+      const { writes, isFolded } = this.#writes.operations();
+      if (writes.length === 0) return;
+      for (const { path, body } of this.#dotted) {
+        await rejectPathsInDocument(db, `/v1/collections/${path}`, body, signal);
+      }
+      await this.#partialElements.check(db, signal);
+
+      // The writes can change their form without another run of the function. The checks cannot.
+      const refusal = await this.#send(writes, isFolded);
+      if (!refusal) return;
+      if (refusal.code === 'invalid_read') throw snapshot.useOldForm();
+      if (refusal.code === 'needs_ordered_writes') snapshot.kinds.noteTables(refusal.problem.tables);
+      else snapshot.kinds.noteOldNode();
+    }
+  }
+
+  /** Like sendCommit(), with the errors that the program gets. @param {Write[]} writes @param {boolean} isFolded */
+  async #send(writes, isFolded) {
     try {
       // The checks come last, so that an error's `operation` counts the program's own writes.
-      if (!(await sendCommit(db, [...writes, ...this.#snapshot.checks()], signal))) throw this.#snapshot.useOldForm();
+      return await sendCommit(this.#db, [...writes, ...this.#snapshot.checks()], isFolded, this.#signal);
     } catch (error) {
       if (!(error instanceof CoracleError)) throw error;
       const { operation, problem, detail } = error.problem;

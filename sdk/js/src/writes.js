@@ -1,19 +1,42 @@
 // The writes that a transaction has collected: as an overlay for its reads, and as the operations of its commit.
 
-import { blame, combine, describeStep, idOfPath, needsBase, replay } from './combine.js';
-import { CoracleError } from './errors.js';
+import {
+  blame, collectionOfPath, describeStep, endsWithDelete, failureOf, foldWrites, followConditions, idOfPath, needsBase,
+  needsOrder, orderWrites, orderedWrites, replay,
+} from './combine.js';
+import { copyAsJson } from './encode.js';
+import { Conflict, CoracleError, hasCode } from './errors.js';
 import { getByIds } from './ids.js';
+import { applyPatch } from './patch.js';
 import { allPages, listQuery, pagesOf } from './queries.js';
 
 /** @import { Base, Write, WriteStep } from './combine.js' */
 /** @import { Snapshot } from './snapshot.js' */
 
-/** @typedef {{path: string, document: unknown}[]} Overlay */
+/** @typedef {{path: string, document?: any, writes?: object[]}[]} Overlay */
+/** The writes of one document. `folded` keeps the result of foldWrites().
+ *  @typedef {{steps: WriteStep[], base?: Base, folded?: Write}} DocumentWrites */
 
 const SINGLE_BASES_MAX = 16; // More are read as a list, since a transaction's reads are limited.
+// How a node of version 0.6.0 refuses ordered writes in an overlay.
+const NO_ORDERED_OVERLAY = 'for a deletion, and the only other field is checked';
 
-/** @param {string} path of a document */
-export const collectionOfPath = (path) => path.slice(0, path.indexOf('/'));
+/** @param {WriteStep[]} steps of one document */
+const collectionOfSteps = ([{ path }]) => collectionOfPath(path);
+
+/** @param {WriteStep[]} steps */
+const includesPatch = (steps) => steps.some(({ write }) => write.method === 'patch');
+
+/** @param {WriteStep[]} steps of one document */
+const orderedEntry = (steps) => ({ path: steps[0].path, writes: orderedWrites(steps) });
+
+/** Returns the error that folding gives, if an ordered write has failed a read.
+ *  @param {unknown} error @param {WriteStep[][]} documents of the read's overlay */
+function blameOverlay(error, documents) {
+  if (!(error instanceof CoracleError) || error.problem.overlay === undefined) return error;
+  const { overlay, write, ...problem } = error.problem;
+  return failureOf(documents[overlay][write], problem);
+}
 
 /** Returns the steps of each document, in the order of the program's calls. @param {WriteStep[]} steps */
 function byDocument(steps) {
@@ -29,22 +52,62 @@ export class Writes {
   #snapshot;
   /** The stored documents that were read, by their paths. @type {Map<string, Base>} */
   #bases = new Map();
-  /** After combine(), the steps of each operation of the commit.
-   *  @type {{steps: WriteStep[], write: Write}[] | undefined} */
+  /** Is set by combine(). @type {DocumentWrites[] | undefined} */
   #combined;
+  /** The steps of each operation of a combined commit. @type {WriteStep[][]} */
+  #sent = [];
 
   /** @param {Snapshot} snapshot */
   constructor(snapshot) {
     this.#snapshot = snapshot;
   }
 
-  /** Returns the documents as these steps leave them, for the field `overlay` of a read. @param {WriteStep[]} steps */
-  async overlay(steps) {
+  /** Makes a read that shows these steps. With `isForProgram`, the overlay's documents may reach the program without
+   *  passing a node. @template R @param {WriteStep[]} steps @param {(overlay?: Overlay) => Promise<R>} read */
+  async readOverlaid(steps, read, isForProgram = false) {
+    if (steps.length === 0) return read();
     const documents = byDocument(steps);
+    // A node completes the document of a single put by itself.
+    const dependsOnKind = (/** @type {WriteStep[]} */ own) =>
+      own.length > 1 || includesPatch(own) || (isForProgram && !endsWithDelete(own));
+    await this.#snapshot.loadKinds(documents.filter(dependsOnKind).map(collectionOfSteps));
     await this.#readBases(documents.filter(([first]) => first.write.method === 'patch'));
-    return documents.map((own) => {
-      const { path } = own[0];
-      return { path, document: replay(own, this.#bases.get(path)).document ?? null };
+    return this.#repeatForOldNode(async () => {
+      /** @type {Overlay} */
+      const overlay = [];
+      for (const own of documents) {
+        const { path } = own[0];
+        const base = this.#bases.get(path);
+        if (dependsOnKind(own) && this.#needsOrder(own)) {
+          await this.#requireConditions(own, base);
+          overlay.push(orderedEntry(own));
+        } else {
+          if (dependsOnKind(own)) this.#snapshot.folded.add(collectionOfSteps(own));
+          overlay.push({ path, document: replay(own, base).document ?? null });
+        }
+      }
+      return read(overlay).catch((error) => Promise.reject(blameOverlay(error, documents)));
+    });
+  }
+
+  /** Returns the document after its only write, whose conditions are left to the commit.
+   *  @param {WriteStep} step @param {any} [stored] the document, if the write is a patch; this may change it */
+  async preview(step, stored) {
+    const { path, write } = step;
+    if (write.method === 'delete' || (write.method === 'patch' && !stored && !write.create)) return undefined;
+    await this.#snapshot.loadKinds([collectionOfPath(path)]);
+    return this.#repeatForOldNode(async () => {
+      if (this.#needsOrder([step])) {
+        try {
+          return (await this.#replayAtNode([[step]])).document;
+        } catch (error) {
+          const own = hasCode(error, 'transaction_failed') && error.problem.problem;
+          throw own ? new Conflict(own) : error;
+        }
+      }
+      this.#snapshot.folded.add(collectionOfPath(path));
+      const [id, body] = [idOfPath(path), copyAsJson(write.body)];
+      return write.method === 'patch' ? applyPatch(stored ?? { id }, body) : { id, ...body };
     });
   }
 
@@ -58,28 +121,117 @@ export class Writes {
       throw new CoracleError({ code: 'duplicate_operation', status: 400, detail, operation: second.index });
     }
     const dependent = new Set(repeated.filter(needsBase));
+    const collections = repeated.map(collectionOfSteps);
+    await this.#snapshot.loadKinds(collections);
     await this.#readBases([...dependent]);
-    this.#combined = documents.flatMap((steps) => {
-      const base = dependent.has(steps) ? this.#bases.get(steps[0].path) : undefined;
-      const write = steps.length > 1 ? combine(steps, base) : steps[0].write;
-      return write ? [{ steps, write }] : [];
-    });
+    const combined = documents.map((steps) => ({
+      steps,
+      base: dependent.has(steps) ? this.#bases.get(steps[0].path) : undefined,
+    }));
+    try {
+      await this.#repeatForOldNode(() => this.#prepare(combined));
+    } catch (error) {
+      // A patch that fails here may succeed in a table.
+      if (!hasCode(error, 'transaction_failed') || !(await this.#snapshot.findsNewTable(collections))) throw error;
+      await this.#prepare(combined);
+    }
+    this.#combined = combined;
   }
 
+  /** Returns the operations of the commit, and whether they rest on folded writes. Their form depends on what the
+   *  client knows by now. */
   operations() {
-    return (this.#combined ?? this.steps).map(({ write }) => write);
+    const combined = this.#combined ?? [];
+    const isFolded =
+      this.#snapshot.folded.size > 0 || combined.some(({ steps }) => steps.length > 1 && !this.#needsOrder(steps));
+    if (!this.#combined) return { writes: this.steps.map((step) => this.#singleOperation(step, isFolded)), isFolded };
+    const writes = [];
+    this.#sent = [];
+    for (const { steps, base, folded } of combined) {
+      let write;
+      if (steps.length === 1) write = this.#singleOperation(steps[0], isFolded);
+      else if (this.#needsOrder(steps)) write = orderWrites(steps, base);
+      else write = folded ?? foldWrites(steps, base);
+      if (!write) continue;
+      writes.push(write);
+      this.#sent.push(steps);
+    }
+    return { writes, isFolded };
   }
 
   /** Makes the error of one of these operations name the program's own call. @param {CoracleError} error */
   renumber(error) {
     const { problem } = error;
-    const steps = this.#combined?.[problem.operation]?.steps;
+    const steps = this.#sent[problem.operation];
     if (!steps) return;
     const [step, inner] = blame(steps, problem.problem);
     const rename = (/** @type {string} */ text) => text.replace(/^Operation \d+ \(.*?\)/, () => describeStep(step));
     Object.assign(problem, { operation: step.index, detail: rename(problem.detail) }, inner && { problem: inner });
     error.stack = error.stack?.replace(error.message, rename);
     error.message = rename(error.message);
+  }
+
+  /** @param {WriteStep[]} steps of one document */
+  #needsOrder(steps) {
+    return needsOrder(steps, this.#snapshot.kinds.of(collectionOfSteps(steps)));
+  }
+
+  /** In a commit with folded writes, a node takes no plain body for a table.
+   *  @param {WriteStep} step @param {boolean} isFolded @returns {Write} */
+  #singleOperation(step, isFolded) {
+    const { path, write } = step;
+    if (!isFolded || write.method === 'delete') return write;
+    if (this.#snapshot.kinds.of(collectionOfPath(path)) !== 'table') return write;
+    return { ...write, body: undefined, ...orderedEntry([step]) };
+  }
+
+  /** Folds the writes that need no order, and throws the errors that the commit would not find.
+   *  @param {DocumentWrites[]} combined */
+  async #prepare(combined) {
+    const deleted = [];
+    for (const each of combined.filter(({ steps }) => steps.length > 1)) {
+      const { steps, base } = each;
+      if (this.#needsOrder(steps)) {
+        await this.#requireConditions(steps, base);
+        if (endsWithDelete(steps) && includesPatch(steps)) deleted.push(steps);
+      } else {
+        each.folded = foldWrites(steps, base);
+      }
+    }
+    // The commit leaves out the patches before a last delete, but they must succeed.
+    for (const collection of new Set(deleted.map(collectionOfSteps))) {
+      await this.#replayAtNode(deleted.filter((steps) => collectionOfSteps(steps) === collection));
+    }
+  }
+
+  /** @param {WriteStep[]} steps of one document @param {Base} [base] */
+  async #requireConditions(steps, base) {
+    const { passed, failure } = followConditions(steps, base);
+    if (!failure) return;
+    if (includesPatch(passed)) await this.#replayAtNode([passed]); // An earlier patch may fail first.
+    throw failure;
+  }
+
+  /** Reads the first document, and throws if a write of any fails. @param {WriteStep[][]} documents of a collection */
+  async #replayAtNode(documents) {
+    const overlay = documents.map(orderedEntry);
+    try {
+      return await this.#snapshot.read({ path: overlay[0].path, overlay });
+    } catch (error) {
+      throw blameOverlay(error, documents);
+    }
+  }
+
+  /** Repeats the work with folded writes if a node takes no ordered ones.
+   *  @template R @param {() => Promise<R>} work @returns {Promise<R>} */
+  async #repeatForOldNode(work) {
+    try {
+      return await work();
+    } catch (error) {
+      if (!hasCode(error, 'invalid_read') || !error.message.includes(NO_ORDERED_OVERLAY)) throw error;
+      this.#snapshot.kinds.noteOldNode();
+      return work();
+    }
   }
 
   /** @param {WriteStep[][]} documents */

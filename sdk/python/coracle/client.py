@@ -66,8 +66,12 @@ class _Client(_Cluster, Generic[_L, _Q]):
     async def _transaction_block(self, combine_writes: bool | None) -> AsyncIterator[Any]:
         tx = self._transaction_class(self, combine_writes)
         try:
-            yield tx
-            await tx._snapshot.settle(tx._combine)
+            try:
+                yield tx
+                await tx._snapshot.settle(tx._combine)
+            except Exception as error:
+                await tx._snapshot.check_failed_run(error)
+                raise
             await tx._commit()
         finally:
             tx._snapshot.is_closed = True

@@ -24,6 +24,7 @@ from .errors import (
 from .leaders import _LeaderSearch
 from .messages import Reply, _header_lines, _Headers, _Lane, _Node, _Request, _Response, _tls_with_authority
 from .runtime import _Runtime
+from .schema_kinds import _SchemaKinds
 from .silence import _Monitor, _Silence
 from .values import _Encoded, _json_parser, _parse_exactly, _stringify, _TimeFormat
 
@@ -78,6 +79,7 @@ class _Cluster:
         self._turn = 0
         self._predecessors: list[str] = []  # Clusters that recoveries have replaced refuse a request that names them.
         self._attempts = _Attempts()
+        self._schema_kinds = _SchemaKinds()
         self._moving = threading.Lock()
         self._combines_writes = bool(_flag("combine_writes", combine_writes))
         self._parse_float, self._parse = parse_float, _json_parser(parse_float)

@@ -1,7 +1,11 @@
 """Turns several writes to one document into one write with the same effect.
 
-Patches are joined into one JSON patch where that is exact, so that a counter needs no read. Other writes are replayed
-here, mostly on the stored document, which the transaction then depends on. That *base* is the result of its read."""
+The client usually *folds* them. Patches are joined into one JSON patch where that is exact, so that a counter needs no
+read. Other writes are replayed here, mostly on the stored document, which the transaction then depends on. That *base*
+is the result of its read.
+
+Where a node changes the document after each write, the client sends *ordered writes*, which the node replays. These
+have no conditions and no expiry of their own, so the client works those out in either case."""
 
 from __future__ import annotations
 
@@ -16,6 +20,9 @@ from .preview import _apply_patch
 from .values import _parse_exactly, _stringify
 
 _PATCH_OPERATIONS_MAX = 4096
+_ORDERED_WRITES_MAX = 1000
+_is_time_with_zone = re.compile(r"\d{4}-\d\d-\d\d[Tt ]\d\d:[\d:.]+([Zz]|[+-][\d:]+)", re.ASCII).fullmatch
+_is_time_as_stored = re.compile(r".{10}T.{8}\.\d{3}Z").fullmatch
 # The meaning of such a name in a merge patch depends on the document, or the node would refuse it.
 _is_special_name = re.compile(r"^([0-9]+|-)$|^\$|[.\[]").search
 _UPDATE_OPERATORS = ("$set", "$unset", "$inc", "$push", "$addToSet", "$pop", "$pull", "$rename")
@@ -95,19 +102,37 @@ def _unmet_condition(write: Document, exists: bool, base: Document | None) -> st
     return "precondition_failed" if is_outdated or (exists and "if_none_match" in write) else None
 
 
-def _replay(steps: list[_WriteStep], base: Document | None) -> tuple[Document | None, Document | None]:
-    """Returns the document and its expiry after its writes, or raises the error of the first that fails. Without a
-    base the first write, which is no patch, counts as a success."""
-    document, expiry = copy.deepcopy((base or {}).get("document")), None
-    for step in steps:
-        write, is_known = step.write, base is not None or step is not steps[0]
-        if is_known and (code := _unmet_condition(write, document is not None, base)):
+class _FollowedConditions(NamedTuple):
+    passed: list[_WriteStep]  # the steps before the failure, or all
+    failure: Conflict | None
+    expiry: Document | None
+
+
+def _follow_conditions(steps: list[_WriteStep], base: Document | None) -> _FollowedConditions:
+    """Follows the conditions and the expiry, which do not depend on the document's fields. Without a base the first
+    write counts as a success."""
+    exists, expiry = (base or {}).get("document") is not None, None
+    for at, step in enumerate(steps):
+        write, is_known = step.write, base is not None or at > 0
+        if is_known and (code := _unmet_condition(write, exists, base)):
             status, detail = _UNMET_CONDITIONS[code]
-            raise step.failure({"code": code, "status": status, "detail": detail})
-        if document is not None or not is_known:
+            failure = step.failure({"code": code, "status": status, "detail": detail})
+            return _FollowedConditions(steps[:at], failure, None)
+        if exists or not is_known:
             expiry = _expiry_after(expiry, write)
         else:
             expiry = {} if write.get("expires_in", "keep") == "keep" else {"expires_in": write["expires_in"]}
+        exists = write["method"] != "delete"
+    return _FollowedConditions(steps, None, expiry)
+
+
+def _replay(steps: list[_WriteStep], base: Document | None) -> tuple[Document | None, Document | None]:
+    """Returns the document and its expiry after its writes, or raises the error of the first that fails. It needs a
+    base if the first write is a patch."""
+    passed, failure, expiry = _follow_conditions(steps, base)
+    document = copy.deepcopy((base or {}).get("document"))
+    for step in passed:
+        write = step.write
         id = (document or {}).get("id")
         if write["method"] == "patch":
             document = step.patched(document or {})
@@ -115,6 +140,8 @@ def _replay(steps: list[_WriteStep], base: Document | None) -> tuple[Document | 
             document = copy.deepcopy(write.get("body"))
         if id is not None and document is not None and document.get("id") is None:
             document = {"id": id, **document} | {"id": id}  # The id keeps its type.
+    if failure:
+        raise failure
     return document, expiry
 
 
@@ -142,7 +169,7 @@ def _difference(old: Document, new: Document) -> list[Document]:
     return [*removals, *({"op": "add", "path": _pointer([field]), "value": new[field]} for field in changed)]
 
 
-def _combine(steps: list[_WriteStep], base: Document | None) -> Document | None:
+def _fold_writes(steps: list[_WriteStep], base: Document | None) -> Document | None:
     """Takes a base if _needs_base(). Returns None if the writes cancel out."""
     first, path, expiry = steps[0].write, steps[0].path, None
     if base is None and first["method"] == "patch":
@@ -161,8 +188,54 @@ def _combine(steps: list[_WriteStep], base: Document | None) -> Document | None:
     return _with_expiry({"method": "put", "path": path, "body": document}, expiry)
 
 
+def _has_unconverted_time(value: object) -> bool:
+    if isinstance(value, str):
+        return bool(_is_time_with_zone(value)) and not _is_time_as_stored(value)
+    if isinstance(value, dict):
+        return any(map(_has_unconverted_time, value.values()))
+    return isinstance(value, list) and any(map(_has_unconverted_time, value))
+
+
+def _needs_order(steps: list[_WriteStep], kind: str | None) -> bool:
+    """Tells whether the node's result could differ from the folded one, under a schema of this kind."""
+    if kind != "strict":
+        return kind == "table"
+    return len(steps) <= _ORDERED_WRITES_MAX and any(_has_unconverted_time(step.write.get("body")) for step in steps)
+
+
+def _ordered_entry(steps: list[_WriteStep]) -> Document:
+    """Returns an overlay's entry with ordered writes. An operation has the same two fields."""
+    writes = []
+    for write in (step.write for step in steps):
+        if write["method"] == "delete":
+            writes.append({"method": "delete"})
+        else:
+            writes.append({"method": "patch" if write["method"] == "patch" else "put", "body": write["body"]})
+    return {"path": steps[0].path, "writes": writes}
+
+
+def _ends_with_delete(steps: list[_WriteStep]) -> bool:
+    return bool(steps[-1].write["method"] == "delete")
+
+
+def _order_writes(steps: list[_WriteStep], base: Document | None) -> Document | None:
+    """Like _fold_writes(), for steps that meet their conditions, but leaves the replay to the node."""
+    is_stored = (base or {}).get("document") is not None
+    if _ends_with_delete(steps):
+        return {"method": "delete", "path": steps[0].path} if is_stored else None
+    if base is None:
+        operation = {name: value for name, value in steps[0].write.items() if name != "body"}
+    elif is_stored and all(step.write["method"] == "patch" for step in steps):
+        operation = {"method": "patch"}
+    else:
+        operation = {"method": "put"}
+    return _with_expiry(operation | _ordered_entry(steps), _follow_conditions(steps, base).expiry)
+
+
 def _blame(steps: list[_WriteStep], problem: Document) -> _WriteStep:
     """Returns the step that is to blame for the problem of a combined write, and makes the problem that step's."""
+    if "write" in problem:
+        return steps[int(problem.pop("write"))]
     if problem.get("code") in _UNMET_CONDITIONS:
         return steps[0]
     for step in steps if "operation" in problem and _are_joinable(steps) else ():

@@ -1,7 +1,8 @@
-"""Sends a transaction's operations, and finds out what has become of them if the leader is too old for a content check.
+"""Sends a transaction's operations, and finds out what has become of them if the leader needs them in another form.
 
-Such a leader answers 400 before it looks up the idempotency key. A newer leader may have committed the request already,
-even at the client's first attempt, since a follower resends requests by itself. See docs/internals/http.md."""
+The cluster does not remember such a refusal for the idempotency key, and an older leader does not even look the key up.
+Another leader may have committed the request already, or may still do so. That holds even at the client's first
+attempt, since a follower resends requests by itself. See docs/internals/http.md."""
 
 from __future__ import annotations
 
@@ -11,7 +12,7 @@ import time
 from .clock import _backoff_seconds
 from .cluster import _MINIMAL, _Cluster
 from .errors import CoracleError, Document, Unavailable
-from .values import _Encoded, _stringify
+from .values import _Encoded, _parse_exactly, _stringify
 
 
 def _closing_operations(path: str) -> list[Document]:
@@ -20,9 +21,13 @@ def _closing_operations(path: str) -> list[Document]:
     return [*checks, {"method": "delete", "path": path}]
 
 
-async def _send_commit(db: _Cluster, writes: list[str], checks: list[Document], writable_path: str) -> bool:
-    """Returns False if the leader is too old for a content check, and no copy of the request can ever take effect."""
+async def _send_commit(
+    db: _Cluster, writes: list[str], checks: list[Document], writable_path: str, is_folded: bool
+) -> CoracleError | None:
+    """Returns the leader's refusal if it needs another form, and no copy of the request can ever take effect."""
     headers = {**_MINIMAL, "Idempotency-Key": os.urandom(16).hex()}
+    if is_folded:
+        headers["Prefer"] += ", folded"
     # The checks come last, so that an error's `operation` counts the program's own writes.
     commit = _Encoded(f'{{"operations":[{",".join([*writes, *map(_stringify, checks)])}]}}')
 
@@ -33,29 +38,37 @@ async def _send_commit(db: _Cluster, writes: list[str], checks: list[Document], 
             return error
         return None
 
-    def is_too_new(error: CoracleError) -> bool:
-        check = error.problem.get("operation", -1) - len(writes)
-        return error.code == "invalid_read" and check >= 0 and "etag" in checks[check]
+    def refuses_form(error: CoracleError) -> bool:
+        """Tells whether the leader needs ordered writes, or is too old for them or for a content check."""
+        if error.code == "invalid_read":
+            check = error.problem.get("operation", -1) - len(writes)
+            return check >= 0 and "etag" in checks[check]
+        if error.code == "invalid_transaction":
+            return 'unknown field "writes"' in str(error)
+        if error.code == "cluster_too_old":
+            return any("writes" in _parse_exactly(write.encode()) for write in writes)
+        return error.code == "needs_ordered_writes"
 
-    if (cause := await error_of(commit)) is None:
-        return True
-    if not is_too_new(cause):
-        raise cause
+    if (refusal := await error_of(commit)) is None:
+        return None
+    if not refuses_form(refusal):
+        raise refusal
 
     deadline = time.monotonic() + db.retry_seconds
-    cause = await error_of({"operations": _closing_operations(writable_path)}) or cause
+    cause = await error_of({"operations": _closing_operations(writable_path)}) or refusal
     if cause.code == "transaction_failed":
-        return False
+        return refusal
     # A copy was committed or refused, and only a newer leader tells which.
     attempts, may_repeat = 0, cause.code == "idempotency_key_reused"
     while may_repeat and time.monotonic() < deadline:
         await db._runtime.sleep(_backoff_seconds(attempts))
-        if (cause := await error_of(commit)) is None:
-            return True
+        if (error := await error_of(commit)) is None:
+            return None
+        cause = error
         if cause.code in ("transaction_failed", "schema_violated"):
             raise cause
-        attempts, may_repeat = attempts + 1, is_too_new(cause)
-    detail = f"The transaction may have taken effect, but a leader before version 0.5.0 cannot tell: {cause}"
+        attempts, may_repeat = attempts + 1, refuses_form(cause)
+    detail = f"The transaction may have taken effect, but the leader cannot tell: {cause}"
     unknown = Unavailable({"code": "outcome_unknown", "detail": detail})
     unknown.outcome_unknown = True
     raise unknown from cause

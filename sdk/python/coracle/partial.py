@@ -7,18 +7,18 @@ from collections.abc import Iterator, Mapping
 from typing import Any, NamedTuple
 
 from .cluster import _Cluster
-from .errors import Document
+from .errors import CoracleError, Document
 from .matches import _fetch_reads
 from .models import _Path
 from .patches import _is_position
-from .values import _kind_of, _stringify
+from .values import _kind_of, _parse_exactly, _stringify
 
 
 class _PartialRead(NamedTuple):
     path: str
     fields: str
     text: str  # the document as it was returned
-    own_text: str | None  # the whole document, if the transaction had written it
+    own_text: str | None  # the overlay's entry, if the transaction had written the document
 
 
 def _starred_path(steps: _Path) -> str:
@@ -74,6 +74,19 @@ def _lost_field(part: Any, whole: Any, steps: _Path, patched: set[str]) -> str |
     return min(lost[0]) if lost and all(lost) else None
 
 
+async def _document_of_entry(db: _Cluster, text: str) -> Any:
+    """Returns the whole document of an overlay's entry, or None if its ordered writes no longer succeed."""
+    entry = _parse_exactly(text.encode())
+    if "document" in entry:
+        return entry["document"]
+    try:
+        return (await _fetch_reads(db, [{"path": entry["path"], "overlay": [entry]}]))["results"][0]["document"]
+    except CoracleError as error:
+        if "overlay" not in error.problem:
+            raise
+        return None  # The stored document has changed, which the commit will report.
+
+
 class _PartialElements:
     def __init__(self) -> None:
         self._returned: dict[int, tuple[object, _PartialRead, _Path]] = {}  # It holds each element, to keep its id().
@@ -94,7 +107,7 @@ class _PartialElements:
         """Raises if a patch would remove fields that the program has not seen."""
         for (path, fields, text, own_text), elements in self._reused.items():
             if own_text:
-                part, whole = db._parse(text.encode()), db._parse(own_text.encode())
+                part, whole = db._parse(text.encode()), await _document_of_entry(db, own_text)
             else:
                 reply = await _fetch_reads(db, [{"path": path, "fields": fields}, {"path": path}])
                 part, whole = (result["document"] for result in reply["results"])

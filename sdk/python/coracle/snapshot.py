@@ -12,14 +12,17 @@ from __future__ import annotations
 import copy
 import time
 from collections import Counter
-from collections.abc import Awaitable, Callable
+from collections.abc import Awaitable, Callable, Iterator
+from contextlib import contextmanager, suppress
 from dataclasses import dataclass
 from typing import NamedTuple
+from urllib.parse import unquote
 
 from .calls import _Awaiting
 from .cluster import _Cluster
-from .errors import Conflict, CoracleError, Document, _is_from_signal
+from .errors import Conflict, CoracleError, Document, Unavailable, _is_from_signal
 from .matches import _PAGE_MAX, _fetch_reads
+from .queries import _document_path
 from .values import _stringify
 
 _READS_MAX = 1000
@@ -54,7 +57,7 @@ def _raise_if_overlay_is_refused(error: CoracleError, path: str) -> None:
     if 'unknown field "overlay"' in str(error) or error.code == "cluster_too_old":
         text = f'This read of "{path}" would not show the transaction\'s writes at a node before version 0.6.0.'
         raise TypeError(f"{text} Read before them, or upgrade all nodes.") from error
-    if error.status == 413:
+    if error.status == 413 and "overlay" not in error.problem:
         detail = (
             f'The read of "{path}" must send the documents that the transaction has written there, and they exceed the '
             "size of a request (--max-document-bytes). Read before the writes, or write fewer documents."
@@ -80,12 +83,14 @@ class _Snapshot:
         self.conflict: Conflict | None = None  # It is set when something that was read has changed.
         self.is_closed = False  # Reads that end later fail, and change nothing here.
         self._db, self._mutex = db, db._runtime.new_mutex()
+        self._kinds = db._schema_kinds
         self.reads: dict[str, Document] = {}  # by _key_of_read()
         self.etags: dict[str, str | None] = {}
         self.checked_paths: set[str] = set()  # The written documents whose stored state these reads cover.
         self._is_exact = False  # for the readers of the current request
         self.changed = ""  # the key of the read that has caused the conflict
-        self.needs_old_form = False  # The conflict only means that the reads must be made again in their older form.
+        self.needs_other_form = False  # The conflict only means that the reads must be made again in another form.
+        self.folded: set[str] = set()  # The collections of which the program has seen folded writes.
         self._has_old_node = self._has_old_guard = False
         self._has_content_etags = time.monotonic() >= db._old_form_ends_at
         self._revision = -1  # At this revision, all reads gave their results.
@@ -95,10 +100,7 @@ class _Snapshot:
     async def read(self, read: Document, is_exact: bool = False) -> Document:
         """Returns the result. One request is under way at a time, so that each confirms all before it. Reads that wait
         together share the next one, except those with an overlay, which may fill one."""
-        self._readers.append(reader := _Reader(read, self._db._runtime.caller(), is_exact or "overlay" in read))
-        if self._late is not None:
-            self._late.append(reader)
-        try:
+        with self._waiting(_Reader(read, self._db._runtime.caller(), is_exact or "overlay" in read)) as reader:
             if isinstance(self._db, _Awaiting):
                 await self._db._runtime.sleep(0)  # The other tasks of a gather() add their reads now.
             async with self._mutex:
@@ -106,12 +108,20 @@ class _Snapshot:
                     others = [each for each in self._readers.copy() if each.outcome is None and not each.is_exact]
                     self._is_exact = reader.is_exact
                     await self._serve([reader] if reader.is_exact else others)
-        finally:
-            self._readers.remove(reader)
         if isinstance(reader.outcome, dict):
             return reader.outcome
         assert reader.outcome is not None
         raise reader.outcome
+
+    @contextmanager
+    def _waiting(self, reader: _Reader) -> Iterator[_Reader]:
+        self._readers.append(reader)
+        if self._late is not None:
+            self._late.append(reader)
+        try:
+            yield reader
+        finally:
+            self._readers.remove(reader)
 
     async def settle(self, finish: Callable[[], Awaitable[None]]) -> None:
         """Waits for reads that the function has left to other threads or tasks, and for the writes that follow them.
@@ -173,6 +183,9 @@ class _Snapshot:
         try:
             result = (await self._fetch_all({"": {**read, "overlay": overlay}}))[""]
         except CoracleError as error:
+            # An ordered write may have failed only because its document has changed since it was read.
+            if "overlay" in error.problem and self.reads:
+                await self._fetch_all({})
             _raise_if_overlay_is_refused(error, read["path"])
             raise
         checks = [(_read_without(check, "method", "if_match"), check["if_match"]) for check in result.pop("checks")]
@@ -231,6 +244,7 @@ class _Snapshot:
 
         try:
             reply = await _fetch_reads(self._db, [brief(*each) for each in reads.items()], self._is_exact)
+            self._kinds.note_tables(reply.get("tables", ()))
             return _Results(dict(zip(reads, reply["results"])), reply["revision"])
         except CoracleError as error:
             if not self._has_old_node and 'unknown field "documents"' in str(error):
@@ -252,16 +266,54 @@ class _Snapshot:
 
     def use_old_form(self) -> Conflict:
         """Notes that a node cannot check the content etags of this run, and returns the conflict."""
-        self._db._old_form_ends_at, self.needs_old_form = time.monotonic() + _OLD_FORM_SECONDS, True
+        self._db._old_form_ends_at, self.needs_other_form = time.monotonic() + _OLD_FORM_SECONDS, True
         detail = "A node before version 0.5.0 cannot check what the transaction has read. It had no effect."
         self.conflict = Conflict({"code": "transaction_conflict", "status": 409, "detail": detail})
         return self.conflict
+
+    async def load_kinds(self, collections: set[str]) -> None:
+        """Like a read, this holds back the commit, since writes may follow it."""
+        if self._kinds.knows(collections):
+            return
+        with self._waiting(_Reader({}, self._db._runtime.caller(), is_exact=True)) as reader:
+            try:
+                await self._kinds.load(self._db, collections)
+            except Exception as error:
+                reader.outcome = error
+                raise
+
+    async def finds_new_table(self, collections: set[str]) -> bool:
+        """Asks a node whether one of these collections has become a table, unless a read of this run has told that."""
+        unread = collections - {unquote(read["path"].partition("/")[0]) for read in self.reads.copy().values()}
+        unknown = [name for name in unread if self._kinds.of(name) != "table"]
+        if unknown:
+            reads = [{"path": _document_path(name, 0), "fields": "id"} for name in unknown]
+            with suppress(CoracleError):  # The caller has an error of its own to report.
+                self._kinds.note_tables((await _fetch_reads(self._db, reads)).get("tables", ()))
+        return any(self._kinds.of(name) == "table" for name in collections)
+
+    def check_folded(self) -> None:
+        """Raises a conflict if the program has seen folded writes of a table."""
+        for name in self.folded.copy():
+            if self._kinds.of(name) == "table":
+                detail = f'"{name}" has become a table, which the transaction\'s reads did not show. It had no effect.'
+                self.needs_other_form = True
+                self.conflict = Conflict({"code": "transaction_conflict", "status": 409, "detail": detail})
+                raise self.conflict
+
+    async def check_failed_run(self, error: Exception) -> None:
+        """Raises a conflict if the program may have failed only because a folded document lacked its defaults."""
+        self.is_closed = True
+        if not (self.conflict or isinstance(error, Unavailable) or _is_from_signal(error)):
+            await self.finds_new_table(self.folded)
+            self.check_folded()
 
     def require_open(self) -> None:
         if self.is_closed:
             raise TypeError("The transaction has ended. Make all its reads inside its function or its with block.")
         if self.conflict:
             raise self.conflict
+        self.check_folded()
 
     def checks(self) -> list[Document]:
         """Returns the operations that make a commit fail if a read has changed. A missing document has no etag."""

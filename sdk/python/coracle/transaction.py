@@ -30,7 +30,6 @@ from .models import _Storable
 from .names import _UnstoredName
 from .partial import _PartialElements
 from .patches import Patch, _EncodedPatch, _pointer
-from .preview import _apply_patch
 from .queries import (
     Collation, Expand, Page, _collection_name, _count_query, _document_path, _first_query, _groups_query, _list_query,
     _load, _matches_to_change, _model_of, _Query, _Source,
@@ -126,28 +125,31 @@ class _Transaction:
         own = self._targets.get(name, {}).get(id)
         if own is not None and (part or self._combines):
             return await self._get_overlaid(name, id, part)
-        write = {} if own is None else self._db._parse(self._operations[own].encode())
-        if write.get("method") in ("post", "put", "delete"):
-            return {"id": id, **write["body"]} if "body" in write else None
+        step = None if own is None else self._writes.step(own)
+        if step and step.write["method"] != "patch":
+            return await self._writes.preview(step)
         document = (await self._snapshot.read({"path": _document_path(name, id), **part}))["document"]
         if document is not None:
             self._note_read(name, document, part, {})
-        if not write or (document is None and not write.get("create")):
-            return document
-        return _apply_patch(document or {"id": id}, write["body"], self._db._parse)
+        return await self._writes.preview(step, document) if step else document
 
     async def _get_overlaid(self, name: str, id: str, part: Document) -> Any:
+        async def read(overlay: builtins.list[Document]) -> Any:
+            [entry] = overlay
+            own = entry.get("document")
+            # Only the node knows whether it would store such an id as a number.
+            needs_id = own is not None and own.get("id") is None and id.lstrip("-").isdigit()
+            if part or needs_id or "writes" in entry:
+                document = (await self._snapshot.read({"path": path, **part, "overlay": overlay}))["document"]
+            else:
+                document = self._db._parse(_stringify(entry).encode())["document"]
+            if document is not None:
+                self._note_read(name, document := {"id": id, **document}, part, {path: entry})
+            return document
+
         path = _document_path(name, id)
-        overlay = await self._writes.overlay(step for step in self._writes.steps() if step.path == path)
-        own = overlay[0]["document"]
-        # Only the node knows whether it would store such an id as a number.
-        if part or (own is not None and own.get("id") is None and id.lstrip("-").isdigit()):
-            document = (await self._snapshot.read({"path": path, **part, "overlay": overlay}))["document"]
-        else:
-            document = self._db._parse(_stringify(overlay[0]).encode())["document"]
-        if document is not None:
-            self._note_read(name, document := {"id": id, **document}, part, {path: own})
-        return document
+        steps = [step for step in self._writes.steps() if step.path == path]
+        return await self._writes.read_overlaid(steps, read, is_for_program=not part)
 
     @_call
     async def get_many(
@@ -182,13 +184,13 @@ class _Transaction:
             self._note_read(query.collection, row["document"] if query.expanded else row, part, own)
             return query.load(row) if query.load else row
 
-        overlay = await self._overlay(query, written)
-        own = {each["path"]: each["document"] for each in overlay}
-        has_fields = query.parameters.get("fields") is not None
-        return await self._read(query if has_fields else query.with_parameters(**part)._replace(load=note), overlay)
+        own: dict[str, Document] = {}
+        if query.parameters.get("fields") is not None:
+            return await self._read(query, written)
+        return await self._read(query.with_parameters(**part)._replace(load=note), written, own)
 
     def _note_read(self, name: str, document: Document, part: Document, own: dict[str, Document]) -> None:
-        """`own` has the documents of the read's overlay, by their paths."""
+        """`own` has the entries of the read's overlay, by their paths."""
         id = str(document["id"])
         self._is_partial[name, id] = bool(part) and self._is_partial.get((name, id), True)
         if part:
@@ -214,19 +216,25 @@ class _Transaction:
         )
         return (await self._read(query)).documents
 
-    async def _overlay(self, query: _Query, written: int | None = None) -> builtins.list[Document]:
-        """Returns the overlay with which the read shows the first `written` writes, or all."""
-        names = [name for name in (query.collection, *query.expanded) if name in self._targets]
-        steps = [step for step in self._writes.steps(written) if step.collection in names] if names else []
-        return await self._writes.overlay(steps) if steps and not _asks_for_nothing(query) else []
+    async def _read(
+        self, query: _Query, written: int | None = None, entries: dict[str, Document] | None = None
+    ) -> Page[Any]:
+        """Shows the first `written` writes, or all. `entries` gets the overlay's entries by their paths."""
+        async def read(overlay: builtins.list[Document]) -> Page[Any]:
+            if entries is not None:
+                entries.update({each["path"]: each for each in overlay})
+            own = {"overlay": overlay} if overlay else {}
+            pages = _Pages(self._db, query, _LONG_PAGE_MAX)
+            return await pages.all(lambda page: self._snapshot.read(page.as_read() | own))
 
-    async def _read(self, query: _Query, overlay: builtins.list[Document] | None = None) -> Page[Any]:
         if _asks_for_nothing(query):  # No write can change this result.
             self._snapshot.require_open()
             return Page([], 0)
-        overlay = await self._overlay(query) if overlay is None else overlay
-        own = {"overlay": overlay} if overlay else {}
-        return await _Pages(self._db, query, _LONG_PAGE_MAX).all(lambda page: self._snapshot.read(page.as_read() | own))
+        names = [name for name in (query.collection, *query.expanded) if name in self._targets]
+        if not names:
+            return await read([])
+        steps = [step for step in self._writes.steps(written) if step.collection in names]
+        return await self._writes.read_overlaid(steps, read)
 
     # ---- Writes
 
@@ -319,7 +327,7 @@ class _Transaction:
 
     async def _list_to_change(self, query: _Query, written: int) -> builtins.list[Document]:
         try:
-            return (await self._read(query, await self._overlay(query, written))).documents
+            return (await self._read(query, written)).documents
         except CoracleError as error:
             # A strict schema may have "example.com", but no field "example".
             if error.code == "invalid_field" and "," in str(query.parameters.get("fields")):
@@ -403,7 +411,7 @@ class _Transaction:
         for collection, id, aliased in self._aliased:
             await AsyncCollection[Document](self._db, collection)._check_aliases(id, aliased)
         await self._partial_elements.check(self._db)
-        for attempts_left in reversed(range(_WRITE_ATTEMPTS_MAX if self._writes.operations() else 0)):
+        for attempts_left in reversed(range(_WRITE_ATTEMPTS_MAX)):
             for index, claim in self._claims.items():
                 self._operations[index] = _stringify(_operation("delete", claim.queue, claim.job["id"], claim.revision))
             try:
@@ -422,10 +430,24 @@ class _Transaction:
             claim.is_settled = True
 
     async def _send(self) -> None:
-        writes, writable_path = self._writes.operations(), _document_path(next(iter(self._targets)), 0)
-        try:
-            if not await _send_commit(self._db, writes, self._snapshot.checks(), writable_path):
+        """The writes can change their form without another run of the function. The checks cannot."""
+        while refusal := await self._send_once():
+            if refusal.code == "invalid_read":
                 raise self._snapshot.use_old_form()
+            if refusal.code == "needs_ordered_writes":
+                self._db._schema_kinds.note_tables(refusal.problem["tables"])
+            else:
+                self._db._schema_kinds.note_old_node()
+
+    async def _send_once(self) -> CoracleError | None:
+        """Like _send_commit(), with the errors that the program gets."""
+        writes, is_folded = self._writes.operations()
+        self._snapshot.check_folded()  # This comes second, since another thread may learn of a table at any time.
+        if not writes:
+            return None
+        writable_path = _document_path(next(iter(self._targets)), 0)
+        try:
+            return await _send_commit(self._db, writes, self._snapshot.checks(), writable_path, is_folded)
         except CoracleError as error:
             if error.code == "duplicate_operation":
                 error.problem["detail"] += _ONE_WRITE
@@ -465,8 +487,12 @@ async def _run_transaction(db: _Cluster, begin: Callable[[], _Transaction], func
             tx = begin()
             snapshot = tx._snapshot
             try:
-                result = await db._runtime.resolve(function(tx))
-                await snapshot.settle(tx._combine)
+                try:
+                    result = await db._runtime.resolve(function(tx))
+                    await snapshot.settle(tx._combine)
+                except Exception as error:
+                    await snapshot.check_failed_run(error)
+                    raise
                 written = tx._written_paths()
                 if await turn.give_way(*tx._reads_it_changes(written)):
                     continue
@@ -478,7 +504,7 @@ async def _run_transaction(db: _Cluster, begin: Callable[[], _Transaction], func
                     raise
             finally:
                 snapshot.is_closed = True
-            if snapshot.needs_old_form:
+            if snapshot.needs_other_form:
                 continue
             path = snapshot.reads[snapshot.changed]["path"]
             if not await turn.after_conflict(snapshot.changed, snapshot.reads, path):

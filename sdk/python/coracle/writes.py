@@ -3,18 +3,53 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Container, Iterable, Sequence
+from collections.abc import Awaitable, Callable, Container, Iterable, Iterator, Sequence
+from contextlib import contextmanager
+from dataclasses import dataclass
+from typing import Any
 from urllib.parse import unquote
 
+from .calls import _R
 from .cluster import _Cluster
-from .combine import _blame, _combine, _needs_base, _replay, _WriteStep
-from .errors import CoracleError, Document
+from .combine import (
+    _blame, _ends_with_delete, _fold_writes, _follow_conditions, _needs_base, _needs_order, _order_writes,
+    _ordered_entry, _replay, _WriteStep,
+)
+from .errors import Conflict, CoracleError, Document
 from .ids import _get_by_ids
 from .lists import _Pages
 from .patches import _DottedName
+from .preview import _apply_patch
 from .queries import Page, _document_path, _Query
 from .snapshot import _Snapshot
 from .values import _parse_exactly, _stringify
+
+# How a node of version 0.6.0 refuses ordered writes in an overlay.
+_NO_ORDERED_OVERLAY = "for a deletion, and the only other field is checked"
+
+
+@dataclass
+class _DocumentWrites:
+    steps: list[_WriteStep]
+    base: Document | None
+    folded: Document | None = None  # It keeps the result of _fold_writes().
+
+
+def _includes_patch(steps: list[_WriteStep]) -> bool:
+    return any(step.write["method"] == "patch" for step in steps)
+
+
+@contextmanager
+def _blaming_overlay(documents: list[list[_WriteStep]]) -> Iterator[None]:
+    """Raises the error that folding gives, if an ordered write of these documents fails a read."""
+    try:
+        yield
+    except CoracleError as error:
+        if "overlay" not in error.problem:
+            raise
+        problem = dict(error.problem)
+        step = documents[problem.pop("overlay")][problem.pop("write")]
+        raise step.failure(problem) from None
 
 
 def _by_document(steps: Iterable[_WriteStep]) -> list[list[_WriteStep]]:
@@ -31,25 +66,72 @@ class _Writes:
         self.dotted: dict[int, Sequence[_DottedName]] = {}  # of the patch at each index
         self._steps: dict[int, _WriteStep] = {}  # The operations that have been parsed again.
         self._bases: dict[str, Document] = {}  # The stored documents that were read, by their paths.
-        # After combine(), the steps of each operation of the commit, and their text if they are several.
-        self._combined: list[tuple[list[_WriteStep], str | None]] | None = None
+        self._kinds = db._schema_kinds
+        self._combined: list[_DocumentWrites] | None = None  # combine() sets it.
+        self._sent: list[list[_WriteStep]] = []  # The steps of each operation of a combined commit.
 
     def steps(self, count: int | None = None) -> list[_WriteStep]:
         """Returns the first `count` writes, or all."""
-        texts = self.texts[:count]
-        for number in range(len(self._steps), len(texts)):
-            write = _parse_exactly(texts[number].encode())
+        return [self.step(number) for number in range(len(self.texts[:count]))]
+
+    def step(self, number: int) -> _WriteStep:
+        if number not in self._steps:
+            write = _parse_exactly(self.texts[number].encode())
             name, _, id = map(unquote, write["path"].partition("/"))
             id = id or str(write["body"]["id"])
             path = _document_path(name, id)
             self._steps[number] = _WriteStep(write, number, name, id, path, self.dotted.get(number, ()))
-        return [self._steps[number] for number in range(len(texts))]
+        return self._steps[number]
 
-    async def overlay(self, steps: Iterable[_WriteStep]) -> list[Document]:
-        """Returns the documents as these steps leave them, for the field `overlay` of a read."""
+    async def read_overlaid(
+        self, steps: list[_WriteStep], read: Callable[[list[Document]], Awaitable[_R]], is_for_program: bool = False
+    ) -> _R:
+        """Calls `read` with an overlay that shows these steps. With `is_for_program`, the overlay's documents may reach
+        the program without passing a node."""
+        def depends_on_kind(own: list[_WriteStep]) -> bool:  # A node completes the document of a single put by itself.
+            return len(own) > 1 or _includes_patch(own) or (is_for_program and not _ends_with_delete(own))
+
+        async def entry_of(own: list[_WriteStep]) -> Document:
+            base = self._bases.get(own[0].path)
+            if depends_on_kind(own):
+                if self._needs_order(own):
+                    await self._require_conditions(own, base)
+                    return _ordered_entry(own)
+                self._snapshot.folded.add(own[0].collection)
+            return {"path": own[0].path, "document": _replay(own, base)[0]}
+
+        async def work() -> _R:
+            overlay = [await entry_of(own) for own in documents]
+            with _blaming_overlay(documents):
+                return await read(overlay)
+
         documents = _by_document(steps)
+        await self._snapshot.load_kinds({own[0].collection for own in documents if depends_on_kind(own)})
         await self._read_bases(own[0] for own in documents if own[0].write["method"] == "patch")
-        return [{"path": own[0].path, "document": _replay(own, self._bases.get(own[0].path))[0]} for own in documents]
+        return await self._repeat_for_old_node(work)
+
+    async def preview(self, step: _WriteStep, stored: Document | None = None) -> Any:
+        """Returns the document after its only write, whose conditions are left to the commit. A patch needs the stored
+        document, and may change it."""
+        async def work() -> Any:
+            if self._needs_order([step]):
+                try:
+                    return (await self._replay_at_node([[step]]))["document"]
+                except Conflict as error:
+                    if error.code != "transaction_failed":
+                        raise
+                    raise Conflict(error.problem["problem"]) from None
+            self._snapshot.folded.add(step.collection)
+            body = self._db._parse(self.texts[step.number].encode())["body"]
+            if method == "patch":
+                return _apply_patch(stored or {"id": step.id}, body, self._db._parse)
+            return {"id": step.id, **body}
+
+        method = step.write["method"]
+        if method == "delete" or (method == "patch" and stored is None and not step.write.get("create")):
+            return None
+        await self._snapshot.load_kinds({step.collection})
+        return await self._repeat_for_old_node(work)
 
     async def combine(self, must_stay_alone: Container[int]) -> None:
         """Leaves one write for each document."""
@@ -60,25 +142,99 @@ class _Writes:
                 problem = {"code": "duplicate_operation", "status": 400, "detail": detail, "operation": own[1].number}
                 raise CoracleError(problem)
         dependent = {own[0].path: own[0] for own in documents if len(own) > 1 and _needs_base(own)}
+        collections = {own[0].collection for own in documents if len(own) > 1}
+        await self._snapshot.load_kinds(collections)
         await self._read_bases(dependent.values())
-        self._combined = []
-        for own in documents:
-            if len(own) == 1:
-                self._combined.append((own, None))
-            elif write := _combine(own, self._bases[own[0].path] if own[0].path in dependent else None):
-                self._combined.append((own, _stringify(write)))
+        bases = {path: self._bases[path] for path in dependent}
+        combined = [_DocumentWrites(own, bases.get(own[0].path)) for own in documents]
+        others = {name for name in collections if self._kinds.of(name) != "table"}
+        try:
+            await self._repeat_for_old_node(lambda: self._prepare(combined))
+        except Conflict as error:
+            # A patch that fails here may succeed in a table.
+            if error.code != "transaction_failed" or not await self._snapshot.finds_new_table(others):
+                raise
+            await self._prepare(combined)
+        self._combined = combined
 
-    def operations(self) -> list[str]:
+    def operations(self) -> tuple[list[str], bool]:
+        """Returns the operations of the commit, and whether they rest on folded writes. Their form depends on what the
+        client knows by now."""
+        repeated = [each.steps for each in self._combined or () if len(each.steps) > 1]
+        folded_paths = {steps[0].path for steps in repeated if not self._needs_order(steps)}
+        is_folded = bool(self._snapshot.folded or folded_paths)
         if self._combined is None:
-            return self.texts
-        return [text or self.texts[own[0].number] for own, text in self._combined]
+            return [self._single_operation(number, is_folded) for number in range(len(self.texts))], is_folded
+        texts, self._sent = [], []
+        for each in self._combined:
+            if len(each.steps) == 1:
+                texts.append(self._single_operation(each.steps[0].number, is_folded))
+            else:
+                if each.steps[0].path in folded_paths:
+                    write = each.folded or _fold_writes(each.steps, each.base)
+                else:
+                    write = _order_writes(each.steps, each.base)
+                if write is None:
+                    continue
+                texts.append(_stringify(write))
+            self._sent.append(each.steps)
+        return texts, is_folded
 
     def renumber(self, problem: Document) -> None:
         """Makes the error of one of these operations name the program's own call."""
-        if self._combined and 0 <= problem.get("operation", -1) < len(self._combined):
-            step = _blame(self._combined[problem["operation"]][0], problem.get("problem", {}))
+        if 0 <= problem.get("operation", -1) < len(self._sent):
+            step = _blame(self._sent[problem["operation"]], problem.get("problem", {}))
             detail = re.sub(r"^Operation \d+ \(.*?\)", lambda _: step.describe(), problem["detail"])
             problem.update(operation=step.number, detail=detail)
+
+    def _needs_order(self, steps: list[_WriteStep]) -> bool:
+        return _needs_order(steps, self._kinds.of(steps[0].collection))
+
+    def _single_operation(self, number: int, is_folded: bool) -> str:
+        """In a commit with folded writes, a node takes no plain body for a table."""
+        if is_folded:
+            step = self.step(number)
+            if "body" in step.write and self._kinds.of(step.collection) == "table":
+                return _stringify(_order_writes([step], None))
+        return self.texts[number]
+
+    async def _prepare(self, combined: list[_DocumentWrites]) -> None:
+        """Folds the writes that need no order, and raises the errors that the commit would not find."""
+        deleted: dict[str, list[list[_WriteStep]]] = {}
+        for each in (each for each in combined if len(each.steps) > 1):
+            if self._needs_order(each.steps):
+                await self._require_conditions(each.steps, each.base)
+                if _ends_with_delete(each.steps) and _includes_patch(each.steps):
+                    deleted.setdefault(each.steps[0].collection, []).append(each.steps)
+            else:
+                each.folded = _fold_writes(each.steps, each.base)
+        # The commit leaves out the patches before a last delete, but they must succeed.
+        for documents in deleted.values():
+            await self._replay_at_node(documents)
+
+    async def _require_conditions(self, steps: list[_WriteStep], base: Document | None) -> None:
+        passed, failure, _ = _follow_conditions(steps, base)
+        if failure is None:
+            return
+        if _includes_patch(passed):  # An earlier patch may fail first.
+            await self._replay_at_node([passed])
+        raise failure
+
+    async def _replay_at_node(self, documents: list[list[_WriteStep]]) -> Document:
+        """Reads the first of a collection's documents, and raises if a write of any fails."""
+        overlay = [_ordered_entry(own) for own in documents]
+        with _blaming_overlay(documents):
+            return await self._snapshot.read({"path": overlay[0]["path"], "overlay": overlay})
+
+    async def _repeat_for_old_node(self, work: Callable[[], Awaitable[_R]]) -> _R:
+        """Repeats the work with folded writes if a node takes no ordered ones."""
+        try:
+            return await work()
+        except CoracleError as error:
+            if error.code != "invalid_read" or _NO_ORDERED_OVERLAY not in str(error):
+                raise
+        self._kinds.note_old_node()
+        return await work()
 
     async def _read_bases(self, steps: Iterable[_WriteStep]) -> None:
         unread = [step for step in steps if step.path not in self._bases]

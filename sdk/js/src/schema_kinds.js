@@ -1,0 +1,107 @@
+// Remembers which collections are tables or strict, since a node may change the documents that are written there.
+//
+// This knowledge may be outdated. A node names the tables in each response to a read, and refuses a commit whose writes
+// to a table were folded. See docs/internals/clients.md.
+
+import { segment } from './encode.js';
+import { CoracleError, Unavailable } from './errors.js';
+import { now, onAbort } from './time.js';
+
+/** @import { Coracle } from './client.js' */
+
+const SCHEMA_LIST_MS = 60_000;
+const NEEDED_NAMES_MAX = 1000; // Further names cause no request of their own.
+
+/** Collections are named as in a path. */
+export class SchemaKinds {
+  #db;
+  /** @type {Map<string, 'table' | 'strict'>} */
+  #kinds = new Map();
+  /** The collections that transactions have asked for. @type {Set<string>} */
+  #needed = new Set();
+  #expires = -Infinity;
+  /** The newest request, while it is under way. It never rejects. @type {Promise<void> | undefined} */
+  #loading;
+
+  /** @param {Coracle} db */
+  constructor(db) {
+    this.#db = db;
+  }
+
+  /** @param {string} collection */
+  of(collection) {
+    return this.#kinds.get(collection);
+  }
+
+  /** Asks a node if one of the collections is new here, or if the last answer is old.
+   *  @param {string[]} collections @param {AbortSignal} [signal] */
+  async load(collections, signal) {
+    if (collections.length === 0) return;
+    const { size } = this.#needed;
+    if (size < NEEDED_NAMES_MAX) for (const collection of collections) this.#needed.add(collection);
+    if (this.#needed.size === size && now() < this.#expires) return this.#awaitLoading(signal);
+
+    this.#expires = now() + SCHEMA_LIST_MS;
+    const request = this.#fetch(signal);
+    const loading = request.catch(() => this.expire());
+    this.#loading = loading;
+    await loading;
+    if (this.#loading === loading) this.#loading = undefined;
+    return request;
+  }
+
+  /** Makes the next transaction ask again. */
+  expire() {
+    this.#expires = -Infinity;
+  }
+
+  /** @param {string[]} [names] the field `tables` of a response */
+  noteTables(names = []) {
+    for (const name of names) this.#kinds.set(segment(name), 'table');
+  }
+
+  /** A node before version 0.7.0 changes no document, and its cluster has no table. */
+  noteOldNode() {
+    this.#kinds.clear();
+  }
+
+  /** @param {AbortSignal} [signal] */
+  async #fetch(signal) {
+    let schemas;
+    try {
+      schemas = (await this.#db.request('GET', '/v1/schemas', { lane: 'read', signal })).body;
+    } catch (error) {
+      // A node of version 0.2.0 has no schemas, and a proxy may hide them.
+      if (error instanceof CoracleError && !(error instanceof Unavailable)) return;
+      throw error;
+    }
+    this.#kinds.clear();
+    for (const { collection, strict, table } of schemas) {
+      if (strict) this.#kinds.set(segment(collection), table ? 'table' : 'strict');
+    }
+  }
+
+  /** Waits for another transaction's request. @param {AbortSignal} [signal] */
+  async #awaitLoading(signal) {
+    const loading = this.#loading;
+    if (!loading) return;
+    signal?.throwIfAborted();
+    await new Promise((resolve, reject) => {
+      const unlink = signal && onAbort(signal, () => reject(signal.reason));
+      loading.then(unlink).then(resolve);
+    });
+  }
+}
+
+/** @type {WeakMap<Coracle, SchemaKinds>} */
+const kindsOfClients = new WeakMap();
+
+/** @param {Coracle} db */
+export function schemaKindsOf(db) {
+  let kinds = kindsOfClients.get(db);
+  if (!kinds) {
+    kinds = new SchemaKinds(db);
+    kindsOfClients.set(db, kinds);
+  }
+  return kinds;
+}

@@ -1,0 +1,78 @@
+"""Remembers which collections are tables or strict, since a node may change the documents that are written there.
+
+This knowledge may be outdated. A node names the tables in each response to a read, and refuses a commit whose writes to
+a table were folded. See docs/internals/clients.md."""
+
+from __future__ import annotations
+
+import math
+import time
+from collections.abc import Iterable
+from typing import TYPE_CHECKING
+
+from .errors import CoracleError, Unavailable
+
+if TYPE_CHECKING:
+    from .cluster import _Cluster
+
+_SCHEMA_LIST_SECONDS = 60
+_NEEDED_NAMES_MAX = 1000  # Further names cause no request of their own.
+_SHARED_REQUEST_SECONDS = 1  # A transaction waits so long for another's request, and then sends its own.
+_SHARED_REQUEST_POLL_SECONDS = 0.005
+
+
+class _SchemaKinds:
+    """It has no mutex, since threads, event loops and forked processes may share it."""
+
+    def __init__(self) -> None:
+        self._kinds: dict[str, str] = {}
+        self._needed: set[str] = set()  # The collections that transactions have asked for.
+        self._expires_at = -math.inf
+        self._loads_until = -math.inf
+
+    def of(self, collection: str) -> str | None:
+        """Returns "table", "strict" or None."""
+        return self._kinds.get(collection)
+
+    async def load(self, db: _Cluster, collections: set[str]) -> None:
+        """Asks a node if one of the collections is new here, or if the last answer is old."""
+        shared_until = self._loads_until
+        while not self.knows(collections) and time.monotonic() < min(shared_until, self._loads_until):
+            await db._runtime.sleep(_SHARED_REQUEST_POLL_SECONDS)
+        if self.knows(collections):
+            return
+        self._loads_until = time.monotonic() + _SHARED_REQUEST_SECONDS
+        try:
+            await self._fetch(db, collections)
+        finally:
+            self._loads_until = -math.inf
+
+    def expire(self) -> None:
+        """Makes the next transaction ask again."""
+        self._expires_at = -math.inf
+
+    def note_tables(self, names: Iterable[str]) -> None:
+        self._kinds.update(dict.fromkeys(names, "table"))
+
+    def note_old_node(self) -> None:
+        """A node before version 0.7.0 changes no document, and its cluster has no table."""
+        self._kinds = {}
+
+    def knows(self, collections: set[str]) -> bool:
+        if not collections:
+            return True
+        has_asked = collections <= self._needed or len(self._needed) >= _NEEDED_NAMES_MAX
+        return has_asked and time.monotonic() < self._expires_at
+
+    async def _fetch(self, db: _Cluster, collections: set[str]) -> None:
+        try:
+            schemas = (await db._request("GET", "/v1/schemas", lane="read")).body
+            strict = [each for each in schemas if each.get("strict")]
+            self._kinds = {each["collection"]: "table" if each.get("table") else "strict" for each in strict}
+        except Unavailable:
+            raise
+        except CoracleError:
+            pass  # A node of version 0.2.0 has no schemas, and a proxy may hide them.
+        if len(self._needed) < _NEEDED_NAMES_MAX:
+            self._needed |= collections
+        self._expires_at = time.monotonic() + _SCHEMA_LIST_SECONDS
