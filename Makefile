@@ -8,7 +8,7 @@ NAME =
 # ROOM is the former name of MODULE.
 MODULE = $(ROOM)
 
-TORTURES = processes once sale bookings unique schemas strict search limits fill locks desk holders calls late replay undo moments power sim
+TORTURES = processes once sale bookings unique schemas strict search limits fill locks desk holders calls late replay tables filling undo moments power sim
 PYTHON_BENCHES = abuse change contention groups history_cost index_build lists overload postgres previous reads restart rolling sdk search small_host standby streams tls undo year
 BENCHES = $(sort backup busy checks compare distance export failover page schemas static strict turns unique validator $(PYTHON_BENCHES))
 

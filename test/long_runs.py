@@ -65,6 +65,14 @@ def all_runs(build: Path, scale: float, seed: int) -> dict[str, list[Step]]:
         ],
         "late": [pytest("clients/sdk/test_late_attempts.py", "-s", "-k", "random", LATE_SECONDS=scaled(60, least=6))],
         "replay": [pytest("clients/sdk/test_random_transactions.py", "-s", REPLAY=f"{scaled(5000)} postgres")],
+        "tables": [
+            pytest("clients/sdk/test_random_tables.py", "-s", TABLE_WRITES=f"{scaled(5000)} postgres"),
+            pytest(
+                "clients/sdk/test_random_transactions.py", "-s",
+                REPLAY=f"{scaled(1000)} postgres", REPLAY_TABLE="cards",
+            ),
+        ],
+        "filling": [pytest("cluster/api/test_filling.py", "-s", FILLING_DOCUMENTS=1000 * scaled(1000))],
         "undo": [
             pytest("cluster/recovery/test_undo.py", "-k", "wrong_patch", UNDO_DOCUMENTS=2000 * scaled(500)),
             pytest("cluster/recovery/test_undo_model.py", UNDO_SEEDS=f"1..{scaled(500)}"),

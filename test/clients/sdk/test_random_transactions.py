@@ -2,7 +2,8 @@
 run random ones at once while leaders are killed. SQL replays them in the order of their commits, and must give the same
 reads and the same data. A transaction that was refused must fail in SQL too, at some moment while it ran.
 
-    CORACLE_REPLAY='5000 postgres'    transactions, and the database (100 and sqlite; make torture NAME=replay)"""
+    CORACLE_REPLAY='5000 postgres'    transactions, and the database (100 and sqlite; make torture NAME=replay)
+    CORACLE_REPLAY_TABLE=cards        the collection that is declared as a table, and so gets ordered writes (lists)"""
 
 import itertools
 import json
@@ -23,6 +24,7 @@ from conftest import ROOT, Client
 from client import wait_until
 
 TRANSACTIONS, DATABASE = os.environ.get("CORACLE_REPLAY", "100 sqlite").split()
+DECLARED_TABLE = os.environ.get("CORACLE_REPLAY_TABLE", "lists")
 SEED = os.environ.get("CORACLE_TORTURE_SEED") or "1"
 ROUND = 100  # transactions between two comparisons of the data; one leader dies in each round
 TABLES, IDS = ["cards", "lists"], list("abcdefghijkl")
@@ -287,6 +289,8 @@ def test_sql_gives_the_same(make_cluster, request):
     leader, _ = cluster.wait_formed()
     for index in ("cards/indexes/kind,n", "cards/indexes/n", *(f"{name}/indexes/code?unique=true" for name in TABLES)):
         assert leader.request("PUT", f"/v1/collections/{index}").status == 201
+    schema = json.dumps({"properties": dict.fromkeys(FIELDS[1:], True), "additionalProperties": True})
+    assert leader.request("PUT", f"/v1/collections/{DECLARED_TABLE}/schema/current?table=true", schema).status == 201
     position = leader.get(f"/v1/changes?collection={','.join(TABLES)}").json()["position"]
     clients, counts = [Client(language) for language in ("js", "python", "js", "async")], Counter()
     for client in clients:

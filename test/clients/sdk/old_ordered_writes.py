@@ -1,0 +1,41 @@
+"""Goal: the clients fold their writes where a node of 0.6.0 refuses ordered ones. Its program is CORACLE_OLD_BIN.
+Method: that node leads, and a strict collection gets a text that looks like a time."""
+
+import os
+from typing import Any
+
+import pytest
+from old_commits import hand_over
+from test_cases import stored
+from test_ordered_writes import COMMIT, DONE, SPELT, declare
+from test_transactions import begin, end
+
+
+@pytest.fixture(scope="module")
+def cluster(make_cluster: Any) -> Any:
+    cluster = make_cluster(3, ["--follower-writes", "forward"])
+    cluster.leader, cluster.new, _ = cluster.nodes
+    cluster.leader.binary = os.environ["CORACLE_OLD_BIN"]
+    cluster.start().wait_formed()
+    hand_over(cluster, cluster.leader)
+    return cluster
+
+
+def test_the_clients_fold(connect: Any, cluster: Any, proxy: Any, name: str) -> None:
+    client = connect([proxy], combine_writes=True)
+    old = cluster.leader
+    for node, read in ((old, None), (old, "get"), (old, "first"), (cluster.new, "get")):
+        collection, proxy.node = f"{name}-{node.port}-{read}", node
+        declare(cluster, collection, {"text": {"type": "string"}, "n": {}}, "strict=true")
+        writes = [["put", collection, "a", {"text": SPELT}, {}], ["patch", collection, "a", {"n": 1}, {}]]
+        document = {"id": "a", "text": SPELT, "n": 1}
+        begin(client)
+        for write in writes:
+            client.tx(*write[:-1])
+        if read:
+            assert client.tx(read, collection, "a" if read == "get" else {"n": 1}) == document
+        assert end(client) == DONE and stored(cluster, collection) == [document]
+
+        proxy.seen.clear()
+        client.transaction(writes)
+        assert proxy.seen == [COMMIT]
