@@ -7,7 +7,7 @@ from typing import Any
 import pytest
 from old_commits import hand_over
 from test_cases import stored
-from test_ordered_writes import COMMIT, DONE, SPELT, declare
+from test_ordered_writes import COMMIT, DONE, SPELT, declare, language  # noqa: F401
 from test_transactions import begin, end
 
 

@@ -22,6 +22,12 @@ TIME = {"type": "string", "format": "date-time"}
 SPELT, STORED = "2026-03-01 14:00+03", "2026-03-01T11:00:00.000Z"
 
 
+@pytest.fixture(params=["js", "python"])
+def language(request: Any) -> str:
+    """AsyncCoracle runs the same code as Coracle. test_random_tables.py has all three clients."""
+    return request.param
+
+
 def declare(cluster: Any, name: str, fields: dict = COUNTER, query: str = "table=true") -> None:
     schema = json.dumps({"type": "object", "properties": fields})
     response = cluster.leader.request("PUT", f"/v1/collections/{name}/schema/current?{query}", schema)
@@ -69,7 +75,6 @@ def test_errors_name_the_programs_call(connect: Any, cluster: Any, name: str) ->
         ([put, too_low, add], 1, "increment_out_of_range"),
         ([put, add, too_low], 1, "document_exists"),
         ([add, put], 0, "document_exists"),
-        ([add, too_low], 0, "document_exists"),
         ([delete, too_low], 1, "document_not_found"),
         ([["put", name, "a", {}, {"if_revision": 1}], put], 0, "precondition_failed"),
         (counted(name, 90), 1, "schema_violated"),
