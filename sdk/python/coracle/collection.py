@@ -35,11 +35,11 @@ from .messages import Reply
 from .model_schemas import Schema
 from .models import _dump_model, _is_model
 from .names import _listed_paths, _patch_paths, _UnstoredName, _unstored_names, _warn_of_hidden_changes
-from .patches import Patch, _EncodedPatch, _pointer
+from .patches import Patch, _EncodedPatch, _may_remove_fields, _pointer
 from .queries import (
-    Collation, CursorPage, Expand, Page, Row, Scored, T, Words, _count_query, _document_path, _first_query,
-    _groups_query, _list_query, _loader, _matches, _matches_to_change, _model_of, _Named, _order, _Query, _ranked,
-    _with_unstored,
+    Collation, CursorPage, Expand, Page, Row, Scored, T, Words, _collection_name, _count_query, _document_path,
+    _first_query, _groups_query, _list_query, _loader, _matches, _matches_to_change, _model_of, _Named, _order, _Query,
+    _ranked, _with_unstored,
 )
 from .reads import _explain, _read_together
 from .replays import _replayed_document
@@ -50,9 +50,10 @@ from .turns import _Turn
 
 
 def _encode_patch(db: _Cluster, collection: object, changes: object) -> _EncodedPatch:
+    is_table = db._schema_kinds.of(_collection_name(collection)) == "table"
     if model := _model_of(collection):
-        _warn_of_hidden_changes(model, changes)
-    return _EncodedPatch(_dump_in_patch(db, model, changes))
+        _warn_of_hidden_changes(model, changes, is_table)
+    return _EncodedPatch(_dump_in_patch(db, model, changes, is_table))
 
 
 def _aliased_names(collection: object, changes: object) -> list[_UnstoredName]:
@@ -140,7 +141,7 @@ class _Collection(_Named[T]):
         """Sets fields; None removes one, unless a table allows null there. Returns the patched document, or None if
         the response was lost and that version is gone already."""
         path = f"{self._path}/{_segment(id)}{_query(**_write_options(expires_in, renew, create))}"
-        patch, conditions = _encode_patch(self._db, self, changes), _conditions(if_revision)
+        patch, conditions = await self._prepare_patch(changes), _conditions(if_revision)
         if patch.dotted:
             await self._check_names(id, patch)
         if aliased := _aliased_names(self, changes):
@@ -153,6 +154,12 @@ class _Collection(_Named[T]):
             if (current := await self._get(id)) and current.revision == reply.revision:
                 return self._load(current.body)
         return None
+
+    async def _prepare_patch(self, changes: object) -> _EncodedPatch:
+        """With a model, a table needs fewer removals, and no warning of them."""
+        if self._model and _may_remove_fields(changes):
+            await self._db._schema_kinds.load(self._db, {self.name})
+        return _encode_patch(self._db, self, changes)
 
     async def _check_names(self, id: Id, patch: _EncodedPatch) -> None:
         if stored := await self._get(id):
@@ -335,7 +342,7 @@ class _Collection(_Named[T]):
         a node fails meanwhile: it raises outcome_unknown."""
         query = _matches_to_change(self._db, self, filter, q, search, sort, collation, changes)
         query = query.with_parameters(**_write_options(expires_in, renew))
-        return await self._change_all(query, _encode_patch(self._db, self, changes), limit, timeout_seconds)
+        return await self._change_all(query, await self._prepare_patch(changes), limit, timeout_seconds)
 
     @_call
     async def delete_all(
@@ -381,7 +388,7 @@ class _Collection(_Named[T]):
         or None if nothing matches."""
         query = _matches_to_change(self._db, self, filter, q, search, sort, collation, changes)
         query = query.with_parameters(limit=1, **_write_options(expires_in, renew))
-        patch = _encode_patch(self._db, self, changes)
+        patch = await self._prepare_patch(changes)
         await _check_unstored(self._db, query)
         return await _send_change(query, await self._checked_body(query, patch), self._send_claim)
 

@@ -295,7 +295,7 @@ def _stored_fields(layout: _Layout, instance: Any, form: Document) -> Iterator[t
             yield field, values[field.name], is_lost
 
 
-def _dump_in_patch(db: _Cluster, model: Any, changes: Any) -> Any:
+def _dump_in_patch(db: _Cluster, model: Any, changes: Any, is_table: bool) -> Any:
     """Returns the patch with dicts in place of its instances. If the collection has a model, the patch leaves nothing
     behind that would make such an instance read back differently."""
     def convert(layout: _Layout, value: Any) -> Any:
@@ -306,14 +306,14 @@ def _dump_in_patch(db: _Cluster, model: Any, changes: Any) -> Any:
         if not _is_model(type(value)):
             return value
         form = _checked_dump(value, _THROUGH_JSON[db._time_format], bool(layout.own_fields))
-        return _as_replacement(layout, value, form) if layout.own_fields else form
+        return _as_replacement(layout, value, form, is_table) if layout.own_fields else form
 
     if not isinstance(changes, Mapping):
         return changes
     return convert(_layout_of(model) if model else _NO_LAYOUT, changes)
 
 
-def _as_replacement(layout: _Layout, value: Any, form: Any) -> Any:
+def _as_replacement(layout: _Layout, value: Any, form: Any, is_table: bool) -> Any:
     if not isinstance(form, dict):
         return form
     own = layout.choice_for(form).fields
@@ -321,9 +321,10 @@ def _as_replacement(layout: _Layout, value: Any, form: Any) -> Any:
         return form if _has_change(form) else _Change({"op": "add", "value": form})
     # The stored object may be another member of a union, or have a field under a name that is read first.
     stale = {field.stored for field in layout.own_fields}
-    stale.update(name for field in own if field.is_renamed for name in field.other_names)
+    if not is_table or layout.choice_for(form).extra == "allow":  # A table refuses to remove an unknown field.
+        stale.update(name for field in own if field.is_renamed for name in field.other_names)
     patch = {**dict.fromkeys(sorted(stale - {field.stored for field in own})), **form}
     for field, inner, is_lost in _stored_fields(layout, value, form):
-        replacement = _as_replacement(field.layout, inner, form[field.stored])
+        replacement = _as_replacement(field.layout, inner, form[field.stored], is_table)
         patch[field.stored] = _Change({"op": "add", "value": None}) if is_lost else replacement
     return patch

@@ -100,7 +100,7 @@ def _patch_paths(changes: object, parents: _Steps = ()) -> Iterator[_Steps]:
         yield from (_steps(pointer) for pointer in pointers if isinstance(pointer, str))
 
 
-def _warn_of_hidden_changes(model: Any, changes: object) -> None:
+def _warn_of_hidden_changes(model: Any, changes: object, is_table: bool) -> None:
     """Warns where a read with the model will not show what a patch stores. The values may be secret."""
     def warn(message: str, layout: _Layout, name: str) -> None:
         if len(_given_warnings) < _WARNINGS_MAX:
@@ -117,11 +117,12 @@ def _warn_of_hidden_changes(model: Any, changes: object) -> None:
             fields = layout.named(name := str.__str__(key) if isinstance(key, str) else str(key))
             if inner is not None and not fields and layout.hides(name) and (layout is not root or name != "id"):
                 warn("A patch stores the field %s, which %s lacks. Leave it out, or add it to the model.", layout, name)
-            elif inner is None and is_merged and any(f.stored == name and not f.defaults_to_none for f in fields):
-                warn(
-                    "None in a patch removes the field %s, so %s reads its default or fails. Leave it out to keep the "
-                    "value, or write set_to(None).", layout, name,
-                )
+            elif inner is None and is_merged and not is_table:  # A table stores null or the default, or refuses.
+                if any(field.stored == name and not field.defaults_to_none for field in fields):
+                    warn(
+                        "None in a patch removes the field %s, except in a table. %s then reads its default or fails. "
+                        "Leave it out to keep the value, or write set_to(None).", layout, name,
+                    )
             visit(layout.child(name), inner, is_merged)
 
     root = _layout_of(model)

@@ -147,6 +147,13 @@ def _has_change(value: object) -> bool:
     return _kind_of(value) == "change" or (isinstance(value, Mapping) and any(map(_has_change, value.values())))
 
 
+def _may_remove_fields(value: object) -> bool:
+    """Tells whether a merge patch has None or an instance of a model."""
+    if isinstance(value, Mapping):
+        return any(map(_may_remove_fields, value.values()))
+    return value is None or _is_model(type(value))
+
+
 def _field_name(field: object) -> str:
     """Returns the name that JSON gives the key, so that a patch means the same with and without a change."""
     if isinstance(field, str):

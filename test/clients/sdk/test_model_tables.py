@@ -14,7 +14,7 @@ from application_models import ByCard, ByTransfer, Payment, Role, now
 from pydantic import BaseModel, Field, create_model
 from test_model_faults import BY_NAME, IS_NEW, changed, db, needs_exclude, needs_pydantic_2, of, plain  # noqa: F401
 
-from coracle import Coracle, CoracleError, CreatedAt, UpdatedAt, increment, json_schema
+from coracle import Coracle, CoracleError, CreatedAt, UpdatedAt, increment, json_schema, set_to
 
 # flake8 takes the imported fixtures for names that the tests redefine.
 # flake8: noqa: F811
@@ -297,12 +297,15 @@ def test_a_patch_replaces_a_member_of_a_union(of: Any, plain: Any) -> None:
 
 
 @needs_pydantic_2
-def test_a_patch_with_an_instance_that_has_other_names(of: Any, plain: Any) -> None:
+def test_a_patch_with_an_instance_that_has_other_names(db: Any, of: Any, plain: Any) -> None:
     part = create_model("Part", size=(int, Field(1, serialization_alias="Size")))
     model = create_model("Machine", part=(Optional[part], None))
     plain.schema(model, table=True)
-    plain.put("a", {"part": {}})
-    assert of(model).patch("a", {"part": part(size=2)}).part.size == 2
+    for stored in ({}, None):
+        plain.put("a", {"part": stored})
+        assert of(model).patch("a", {"part": part(size=2)}).part.size == 2
+    db.transaction(lambda tx: tx.patch(of(model), "a", {"part": set_to(part(size=3))}))
+    assert plain.get("a")["part"] == {"Size": 3}
 
 
 def test_a_patch_reaches_into_a_null_object(of: Any, plain: Any) -> None:
@@ -315,7 +318,7 @@ def test_a_patch_reaches_into_a_null_object(of: Any, plain: Any) -> None:
 
 
 def test_an_unreadable_instance_is_not_written(of: Any, plain: Any) -> None:
-    model = create_model("Price", __base__=Note, amount=(Decimal, Field(Decimal(1), decimal_places=2)))
+    model = create_model("Price", __base__=Note, amount=(pydantic.condecimal(decimal_places=2), Decimal(1)))
     plain.schema(model, table=True)
     first = of(model).put("a", model())
     with pytest.raises(pydantic.ValidationError):
