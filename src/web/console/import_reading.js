@@ -1,12 +1,12 @@
 // How a file is read before its documents are imported: what the page has found out, what it has to ask, the id, and
-// the first documents as a table.
+// the first documents as a grid.
 
 import { cell, columnsOf, isNumeric, restOf } from './columns.js';
 import { button, make, renew } from './dom.js';
 import { labelOf, valueAt } from './fields.js';
 import { read } from './json.js';
 import { JsonFile } from './json_file.js';
-import { TableFile } from './table_file.js';
+import { CsvFile } from './csv_file.js';
 
 const SHOWN = 10; // documents
 const LOOKED_AT = 1000; // for the id
@@ -16,6 +16,7 @@ const ENCODINGS = [
   ...['macintosh', 'shift_jis', 'gbk', 'big5', 'euc-kr'],
 ];
 const NO_OR_YES = [['', 'no'], ['true', 'yes']]; // prettier-ignore
+const DATE_ORDERS = [['dmy', 'day/month/year'], ['mdy', 'month/day/year']]; // prettier-ignore
 const ID_NAME = /^(?:_?id|key|sku|ean|gtin|isbn|code|slug|uuid|guid|nr|no|number|nummer)\.?$/i;
 const ID_ENDING = /(?:_id|Id|ID|[-_ ](?:[Nn]r|[Nn]o|[Cc]ode|[Kk]ey))\.?$/;
 const ID_VALUE = /^(?:"[^]+"|\d+|\{\s*"\$oid"[^]+)$/;
@@ -26,7 +27,7 @@ const JSON_TEXT = /^(?:\s*\/\/.*)*\s*(?:\{|\[\s*(?:[{\]]|$))/;
 async function sourceOf(file, collection) {
   const bytes = new Uint8Array(await file.slice(0, 2000).arrayBuffer()).filter((byte) => byte > 0 && byte < 128);
   const isJson = JSON_NAME.test(file.name) || JSON_TEXT.test(new TextDecoder().decode(bytes));
-  return isJson ? new JsonFile(file) : new TableFile(file, collection);
+  return isJson ? new JsonFile(file) : new CsvFile(file, collection);
 }
 
 /** The member that tells the documents apart: by its name, and since no two have the same. @param {string[]} names
@@ -73,7 +74,8 @@ export class Reading {
     this.options = {};
     /** Of the members. @type {string[]} */
     this.names = [];
-    this.isOpen = false; // the part with how the table is read
+    this.isMerging = false;
+    this.isOpen = false; // the part with how the CSV file is read
     this.looking = new AbortController();
   }
 
@@ -98,6 +100,13 @@ export class Reading {
     this.look({});
   }
 
+  /** A merge leaves out the empty cells that would otherwise become null. @param {boolean} isMerging */
+  setMerging(isMerging) {
+    if (isMerging === this.isMerging) return;
+    this.isMerging = isMerging;
+    if (this.source instanceof CsvFile) this.look({});
+  }
+
   /** Reads the file with what was chosen now. @param {ReadingOptions} chosen */
   async look(chosen) {
     const signal = this.restart();
@@ -105,7 +114,7 @@ export class Reading {
     if (!source) return;
     const { id } = this.options;
     const open = () => source.open(this.options, LOOKED_AT, signal, this.onRead);
-    this.options = { ...this.options, id: undefined, ...chosen };
+    this.options = { ...this.options, id: undefined, existing: this.isMerging ? 'merge' : undefined, ...chosen };
     this.onRead(0);
     /** @type {Question[]} */
     let questions;
@@ -177,12 +186,14 @@ export class Reading {
     const head = make('thead', {}, make('tr', {}, ...heads, more));
     const table = make('table', {}, head, make('tbody', {}, ...lines));
     const ids = [['', 'generate ids'], ...(this.names ?? []).map((name) => [name])];
-    const report = this.source instanceof TableFile ? this.source.report : {};
+    const report = this.source instanceof CsvFile ? this.source.report : {};
     const signed = report.columns?.filter((column) => column.has_signs) ?? [];
+    const noted = report.columns?.filter(({ name, note }) => note && name !== this.options.id) ?? [];
     const before = this.options.numbers ? `${this.options.numbers},` : '';
     this.renew(
       choose('Field to use as id', ids, this.options.id, (id = '') => this.look({ id })),
       make('div', { class: 'scroll', role: 'region', tabindex: 0, 'aria-label': 'The first documents' }, table),
+      ...noted.map(({ name, note }) => make('p', { class: 'about' }, `${name}: ${note}.`)),
       report.looks_exported &&
         this.offer({ label: 'Read the file as a Coracle export', parameter: 'exported', value: 'true' }),
       ...signed.map(({ name }) =>
@@ -192,13 +203,14 @@ export class Reading {
     );
   }
 
-  /** How the table is read, to be changed. */
+  /** How the CSV file is read, to be changed. */
   ways() {
     const { source, options } = this;
-    if (!(source instanceof TableFile)) return undefined;
-    const { encoding, separator, decimal, quotes, exported, header, last } = options;
-    const line = (/** @type {string} */ label, /** @type {'header' | 'last'} */ name, value = '') => {
-      const input = make('input', { type: 'number', min: 1, value: value || undefined, 'data-key': name });
+    if (!(source instanceof CsvFile)) return undefined;
+    const { encoding, separator, decimal, quotes, exported, escapes, dates, header } = options;
+    /** @param {string} label @param {string} name @param {'number' | 'text'} type */
+    const field = (label, name, type, value = options[name]) => {
+      const input = make('input', { type, min: type === 'number' && 1, value, 'data-key': name });
       input.addEventListener('change', () => this.look({ [name]: input.value || undefined }));
       return make('label', {}, label, input);
     };
@@ -206,6 +218,7 @@ export class Reading {
     const { report } = source;
     const encodings = [found(report.encoding), ...ENCODINGS.map((name) => [name])];
     const separators = [found(report.separator), ...SEPARATORS.map((name) => [name])];
+    const escapings = [found(report.escapes), ['backslash'], ['none']];
     const decimals = [found(report.decimal), ['comma'], ['point']];
     return make(
       'details',
@@ -219,8 +232,13 @@ export class Reading {
         choose('Decimal separator', decimals, decimal, (value) => this.look({ decimal: value })),
         choose('Quotes', [found(''), ['double'], ['none']], quotes, (value) => this.look({ quotes: value })),
         choose('Exported by Coracle', NO_OR_YES, exported, (value) => this.look({ exported: value })),
-        line('Header line', 'header', header ?? report.header?.toString()),
-        line('Last line to import', 'last', last),
+        choose('Escapes', escapings, escapes, (value) => this.look({ escapes: value })),
+        choose('Dates', [found(''), ...DATE_ORDERS], dates, (value) => this.look({ dates: value })),
+        field('Time zone', 'timezone', 'text'),
+        field('Two-digit years from', 'century', 'number'),
+        field('Word for no value', 'null', 'text'),
+        field('Header line', 'header', 'number', header ?? report.header?.toString()),
+        field('Last line to import', 'last', 'number'),
       ),
     );
   }

@@ -19,7 +19,7 @@ struct document_options {
   size_t action;
   uint64_t timeout_ms, if_revision, expires_in_ms, limit;
   bool if_missing, with_revision, with_score, explain, create, unique, caseless, caseless_order, words,
-      ranked, overwrite, allow_empty, allow_extra, prune, keep_existing;
+      ranked, overwrite, allow_empty, allow_extra, prune, keep_existing, fill;
   enum export_format format;
   enum match_words match_words;
   const char *sort, *collation, *fields, *expand, *search, *match, *language;
@@ -101,5 +101,7 @@ enum outcome look_for_field(struct client *, const struct document_options *, st
                             bool *exists);
 /* Reports a response that no node would give. */
 enum outcome fail_on_response(struct client *);
+/* Replaces these words in client->error, if it has them. A node's advice names parameters, not options. */
+void reword_error(struct client *, const char *words, const char *replacement);
 
 #endif
