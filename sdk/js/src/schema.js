@@ -8,6 +8,7 @@ import { Unavailable, hasCode } from './errors.js';
 import { tooOld } from './matches.js';
 import { modelOf } from './model.js';
 import { FLAG, TIMEOUT, checkOptions, isOn, optionsOf } from './options.js';
+import { schemaKindsOf } from './schema_kinds.js';
 import { now } from './time.js';
 
 /** @import * as api from '../coracle.js' */
@@ -47,6 +48,8 @@ async function requestSchema(db, collection, method, options, parameters = {}) {
     if (hasCode(error, 'schema_not_found')) return undefined;
     if (hasCode(error, 'invalid_parameter') && NO_TABLES.test(error.message)) throw tooOld('A table', error, '0.7.0');
     throw hasCode(error, 'not_found') ? tooOld('A schema', error) : error;
+  } finally {
+    if (method !== 'GET') schemaKindsOf(db).expire();
   }
 }
 

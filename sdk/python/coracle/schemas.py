@@ -56,6 +56,9 @@ async def _request_schema(db: _Cluster, collection: str, method: str, query: str
         if error.code != "schema_not_found":
             raise
         return None
+    finally:
+        if method != "GET":
+            db._schema_kinds.expire()
 
 
 async def _is_strict(db: _Cluster, collection: str) -> bool:

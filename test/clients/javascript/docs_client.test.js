@@ -11,10 +11,6 @@ import { NO_ADAPTERS, newProject, runNode, runPython } from '../lib/project.js';
 
 const BLOCK = /^```(\w*)\n([^]*?)^```$/gm;
 const PRINTS = /^ *(?:console\.log|print)\(.*\);? +(?:\/\/|#) (.*)$/gm;
-// The manual asks for pydantic 2. Debian 12 has version 1, which makes the first program's schema under another name.
-const FOR_PYDANTIC_1 = `import pydantic
-if pydantic.VERSION < "2": pydantic.BaseModel.model_json_schema = classmethod(lambda model: model.schema())
-`;
 const cluster = withCluster();
 
 function blocksOf(page, language) {
@@ -60,6 +56,6 @@ for (const [page, language, run, skip] of [
     const expected = [...source.matchAll(PRINTS)].map(([, line]) => `${line}\n`).join('');
     assert.notEqual(expected, '');
     await emptyCluster();
-    assert.equal(await run(t, newProject(t), (language === 'python' ? FOR_PYDANTIC_1 : '') + source), expected);
+    assert.equal(await run(t, newProject(t), source), expected);
   });
 }

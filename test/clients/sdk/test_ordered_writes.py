@@ -169,6 +169,14 @@ def test_a_folded_commit_takes_effect_once(connect: Any, cluster: Any, proxy: An
     assert stored(cluster, name) == [{"id": "a", "n": 4}]
 
 
+def test_a_client_knows_its_own_declaration(connect: Any, name: str) -> None:
+    client = connect(combine_writes=True)
+    client.transaction([["put", name, "a", {}, {}]] * 2)
+    client.collection(name, "schema", {"properties": {"at": TIME}}, strict=True)
+    begin(client).tx("put", name, "a", {"at": SPELT})
+    assert client.tx("get", name, "a")["at"] == STORED
+
+
 def test_hidden_schemas(connect: Any, cluster: Any, proxy: Any, name: str) -> None:
     declare(cluster, name)
     proxy.once(SCHEMAS, 403)
