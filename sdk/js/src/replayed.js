@@ -2,30 +2,19 @@
 
 import { unknownOutcome } from './doubt.js';
 import { copyAsJson, segment } from './encode.js';
-import { CoracleError, hasCode, revisionOf } from './errors.js';
+import { CoracleError, revisionOf } from './errors.js';
 import { sendReads } from './matches.js';
 
 /** @import * as api from '../coracle.js' */
 /** @import { Coracle } from './client.js' */
 
-/** Only a strict schema changes a document. @param {Coracle} db @param {string} name @param {AbortSignal} [signal] */
-async function hasStrictSchema(db, name, signal) {
-  try {
-    /** @type {{collection: string, strict?: boolean}[]} */
-    const rows = (await db.request('GET', '/v1/schemas', { signal })).body;
-    return rows.some(({ collection, strict }) => strict && collection === String(name));
-  } catch (error) {
-    if (hasCode(error, 'not_found')) return false; // a node before version 0.3.0
-    throw error;
-  }
-}
-
 /** @param {Coracle} db @param {string} name of the collection @param {string} id @param {object} sent
  *  @param {api.Reply} replay @param {AbortSignal} [signal] */
 export async function documentOfReplay(db, name, id, sent, replay, signal) {
   const document = copyAsJson(sent);
+  // Only a strict schema changes a document, and older nodes change none.
+  if (!replay.headers.get('Coracle-Strict')) return { id, ...document };
   try {
-    if (!(await hasStrictSchema(db, name, signal))) return { id, ...document };
     const path = `${segment(name)}/${segment(id)}`;
     const [current] = await sendReads(db, [{ path }], { signal });
     if (current.etag === `"${revisionOf(replay)}"`) return current.document;

@@ -117,7 +117,7 @@ class _Collection(_Named[T]):
             return self._load(reply.body)
         if body.get("id") is None:
             body = {**body, "id": reply.headers.get("Location", "").rpartition("/")[2]}
-        return self._load(await _replayed_document(self._db, self.name, body["id"], body, reply.revision))
+        return self._load(await _replayed_document(self._db, self.name, body["id"], body, reply))
 
     @_call
     async def put(
@@ -131,7 +131,7 @@ class _Collection(_Named[T]):
         path = f"{self._path}/{_segment(id)}{_query(**options) if options else ''}"
         body = _returned_document(self._db, self._model, document, id)
         reply = await self._db._request("PUT", path, body, headers=conditions)
-        return self._load(reply.body or await _replayed_document(self._db, self.name, id, body, reply.revision))
+        return self._load(reply.body or await _replayed_document(self._db, self.name, id, body, reply))
 
     @_call
     async def patch(

@@ -10,15 +10,18 @@ from .arguments import Id, _name, _segment
 from .cluster import _Cluster
 from .errors import CoracleError, _ignoring, _unavailable
 from .matches import _collection_path, _fetch_reads
+from .messages import Reply
 from .queries import _document_path
 
 
-async def _replayed_document(db: _Cluster, collection: str, id: Id, sent: Mapping[str, Any], revision: int) -> Any:
+async def _replayed_document(db: _Cluster, collection: str, id: Id, sent: Mapping[str, Any], replay: Reply) -> Any:
+    if not replay.headers.get("Coracle-Strict"):
+        return {"id": _name(id), **sent}
     path = _document_path(collection, id)
     try:
         with _ignoring("document_not_found"):
             current = await db._request("GET", f"{_collection_path(collection)}/{_segment(id)}", lane="read")
-            if current.revision == revision:
+            if current.revision == replay.revision:
                 return current.body
         # That version is gone. A node completes the document of an overlay as it does for a put.
         with _ignoring("cluster_too_old", "invalid_read"):

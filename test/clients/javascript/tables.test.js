@@ -310,6 +310,8 @@ test('after a lost response, add() and put() return their own complete document'
   assert.deepEqual(await strict.put('a', { due: WITH_OFFSET }), { id: 'a', due: AT.toISOString() });
   proxy.lose(() => (proxy.refusesReads = true));
   await assert.rejects(tasks.put('d', given), { code: 'outcome_unknown', message: /was written/ });
+  proxy.lose(() => {});
+  assert.deepEqual(await lossy.collection('t-plain').put('d', given), { id: 'd', ...given });
 });
 
 test('after a lost response, addAll() tells its own documents from others', LIMIT, async (t) => {

@@ -78,6 +78,12 @@ def test_a_replay_gives_a_complete_document(client: Any, run: Any, proxy: Any, p
         plain.delete(bill["id"])
 
 
+def test_a_replay_without_a_strict_schema_needs_no_read(client: Any, run: Any, proxy: Any, plain: Any) -> None:
+    proxy.once("PUT", "lose")
+    proxy.once("GET", 403)
+    assert run(client(proxy.url)[plain.name].put("a", {"n": 1})) == {"id": "a", "n": 1}
+
+
 def test_a_replay_that_cannot_be_read_is_no_refusal(client: Any, run: Any, proxy: Any, plain: Any) -> None:
     plain.schema(BILLS, table=True)
     proxy.once("PUT", "lose")

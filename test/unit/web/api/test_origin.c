@@ -6,7 +6,8 @@
 #define FROM(origin) "Origin: " origin "\r\n"
 #define EXPOSED                                                                                              \
   "Accept-Patch, Accept-Post, Allow, Coracle-Expires-In, Coracle-Node, Coracle-Predecessor, "                \
-  "Coracle-Revision, Coracle-Revision-Before, Coracle-Role, Coracle-Staleness-Ms, Coracle-Table, "           \
+  "Coracle-Revision, Coracle-Revision-Before, Coracle-Role, Coracle-Staleness-Ms, "                          \
+  "Coracle-Strict, Coracle-Table, "                                                                          \
   "Coracle-Term, Date, ETag, Idempotency-Replayed, Link, Location, Preference-Applied, Retry-After, "        \
   "Server, Server-Timing, "                                                                                  \
   "X-Total-Count"
