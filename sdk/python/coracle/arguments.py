@@ -35,6 +35,8 @@ def _wrong(what: str, value: object, takes: str) -> TypeError:
 
 def _name(name: object, what: str = "A name or an id") -> str:
     """Returns the text of a name or an id. It rejects one that would give another path, which no node could notice."""
+    if type(name) is str and name not in ("", ".", ".."):
+        return name
     value = name.value if isinstance(name, Enum) else name
     if isinstance(value, str) and value not in ("", ".", ".."):
         return str.__str__(value)  # A subclass may print itself as something else.

@@ -29,7 +29,8 @@ async def _send_commit(
     if is_folded:
         headers["Prefer"] += ", folded"
     # The checks come last, so that an error's `operation` counts the program's own writes.
-    commit = _Encoded(f'{{"operations":[{",".join([*writes, *map(_stringify, checks)])}]}}')
+    texts = [*writes, _stringify(checks).removeprefix("[").removesuffix("]")] if checks else writes
+    commit = _Encoded(f'{{"operations":[{",".join(texts)}]}}')
 
     async def error_of(body: object) -> CoracleError | None:
         try:

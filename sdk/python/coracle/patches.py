@@ -14,6 +14,7 @@ from .values import _Change, _kind_of, _stringify
 
 Patch = Union[Mapping[str, Any], Sequence[Mapping[str, Any]]]
 
+_PLAIN_TYPES = (str, int, float, bool)  # They are much quicker to recognise than a Mapping is to rule out.
 _match_path = re.compile(r"([^.\[\]]+)[.\[\]]+[^.\[\]]").match
 
 # The marks for elements of arrays are described in docs/internals/http.md.
@@ -133,7 +134,7 @@ def _warn_of_operator(value: Mapping[Any, Any]) -> None:
 
 def _marked(value: object, is_root: bool = False) -> object:
     """Returns the merge patch with a mark in each object that may name elements."""
-    if not isinstance(value, Mapping):
+    if type(value) in _PLAIN_TYPES or not isinstance(value, Mapping):
         return value
     if not is_root:
         _warn_of_operator(value)
@@ -144,6 +145,8 @@ def _marked(value: object, is_root: bool = False) -> object:
 
 
 def _has_change(value: object) -> bool:
+    if type(value) in _PLAIN_TYPES:
+        return False
     return _kind_of(value) == "change" or (isinstance(value, Mapping) and any(map(_has_change, value.values())))
 
 

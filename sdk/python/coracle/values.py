@@ -108,6 +108,8 @@ _ENCODERS = {
 
 def _stringify(value: object, time_format: _TimeFormat = "javascript") -> str:
     """A value that comes from the program needs its client's `time_format`."""
+    if type(value) is int:  # A filter has many, and the encoder is slow to start.
+        return repr(value)
     text = _ENCODERS[time_format].encode(value)
     return re.sub(f'"{_MARK}([^"]+)"', r"\1", text) if _MARK in text else text
 
