@@ -3,14 +3,15 @@ outcome."""
 
 import asyncio
 import json
+import random
 import sys
 import time
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
-from pathlib import Path
+from functools import partial
 
-sys.path.append(str(Path(__file__).resolve().parents[2] / "sdk/python"))
+sys.path.append(f"{sys.argv[3]}/python")
 
 from coracle import AsyncCoracle, AsyncTransaction, Coracle, CoracleError, Transaction  # noqa: E402
 
@@ -27,29 +28,41 @@ def timed(outcome: dict[str, float]) -> Iterator[None]:
     outcome["slowest"] = max(outcome["slowest"], time.monotonic() - began)
 
 
-def with_threads(url: str, outcome: dict[str, float], count: int, callers: int) -> None:
-    def add_one(tx: Transaction) -> None:
+def choose_ids(counters: int) -> list[int]:
+    return random.sample(range(counters), min(counters, 2))
+
+
+def with_threads(url: str, outcome: dict[str, float], count: int, callers: int, counters: int, seconds: float) -> None:
+    def add_one(ids: list[int], tx: Transaction) -> None:
         outcome["runs"] += 1
-        tx.put("counters", "popular", {"n": tx.get("counters", "popular")["n"] + 1})
+        for id in ids:
+            tx.put("counters", id, {"n": (tx.get("counters", id) or {"n": 0})["n"] + 1})
+        if seconds:
+            time.sleep(seconds)
 
     def call(numbers: Iterator[int]) -> None:
         for _ in numbers:
             with timed(outcome):
-                db.transaction(add_one)
+                db.transaction(partial(add_one, choose_ids(counters)))
 
     with Coracle(url) as db, ThreadPoolExecutor(THREADS_MAX) as pool:
         list(pool.map(call, min(callers, THREADS_MAX) * [iter(range(count))]))
 
 
-async def with_tasks(url: str, outcome: dict[str, float], count: int, callers: int) -> None:
-    async def add_one(tx: AsyncTransaction) -> None:
+async def with_tasks(
+    url: str, outcome: dict[str, float], count: int, callers: int, counters: int, seconds: float
+) -> None:
+    async def add_one(ids: list[int], tx: AsyncTransaction) -> None:
         outcome["runs"] += 1
-        tx.put("counters", "popular", {"n": (await tx.get("counters", "popular"))["n"] + 1})
+        for id in ids:
+            tx.put("counters", id, {"n": (await tx.get("counters", id) or {"n": 0})["n"] + 1})
+        if seconds:
+            await asyncio.sleep(seconds)
 
     async def call(numbers: Iterator[int]) -> None:
         for _ in numbers:
             with timed(outcome):
-                await db.transaction(add_one)
+                await db.transaction(partial(add_one, choose_ids(counters)))
 
     async with AsyncCoracle(url) as db:
         await asyncio.gather(*map(call, callers * [iter(range(count))]))

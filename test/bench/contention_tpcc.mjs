@@ -1,9 +1,12 @@
 // One row of contention_tpcc.py. It prints the outcome as JSON. With --kill, it asks for a kill after each tenth of the
 // transactions, as soon as SIGUSR2 has told that the cluster has recovered from the last one.
 
+import { spawn } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import { once } from 'node:events';
 import { readFileSync, readdirSync } from 'node:fs';
+import { createInterface } from 'node:readline';
+import { fileURLToPath } from 'node:url';
 import * as coracle from './contention_tpcc_coracle.mjs';
 import * as postgres from './contention_tpcc_postgres.mjs';
 import { KEYS, UnknownItem, brokenConditions, inputs, population, range } from './contention_tpcc_workload.mjs';
@@ -45,8 +48,29 @@ async function askForKill() {
   console.log('kill');
 }
 
+/** @param {Input['kind']} kind @param {any} result */
+function confirm(kind, result) {
+  if (kind === 'newOrder' || kind === 'payment') confirmed[kind]++;
+  if (kind === 'delivery') confirmed.delivery += result.length;
+  digest.update(JSON.stringify(result));
+}
+
+/** Returns a function like performHere(). Its counts include Python's processor time. */
+function startPython() {
+  const program = fileURLToPath(new URL('contention_tpcc_client.py', import.meta.url));
+  const python = spawn(settings.python, ['-B', program, JSON.stringify(settings)], { stdio: ['pipe', 'pipe', 'inherit'] });
+  const lines = createInterface({ input: python.stdout })[Symbol.asyncIterator]();
+  return async (/** @type {Input[]} */ some) => {
+    python.stdin.write(`${JSON.stringify(some)}\n`);
+    const outcome = JSON.parse((await lines.next()).value);
+    for (const [kind, result] of outcome.results) confirm(kind, result);
+    errors.push(...outcome.errors);
+    Object.assign(counts, outcome.counts);
+  };
+}
+
 /** @param {Input[]} some @param {() => Promise<void>} [onTenth] which all terminals wait for */
-async function perform(some, onTenth) {
+async function performHere(some, onTenth) {
   let gate = Promise.resolve();
   const queue = some.entries();
   const runTerminal = async (/** @type {number} */ terminal) => {
@@ -54,10 +78,7 @@ async function perform(some, onTenth) {
       if (onTenth && position > 0 && position % Math.ceil(some.length / 10) === 0) gate = gate.then(onTenth);
       await gate;
       try {
-        const result = await clients[terminal % clients.length][input.kind](input);
-        if (input.kind === 'newOrder' || input.kind === 'payment') confirmed[input.kind]++;
-        if (input.kind === 'delivery') confirmed.delivery += result.length;
-        digest.update(JSON.stringify(result));
+        confirm(input.kind, await clients[terminal % clients.length][input.kind](input));
       } catch (error) {
         if (!(error instanceof UnknownItem)) errors.push(`${input.kind}: ${error}`);
       }
@@ -66,6 +87,7 @@ async function perform(some, onTenth) {
   await Promise.all(range(settings.terminals).map(runTerminal));
 }
 
+const perform = settings.python ? startPython() : performHere;
 setInterval(() => {}, 60_000); // Waiting for a signal does not keep Node.js running.
 await clients[0].load(population(settings));
 await perform(todo.slice(0, settings.warmUp));
@@ -75,7 +97,7 @@ const began = { serverMs: serverTime(), client: process.cpuUsage(), time: perfor
 await perform(todo.slice(settings.warmUp), settings.kill ? askForKill : undefined);
 const seconds = (performance.now() - began.time) / 1000;
 const { user, system } = process.cpuUsage(began.client);
-const totals = { ...counts, clientMs: (user + system) / 1000, serverMs: serverTime() - began.serverMs, seconds };
+const totals = { clientMs: (user + system) / 1000, ...counts, serverMs: serverTime() - began.serverMs, seconds };
 
 await recovery;
 

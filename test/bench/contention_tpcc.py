@@ -9,6 +9,7 @@ import json
 import re
 import signal
 import subprocess
+import sys
 from collections.abc import Iterator
 from pathlib import Path
 from statistics import median
@@ -16,12 +17,15 @@ from typing import Any, NamedTuple
 
 from measure import ClusterMaker, Failure, in_turns
 
+from client import LOOPBACK
 from cluster import Cluster
 from postgres import running_postgres
 from process import die_with_parent
 
 QUICK_ELECTIONS = ["--election-timeout-ms", "1000"]
 REFERENCE = "postgres-20"
+DISTANT_REFERENCE = "postgres-20-1ms"
+SDK = str(Path(__file__).resolve().parents[2] / "sdk")
 
 Outcome = dict[str, Any]  # as contention_tpcc.mjs prints it
 
@@ -31,6 +35,9 @@ class Row(NamedTuple):
     terminals: int
     clients: int = 1
     nodes: int = 1
+    is_distant: bool = False  # A round trip to the server takes a millisecond longer.
+    python: str = ""  # This interpreter runs the transactions, with asyncio.
+    sdk: str = SDK
 
 
 ROWS = {
@@ -43,6 +50,10 @@ ROWS = {
     "fields-20": Row("fields", 20),
     "fields-20-apart": Row("fields", 20, clients=10),
     "fields-20-three": Row("fields", 20, nodes=3),
+    DISTANT_REFERENCE: Row("postgres", 20, is_distant=True),
+    "plain-20-1ms": Row("plain", 20, is_distant=True),
+    "fields-20-1ms": Row("fields", 20, is_distant=True),
+    "plain-20-python": Row("plain", 20, python=sys.executable),
 }
 FAULT_ROWS = {f"{style}-20-faults": Row(style, 20, clients=3, nodes=3) for style in ("plain", "fields")}
 
@@ -55,6 +66,16 @@ def running_nodes(make_cluster: ClusterMaker, row: Row, options: argparse.Namesp
     cluster.start().wait_formed()
     yield cluster
     make_cluster.end(cluster)
+
+
+@contextlib.contextmanager
+def delayed_port(port: object) -> Iterator[int]:
+    command = ["node", str(Path(__file__).with_name("contention_relay.mjs")), LOOPBACK, str(port)]
+    with subprocess.Popen(command, stdout=subprocess.PIPE, preexec_fn=die_with_parent) as relay:
+        try:
+            yield int(relay.stdout.readline())
+        finally:
+            relay.kill()
 
 
 def kill_leader(cluster: Cluster) -> None:
@@ -76,10 +97,14 @@ def run_row(make_cluster: ClusterMaker, row: Row, options: argparse.Namespace) -
         if row.style == "postgres":
             server = stack.enter_context(running_postgres())
             settings |= {"connection": server.connection, "pids": [server.pid]}
+            if row.is_distant:
+                settings["connection"]["port"] = stack.enter_context(delayed_port(server.connection["port"]))
         else:
             cluster = stack.enter_context(running_nodes(make_cluster, row, options))
             leader, followers = cluster.wait_formed()
             settings |= {"urls": [node.url for node in (leader, *followers)], "pids": [n.pid for n in cluster.nodes]}
+            if row.is_distant:
+                settings["urls"] = [f"http://{LOOPBACK}:{stack.enter_context(delayed_port(leader.port))}"]
         command = ["node", Path(__file__).with_suffix(".mjs")]
         pipes = {"stdin": subprocess.PIPE, "stdout": subprocess.PIPE}
         driver = stack.enter_context(subprocess.Popen(command, text=True, preexec_fn=die_with_parent, **pipes))
@@ -100,7 +125,12 @@ def run_row(make_cluster: ClusterMaker, row: Row, options: argparse.Namespace) -
 
 def measure_tpcc(make_cluster: ClusterMaker, options: argparse.Namespace) -> None:
     all_rows = FAULT_ROWS if options.kill or options.old else ROWS
-    rows = {name: row for name, row in all_rows.items() if re.search(options.only, name)}
+    rows = {}
+    for name, row in all_rows.items():
+        if re.search(options.only, name):
+            rows[name] = row
+            if options.beside and row.style != "postgres":
+                rows[f"{name}, beside"] = row._replace(sdk=options.beside)
     if not rows:
         raise Failure(f"--only matches none of these rows: {', '.join(all_rows)}")
     outcomes: dict[str, list[Outcome]] = {name: [] for name in rows}
@@ -113,7 +143,8 @@ def measure_tpcc(make_cluster: ClusterMaker, options: argparse.Namespace) -> Non
             median(each[quantity] for each in rounds) / options.transactions
             for quantity in ("runs", "requests", "clientMs", "serverMs", "seconds")
         )
-        ratios = [theirs["seconds"] / ours["seconds"] for ours, theirs in zip(rounds, outcomes.get(REFERENCE, []))]
+        reference = DISTANT_REFERENCE if rows[name].is_distant else REFERENCE
+        ratios = [theirs["seconds"] / ours["seconds"] for ours, theirs in zip(rounds, outcomes.get(reference, []))]
         cells = [f"{requests:.2f}" if requests else "", f"{client:.2f}", "" if options.kill else f"{server:.2f}"]
         ratio = f"{median(ratios):.2f}" if ratios else ""
         print(f"  {name:<26}{runs:6.2f}{cells[0]:>10}{cells[1]:>11}{cells[2]:>11}{1 / seconds:10,.0f}{ratio:>16}")

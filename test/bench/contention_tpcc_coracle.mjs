@@ -2,10 +2,13 @@
 // "plain" reads whole documents, so a payment conflicts with every order that has read the warehouse's tax. "fields" is
 // the same program with onlyFields.
 
-import { Coracle, increment } from '../../sdk/js/coracle.js';
 import { DISTRICTS, KEYS, middle, noteOf, sum, takeFromStock, totalOf } from './contention_tpcc_workload.mjs';
+import { settings } from './postgres_servers.mjs';
 
 /** @import { Row, Store } from './contention_tpcc_workload.mjs' */
+
+/** @type {typeof import('../../sdk/js/coracle.js')} */
+const { Coracle, increment } = await import(`${settings.sdk}/js/coracle.js`);
 
 const INDEXES = { customer: 'w,d,last,first', orders: 'w,d,c,o', new_order: 'w,d,o', order_line: 'w,d,o' };
 
