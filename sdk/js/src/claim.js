@@ -45,7 +45,7 @@ export class Claim {
       tx.finishJob(this.#jobs.name, this.job.id);
       return build?.(/** @type {any} */ (withModels(tx)));
     };
-    await runTransaction(this.#db, collect, {}, (tx) =>
+    await runTransaction(this.#db, collect, { work: build }, (tx) =>
       this.#write(() => {
         tx.expectJobRevision(this.#revision);
         return tx.commit();

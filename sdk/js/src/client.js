@@ -22,7 +22,7 @@ const CLIENT = optionsOf('new Coracle()', { ...TIMES, token: ANY, ca: ANY, trans
 const IN_PATH = refused('Write the query into the path');
 const REQUEST = optionsOf('request()', {
   ...TIMES,
-  ...{ body: ANY, headers: ANY, retry: ANY, lane: ANY, encoded: ANY, raw: ANY, shape: ANY },
+  ...{ body: ANY, headers: ANY, retry: ANY, lane: ANY, encoded: ANY, raw: ANY, shape: ANY, onPipelined: ANY },
   ...{ query: IN_PATH, params: IN_PATH, searchParams: IN_PATH },
 });
 // Python's queue() takes these options.
@@ -68,9 +68,9 @@ export class Coracle extends Cluster {
 
   /** @template R @param {(tx: Transaction) => R} build @param {api.TransactionOptions} [options] */
   async transaction(build, options) {
-    const checked = checkOptions(TRANSACTION, options);
+    const { signal, combineWrites } = checkOptions(TRANSACTION, options);
     check('The first argument of transaction()', FUNCTION, build);
-    return runTransaction(this, (tx) => build(withModels(tx)), checked);
+    return runTransaction(this, (tx) => build(withModels(tx)), { signal, combineWrites, work: build });
   }
 
   /** @template R @param {string} name @param {api.LockOptions} options @param {(lock: Lock) => R} work */

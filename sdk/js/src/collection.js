@@ -140,8 +140,9 @@ export class Collection {
     const { expiresIn = 'keep', renew, signal } = checkOptions(CALLS.update, options);
     check('The second argument of update()', FUNCTION, change);
     const expiry = expiresIn === 'keep' ? { expiresIn } : { expiresIn, renew };
-    const [key, turn] = [`${segment(this.name)}/${segment(id)}`, new Turn(this.#db, signal)];
+    const [key, turn] = [`${segment(this.name)}/${segment(id)}`, new Turn(this.#db, signal, change)];
     try {
+      await turn.beforeReads(new Map([[key, { path: key }]]));
       for (;;) {
         const reply = await this.#read(id, { signal });
         const document = await change(reviveDocument(this, reply.body));

@@ -11,6 +11,7 @@ import { backoffMs, now, pause } from './time.js';
 
 /** @import { Coracle } from './client.js' */
 /** @import { CoracleError } from './errors.js' */
+/** @import { Options } from './request.js' */
 
 /** @typedef {{method: string, path: string, etag?: string, writes?: object[]}} Step */
 
@@ -35,11 +36,12 @@ function closingOperations(write) {
 
 /** Returns the leader's refusal if it needs another form, and no copy of the request can ever take effect.
  *  @param {Coracle} db @param {Step[]} operations of which the first is a write @param {boolean} isFolded
- *  @param {AbortSignal} [signal] */
-export async function sendCommit(db, operations, isFolded, signal) {
+ *  @param {Options} options */
+export async function sendCommit(db, operations, isFolded, options) {
+  const { signal } = options;
   const headers = { 'Idempotency-Key': newKey(), ...(isFolded ? FOLDED_COMMIT : MINIMAL) };
   const send = (/** @type {Step[]} */ some) =>
-    db.request('POST', '/v1/transactions', { body: { operations: some }, headers, signal });
+    db.request('POST', '/v1/transactions', { body: { operations: some }, headers, ...options });
   let refusal;
   try {
     await send(operations);

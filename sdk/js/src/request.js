@@ -7,18 +7,20 @@ import { environment, newId } from './time.js';
 
 /** Calls of different lanes share no connection, so that slow calls do not hold back quick ones.
  *
- *  read, write   of one document, or a transaction; only these are pipelined
+ *  read, write   of one document, or a transaction; these are pipelined
+ *  turn N        the commits of one contended line, and the reads behind them; pipelined too, and they take no place
  *  slow          lists, changes by filter, large bodies, and all else
  *  poll, urgent  long polls, and renewals of locks; they take no place
  *
- *  @typedef {'read' | 'write' | 'slow' | 'poll' | 'urgent'} Lane */
+ *  @typedef {'read' | 'write' | 'slow' | 'poll' | 'urgent' | `turn ${number}`} Lane */
 
-/** The client's own calls have six more options. `lane` overrides the lane that method and path suggest. `encoded`
+/** The client's own calls have seven more options. `lane` overrides the lane that method and path suggest. `encoded`
  *  is a body that is sent as it is. With `raw`, the body of a successful response stays text. `shape` overrides
  *  shapeOf(). With `callerRepeats`, a request leaves a silent node although it has no retries of its own.
- *  `onLeave` is called when it does so.
+ *  `onLeave` is called when it does so. `onPipelined` is called when the request has joined a pipeline, so that the
+ *  node will make the lane's next reads wait for it.
  *  @typedef {api.RequestOptions & {lane?: Lane, encoded?: string, raw?: boolean, shape?: string,
- *    callerRepeats?: boolean, onLeave?: () => void}} Options */
+ *    callerRepeats?: boolean, onLeave?: () => void, onPipelined?: () => void}} Options */
 
 /** The names of `headers` are spelled like Content-Type. No path or header holds anything that could end a line.
  *  @typedef {object} Prepared
@@ -27,7 +29,8 @@ import { environment, newId } from './time.js';
  *  @property {Map<string, string>} headers
  *  @property {string | undefined} body
  *  @property {Lane} lane
- *  @property {boolean} isWrite */
+ *  @property {boolean} isWrite
+ *  @property {() => void} [onPipelined] */
 
 /** @typedef {{status: number, headers: Headers, text: string}} Received */
 
@@ -124,7 +127,7 @@ export function prepare(givenMethod, givenPath, options) {
   }
   if (isWrite && retry === 'key' && !headers.has('Idempotency-Key')) headers.set('Idempotency-Key', newKey());
   /** @type {Prepared} */
-  const request = { method, path, headers, body, lane: 'slow', isWrite };
+  const request = { method, path, headers, body, lane: 'slow', isWrite, onPipelined: options.onPipelined };
   request.lane = chooseLane(request, options);
   return request;
 }
@@ -132,7 +135,7 @@ export function prepare(givenMethod, givenPath, options) {
 export const newKey = () => environment.crypto?.randomUUID?.() ?? newId();
 
 /** @param {Lane} lane */
-export const isQuickLane = (lane) => lane === 'read' || lane === 'write';
+export const isQuickLane = (lane) => lane === 'read' || lane === 'write' || String(lane).startsWith('turn ');
 
 /** @param {Prepared} request @param {Options} options @returns {Lane} */
 function chooseLane(request, { lane = suggestedLane(request), retry }) {

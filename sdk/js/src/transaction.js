@@ -82,14 +82,16 @@ function changesFields({ method, body }, fields) {
 }
 
 /** Runs `build` and commits, again and again while its reads are outdated.
- *  @template R @param {Coracle} db @param {(tx: Transaction) => R} build @param {api.TransactionOptions} options
+ *  @template R @param {Coracle} db @param {(tx: Transaction) => R} build
+ *  @param {api.TransactionOptions & {work?: Function}} options `work` is the program's function, which `build` calls.
  *  @param {(tx: Transaction) => Promise<unknown>} [commit] @returns {Promise<Awaited<R>>} */
-export async function runTransaction(db, build, { signal, combineWrites }, commit = (tx) => tx.commit()) {
-  const turn = new Turn(db, signal);
+export async function runTransaction(db, build, { signal, combineWrites, work = build }, commit = (tx) => tx.commit()) {
+  const turn = new Turn(db, signal, work);
   try {
     for (;;) {
       const snapshot = new Snapshot(db, signal);
-      const tx = new Transaction(db, snapshot, isOn(combineWrites ?? db.combineWrites), signal);
+      snapshot.beforeReads = (reads) => turn.beforeReads(reads, { takesLane: true });
+      const tx = new Transaction(db, snapshot, turn, isOn(combineWrites ?? db.combineWrites), signal);
       let isCommitting = false;
       try {
         const result = await build(tx);
@@ -120,6 +122,7 @@ export async function runTransaction(db, build, { signal, combineWrites }, commi
 export class Transaction {
   #db;
   #snapshot;
+  #turn;
   #signal;
   #writes;
   #combines;
@@ -139,10 +142,12 @@ export class Transaction {
   #partialElements = new PartialElements();
   #isSent = false;
 
-  /** @param {Coracle} db @param {Snapshot} snapshot @param {boolean} combines @param {AbortSignal} [signal] */
-  constructor(db, snapshot, combines, signal) {
+  /** @param {Coracle} db @param {Snapshot} snapshot @param {Turn} turn @param {boolean} combines
+   *  @param {AbortSignal} [signal] */
+  constructor(db, snapshot, turn, combines, signal) {
     this.#db = db;
     this.#snapshot = snapshot;
+    this.#turn = turn;
     this.#writes = new Writes(snapshot);
     this.#combines = combines;
     this.#signal = signal;
@@ -483,9 +488,10 @@ export class Transaction {
 
   /** Like sendCommit(), with the errors that the program gets. @param {Write[]} writes @param {boolean} isFolded */
   async #send(writes, isFolded) {
+    const options = { signal: this.#signal, ...this.#turn.commitOptions() };
     try {
       // The checks come last, so that an error's `operation` counts the program's own writes.
-      return await sendCommit(this.#db, [...writes, ...this.#snapshot.checks()], isFolded, this.#signal);
+      return await sendCommit(this.#db, [...writes, ...this.#snapshot.checks()], isFolded, options);
     } catch (error) {
       if (!(error instanceof CoracleError)) throw error;
       const { operation, problem, detail } = error.problem;

@@ -92,6 +92,7 @@ class _Cluster:
         self._questions: dict[object, Any] = {}  # concerns.py keeps the unsent request of each event loop here.
         self._contention: WeakValueDictionary[object, Any] = WeakValueDictionary()  # turns.py keeps its lines here.
         self._written_at: dict[str, float] = {}  # turns.py notes the latest commits here, by their paths.
+        self._histories: dict[object, Any] = {}  # predictions.py notes here what transactions have changed.
         self._old_form_ends_at = 0.0  # Until then, snapshot.py avoids content etags.
         self._set_up()
         self._leader_search = _LeaderSearch(self._nodes, self._runtime, self._transport.exchange)

@@ -180,7 +180,8 @@ class _Collection(_Named[T]):
         options = _write_options(expires_in, renew)
         _function("The second argument of update()", change, self._db)
         key = _document_path(self, id)
-        with _Turn(self._db) as turn:
+        with _Turn(self._db, change) as turn:
+            await turn.before_reads({key: {"path": key}})
             while True:
                 reply = await self._db._request("GET", f"{self._path}/{_segment(id)}")
                 document = await self._changed(reply.body, change)

@@ -30,6 +30,7 @@ from .models import _Storable
 from .names import _UnstoredName
 from .partial import _PartialElements
 from .patches import Patch, _EncodedPatch, _pointer
+from .predictions import _ChangedReads
 from .queries import (
     Collation, Expand, Page, _collection_name, _count_query, _document_path, _first_query, _groups_query, _list_query,
     _load, _matches_to_change, _model_of, _Query, _Source,
@@ -380,13 +381,26 @@ class _Transaction:
             await self._writes.combine({*self._locks, *self._claims})
 
     def _written_paths(self) -> set[str]:
-        paths = {_document_path(name, id) for name, ids in self._targets.items() for id in ids}
-        return paths.union(map(_segment, self._targets))
+        paths = set()
+        for name, ids in self._targets.items():
+            paths.add(collection := _segment(name))
+            paths.update([f"{collection}/{_segment(id)}" for id in ids])
+        return paths
 
-    def _reads_it_changes(self, written_paths: set[str]) -> tuple[builtins.list[str], builtins.list[str]]:
-        """Returns the keys of the reads that its writes seem sure to change, and of all that they may change."""
-        reads = {key: read for key, read in self._snapshot.reads.items() if read["path"] in written_paths}
-        return [key for key, read in reads.items() if "/" in read["path"] and self._changes_fields(read)], [*reads]
+    def _reads_it_changes(self, written_paths: set[str]) -> _ChangedReads:
+        sure, possible, checked = [], [], []
+        for key, read in self._snapshot.reads.items():
+            if read["path"] not in written_paths:
+                checked.append(key)
+            elif "/" in read["path"] and self._changes_fields(read):
+                sure.append(key)
+            else:
+                possible.append(key)
+        # Lists with different filters meet in the lines of the documents that they have read and change.
+        for (name, id), is_partial in self._is_partial.copy().items():
+            if not is_partial and (path := f"{name}/{id}") in written_paths and path not in self._snapshot.reads:
+                sure.append(path)
+        return sure, possible, checked if self._operations else []
 
     def _changes_fields(self, read: Document) -> bool:
         """Tells whether the document's write names a field of the read. It misses paths and quoted names, which costs
@@ -482,10 +496,11 @@ class AsyncTransaction(_Transaction, _Awaiting):
 async def _run_transaction(db: _Cluster, begin: Callable[[], _Transaction], function: Callable[[Any], object]) -> Any:
     """Runs the function and commits, again and again while its reads are outdated."""
     _function("The argument of transaction()", function, db)
-    with _Turn(db) as turn:
+    with _Turn(db, function) as turn:
         while True:
             tx = begin()
             snapshot = tx._snapshot
+            snapshot.before_reads = turn.before_reads
             try:
                 try:
                     result = await db._runtime.resolve(function(tx))

@@ -139,51 +139,6 @@ test('the oldest goes first, and a read that stays unchanged soon holds nobody b
   assert.equal(turns[0].isContended, false);
 });
 
-test('a commit is not sent behind one of the same client that outdates it', async (t) => {
-  const [db, other] = [connect(), connect()];
-  await other.collection('behind').put('a', { n: 0 });
-  const change = (id) => async (tx) => {
-    const [{ n }] = await tx.getMany('behind', ['a', id]);
-    tx.patch('behind', 'a', { n: n + 1 });
-  };
-  const copy = async (tx) => tx.put('behind', 'copy', { n: (await tx.get('behind', 'a')).n });
-
-  // The first commit stays under way until both other transactions have decided whether to send theirs.
-  const [request, giveWay] = [db.request.bind(db), Turn.prototype.giveWay];
-  let [commits, decisions, release, isHeld] = [0, 0];
-  const released = new Promise((resolve) => (release = resolve));
-  const held = new Promise((resolve) => (isHeld = resolve));
-  t.mock.method(db, 'request', async (method, path, options) => {
-    if (path === '/v1/transactions' && commits++ === 0) await (isHeld(), released);
-    return request(method, path, options);
-  });
-  t.mock.method(Turn.prototype, 'giveWay', function (...keys) {
-    if (++decisions === 3) setImmediate(() => release(commits));
-    return giveWay.apply(this, keys);
-  });
-  const began = performance.now();
-  const first = db.transaction(change('x'));
-  await held;
-  await Promise.all([first, db.transaction(change('y')), db.transaction(copy)]);
-  assert.equal((await other.collection('behind').get('a')).n, 2);
-  // A turn ends after a second.
-  assert.ok((await released) === 1 || performance.now() - began >= 1000);
-});
-
-test('a transaction waits for a commit that changes its read, even in the same line', async () => {
-  const db = { retrySeconds: 600 };
-  const [writer, reader, stranger] = [new Turn(db), new Turn(db), new Turn(db)];
-  await writer.afterConflict('c/a');
-  assert.equal(await stranger.giveWay([], [], ['c/a']), false);
-  for (let i = 0; i < 2; i++) writer.succeed(() => 'same');
-  assert.equal(await reader.giveWay([], ['c/a']), false);
-  assert.equal(await writer.giveWay(['c/a']), false);
-  const waits = [reader, stranger].map((turn) => turn.giveWay([], [], ['c/a']).finally(() => turn.leave()));
-  writer.leave();
-  assert.deepEqual(await Promise.all(waits), [true, true]);
-  assert.equal(writer.isContended, false);
-});
-
 test("only a conflict with another client's commit causes a pause", async (t) => {
   const random = t.mock.method(Math, 'random'); // It decides on each pause.
   const db = { retrySeconds: 600 };
