@@ -6,7 +6,7 @@
 import { Predictor } from './predictions.js';
 import { now, onAbort, pause, startTimer, stopTimer } from './time.js';
 
-/** @import { Changes, History } from './predictions.js' */
+/** @import { History } from './predictions.js' */
 /** @import { Lane, Options } from './request.js' */
 /** @import { Read } from './snapshot.js' */
 
