@@ -16,10 +16,11 @@
  * meanwhile, their documents stay. In either case, a document or token that has expired since the backup is
  * left out, and a token that was renewed is kept.
  *
- * Several batches are in the log at a time, since each takes as long as the disks of a majority do. Results
- * do not say which batch they are for: a batch that was applied is found by its documents. Batches that are
- * left when all results have come were refused, since too much was waiting to be committed; they are proposed
- * again. Their order does not matter, since a backup has each document once. */
+ * Several batches are in the log at a time, since each takes as long as the disks of a majority do. With
+ * indexes, a batch has several log entries (write/writer.h). Results do not say which entry they are for: an
+ * entry that was applied is found by its documents. Entries that are left when all results have come were
+ * refused, since too much was waiting to be committed; they are proposed again. Their order does not matter,
+ * since a backup has each document once. */
 #include <assert.h>
 #include <inttypes.h>
 #include <stdlib.h>
@@ -37,8 +38,9 @@
 
 enum {
   BATCHES_BYTES_MAX = 4 * 1024 * 1024, /* in the log, beside the last batch */
-  BUSY_MS = 50,                        /* pause before refused batches are proposed again */
-  BUSY_ATTEMPTS = 600,                 /* so often, while no batch is applied */
+  ENTRIES_MAX = 7,     /* likewise; each takes a turn, and other clients' writes wait behind them */
+  BUSY_MS = 50,        /* pause before refused batches are proposed again */
+  BUSY_ATTEMPTS = 600, /* so often, while no batch is applied */
 };
 
 /* ---- Indexes, and the end ---- */
@@ -95,7 +97,7 @@ static enum api_action finish(struct exchange *x, struct restore *r, size_t *bud
 /* ---- Batches ---- */
 
 /* Continues to check the batch's next document. A violation of the schema rejects only its line. Sets
- * *is_full if a table's defaults have made the document too large for this batch. */
+ * *is_full if the batch must be proposed without that document. */
 static enum api_action prepare(struct exchange *x, struct restore *r, struct bulk_writer *batch,
                                bool *is_full, size_t *budget) {
   const struct write *next = writer_next(batch);
@@ -139,6 +141,7 @@ static enum api_action propose(struct exchange *x, struct restore *r, size_t *bu
   }
   /* One batch must remain open for the next documents. */
   if (proposed + 1 == BATCHES_MAX || bytes >= BATCHES_BYTES_MAX) return API_WAITING;
+  if (r->job.proposals_n > ENTRIES_MAX) return API_WAITING;
   r->states[full] = BATCH_DUE;
   while (r->states[r->filled] != BATCH_OPEN) r->filled = (r->filled + 1) % BATCHES_MAX;
   return propose_due(x, r, full, budget);
@@ -160,20 +163,48 @@ static void take_rejection(const struct exchange *x, struct restore *r, const st
   rejections_add(&r->rejections, write->line, write->collection, write->id, &error);
 }
 
-/* A batch was applied. */
-static void take_batch(const struct exchange *x, struct restore *r, const struct store_result *result) {
-  /* The record has the id of the operation's document, whatever the outcome. Two batches that begin with the
-   * same document, as no backup has it, may be taken for each other if they have the same length. */
-  const struct store_record *first = result->operations[0].record;
+static size_t count_applied_entries(const struct bulk_writer *batch) {
+  size_t n = 0;
+  for (size_t i = 0; i < batch->ends_n; i++)
+    if (batch->writes[batch->ends[i].writes_n - 1].kind == WRITE_FINISHED) n++;
+  return n;
+}
+
+/* Compares all ids, since an edited backup may have a document twice. */
+static bool is_result_of(const struct store_result *result, const struct write *writes, size_t n) {
+  if (n != result->operations_n) return false;
+  for (size_t i = 0; i < n; i++) {
+    /* The record has the id of the operation's document, whatever the outcome. */
+    const struct store_record *record = result->operations[i].record;
+    if (!slice_equal(writes[i].id, store_record_id(record)) ||
+        !slice_equal(writes[i].collection, store_record_collection(record)))
+      return false;
+  }
+  return true;
+}
+
+/* Returns the writes of the entry that a result is for, or NULL if this batch has no such entry. Two entries
+ * with the same ids may be taken for each other, so the entries may get their results in any order. */
+static struct write *find_entry(const struct bulk_writer *batch, const struct store_result *result) {
+  for (size_t i = 0; i < batch->ends_n; i++) {
+    const size_t start = i > 0 ? batch->ends[i - 1].writes_n : 0;
+    struct write *writes = &batch->writes[start];
+    if (writes[0].kind != WRITE_FINISHED && is_result_of(result, writes, batch->ends[i].writes_n - start))
+      return writes;
+  }
+  return NULL;
+}
+
+/* An entry of a batch was applied. */
+static void take_entry(const struct exchange *x, struct restore *r, const struct store_result *result) {
+  struct write *writes = NULL;
   size_t at = 0;
   for (; at < BATCHES_MAX; at++) {
-    struct bulk_writer *batch = &r->batches[at];
-    if (r->states[at] == BATCH_PROPOSED && batch->ready_n == result->operations_n &&
-        slice_equal(batch->writes[0].id, store_record_id(first)) &&
-        slice_equal(batch->writes[0].collection, store_record_collection(first)))
-      break;
+    if (r->states[at] == BATCH_PROPOSED) writes = find_entry(&r->batches[at], result);
+    if (writes != NULL) break;
   }
-  assert(at < BATCHES_MAX && "the result is for a batch that was proposed");
+  assert(writes != NULL && "the result is for an entry that was proposed");
+  struct bulk_writer *batch = &r->batches[at];
   for (size_t i = 0; i < result->operations_n; i++) {
     const enum store_outcome outcome = result->operations[i].outcome;
     if (outcome == STORE_CREATED)
@@ -181,15 +212,16 @@ static void take_batch(const struct exchange *x, struct restore *r, const struct
     else if (outcome == STORE_REPLACED)
       r->replaced++;
     else
-      take_rejection(x, r, &r->batches[at].writes[i], &result->operations[i]);
-    writer_finish(&r->batches[at], &r->batches[at].writes[i]);
+      take_rejection(x, r, &writes[i], &result->operations[i]);
+    writer_finish(batch, &writes[i]);
   }
-  if (result->operations_n < r->batches[at].n) { /* the other documents did not fit into the entry */
-    writer_restart(&r->batches[at]);
+  if (count_applied_entries(batch) < batch->ends_n) return;
+  if (batch->ready_n < batch->n) { /* the writer has left the other documents for the next batch */
+    writer_restart(batch);
     r->states[at] = BATCH_DUE;
     return;
   }
-  writer_clear(&r->batches[at]);
+  writer_clear(batch);
   r->states[at] = BATCH_OPEN;
 }
 
@@ -239,7 +271,7 @@ static bool take_result(struct exchange *x, struct restore *r, enum awaited awai
     }
     audit_bulk_entry(x, (struct slice){0}, "by a restore", of->index, of->store.operations,
                      of->store.operations_n);
-    take_batch(x, r, &of->store);
+    take_entry(x, r, &of->store);
     return true;
   case REPLICA_UNKNOWN:
     return error_set(error, PROBLEM_OUTCOME_UNKNOWN,
@@ -270,8 +302,11 @@ static enum api_action result(struct exchange *x, struct job *job, struct replic
     return declare(x, r, of);
   if (awaited == AWAITS_ROOM) { /* there are no other results to come */
     r->was_refused = false;
-    for (size_t i = 0; i < BATCHES_MAX; i++)
-      if (r->states[i] == BATCH_PROPOSED) r->states[i] = BATCH_DUE;
+    for (size_t i = 0; i < BATCHES_MAX; i++) {
+      if (r->states[i] != BATCH_PROPOSED) continue;
+      if (count_applied_entries(&r->batches[i]) > 0) writer_restart(&r->batches[i]);
+      r->states[i] = BATCH_DUE;
+    }
     return step_after_result(x, r);
   }
   if (!take_result(x, r, awaited, of, &error)) return restore_stop(x, r, 0, &error);
@@ -330,7 +365,7 @@ static bool must_propose(const struct restore *r, enum import_found found, size_
 static enum api_action take_lines(struct exchange *x, struct restore *r, size_t *budget) {
   for (size_t i = 0; i < BATCHES_MAX; i++)
     if (r->states[i] == BATCH_DUE) return propose_due(x, r, i, budget);
-  while (*budget > 0) {
+  while (*budget > 0 && !x->call->ends_turn) {
     struct error error;
     struct bulk_writer *batch = &r->batches[r->filled];
     const struct postponed_document *due = rejections_peek_due(&r->rejections);
@@ -424,6 +459,7 @@ enum api_action backup_post(struct exchange *x) {
   struct restore *r = memory_zalloc(sizeof *r);
   rejections_init(&r->rejections);
   restored_settings_init(&r->settings);
+  for (size_t i = 0; i < BATCHES_MAX; i++) r->batches[i].spans_entries = true;
   r->replaces = parameter_equals(x, "existing", "replace");
   r->skips_tokens = parameter_equals(x, "tokens", "false");
   r->is_edited = parameter_equals(x, "edited", "true");
