@@ -432,6 +432,20 @@ static bool has_only_scalars(const struct field_values *values, struct field_spa
   return true;
 }
 
+/* Adds or removes the entry of a document whose fields hold only scalars. It has the key that find_keys()
+ * gives, which takes longer. */
+static void add_scalar_change(struct field_batch *batch, struct field_tree *tree, struct field_span fields,
+                              const struct field_values *values, bool removes) {
+  struct field_key *key = field_batch_add(batch, tree, values->record, removes);
+  field_key_clear(key);
+  for (size_t i = 0; i < fields.n; i++) {
+    struct value_key part;
+    const bool has_wildcard = field_wildcard_steps(fields.paths[i]).n > 0; /* a * finds nothing in a scalar */
+    value_key_of(&part, has_wildcard ? (struct slice){0} : values->found[fields.first + i]);
+    field_key_append(key, &part);
+  }
+}
+
 size_t field_entries_update(struct field_entries *entries, struct field_span fields,
                             const struct field_values *before, const struct field_values *after,
                             struct field_batch *batch, bool defers) {
@@ -440,8 +454,15 @@ size_t field_entries_update(struct field_entries *entries, struct field_span fie
   assert(old == NULL || record == NULL || old->number == record->number);
   if (old != record && field_values_are_same(before, after, fields)) return 0;
   /* Scalars have no entries in the trees of elements. */
-  if (has_only_scalars(before, fields) && has_only_scalars(after, fields))
+  if (has_only_scalars(before, fields) && has_only_scalars(after, fields)) {
     fields.trees &= 1 << TREE_VALUES | TREES_CASELESS;
+    /* A document that is created or deleted has no second version to compare its key with. */
+    if (fields.trees == 1 << TREE_VALUES && before->exists != after->exists) {
+      add_scalar_change(batch, &entries->trees[TREE_VALUES], fields, before->exists ? before : after,
+                        before->exists);
+      return 1;
+    }
+  }
   for (enum index_tree t = 0; t < INDEX_TREES; t++) {
     if ((fields.trees >> t & 1) == 0) continue;
     struct field_tree *tree = &entries->trees[t];

@@ -1,4 +1,6 @@
 /* Goal: the quick look at a change never misses an indexed field, and sees through the usual patches. */
+#include <stdio.h>
+
 #include "base/random.h"
 #include "index/field_entries.h"
 #include "unit.h"
@@ -66,4 +68,44 @@ TEST(untouched_values_are_the_same) {
   bytes_close(&texts[0]);
   bytes_close(&texts[1]);
   json_paths_close(&paths);
+}
+
+/* Scalars have a faster way to their key, unless the index is caseless. An entry that was added in one way
+ * must be found in the other. */
+TEST(a_key_does_not_depend_on_the_other_trees) {
+  static const char *const names[] = {"a", "a.*", "a.*.b", "*"};
+  char long_string[2 * VALUE_KEY_BYTES_MAX];
+  snprintf(long_string, sizeof long_string, "\"%0*d\"", VALUE_KEY_BYTES_MAX, 0);
+  const struct slice scalars[] = {{0},
+                                  slice_of("null"),
+                                  slice_of("true"),
+                                  slice_of("-1.50"),
+                                  slice_of("1e999999"),
+                                  slice_of("\"A\\u0000\""),
+                                  slice_of(long_string)};
+  const size_t n = sizeof scalars / sizeof *scalars;
+  for (size_t name = 0; name < sizeof names / sizeof *names; name++) {
+    struct json_paths paths = {0};
+    assert_null(json_paths_add(&paths, slice_of(names[name])));
+    assert_null(json_paths_add(&paths, slice_of("z")));
+    for (size_t pair = 0; pair < n * n; pair++) {
+      const struct field_values none = {0},
+                                values = {.exists = true, .found = {scalars[pair / n], scalars[pair % n]}};
+      struct field_span fields = {.n = 2, .paths = paths.paths, .trees = 1 << TREE_VALUES | TREES_ELEMENTS};
+      struct field_entries entries = {0};
+      struct field_batch batch = {0};
+      field_entries_update(&entries, fields, &none, &values, &batch, false);
+      field_entries_update(&entries, fields, &values, &none, &batch, false);
+      fields.trees |= TREES_CASELESS;
+      field_entries_update(&entries, fields, &none, &values, &batch, false);
+      assert_int_equal(batch.n, 4);
+      for (size_t i = 0; i < 3; i++) {
+        const struct field_change *change = &batch.changes[i];
+        assert_ptr_equal(change->tree, &entries.trees[TREE_VALUES]);
+        assert_int_equal(change->removes, i == 1);
+        assert_true(slice_equal(field_key_slice(&change->key), field_key_slice(&batch.changes[0].key)));
+      }
+    }
+    json_paths_close(&paths);
+  }
 }
