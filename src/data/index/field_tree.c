@@ -48,6 +48,8 @@ static void drop_node(struct field_tree *tree, struct field_node *node) {
 static struct inner *new_inner(struct field_tree *tree, size_t height) {
   struct inner *inner = allocate_for_tree(tree, sizeof *inner);
   inner->node = (struct field_node){.references = 1, .height = (uint16_t)height};
+  inner->last_branch = 0;
+  inner->is_repeated = false;
   return inner;
 }
 
@@ -265,6 +267,14 @@ static void leaf_remove(struct field_tree *tree, struct field_node **reference, 
 
 /* ---- Inserting ---- */
 
+/* Finds the branch for a change, and remembers it. The node must be writable. */
+static size_t take_branch(struct inner *inner, const struct probe *probe) {
+  const size_t i = find_branch(inner, probe);
+  inner->is_repeated = i == inner->last_branch;
+  inner->last_branch = (uint8_t)i;
+  return i;
+}
+
 static bool is_full(struct field_node *node) {
   if (node->height > 0) return node->n == FULL_BRANCHES;
   return node->n == FULL_LEAF_ENTRIES || key_bytes(as_leaf(node)) > LEAF_KEY_BYTES_MAX;
@@ -325,7 +335,7 @@ static void insert_entry(struct field_tree *tree, const struct probe *probe, uin
   struct field_node **reference = &tree->root;
   while ((*reference)->height > 0) {
     struct inner *inner = make_inner_writable(tree, reference);
-    const size_t i = find_branch(inner, probe);
+    const size_t i = take_branch(inner, probe);
     struct branch *branch = &inner->branches[i];
     if (is_full(branch->node)) {
       const struct branch right =
@@ -440,7 +450,7 @@ static void subtree_remove(struct field_tree *tree, struct field_node **referenc
     return;
   }
   struct inner *inner = make_inner_writable(tree, reference);
-  const size_t i = find_branch(inner, probe);
+  const size_t i = take_branch(inner, probe);
   struct branch *branch = &inner->branches[i];
   const size_t n_before = branch->node->n;
   subtree_remove(tree, &branch->node, probe, number);
@@ -493,6 +503,11 @@ static bool step_towards_leaf(struct descent *d) {
   if (d->high == 0) {
     d->low = 1;
     d->high = inner->node.n;
+    const size_t last = inner->last_branch;
+    if (inner->is_repeated && last < inner->node.n && branch_covers(inner, last, d->probe)) {
+      d->low = last + 1;
+      d->high = last + 1;
+    }
   } else {
     /* This step of a binary search uses a mask, since a jump could not be predicted. */
     const size_t after =

@@ -60,6 +60,10 @@ struct branch {
 
 struct inner {
   struct field_node node;
+  /* Bulk changes often go in the order of time, and so take one branch again and again. These are only hints:
+   * the branch may have moved, or may be gone. */
+  uint8_t last_branch; /* that a change has taken */
+  bool is_repeated;    /* the change before it took that branch too */
   struct branch branches[BRANCHES_MAX];
 };
 
@@ -155,12 +159,15 @@ static inline void prefetch_leaf(const struct field_leaf *leaf) {
     __builtin_prefetch((const char *)leaf + at);
 }
 
+static inline bool branch_covers(const struct inner *inner, size_t i, const struct probe *probe) {
+  return (i == 0 || !branch_is_after(&inner->branches[i], probe)) &&
+         (i + 1 == inner->node.n || branch_is_after(&inner->branches[i + 1], probe));
+}
+
 /* Returns the number of the branch whose subtree covers the probe's position. */
 static inline size_t find_branch(const struct inner *inner, const struct probe *probe) {
   const size_t n = inner->node.n, guess = guess_between(probe, inner->node.height, 0, n - 1);
-  if ((guess == 0 || !branch_is_after(&inner->branches[guess], probe)) &&
-      (guess + 1 == n || branch_is_after(&inner->branches[guess + 1], probe)))
-    return guess;
+  if (branch_covers(inner, guess, probe)) return guess;
   const size_t branch = FIRST_WHERE(i, 1, n, branch_is_after(&inner->branches[i], probe)) - 1;
   if (inner->node.height == 1) prefetch_leaf(as_leaf(inner->branches[branch].node));
   return branch;
