@@ -32,25 +32,28 @@ from .live import Window, _live, _live_window, _window_query
 from .loading import _load_document
 from .matches import _changes_query, _collection_path, _send_change, _too_old
 from .messages import Reply
+from .model_schemas import Schema
 from .models import _dump_model, _is_model
 from .names import _listed_paths, _patch_paths, _UnstoredName, _unstored_names, _warn_of_hidden_changes
-from .patches import Patch, _EncodedPatch, _pointer
+from .patches import Patch, _EncodedPatch, _may_remove_fields, _pointer
 from .queries import (
-    Collation, CursorPage, Expand, Page, Row, Scored, T, Words, _count_query, _document_path, _first_query,
-    _groups_query, _list_query, _loader, _matches, _matches_to_change, _model_of, _Named, _order, _Query, _ranked,
-    _with_unstored,
+    Collation, CursorPage, Expand, Page, Row, Scored, T, Words, _collection_name, _count_query, _document_path,
+    _first_query, _groups_query, _list_query, _loader, _matches, _matches_to_change, _model_of, _Named, _order, _Query,
+    _ranked, _with_unstored,
 )
 from .reads import _explain, _read_together
-from .schemas import Schema, SchemaCheck, _declare_schema, _request_schema
+from .replays import _replayed_document
+from .schemas import SchemaCheck, _declare_schema, _request_schema
 from .signatures import _First, _Get, _Later, _List, _Paginate, _Stream
 from .silence import _Silence
 from .turns import _Turn
 
 
 def _encode_patch(db: _Cluster, collection: object, changes: object) -> _EncodedPatch:
+    is_table = db._schema_kinds.of(_collection_name(collection)) == "table"
     if model := _model_of(collection):
-        _warn_of_hidden_changes(model, changes)
-    return _EncodedPatch(_dump_in_patch(db, model, changes))
+        _warn_of_hidden_changes(model, changes, is_table)
+    return _EncodedPatch(_dump_in_patch(db, model, changes, is_table))
 
 
 def _aliased_names(collection: object, changes: object) -> list[_UnstoredName]:
@@ -112,9 +115,9 @@ class _Collection(_Named[T]):
         reply = await self._db._request("POST", self._path + _query(**_write_options(expires_in)), body)
         if reply.body:
             return self._load(reply.body)
-        # A replayed response has no body.
-        id = body.get("id")
-        return self._load({**body, "id": reply.headers.get("Location", "").rpartition("/")[2] if id is None else id})
+        if body.get("id") is None:
+            body = {**body, "id": reply.headers.get("Location", "").rpartition("/")[2]}
+        return self._load(await _replayed_document(self._db, self.name, body["id"], body, reply))
 
     @_call
     async def put(
@@ -128,17 +131,17 @@ class _Collection(_Named[T]):
         path = f"{self._path}/{_segment(id)}{_query(**options) if options else ''}"
         body = _returned_document(self._db, self._model, document, id)
         reply = await self._db._request("PUT", path, body, headers=conditions)
-        return self._load(reply.body or {"id": _name(id), **body})
+        return self._load(reply.body or await _replayed_document(self._db, self.name, id, body, reply))
 
     @_call
     async def patch(
         self, id: Id, changes: Patch, *, create: bool = False, expires_in: Expiry = None, renew: bool | None = None,
         if_revision: int | None = None,
     ) -> T | None:
-        """Sets fields; None removes one. Returns the patched document, or None if the response was lost and that
-        version is gone already."""
+        """Sets fields; None removes one, unless a table allows null there. Returns the patched document, or None if
+        the response was lost and that version is gone already."""
         path = f"{self._path}/{_segment(id)}{_query(**_write_options(expires_in, renew, create))}"
-        patch, conditions = _encode_patch(self._db, self, changes), _conditions(if_revision)
+        patch, conditions = await self._prepare_patch(changes), _conditions(if_revision)
         if patch.dotted:
             await self._check_names(id, patch)
         if aliased := _aliased_names(self, changes):
@@ -151,6 +154,12 @@ class _Collection(_Named[T]):
             if (current := await self._get(id)) and current.revision == reply.revision:
                 return self._load(current.body)
         return None
+
+    async def _prepare_patch(self, changes: object) -> _EncodedPatch:
+        """With a model, a table needs fewer removals, and no warning of them."""
+        if self._model and _may_remove_fields(changes):
+            await self._db._schema_kinds.load(self._db, {self.name})
+        return _encode_patch(self._db, self, changes)
 
     async def _check_names(self, id: Id, patch: _EncodedPatch) -> None:
         if stored := await self._get(id):
@@ -333,7 +342,7 @@ class _Collection(_Named[T]):
         a node fails meanwhile: it raises outcome_unknown."""
         query = _matches_to_change(self._db, self, filter, q, search, sort, collation, changes)
         query = query.with_parameters(**_write_options(expires_in, renew))
-        return await self._change_all(query, _encode_patch(self._db, self, changes), limit, timeout_seconds)
+        return await self._change_all(query, await self._prepare_patch(changes), limit, timeout_seconds)
 
     @_call
     async def delete_all(
@@ -379,7 +388,7 @@ class _Collection(_Named[T]):
         or None if nothing matches."""
         query = _matches_to_change(self._db, self, filter, q, search, sort, collation, changes)
         query = query.with_parameters(limit=1, **_write_options(expires_in, renew))
-        patch = _encode_patch(self._db, self, changes)
+        patch = await self._prepare_patch(changes)
         await _check_unstored(self._db, query)
         return await _send_change(query, await self._checked_body(query, patch), self._send_claim)
 
@@ -466,19 +475,28 @@ class _Collection(_Named[T]):
 
     @_call
     async def schema(
-        self, schema: Schema, *, existing: Literal["check", "keep"] = "check", dry_run: bool = False,
-        strict: bool | None = None, nullable: bool = False, timeout_seconds: float = 300,
+        self, schema: Schema, *, existing: Literal["check", "keep", "fill"] = "check", dry_run: bool = False,
+        strict: bool | None = None, table: bool | None = None, nullable: bool = False,
+        timeout_seconds: float | None = None,
     ) -> SchemaCheck:
         """Declares the JSON Schema, or pydantic model, that all later writes must fit. If existing documents violate
         it, this raises documents_violate_schema, unless `existing` is "keep". A dry run only checks them. `nullable`
         allows None where the schema has that keyword of OpenAPI. A `strict` schema refuses unknown fields, also in
-        queries, and compares times as times. Later schemas stay strict, until `strict` is False."""
-        if existing not in ("check", "keep"):
-            raise _wrong("existing", existing, '"check" or "keep"')
-        flags = {"dry_run": _flag("dry_run", dry_run) or None, "nullable": _flag("nullable", nullable) or None}
-        mark = None if strict is None else _flag("strict", strict)
-        query, seconds = _query(existing=existing, strict=mark, **flags), _timeout("timeout_seconds", timeout_seconds)
-        return cast(SchemaCheck, await _declare_schema(self._db, self.name, schema, mark, query, seconds))
+        queries, and compares times as times. Later schemas stay strict, until `strict` is False.
+
+        A `table` is strict, and also stores defaults and timestamps. It stays one until `table` is False. With
+        existing="fill", old documents get the defaults too. That has no timeout by default; else it is 300 seconds."""
+        if existing not in ("check", "keep", "fill"):
+            raise _wrong("existing", existing, '"check", "keep" or "fill"')
+        options = {
+            "table": None if table is None else _flag("table", table),
+            "existing": existing,
+            "strict": None if strict is None else _flag("strict", strict),
+            "dry_run": _flag("dry_run", dry_run) or None,
+            "nullable": _flag("nullable", nullable) or None,
+        }
+        seconds = None if timeout_seconds is None else _timeout("timeout_seconds", timeout_seconds)
+        return cast(SchemaCheck, await _declare_schema(self._db, self.name, schema, options, seconds))
 
     @_call
     async def get_schema(self) -> Document | bool | None:

@@ -78,9 +78,14 @@ static bool read_base_time(struct completer *c, const struct automatic_field *fi
   if (c->options.base.n == 0) return false;
   const struct slice value = c->base.found[field->timestamp_path];
   if (value.at == NULL || json_type(value) != JSON_STRING) return false;
+  *c->work += value.n / 4;
+  /* Nearly every base has the stored form, which is much cheaper to recognise than to convert. */
+  if (time_is_stored((struct slice){value.at + 1, value.n - 2})) {
+    memcpy(time, value.at + 1, TIME_BYTES);
+    return true;
+  }
   c->scratch.n = 0;
   json_decode(value, &c->scratch);
-  *c->work += value.n / 4;
   return time_convert(slice_of_bytes(&c->scratch), time) > 0;
 }
 
@@ -186,7 +191,9 @@ static bool convert_time(struct completer *c) {
   char time[TIME_BYTES + 1];
   const struct slice text = tape_text(c->tape, c->walk->token);
   *c->work += text.n;
-  if (schema_convert_time(c->schema, text, time) != TIME_BYTES) return false;
+  const size_t n = time_convert(text, time);
+  /* Only a table cuts the digits beyond milliseconds. */
+  if (n == 0 || (n > TIME_BYTES && !c->schema->is_table)) return false;
   if (!field_type_allows(c->schema, type, JSON_STRING, (struct slice){time, TIME_BYTES})) return false;
   replace_with_time(c, time);
   return true;

@@ -73,12 +73,12 @@ bool api_has_tls(const struct api *);
 /* ---- Requests ---- */
 
 #define API_STREAMED_TYPE "application/x-ndjson"
-#define API_TABLE_TYPE "text/csv"
+#define API_CSV_TYPE "text/csv"
 /* Request bodies of these media types are always streamed. Pass the list to http_parser_new(). */
-#define API_STREAMED_TYPES API_STREAMED_TYPE ", " API_TABLE_TYPE
+#define API_STREAMED_TYPES API_STREAMED_TYPE ", " API_CSV_TYPE
 
 enum {
-  API_TABLE_BYTES_MAX = 16 * 1024 * 1024, /* size limit of a CSV body; console/table_file.js has a copy */
+  API_CSV_BYTES_MAX = 16 * 1024 * 1024, /* size limit of a CSV body; console/csv_file.js has a copy */
   API_STREAM_BYTES = 64 * 1024,           /* a streamed response pauses when this many bytes are unsent */
 };
 
@@ -138,6 +138,7 @@ struct api_call {
   uint8_t shared_key[COMMAND_DIGEST_BYTES]; /* the hash of the Idempotency-Key without the token's name */
   struct list_link in_flight; /* a write with an idempotency key is in api->in_flight until it ends */
   struct bytes location;      /* the Location header for a replay of this write; owned */
+  bool has_strict_schema;     /* such a replay says that the document may differ from the one sent */
 
   /* Set by the framework when the request waits, or runs as a job. */
   struct saved_read *saved; /* the request data of a read that waits; owned */

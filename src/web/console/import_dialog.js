@@ -11,7 +11,7 @@ import { here } from './nodes.js';
 import { tell } from './notices.js';
 import { leaderLink, messageOf, pathOf } from './request.js';
 import { queryText, withValue } from './route.js';
-import { TableFile } from './table_file.js';
+import { CsvFile } from './csv_file.js';
 import { save } from './transfer.js';
 import { written } from './written.js';
 
@@ -41,7 +41,7 @@ export class ImportDialog {
       oninput: () => this.type(),
     });
     const ways = Object.entries(EXISTING).map(([value, text]) => make('option', { value }, text));
-    this.existing = make('select', { onchange: () => this.showLine() }, ...ways);
+    this.existing = make('select', { onchange: () => this.chooseExisting() }, ...ways);
     this.state = make('p', { class: 'about', role: 'status' });
     this.bar = make('progress', { 'aria-label': 'Progress', max: 1, hidden: true });
     this.faults = make('ul', { class: 'faults', tabindex: 0, 'aria-label': 'Rejected documents', hidden: true });
@@ -88,6 +88,11 @@ export class ImportDialog {
     );
   }
 
+  chooseExisting() {
+    this.reading.setMerging(this.existing.value === 'merge');
+    this.showLine();
+  }
+
   type() {
     clearTimeout(this.timer);
     this.start.disabled = true;
@@ -118,8 +123,8 @@ export class ImportDialog {
     const existing = this.existing.value;
     const query = withValue([], 'existing', existing === 'fail' ? '' : existing);
     const [path, type, options] =
-      source instanceof TableFile
-        ? [source.path(Object.fromEntries(query)), 'text/csv', ['--data-binary', quote(`@${this.name || 'table.csv'}`)]]
+      source instanceof CsvFile
+        ? [source.path(Object.fromEntries(query)), 'text/csv', ['--data-binary', quote(`@${this.name || 'sheet.csv'}`)]]
         : [pathOf(this.collection) + queryText(query), 'application/x-ndjson', ['-T', 'documents.ndjson']];
     this.line.show(curl(here().url + path, { method: 'POST', headers: { 'Content-Type': type }, options }));
   }
@@ -170,7 +175,7 @@ export class ImportDialog {
   }
 
   saveRefused() {
-    const ending = this.reading.source instanceof TableFile ? 'csv' : 'ndjson';
+    const ending = this.reading.source instanceof CsvFile ? 'csv' : 'ndjson';
     save(new Blob(this.importer?.refused), `${this.collection}.refused.${ending}`);
   }
 }

@@ -93,6 +93,9 @@ static enum api_action store_document(struct exchange *x, struct slice id) {
                               .lasts_ms = parameter_ttl_ms(x)};
     if (preconditions_set_from_headers(x, &command) && idempotency_claim_key(x, NULL)) {
       if (is_post) idempotency_set_location(x, document.id, document.has_generated_id);
+      if (idempotency_has_key(x->request))
+        x->call->has_strict_schema =
+            stored_schema_is_strict(replica_newest_schema(x->replica, x->collection).body);
       action = propose_document(x, &command);
     }
   }
@@ -110,7 +113,7 @@ bool document_post_validate(struct exchange *x) {
         x, PROBLEM_INVALID_PARAMETER,
         "A new document has no expiry to keep. Use expires_in=keep with PUT, or in an import "
         "with existing=replace.");
-  return !content_type_is_one_of(x->request, API_TABLE_TYPE) || csv_import_validate_request(x);
+  return !content_type_is_one_of(x->request, API_CSV_TYPE) || csv_import_validate_request(x);
 }
 
 enum api_action document_post(struct exchange *x) {

@@ -3,6 +3,7 @@
  *     source.c     reads the documents of a CSV, JSON or NDJSON file
  *     extended_json.c  unwraps the values of a file from MongoDB
  *     ids.c        finds or makes their ids
+ *     target_schema.c  fetches the collection's schema, by which a CSV file is read
  *     batch.c      stores them, a batch at a time, also when a node dies meanwhile
  *     refused.c    writes the documents that were not taken to a file
  *     questions.c  shows the documents at a terminal, and asks what the file leaves open
@@ -22,7 +23,7 @@
 /* ---- The file: source.c ---- */
 
 enum import_form {
-  IMPORT_TABLE,  /* CSV */
+  IMPORT_CSV,    /* CSV */
   IMPORT_VALUES, /* JSON: an array of documents, one document, or several that go over several lines */
   IMPORT_LINES,  /* NDJSON */
 };
@@ -46,7 +47,7 @@ struct import_source {
   enum import_form form;
   uint8_t seed[JSON_SEED_BYTES];
 
-  struct csv csv; /* TABLE */
+  struct csv csv; /* CSV */
   bool has_mark;  /* a byte order mark */
 
   struct bytes text;                    /* all of the file; of LINES what was read last; owned */
@@ -67,13 +68,16 @@ struct import_source {
 
 struct import_document {
   uint64_t line;       /* of the file, from 1 on */
-  struct slice source; /* as in the file; the row of a table has a separator in front of each cell */
+  struct slice source; /* as in the file; the row of a CSV file has a separator in front of each cell */
   struct slice object; /* the same in JSON, checked; .n is 0: it is no object */
 };
 
-/* Opens the file, and reads a table or an array to its end: mistakes in it are found before anything is
+/* Opens the file, and reads an array to its end: mistakes in it are found before anything is
  * stored. False: `why` has the rest of a sentence about the file. To be closed either way. */
 bool import_open(struct import_source *, const char *name, const struct import_reading *, struct bytes *why);
+/* Checks an open CSV file with the options that source->reading has now. That must succeed before the first
+ * document is read. False: `why` has the questions. */
+bool import_check_csv(struct import_source *, struct bytes *why);
 void import_close(struct import_source *);
 /* Finds the next document, which lives until the next call. If it is no object, `why` gets the reason. False:
  * there is none, or the file could not be read: source->error. */
@@ -195,11 +199,17 @@ bool import_is_ended(void);
 /* Ends the process by the signal that has ended the import, if any, so that a shell's loop ends, too. */
 void import_end_by_signal(void);
 
+/* ---- The collection's schema: target_schema.c ---- */
+
+/* Sets *schema to the compiled schema, which the caller releases, or to NULL if there is none. False:
+ * client->error has the reason. */
+bool import_fetch_schema(const struct import_target *, struct schema **schema);
+
 /* ---- Documents that were not taken: refused.c ---- */
 
-/* A new file beside the import's, with these documents. A table has the reasons in its first column, which is
- * no part of the documents when it is imported (CSV_REFUSED). JSON has them in a second file. All zero: none
- * yet. */
+/* A new file beside the import's, with these documents. A CSV file has the reasons in its first column, which
+ * is no part of the documents when it is imported (CSV_REFUSED). JSON has them in a second file. All zero:
+ * none yet. */
 struct import_refused {
   struct import_file {
     char *name; /* owned; NULL: there is no such file */
@@ -222,12 +232,12 @@ void import_refused_close(struct import_refused *, bool keeps);
 
 /* ---- At a terminal: questions.c ---- */
 
-/* Shows all questions about a table, and takes the answers. False: the user has given none. */
+/* Shows all questions about a CSV file, and takes the answers. False: the user has given none. */
 bool import_ask_reading(const struct csv *, struct import_reading *);
 /* Asks for the member that has the ids. Returns its name, which is the caller's to free; NULL: new ids are to
  * be made. *is_answered is false at the end of the input. */
 char *import_ask_id(struct import_source *, bool *is_answered);
-/* Shows the first documents as a table. */
+/* Shows the first documents as a grid. */
 void import_preview(struct import_source *);
 /* Asks a question that yes is the answer to by default. */
 bool import_ask(const char *question);

@@ -1,11 +1,11 @@
 /* CSV options of `coracle csv` and `coracle import`. `type` must have the field `struct csv_options csv`. */
-#ifndef CORACLE_CMD_TABLE_OPTIONS_H
-#define CORACLE_CMD_TABLE_OPTIONS_H
+#ifndef CORACLE_CMD_CSV_OPTIONS_H
+#define CORACLE_CMD_CSV_OPTIONS_H
 
 #include "csv/csv.h"
 #include "terminal/options.h"
 
-#define TABLE_OPTIONS(type)                                                                                  \
+#define CSV_OPTIONS(type)                                                                                    \
   {                                                                                                          \
       TEXT_OPTION("text", "COLUMN,...", offsetof(type, csv.text)),                                           \
       .initial_help = "none",                                                                                \
@@ -62,6 +62,13 @@
           .help = "How cells are quoted. With double, a cell may be enclosed in double quotes. With none, "  \
                   "quotes are ordinary characters, and each line is a row. auto means double, but asks if "  \
                   "stray quotes might swallow rows.",                                                        \
+      },                                                                                                     \
+      {                                                                                                      \
+          CHOICE_OPTION("escapes", offsetof(type, csv.escapes)),                                             \
+          .choices = CSV_ESCAPES,                                                                            \
+          .initial = "auto",                                                                                 \
+          .help = "With backslash, a backslash escapes the next character, as in the files of MySQL. "       \
+                  "auto means none, but an import with a schema may detect escapes, or ask.",                \
       },                                                                                                     \
       {                                                                                                      \
           FLAG_OPTION("exported", offsetof(type, csv.exported)),                                             \
