@@ -492,7 +492,15 @@ static enum api_action inspect(struct exchange *x, struct schema_change *c, size
     return error.problem == PROBLEM_NOT_LEADER ? respond_not_leader(&x->response)
                                                : respond_error(&x->response, &error);
   if (progress != INSPECTION_DONE) return progress == INSPECTION_WAITS ? API_WAITING : API_WORKING;
-  if (c->is_dry_run) return respond_report(x, c, 200);
+  if (c->is_dry_run) {
+    if (c->inspection.incomplete_n > 0 && !has_room_for_filling(x, c->inspection.growth_bytes, &error)) {
+      struct bytes warning = {0};
+      bytes_printf(&warning, "The filling would be refused now. %s", error.detail);
+      append_item(&c->warnings, slice_of_bytes(&warning));
+      bytes_close(&warning);
+    }
+    return respond_report(x, c, 200);
+  }
   if (c->inspection.violations_n > 0) return respond_violated(x, c);
   if (c->inspection.incomplete_n > 0 && !c->fills) return respond_incomplete(x, c);
   return propose(x, c);

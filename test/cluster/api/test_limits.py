@@ -92,8 +92,8 @@ TRIED = {
     "Headers of a request": lambda size: headers(8192, size),
 }
 CONSTANTS = {
-    "Bytes of a [table](import-export.md) sent over HTTP": ("API_CSV_BYTES_MAX", 1),
-    "Columns of a table sent over HTTP": ("CSV_COLUMNS_MAX", 1),
+    "Bytes of a [CSV file](import-export.md) sent over HTTP": ("API_CSV_BYTES_MAX", 1),
+    "Columns of a CSV file sent over HTTP": ("CSV_COLUMNS_MAX", 1),
     "Columns of a CSV export": ("CSV_COLUMNS_MAX", 1),
     "Sorted documents that `offset` and `limit` reach": ("SELECTION_SORTED_MAX", 1),
     "Claims at a time on one collection": ("CLAIM_PERMITS_MAX", 1),
@@ -137,6 +137,8 @@ CONSTANTS = {
     "Bytes of a schema": ("SCHEMA_BYTES_MAX", 1),
     "Subschemas that apply to one value": ("SCHEMA_BRANCHES_MAX", 1),
     "Combinations of subschemas that the paths of a strict schema lead to": ("TERMS_MAX", 1),
+    "Timestamps of a table": ("SCHEMA_TIMESTAMPS_MAX", 1),
+    "All defaults of a table, with the defaults within them": ("DEFAULTS_BYTES_MAX", 1),
     "Bytes of a `pattern`": ("SCHEMA_PATTERN_BYTES_MAX", 1),
     "Steps of a `pattern`: characters, classes and operators, with `{9}` written out": ("SCHEMA_PATTERN_STEPS_MAX", 1),
     "Significant digits of `multipleOf`": ("SCHEMA_DIVISOR_DIGITS_MAX", 1),

@@ -171,9 +171,20 @@ def test_large_defaults_fit_batches_or_are_refused(items):
 def test_a_filling_that_would_not_fit_changes_nothing(make_cluster):
     items = Collection(make_cluster(1, ["--max-data-bytes", "2000000"]).start().wait_formed()[0], "items")
     items.add_all([{}] * 1000)
+    dry_run = items.declare({"text": {"default": "x" * 3000}}, "table=true&existing=fill&dry_run=true")
+    assert "--max-data-bytes" in dry_run.json()["warnings"][0]
     assert items.declare({"text": {"default": "x" * 3000}}, "table=true&existing=fill").code == "store_full"
     assert items.marks() == []
     assert items.declare({"text": {"default": "x" * 1800}}, "table=true&existing=fill").json()["filled"] == 1000
+
+
+def test_a_full_database_takes_a_transaction_that_frees_what_it_adds(make_cluster):
+    items = Collection(make_cluster(1, ["--max-data-bytes", "2000"]).start().wait_formed()[0], "items")
+    document = {"text": "x" * 1200}
+    items.send("PUT", "/z", document)
+    assert items.commit("put", body=document).code == "store_full"
+    swap = [{"method": "put", "path": "items/a", "body": document}, {"method": "delete", "path": "items/z"}]
+    assert items.node.request("POST", "/v1/transactions", json.dumps({"operations": swap})).status == 200
 
 
 def test_backups_and_restarts_keep_a_table_as_it_is(make_cluster):
@@ -187,6 +198,11 @@ def test_backups_and_restarts_keep_a_table_as_it_is(make_cluster):
     for query in ("", "existing=replace"):
         assert restore(copy.node, text, query).status == 200
         assert (copy.all(), copy.marks()) == (items.all(), ["strict", "table"])
+
+    copy.declare(COUNTER | STAMPS | {"later": {"default": 1}}, "existing=fill")
+    assert b"Remove the collection's schema" in restore(copy.node, text, "existing=replace").body
+    copy.send("DELETE", "/schema/current")
+    assert restore(copy.node, text, "existing=replace").status == 200 and copy.all() == items.all()
 
     text = text.replace(',"n":10', "")
     assert restore(unfinished.node, text, "edited=true").code == "documents_need_filling"

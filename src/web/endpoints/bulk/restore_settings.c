@@ -85,11 +85,15 @@ static bool declare_search(struct restored_settings *s, struct exchange *x, stru
 
 static bool propose_inspected_schema(const struct inspection *inspection, struct exchange *x, struct job *job,
                                      struct error *error) {
+  const char *remedy = "Correct or delete them";
+  if (stored_schema_is_table(replica_newest_schema(x->replica, inspection->collection).body))
+    remedy = "The cluster's own table may have added fields to them. Remove the collection's schema, and any "
+             "documents that are newer than the backup";
   if (inspection->violations_n > 0)
     return error_set(error, PROBLEM_DOCUMENTS_VIOLATE_SCHEMA,
                      "The strict schema was not restored, because it does not fit the names, types or times "
-                     "in %s of the collection's documents. Correct or delete them, and restore again.",
-                     GROUPED(inspection->violations_n));
+                     "in %s of the collection's documents. %s, and restore again.",
+                     GROUPED(inspection->violations_n), remedy);
   if (inspection->incomplete_n > 0 && !inspection->fills)
     return error_set(
         error, PROBLEM_DOCUMENTS_NEED_FILLING,

@@ -454,8 +454,10 @@ enum schema_result conformance_step(struct conformance *c, const struct exchange
     draft_close(draft);
     return SCHEMA_VALID;
   }
-  /* A check starts again if its document or a schema has changed since the last slice. */
-  if (c->stamp != d.stamp || c->text.at != draft->text.at || c->text.n != draft->text.n) {
+  /* A check starts again if its document or a schema has changed since the last slice. The schema on trial
+   * may also have been declared, which keeps the stamp. */
+  const bool has_lost_schema = c->is_in_trial ? d.trial == NULL : d.declared == NULL;
+  if (c->stamp != d.stamp || has_lost_schema || c->text.at != draft->text.at || c->text.n != draft->text.n) {
     begin_check(c, s, &d, draft->text, d.declared == NULL);
     draft_close(draft);
   }

@@ -140,7 +140,7 @@ static void check_unique_values(const struct exchange *x, struct inspection *s, 
   if (rejected.outcome == STORE_NOT_UNIQUE)
     snprintf(error.detail, sizeof error.detail,
              "Once completed, the document would have the same value as another in the unique index %.*s. "
-             "Give it a value of its own, or make the default null.",
+             "Give it a value of its own first. A new unique field can have null as its default.",
              (int)index.n, index.at);
   error.rule = "unique";
   count_violation(s, &error);

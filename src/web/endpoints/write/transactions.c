@@ -298,6 +298,21 @@ static uint64_t growth_bytes_of(const struct exchange *x, const struct operation
   return command->body.n > op->base.body.n ? command->body.n - op->base.body.n : 0;
 }
 
+/* Returns the bytes by which the writes shrink stored documents. That makes room under --max-data-bytes,
+ * since they take effect together. But the memory of the old versions is freed only later. */
+static uint64_t freed_bytes_of(struct exchange *x, const struct transaction *t) {
+  uint64_t bytes = 0;
+  if (x->api->data_bytes_max == 0 || x->view->memory_short != NULL) return 0;
+  for (size_t i = 0; i < t->operations_n; i++) {
+    const struct command *write = &t->operations[i].command;
+    const struct document_version old = newest_version(x, &t->operations[i]);
+    if (old.is_pending || old.revision == 0) continue;
+    bytes += old.body.n - smaller_of(old.body.n, write->body.n);
+    if (write->type == COMMAND_DELETE) bytes += write->collection.n + write->id.n;
+  }
+  return bytes;
+}
+
 /* A raise of the protocol version is for good, so a large transaction that would fail must not cause one.
  * Returns its first write whose precondition the stored documents do not meet, with the reason; or NULL. */
 static const struct operation *find_failing_write(struct exchange *x, const struct transaction *t,
@@ -337,8 +352,9 @@ static enum api_action propose(struct exchange *x, struct transaction *t, struct
   const struct operation *failing = find_failing_write(x, t, operations, &error);
   if (failing != NULL) return refuse_operation(x, t, failing->position, &error);
   /* Whether a write grows its document depends on the base. */
-  if (t->pending_index != 0 && !write_has_space(x, growth_bytes)) return confirm_refusal(x, t);
-  if (!write_require_space(x, growth_bytes)) return API_RESPONDED;
+  const uint64_t net_bytes = growth_bytes - smaller_of(growth_bytes, freed_bytes_of(x, t));
+  if (t->pending_index != 0 && !write_has_space(x, net_bytes)) return confirm_refusal(x, t);
+  if (!write_require_space(x, net_bytes)) return API_RESPONDED;
   if (t->stage == STAGE_CONFIRMING) return start_again(x, t); /* the stored documents accept the patches */
 
   assert(t->stage == STAGE_BUILDING && t->job.proposals_n == 0);

@@ -65,6 +65,30 @@ TEST(a_document_that_has_failed_a_trial_is_not_admitted_behind_its_schema) {
   fake_replica_free(x.replica);
 }
 
+TEST(a_check_that_has_begun_on_trial_ends_under_the_declared_schema) {
+  struct api_call call = {0};
+  struct exchange x = {.api = api_new(&(struct api_options){.routes = &endpoint_routes, .name = "a"}),
+                       .view = &(struct api_view){0},
+                       .replica = fake_replica_new(),
+                       .call = &call};
+  struct command put = {.type = COMMAND_PUT, .collection = slice_of("items"), .id = slice_of("a")};
+  struct schema *schema = schema_new(slice_of("false"));
+  struct schema_trial trial = {0};
+  struct draft draft = {.text = slice_of("{}")};
+  struct conformance conformance = {0};
+  struct error error;
+  size_t budget = 100000;
+  assert_int_equal(schema_compile(schema, &budget), SCHEMA_VALID);
+  assert_true(schema_trial_begin(&trial, &x, put.collection, schema, slice_of("false")));
+  assert_int_equal(conformance_step(&conformance, &x, &draft, &put, &(size_t){0}, &error), SCHEMA_MORE);
+  schema_trial_end(&trial);
+  declare(x.replica, "false");
+  assert_int_equal(conformance_step(&conformance, &x, &draft, &put, &budget, &error), SCHEMA_INVALID);
+  schema_release(schema);
+  api_free(x.api);
+  fake_replica_free(x.replica);
+}
+
 TEST(a_schema_that_this_version_cannot_compile_admits_nothing) {
   struct api_call call = {0};
   struct exchange x = {.api = api_new(&(struct api_options){.routes = &endpoint_routes, .name = "a"}),
