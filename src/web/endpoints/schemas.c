@@ -356,7 +356,9 @@ static enum api_action begin_filling(struct exchange *x, struct schema_change *c
 static enum api_action stop_filling(struct exchange *x, struct schema_change *c, const struct error *cause) {
   enum { ENTRY_WAIT_MS = 100 };
   if (c->give_up_ms == 0) c->give_up_ms = x->view->now_ms + WAIT_DEFAULT_MS;
-  if (cause->problem == PROBLEM_BUSY && x->view->now_ms < c->give_up_ms)
+  /* The memory of the replaced versions comes back only after a while. */
+  const bool lacks_memory = cause->problem == PROBLEM_STORE_FULL && x->view->memory_short != NULL;
+  if ((cause->problem == PROBLEM_BUSY || lacks_memory) && x->view->now_ms < c->give_up_ms)
     return job_await_next_entry(x, &c->job, ENTRY_WAIT_MS);
   /* The errors of a node that does not lead would say that nothing has taken effect. */
   const bool has_lost_lead = cause->problem == PROBLEM_NOT_LEADER || cause->problem == PROBLEM_NO_LEADER;

@@ -95,13 +95,13 @@ def test_values_and_operators(leader):
         assert send(leader, "GET", f"kept?{query}").code == "invalid_field", query
 
 
-@pytest.mark.parametrize("name, value, remedy", [("created", OFFSET, STORED), ("stauts", "open", "status")])
-def test_no_kind_of_write_stores_another_name_or_form(leader, name, value, remedy):
+def writes_of(name, value):
+    """Returns each kind of write that gives the field this value, as arguments for send()."""
     bad, lines = {name: value}, {"Content-Type": NDJSON}
     line = json.dumps({"id": "a", **bad})
     backup = '{"coracle_backup":1,"documents":1}\n{"collection":"kept","document":%s}\n{"end":true,"documents":1}\n'
     copy = [{"op": "add", "path": "/status", "value": value}, {"op": "copy", "from": "/status", "path": f"/{name}"}]
-    for write in (
+    return (
         ("PUT", "kept/a", bad), ("POST", "kept", bad), ("PATCH", "kept/a", bad), ("PATCH", "kept/a", copy),
         ("PATCH", "kept/b?create=true", bad), ("PATCH", "kept?n:eq=5&limit=1", bad),
         ("PATCH", "kept?n:eq=5&limit=all", bad), ("POST", "kept?existing=replace", line, lines),
@@ -109,18 +109,38 @@ def test_no_kind_of_write_stores_another_name_or_form(leader, name, value, remed
         ("POST", "kept?id=id", f"id,{name}\nb,{value}\n", {"Content-Type": "text/csv"}),
         ("POST", "/v1/transactions", {"operations": [{"method": "put", "path": "kept/a", "body": bad}]}),
         ("POST", "/v1/collections?existing=replace", backup % line, lines),
-    ):
+    )
+
+
+def test_no_kind_of_write_stores_another_name(leader):
+    for write in writes_of("stauts", "open"):
         answer = send(leader, *write).body.decode()
-        assert "schema_violated" in answer and f'\\"{remedy}\\"' in answer, write
+        assert "schema_violated" in answer and '\\"status\\"' in answer, write
     assert send(leader, "GET", "kept").json() == [{"id": "a", **KEPT}]
 
 
-def test_a_patch_compares_only_stored_times(leader):
-    for op, path, value in (("test", "/created", OFFSET), ("include", "/seen", OFFSET), ("exclude", "/seen", OFFSET),
-                            ("exclude", "/lines", {"at": OFFSET})):
+def test_each_kind_of_write_converts_a_time_with_a_zone_and_refuses_one_without(leader):
+    for write in writes_of("created", "2026-04-01T14:00:00"):
+        assert re.search("schema_violated|invalid_table", send(leader, *write).body.decode()), write
+    assert send(leader, "GET", "kept").json() == [{"id": "a", **KEPT}]
+    for write in writes_of("created", "2026-04-01T14:00:00+03:00"):
+        send(leader, *write)
+        times = [document["created"] for document in send(leader, "GET", "kept").json()]
+        send(leader, "DELETE", "kept")
+        send(leader, "PUT", "kept/a", KEPT)
+        assert "2026-04-01T11:00:00.000Z" in times, write
+
+
+def test_a_patch_compares_times_in_their_stored_form(leader):
+    for op, name, value, left in (("test", "created", OFFSET, STORED), ("include", "seen", OFFSET, [STORED]),
+                                  ("exclude", "seen", OFFSET, []),
+                                  ("exclude", "lines", {"sku": "oar", "at": OFFSET}, [])):
+        patch = json.dumps([{"op": op, "path": f"/{name}", "value": value}])
         for target in ("kept/a", "kept?n:eq=5&limit=all"):
-            refused = send(leader, "PATCH", target, [{"op": op, "path": path, "value": value}])
-            assert refused.code == "invalid_field" and STORED in refused.json()["detail"]
+            assert send(leader, "PATCH", target, patch.replace("+03:00", "")).code == "invalid_field"
+            assert send(leader, "PATCH", target, patch).status == 200
+            assert send(leader, "GET", "kept/a").json()[name] == left
+            send(leader, "PUT", "kept/a", KEPT)
     assert send(leader, "PATCH", "kept/a", [{"op": "test", "path": "/created", "value": STORED}]).status == 200
     assert send(leader, "PATCH", "kept/a", [{"op": "test", "path": "/created", "value": 1}]).code == "patch_test_failed"
 

@@ -96,6 +96,18 @@ static enum api_action finish(struct exchange *x, struct restore *r, size_t *bud
 
 /* ---- Batches ---- */
 
+/* The leader cannot take a document. If it is only busy, as with the memory of this restore's own log
+ * entries, the restore waits: sending the whole backup again would only cause the same shortage. */
+static enum api_action wait_or_stop(struct exchange *x, struct restore *r, uint64_t line,
+                                    const struct error *error) {
+  if (error->problem != PROBLEM_BUSY || r->attempts >= WAIT_DEFAULT_MS / BUSY_MS)
+    return restore_stop(x, r, line, error);
+  if (r->job.proposals_n > 0) return API_WAITING;
+  r->attempts++;
+  r->awaited = AWAITS_ROOM;
+  return job_await_next_entry(x, &r->job, BUSY_MS);
+}
+
 /* Continues to check the batch's next document. A violation of the schema rejects only its line. Sets
  * *is_full if the batch must be proposed without that document. */
 static enum api_action prepare(struct exchange *x, struct restore *r, struct bulk_writer *batch,
@@ -105,7 +117,7 @@ static enum api_action prepare(struct exchange *x, struct restore *r, struct bul
   const enum writer_status status = writer_prepare(batch, x, budget, &error);
   *is_full = status == WRITER_FULL;
   if (status == WRITER_MORE || status == WRITER_FULL) return API_WORKING;
-  if (status == WRITER_REFUSED) return restore_stop(x, r, next->line, &error);
+  if (status == WRITER_REFUSED) return wait_or_stop(x, r, next->line, &error);
   assert(status == WRITER_VIOLATION);
   rejections_add(&r->rejections, next->line, next->collection, next->id, &error);
   writer_drop_next(batch);
@@ -142,6 +154,8 @@ static enum api_action propose(struct exchange *x, struct restore *r, size_t *bu
   /* One batch must remain open for the next documents. */
   if (proposed + 1 == BATCHES_MAX || bytes >= BATCHES_BYTES_MAX) return API_WAITING;
   if (r->job.proposals_n > ENTRIES_MAX) return API_WAITING;
+  /* Each batch in the log holds several copies of its documents. */
+  if (r->job.proposals_n > 0 && x->view->memory_short != NULL) return API_WAITING;
   r->states[full] = BATCH_DUE;
   while (r->states[r->filled] != BATCH_OPEN) r->filled = (r->filled + 1) % BATCHES_MAX;
   return propose_due(x, r, full, budget);
