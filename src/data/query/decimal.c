@@ -104,15 +104,24 @@ void decimal_add_from_column(struct decimal *d, struct slice number) {
   const uint64_t word = column_read_word(number.at + minus, n), others = ~word & SCAN_ONES * DIGIT_BIT;
   const size_t integers = lowest_bit(others | bit_at(63)) / 8,
                fraction_at = (size_t)smaller_of(integers + 1, n);
-  if (others == 0 || n - fraction_at > 8) {
+  if (others == 0) {
     decimal_add_number(d, number);
     return;
   }
   const int64_t sign = 1 - 2 * (int64_t)minus;
   assert(integers > 0);
   d->limbs[UNITS_LIMB] += sign * join_digits(word << (64 - 8 * integers));
-  d->limbs[UNITS_LIMB - 1] +=
-      sign * 10 * join_digits(column_read_word(number.at + minus + fraction_at, n - fraction_at));
+  /* Each limb of the fraction takes a word of eight digits, and a ninth digit. */
+  const char *fraction = number.at + minus + fraction_at;
+  size_t left = n - fraction_at;
+  _Static_assert((int)COLUMN_WIDTH_MAX <= (int)DECIMAL_DIGITS_MAX, "the limbs take every digit");
+  for (size_t limb = UNITS_LIMB - 1;; limb--) {
+    const int64_t ninth = left >= LIMB_DIGITS ? fraction[LIMB_DIGITS - 1] - '0' : 0;
+    d->limbs[limb] += sign * (10 * join_digits(column_read_word(fraction, left)) + ninth);
+    if (left <= LIMB_DIGITS) break;
+    fraction += LIMB_DIGITS;
+    left -= LIMB_DIGITS;
+  }
   count_numbers(d, 1);
 }
 

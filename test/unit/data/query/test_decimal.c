@@ -2,6 +2,7 @@
 #include "filter/order.h"
 #include "query/decimal.h"
 #include "unit.h"
+#include "json/column.h"
 
 TEST(decimals_are_exact) {
   static const char *const rows[][3] = {
@@ -39,6 +40,24 @@ TEST(decimals_are_exact) {
   }
   decimal_write_average(many, text);
   assert_string_equal(text, "-999999999.999999999");
+}
+
+TEST(a_column_adds_fractions_of_any_length_exactly) {
+  enum { BYTES_BEFORE = 8 }; /* a column's value has them */
+  static const char *const texts[] = {"999999990.12345678987654321918273645546372819123",
+                                      "99999999-1234567.9876543211234567895647382915647",
+                                      "9999999912345678.9876543211234567895647382915647"};
+  char found[DECIMAL_TEXT_BYTES];
+  for (size_t i = 0; i < sizeof texts / sizeof *texts; i++) {
+    for (size_t n = 2; n <= COLUMN_WIDTH_MAX; n++) {
+      const struct slice number = {texts[i] + BYTES_BEFORE, n};
+      if (number.at[n - 1] == '.') continue;
+      struct decimal sum = {0};
+      decimal_add_from_column(&sum, number);
+      decimal_write_sum(sum, found);
+      assert_true(slice_is(number, found));
+    }
+  }
 }
 
 TEST(keys_add_the_same_as_their_numbers) {
