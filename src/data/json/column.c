@@ -28,8 +28,9 @@ static inline uint64_t find_byte(uint64_t word, char byte) {
 }
 
 /* Returns the narrowest set for a value, and looks at all bytes of a short one. The eight bytes before it
- * must be readable. */
-static inline enum column_rows classify(struct slice value, bool *is_ascii) {
+ * must be readable. A short value is also written to `copy`, with zeros up to a multiple of eight bytes. */
+__attribute__((always_inline)) static inline enum column_rows classify(struct slice value, char *copy,
+                                                                       bool *is_ascii) {
   const char first = value.at[0];
   /* In ASCII, the quote, the minus and the digits come up to '9'. Brackets and letters come after it. */
   if (value.n > COLUMN_WIDTH_MAX)
@@ -39,6 +40,7 @@ static inline enum column_rows classify(struct slice value, bool *is_ascii) {
   uint64_t all = 0, marks = 0;
   for (size_t at = 0; at < value.n; at += 8) {
     const uint64_t word = column_read_word(value.at + at, value.n - at);
+    memcpy(copy + at, &(uint64_t){htole64(word)}, sizeof word);
     all |= word;
     marks |= find_byte(word, is_number ? '.' : '\\');
   }
@@ -54,18 +56,29 @@ void column_fill(struct json_column *c, const void *bases, const struct value_po
                  uint64_t rows) {
   assert((rows & (c->rows[ROWS_KNOWN] | ~bits_below(c->capacity))) == 0);
   uint64_t present = 0, copied = 0, ascii = 0;
-  FOR_EACH_BIT (i, rows) {
-    c->positions[i] = positions[i];
-    present |= (uint64_t)(positions[i].bytes > 0) << i;
-  }
-  FOR_EACH_BIT (i, present) {
-    const struct slice value = {column_base(bases, i) + positions[i].offset, positions[i].bytes};
-    bool is_ascii = false;
-    c->rows[classify(value, &is_ascii)] |= bit_at(i);
-    if (value.n > c->width) continue;
-    memcpy(copy_of_row(c, i), value.at, value.n);
-    copied |= bit_at(i);
-    ascii |= (uint64_t)is_ascii << i;
+  /* Whole words are copied much faster than exact lengths, but they spill into the next rows. So the copies
+   * are gathered here, in rising order, and each run of rows then moves into the column. */
+  char copies[COLUMN_ROWS_MAX * COLUMN_WIDTH_MAX];
+  _Static_assert(COLUMN_WIDTH_MAX % 8 == 0, "the words of the last row fit");
+  const size_t width = c->width;
+  for (uint64_t left = rows; left != 0;) {
+    const size_t first = lowest_bit(left);
+    const uint64_t gaps = ~left & ~bits_below(first);
+    const size_t n = (gaps != 0 ? lowest_bit(gaps) : COLUMN_ROWS_MAX) - first;
+    memset(copies, 0, n * width);
+    for (size_t i = first; i < first + n; i++) {
+      c->positions[i] = positions[i];
+      if (positions[i].bytes == 0) continue;
+      const struct slice value = {column_base(bases, i) + positions[i].offset, positions[i].bytes};
+      bool is_ascii = false;
+      c->rows[classify(value, copies + (i - first) * width, &is_ascii)] |= bit_at(i);
+      present |= bit_at(i);
+      if (value.n > width) continue;
+      copied |= bit_at(i);
+      if (is_ascii) ascii |= bit_at(i);
+    }
+    memcpy(copy_of_row(c, first), copies, n * width);
+    left &= ~bits_below(first + n);
   }
   c->rows[ROWS_KNOWN] |= rows;
   c->rows[ROWS_PRESENT] |= present;
@@ -168,11 +181,11 @@ static inline int64_t key_of_number(struct slice number, bool is_integer) {
 struct compared_rows column_compare_numbers(const struct json_column *c, const void *bases, uint64_t rows,
                                             struct slice number) {
   struct compared_rows result = {0};
-  char padded[8 + COLUMN_WIDTH_MAX] = {0};
+  char padded[8 + COLUMN_WIDTH_MAX] = {0}, unused_copy[COLUMN_WIDTH_MAX];
   rows &= column_numbers(c);
   if (rows == 0) return result;
   if (number.n <= COLUMN_WIDTH_MAX) number.at = memcpy(padded + 8, number.at, number.n);
-  const enum column_rows kind = classify(number, &(bool){false});
+  const enum column_rows kind = classify(number, unused_copy, &(bool){false});
   if (kind != ROWS_PRESENT) {
     const int64_t bound = key_of_number(number, kind == ROWS_INTEGERS);
     FOR_EACH_BIT (i, rows) {
