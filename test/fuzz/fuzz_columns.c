@@ -9,7 +9,7 @@
 /* The vector code takes names of up to 62 bytes. */
 #define LONGEST_NAME "0123456789012345678901234567890123456789012345678901234567890x"
 
-static const char *const names[] = {"a", "b", "ab", "0", ":", "é", LONGEST_NAME, (LONGEST_NAME "x")};
+static const char *const names[] = {"a", "b", "ab", "0", "1", ":", "é", LONGEST_NAME, (LONGEST_NAME "x")};
 enum { NAMES = sizeof names / sizeof *names };
 
 static void write_number(struct fuzz_input *in, struct bytes *out) {
@@ -90,13 +90,16 @@ static void check_finding(struct slice text, const struct json_paths *paths, enu
   field_set_init(&set);
   set.variant = variant;
   for (size_t i = 0; i < paths->n; i++) field_set_add(&set, &paths->paths[i]);
-  field_set_find(&set, object);
-  for (size_t i = 0; i < paths->n; i++) {
-    const struct json_path *path = &paths->paths[i];
-    struct slice expected = object;
-    for (size_t k = 0; k < path->n; k++) expected = follow_step(expected, &path->steps[k]);
-    const struct slice found = set.finder.found[field_set_add(&set, path)];
-    FUZZ_CHECK(found.at == expected.at && (found.at == NULL || found.n == expected.n));
+  /* The later rounds begin with what the set remembers of the object. */
+  for (size_t round = 0; round < 3; round++) {
+    field_set_find(&set, object);
+    for (size_t i = 0; i < paths->n; i++) {
+      const struct json_path *path = &paths->paths[i];
+      struct slice expected = object;
+      for (size_t k = 0; k < path->n; k++) expected = follow_step(expected, &path->steps[k]);
+      const struct slice found = set.finder.found[field_set_add(&set, path)];
+      FUZZ_CHECK(found.at == expected.at && (found.at == NULL || found.n == expected.n));
+    }
   }
   free(copy);
 }

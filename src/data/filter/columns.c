@@ -150,6 +150,14 @@ struct filtered_rows columns_filter(struct evaluator *e, struct json_columns col
   return test_conditions(e, query_conditions(e->query), columns, rows, budget);
 }
 
+/* Unless the sieve only looks for a text, it must also find and compare a value. */
+size_t columns_sifting_cost(const struct query *q, size_t document_bytes) {
+  enum { VALUE_COST = 250 };
+  const struct condition *c = query_conditions(q);
+  if (c != NULL && c->op != OPERATOR_OR && needs_text(c)) return document_bytes;
+  return document_bytes + VALUE_COST;
+}
+
 /* ---- Orders ---- */
 
 static struct compared_rows compare_by_key(const struct query *q, const struct query_key *key,

@@ -13,8 +13,10 @@ enum {
   COLUMN_UNITS = 32,      /* for finding a column of a leaf */
   PARSE_START_UNITS = 16, /* for parsing a document, apart from its fields and bytes */
   FIELD_UNITS = 8,
+  LENGTH_UNITS = 16, /* for fetching the length of a long document before its text */
   PARSED_BYTES_PER_UNIT = 8,
   PREFETCHED_ROWS = 6,
+  LINE_BYTES = 64,
 };
 /* A batch cannot pause, so parsing it and testing it each get this much. */
 TUNABLE(BATCH_UNITS, 8192, 64, 8192);
@@ -22,6 +24,12 @@ TUNABLE(BATCH_UNITS, 8192, 64, 8192);
 TUNABLE(PARSED_BYTES_MAX, 60000, 100, 60000);
 /* A scan has this budget for filling the cache beside the sieve, and an eighth of its documents more. */
 TUNABLE(FILL_BUDGET_MIN, 65536, 64, 65536);
+
+/* What the parser will probably read of a document. */
+struct prefetching {
+  size_t head_bytes, tail_bytes;
+  bool needs_length; /* otherwise head_bytes count from the record's address, and there is no tail */
+};
 
 struct leaf_scan {
   struct column_cache *cache;
@@ -35,8 +43,9 @@ struct leaf_scan {
   uint64_t fill_budget;                                  /* its unit is the time to sift one document */
   size_t replaced, replaced_max;                         /* see choose_direction() */
   size_t usual_bytes;                                    /* that the parser passes in a document */
-  size_t rows_max;                                       /* of a batch; fewer while tests take long */
-  bool is_costly; /* even one row took too long, so the filter is left to the evaluator */
+  struct prefetching prefetching;
+  size_t rows_max; /* of a batch; fewer while tests take long */
+  bool is_costly;  /* even one row took too long, so the filter is left to the evaluator */
 
   /* The batch. */
   struct store_record *const *records;
@@ -66,6 +75,7 @@ struct leaf_scan *leaf_scan_new(const struct store_view *view, struct slice coll
   l->evaluator = evaluator;
   l->groups = groups;
   l->rows_max = COLUMN_ROWS_MAX;
+  l->prefetching.head_bytes = (size_t)2 * LINE_BYTES;
   l->are_matches_rare = sieve_pays(evaluator->rejected_n, evaluator->sifted_n);
   l->fill_budget = FILL_BUDGET_MIN + documents_n / 8;
   field_set_init(&l->fields);
@@ -104,17 +114,48 @@ static uint64_t rows_before(const struct leaf_scan *l, uint64_t rows) {
 
 /* ---- Filling columns ---- */
 
-/* Finds the positions of all paths in these rows. The batch ends early if that takes long. */
+/* The arguments are averages: the length of documents, and what the parser has read at each end of them. */
+static struct prefetching plan_prefetching(size_t document_bytes, size_t head_bytes, size_t tail_bytes) {
+  enum { HEADER_BYTES = 96, SHORT_BYTES_MAX = 320, PREFETCHED_BYTES_MAX = 1280 };
+  /* Fetching all of a short document is faster than waiting for its length. */
+  if (document_bytes <= SHORT_BYTES_MAX) {
+    if (tail_bytes > 0 || head_bytes > document_bytes) head_bytes = document_bytes;
+    return (struct prefetching){.head_bytes = HEADER_BYTES + head_bytes};
+  }
+  /* Documents differ, and are not aligned, so each end gets a half and one line more. */
+  struct prefetching p = {.needs_length = true};
+  if (head_bytes > 0)
+    p.head_bytes = (size_t)smaller_of(head_bytes * 3 / 2 + LINE_BYTES, PREFETCHED_BYTES_MAX);
+  if (tail_bytes > 0)
+    p.tail_bytes = (size_t)smaller_of(tail_bytes * 3 / 2 + LINE_BYTES, PREFETCHED_BYTES_MAX);
+  return p;
+}
+
+/* The numbers of lines do not depend on the record, which saves mispredicted branches. Unless it is inlined,
+ * GCC may drop the call as having no effect. */
+__attribute__((always_inline)) static inline void prefetch_record(const struct store_record *record,
+                                                                  struct prefetching p) {
+  if (!p.needs_length) {
+    for (size_t at = 0; at < p.head_bytes; at += LINE_BYTES) __builtin_prefetch((const char *)record + at);
+    return;
+  }
+  const struct slice body = store_record_body(record);
+  for (size_t at = 0; at < p.head_bytes; at += LINE_BYTES)
+    __builtin_prefetch(body.at + smaller_of(at, body.n));
+  for (size_t at = 0; at < p.tail_bytes; at += LINE_BYTES)
+    __builtin_prefetch(body.at + body.n - smaller_of(at, body.n));
+}
+
+/* Finds the positions of the selected paths in these rows. The batch ends early if that takes long. */
 static void parse_rows(struct leaf_scan *l, uint64_t rows, size_t *budget) {
-  enum { LINE_BYTES = 64, PREFETCHED_BYTES_MAX = 1024, HEADER_BYTES = 96 };
-  const size_t prefetched_bytes = HEADER_BYTES + (size_t)smaller_of(l->usual_bytes, PREFETCHED_BYTES_MAX);
   const size_t columns_n = l->fields.paths.n;
   uint64_t unfetched = rows;
-  size_t units = 0;
+  size_t units = 0, parsed_n = 0, document_bytes = 0, head_bytes = 0, tail_bytes = 0;
+  if (l->prefetching.needs_length) {
+    FOR_EACH_BIT (i, rows) __builtin_prefetch(&l->records[i]->body_bytes);
+  }
   for (size_t step = 0; rows != 0 && units < BATCH_UNITS; step++) {
-    const char *ahead = unfetched != 0 ? (const char *)l->records[take_first_row(l, &unfetched)] : NULL;
-    for (size_t at = 0; ahead != NULL && at < prefetched_bytes; at += LINE_BYTES)
-      __builtin_prefetch(ahead + at);
+    if (unfetched != 0) prefetch_record(l->records[take_first_row(l, &unfetched)], l->prefetching);
     if (step < PREFETCHED_ROWS) continue;
     const size_t row = take_first_row(l, &rows);
     const struct store_record *record = l->records[row];
@@ -126,20 +167,38 @@ static void parse_rows(struct leaf_scan *l, uint64_t rows, size_t *budget) {
     const size_t bytes = field_set_find(&l->fields, store_record_body(record));
     for (size_t c = 0; c < columns_n; c++)
       l->own[c]->positions[row] = position_of_value(record, l->fields.finder.found[c]);
+    if (l->prefetching.needs_length) units += LENGTH_UNITS;
+    parsed_n++;
+    document_bytes += record->body_bytes;
+    head_bytes += l->fields.head_bytes;
+    tail_bytes += l->fields.tail_bytes;
     l->usual_bytes = (7 * l->usual_bytes + bytes) / 8;
     units +=
         PARSE_START_UNITS + columns_n * FIELD_UNITS + bytes * (1 + columns_n / 4) / PARSED_BYTES_PER_UNIT;
   }
+  if (parsed_n > 0)
+    l->prefetching =
+        plan_prefetching(document_bytes / parsed_n, head_bytes / parsed_n, tail_bytes / parsed_n);
   RARE_IF(rows != 0, "parsing ends a batch within its leaf");
   l->left = rows_before(l, rows);
   budget_spend(budget, units);
 }
 
-/* The evaluator's sieve rejects a document sooner than it can be parsed. So while matches are rare, parsing
- * pays only if the columns are kept and will be read again. Even then a scan spends little more on it than
- * the cache has saved it, so that several scans share the cost. */
+/* The sieve reads a whole document, and the parser often only one end of it. But each name costs the parser
+ * about as much as so many bytes. */
+static bool is_sifting_faster(const struct leaf_scan *l) {
+  enum { NAME_COST = 160 };
+  if (l->fields.variant == JSON_SKIP_PORTABLE) return true;
+  const size_t document_bytes = l->records[lowest_bit(l->left)]->body_bytes;
+  return columns_sifting_cost(l->evaluator->query, document_bytes) <
+         bits_count(l->fields.selected) * NAME_COST + l->usual_bytes;
+}
+
+/* The evaluator's sieve often rejects a document sooner than it can be parsed. If matches are rare, parsing
+ * then pays only if the columns are kept and will be read again. Even then a scan spends little more on it
+ * than the cache has saved it, so that several scans share the cost. */
 static bool is_worth_parsing(struct leaf_scan *l) {
-  if (!l->are_matches_rare) return true;
+  if (!l->are_matches_rare || !is_sifting_faster(l)) return true;
   /* Filling one column takes about twice the time of sifting, and each further column adds a half. */
   const size_t cost = bits_count(l->left) * (3 + l->fields.paths.n) / 2;
   if (!column_cache_offers_space(l->cache) || l->has_new_path || l->fill_budget < cost) return false;
@@ -157,19 +216,23 @@ static bool load_columns(struct leaf_scan *l, const struct record_leaf *leaf, st
                          size_t *budget) {
   struct cached_leaf *cached = column_cache_open(l->cache, leaf, budget);
   uint64_t known = UINT64_MAX;
+  uint64_t incomplete = 0; /* bits: the columns that lack rows of the batch */
   bool lacks_column = false;
   l->unparsed = 0;
   l->rejected = 0;
   for (size_t c = 0; c < l->fields.paths.n; c++) {
     columns[c] = column_cache_find(cached, l->keys[c]);
     lacks_column |= columns[c] == NULL;
-    known &= columns[c] != NULL ? columns[c]->rows[ROWS_KNOWN] : 0;
+    const uint64_t its_known = columns[c] != NULL ? columns[c]->rows[ROWS_KNOWN] : 0;
+    known &= its_known;
+    if ((l->left & ~its_known) != 0) incomplete |= bit_at(c);
     if (columns[c] != NULL) l->unparsed |= columns[c]->rows[ROWS_TOO_LONG];
     budget_spend(budget, COLUMN_UNITS);
   }
   RARE_IF((l->left & ~known) == 0, "the cache has a whole batch");
   l->fill_budget += bits_count(l->left & known);
   if ((l->left & ~known) == 0) return true;
+  field_set_select(&l->fields, incomplete);
   if (lacks_column && !is_worth_parsing(l)) return false;
   parse_rows(l, l->left & ~known, budget);
   for (size_t c = 0; c < l->fields.paths.n; c++) {
@@ -207,6 +270,7 @@ static void sift_rows(struct leaf_scan *l, struct json_column *columns[], size_t
   l->left = rows_before(l, rows);
   l->are_matches_rare = sieve_pays(bits_count(l->rejected), bits_count(l->left));
   l->unparsed = 0;
+  field_set_select(&l->fields, UINT64_MAX);
   parse_rows(l, l->left & ~l->rejected, budget);
   for (size_t c = 0; c < l->fields.paths.n; c++) {
     columns[c] = empty_own_column(l, c);

@@ -322,9 +322,16 @@ TEST(a_full_cache_keeps_its_columns_until_others_are_asked_for_more) {
 
 TEST(rare_matches_fill_the_cache_only_when_asked_again) {
   struct world w = open_table(PLENTY);
-  const size_t sifted = units_of_count(&w, "a:eq");
-  assert_true(units_of_count(&w, "a:eq") > sifted / 2);
-  assert_true(units_of_count(&w, "a:eq") < sifted / 10);
+  const size_t sifted = units_of_count(&w, "a:prefix");
+  assert_true(units_of_count(&w, "a:prefix") > sifted / 2);
+  assert_true(units_of_count(&w, "a:prefix") < sifted / 10);
+  store_free(w.store);
+}
+
+TEST(rare_matches_fill_the_cache_at_once_if_sifting_is_no_faster) {
+  struct world w = open_table(PLENTY);
+  const size_t cold = units_of_count(&w, "a:eq");
+  assert_true(units_of_count(&w, "a:eq") < cold / 10);
   store_free(w.store);
 }
 
@@ -333,9 +340,9 @@ TEST(rare_matches_fill_the_cache_of_a_large_collection_over_several_scans) {
   for (size_t i = 0; i < (size_t)7 * TABLE_DOCUMENTS; i++)
     apply(&w, COMMAND_PUT, ITEMS, (size_t)10 * TABLE_DOCUMENTS + i, ROW);
   store_limit_column_cache(w.store, PLENTY);
-  const size_t sifted = units_of_count(&w, "a:eq");
+  const size_t sifted = units_of_count(&w, "a:prefix");
   size_t scans = 0;
-  while (units_of_count(&w, "a:eq") > sifted / 10) assert_true(++scans < 8);
+  while (units_of_count(&w, "a:prefix") > sifted / 10) assert_true(++scans < 8);
   assert_true(scans >= 3);
   store_free(w.store);
 }
