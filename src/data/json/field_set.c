@@ -189,7 +189,7 @@ FOR_EACH_VARIANT bool are_braces_balanced(compare_function *compare, const struc
     closed += bits_count(find_bytes(compare, p, at, '}') & counted);
     if (stop - at <= BLOCK_BYTES) break;
     in_string = -(strings >> 63);
-    at += BLOCK_BYTES + (escapes >> 63); /* no block begins within an escape */
+    at += BLOCK_BYTES + (escapes >> 63); /* an escaped byte is skipped with its backslash */
   }
   return opened == closed;
 }

@@ -39,6 +39,7 @@ struct leaf_scan {
   uint64_t keys[COLUMNS_MAX];                            /* of these paths in the cache */
   uint8_t of_query[COLUMNS_MAX], of_groups[COLUMNS_MAX]; /* the column of each of their paths */
   bool has_new_path;                                     /* no scan has lately wanted one of them */
+  bool may_use_reserve;                                  /* of the cache */
   bool are_matches_rare;                                 /* among the latest documents */
   uint64_t fill_budget;                                  /* its unit is the time to sift one document */
   size_t replaced, replaced_max;                         /* see choose_direction() */
@@ -88,6 +89,8 @@ struct leaf_scan *leaf_scan_new(const struct store_view *view, struct slice coll
     if (!column_cache_note_use(l->cache, collection, l->keys[c])) l->has_new_path = true;
     l->own[c] = memory_alloc(column_bytes(COLUMN_ROWS_MAX, 0));
   }
+  l->may_use_reserve =
+      !l->has_new_path && column_cache_fits_reserve(l->cache, documents_n * l->fields.paths.n);
   return l;
 }
 
@@ -214,7 +217,7 @@ static struct json_column *empty_own_column(struct leaf_scan *l, size_t c) {
 /* Sets columns that know all rows of the batch. Returns false if that is not worth the time. */
 static bool load_columns(struct leaf_scan *l, const struct record_leaf *leaf, struct json_column *columns[],
                          size_t *budget) {
-  struct cached_leaf *cached = column_cache_open(l->cache, leaf, budget);
+  struct cached_leaf *cached = column_cache_open(l->cache, leaf, l->may_use_reserve, budget);
   uint64_t known = UINT64_MAX;
   uint64_t incomplete = 0; /* bits: the columns that lack rows of the batch */
   bool lacks_column = false;

@@ -12,6 +12,7 @@ enum {
   CHUNK_BYTES = 128 * 1024, /* one mapping */
   CHUNKS_MAX = 16 * 1024,   /* offsets have 32 bits, and a process has at most 65,530 mappings */
   REFUSED_SIZES = 8,        /* the cache is emptied when it has refused so many times its size */
+  RESERVE_DIVISOR = 8,      /* the reserve is an eighth of the cache */
   USED_BITS = 4096,
   COLUMNS_MAX = 128, /* of one leaf; this bounds the work of rearranging them */
 };
@@ -22,7 +23,8 @@ struct column_cache {
   uint8_t key[STORE_HASH_KEY_BYTES];
   ARRAY_OF(char *) chunks;
   size_t bytes_max;
-  size_t used_bytes; /* the offset of the next allocation; offsets run through all chunks */
+  bool may_use_reserve; /* for the leaf that was opened last */
+  size_t used_bytes;    /* the offset of the next allocation; offsets run through all chunks */
   uint64_t refused_bytes;
   uint64_t used[USED_BITS / 64]; /* a bit for each collection and path that scans have wanted, by its hash */
   uint64_t version;              /* the latest that a leaf has got */
@@ -102,12 +104,22 @@ static void *address_of(const struct column_cache *cache, size_t offset) {
   return cache->chunks.at[offset / CHUNK_BYTES] + offset % CHUNK_BYTES;
 }
 
+static size_t usable_bytes(const struct column_cache *cache) {
+  if (cache->may_use_reserve) return cache->bytes_max;
+  return cache->bytes_max - cache->bytes_max / RESERVE_DIVISOR;
+}
+
+bool column_cache_fits_reserve(const struct column_cache *cache, uint64_t values_n) {
+  enum { SHORT_VALUE_BYTES = 8 }; /* with its position */
+  return values_n * SHORT_VALUE_BYTES <= cache->bytes_max / RESERVE_DIVISOR;
+}
+
 /* Returns NULL if the cache is full. */
 static void *allocate(struct column_cache *cache, size_t bytes) {
   assert(bytes % sizeof(uint64_t) == 0);
   const size_t rest_of_chunk = CHUNK_BYTES - cache->used_bytes % CHUNK_BYTES;
   const size_t offset = cache->used_bytes + (bytes > rest_of_chunk ? rest_of_chunk : 0);
-  if (offset + bytes > cache->bytes_max) return NULL;
+  if (offset + bytes > usable_bytes(cache)) return NULL;
   if (offset / CHUNK_BYTES == cache->chunks.n) {
     char *chunk = memory_map_cache(CHUNK_BYTES);
     if (chunk == NULL) return NULL;
@@ -141,9 +153,10 @@ void leaf_link_remove(struct leaf_link *link, size_t row, size_t n) {
 }
 
 struct cached_leaf *column_cache_open(struct column_cache *cache, const struct record_leaf *leaf,
-                                      size_t *budget) {
+                                      bool may_use_reserve, size_t *budget) {
   enum { CAPACITY_STEP = 8, SPARE_ROWS = 4, REARRANGING_UNITS = 64 };
   struct leaf_link *link = leaf->link;
+  cache->may_use_reserve = may_use_reserve;
   if (cache->version == VERSION_MAX) return NULL;
   if (cache->used_bytes > 0 && cache->refused_bytes > (uint64_t)REFUSED_SIZES * cache->used_bytes)
     empty(cache);
@@ -191,7 +204,7 @@ bool column_cache_note_use(struct column_cache *cache, struct slice collection, 
 
 bool column_cache_offers_space(struct column_cache *cache) {
   enum { USUAL_WIDTH = 8 };
-  if (cache->used_bytes + 2 * column_bytes(COLUMN_ROWS_MAX, COLUMN_WIDTH_MAX) <= cache->bytes_max)
+  if (cache->used_bytes + 2 * column_bytes(COLUMN_ROWS_MAX, COLUMN_WIDTH_MAX) <= usable_bytes(cache))
     return true;
   cache->refused_bytes += column_bytes(COLUMN_ROWS_MAX, USUAL_WIDTH);
   return false;

@@ -4,7 +4,8 @@
  * A write never touches the cache. The leaf only notes which of its rows have come and gone, and the next
  * scan rearranges the columns. Nothing is freed singly either. A full cache takes no more columns, so scans
  * of more data than it holds still find their first part. Once it has refused several times its size, it
- * starts again empty.
+ * starts again empty. A small collection would take very many scans to cause that, so the last part of the
+ * cache is a *reserve* for small scans that repeat.
  *
  * A store and its views share one cache. A pointer into it is valid until the next column_cache_open(), and
  * never across turns. */
@@ -27,10 +28,14 @@ struct column_cache *store_view_column_cache(const struct store_view *);
 uint64_t column_cache_key(const struct column_cache *, const struct json_path *);
 /* Notes that a scan wants a column of this collection. Returns true if one has lately wanted it before. */
 bool column_cache_note_use(struct column_cache *, struct slice collection, uint64_t key);
+/* Returns true if columns with so many values in all would about fit into the reserve. */
+bool column_cache_fits_reserve(const struct column_cache *, uint64_t values_n);
 /* Returns false, and counts a refusal, if the cache may have no space for a column. */
 bool column_cache_offers_space(struct column_cache *);
-/* Returns the leaf's columns, with the rows that the leaf has now. NULL means that the cache is full. */
-struct cached_leaf *column_cache_open(struct column_cache *, const struct record_leaf *, size_t *budget);
+/* Returns the leaf's columns, with the rows that the leaf has now. NULL means that the cache is full.
+ * `may_use_reserve` holds for all calls until the next leaf is opened. */
+struct cached_leaf *column_cache_open(struct column_cache *, const struct record_leaf *, bool may_use_reserve,
+                                      size_t *budget);
 /* Both accept NULL for the leaf. They return NULL if the column is missing, or if the cache is full. */
 struct json_column *column_cache_find(const struct cached_leaf *, uint64_t key);
 struct json_column *column_cache_add(struct column_cache *, struct cached_leaf *, uint64_t key, size_t width);

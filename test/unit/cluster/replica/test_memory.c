@@ -195,7 +195,7 @@ static void fill_cache(struct replica *r, uint64_t left_bytes) {
   replica_set_account(r, memory_account_of(0, 0, left_bytes));
   struct store_view *view = store_view_take_records(replica_store(r));
   const struct record_leaf leaf = record_tree_leaf_at(store_view_documents(view), 0);
-  assert_non_null(column_cache_open(store_view_column_cache(view), &leaf, &(size_t){0}));
+  assert_non_null(column_cache_open(store_view_column_cache(view), &leaf, false, &(size_t){0}));
   store_view_free(view);
 }
 

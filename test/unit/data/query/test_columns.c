@@ -24,6 +24,7 @@ struct world {
   struct random random;
   struct store *store;
   uint64_t cache_bytes;
+  struct slice collection; /* that scans read */
 };
 
 static size_t below(struct world *w, size_t limit) {
@@ -207,7 +208,7 @@ static size_t run(struct world *w, const struct selection *s, struct scan_goal g
   struct scan scan;
   struct groups groups;
   size_t units = 0;
-  scan_open(&scan, w->store, ITEMS, s, &goal);
+  scan_open(&scan, w->store, w->collection, s, &goal);
   if (s->grouping != NULL) groups_open(&groups, s->grouping, seed);
   struct group_walk *walk = s->grouping != NULL ? group_walk_new(&scan, &groups) : NULL;
   for (enum scan_result result = SCAN_MORE; result != SCAN_END;) {
@@ -262,7 +263,7 @@ TEST(columns_change_no_answer) {
   static const uint64_t limits[] = {0, PLENTY, (uint64_t)128 * KIB};
   const char *seeds = getenv("CORACLE_TEST_SEEDS");
   for (uint64_t n = 1; n <= (seeds != NULL ? strtoull(seeds, NULL, 10) : SEEDS); n++) {
-    struct world w = {{n}, store_new(seed), limits[n % 3]};
+    struct world w = {{n}, store_new(seed), limits[n % 3], ITEMS};
     for (size_t i = 0; i < DOCUMENTS; i++) put_document(&w, below(&w, (size_t)2 * DOCUMENTS));
     for (size_t i = 0; i < READS; i++) compare_read(&w, true);
     store_free(w.store);
@@ -276,7 +277,7 @@ enum { TABLE_DOCUMENTS = 20000 };
 #define ROW slice_of("{\"text\":\"" TEN("0123456789") "\",\"a\":1,\"b\":2}")
 
 static struct world open_table(uint64_t cache_bytes) {
-  struct world w = {.store = store_new(seed)};
+  struct world w = {.store = store_new(seed), .collection = ITEMS};
   for (size_t i = 0; i < TABLE_DOCUMENTS; i++) apply(&w, COMMAND_PUT, ITEMS, TABLE_DOCUMENTS + i, ROW);
   store_limit_column_cache(w.store, cache_bytes);
   return w;
@@ -317,6 +318,26 @@ TEST(a_full_cache_keeps_its_columns_until_others_are_asked_for_more) {
   assert_true(units_of_count(&w, "a:gt") < cold / 2);
   size_t scans = 0;
   while (units_of_count(&w, "b:gt") > cold / 2) assert_true(++scans < 20);
+  store_free(w.store);
+}
+
+TEST(a_small_busy_collection_gets_into_a_full_cache) {
+  enum { SMALL_DOCUMENTS = 1200 };
+  struct world w = open_table((uint64_t)128 * KIB);
+  for (size_t i = 0; i < SMALL_DOCUMENTS; i++)
+    apply(&w, COMMAND_PUT, slice_of("small"), TABLE_DOCUMENTS + i, ROW);
+  units_of_count(&w, "a:gt");
+  const size_t large = units_of_count(&w, "a:gt");
+
+  /* The second scan fills the reserve, and the third reads it. */
+  w.collection = slice_of("small");
+  const size_t cold = units_of_count(&w, "a:gt");
+  assert_true(units_of_count(&w, "a:gt") > cold / 2);
+  assert_true(units_of_count(&w, "a:gt") < cold / 3);
+
+  /* The large collection has kept its columns. */
+  w.collection = ITEMS;
+  assert_true(units_of_count(&w, "a:gt") <= large);
   store_free(w.store);
 }
 
