@@ -19,8 +19,7 @@ struct filtered_rows columns_filter(struct evaluator *, struct json_columns, uin
 struct compared_rows columns_compare(const struct query *, struct json_columns, uint64_t rows,
                                      const struct place *, size_t *budget);
 
-/* Estimates the time of evaluator_fails_by_bytes(), as the number of bytes that a search passes in that time.
- */
+/* Estimates the time of evaluator_fails_by_bytes(), in units of the time to pass one byte. */
 size_t columns_sifting_cost(const struct query *, size_t document_bytes);
 
 #endif

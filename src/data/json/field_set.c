@@ -144,6 +144,7 @@ FOR_EACH_VARIANT void take_value(compare_function *compare, struct pass *p, cons
 /* Returns the opening quote of a field with this name, if one is among the 64 bytes from `at` on. */
 FOR_EACH_VARIANT const char *search_block(compare_function *compare, struct pass *p, const char *at,
                                           struct slice name) {
+  assert(at != NULL && (size_t)(p->end - at) > BLOCK_BYTES + name.n);
   p->passed_bytes += BLOCK_BYTES;
   FOR_EACH_BIT (i, compare(at, 0, '"') & compare(at + name.n, 0, name.at[name.n - 1]) &
                        compare(at + name.n + 1, 0, '"')) {
@@ -235,11 +236,11 @@ FOR_EACH_VARIANT bool search_field(compare_function *compare, struct pass *p, st
 
 /* Returns the outermost names that are left to the pass. */
 FOR_EACH_VARIANT uint64_t search_fields(compare_function *compare, struct pass *p) {
-  enum { PAUSE_MAX = 255, SPARE_BYTES = 4 * BLOCK_BYTES, BYTES_PER_NAME_MIN = 80 };
+  enum { PAUSE_MAX = 255, SPARE_BYTES = 4 * BLOCK_BYTES, BYTES_PER_NAME_MIN = 48 };
   struct field_set *set = p->set;
   uint64_t left = set->outermost & set->selected;
   const size_t bytes = (size_t)(p->end - p->begin);
-  /* A search takes a little longer than a block of the pass. */
+  /* The pass is faster if the names come early, or close together. */
   if (!set->can_search || set->reach < bits_count(left) * BYTES_PER_NAME_MIN) return left;
   if (set->pause > 0) {
     set->pause--;

@@ -187,14 +187,14 @@ static void parse_rows(struct leaf_scan *l, uint64_t rows, size_t *budget) {
   budget_spend(budget, units);
 }
 
-/* The sieve reads a whole document, and the parser often only one end of it. But each name costs the parser
- * about as much as so many bytes. */
+/* The sieve reads a whole document, and the parser often only one end of it. But the parser has a fixed cost
+ * for the document and for each name. The unit is the time to pass one byte. */
 static bool is_sifting_faster(const struct leaf_scan *l) {
-  enum { NAME_COST = 160 };
+  enum { DOCUMENT_COST = 80, NAME_COST = 160 };
   if (l->fields.variant == JSON_SKIP_PORTABLE) return true;
   const size_t document_bytes = l->records[lowest_bit(l->left)]->body_bytes;
   return columns_sifting_cost(l->evaluator->query, document_bytes) <
-         bits_count(l->fields.selected) * NAME_COST + l->usual_bytes;
+         DOCUMENT_COST + bits_count(l->fields.selected) * NAME_COST + l->usual_bytes;
 }
 
 /* The evaluator's sieve often rejects a document sooner than it can be parsed. If matches are rare, parsing
@@ -218,12 +218,13 @@ static struct json_column *empty_own_column(struct leaf_scan *l, size_t c) {
 static bool load_columns(struct leaf_scan *l, const struct record_leaf *leaf, struct json_column *columns[],
                          size_t *budget) {
   struct cached_leaf *cached = column_cache_open(l->cache, leaf, l->may_use_reserve, budget);
+  const size_t columns_n = l->fields.paths.n;
   uint64_t known = UINT64_MAX;
   uint64_t incomplete = 0; /* bits: the columns that lack rows of the batch */
   bool lacks_column = false;
   l->unparsed = 0;
   l->rejected = 0;
-  for (size_t c = 0; c < l->fields.paths.n; c++) {
+  for (size_t c = 0; c < columns_n; c++) {
     columns[c] = column_cache_find(cached, l->keys[c]);
     lacks_column |= columns[c] == NULL;
     const uint64_t its_known = columns[c] != NULL ? columns[c]->rows[ROWS_KNOWN] : 0;
@@ -238,7 +239,7 @@ static bool load_columns(struct leaf_scan *l, const struct record_leaf *leaf, st
   field_set_select(&l->fields, incomplete);
   if (lacks_column && !is_worth_parsing(l)) return false;
   parse_rows(l, l->left & ~known, budget);
-  for (size_t c = 0; c < l->fields.paths.n; c++) {
+  for (size_t c = 0; c < columns_n; c++) {
     const struct value_position *positions = l->own[c]->positions;
     if (columns[c] == NULL)
       columns[c] = column_cache_add(l->cache, cached, l->keys[c],
