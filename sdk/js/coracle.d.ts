@@ -2,7 +2,7 @@
 
 import type {
   Checked, CheckedGrouping, CollectionOf, Expands, Found, Grouping, HasModel, HasNoModel, Listing, Model, ModelField,
-  ModelFilter, ModelGroup, ModelTarget, RankedGrouping, Selected, Written,
+  ModelFilter, ModelGroup, ModelTarget, RankedGrouping, Selected, Timestamp, Written,
 } from './models.js';
 
 export type { CollectionOf, DocumentOf, DraftOf, Model, ModelCollection, ModelField, ModelFilter } from './models.js';
@@ -291,12 +291,14 @@ export interface StandardJsonSchema {
  *  is the one for other collections. */
 export function jsonSchema(model: StandardJsonSchema, options?: { table?: boolean }): Record<string, any>;
 
-type TimeModel<WithDefault> = Model<Date | string | null | undefined> & { default(value: never): WithDefault };
+type TimeModel = Model<Date | string | null | undefined> & { optional(): unknown };
+type TimestampOf<M extends TimeModel> =
+  ReturnType<M['optional']> & (undefined extends M['_zod']['output'] ? unknown : Timestamp);
 /** Marks `z.date()` or `z.iso.datetime()` as the time at which a table has first stored the document. If old documents
- *  lack it, write `createdAt(z.date().nullable())`. */
-export function createdAt<WithDefault>(time: TimeModel<WithDefault>): WithDefault;
+ *  lack it, write `createdAt(z.date().nullable())`. `parse()` leaves a missing timestamp out. */
+export function createdAt<M extends TimeModel>(time: M): TimestampOf<M>;
 /** Like `createdAt`, for the time of the last write. */
-export function updatedAt<WithDefault>(time: TimeModel<WithDefault>): WithDefault;
+export function updatedAt<M extends TimeModel>(time: M): TimestampOf<M>;
 
 export interface SchemaOptions extends Abortable {
   /** Declare a table: a strict schema that also sets defaults and timestamps. It stays one, until `false`. */

@@ -20,8 +20,27 @@ export interface Model<Output = unknown> {
   readonly _zod: { readonly output: Output };
 }
 
+/** Marks a timestamp that the result of `parse()` may lack, but no stored document. It exists only as a type. */
+export interface Timestamp {
+  readonly '~timestamp': true;
+}
+type IsTimestamp<M> = M extends Timestamp ? true
+  : M extends { _zod: { def: { type: 'nullable' | 'readonly'; innerType: infer Inner } } } ? IsTimestamp<Inner>
+  : false;
+type TimestampNames<M> = M extends { _zod: { def: infer Def } }
+  ? Def extends { shape: infer Shape } ? { [K in keyof Shape]: IsTimestamp<Shape[K]> extends true ? K : never }[keyof Shape]
+    : Def extends { options: readonly (infer Option)[] } ? TimestampNames<Option>
+    : Def extends { left: infer Left; right: infer Right } ? TimestampNames<Left> | TimestampNames<Right>
+    : Def extends { innerType: infer Inner } | { out: infer Inner } ? TimestampNames<Inner>
+    : never
+  : never;
+type WithRequired<V, Names> = [Names] extends [never] ? V
+  : V extends unknown
+    ? Flat<{ [K in keyof V as Exclude<K, Names>]: V[K] } & { [K in Names & keyof V]: Exclude<V[K], undefined> }>
+  : never;
+
 /** A document as it is read. */
-export type DocumentOf<M extends Model> = Stored<M['_zod']['output']>;
+export type DocumentOf<M extends Model> = Stored<WithRequired<M['_zod']['output'], TimestampNames<M>>>;
 /** A document as it is written. It may lack its id, timestamps, nullable fields and fields with defaults. */
 export type DraftOf<M extends Model> = WithOptionalId<Written<M>>;
 type WithOptionalId<V> = V extends unknown ? Flat<Draft<V>> : never;

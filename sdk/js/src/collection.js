@@ -12,7 +12,7 @@ import { getByIds } from './ids.js';
 import { importDocuments } from './import.js';
 import { live } from './live.js';
 import { fetchPage, tooOld } from './matches.js';
-import { MODEL_KEY, fillForAdd, fillForPut, reviveDocument } from './model.js';
+import { MODEL_KEY, fillForAdd, fillForPut, reviveDocument, warnOfLostField } from './model.js';
 import {
   EXPIRY, FIELD_NAMES, FLAG, FUNCTION, NO_EXPAND, SORTING, WRITE, check, checkOptions, isOn, optionsOf, orWord, refused,
 } from './options.js';
@@ -146,6 +146,7 @@ export class Collection {
         const reply = await this.#read(id, { signal });
         const document = await change(reviveDocument(this, reply.body));
         if (!document) throw new TypeError('The function of update() must return the new document.');
+        warnOfLostField(this, reply.body, document);
         if (await turn.giveWay([key])) continue;
         try {
           const stored = await this.put(id, document, { ifRevision: revisionOf(reply), ...expiry, signal });

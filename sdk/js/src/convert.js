@@ -1,17 +1,20 @@
 // Turns a model into its JSON Schema. Documents are what the model puts out: they have its defaults, and no unknown
 // fields.
 
-import { constantOf, isStartTime, withoutComputedDefaults } from './defaults.js';
-import { copyOfPlainData } from './json.js';
+import { examineDefault, withoutComputedDefaults } from './defaults.js';
+import { copyOfPlainData, parse, stringify } from './json.js';
 import { FLAG, check, checkOptions, isOn, isPlainObject, optionsOf } from './options.js';
 import { correctZodPatterns } from './patterns.js';
-import { hasDefault, isTimestamp, rulesOf, unwrapped, withDefaults } from './zod.js';
+import {
+  childSchema, fieldNames, hasDefault, isTimestamp, layersOf, metaOf, namesNull, rulesOf, unwrapped, withDefaults,
+} from './zod.js';
 
 /** @import { Kind } from './options.js' */
 /** @import { Zod } from './zod.js' */
 
-/** `ifStrict` has the warnings that concern only a strict schema, and `computed` the fields with computed defaults.
- *  @typedef {{warnings: string[], ifStrict: string[], computed: Set<string>}} Findings */
+/** `ifStrict` has the warnings that concern only a strict schema. `withheld` has the steps to each field whose
+ *  default the table does not get, by the field's description.
+ *  @typedef {{warnings: string[], ifStrict: string[], withheld: Map<string, string[]>}} Findings */
 
 /** @type {Kind} */
 const SCHEMA = {
@@ -23,7 +26,7 @@ const JSON_SCHEMA = optionsOf('jsonSchema()', { table: FLAG }, 'It takes the opt
 /** zod's types that JSON lacks, and what to write instead. @type {Record<string, string | undefined>} */
 const REMEDIES_FOR_TYPES = {
   transform: 'Say what it returns, as in .transform(…).pipe(z.string())',
-  custom: 'Describe its JSON in place of z.custom() or z.instanceof(), or use z.unknown()',
+  custom: 'Replace z.custom() or z.instanceof(): use z.date() for a Date, describe the JSON, or use z.unknown()',
   map: 'Use z.record()',
   set: 'Use z.array()',
   undefined: 'Use .optional()',
@@ -33,13 +36,21 @@ const REMEDIES_FOR_TYPES = {
   function: 'Leave it out with .omit()',
 };
 
-/** Returns a name such as "lines.*.price" for a message. @param {(string | number)[]} path in a JSON Schema */
-function describeField(path) {
+export const DECLARE_CONSTANT = 'If it is a constant, add .meta({ default: VALUE }).';
+
+/** Returns the steps in a document, with * for any key. @param {(string | number)[]} path in a JSON Schema */
+function stepsOfField(path) {
   const steps = [];
   for (let i = 0; i < path.length; i++) {
-    if (path[i] === 'properties' || path[i] === 'prefixItems') steps.push(path[++i]);
+    if (path[i] === 'properties' || path[i] === 'prefixItems') steps.push(`${path[++i]}`);
     else if (path[i] === 'items' || path[i] === 'additionalProperties') steps.push('*');
   }
+  return steps;
+}
+
+/** Returns a name such as "lines.*.price" for a message. @param {(string | number)[]} path in a JSON Schema */
+function describeField(path) {
+  const steps = stepsOfField(path);
   return steps.length > 0 ? `The field "${steps.join('.')}"` : 'The model';
 }
 
@@ -69,27 +80,56 @@ function correctTime(model, json, field, isTable, findings) {
   }
 }
 
-/** Leaves a table only a constant default.
- *  @param {Zod} model @param {any} json @param {string} field @param {Findings} findings */
-function correctDefault(model, json, field, findings) {
-  if (!hasDefault(model)) return;
-  delete json.default;
+/** `value` is the default that a table gets: a constant, or what meta() declares.
+ *  @param {Zod} model @param {string} field @returns {{value?: unknown, isWithheld?: boolean, isDoubtful?: boolean}} */
+function defaultForTable(model, field) {
   const compute = () => withDefaults(model, undefined);
-  let constant;
   try {
-    if (compute() === undefined) return;
-    constant = constantOf(compute);
+    if (!hasDefault(model) || compute() === undefined) return {};
+    const declared = metaOf(model, 'default');
+    const { constant, isDoubtful } =
+      declared === undefined ? examineDefault(compute) : parse(stringify({ constant: declared }));
+    // zod cannot put out a number that a double would round, so the model fills that too.
+    const value = copyOfPlainData(constant);
+    return { value, isWithheld: value === undefined, isDoubtful };
   } catch (/** @type {any} */ cause) {
     throw new TypeError(`${field} has a default that cannot be stored. ${cause?.message}`, { cause });
   }
-  // zod cannot put out a number that a double would round, so the model fills that too.
-  json.default = copyOfPlainData(constant);
-  if (json.default !== undefined) return;
-  findings.computed.add(field);
-  if (isStartTime(compute)) {
-    findings.warnings.push(
-      `${field} defaults to the time at which the program started. Use createdAt(), or pass a function to default().`,
-    );
+}
+
+/** Looks at the fields from their object, since zod converts a schema that several fields share only once.
+ *  @param {Zod} model @param {(string | number)[]} path @param {Findings} findings */
+function findWithheldDefaults({ _zod: { def } }, path, findings) {
+  for (const name of fieldNames(def)) {
+    const [child, childPath] = [childSchema(def, name), [...path, 'properties', name]];
+    const field = describeField(childPath);
+    const { isWithheld, isDoubtful } = defaultForTable(child, field);
+    if (!isWithheld) continue;
+    findings.withheld.set(field, stepsOfField(childPath));
+    if (isDoubtful) {
+      findings.warnings.push(
+        `${field} has a default that is withheld from the table, since it looks like a time or a UUID from the ` +
+          `program's start. ${DECLARE_CONSTANT} Otherwise pass a function to default(), or use createdAt().`,
+      );
+    }
+    if (namesNull(child) && !child._zod.optout) {
+      findings.warnings.push(
+        `${field} becomes null in old documents and in writes without the model, since its default is withheld from ` +
+          `the table. ${DECLARE_CONSTANT} If null is right, add .meta({ default: null }).`,
+      );
+    }
+  }
+}
+
+/** createdAt() and updatedAt() add one optional() for parse(). Only a second one is the program's own.
+ *  @param {Zod} model @param {any} json */
+function requireTimestamps(model, json) {
+  if (!json.properties) return;
+  for (const [name, field] of Object.entries(model._zod.def.shape ?? {})) {
+    const optionals = layersOf(field).filter((layer) => layer._zod.def.type === 'optional');
+    if (optionals.length === 1 && optionals[0].meta?.()?.['x-timestamp']) {
+      json.required = [...new Set([...(json.required ?? []), name])];
+    }
   }
 }
 
@@ -117,13 +157,14 @@ const correctZod = (isTable, findings) => (subschema) => {
   correctZodPatterns(findings.warnings)(subschema);
   correctType(model, json, field);
   correctTime(model, json, field, isTable, findings);
+  requireTimestamps(model, json);
   if (isTable) {
-    correctDefault(model, json, field, findings);
+    if (hasDefault(model)) json.default = defaultForTable(model, field).value;
+    findWithheldDefaults(model, subschema.path, findings);
     addNullDefaults(model, json);
+  } else if (isTimestamp(model)) {
+    findings.warnings.push(`${field} is a timestamp, which only a table sets. Pass { table: true }.`);
   }
-  if (!isTimestamp(model)) return;
-  findings.computed.delete(field);
-  if (!isTable) findings.warnings.push(`${field} is a timestamp, which only a table sets. Pass { table: true }.`);
 };
 
 /** The result of z.toJSONSchema() has a hidden "~standard" too, but is meant as it is. @param {any} given */
@@ -133,7 +174,7 @@ export const isModel = (given) =>
 /** @param {string} call @param {any} given a Standard Schema, or a JSON Schema @param {boolean} isTable */
 export function convertModel(call, given, isTable) {
   /** @type {Findings} */
-  const findings = { warnings: [], ifStrict: [], computed: new Set() };
+  const findings = { warnings: [], ifStrict: [], withheld: new Map() };
   let schema = given;
   if (isModel(given)) {
     const { jsonSchema: converter, vendor } = given['~standard'];
@@ -144,7 +185,9 @@ export function convertModel(call, given, isTable) {
     if (vendor === 'zod') {
       schema = convert({ libraryOptions: { unrepresentable: 'any', override: correctZod(isTable, findings) } });
     } else {
-      schema = isTable ? withoutComputedDefaults(convert) : convert();
+      const warning = 'has a default that is withheld from the table, since it looks computed. Set it in each write.';
+      const warn = (/** @type {string[]} */ path) => findings.warnings.push(`${describeField(path)} ${warning}`);
+      schema = isTable ? withoutComputedDefaults(convert, warn) : convert();
     }
   }
   return { schema: check(`The first argument of ${call}`, SCHEMA, schema), ...findings };

@@ -8,7 +8,7 @@ import { sendNotingDoubt, unknownOutcome } from './doubt.js';
 import { newDocumentOf, query } from './encode.js';
 import { Conflict, CoracleError, Unavailable } from './errors.js';
 import { parse, stringify } from './json.js';
-import { fillForAdd } from './model.js';
+import { fillForAdd, fillForMerge } from './model.js';
 import { COUNT, ID, check, checkOptions, describeValue, optionsOf } from './options.js';
 import { backoffMs, newId, now, pause } from './time.js';
 
@@ -122,9 +122,8 @@ export async function importDocuments(db, collection, documents, options) {
   if (typeof documents !== 'object' || !documents?.[Symbol.iterator]) {
     throw new TypeError(`addAll() has got ${describeValue(documents)}, but takes an array of documents.`);
   }
-  // In a merge, a default would overwrite the stored value.
-  const fill = (/** @type {unknown} */ given) => (existing === 'merge' ? given : fillForAdd(collection, given));
-  const lines = Array.from(documents, (given, index) => lineOf(given, index, fill));
+  const fill = existing === 'merge' ? fillForMerge : fillForAdd;
+  const lines = Array.from(documents, (given, index) => lineOf(given, index, (each) => fill(collection, each)));
   const prefer = `change=${newId()}, ${newAttemptId()}`;
   const target = { path: collection.path + query({ expires_in: expiresIn, existing }), prefer };
   try {

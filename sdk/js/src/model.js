@@ -2,8 +2,9 @@
 // are read. Each function takes a collection or a name, and changes nothing if there is no model.
 
 import { documentOf, newDocumentOf, stepsOfPath } from './encode.js';
+import { warnOnce } from './errors.js';
 import { check } from './options.js';
-import { revive, reviveAt, rulesOf, unwrapped, withDefaults } from './zod.js';
+import { findLostField, hasDefault, revive, reviveAt, rulesOf, unwrapped, withDefaults } from './zod.js';
 
 /** @import { Kind } from './options.js' */
 /** @import { Transaction } from './transaction.js' */
@@ -16,9 +17,9 @@ export const MODEL_KEY = Symbol.for('coracle.model');
 export const MODEL = { takes: 'a schema of zod 4.2 or later', test: (value) => Boolean(value?._zod?.def) };
 /** @type {Kind} */
 const TIME_MODEL = {
-  takes: 'z.date() or z.iso.datetime(), which may be nullable()',
+  takes: 'z.date() or z.iso.datetime(), which may be nullable() or optional(), but has no default',
   test(value) {
-    if (!MODEL.test(value) || !value.meta) return false;
+    if (!MODEL.test(value) || !value.meta || hasDefault(value)) return false;
     const time = unwrapped(value);
     return time._zod.def.type === 'date' || rulesOf(time).some(({ format }) => format === 'datetime');
   },
@@ -30,12 +31,11 @@ export const modelOf = (collection) => collection?.[MODEL_KEY];
 /** Returns as much of z.object({ data }) as this client reads. @param {Zod} data */
 export const jobModel = (data) => ({ _zod: { def: { type: 'object', shape: { data } } } });
 
-/** The default serves only zod's own types and parse(). It reaches neither a JSON Schema nor a write.
+/** The field is optional for parse(), since a write would store any time that parse() made up.
  *  @param {'created' | 'updated'} kind @param {Zod} time */
 function timestampModel(kind, time) {
   check(`The argument of ${kind}At()`, TIME_MODEL, time);
-  const currentTime = () => revive(time, new Date().toISOString());
-  return time.default(currentTime).meta({ 'x-timestamp': kind, default: undefined });
+  return time.optional().meta({ 'x-timestamp': kind });
 }
 
 /** @param {Zod} time */
@@ -57,6 +57,22 @@ export function fillForPut(collection, given) {
   if (!model) return given;
   const document = documentOf(given);
   return { ...withDefaults(model, { id: null, ...document }), id: document.id };
+}
+
+/** A default would overwrite the stored value. But a document without an id is new.
+ *  @param {unknown} collection @param {any} given */
+export const fillForMerge = (collection, given) =>
+  modelOf(collection) && newDocumentOf(given).id === undefined ? fillForAdd(collection, given) : given;
+
+/** parse() removes the fields that a newer program has added. This only warns, since a migration removes such fields
+ *  on purpose. @param {{name: string}} collection @param {unknown} stored @param {object} updated */
+export function warnOfLostField(collection, stored, updated) {
+  const model = modelOf(collection);
+  const steps = model && findLostField(model, stored, { id: null, ...documentOf(updated) });
+  if (!steps) return;
+  const call = `update() of "${collection.name}"`;
+  const remedy = 'If parse() has removed it, parse only your changes, or use patch().';
+  warnOnce(`${call} drops the field "${steps.join('.')}", which the model does not know. ${remedy}`, call);
 }
 
 // ---- Reading

@@ -1,10 +1,10 @@
 // The calls for a collection's schema.
 
 import { findCurrentNode } from './cluster.js';
-import { convertModel, isModel } from './convert.js';
+import { DECLARE_CONSTANT, convertModel, isModel } from './convert.js';
 import { unknownOutcome } from './doubt.js';
-import { query } from './encode.js';
-import { Unavailable, hasCode } from './errors.js';
+import { query, stepsOfPath } from './encode.js';
+import { Conflict, Unavailable, hasCode } from './errors.js';
 import { tooOld } from './matches.js';
 import { modelOf } from './model.js';
 import { FLAG, TIMEOUT, checkOptions, isOn, optionsOf } from './options.js';
@@ -75,18 +75,33 @@ async function requestFilling(db, collection, request, parameters, timeoutSecond
 /** @param {unknown} flag */
 const optionalFlag = (flag) => (flag === undefined || flag === null ? undefined : isOn(flag));
 
+/** Explains each field that stored documents lack because its default was withheld. The node cannot know that.
+ *  @param {Map<string, string[]>} withheld @param {Partial<api.SchemaCheck>} [report] */
+function explainMissingFields(withheld, report) {
+  const missing = (report?.documents ?? [])
+    .filter(({ rule }) => rule === 'required')
+    .map(({ path }) => stepsOfPath(path));
+  const isMissing = (/** @type {string[]} */ steps) =>
+    missing.some((path) => path.length === steps.length && steps.every((step, i) => step === '*' || step === path[i]));
+  const explanation =
+    'is missing in stored documents, and its default was withheld from the table, since it looks computed. ' +
+    `${DECLARE_CONSTANT} Otherwise declare it with .optional() at its end, call update(id, (old) => old) with the ` +
+    'model for each document, and then remove .optional().';
+  return [...withheld].filter(([, steps]) => isMissing(steps)).map(([field]) => `${field} ${explanation}`);
+}
+
 /** Returns the warnings of the conversion and of the node, and prints them.
  *  @param {Collection} collection @param {ReturnType<typeof convertModel>} converted
  *  @param {Partial<api.SchemaCheck>} [report] */
-function printWarnings(collection, { warnings, ifStrict, computed }, report) {
+function printWarnings(collection, { warnings, ifStrict, withheld }, report) {
   const all = [...warnings];
   if (report?.strict) all.push(...ifStrict);
   if (!modelOf(collection)) {
     const remedy = 'Write through db.collection(name, { model }), which fills it.';
-    for (const field of computed) all.push(`${field} has a computed default, which a table cannot have. ${remedy}`);
+    for (const field of withheld.keys()) all.push(`${field} has a computed default, which a table cannot have. ${remedy}`);
   }
   // The node cannot know that the model makes the ids.
-  const makesIds = computed.has('The field "id"');
+  const makesIds = withheld.has('The field "id"');
   all.push(...(report?.warnings ?? []).filter((warning) => !(makesIds && warning.includes('but generated ids are'))));
   const distinct = [...new Set(all)];
   for (const warning of distinct) console.warn(`coracle: schema() of "${collection.name}": ${warning}`);
@@ -118,8 +133,12 @@ export async function declareSchema(db, collection, schema, options) {
     else reply = await requestSchema(db, collection, 'PUT', request, parameters);
   } catch (/** @type {any} */ error) {
     printWarnings(collection, converted, error?.problem); // An ignored "nullable" may be why documents are invalid.
-    throw error;
+    if (!hasCode(error, 'documents_violate_schema')) throw error;
+    const explanations = explainMissingFields(converted.withheld, { documents: error.problem.documents });
+    if (explanations.length === 0) throw error;
+    throw new Conflict({ ...error.problem, detail: `The schema was not declared. ${explanations.join(' ')}` });
   }
+  converted.warnings.push(...explainMissingFields(converted.withheld, reply?.body)); // for a dry run
   const warnings = printWarnings(collection, converted, reply?.body);
   const report = { ...reply?.body, warnings };
   if (warnings.length === 0) delete report.warnings;

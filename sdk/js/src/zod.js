@@ -10,7 +10,7 @@ const ZONED_TIME = /^\d{4}-\d\d-\d\dT\d\d:\d\d(:\d\d(\.\d+)?)?(Z|[+-]\d\d:\d\d)$
 const DEFAULT_TYPES = ['default', 'prefault', 'catch'];
 
 /** @param {unknown} value @returns {value is string} */
-export const isTimeText = (value) =>
+const isTimeText = (value) =>
   typeof value === 'string' && ZONED_TIME.test(value) && !Number.isNaN(Date.parse(value));
 
 /** Returns the schema that optional(), lazy(), a pipe or the like puts out. @param {Zod} schema @returns {Zod} */
@@ -19,12 +19,24 @@ const innerOf = ({ _zod: internals }) => internals.def.innerType ?? internals.de
 /** @param {Zod} schema @returns {Zod} */
 export const unwrapped = (schema) => (innerOf(schema) ? unwrapped(innerOf(schema)) : schema);
 
+/** Returns the schema and all that it wraps, from the outside in. @param {Zod} schema @returns {Zod[]} */
+export const layersOf = (schema) => (schema ? [schema, ...layersOf(innerOf(schema))] : []);
+
 /** Returns the definitions of a schema and of its checks. @param {Zod} schema */
 export const rulesOf = (schema) => [schema, ...(schema._zod.def.checks ?? [])].map((rule) => rule._zod.def);
 
+/** Returns what meta() has set, on the schema or on one that it wraps. @param {Zod} schema @param {string} name */
+export const metaOf = (schema, name) =>
+  layersOf(schema).map((layer) => layer.meta?.()?.[name]).find((value) => value !== undefined);
+
+/** @param {Zod} schema */
+export const isTimestamp = (schema) => Boolean(metaOf(schema, 'x-timestamp'));
+
 /** @param {Zod} schema @returns {boolean} */
-export const isTimestamp = (schema) =>
-  Boolean(schema) && (Boolean(schema.meta?.()?.['x-timestamp']) || isTimestamp(innerOf(schema)));
+export const namesNull = (schema) =>
+  layersOf(schema).some(
+    ({ _zod: { def, values } }) => def.type === 'nullable' || values?.has(null) || def.options?.some(namesNull),
+  );
 
 /** @param {Zod} schema @returns {boolean} */
 export function hasDefault(schema) {
@@ -34,10 +46,16 @@ export function hasDefault(schema) {
 }
 
 /** Returns the schema of a field or an element. @param {any} def @param {string} key @returns {Zod} */
-function childSchema(def, key) {
+export function childSchema(def, key) {
   if (def.type === 'object') return Object.hasOwn(def.shape, key) ? def.shape[key] : def.catchall;
   if (def.type === 'tuple') return def.items[Number(key)] ?? def.rest;
   return def.element ?? def.valueType;
+}
+
+/** Returns the fields of an object, or of a record that has every key of an enum. @param {any} def */
+export function fieldNames(def) {
+  if (def.type === 'record' && !def.partial) return Array.from(def.keyType._zod.values ?? [], String);
+  return Object.keys(def.shape ?? {});
 }
 
 /** Returns a function that tells whether a schema has one of these types at any depth. A walk skips the other parts.
@@ -61,7 +79,7 @@ function searchForTypes(types) {
 }
 
 const containsDefaults = searchForTypes(DEFAULT_TYPES);
-const needsReviving = searchForTypes(['date', 'bigint']);
+const needsReviving = searchForTypes(['date', 'bigint', 'number']);
 
 // ---- Unions
 
@@ -69,7 +87,7 @@ const needsReviving = searchForTypes(['date', 'bigint']);
 const TYPE_TESTS = {
   string: (value) => typeof value === 'string' || isDate(value),
   date: (value) => isTimeText(value) || isDate(value),
-  number: (value) => typeof value === 'number' || typeof value === 'bigint' || value instanceof Number,
+  number: (value) => typeof value === 'number' || value instanceof Number,
   bigint: (value) => typeof value === 'bigint' || Number.isInteger(value),
   boolean: (value) => typeof value === 'boolean',
   object: isPlainObject,
@@ -89,6 +107,7 @@ function countDifferences(schema, value) {
   if (def.type === 'never') return 1;
   if (def.type === 'union') return Math.min(...differencesOfOptions(def, value));
   if (def.type === 'intersection') return countDifferences(def.left, value) + countDifferences(def.right, value);
+  if (def.type === 'number' && typeof value === 'bigint') return 1; // z.bigint() fits better
   const hasType = TYPE_TESTS[def.type];
   if (!hasType) return 0;
   if (!hasType(value)) return Infinity;
@@ -121,6 +140,17 @@ function defaultOf(schema) {
   return def.type === 'default' ? def.defaultValue : schema.safeParse(undefined).data;
 }
 
+/** @param {any} def of an array or a tuple @param {unknown[]} given */
+function elementsWithDefaults(def, given) {
+  const elements = given.map((element, i) => withDefaults(childSchema(def, `${i}`), element));
+  for (const item of def.items?.slice(given.length) ?? []) {
+    const filled = withDefaults(item, undefined);
+    if (filled === undefined) break;
+    elements.push(filled);
+  }
+  return elements;
+}
+
 /** Returns a copy of the value in which missing fields have their defaults.
  *  @param {Zod} schema @param {any} given @returns {any} */
 export function withDefaults(schema, given) {
@@ -130,22 +160,41 @@ export function withDefaults(schema, given) {
   const { def } = unwrapped(schema)._zod;
   const branches = branchesFor(def, value);
   if (branches) return branches.reduce((filled, branch) => withDefaults(branch, filled), value);
-  if (Array.isArray(value)) return value.map((element, i) => withDefaults(childSchema(def, `${i}`), element));
+  if (Array.isArray(value)) return elementsWithDefaults(def, value);
   const fields = new Map(Object.entries(value));
-  for (const key of new Set([...fields.keys(), ...Object.keys(def.shape ?? {})])) {
+  for (const key of new Set([...fields.keys(), ...fieldNames(def)])) {
     const filled = withDefaults(childSchema(def, key), fields.get(key));
     if (filled !== undefined) fields.set(key, filled);
   }
   return Object.fromEntries(fields);
 }
 
-/** Turns parsed JSON into a Date or a bigint where the schema has one. Objects and arrays are changed in place.
+/** Returns the steps to a field that the schema does not know, and that only `before` has.
+ *  @param {Zod} schema @param {any} before @param {any} after @returns {string[] | undefined} */
+export function findLostField(schema, before, after) {
+  if (!schema || ![before, after].every((value) => isPlainObject(value) || Array.isArray(value))) return undefined;
+  const { def } = unwrapped(schema)._zod;
+  if (def.type === 'union') return findLostField(branchesFor(def, before)?.[0], before, after);
+  for (const key of Object.keys(before)) {
+    const child = childSchema(def, key);
+    if (def.type === 'object' && !child && !(key in after)) return [key];
+    const steps = findLostField(child, before[key], after[key]);
+    if (steps) return [key, ...steps];
+  }
+  return undefined;
+}
+
+/** Gives parsed JSON the schema's Dates, bigints and numbers. Objects and arrays are changed in place.
  *  @param {Zod} schema @param {any} value @returns {any} */
 export function revive(schema, value) {
   if (!needsReviving(schema) || value === undefined || value === null) return value;
   const { def } = unwrapped(schema)._zod;
   if (def.type === 'date') return isTimeText(value) ? new Date(value) : value;
   if (def.type === 'bigint') return Number.isInteger(value) ? BigInt(value) : value;
+  if (def.type === 'number' && typeof value === 'bigint') {
+    // It stays a bigint if a number would be written back with other digits.
+    return `${Number(value)}` === `${value}` ? Number(value) : value;
+  }
   const branches = branchesFor(def, value);
   if (branches) return branches.reduce((revived, branch) => revive(branch, revived), value);
   if (isPlainObject(value) || Array.isArray(value)) {

@@ -39,6 +39,8 @@ const Comment = z.object({
     return z.array(Comment).default([]);
   },
 });
+const weekday = new Intl.DateTimeFormat('en', { weekday: 'long' });
+const sharedKey = text.nullable().default(randomUUID);
 let lastSeat = 0;
 
 // Each row has the fields or the model, its smallest instance, what the stored one has besides, and the defaults of the
@@ -60,12 +62,23 @@ const STORED = {
     {}, { until: Date, bytes: 2 ** 30 }, [2 ** 30]],
   expense: [{ amount: z.coerce.number().positive(), day: text.default(() => nowAsText().slice(0, 10)) },
     { amount: 9.5 }, { day: String }, []],
-  budget: [{ year: z.int().default(started.getFullYear()), month: z.int().default(() => new Date().getMonth() + 1) },
+  budget: [{ year: z.int().default(() => new Date().getFullYear()), month: z.int().default(() => new Date().getMonth() + 1) },
     {}, { year: Number, month: Number }, []],
-  receipt: [{ code: text.default(() => `R-${Date.now().toString(36)}`), printed: text.default(started.toDateString()) },
+  receipt: [{ code: text.default(() => `R-${Date.now().toString(36)}`), printed: text.default(() => Date().slice(0, 3)) },
     {}, { code: String, printed: String }, []],
   trial: [{ arm: z.enum(['a', 'b']).default(() => (Math.random() < 0.5 ? 'a' : 'b')), seat: z.int().default(() => ++lastSeat) },
     {}, { arm: String, seat: Number }, []],
+  shift: [{
+    from: text.default(() => new Intl.DateTimeFormat('en', { timeStyle: 'short' }).format()),
+    day: text.default(() => weekday.format()), part: text.default(() => weekday.formatToParts()[0].value),
+    audited: z.boolean().default(() => Math.random() < 1e-9),
+  }, {}, { from: String, day: String, part: String, audited: Boolean }, []],
+  webhook: [{
+    api: text.default('2023-10-16').meta({ default: '2023-10-16' }).describe('Version'),
+    since: z.date().default(AT).meta({ default: AT }).optional(), key: sharedKey.meta({ default: null }),
+  }, {}, { api: '2023-10-16', since: AT, key: String }, ['2023-10-16', AT, null]],
+  galaxy: [{ mass: number, exact: number, either: number.or(z.bigint()) },
+    { mass: 2 ** 60, exact: 2n ** 60n + 1n, either: 10n ** 18n }, {}, []],
   settings: [{ alerts: z.object({ mail: z.boolean().default(true), from: text.default('08:00') }).prefault({}) },
     {}, { alerts: { mail: true, from: '08:00' } }, [true, '08:00', { mail: true, from: '08:00' }]],
   upload: [{ audit: z.object({ at: text.datetime().default(nowAsText), version: z.int().default(1) }).default({}) },
@@ -93,7 +106,13 @@ const STORED = {
 
 // The fields or the model, and what the declaration says in a warning or an error.
 const NAMED = {
-  category: [{ added: z.date().default(started) }, /"added" defaults to the time at which the program started/],
+  category: [{ added: z.date().default(started) }, /"added".*withheld.*program's start/],
+  season: [{ year: z.int().default(started.getFullYear()), day: text.default(started.toDateString()) }, /"year".*"day"/],
+  device: [{ key: z.uuid().default(randomUUID()) }, /"key".*withheld.*pass a function/],
+  batch: [{ code: text.default(`B-${Date.now().toString(36)}`) }, /"code".*withheld.*pass a function/],
+  pinned: [{ api: text.default('2023-10-16').nullable() }, /"api" becomes null.*\.meta\(/],
+  pair: [{ left: sharedKey, right: sharedKey }, /"left" becomes null.*"right" becomes null/],
+  birthday: [{ on: z.instanceof(Date) }, /"on".*z\.date\(\)/],
   tenant: [{ id: z.uuid() }, /id.* is a UUID/],
   drizzleSerial: [createSelectSchema(articles), /id.* must be an integer/],
   meeting: [{ begins: z.iso.datetime({ precision: 0 }) }, /begins.*precision/],
@@ -139,6 +158,16 @@ for (const [name, [fields, advice]] of Object.entries(NAMED)) {
   });
 }
 
+test("the model fills an enum's record and a tuple's end as zod does, though the table cannot", async () => {
+  const [keys, count] = [z.enum(['a', 'b']), z.int().default(0)];
+  const model = z.object({
+    all: z.record(keys, count), some: z.partialRecord(keys, count), range: z.tuple([number, count, number.optional()]),
+  });
+  const [tallies, given] = [open('tally', model), { all: { a: 5 }, some: {}, range: [1] }];
+  assert.match((await tallies.schema(model, { table: true })).warnings[0], /"all\.KEY".* is ignored/);
+  assert.deepEqual(await tallies.add({ id: 'a', ...given }), { id: 'a', ...model.parse(given) });
+});
+
 test('the rules hold for a table when a later call omits the option, and for no other schema', async () => {
   const model = z.object({ at: z.iso.datetime().default(nowAsText), n: z.int().default(1) });
   const collection = open('later');
@@ -174,14 +203,17 @@ test('a timestamp needs a time and a table, and has no default in any JSON Schem
   assert.throws(() => createdAt(z.number()), /must be z\.date\(\) or z\.iso\.datetime\(\)/);
   const model = z.object({ created: createdAt(z.iso.datetime()) });
   assert.deepEqual([z.toJSONSchema(model), jsonSchema(model, { table: false })].flatMap(defaultsIn), []);
-  assert.equal(typeof model.parse({}).created, 'string');
+  assert.throws(() => createdAt(z.date().default(started)), /has no default/);
+  assert.deepEqual([model.parse({}), jsonSchema(model).required], [{}, ['created']]);
   assert.match((await open('no-table').schema(model)).warnings[0], /"created" is a timestamp, which only a table sets/);
 });
 
-test("another library's computed defaults stay out of a table too", () => {
+test("another library's computed defaults stay out of a table too", (t) => {
+  const { mock } = t.mock.method(console, 'warn');
   const withDefault = (value) => v.optional(v.string(), value);
   const model = v.object({ key: withDefault(() => randomUUID()), default: withDefault(nowAsText), state: withDefault('new') });
   assert.deepEqual(jsonSchema(toStandardJsonSchema(model)).properties, {
     key: { type: 'string' }, default: { type: 'string' }, state: { type: 'string', default: 'new' },
   });
+  assert.match(mock.calls[0].arguments[0], /"key".*withheld/);
 });

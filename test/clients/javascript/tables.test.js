@@ -131,6 +131,7 @@ test('writes get computed defaults, but keep their ids, their arguments and merg
   assert.ok(made.every((id) => id.startsWith('made-')) && all.every(({ created }) => created instanceof Date));
   assert.equal(new Set(all.map((task) => task.key)).size, 6);
   assert.deepEqual([all[2].created, all[5].key, all[5].points], [AT, key, 3]);
+  assert.match((await tasks.addAll([empty], { existing: 'merge' }))[0], /^made-/);
   assert.throws(() => db.collection('t-defaults', { model: {} }), /must be a schema of zod/);
 });
 
@@ -217,6 +218,56 @@ test('old documents need nullable timestamps', LIMIT, async (t) => {
   await notes.addAll([{ id: 'new' }]);
   const [old, added] = await notes.getMany(['old', 'new']);
   assert.deepEqual([old.created, added.created instanceof Date], [null, true]);
+});
+
+test('nullable and optional timestamps fit old documents, and parse() invents none', LIMIT, async (t) => {
+  const db = await connect(t);
+  for (const [i, [created, unknown]] of [
+    [createdAt(z.date().nullable()), null], [createdAt(z.iso.datetime()).nullable(), null],
+    [createdAt(z.date().optional())], [createdAt(z.iso.datetime().nullish())], [createdAt(z.date()).optional()],
+  ].entries()) {
+    const model = z.object({ n: z.int(), created, updated: updatedAt(z.date().optional()) });
+    const notes = db.collection(`t-parsed-${i}`, { model });
+    await notes.put('a', { n: 1 });
+    await notes.schema(model, { table: true, existing: 'fill' });
+    assert.equal((await notes.update('a', (old) => model.parse({ ...old, n: 2 }))).created, unknown);
+    assert.equal((await notes.put('a', model.parse({ n: 3 }))).created, unknown);
+    const added = await notes.add(model.parse({ n: 4 }));
+    assert.deepEqual(new Date(added.created), added.updated);
+  }
+});
+
+test('a new field with a withheld default is named, and both remedies work', LIMIT, async (t) => {
+  t.mock.method(console, 'warn', () => {});
+  const db = await connect(t);
+  const [api, key] = [z.string().default('2023-10-16'), z.uuid().default(randomUUID)];
+  const modelWith = (fields) => z.object({ lines: z.array(z.object(fields)) });
+  const orders = db.collection('t-withheld', { model: modelWith({ api, key }) });
+  await db.collection(orders.name).put('a', { lines: [{}, {}] });
+  const fill = (fields, dryRun) => orders.schema(modelWith(fields), { table: true, existing: 'fill', dryRun });
+  const refusal = { name: 'Conflict', status: 409, code: 'documents_violate_schema' };
+  await assert.rejects(fill({ api }), { ...refusal, message: /"lines\.\*\.api".*withheld.*\.meta\(/ });
+  await assert.rejects(fill({ n: z.int(), key: key.optional() }), { ...refusal, message: /needs a default/ });
+  assert.match((await fill({ key }, true)).warnings[0], /"lines\.\*\.key".*withheld.*\.optional\(/);
+  const constant = api.meta({ default: '2023-10-16' });
+  await fill({ api: constant, key: key.optional() });
+  assert.deepEqual((await orders.get('a')).lines[0], { api: '2023-10-16' });
+  for await (const { id } of orders.list()) await orders.update(id, (old) => old);
+  await fill({ api: constant, key });
+  assert.equal(new Set((await orders.get('a')).lines.map((line) => line.key)).size, 2);
+});
+
+test("an older program's update() keeps a new field, or warns that it drops it", LIMIT, async (t) => {
+  const { mock } = t.mock.method(console, 'warn', () => {});
+  const db = await connect(t);
+  const Old = z.object({ n: z.int(), lines: z.array(z.object({})) });
+  await declare(db, 't-older', Old.extend({ lines: z.array(z.object({ tax: z.int().default(0) })) }));
+  const orders = db.collection('t-older', { model: Old });
+  await orders.put('a', { n: 1, lines: [{ tax: 9 }] });
+  const { lines } = await orders.update('a', (old) => ({ ...old, ...Old.pick({ n: true }).parse({ n: 2 }) }));
+  assert.deepEqual([lines, mock.calls.length], [[{ tax: 9 }], 0]);
+  await orders.update('a', (old) => Old.parse(old));
+  assert.match(mock.calls[0].arguments[0], /drops the field "lines\.0\.tax"/);
 });
 
 const Mail = z.object({ at: z.date(), key: z.string().default(randomUUID) });

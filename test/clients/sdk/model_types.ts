@@ -42,6 +42,15 @@ const Mail = z.object({ at: z.date(), copies: z.int().default(1) });
 const mail = db.queue('mail', { model: Mail });
 const now = new Date();
 
+const Note = z.object({ created: createdAt(z.date().optional()), updated: updatedAt(z.date()).describe('').nullable() });
+
+export async function timestamps(note: DocumentOf<typeof Note>) {
+  typeOf([note.created, note.updated] as const).is<readonly [Date | undefined, Date | null]>();
+  typeOf(Order.parse({}).created).is<Date | undefined>();
+  await orders.add(Order.parse({}));
+  await orders.update('a', (old) => Order.parse(old));
+}
+
 export async function writes() {
   await orders.schema(jsonSchema(Order), { table: true, existing: 'fill' });
   const draft: DraftOf<typeof Order> = { user: 'ada' };
