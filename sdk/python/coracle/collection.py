@@ -17,24 +17,25 @@ from .arguments import (
 )
 from .buckets import Buckets
 from .calls import _Awaiting, _Blocking, _call, _loop
-from .clock import _backoff_seconds
+from .clock import _backoff_seconds, _new_id
 from .cluster import _MINIMAL, _Cluster
 from .cursors import _paginate
-from .documents import _dump_in_patch, _returned_document, _updated
+from .documents import _dump_in_patch, _load_written, _returned_document, _try_read, _updated
 from .errors import Conflict, CoracleError, Document, Unavailable, _ignoring, _is_final, _unavailable
 from .filters import Filter
 from .guards import _check_delete, _pass_on_warning
 from .hidden import _InstanceState
 from .ids import _get_by_ids
 from .imports import _import
+from .layouts import _layout_of, _unknown_paths
 from .lists import Changes, _check_unstored, _DistinctPages, _find_current_node, _follow, _Pages
 from .live import Window, _live, _live_window, _window_query
-from .loading import _load_document
+from .loading import _has_id_alias, _load_document
 from .matches import _changes_query, _collection_path, _send_change, _too_old
 from .messages import Reply
 from .model_schemas import Schema
 from .models import _dump_model, _is_model
-from .names import _listed_paths, _patch_paths, _UnstoredName, _unstored_names, _warn_of_hidden_changes
+from .names import _filter_paths, _listed_paths, _patch_paths, _UnstoredName, _unstored_names, _warn_of_hidden_changes
 from .patches import Patch, _EncodedPatch, _may_remove_fields, _pointer
 from .queries import (
     Collation, CursorPage, Expand, Page, Row, Scored, T, Words, _collection_name, _count_query, _document_path,
@@ -42,7 +43,7 @@ from .queries import (
     _ranked, _with_unstored,
 )
 from .reads import _explain, _read_together
-from .replays import _replayed_document
+from .replays import _completed_document, _replayed_document
 from .schemas import SchemaCheck, _declare_schema, _request_schema
 from .signatures import _First, _Get, _Later, _List, _Paginate, _Stream
 from .silence import _Silence
@@ -72,6 +73,10 @@ class _Collection(_Named[T]):
 
     def _load(self, document: object) -> T:
         return cast(T, _load_document(self._model, document))
+
+    async def _is_table(self) -> bool:
+        await self._db._schema_kinds.load(self._db, {self.name})
+        return self._db._schema_kinds.of(self.name) == "table"
 
     # ---- One document
 
@@ -112,12 +117,23 @@ class _Collection(_Named[T]):
     async def add(self, document: T, *, expires_in: int | None = None) -> T:
         """Stores a new document, and returns it. The cluster makes an id if it has none."""
         body = _returned_document(self._db, self._model, document)
+        await self._check_readable(document, body.get("id"))
         reply = await self._db._request("POST", self._path + _query(**_write_options(expires_in)), body)
-        if reply.body:
-            return self._load(reply.body)
-        if body.get("id") is None:
+        if not reply.body and body.get("id") is None:
             body = {**body, "id": reply.headers.get("Location", "").rpartition("/")[2]}
-        return self._load(await _replayed_document(self._db, self.name, body["id"], body, reply))
+        stored = reply.body or await _replayed_document(self._db, self.name, body["id"], body, reply)
+        return cast(T, _load_written(self._db, self._model, stored, body))
+
+    async def _check_readable(self, document: object, id: Id | None) -> None:
+        """In a table, raises the model's error before the write. _returned_document() checks only its own instances."""
+        if self._model is None or type(document) is self._model or not await self._is_table():
+            return
+        body = dict(_returned_document(self._db, None, document, id))
+        if body.get("id") is None:
+            body["id"] = _new_id() if id is None else _name(id)
+        if isinstance(_try_read(self._db, self._model, body), Exception):  # The table may add what is missing.
+            completed = await _completed_document(self._db, _document_path(self, body["id"]), body)
+            _load_written(self._db, self._model, completed, body)
 
     @_call
     async def put(
@@ -125,13 +141,16 @@ class _Collection(_Named[T]):
         if_revision: int | None = None, if_missing: bool = False,
     ) -> T:
         """Creates or replaces the document. Without `expires_in`, it becomes permanent."""
-        return await self._put(id, document, _write_options(expires_in, renew), _conditions(if_revision, if_missing))
+        options, conditions = _write_options(expires_in, renew), _conditions(if_revision, if_missing)
+        await self._check_readable(document, id)
+        return await self._put(id, document, options, conditions)
 
     async def _put(self, id: Id, document: object, options: Document, conditions: dict[str, str]) -> T:
         path = f"{self._path}/{_segment(id)}{_query(**options) if options else ''}"
         body = _returned_document(self._db, self._model, document, id)
         reply = await self._db._request("PUT", path, body, headers=conditions)
-        return self._load(reply.body or await _replayed_document(self._db, self.name, id, body, reply))
+        stored = reply.body or await _replayed_document(self._db, self.name, id, body, reply)
+        return cast(T, _load_written(self._db, self._model, stored, body))
 
     @_call
     async def patch(
@@ -197,7 +216,10 @@ class _Collection(_Named[T]):
     async def _changed(self, stored: Document, change: Callable[[T], object]) -> object:
         """Returns the document that update() stores. It keeps the fields that a model does not know."""
         old = self._load(copy.deepcopy(stored) if self._model else stored)
-        before = _InstanceState(old, _dump_model(old)) if self._model else None
+        before = None
+        if self._model:
+            in_arrays = [path for path in _unknown_paths(_layout_of(self._model), stored) if int in map(type, path)]
+            before = _InstanceState(old, _dump_model(old), in_arrays if in_arrays and await self._is_table() else ())
         new = await self._db._runtime.resolve(change(old))
         if new is None:
             raise TypeError("The function of update() must return the new document.")
@@ -359,7 +381,7 @@ class _Collection(_Named[T]):
         # The limit is always sent, since a DELETE without any parameter would drop the collection.
         limit = str(limit) if limit is None else limit if limit == "all" else _count("limit", limit, "all")
         seconds = _timeout("timeout_seconds", seconds)
-        await _check_unstored(self._db, query)
+        await self._check_filter(query)
         method, changes = ("PATCH", await self._checked_body(query, patch)) if patch else ("DELETE", None)
 
         def send(url: str, body: object) -> Awaitable[Reply]:
@@ -367,6 +389,16 @@ class _Collection(_Named[T]):
 
         await _find_current_node(self._db, self.name)
         return int((await _send_change(query.with_parameters(limit=limit), changes, send)).body["changed"])
+
+    async def _check_filter(self, query: _Query) -> None:
+        """Refuses a change whose filter would miss a value that the model shows."""
+        await _check_unstored(self._db, query)
+        if not self._model or not _has_id_alias(self._model):
+            return
+        if ("_id",) in _filter_paths(query.selection.whole, with_exists=False) and await self._is_table():
+            without = _count_query(self._db, self.name, {"_id": {"isNull": True}}, None, None)
+            if (await _Pages(self._db, without).all()).total:
+                raise TypeError('Nothing was changed, since some documents have no id in "_id". Filter on "id".')
 
     async def _checked_body(self, query: _Query, patch: _EncodedPatch) -> object:
         """Checks the patch's dotted names against a sample of the documents that could give them another meaning."""
@@ -389,7 +421,7 @@ class _Collection(_Named[T]):
         query = _matches_to_change(self._db, self, filter, q, search, sort, collation, changes)
         query = query.with_parameters(limit=1, **_write_options(expires_in, renew))
         patch = await self._prepare_patch(changes)
-        await _check_unstored(self._db, query)
+        await self._check_filter(query)
         return await _send_change(query, await self._checked_body(query, patch), self._send_claim)
 
     async def _send_claim(self, path: str, body: object) -> tuple[T, int] | None:

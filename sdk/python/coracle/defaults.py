@@ -1,7 +1,7 @@
 """Decides which defaults of a model become the defaults of a table, and warns of fields that a table cannot store.
 
 A table gets only constant defaults, in the form in which the client stores them. A field with any other default is
-required, and the model fills it."""
+required, and the model fills it. A field stays missing where a default or null would change what the model reads."""
 
 from __future__ import annotations
 
@@ -16,7 +16,8 @@ from enum import Enum
 from typing import Any, NamedTuple, get_origin
 
 from .errors import Document, _is_from_signal
-from .layouts import _ABSENT
+from .layouts import _ABSENT, _layout_of
+from .loading import _has_id_alias
 from .models import _is_model, _pydantic_dumps, _with_own_forms
 from .sqlmodels import _is_filled_by_sql
 from .timestamps import _field_hint_parts, _timestamp_event
@@ -26,6 +27,10 @@ _DAY_SECONDS = 24 * 3600
 _NEAR_CLOCK_SECONDS = 400 * _DAY_SECONDS  # A default may be an expiry in a year.
 _find_date_or_time = re.compile(r"^\d{4}-\d\d-\d\d|^\d\d[./]\d\d[./]\d\d$|(?<![\w:])\d\d:\d\d:\d\d(?!:)").search
 _is_time_with_zone = re.compile(r"\d{4}-\d\d-\d\d.\d\d:\d\d.*(Z|[-+]\d\d:?\d\d)").fullmatch
+_is_whole_minute = re.compile(r"\d\d:\d\d:00(Z|[-+]\d\d:\d\d)?").fullmatch
+_UUID_PATTERN = "^[0-9a-fA-F]{8}(-?[0-9a-fA-F]{4}){3}-?[0-9a-fA-F]{12}$"
+_find_random_uuid = re.compile(r"[0-9a-f]{8}-?[0-9a-f]{4}-?[1467][0-9a-f]{3}-?[89ab][0-9a-f]{3}-?[0-9a-f]{12}").search
+_CONSTANT_ADVICE = 'To declare a constant, add json_schema_extra={"default": ...} to its Field().'
 _TIME_ADVICE = "For a timestamp, use CreatedAt or UpdatedAt, or else default_factory=lambda: datetime.now(UTC)."
 
 
@@ -50,7 +55,7 @@ class _TableRules:
         if field.is_excluded:  # The client never stores it.
             holder["required"] = [name for name in required if name != field.stored]
             return
-        if field.owner is self._model and field.stored == "id":  # A table never gives the id a default.
+        if field.owner is self._model and self._apply_to_id(field, schema):
             return
 
         if event := _timestamp_event(field.owner, field.name):
@@ -60,14 +65,57 @@ class _TableRules:
         is_timestamp = "x-timestamp" in schema
         for problem in _problems_of_field(field, is_timestamp):
             self._warn(field, problem)
+        hints = _field_hint_parts(field.owner, field.name)
+        if schema and any(type(part).__name__ == "SkipJsonSchema" for part in hints):
+            self._warn(field, "has a type in SkipJsonSchema, whose values a table refuses. Remove SkipJsonSchema.")
 
-        if field.default is _ABSENT and field.factory is None:
+        if "default" in schema:  # The model has declared it with json_schema_extra.
             return
-        default = _ABSENT if is_timestamp else self._constant_default(field, schema)
-        if default is not _ABSENT:
+        has_default = field.default is not _ABSENT or field.factory is not None
+        gets_null = _names_null(schema) and not is_timestamp  # A table gives null to such a field if it is required.
+        default = self._constant_default(field, schema) if has_default and not is_timestamp else _ABSENT
+        if (default is not _ABSENT or gets_null) and (source := self._other_source(field)):
+            self._warn(field, f"gets no default in the table, which would hide {source}. {_CONSTANT_ADVICE}")
+            holder["required"] = [name for name in required if name != field.stored]
+        elif default is not _ABSENT:
             schema["default"] = default
-        elif field.stored not in required:
+        elif has_default and gets_null:
+            problem = "is Optional and has no constant default, so documents may lack it, and filters miss those."
+            self._warn(field, f"{problem} To require it, remove Optional. {_CONSTANT_ADVICE}")
+        elif has_default and field.stored not in required:
             required.append(field.stored)
+
+    def _apply_to_id(self, field: _DeclaredField, schema: Document) -> bool:
+        """Returns whether the field shows the document's id, which never gets a default."""
+        if field.stored == "_id" and _has_id_alias(field.owner) and field.default is not _ABSENT:
+            problem = 'has the alias "_id", but a generated id is stored only as "id", so filters on "_id" go wrong.'
+            self._warn(field, f'{problem} Filter on "id", and remove the alias or give the field a default_factory.')
+            return True
+        if field.stored != "id":
+            return False
+        if _find_random_uuid(str(field.default)):
+            self._warn(field, "has one UUID as the default of all instances. Write Field(default_factory=uuid4).")
+        for option in schema.get("anyOf", [schema]):
+            if field.factory is not None and option.get("format", "").startswith("uuid"):
+                # Each instance has its id. The format only warns of generated ids, whereas the pattern refuses them.
+                del option["format"]
+                option["pattern"] = _UUID_PATTERN
+        return True
+
+    def _other_source(self, field: _DeclaredField) -> str | None:
+        """Describes what the model reads if a document lacks the field, unless that is the default."""
+        names = {field.name, field.stored}
+        for layout in _layout_of(field.owner).choices:
+            stored = {"id", *(each.stored for each in layout.fields)}
+            for name in (path[0] for each in layout.named(field.stored) for path in each.inputs):
+                names.add(name)
+                # A table refuses any other name.
+                if name != field.stored and (layout.extra == "allow" or name in stored):
+                    return f'a value under its other name "{name}"'
+        for validator in (*_raw_validators(field.owner), *_raw_validators(self._model)):
+            if not names.isdisjoint(_texts_in_code(getattr(validator, "__code__", None))):
+                return f"a value that {validator.__name__}() may derive"
+        return None
 
     def _constant_default(self, field: _DeclaredField, schema: Document) -> Any:
         """Returns the default as it is stored, or _ABSENT."""
@@ -75,22 +123,54 @@ class _TableRules:
             if not _is_safe_to_call(field.factory):
                 return _ABSENT
             first, second = _stored_result(field, field.factory), _stored_result(field, field.factory)
-            return first if first == second and not _holds_clock_value(first) else _ABSENT
+            is_constant = first == second and not _holds_clock_value(first) and not _find_random_uuid(str(first))
+            return first if is_constant else _ABSENT
 
         form = _stored_result(field, lambda: field.default)
         is_listed = isinstance(field.default, Enum) or "enum" in schema or "const" in schema
+        # As text, a whole minute may come from strftime().
+        is_time_as_text = isinstance(field.default, str) and _is_whole_minute(field.default)
         if form is _ABSENT:
-            self._warn(field, "has a default that cannot be written as JSON by itself, so the field is required.")
-        elif not is_listed and _holds_clock_value(form):
-            problem = "has a default that may come from the clock, so the field is required. Use a default_factory."
-            self._warn(field, f"{problem} {_TIME_ADVICE}")
-            return _ABSENT
-        return form
+            self._warn(field, "has a default that cannot be written as JSON by itself, so the table omits it.")
+        elif not is_listed and _find_random_uuid(str(form)):
+            problem = "has a default with a random UUID, which all instances share, so the table omits it."
+            self._warn(field, f"{problem} Use a default_factory, such as uuid4. {_CONSTANT_ADVICE}")
+        elif not is_listed and (is_time_as_text or _holds_clock_value(form)):
+            problem = "has a default that may come from the clock, so the table omits it."
+            self._warn(field, f"{problem} {_CONSTANT_ADVICE} {_TIME_ADVICE}")
+        else:
+            return form
+        return _ABSENT
 
     def _warn(self, field: _DeclaredField, problem: str) -> None:
         sentence = f"{field.owner.__name__}.{field.name} {problem}"
         if sentence not in self.warnings:  # pydantic may describe a class several times.
             self.warnings.append(sentence)
+
+
+def _names_null(schema: Document) -> bool:
+    is_null = schema.get("type") == "null" or None in schema.get("enum", ())
+    return is_null or any(map(_names_null, schema.get("anyOf", ())))
+
+
+def _raw_validators(model: Any) -> list[Any]:
+    """Returns the functions that get a whole object before its defaults, and so can tell that a field is missing."""
+    library = str(getattr(model.__init__, "__module__", "")).partition(".")[0]
+    is_generated = dataclasses.is_dataclass(model) or library in ("pydantic", "sqlmodel", "sqlalchemy")
+    constructors = [] if is_generated else [model.__init__]
+    if hasattr(model, "__pydantic_decorators__"):
+        decorators = model.__pydantic_decorators__
+        validators = [*decorators.model_validators.values(), *decorators.root_validators.values()]
+        return [*constructors, *(each.func for each in validators if each.info.mode != "after")]
+    return [*constructors, *getattr(model, "__pre_root_validators__", ())]
+
+
+def _texts_in_code(code: object) -> Iterator[str]:
+    """A validator needs a real document to run. So only its string constants tell which fields it may set."""
+    if isinstance(code, str):
+        yield code
+    for inner in code if isinstance(code, (tuple, frozenset)) else getattr(code, "co_consts", ()):
+        yield from _texts_in_code(inner)
 
 
 # ---- Constant defaults
@@ -157,7 +237,7 @@ def _holds_clock_value(form: object) -> bool:
         return _holds_clock_value([*form, *form.values()])
     if isinstance(form, list):
         return any(map(_holds_clock_value, form))
-    if isinstance(form, str):
+    if isinstance(form, str) and not _is_whole_minute(form):
         numbers = [Decimal(digits) for digits in re.findall("[0-9]+", form)]
         return bool(_find_date_or_time(form)) or _holds_clock_value(numbers)
     if isinstance(form, (int, float, Decimal)):

@@ -4,6 +4,7 @@ A stored document may have more than its model knows. An update and a patch keep
 
 from __future__ import annotations
 
+import copy
 import dataclasses
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import suppress
@@ -15,7 +16,9 @@ from .cluster import _Cluster
 from .derived import _derived_values, _read_differently, _warn_of_differences, _warn_of_read
 from .errors import Document, _is_from_signal, _warn_once
 from .hidden import _HiddenValues, _InstanceState
-from .layouts import _ABSENT, _NO_LAYOUT, _Field, _Layout, _layout_of, _value_at, _with_value, _with_values
+from .layouts import (
+    _ABSENT, _NO_LAYOUT, _Field, _Layout, _layout_of, _unknown_paths, _value_at, _with_value, _with_values,
+)
 from .loading import _has_id_alias, _load_document
 from .models import _SCALARS, _dump_model, _is_model, _Path, _pydantic_dumps, _with_own_forms
 from .patches import _has_change
@@ -150,6 +153,24 @@ def _read_back(db: _Cluster, instance: object, fields: Document, id: object) -> 
     if has_own_forms or layout.is_ambiguous or "unstored input" in layout.deep_traits:
         _checked_dump(instance, through_json, True)  # The difference may come from the client's own forms.
     _warn_of_differences(model, differences)
+
+
+def _load_written(db: _Cluster, model: Any, stored: Document, sent: Mapping[str, Any]) -> Any:
+    """A table may add fields that the model forbids. An error would make the program repeat a successful write."""
+    try:
+        return _load_document(model, stored)
+    except (TypeError, ValueError):
+        given = {"id": None, **_THROUGH_JSON[db._time_format](sent)}
+        added = [path for path in _unknown_paths(_layout_of(model), stored) if _value_at(given, path) is _ABSENT]
+        if not added:
+            raise
+    known = copy.deepcopy(stored)
+    for path in added:
+        del _value_at(known, path[:-1])[path[-1]]
+    instance = _load_document(model, known)
+    message = 'The table adds the field "%s", so reads with %s fail. Add it to the model, or remove extra="forbid".'
+    _warn_once(message, added[0][-1], model.__name__, key=model.__name__)
+    return instance
 
 
 # ---- update()

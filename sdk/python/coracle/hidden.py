@@ -1,14 +1,18 @@
 """Keeps the stored values that a model hides from the function of update().
 
 A validator may mask, cap or round a value on each read. The function returns that output, although it has not touched
-the value. update() would store it within a changed array, and where the stored value would now read differently."""
+the value. update() would store it within a changed array, and where the stored value would now read differently.
+
+A model also hides the fields that it lacks. If a changed array lost them, a table would reset them to their defaults.
+"""
 
 from __future__ import annotations
 
 import functools
+import itertools
 import re
 from collections import defaultdict
-from collections.abc import Callable, Iterable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from typing import Any, NamedTuple
 
 from .derived import _is_blank
@@ -23,11 +27,12 @@ _find_mask = re.compile("[*\N{BULLET}]{2}").search
 class _InstanceState:
     """An instance at one moment. update() takes this before and after its function, which may change the instance."""
 
-    def __init__(self, instance: object, dump: Any) -> None:
+    def __init__(self, instance: object, dump: Any, unknown: Sequence[_Path] = ()) -> None:
         self.dump = dump
+        self.unknown = unknown  # the stored fields within arrays that the model lacks, and that must stay
         self.elements: dict[_Path, object] = {}  # the nested objects and arrays, by their stored paths
         layout = _layout_of(type(instance))
-        if "validator" in layout.deep_traits:
+        if unknown or "validator" in layout.deep_traits:
             self._find_elements(layout, instance, dump, ())
 
     def _find_elements(self, layout: _Layout, value: Any, form: Any, path: _Path) -> None:
@@ -63,9 +68,69 @@ class _HiddenValues:
     ) -> None:
         self._model, self._stored, self._before, self._new, self._after = model, stored, before, new, after
         self._read, self._through_json = read, through_json
-        self._new_elements = _InstanceState(new, after).elements
+        self._new_elements = _InstanceState(new, after, before.unknown).elements
 
     def restore(self, document: Document) -> Document:
+        return self._restore_unknown(self._restore_validated(document))
+
+    def _restore_unknown(self, document: Document) -> Document:
+        """Gives each object that is still there its unknown fields back."""
+        lost = [path for path in self._before.unknown if self._is_in_changed_array(path, document)]
+        if not lost:
+            return document
+        before, after = self._through_json([self._before.dump, self._after])
+        new_paths = {id(each): path for path, each in self._new_elements.items()}
+
+        @functools.cache
+        def keeps_order(array: _Path) -> bool:
+            shown = _value_at(before, array)
+            return isinstance(shown, list) and self._keeps_order(_value_at(self._stored, array), shown, array)
+
+        @functools.cache
+        def new_positions(array: _Path, path: _Path) -> dict[int, int]:
+            arrays = _value_at(self._stored, array), _value_at(before, array), _value_at(after, path)
+            if not isinstance(arrays[2], list):
+                return {}
+            return dict(self._kept_elements(*arrays, array, path, self._warn_of_reset))
+
+        def new_path(old: _Path) -> _Path | None:
+            if not old:
+                return ()
+            if moved := new_paths.get(id(self._before.elements.get(old))):
+                return moved
+            if (parent := new_path(old[:-1])) is None:
+                return None
+            step = new_positions(old[:-1], parent).get(old[-1]) if isinstance(old[-1], int) else old[-1]
+            return None if step is None else (*parent, step)
+
+        values = {}
+        for old in lost:
+            if not all(keeps_order(old[:i]) for i, step in enumerate(old) if isinstance(step, int)):
+                self._warn_of_reset(old[:-1])
+            elif (path := new_path(old[:-1])) and isinstance(_value_at(document, path), dict):
+                # Another member of a union has other fields.
+                if isinstance(self._new_elements.get(path), (dict, type(self._before.elements.get(old[:-1])))):
+                    if _value_at(after, (*path, old[-1])) is _ABSENT:
+                        values[(*path, old[-1])] = _value_at(self._stored, old)
+        restored = _with_values(document, values)
+        if self._reads_alike(restored, document, self._new):
+            return restored
+        self._warn_of_reset(lost[0][:-1])  # A validator takes such a field for a sign of an old format.
+        return document
+
+    def _is_in_changed_array(self, path: _Path, document: Document) -> bool:
+        array = tuple(itertools.takewhile(lambda step: isinstance(step, str), path))
+        return _value_at(document, array) is not _value_at(self._stored, array)
+
+    def _warn_of_reset(self, path: _Path) -> None:
+        message = (
+            'update() may reset the fields within "%s" that %s lacks, since it cannot tell which element had them. Add '
+            "them to the model, change the elements in place, or use patch()."
+        )
+        name = self._model.__name__
+        _warn_once(message, ".".join(_without_keys(_layout_of(self._model), path)), name, key=name)
+
+    def _restore_validated(self, document: Document) -> Document:
         """Returns the document with the hidden values in place of the validators' output, and warns of the others."""
         layout = _layout_of(self._model)
         if "validator" not in layout.deep_traits:
@@ -151,18 +216,19 @@ class _HiddenValues:
         elif before == after:
             yield _HiddenValue(old_path, path, _value_at(self._stored, old_path), before)
         elif all(isinstance(each, list) for each in (stored, before, after)) and after:
-            steps = self._kept_elements(stored, before, after, old_path, path)
+            steps = self._kept_elements(stored, before, after, old_path, path, self._warn)
         for old, new in steps:
             inner = stored[old], before[old], after[new]
             yield from self._find(layout.child(new), *inner, (*old_path, old), (*path, new))
 
     def _kept_elements(
-        self, stored: list[Any], before: list[Any], after: list[Any], old_path: _Path, path: _Path
+        self, stored: list[Any], before: list[Any], after: list[Any], old_path: _Path, path: _Path,
+        warn: Callable[[_Path], None],
     ) -> list[tuple[int, int]]:
         """Returns the old and the new position of each element that is still there: as the same object, or else with
         the same values. It never guesses, since an element must not get the hidden values of another."""
         if not self._keeps_order(stored, before, old_path):
-            self._warn(path)
+            warn(path)
             return []
         objects = {old: self._before.elements.get((*old_path, old)) for old in range(len(before))}
         positions = {id(each): old for old, each in objects.items() if each is not None}
@@ -179,7 +245,7 @@ class _HiddenValues:
             if len(olds) == len(news) or (olds == news[:len(olds)] and after[:len(before)] == before):
                 pairs += zip(olds, news)
         if len(pairs) < len(after) and any(stored[old] != before[old] for old in objects.keys() - dict(pairs).keys()):
-            self._warn(path)  # A new element may be a changed copy of one that is gone.
+            warn(path)  # A new element may be a changed copy of one that is gone.
         return pairs
 
     def _keeps_order(self, stored: list[Any], before: list[Any], path: _Path) -> bool:

@@ -297,6 +297,21 @@ class _CoreSchema:
         return _Field(name, stored, list(map(tuple, paths)), self.layout(field["schema"], config), is_none, tags)
 
 
+def _unknown_paths(layout: _Layout, value: Any, path: _Path = ()) -> Iterator[_Path]:
+    """Yields the paths of the stored fields that the model lacks."""
+    if not layout.deep_fields:
+        return
+    if isinstance(value, list):
+        for index, inner in enumerate(value):
+            yield from _unknown_paths(layout.child("*"), inner, (*path, index))
+    elif isinstance(value, dict):
+        for name, inner in value.items():
+            if not layout.named(name) and layout.hides(name):
+                yield (*path, name)
+            else:
+                yield from _unknown_paths(layout.child(name), inner, (*path, name))
+
+
 def _value_at(value: Any, path: _Path) -> Any:
     for step in path:
         if isinstance(value, list) and isinstance(step, int) and -len(value) <= step < len(value):

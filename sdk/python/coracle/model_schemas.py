@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 import sys
 from collections.abc import Mapping
+from enum import Flag
 from typing import Any, Protocol, Union
 
 from .arguments import _flag, _wrong
@@ -69,6 +70,29 @@ def _schema_of_model(model: Any, is_table: bool, is_strict: bool) -> tuple[Docum
     return schema, rules.warnings + _correct_patterns(schema, _pattern_uses(model))
 
 
+def _limit_digits(schema: Document, digits: int | None, places: int | None) -> None:
+    """Adds a Decimal's max_digits and decimal_places. A node compares multipleOf exactly."""
+    def rules_for(places: int) -> Document:
+        rules = {"multipleOf": float(f"1e{-places}")}
+        if digits is not None:
+            rules.update(exclusiveMinimum=-10 ** (digits - places), exclusiveMaximum=10 ** (digits - places))
+        return rules
+
+    if places is not None:
+        for keyword, value in rules_for(places).items():
+            if schema.setdefault(keyword, value) != value:
+                schema.setdefault("allOf", []).append({keyword: value})
+    elif digits is not None:  # The point may be anywhere.
+        schema["anyOf"] = [{"type": "number", **rules_for(each)} for each in range(digits + 1)]
+
+
+def _allow_combined_flags(schema: Document) -> None:
+    """pydantic lists only the single members of a Flag."""
+    schema.pop("enum", None)
+    schema.pop("const", None)
+    schema["type"] = "integer"
+
+
 # ---- pydantic 2
 
 
@@ -106,6 +130,8 @@ def _generator_for_table(rules: _TableRules) -> Any:
                 owners.pop()
         if schema.get("type") in ("model-fields", "dataclass-args"):
             for field in _declared_fields(owners[-1], schema["fields"]):
+                if not field.is_excluded:  # The client also stores a field with SkipJsonSchema.
+                    result["properties"].setdefault(field.stored, {})
                 if field.stored in result["properties"]:
                     rules.apply(field, result)
         return result
@@ -117,10 +143,24 @@ def _generator_for_table(rules: _TableRules) -> Any:
         """pydantic also allows text, which sums would skip."""
         names = [name for name in ("multiple_of", "le", "ge", "lt", "gt") if schema.get(name) is not None]
         bounds: Document = {name: float(schema[name]) for name in names}
-        return self.float_schema({"type": "float", **bounds})
+        result = self.float_schema({"type": "float", **bounds})
+        _limit_digits(result, schema.get("max_digits"), schema.get("decimal_places"))
+        return result
 
-    methods = {"generate_inner": generate_inner, "default_schema": default_schema, "decimal_schema": decimal_schema}
-    return type("TableSchema", (base,), methods)
+    def datetime_schema(self: Any, schema: Any) -> Any:
+        """The format date-time needs a zone."""
+        if schema.get("tz_constraint") == "naive":
+            return {"type": "string", "pattern": r"^[0-9]{4}(-[0-9]{2}){2}T[0-9]{2}(:[0-9]{2}){2}(\.[0-9]+)?$"}
+        return base.datetime_schema(self, schema)
+
+    def enum_schema(self: Any, schema: Any) -> Any:
+        result = base.enum_schema(self, schema)
+        if issubclass(schema["cls"], Flag):
+            _allow_combined_flags(result)
+        return result
+
+    methods = (generate_inner, default_schema, decimal_schema, datetime_schema, enum_schema)
+    return type("TableSchema", (base,), {method.__name__: method for method in methods})
 
 
 def _declared_fields(owner: type, core_fields: Any) -> list[_DeclaredField]:
@@ -152,6 +192,8 @@ class _OldSchema:
     def _correct_class(self, cls: Any, schema: Document) -> None:
         model = getattr(cls, "__pydantic_model__", cls)  # A dataclass and a TypedDict have one.
         reference = schema.get("allOf", [schema])[0].get("$ref")
+        if self._rules and reference and Flag in getattr(cls, "__mro__", ()):
+            _allow_combined_flags(self.schema["definitions"][reference.rpartition("/")[2]])
         if not _is_old_model(model) or reference in self._followed:
             return
         if reference:
@@ -168,9 +210,12 @@ class _OldSchema:
         for field in model.__fields__.values():
             if field.alias not in schema.get("properties", {}):
                 continue
-            self._correct_value(field, schema["properties"][field.alias])
+            own = schema["properties"][field.alias]
+            keywords = own.pop("json_schema_extra", {}) if self._rules else {}  # pydantic 1 takes it for a keyword.
+            self._correct_value(field, own)
             if self._rules and not is_typed_dict:
-                schema["properties"][field.alias].pop("default", None)
+                own.pop("default", None)
+                own.update(keywords)
                 self._rules.apply(_old_declared_field(model, field), schema)
 
     def _correct_value(self, field: Any, schema: Document) -> None:
@@ -181,6 +226,8 @@ class _OldSchema:
                 self._correct_value(inner, part)
         else:
             self._correct_class(field.type_, schema)
+            if self._rules and hasattr(field.type_, "max_digits"):
+                _limit_digits(schema, field.type_.max_digits, field.type_.decimal_places)
         if isinstance(schema.get("items"), list):  # pydantic 1.8 omits the length of a tuple.
             schema.update(minItems=len(schema["items"]), maxItems=len(schema["items"]))
         if regex := getattr(field.type_, "regex", None):

@@ -14,6 +14,12 @@ from .messages import Reply
 from .queries import _document_path
 
 
+async def _completed_document(db: _Cluster, path: str, sent: Mapping[str, Any]) -> Any:
+    """Writes nothing. A node completes the document of an overlay as it does for a put."""
+    reply = await _fetch_reads(db, [{"path": path, "overlay": [{"path": path, "document": sent}]}])
+    return reply["results"][0]["document"]
+
+
 async def _replayed_document(db: _Cluster, collection: str, id: Id, sent: Mapping[str, Any], replay: Reply) -> Any:
     if not replay.headers.get("Coracle-Strict"):
         return {"id": _name(id), **sent}
@@ -23,10 +29,9 @@ async def _replayed_document(db: _Cluster, collection: str, id: Id, sent: Mappin
             current = await db._request("GET", f"{_collection_path(collection)}/{_segment(id)}", lane="read")
             if current.revision == replay.revision:
                 return current.body
-        # That version is gone. A node completes the document of an overlay as it does for a put.
+        # That version is gone.
         with _ignoring("cluster_too_old", "invalid_read"):
-            reply = await _fetch_reads(db, [{"path": path, "overlay": [{"path": path, "document": sent}]}])
-            return reply["results"][0]["document"]
+            return await _completed_document(db, path, sent)
     except CoracleError as error:
         # Any other error would tell the program that it may repeat the write.
         cause = ConnectionError(f"The document was stored, but cannot be read back. {error}")

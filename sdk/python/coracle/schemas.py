@@ -10,6 +10,7 @@ from typing import Any, TypedDict
 from .arguments import _query, _wrong
 from .attempts import _new_attempt_id
 from .cluster import _Cluster
+from .defaults import _CONSTANT_ADVICE
 from .errors import CoracleError, Document, Unavailable, Violation, _log
 from .lists import _find_current_node
 from .matches import _collection_path, _too_old
@@ -115,6 +116,17 @@ async def _fill_table(db: _Cluster, collection: str, query: str, body: object, s
         raise
 
 
+def _explain_missing_fields(problem: Document) -> None:
+    """The node asks for a default, but the model may have one that is no constant."""
+    paths = {each["path"] for each in problem["documents"] if each.get("rule") == "required"}
+    if paths:
+        problem["detail"] = (
+            f"The schema was not declared, because stored documents lack {', '.join(sorted(paths))}. A table fills a "
+            f"field only with a constant default, and calls no default_factory. {_CONSTANT_ADVICE} To store computed "
+            'values, declare the model with existing="keep", and call update(id, lambda same: same) for each document.'
+        )
+
+
 async def _declare_schema(
     db: _Cluster, collection: str, schema: object, options: Document, seconds: float | None
 ) -> Any:
@@ -132,6 +144,8 @@ async def _declare_schema(
         return {**check, "warnings": sentences} if sentences else check
     except CoracleError as error:
         sentences += error.problem.get("warnings", [])  # An ignored "nullable" may be why documents violate it.
+        if error.code == "documents_violate_schema" and error.problem.get("table") and _has_json_schema(schema):
+            _explain_missing_fields(error.problem)
         raise
     finally:
         for sentence in sentences:

@@ -90,7 +90,7 @@ class Subscriber(BaseModel, **BY_NAME):
     topics: List[str] = Field(default_factory=list)
 
 
-@example(computed="written", must_change="Remark.written .* without a zone", text="Hm")
+@example(computed="_id written", must_change="Remark.written .* without a zone", text="Hm")
 class Remark(BaseModel):
     id: Optional[str] = Field(None, alias="_id")
     text: str
@@ -191,7 +191,7 @@ class Pet(BaseModel):
     legs: int = 4
 
 
-@example(warns=r"\bid\b")
+@example()
 class Upload(BaseModel):
     id: UUID = Field(default_factory=uuid4)
     folder: Path = Path("uploads")

@@ -41,7 +41,7 @@ class BotUser(SQLModel, table=True):
     language: str = Field(default="en", max_length=2)
 
 
-@example(warns=r"\bid\b", email="ada@example.org")
+@example(email="ada@example.org")
 class Account(SQLModel, table=True):
     id: UUID = Field(default_factory=uuid4, primary_key=True)
     email: str = Field(unique=True, max_length=200)
