@@ -161,7 +161,7 @@ def _raw_validators(model: Any) -> list[Any]:
     if hasattr(model, "__pydantic_decorators__"):
         decorators = model.__pydantic_decorators__
         validators = [*decorators.model_validators.values(), *decorators.root_validators.values()]
-        return [*constructors, *(each.func for each in validators if each.info.mode != "after")]
+        return [*constructors, *(getattr(model, each.cls_var_name) for each in validators if each.info.mode != "after")]
     return [*constructors, *getattr(model, "__pre_root_validators__", ())]
 
 

@@ -116,8 +116,8 @@ async def _fill_table(db: _Cluster, collection: str, query: str, body: object, s
         raise
 
 
-def _explain_missing_fields(problem: Document) -> None:
-    """The node asks for a default, but the model may have one that is no constant."""
+def _name_violating_fields(problem: Document) -> None:
+    """A traceback shows only the detail. That asks for a default, although the model may have a computed one."""
     paths = {each["path"] for each in problem["documents"] if each.get("rule") == "required"}
     if paths:
         problem["detail"] = (
@@ -125,6 +125,9 @@ def _explain_missing_fields(problem: Document) -> None:
             f"field only with a constant default, and calls no default_factory. {_CONSTANT_ADVICE} To store computed "
             'values, declare the model with existing="keep", and call update(id, lambda same: same) for each document.'
         )
+    elif problem["documents"]:
+        first = problem["documents"][0]
+        problem["detail"] += f' The first document is "{first["id"]}": {first["detail"]}'
 
 
 async def _declare_schema(
@@ -145,7 +148,7 @@ async def _declare_schema(
     except CoracleError as error:
         sentences += error.problem.get("warnings", [])  # An ignored "nullable" may be why documents violate it.
         if error.code == "documents_violate_schema" and error.problem.get("table") and _has_json_schema(schema):
-            _explain_missing_fields(error.problem)
+            _name_violating_fields(error.problem)
         raise
     finally:
         for sentence in sentences:

@@ -35,7 +35,14 @@ def test_an_aliased_id_gets_no_default(of: Any, plain: Any, hint: Any, default: 
     assert of(model).delete_all({"id": {"ne": "a"}}) == 1
 
 
-def test_no_default_hides_another_value(of: Any, plain: Any) -> None:
+def root_validator(method: Any) -> Any:
+    """pydantic 2 still has it, but wraps the method."""
+    return pydantic.root_validator(pre=True, allow_reuse=True)(method)
+
+
+@pytest.mark.filterwarnings("ignore:.*(root_validator|allow_reuse)")
+@pytest.mark.parametrize("validator", [before_validation, root_validator])
+def test_no_default_hides_another_value(of: Any, plain: Any, validator: Any) -> None:
     class Lamp(BaseModel, extra="allow", **BY_NAME):
         is_on: bool = Field(True, alias="isOn")
         max_watts: Optional[int] = Field(..., alias="maxWatts")
@@ -43,7 +50,7 @@ def test_no_default_hides_another_value(of: Any, plain: Any) -> None:
         roles: Optional[List[str]] = Field(default_factory=lambda: ["user"])
         size: int = 1
 
-        @before_validation
+        @validator
         def derive(cls, values: Any) -> Any:
             return {"label": values["room"], **values}
 
@@ -86,6 +93,12 @@ def test_the_advice_for_a_computed_field_works(of: Any, plain: Any) -> None:
     assert plain.count({"link": {"exists": False}}) == 1
     assert of(new).update("a", lambda same: same) == of(new).get("a")
     assert not fill(plain, new)
+
+
+def test_a_refused_declaration_names_the_field(plain: Any) -> None:
+    plain.put("a", {"is_on": False})
+    with pytest.raises(CoracleError, match="is_on"):
+        fill(plain, create_model("Lamp", is_on=(bool, Field(True, alias="isOn"))))
 
 
 def test_uuids(plain: Any) -> None:
