@@ -15,7 +15,7 @@ static const struct schema *table(void) {
       "{\"required\":[\"s\"],\"properties\":{\"id\":{\"type\":\"integer\"},\"n\":{\"type\":\"number\"},"
       "\"s\":{\"type\":[\"string\",\"null\"]},\"b\":{\"type\":\"boolean\"},\"o\":{\"type\":\"object\"},"
       "\"d\":{\"type\":\"string\",\"format\":\"date\"},\"t\":{\"type\":\"string\",\"format\":\"date-time\"},"
-      "\"a\":{\"type\":\"array\",\"items\":{\"type\":\"string\"}}}}"));
+      "\"j\":{},\"a\":{\"type\":\"array\",\"items\":{\"type\":\"string\"}}}}"));
   FUZZ_CHECK(schema_compile(schema, &(size_t){SIZE_MAX}) == SCHEMA_VALID);
   return schema;
 }
@@ -26,7 +26,7 @@ static void append_row(struct fuzz_input *in, struct bytes *file) {
       "0000-01-01", "9999-12-31", "1/13/", "29.2.", "1 Mar ", "26", "2050", " 2:30", ":59.9999", " PM",
       "+14",        "-",          "0",     "1.250", ",",      "e",  "€",    "{",     "}",        "[]",
       "\"",         "\\",         "N",     "NULL",  "'",      "t",  " ",    "\n",    ""};
-  enum { PIECES_N = sizeof pieces / sizeof *pieces, COLUMNS = 8 };
+  enum { PIECES_N = sizeof pieces / sizeof *pieces, COLUMNS = 9 };
   struct bytes cell = {0};
   for (int n = 1 + fuzz_byte(in) % 4; n > 0; n--)
     bytes_append_string(&cell, pieces[fuzz_byte(in) % PIECES_N]);
@@ -49,7 +49,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n) {
   struct bytes file = {0}, out = {0};
   struct csv csv;
   uint64_t documents = 0;
-  bytes_append_string(&file, "id;n;s;b;o;d;t;a");
+  bytes_append_string(&file, "id;n;s;b;o;d;t;a;j");
   while (in.at < in.end) append_row(&in, &file);
   csv_open(&csv, slice_of_bytes(&file), &options);
   while (csv_check(&csv, &(size_t){1}) == CSV_MORE) continue;

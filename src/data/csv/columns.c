@@ -411,6 +411,7 @@ void csv_columns_add_row(struct csv *csv) {
     column->filled++;
     if (csv->options.exported && is_exported_code(text)) column->has_codes = true;
     if (column->is_declared) csv_check_declared_cell(csv, i);
+    if (column->may_be_json) csv_check_json_cell(csv, i);
     if (!column->stays_text && !csv->options.exported) inspect_value(csv, column, stats, text);
   }
 
@@ -674,6 +675,7 @@ void csv_columns_decide(struct csv *csv) {
   struct csv_columns *columns = &csv->columns;
   const struct csv_check *check = csv->check;
   size_t filled_n = 0;
+  for (size_t i = 0; i < columns->n; i++) csv_decide_json_column(csv, &columns->all[i]);
   columns->decimal = csv->options.decimal;
   bool is_settled = true;
   if (columns->decimal == CSV_DECIMAL_AUTO) is_settled = find_decimal(csv);
@@ -702,7 +704,7 @@ void csv_columns_decide(struct csv *csv) {
     const uint64_t numbers = stats->numbers[CSV_DECIMAL_COMMA] + stats->numbers[CSV_DECIMAL_POINT];
     column->has_signs = !column->is_declared && !column->has_numbers && !stats->has_other && numbers == 0 &&
                         stats->words * 2 < column->filled;
-    column->could_be_values = numbers + stats->booleans + stats->missing > 0;
+    column->could_be_values = numbers + stats->booleans + stats->missing > 0 || column->has_json;
     /* In a column of text, the words of the option `missing` are ordinary values. */
     column->filled += stats->missing;
   }

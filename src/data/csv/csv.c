@@ -96,6 +96,7 @@ static enum csv_found read_cells(struct csv_reader *reader, struct csv_row *row)
     if (reader->is_limited && row->cells_n == CSV_COLUMNS_MAX) return CSV_TOO_LARGE;
     struct csv_cell *cell = ARRAY_APPEND(row->cells, row->cells_n, row->capacity);
     *cell = (struct csv_cell){0};
+    const char *before_spaces = reader->at;
     skip_spaces(reader);
     if (reader->at < reader->end && *reader->at == '"' && !reader->ignores_quotes) {
       const enum csv_found found = read_quoted(reader, cell);
@@ -103,6 +104,7 @@ static enum csv_found read_cells(struct csv_reader *reader, struct csv_row *row)
     } else {
       const char *begin = reader->at;
       for (; !is_at_cell_end(reader); reader->at++) enter_escape(reader, cell);
+      cell->padded = (struct slice){before_spaces, (size_t)(reader->at - before_spaces)};
       cell->text = csv_without_last_spaces((struct slice){begin, (size_t)(reader->at - begin)});
     }
     if (reader->at == reader->end || *reader->at != reader->separator) return CSV_ROW;
@@ -429,9 +431,11 @@ static void check_row(struct csv *csv, size_t *budget) {
     return;
   } else {
     check_quotes(csv, found, begin);
+    csv_inspect_text(csv);
     if (has_names) {
       /* Even a short row updates every column. An eighth of a cell's work is a rough estimate for that. */
       budget_spend(budget, csv->columns.n * (CELL_UNITS / 8));
+      csv_restore_spaces(csv);
       csv_columns_add_row(csv);
       csv->documents++;
     } else {
@@ -544,6 +548,7 @@ enum csv_step csv_next(struct csv *csv, struct bytes *out, size_t *budget) {
     if (*budget == 0) return CSV_MORE;
     if (take_row(csv, budget) >= CSV_NO_ROW) return CSV_END;
   } while (count_filled(&csv->row) == 0);
+  csv_restore_spaces(csv);
   csv_append_document(csv, out);
   /* The missing cells of a short row take some work too. */
   if (csv->row.cells_n < csv->columns.n) budget_spend(budget, csv->columns.n * (CELL_UNITS / 8));
@@ -594,7 +599,7 @@ static void note_losses(const struct csv *csv, const struct csv_column *column, 
                  out->n > begin ? "; " : "");
 }
 
-void csv_append_note(const struct csv *csv, const struct csv_column *column, struct bytes *out) {
+static void note_values(const struct csv *csv, const struct csv_column *column, struct bytes *out) {
   const size_t begin = out->n;
   if (column->is_id && column->is_declared) return;
   /* The first note is only for text, and the second never. */
@@ -621,10 +626,17 @@ void csv_append_note(const struct csv *csv, const struct csv_column *column, str
   }
 }
 
+void csv_append_note(const struct csv *csv, const struct csv_column *column, struct bytes *out) {
+  const size_t begin = out->n;
+  note_values(csv, column, out);
+  const char *text_note = csv_text_note(csv, column);
+  if (text_note != NULL) bytes_printf(out, "%s%s", out->n > begin ? "; " : "", text_note);
+}
+
 void csv_describe(const struct csv *csv, struct bytes *out) {
   static const char *const kinds[] = {
       [CSV_TEXT] = "text",   [CSV_NUMBERS] = "numbers", [CSV_BOOLEANS] = "true or false",
-      [CSV_DATES] = "dates", [CSV_TIMES] = "times",     [CSV_JSON] = "arrays or objects"};
+      [CSV_DATES] = "dates", [CSV_TIMES] = "times",     [CSV_JSON] = "JSON"};
   bytes_printf(out, "%" PRIu64 " document%s, from %.*s", csv->documents, csv->documents == 1 ? "" : "s",
                (int)csv->encoding.n, (const char *)csv->encoding.data);
   if (csv->columns.n > 1 && strcmp(csv_separator_name(csv), "other") != 0)
@@ -642,14 +654,14 @@ void csv_describe(const struct csv *csv, struct bytes *out) {
   for (size_t i = 0; i < csv->columns.n; i++) {
     const struct csv_column *column = &csv->columns.all[i];
     if (csv->options.exported && !column->is_declared) continue; /* each cell has its own type */
-    if (column->filled > 0)
-      bytes_printf(out, "\n  %s %s", csv_show(slice_of_bytes(&column->name)).text, kinds[column->kind]);
+    if (column->filled == 0 && csv_text_note(csv, column) == NULL) continue;
+    bytes_printf(out, "\n  %s %s", csv_show(slice_of_bytes(&column->name)).text, kinds[column->kind]);
     if (column->has_signs)
       bytes_printf(out, " (use %s to import them as numbers)",
                    csv->options.is_request ? "numbers=" : "--numbers");
     struct bytes note = {0};
     csv_append_note(csv, column, &note);
-    if (note.n > 0 && column->filled > 0) bytes_printf(out, " (%s)", bytes_text(&note));
+    if (note.n > 0) bytes_printf(out, " (%s)", bytes_text(&note));
     bytes_close(&note);
   }
 }
@@ -667,7 +679,11 @@ void csv_quote(const struct csv *csv, struct slice text, struct bytes *out) {
 }
 
 void csv_append_names(const struct csv *csv, struct bytes *out) {
-  csv_quote(csv, slice_of(CSV_REFUSED), out);
+  /* The rejected rows may have only quoted cells. One name without quotes keeps the meaning of their "". */
+  if (csv->check->has_unquoted_cells && !csv->options.exported)
+    bytes_append_string(out, CSV_REFUSED);
+  else
+    csv_quote(csv, slice_of(CSV_REFUSED), out);
   for (size_t i = 0; i < csv->columns.n; i++) {
     if (csv->columns.all[i].is_left_out) continue;
     bytes_append(out, &csv->reader.separator, 1);

@@ -115,7 +115,8 @@ struct csv_question {
 /* ---- Rows ---- */
 
 struct csv_cell {
-  struct slice text; /* excludes the enclosing quotes or the surrounding spaces */
+  struct slice text;   /* excludes the enclosing quotes or the surrounding spaces */
+  struct slice padded; /* the text with its surrounding spaces; empty if the cell is quoted */
   bool is_quoted;
   bool has_quotes;  /* the text contains quotes, which are still doubled */
   bool has_escapes; /* the text contains escapes with a backslash */
@@ -179,6 +180,13 @@ struct csv_column {
   bool has_local_times; /* a time has no zone of its own */
   struct csv_example either_order; /* a date whose meaning depends on the order of day and month */
   bool proves_order;               /* such a date is valid in only one order */
+
+  /* The rest is only set for a table. */
+  bool has_padding;      /* an unquoted cell has spaces around it */
+  bool has_empty_quotes; /* a cell is "" */
+  bool may_be_json;      /* the field allows arrays or objects among other types, so the cells decide */
+  bool has_json;         /* a cell of such a column is JSON, and no number */
+  struct csv_example container, not_json; /* its first array or object, and its first cell that is not JSON */
 };
 
 struct csv_columns {

@@ -103,29 +103,38 @@ bool csv_date_parse(struct slice cell, struct csv_date *date) {
   return !date->has_offset || csv_read_offset(at, &date->offset_s);
 }
 
-bool csv_date_find_day(const struct csv_date *date, enum csv_dates order, uint64_t century,
-                       int64_t *midnight_s) {
-  int year = date->year, month = date->month, day = date->day;
-  if (date->form == DATE_IN_EITHER_ORDER && order == CSV_MONTH_FIRST) {
-    month = date->day;
-    day = date->month;
+/* Applies the file's order of day and month, and its century. */
+static void resolve_date(const struct csv *csv, struct csv_date *date) {
+  const int century = (int)csv->options.century;
+  if (date->form == DATE_IN_EITHER_ORDER && csv->columns.dates == CSV_MONTH_FIRST) {
+    const int month = date->day;
+    date->day = date->month;
+    date->month = month;
   }
   if (date->has_short_year) {
-    year += (int)(century - century % 100);
-    if (year < (int)century) year += 100;
+    date->year += century - century % 100;
+    if (date->year < century) date->year += 100;
   }
-  if (month < 1 || month > 12 || day < 1) return false;
-  const int64_t days = csv_days_since_1970(year, month, day);
+}
+
+/* Returns false if the calendar has no such day. */
+static bool find_midnight(const struct csv_date *date, int64_t *midnight_s) {
+  if (date->month < 1 || date->month > 12 || date->day < 1) return false;
+  const int64_t days = csv_days_since_1970(date->year, date->month, date->day);
   *midnight_s = days * DAY_S;
-  return days < csv_days_since_1970(year, month + 1, 1);
+  return days < csv_days_since_1970(date->year, date->month + 1, 1);
 }
 
 bool csv_date_append(const struct csv *csv, enum csv_kind kind, struct slice text, struct bytes *out) {
   struct csv_date date;
   int64_t midnight_s;
-  if (!csv_date_parse(text, &date) ||
-      !csv_date_find_day(&date, csv->columns.dates, csv->options.century, &midnight_s))
-    return false;
+  if (!csv_date_parse(text, &date)) return false;
+  resolve_date(csv, &date);
+  if (!find_midnight(&date, &midnight_s)) {
+    /* In this spelling, the schema's refusal can say what is wrong with the date. */
+    bytes_printf(out, "\"%04d-%02d-%02d\"", date.year, date.month, date.day);
+    return true;
+  }
   if (kind == CSV_DATES) {
     /* Programs without a type for dates write midnight. Any other time would be lost. */
     if (date.time_ms != 0 || date.is_cut) return false;

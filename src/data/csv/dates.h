@@ -20,9 +20,6 @@ struct csv_date {
 
 /* Returns false if the text has no known form. */
 bool csv_date_parse(struct slice, struct csv_date *);
-/* Finds the date's midnight, in seconds since 1970. `century` is the option. Returns false if the calendar
- * has no such day. */
-bool csv_date_find_day(const struct csv_date *, enum csv_dates order, uint64_t century, int64_t *midnight_s);
 /* Appends a cell as a JSON string in the stored form of CSV_DATES or CSV_TIMES, or returns false. */
 bool csv_date_append(const struct csv *, enum csv_kind, struct slice, struct bytes *out);
 

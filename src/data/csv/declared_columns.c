@@ -6,7 +6,6 @@
  * `relies_on_schema`. */
 #include "csv/dates.h"
 #include "csv/internal.h"
-#include "schema/completion.h"
 #include "schema/times.h"
 
 #include <assert.h>
@@ -90,6 +89,8 @@ void csv_declare_column(struct csv *csv, struct csv_column *column, size_t *budg
     column->is_declared = true;
     column->kind = readings[i].kind;
   }
+  if (column->is_declared || column->is_id || csv->options.exported) return;
+  column->may_be_json = csv_is_for_table(csv) && (kinds & (KIND_ARRAY | KIND_OBJECT)) != 0;
 }
 
 /* ---- Cells ---- */
@@ -130,9 +131,9 @@ static void check_date(struct csv *csv, size_t i, struct slice text) {
 }
 
 /* True if the cell looks as if MySQL had escaped it. Only its tab-separated output has \n and \t. */
-static bool has_escape(const struct csv *csv, const struct csv_column *column, struct slice text) {
+static bool has_escape(const struct csv *csv, enum csv_kind kind, struct slice text) {
   const bool has_tabs = csv->reader.separator == '\t';
-  if (column->kind == CSV_JSON && !has_tabs) return false; /* JSON has escapes of its own */
+  if (kind == CSV_JSON && !has_tabs) return false; /* JSON has escapes of its own */
   const char *backslash = memchr(text.at, '\\', text.n - 1);
   return backslash != NULL && strchr(has_tabs ? "\\\n\tnrt0" : "\\\n", backslash[1]) != NULL;
 }
@@ -143,7 +144,7 @@ void csv_check_declared_cell(struct csv *csv, size_t i) {
   const struct csv_cell *cell = &csv->row.cells[i];
   bool is_true;
   assert(column->is_declared && cell->text.n > 0);
-  if (has_escape(csv, column, cell->text)) note_cell(csv, &doubts->escape, i);
+  if (has_escape(csv, column->kind, cell->text)) note_cell(csv, &doubts->escape, i);
   switch (column->kind) {
   case CSV_TEXT:
     if (csv_has_export_mark(cell->text)) note_cell(csv, &doubts->apostrophe, i);
@@ -164,6 +165,26 @@ void csv_check_declared_cell(struct csv *csv, size_t i) {
     doubts->relies_on_schema = true;
     break;
   }
+}
+
+void csv_check_json_cell(struct csv *csv, size_t i) {
+  struct csv_column *column = &csv->columns.all[i];
+  const struct csv_cell *cell = &csv->row.cells[i];
+  struct json_error error;
+  if (has_escape(csv, CSV_JSON, cell->text)) note_cell(csv, &csv->check->doubts.escape, i);
+  csv->cell.n = 0;
+  csv_cell_append(cell, &csv->cell);
+  const struct slice text = slice_of_bytes(&csv->cell);
+  unsigned kind = 0;
+  if (json_check(text, csv->options.seed, &error)) kind = 1U << json_type(json_trim(text));
+  if (kind == KIND_TEXT) kind = KIND_STRING;
+  if ((kind & column->field.kinds) == 0) {
+    note_cell(csv, &column->not_json, i);
+    return;
+  }
+  /* Numbers alone prove nothing, since a spreadsheet's 1.250 may be more than a thousand. */
+  if (kind != KIND_NUMBER) column->has_json = true;
+  if (kind == KIND_ARRAY || kind == KIND_OBJECT) note_cell(csv, &column->container, i);
 }
 
 /* ---- After the last row ---- */
@@ -208,6 +229,25 @@ static void offer_text(struct csv_question *question, struct csv_example example
   bytes_append_u64(&answer->value, example.column + 1);
 }
 
+void csv_decide_json_column(struct csv *csv, struct csv_column *column) {
+  if (column->has_json && column->not_json.line == 0) {
+    column->is_declared = true;
+    column->kind = CSV_JSON;
+    return;
+  }
+  if (column->container.line == 0) return;
+  struct csv_question *question = ask_because(csv, column->not_json, ", which is not JSON for this field");
+  bytes_printf(&question->sentence,
+               ", but line %" PRIu64 " has %s. To store arrays or objects, write all its cells as JSON",
+               column->container.line, csv_show(column->container.text).text);
+  if (column->null_word != NULL)
+    csv_offer(question, "null", CSV_SETS, slice_of(column->null_word),
+              "treat such cells as empty, in all columns");
+  offer_text(question, column->not_json);
+  csv_offer(question, "exported", CSV_SETS, slice_of("true"),
+            "Coracle exported this file; each cell has its own type");
+}
+
 static void ask_about_text(struct csv *csv) {
   const struct csv_doubts *doubts = &csv->check->doubts;
   if (doubts->null_word.line > 0 && csv->null_word == NULL) {
@@ -243,7 +283,6 @@ void csv_decide_declared_columns(struct csv *csv) {
   }
   if (doubts->local_time.line > 0 && csv->options.timezone == NULL)
     offer_timezones(ask_because(csv, doubts->local_time, ", which has no time zone"));
-  const bool relies_on_schema =
-      doubts->relies_on_schema || csv->null_word != NULL || schema_is_table(csv->options.schema);
+  const bool relies_on_schema = doubts->relies_on_schema || csv->null_word != NULL || csv_is_for_table(csv);
   if (relies_on_schema && !csv->options.exported) ask_about_text(csv);
 }

@@ -6,6 +6,7 @@
  *     dates.c             parses a cell as a date or a time, with timezone.c
  *     columns.c           names the columns, and decides their types
  *     declared_columns.c  checks the columns whose type the schema gives
+ *     table_text.c        keeps the spaces and empty strings of text for a table
  *     values.c            turns a cell into the value of its field
  *     questions.c         builds the questions, and parses the options that answer them */
 #ifndef CORACLE_CSV_INTERNAL_H
@@ -66,6 +67,10 @@ struct csv_check {
   struct csv_doubts doubts;
 
   bool has_quoted_names; /* the first column name is in quotes */
+
+  /* table_text.c; these stay false without a table */
+  bool has_padded_names;   /* the header has spaces after or before its separators, so spaces are layout */
+  bool has_unquoted_cells; /* the file's writer does not quote everything, so "" is an empty string */
 
   /* Each flag is set once its question has been asked, so that the question is not repeated. */
   bool asks_encoding, asks_quotes, asks_header, asks_short_row, asks_long_row;
@@ -137,10 +142,28 @@ void csv_check_date_options(struct csv *);
 void csv_declare_column(struct csv *, struct csv_column *, size_t *budget);
 /* Checks cell i of csv->row, which has a value. */
 void csv_check_declared_cell(struct csv *, size_t i);
+/* Likewise for a column with `may_be_json`. */
+void csv_check_json_cell(struct csv *, size_t i);
+/* Declares such a column as JSON if all its cells are, and asks if arrays or objects stand among text. */
+void csv_decide_json_column(struct csv *, struct csv_column *);
 void csv_decide_declared_columns(struct csv *);
+
+/* ---- table_text.c ---- */
+
+bool csv_is_for_table(const struct csv *);
+/* Records how csv->row, which is the header or has data, uses quotes and spaces. */
+void csv_inspect_text(struct csv *);
+/* Gives the cells of text in csv->row, which is not blank, their surrounding spaces back. */
+void csv_restore_spaces(struct csv *);
+/* Returns a static note on what becomes of the column's spaces or empty strings, or NULL. */
+const char *csv_text_note(const struct csv *, const struct csv_column *);
 
 /* ---- values.c ---- */
 
+/* True if the file writes "no value" as a word or an escape, so that an empty cell of text is a string. */
+bool csv_has_word_for_null(const struct csv *);
+/* True if a row without a value for the field would be refused. */
+bool csv_needs_value(const struct field_summary *);
 /* Appends csv->row as a JSON object. */
 void csv_append_document(struct csv *, struct bytes *out);
 

@@ -1,7 +1,6 @@
 /* Turns the cells of a row into the values of a document. */
 #include "csv/dates.h"
 #include "csv/internal.h"
-#include "schema/completion.h"
 
 /* ---- Cells with a value ---- */
 
@@ -164,15 +163,27 @@ static bool has_value(const struct csv *csv, const struct csv_column *column, co
   return cell->text.n > 0 || (cell->is_quoted && column->kind == CSV_TEXT);
 }
 
+bool csv_has_word_for_null(const struct csv *csv) {
+  return csv->options.null != NULL || csv->null_word != NULL || csv->reader.reads_escapes;
+}
+
+bool csv_needs_value(const struct field_summary *field) {
+  return field->is_required && !field->is_nullable && !field->has_default;
+}
+
+static bool holds_text(const struct csv *csv, const struct csv_column *column) {
+  const unsigned kinds = column->field.kinds & ~(unsigned)KIND_NULL;
+  if (kinds == KIND_TEXT) return true;
+  return csv_is_for_table(csv) && (kinds & KIND_TEXT) != 0 && column->kind == CSV_TEXT;
+}
+
 /* True if the file tells an empty string from no value, and the cell is the former. */
 static bool is_empty_string(const struct csv *csv, const struct csv_column *column,
                             const struct csv_cell *cell, bool is_all_quoted) {
-  const struct field_summary *field = &column->field;
-  if (cell->text.at == NULL || cell->text.n > 0 || (field->kinds & ~(unsigned)KIND_NULL) != KIND_TEXT)
-    return false;
-  if (csv->options.null != NULL || csv->null_word != NULL || csv->reader.reads_escapes) return true;
+  if (cell->text.at == NULL || cell->text.n > 0 || !holds_text(csv, column)) return false;
+  if (csv_has_word_for_null(csv)) return true;
   /* A program that quotes every cell writes "" for both. Then it is a string only if nothing else fits. */
-  if (is_all_quoted) return field->is_required && !field->is_nullable && !field->has_default;
+  if (is_all_quoted) return csv_needs_value(&column->field);
   return cell->is_quoted;
 }
 
@@ -182,7 +193,7 @@ static const char *value_of_empty_cell(const struct csv *csv, const struct csv_c
   const struct field_summary *field = &column->field;
   if (csv->options.schema == NULL || csv->options.is_merge || column->is_id) return NULL;
   /* Outside tables, a row that is valid without the field is stored as it is without a schema. */
-  if (!field->is_required && !schema_is_table(csv->options.schema)) return NULL;
+  if (!field->is_required && !csv_is_for_table(csv)) return NULL;
   if (is_empty_string(csv, column, cell, is_all_quoted)) return "\"\"";
   /* Databases export null as an empty cell, which a default must not replace. */
   if (field->is_nullable && (field->is_required || field->has_default)) return "null";
@@ -194,7 +205,7 @@ static const char *value_of_empty_cell(const struct csv *csv, const struct csv_c
 void csv_append_document(struct csv *csv, struct bytes *out) {
   static const struct csv_cell missing_cell = {0};
   const struct csv_row *row = &csv->row;
-  bool is_all_quoted = true;
+  bool is_all_quoted = !csv->check->has_unquoted_cells;
   for (size_t i = 0; i < row->cells_n && is_all_quoted; i++) is_all_quoted = row->cells[i].is_quoted;
   bytes_append_string(out, "{");
   const size_t begin = out->n;

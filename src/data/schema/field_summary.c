@@ -134,6 +134,7 @@ struct field_summary schema_summarize_field(const struct schema *s, struct slice
     summary.kinds = type->kinds;
     summary.element_kinds = field_type_of_element(s, type, FIELD_TYPE_ANY_ELEMENT)->kinds;
   }
-  summary.is_nullable = (summary.kinds & KIND_NULL) != 0 && (summary.kinds & TYPE_ANY) != TYPE_ANY;
+  const bool allows_all = (summary.kinds & TYPE_ANY) == TYPE_ANY;
+  summary.is_nullable = (summary.kinds & KIND_NULL) != 0 && (schema_is_table(s) || !allows_all);
   return summary;
 }

@@ -11,7 +11,7 @@ struct field_summary {
   unsigned kinds;         /* as in struct field_type; only a strict schema has times and dates */
   unsigned element_kinds; /* of an array's elements under a strict schema; otherwise 0 */
   bool is_integer;        /* its numbers have no fraction */
-  bool is_nullable;       /* it allows null, but not every type */
+  bool is_nullable;       /* it allows null; outside tables, it must not allow every type */
   bool is_required;
   bool has_default; /* a table gives a missing field a default or a timestamp */
 };

@@ -2,6 +2,10 @@
 
 enum { SUBSCHEMA_UNITS = 8 };
 
+bool kinds_are_nullable(unsigned kinds) {
+  return (kinds & KIND_NULL) != 0 && types_of_kinds(kinds) != TYPE_ANY;
+}
+
 uint32_t certain_alternative(const struct schema *s, uint32_t alternatives) {
   uint32_t found = 0;
   for (uint32_t item = alternatives + 1; item < tape_next(&s->tape, alternatives);
@@ -126,10 +130,12 @@ static uint32_t find_default(const struct placement *p, unsigned kinds) {
 void placement_record(struct placement *p, struct field_type *object, uint32_t edge) {
   struct schema *s = p->schema;
   const bool is_top = object == &s->field_types.at[FIELD_TYPE_DOCUMENT];
-  if (p->property == 0 || (is_top && schema_string_is(s, p->property, "id"))) return;
   const unsigned kinds = s->field_types.at[s->edges.at[edge].field_type].kinds;
-  const bool is_nullable = (kinds & KIND_NULL) != 0 && types_of_kinds(kinds) != TYPE_ANY;
-  s->edges.at[edge].is_nullable = is_nullable;
+  /* The edge is nullable already if one subschema lists it so, but another may forbid that null. */
+  if ((kinds & KIND_NULL) == 0) s->edges.at[edge].is_nullable = false;
+  if (p->property == 0 || (is_top && schema_string_is(s, p->property, "id"))) return;
+  const bool is_nullable = kinds_are_nullable(kinds);
+  if (is_nullable) s->edges.at[edge].is_nullable = true;
 
   /* A timestamp takes precedence over a default, and a default over null. */
   struct automatic_field field = {

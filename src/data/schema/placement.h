@@ -34,6 +34,8 @@ void placement_end_object(struct placement *, const struct field_type *object);
 size_t placement_memory(const struct placement *);
 void placement_close(struct placement *);
 
+/* Returns true if the kinds include null, but not every type. */
+bool kinds_are_nullable(unsigned kinds);
 /* Returns the only one of the alternatives that allows more than null, or 0. */
 uint32_t certain_alternative(const struct schema *, uint32_t alternatives);
 /* Returns the subschema of a rule of `properties` for all names that it does not list, or 0. */

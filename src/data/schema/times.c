@@ -117,15 +117,17 @@ static bool move_date(int *time, enum part part, int by) {
   return true;
 }
 
+static bool take_separator(struct slice *rest, enum part previous) {
+  if (take(rest, parts[previous].after)) return true;
+  /* RFC 3339 also allows a small t or a space between the date and the hour. */
+  return previous == DAY && (take(rest, 't') || take(rest, ' '));
+}
+
 size_t time_convert(struct slice text, char converted[TIME_BYTES + 1]) {
   int time[PARTS] = {0}, offset, digit;
   bool is_between = false;
   for (enum part part = YEAR; part < MINUTE; part++) {
-    if (!take_part(&text, time, part)) return 0;
-    if (take(&text, parts[part].after)) continue;
-    /* RFC 3339 also allows a small t or a space between the date and the hour. */
-    if (part != DAY) return 0;
-    if (!take(&text, 't') && !take(&text, ' ')) return 0;
+    if (!take_part(&text, time, part) || !take_separator(&text, part)) return 0;
   }
   if (!take_part(&text, time, MINUTE)) return 0;
   const bool has_seconds = take(&text, ':');
@@ -164,4 +166,35 @@ size_t time_convert(struct slice text, char converted[TIME_BYTES + 1]) {
   /* With one more byte, the text sorts after its millisecond and before the next one. */
   *converted = '+';
   return is_between ? TIME_BYTES + 1 : TIME_BYTES;
+}
+
+/* Returns true for a time that cannot be converted, though it could in a year in the middle of the range. */
+static bool leaves_the_years(struct slice text) {
+  char moved[2 * TIME_BYTES], converted[TIME_BYTES + 1];
+  if (text.n > sizeof moved || time_convert(text, converted) > 0) return false;
+  memcpy(moved, text.at, text.n);
+  moved[0] = '2';
+  return time_convert((struct slice){moved, text.n}, converted) > 0;
+}
+
+const char *time_range_error(struct slice text) {
+  static const char *const reasons[] = {
+      [YEAR] = "the year in UTC must be from 0000 to 9999",
+      [MONTH] = "the month must be from 01 to 12",
+      [DAY] = "that month has no such day",
+      [HOUR] = "the hour must be from 00 to 23",
+      [MINUTE] = "the minute must be from 00 to 59",
+      [SECOND] = "the second must be from 00 to 59, also for a leap second",
+  };
+  int time[PARTS] = {0};
+  struct slice rest = text;
+  for (enum part part = YEAR; part <= SECOND; part++) {
+    const char *begin = rest.at;
+    if (!take_part(&rest, time, part)) {
+      const bool has_all_digits = rest.at - begin == parts[part].digits;
+      return has_all_digits ? reasons[part] : NULL;
+    }
+    if (!take_separator(&rest, part)) break;
+  }
+  return leaves_the_years(text) ? reasons[YEAR] : NULL;
 }

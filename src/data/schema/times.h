@@ -29,4 +29,8 @@ bool time_may_have(struct slice text, size_t offset, bool ignores_case);
  * one more byte, so that it sorts between them and equals neither. */
 size_t time_convert(struct slice, char converted[TIME_BYTES + 1]);
 
+/* If the text is written like a date or a time, but its numbers are out of range, returns the reason as a
+ * static clause in lower case. Otherwise returns NULL. */
+const char *time_range_error(struct slice);
+
 #endif

@@ -540,8 +540,10 @@ static void collect_items(struct type_builder *b, uint32_t number, struct field_
                  names = schema_rule(s, subschema, KEYWORD_PROPERTY_NAMES)->operand;
   if (names != 0) collect_names(b, names);
   for (uint32_t name = map + 1; map != 0 && name < tape_next(&s->tape, map);
-       name = tape_next(&s->tape, name + 1))
-    *ARRAY_PUSH(s->edges) = (struct type_edge){.name = (uint16_t)name};
+       name = tape_next(&s->tape, name + 1)) {
+    const bool is_nullable = s->is_table && kinds_are_nullable(schema_node(s, name + 1)->kinds);
+    *ARRAY_PUSH(s->edges) = (struct type_edge){.name = (uint16_t)name, .is_nullable = is_nullable};
+  }
   if (prefix != 0 && tape_size(&s->tape, prefix) > field_type->n_leading)
     field_type->n_leading = tape_size(&s->tape, prefix);
 }
@@ -561,9 +563,12 @@ static void add_edges(struct type_builder *b) {
   if (n > 0) {
     struct type_edge *edges = &s->edges.at[field_type->first_edge];
     qsort_r(edges, n, sizeof *edges, compare_edges, &s->tape);
-    for (uint32_t i = 0; i < n; i++)
+    for (uint32_t i = 0; i < n; i++) {
       if (i == 0 || compare_edges(&edges[i - 1], &edges[i], &s->tape) != 0)
         edges[field_type->n_fields++] = edges[i];
+      /* One alternative is enough. A null that another refuses gets an error, but a lost one would not. */
+      if (edges[i].is_nullable) edges[field_type->n_fields - 1].is_nullable = true;
+    }
   }
   s->edges.n = field_type->first_edge + field_type->n_fields;
   for (uint32_t i = 0; i < field_type->n_leading + LAST_EDGES; i++)

@@ -221,7 +221,11 @@ static const char *append_invalid_value(struct bytes *out, const struct violatio
     return keyword_name(KEYWORD_TYPE);
   }
   char time[TIME_BYTES + 1];
-  if ((kinds & KIND_DATE) != 0)
+  const char *range_error = time_range_error(tape_text(document, v->value));
+  if (range_error != NULL)
+    bytes_printf(out, "must be a %s that exists: %s.", (kinds & KIND_DATE) != 0 ? "date" : "time",
+                 range_error);
+  else if ((kinds & KIND_DATE) != 0)
     bytes_append_string(out, "must be a date, such as \"" DATE_EXAMPLE "\".");
   else if (tape_size(document, v->value) < SHOWN_BYTES &&
            time_convert(tape_text(document, v->value), time) > 0)

@@ -25,6 +25,8 @@ SAMPLES = Path(__file__).parents[2] / "csv"
 TEXT, NUMBER, INTEGER, BOOLEAN = ({"type": name} for name in ("string", "number", "integer", "boolean"))
 TIME, DATE = {**TEXT, "format": "date-time"}, {**TEXT, "format": "date"}
 TABLE, STRICT, PLAIN = "table=true", "strict=true", "strict=false"
+ANY: Json = {"default": {}}
+ALL_TYPES = ANY | {"type": ["object", "array", "string", "number", "boolean", "null"]}
 REFUSED = "the row is refused"
 NAMES = (f"sheet{i}" for i in itertools.count())
 
@@ -100,6 +102,13 @@ def test_other_programs_need_at_most_a_zone(follower: Any, kind: str, name: str,
 @pytest.mark.parametrize("field, query, values", [
     (TEXT, "", {"1.250": "1.250", "true": "true", "7": "7", '""': "", "": REFUSED}),
     (TEXT, "escapes=backslash", {r"a\\n\n\;": "a\\n\n;", r'"\"b"""': '"b"', r"\N": REFUSED}),
+    (nullable(TEXT), "", {" pad ": " pad ", "  ": "  ", " NULL": " NULL", "": None}),
+    (TEXT, "text=v", {"  ": "  "}),
+    (ANY, "", {'"{""a"": 1}"': {"a": 1}, "[1]": [1], '"""x"""': "x", "1.234": 1.234, "null": None, "": None}),
+    (ALL_TYPES, "", {"5": 5, "true": True, "": None}),
+    (ANY, "", {" a ": " a ", "[b]": "[b]", '""': "", "": None}),
+    (ANY, "", {" 1,5 ": 1.5}),
+    (ANY, "exported=true", {'"a"': "a", '"[1]"': [1], '""': "", "": None}),
     (TEXT, "escapes=none", {r"\\host": r"\\host"}),
     (BOOLEAN, "", {"t": True, "0": False, "Yes": True, "nein": False, "2": REFUSED}),
     (INTEGER, "", {"007": 7, "-9007199254740993": -9007199254740993, "+5": 5, "1 200": 1200, "1.5": REFUSED}),
@@ -129,7 +138,8 @@ def test_spellings(follower: Any, field: Json, query: str, values: Json) -> None
     (DATE, ["01.03.26"], "century"), (TIME, ["2026-03-01"], "timezone"), (NUMBER, ["1.250"], "decimal"),
     (NUMBER, ["5 €", "6 $"], "numbers"), (NUMBER, ["12%"], "numbers"), (NUMBER, ["n/a"], "missing"),
     (TEXT, ["NULL"], "null"), (TEXT, ["'01067"], "exported"), (TEXT, [r"a\\b"], "escapes"),
-    (TEXT, ["4.00638E+12"], "text"),
+    (TEXT, ["4.00638E+12"], "text"), (ANY, ["[1]", "a"], "text"), (ANY, ["[1]", "NULL"], "null"),
+    (ANY, ["1.250"], "decimal"),
 ])
 def test_a_doubt_is_asked_once(follower: Any, tmp_path: Path, field: Json, cells: list[str], parameter: str) -> None:
     sheet, file = Collection(follower, {"v": field}), tmp_path / "doubt.csv"
@@ -172,7 +182,8 @@ def test_empty_cells(follower: Any, tmp_path: Path) -> None:
     assert full == {"id": "c", "stock": 1, "limit": 2, "note": "x", "optional": "",
                     "created": "2020-01-01T00:00:00.000Z"}
     assert all(one.pop("created") > full["created"] for one in empty)
-    assert empty == [{"id": name, "stock": 5, "limit": None, "note": None} for name in "ab"]
+    assert empty == [{"id": "a", "stock": 5, "limit": None, "note": None},
+                     {"id": "b", "stock": 5, "limit": None, "note": "", "optional": ""}]
     file = tmp_path / "merge.csv"
     file.write_text(head + 'c,3,,"",,\n')
     sheet.run(file, "--existing=merge")
@@ -183,11 +194,51 @@ def test_empty_cells(follower: Any, tmp_path: Path) -> None:
 @pytest.mark.parametrize("kind", [PLAIN, STRICT])
 def test_a_file_that_needs_no_schema_is_read_as_without(follower: Any, kind: str) -> None:
     fields = {"a": {**nullable(TEXT), "default": "x"}, "b": {"type": ["string", "number"]}, "c": {}}
-    text = 'id,a,b,c\n1,NULL,1,t\n2,"",2,[1]\n3,,3,\n4,\'01,4,\n5,\\\\n,5,\n'
+    text = 'id,a,b,c\n1,NULL,1,t\n2,"",2,[1]\n3,,3,\n4,\'01,4,\n5,\\\\n,5,\n6, x ,6,\n'
     sheet = Collection(follower, fields, kind)
     sheet.post(text)
     printed = process.run("/nowhere", "csv", "-", input=text, status=0).stdout
     assert sheet.documents() == [json.loads(line) for line in printed.splitlines()]
+
+
+@pytest.mark.parametrize("text, value, note", [
+    ('id,v\n"a",""\n', "", ""), ('"id","v"\n"a",""\n"b",\n', "", ""), ('"id","v"\n"a",""\n', None, "use --null=NULL"),
+    ("id,v\na, x\n  \n", " x", "are kept"), ("id, v\na, x\n", "x", "are dropped"),
+])
+def test_text_is_kept_or_noted(follower: Any, tmp_path: Path, text: str, value: str | None, note: str) -> None:
+    sheet, file = Collection(follower, {"v": nullable(TEXT)}, required=["v"]), tmp_path / "text.csv"
+    file.write_text(text)
+    told = sheet.run(file).stderr
+    assert note in told if note else "text (" not in told
+    assert sheet.documents()[0] == {"id": "a", "v": value}
+
+
+@pytest.mark.parametrize("row, value", [('"a","maybe",""', ""), ("a,maybe, x ", " x ")])
+def test_refused_rows_keep_their_text(follower: Any, tmp_path: Path, row: str, value: str) -> None:
+    sheet = Collection(follower, {"paid": BOOLEAN, "v": nullable(TEXT)})
+    file, refused = tmp_path / "rows.csv", tmp_path / "rows.refused.csv"
+    file.write_text(f"id,paid,v\n{row}\n")
+    sheet.run(file, status=1)
+    refused.write_text(refused.read_text().replace("maybe", "t"))
+    sheet.run(refused)
+    assert sheet.documents() == [{"id": "a", "paid": True, "v": value}]
+
+
+@pytest.mark.parametrize("field, cell, reason", [
+    (TIME, "2016-12-31T23:59:60Z", "leap second"), (TIME, "2026-02-30T10:00:00Z", "no such day"),
+    (TIME, "2026-03-01T24:00Z", "00 to 23"), (TIME, "9999-12-31T23:59:59-01:00", "year in UTC"),
+    (DATE, "2026-02-30", "no such day"), (DATE, "2026-13-01", "01 to 12"), (TIME, "soon", "Z or an offset"),
+])
+def test_an_impossible_time_is_explained(follower: Any, field: Json, cell: str, reason: str) -> None:
+    sheet = Collection(follower, {"v": field})
+    assert reason in sheet.post(column([cell]))[0]["detail"]
+    assert reason in follower.request("POST", sheet.path, json.dumps({"v": cell})).json()["detail"]
+    assert reason in follower.get(f"{sheet.path}?v:lt={cell}").json()["detail"]
+
+
+def test_an_impossible_day_is_explained_in_any_spelling(follower: Any) -> None:
+    results = Collection(follower, {"v": TIME}).post(column(["30.02.2026 10:00", "Apr 31, 2026"]), "timezone=UTC")
+    assert ["no such day" in result["detail"] for result in results] == [True, True]
 
 
 def test_a_plain_schema_gives_types_but_no_times(follower: Any) -> None:

@@ -219,7 +219,10 @@ static bool container_fits(const struct path_check *p, const struct leaf *leaf, 
 /* ---- Remedies ---- */
 
 static void advise_on_time(const struct condition *c, struct slice text, unsigned kinds, struct bytes *out) {
-  if (is_period(text) && use_of(c) != USE_CONTAINED)
+  const char *range_error = time_range_error(text);
+  if (range_error != NULL)
+    bytes_printf(out, "Correct the filter's value: %s.", range_error);
+  else if (is_period(text) && use_of(c) != USE_CONTAINED)
     bytes_printf(
         out,
         "\"%.*s\" is a period. For values before it use lt, from its start on gte, and within it prefix.",
