@@ -124,3 +124,25 @@ TEST(the_count_is_true_when_space_ends_within_a_batch) {
     client_close(&c);
   }
 }
+
+/* Its own log entries may fill the memory of a nearly full node for a moment. */
+TEST(a_replacing_restore_waits_for_memory_but_not_for_ever) {
+  for (int is_lasting = 0; is_lasting < 2; is_lasting++) {
+    struct client c;
+    size_t steps = 0;
+    client_open(&c, LEADER, API_REDIRECT);
+    begin_restore(&c, false);
+    while (ask_on(&c)) {}
+    assert_all_restored(&c);
+    begin_restore(&c, false);
+    c.view.memory_short = "Memory is low.";
+    do {
+      steps++;
+      c.view.memory_full = is_lasting || steps < 20;
+      assert_true(fake_replica_waiting(c.replica) <= 1);
+    } while (ask_on(&c));
+    ask_end(&c);
+    assert_int_equal(c.status, is_lasting ? 503 : 200);
+    client_close(&c);
+  }
+}
