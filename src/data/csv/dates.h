@@ -20,7 +20,8 @@ struct csv_date {
 
 /* Returns false if the text has no known form. */
 bool csv_date_parse(struct slice, struct csv_date *);
-/* Appends a cell as a JSON string in the stored form of CSV_DATES or CSV_TIMES, or returns false. */
+/* Appends a cell as a JSON string in the stored form of CSV_DATES or CSV_TIMES, or returns false. A day
+ * that does not exist is appended like a date, for the schema to refuse. */
 bool csv_date_append(const struct csv *, enum csv_kind, struct slice, struct bytes *out);
 
 #endif
