@@ -356,7 +356,9 @@ static enum api_action begin_filling(struct exchange *x, struct schema_change *c
 static enum api_action stop_filling(struct exchange *x, struct schema_change *c, const struct error *cause) {
   enum { ENTRY_WAIT_MS = 100 };
   if (c->give_up_ms == 0) c->give_up_ms = x->view->now_ms + WAIT_DEFAULT_MS;
-  if (cause->problem == PROBLEM_BUSY && x->view->now_ms < c->give_up_ms)
+  /* The memory of the replaced versions comes back only after a while. */
+  const bool lacks_memory = cause->problem == PROBLEM_STORE_FULL && x->view->memory_short != NULL;
+  if ((cause->problem == PROBLEM_BUSY || lacks_memory) && x->view->now_ms < c->give_up_ms)
     return job_await_next_entry(x, &c->job, ENTRY_WAIT_MS);
   /* The errors of a node that does not lead would say that nothing has taken effect. */
   const bool has_lost_lead = cause->problem == PROBLEM_NOT_LEADER || cause->problem == PROBLEM_NO_LEADER;
@@ -492,7 +494,15 @@ static enum api_action inspect(struct exchange *x, struct schema_change *c, size
     return error.problem == PROBLEM_NOT_LEADER ? respond_not_leader(&x->response)
                                                : respond_error(&x->response, &error);
   if (progress != INSPECTION_DONE) return progress == INSPECTION_WAITS ? API_WAITING : API_WORKING;
-  if (c->is_dry_run) return respond_report(x, c, 200);
+  if (c->is_dry_run) {
+    if (c->inspection.incomplete_n > 0 && !has_room_for_filling(x, c->inspection.growth_bytes, &error)) {
+      struct bytes warning = {0};
+      bytes_printf(&warning, "The filling would be refused now. %s", error.detail);
+      append_item(&c->warnings, slice_of_bytes(&warning));
+      bytes_close(&warning);
+    }
+    return respond_report(x, c, 200);
+  }
   if (c->inspection.violations_n > 0) return respond_violated(x, c);
   if (c->inspection.incomplete_n > 0 && !c->fills) return respond_incomplete(x, c);
   return propose(x, c);
