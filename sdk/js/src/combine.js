@@ -21,7 +21,7 @@ import { applyPatch } from './patch.js';
 /** A stored document. A missing one has neither field. @typedef {{document?: any, revision?: number}} Base */
 
 const PATCH_OPERATIONS_MAX = 4096;
-const ORDERED_WRITES_MAX = 1000;
+export const ORDERED_WRITES_MAX = 1000;
 const TIME_WITH_ZONE = /^\d{4}-\d\d-\d\d[t ]\d\d:[\d:.]+(z|[+-][\d:]+)$/i;
 const TIME_AS_STORED = /^.{10}T.{8}\.\d{3}Z$/;
 // The meaning of such a name in a merge patch depends on the document, or the node would refuse it.
@@ -34,7 +34,10 @@ const UNMET_CONDITIONS = {
 };
 
 /** @param {string} path of a document, or of a collection */
-export const collectionOfPath = (path) => path.split('/', 1)[0];
+export function collectionOfPath(path) {
+  const end = path.indexOf('/');
+  return end < 0 ? path : path.slice(0, end);
+}
 
 /** @param {string} path of a document */
 export const idOfPath = (path) => decodeURIComponent(path.slice(path.indexOf('/') + 1));

@@ -96,7 +96,7 @@ const isQuickRead = ({ path, where, expand }) =>
   (where?.length === 1 && !expand && where[0].length <= QUICK_IDS_BYTES_MAX && where[0].startsWith('id:in='));
 
 /** @param {{path: string, where?: string[]}} read */
-function shapeOfRead(read) {
+export function shapeOfRead(read) {
   let shape = read.path.includes('/') ? read.path.slice(0, read.path.indexOf('/')) : read.path;
   for (const condition of read.where ?? []) shape += `,${condition.slice(0, condition.indexOf('='))}`;
   for (const parameter in read) shape += `,${parameter}`;
@@ -109,7 +109,7 @@ export const sendReads = async (db, reads, options) => (await fetchReads(db, rea
 
 /** Returns the results of reads, the revision that they show, and which of their collections are tables.
  *  @param {Coracle} db @param {{path: string}[]} reads @param {Options} options
- *  @returns {Promise<{results: any[], revision: number, tables?: string[]}>} */
+ *  @returns {Promise<{results: any[], revision: number, tables?: string[], written?: string[]}>} */
 export async function fetchReads(db, reads, options) {
   const lane = reads.every(isQuickRead) ? 'read' : 'slow';
   const shape = lane === 'slow' ? reads.map(shapeOfRead).join() : undefined;

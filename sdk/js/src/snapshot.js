@@ -2,14 +2,16 @@
 //
 // Each request asks for the etags of the earlier reads too, and fails if one has changed. So the function only ever
 // sees a state that has existed, and whatever it returns or throws rests on reads that were confirmed together. After
-// many reads, a request leaves the earlier ones out if its results already were so at the last confirmation.
+// many reads, a request leaves the earlier ones out if its results already were so at the last confirmation, or if
+// no write since then has touched them (dependencies.js).
 //
 // A read with an overlay is not repeated. The node names plain reads on which its result depends, and these count as
 // the transaction's reads.
 
 import { collectionOfPath } from './combine.js';
+import { OverlayDependencies, ReadDependencies } from './dependencies.js';
 import { copyAsJson } from './encode.js';
-import { Conflict, CoracleError } from './errors.js';
+import { Conflict, CoracleError, Unavailable } from './errors.js';
 import { stringify } from './json.js';
 import { LONG_PAGE_MAX, PAGE_MAX, fetchReads, readOf } from './matches.js';
 import { schemaKindsOf } from './schema_kinds.js';
@@ -17,13 +19,16 @@ import { nextTask, now } from './time.js';
 
 /** @import { Coracle } from './client.js' */
 /** @import { Matches, Page } from './matches.js' */
+/** @import { Overlay } from './writes.js' */
 
 /** @typedef {{path: string, limit?: string, count?: unknown, guard?: unknown, fields?: string, etag?: string,
  *             overlay?: {path: string, document?: unknown, writes?: object[], checked?: boolean}[]}} Read */
 
 const READS_MAX = 1000;
 const REPEATED_READS_MAX = 16; // So many earlier reads cost less than the risk of a second request.
+const PARTIAL_REQUESTS_MAX = 2; // If writes touch an omitted read so often, the next request has all reads.
 const OLD_FORM_MS = 60_000;
+const OVERLAID_KEY = ''; // A read with an overlay is not kept, so it needs no key of its own.
 const REFUSED_READS = [400, 413, 422]; // The node is too old for a long page, or lacks the memory.
 
 /** Groups have no field count here, and every node takes any limit for them. @param {Read} read */
@@ -107,6 +112,8 @@ export class Snapshot {
   #hasContentEtags;
   /** At this revision, all reads gave their results. */
   #revision = -1;
+  #readDependencies = new ReadDependencies();
+  #overlayDependencies = new OverlayDependencies();
 
   /** @param {Coracle} db @param {AbortSignal} [signal] */
   constructor(db, signal) {
@@ -292,14 +299,11 @@ export class Snapshot {
   async #confirmOverlaid({ overlay = [], ...given }) {
     this.#requireOpen();
     requireFewReads(this.seen.size + 1);
-    const marked = overlay.map((own) => (this.checkedPaths.has(own.path) ? { ...own, checked: true } : own));
-    const wanted = new Map([['', { ...given, overlay: marked }]]);
-    const results = await this.#fetchAll(wanted, [...wanted]).catch(async (error) => {
+    const { result, sent } = await this.#fetchOverlaid(given, overlay).catch(async (error) => {
       // An ordered write may have failed only because its document has changed since it was read.
       if (error?.problem?.overlay !== undefined && this.seen.size > 0) await this.#fetchAll(new Map(), []);
       throw clarifyOverlayError(error, given.path);
     });
-    const result = results.get('');
     const added = new Map();
     for (const { if_match: etag, ...read } of result.checks) {
       delete read.method;
@@ -307,8 +311,30 @@ export class Snapshot {
     }
     requireFewReads(this.seen.size + added.size);
     for (const [key, entry] of added) this.seen.set(key, entry);
-    for (const { path } of overlay) this.checkedPaths.add(path);
+    for (const { path } of sent) this.checkedPaths.add(path);
+    this.#overlayDependencies.noteResult(given, sent, result.dependencies);
     return result;
+  }
+
+  /** Sends the overlay's new entries, and then more until the result shows that no other bears on it.
+   *  @param {Read} read @param {Overlay} overlay */
+  async #fetchOverlaid(read, overlay) {
+    let sent = this.#overlayDependencies.unknownEntries(read, overlay);
+    for (;;) {
+      const marked = sent.map((own) => (this.checkedPaths.has(own.path) ? { ...own, checked: true } : own));
+      const wanted = new Map([[OVERLAID_KEY, { ...read, overlay: marked }]]);
+      try {
+        const result = (await this.#fetchAll(wanted, [...wanted])).get(OVERLAID_KEY);
+        const needed = this.#overlayDependencies.neededEntries(read, overlay, sent, result.dependencies);
+        if (needed.length === sent.length) return { result, sent };
+        sent = needed;
+      } catch (error) {
+        // An omitted entry may hide the document that has failed the read. And an error numbers the sent entries.
+        const isRefusal = error instanceof CoracleError && !(error instanceof Unavailable) && !this.conflict;
+        if (!isRefusal || sent.length === overlay.length) throw error;
+        sent = overlay;
+      }
+    }
   }
 
   /** Returns the results only if the documents have not changed since the last confirmation.
@@ -324,26 +350,55 @@ export class Snapshot {
   /** Returns the results, or throws if an earlier read has changed.
    *  @param {Map<string, Read>} wanted @param {[string, Read][]} added those that are not among the earlier reads */
   async #fetchAll(wanted, added) {
+    const since = this.seen.size > REPEATED_READS_MAX ? this.#revision : undefined;
+    for (let attempts = 0; ; attempts++) {
+      const earlier = this.#readsToRepeat(wanted, attempts);
+      const all = [...earlier, ...added];
+      const reply = await this.#fetch(all, wanted, since);
+      this.#requireOpen();
+      const changed = earlier.find(([key], i) => this.seen.get(key)?.etag !== reply.results[i].etag);
+      if (changed) throw this.outdate([...this.seen.keys()].indexOf(changed[0]));
+      const resultOf = new Map(all.map(([key], i) => [key, reply.results[i]]));
+
+      if (since !== undefined) {
+        const touched = this.#readDependencies.noteWrites(reply);
+        if (!touched) this.#overlayDependencies.clear(); // A schema may have changed.
+        const confirmsAll = earlier.length === this.seen.size || touched?.every((key) => resultOf.has(key));
+        if (!confirmsAll) continue;
+        for (const [key, { dependencies }] of resultOf) {
+          if (key !== OVERLAID_KEY) this.#readDependencies.noteResult(key, dependencies);
+        }
+      }
+      this.#revision = reply.revision;
+      return resultOf;
+    }
+  }
+
+  /** Leaving reads out risks a second request, so it must save at least half of them.
+   *  @param {Map<string, Read>} wanted @param {number} attempts so far */
+  #readsToRepeat(wanted, attempts) {
+    const { omissible } = this.#readDependencies;
+    const omits = attempts < PARTIAL_REQUESTS_MAX && 2 * omissible.size >= this.seen.size;
     /** @type {[string, Read][]} */
-    const all = Array.from(this.seen, ([key, { read }]) => [key, read]);
-    all.push(...added);
-    const { results, revision } = await this.#fetch(all, wanted);
-    this.#requireOpen();
-    const changed = [...this.seen.values()].findIndex(({ etag }, i) => etag !== results[i].etag);
-    if (changed >= 0) throw this.outdate(changed);
-    this.#revision = revision;
-    return new Map(all.map(([key], i) => [key, results[i]]));
+    const reads = [];
+    this.seen.forEach(({ read }, key) => {
+      if (!omits || !omissible.has(key) || wanted.has(key)) reads.push([key, read]);
+    });
+    return reads;
   }
 
   /** Most lists fit a short page, which every node gives. A longer list is read again as a whole, since it would have
-   *  to stay unchanged between two pages. @param {[string, Read][]} all @param {Map<string, Read>} wanted */
-  async #fetch(all, wanted) {
+   *  to stay unchanged between two pages. @param {[string, Read][]} all @param {Map<string, Read>} wanted
+   *  @param {number} [since] */
+  async #fetch(all, wanted, since) {
     const isLong = all.map(([key, read]) => !this.seen.has(key) && isLongRead(read));
     const limit = `${PAGE_MAX}`;
-    const short = await this.#send(all.map(([key, read], i) => [key, isLong[i] ? { ...read, limit } : read]), wanted);
+    /** @type {[string, Read][]} */
+    const shortened = all.map(([key, read], i) => [key, isLong[i] ? { ...read, limit } : read]);
+    const short = await this.#send(shortened, wanted, since);
     const isCut = short.results.some((page, i) => isLong[i] && page.next && page.documents.length === PAGE_MAX);
     try {
-      return isCut ? await this.#send(all, wanted) : short;
+      return isCut ? await this.#send(all, wanted, since) : short;
     } catch (error) {
       if (error instanceof CoracleError && REFUSED_READS.includes(error.status ?? 0)) return short;
       throw error;
@@ -352,8 +407,9 @@ export class Snapshot {
 
   /** Asks only for the etags of the reads that are not `wanted`. Nodes of 0.3.0 cannot do that for a list, and those
    *  of 0.4.0 take only true for a guard, and have no content etags.
-   *  @param {[string, Read][]} all @param {Map<string, Read>} wanted @returns {ReturnType<typeof fetchReads>} */
-  async #send(all, wanted) {
+   *  @param {[string, Read][]} all @param {Map<string, Read>} wanted
+   *  @param {number} [since] asks for the writes after this revision @returns {ReturnType<typeof fetchReads>} */
+  async #send(all, wanted, since) {
     const brief = all.map(([key, given]) => {
       const read = given.etag && !this.#hasContentEtags ? { ...given, etag: undefined } : given;
       if (wanted.has(key)) return read.guard && this.#hasOldGuard ? { ...read, guard: true } : read;
@@ -361,7 +417,8 @@ export class Snapshot {
       return { ...read, guard: undefined, documents: this.#hasOldNode ? undefined : false };
     });
     try {
-      const reply = await fetchReads(this.#db, brief, { signal: this.#signal });
+      const headers = since === undefined ? undefined : { Prefer: `written-since=${since}` };
+      const reply = await fetchReads(this.#db, brief, { signal: this.#signal, headers });
       this.kinds.noteTables(reply.tables);
       return reply;
     } catch (error) {
@@ -369,7 +426,7 @@ export class Snapshot {
       else if (!this.#hasOldGuard && String(error).includes('guard of a read must be')) this.#hasOldGuard = true;
       else if (this.#hasContentEtags && String(error).includes('unknown field "etag"')) this.#leaveContentEtags();
       else throw error;
-      return this.#send(all, wanted);
+      return this.#send(all, wanted, since);
     }
   }
 

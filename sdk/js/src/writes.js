@@ -1,12 +1,13 @@
 // The writes that a transaction has collected: as an overlay for its reads, and as the operations of its commit.
 
 import {
-  blame, collectionOfPath, describeStep, endsWithDelete, failureOf, foldWrites, followConditions, idOfPath, needsBase,
-  needsOrder, orderWrites, orderedWrites, replay,
+  ORDERED_WRITES_MAX, blame, collectionOfPath, describeStep, endsWithDelete, failureOf, foldWrites, followConditions,
+  idOfPath, needsBase, needsOrder, orderWrites, orderedWrites, replay,
 } from './combine.js';
 import { copyAsJson } from './encode.js';
 import { Conflict, CoracleError, hasCode } from './errors.js';
 import { getByIds } from './ids.js';
+import { stringify } from './json.js';
 import { applyPatch } from './patch.js';
 import { allPages, listQuery, pagesOf } from './queries.js';
 
@@ -29,6 +30,13 @@ const includesPatch = (steps) => steps.some(({ write }) => write.method === 'pat
 
 /** @param {WriteStep[]} steps of one document */
 const orderedEntry = (steps) => ({ path: steps[0].path, writes: orderedWrites(steps) });
+
+/** @param {Overlay[number]} folded @param {WriteStep[]} steps of its document */
+function shorterEntry(folded, steps) {
+  if (steps.length > ORDERED_WRITES_MAX) return folded;
+  const ordered = orderedEntry(steps);
+  return stringify(ordered).length < stringify(folded).length ? ordered : folded;
+}
 
 /** Returns the error that folding gives, if an ordered write has failed a read.
  *  @param {unknown} error @param {WriteStep[][]} documents of the read's overlay */
@@ -56,6 +64,11 @@ export class Writes {
   #combined;
   /** The steps of each operation of a combined commit. @type {WriteStep[][]} */
   #sent = [];
+  /** By their first steps. None of them is changed later, since a read may still use it.
+   *  @type {Map<WriteStep, {steps: WriteStep[], collections: Set<string>, form: string, overlay: Overlay}>} */
+  #lastOverlays = new Map();
+  /** An overlay of whole documents was too large. */
+  #sendsPatches = false;
 
   /** @param {Snapshot} snapshot */
   constructor(snapshot) {
@@ -66,28 +79,77 @@ export class Writes {
    *  passing a node. @template R @param {WriteStep[]} steps @param {(overlay?: Overlay) => Promise<R>} read */
   async readOverlaid(steps, read, isForProgram = false) {
     if (steps.length === 0) return read();
-    const documents = byDocument(steps);
+    const work = async () => {
+      const overlay = await (isForProgram ? this.#entriesOf(byDocument(steps), true) : this.#overlayOf(steps));
+      return read(overlay).catch((error) => Promise.reject(blameOverlay(error, byDocument(steps))));
+    };
+    return this.#repeatWithPatches(steps, () => this.#repeatForOldNode(work));
+  }
+
+  /** Extends the last overlay of the same collections where it can. The entries of unchanged documents then keep
+   *  their identity, by which the snapshot knows them. @param {WriteStep[]} steps @returns {Promise<Overlay>} */
+  async #overlayOf(steps) {
+    let last = this.#lastOverlays.get(steps[0]);
+    if (last && (last.form !== this.#formOf(last.collections) || last.steps.some((step, i) => step !== steps[i]))) {
+      last = undefined;
+    }
+    const paths = new Set(steps.slice(last?.steps.length).map(({ path }) => path));
+    const collections = new Set([...(last?.collections ?? []), ...Array.from(paths, collectionOfPath)]);
+    const form = this.#formOf(collections);
+    const entries = await this.#entriesOf(byDocument(steps.filter(({ path }) => paths.has(path))), false);
+    if (form !== this.#formOf(collections)) return this.#overlayOf(steps);
+
+    // Each document keeps the position of its first write, by which an error names it.
+    const overlay = [...(last?.overlay ?? [])];
+    for (const entry of entries) {
+      const position = last?.overlay.findIndex(({ path }) => path === entry.path) ?? -1;
+      if (position >= 0) overlay[position] = entry;
+      else overlay.push(entry);
+    }
+    this.#lastOverlays.set(steps[0], { steps, collections, form, overlay });
+    return overlay;
+  }
+
+  /** Returns all that decides whether writes are folded. @param {Set<string>} collections */
+  #formOf(collections) {
+    return [this.#sendsPatches, ...Array.from(collections, (name) => this.#snapshot.kinds.of(name))].join();
+  }
+
+  /** @param {WriteStep[][]} documents @param {boolean} isForProgram */
+  async #entriesOf(documents, isForProgram) {
     // A node completes the document of a single put by itself.
     const dependsOnKind = (/** @type {WriteStep[]} */ own) =>
       own.length > 1 || includesPatch(own) || (isForProgram && !endsWithDelete(own));
     await this.#snapshot.loadKinds(documents.filter(dependsOnKind).map(collectionOfSteps));
     await this.#readBases(documents.filter(([first]) => first.write.method === 'patch'));
-    return this.#repeatForOldNode(async () => {
-      /** @type {Overlay} */
-      const overlay = [];
-      for (const own of documents) {
-        const { path } = own[0];
-        const base = this.#bases.get(path);
-        if (dependsOnKind(own) && this.#needsOrder(own)) {
-          await this.#requireConditions(own, base);
-          overlay.push(orderedEntry(own));
-        } else {
-          if (dependsOnKind(own)) this.#snapshot.folded.add(collectionOfSteps(own));
-          overlay.push({ path, document: replay(own, base).document ?? null });
-        }
+    /** @type {Overlay} */
+    const entries = [];
+    for (const own of documents) {
+      const { path } = own[0];
+      const base = this.#bases.get(path);
+      if (dependsOnKind(own) && this.#needsOrder(own)) {
+        await this.#requireConditions(own, base);
+        entries.push(orderedEntry(own));
+      } else {
+        if (dependsOnKind(own)) this.#snapshot.folded.add(collectionOfSteps(own));
+        const folded = { path, document: replay(own, base).document ?? null };
+        entries.push(this.#sendsPatches && !isForProgram ? shorterEntry(folded, own) : folded);
       }
-      return read(overlay).catch((error) => Promise.reject(blameOverlay(error, documents)));
-    });
+    }
+    return entries;
+  }
+
+  /** Repeats a read with patches in place of whole documents, if those do not fit into a request.
+   *  @template R @param {WriteStep[]} steps @param {() => Promise<R>} work @returns {Promise<R>} */
+  async #repeatWithPatches(steps, work) {
+    const hasSentPatches = this.#sendsPatches;
+    try {
+      return await work();
+    } catch (error) {
+      if (hasSentPatches || !hasCode(error, 'transaction_too_large') || !includesPatch(steps)) throw error;
+      this.#sendsPatches = true;
+      return work();
+    }
   }
 
   /** Returns the document after its only write, whose conditions are left to the commit.
@@ -230,6 +292,7 @@ export class Writes {
     } catch (error) {
       if (!hasCode(error, 'invalid_read') || !error.message.includes(NO_ORDERED_OVERLAY)) throw error;
       this.#snapshot.kinds.noteOldNode();
+      this.#sendsPatches = false;
       return work();
     }
   }

@@ -85,13 +85,15 @@ async def _send_reads(db: _Cluster, reads: Sequence[Document]) -> list[Document]
     return results
 
 
-async def _fetch_reads(db: _Cluster, reads: Sequence[Document], is_exact: bool = False) -> Any:
+async def _fetch_reads(db: _Cluster, reads: Sequence[Document], is_exact: bool = False, **options: Any) -> Any:
     """Returns the `results`, and the `revision` that they show."""
     are_documents = all("/" in read["path"] for read in reads)
     shape = "" if are_documents else str([_shape_of_read(read) for read in reads])
     body = _Encoded(_stringify({"reads": reads}, db._time_format), is_exact=True) if is_exact else {"reads": reads}
     try:
-        reply = await db._request("POST", "/v1/reads", body, lane="read" if are_documents else "slow", shape=shape)
+        reply = await db._request(
+            "POST", "/v1/reads", body, lane="read" if are_documents else "slow", shape=shape, **options
+        )
     except CoracleError as error:
         _raise_if_option_is_unknown(error)
         if error.code == "not_found":

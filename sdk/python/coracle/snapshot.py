@@ -2,7 +2,8 @@
 
 Each request asks for the etags of the earlier reads too, and fails if one has changed. So the program only ever sees a
 state that has existed, and whatever it returns or raises rests on reads that were confirmed together. After many reads,
-a request leaves the earlier ones out if its results already were so at the last confirmation.
+a request leaves the earlier ones out if its results already were so at the last confirmation, or if no write since
+then has touched them (dependencies.py).
 
 A read with an overlay is not repeated. The node names plain reads on which its result depends, and these count as the
 transaction's reads."""
@@ -20,6 +21,7 @@ from urllib.parse import unquote
 
 from .calls import _Awaiting
 from .cluster import _Cluster
+from .dependencies import _OverlayDependencies, _ReadDependencies
 from .errors import Conflict, CoracleError, Document, Unavailable, _is_from_signal
 from .matches import _PAGE_MAX, _fetch_reads
 from .queries import _document_path
@@ -27,6 +29,8 @@ from .values import _stringify
 
 _READS_MAX = 1000
 _REPEATED_READS_MAX = 16  # So many earlier reads cost less than the risk of a second request.
+_PARTIAL_REQUESTS_MAX = 2  # If writes touch an omitted read so often, the next request has all reads.
+_OVERLAID_KEY = ""  # A read with an overlay is not kept, so it needs no key of its own.
 _OLD_FORM_SECONDS = 60
 _REFUSED = (400, 413, 422)  # The node is too old for a long page, or lacks the memory.
 _CONTINUATION_SECONDS = 1
@@ -68,6 +72,7 @@ def _raise_if_overlay_is_refused(error: CoracleError, path: str) -> None:
 class _Results(NamedTuple):
     by_key: dict[str, Document]
     revision: int
+    written: list[str] | None
 
 
 @dataclass(eq=False)
@@ -94,6 +99,7 @@ class _Snapshot:
         self._has_old_node = self._has_old_guard = False
         self._has_content_etags = time.monotonic() >= db._old_form_ends_at
         self._revision = -1  # At this revision, all reads gave their results.
+        self._read_dependencies, self._overlay_dependencies = _ReadDependencies(), _OverlayDependencies()
         self._readers: list[_Reader] = []  # They wait for their results.
         self._late: list[_Reader] | None = None  # They have had no result yet when the function returned.
 
@@ -179,9 +185,8 @@ class _Snapshot:
     async def _confirm_overlaid(self, read: Document) -> Document:
         self.require_open()
         _require_few_reads(len(self.reads) + 1)
-        overlay = [{**own, "checked": True} if own["path"] in self.checked_paths else own for own in read["overlay"]]
         try:
-            result = (await self._fetch_all({"": {**read, "overlay": overlay}}))[""]
+            result, sent = await self._fetch_overlaid(read)
         except CoracleError as error:
             # An ordered write may have failed only because its document has changed since it was read.
             if "overlay" in error.problem and self.reads:
@@ -193,44 +198,89 @@ class _Snapshot:
         _require_few_reads(len(self.reads) + len(added))
         for key, check in added.items():
             self.reads[key], self.etags[key] = check
-        self.checked_paths.update(own["path"] for own in overlay)
+        self.checked_paths.update(own["path"] for own in sent)
+        self._overlay_dependencies.note_result(read, sent, result.pop("dependencies", None))
         return dict(self._db._parse(_stringify(result).encode()))
+
+    async def _fetch_overlaid(self, read: Document) -> tuple[Document, list[Document]]:
+        """Sends the overlay's new entries, and then more until the result shows that no other bears on it. Returns
+        the result and those entries."""
+        sent = self._overlay_dependencies.unknown_entries(read)
+        while True:
+            marked = [{**own, "checked": True} if own["path"] in self.checked_paths else own for own in sent]
+            try:
+                result = (await self._fetch_all({_OVERLAID_KEY: {**read, "overlay": marked}}))[_OVERLAID_KEY]
+            except CoracleError as error:
+                if self.conflict or isinstance(error, Unavailable) or len(sent) == len(read["overlay"]):
+                    raise
+                # An omitted entry may hide the document that has failed the read. And an error numbers the sent ones.
+                sent = read["overlay"]
+                continue
+            needed = self._overlay_dependencies.needed_entries(read, sent, result.get("dependencies"))
+            if len(needed) == len(sent):
+                return result, sent
+            sent = needed
 
     async def _fetch_unchanged(self, wanted: dict[str, Document]) -> dict[str, Document] | None:
         """Returns the results only if the documents have not changed since the last confirmation."""
-        results, revision = await self._send(wanted, wanted)
+        results, revision, _ = await self._send(wanted, wanted, None)
         self.require_open()
         # A missing document has no revision, and neither has a read with a content etag.
         return results if all(each.get("revision", revision) <= self._revision for each in results.values()) else None
 
     async def _fetch_all(self, wanted: dict[str, Document]) -> dict[str, Document]:
         """Returns the results, or raises if an earlier read has changed."""
-        # A read that is repeated keeps the limit that its etag belongs to.
-        results, revision = await self._fetch({**wanted, **self.reads}, wanted)
-        self.require_open()
-        for index, (key, etag) in enumerate(self.etags.items()):
-            if results[key]["etag"] != etag:
-                raise self.outdate(index)
-        self._revision = revision
-        return results
+        since = self._revision if len(self.reads) > _REPEATED_READS_MAX else None
+        attempts = 0
+        while True:
+            earlier = self._reads_to_repeat(wanted, attempts)
+            attempts += 1
+            # A read that is repeated keeps the limit that its etag belongs to.
+            results, revision, written = await self._fetch({**wanted, **earlier}, wanted, since)
+            self.require_open()
+            for key in earlier:
+                if results[key]["etag"] != self.etags[key]:
+                    raise self.outdate(list(self.reads).index(key))
 
-    async def _fetch(self, reads: dict[str, Document], wanted: dict[str, Document]) -> _Results:
+            if since is not None:
+                touched = self._read_dependencies.note_writes(results.values(), written)
+                if touched is None:  # A schema may have changed.
+                    self._overlay_dependencies.clear()
+                confirms_all = len(earlier) == len(self.reads) or (touched is not None and touched.issubset(earlier))
+                if not confirms_all:
+                    continue
+                for key, result in results.items():
+                    if key != _OVERLAID_KEY:
+                        self._read_dependencies.note_result(key, result.get("dependencies"))
+            self._revision = revision
+            return results
+
+    def _reads_to_repeat(self, wanted: dict[str, Document], attempts: int) -> dict[str, Document]:
+        """Leaving reads out risks a second request, so it must save at least half of them."""
+        omissible = self._read_dependencies.omissible
+        if attempts >= _PARTIAL_REQUESTS_MAX or 2 * len(omissible) < len(self.reads):
+            return self.reads
+        return {key: read for key, read in self.reads.items() if key not in omissible or key in wanted}
+
+    async def _fetch(self, reads: dict[str, Document], wanted: dict[str, Document], since: int | None) -> _Results:
         """Most lists fit a short page, which every node gives. A longer list is read again as a whole, since it would
         have to stay unchanged between two pages."""
         long = [key for key, read in wanted.items() if key not in self.reads and _is_long(read)]
-        results = await self._send({**reads, **{key: {**reads[key], "limit": _PAGE_MAX} for key in long}}, wanted)
+        shortened = {key: {**reads[key], "limit": _PAGE_MAX} for key in long}
+        results = await self._send({**reads, **shortened}, wanted, since)
         pages = [results.by_key[key] for key in long]
         if any(page["next"] is not None and len(page["documents"]) == _PAGE_MAX for page in pages):
             try:
-                return await self._send(reads, wanted)
+                return await self._send(reads, wanted, since)
             except CoracleError as error:
                 if error.status not in _REFUSED:
                     raise
         return results
 
-    async def _send(self, reads: dict[str, Document], wanted: dict[str, Document]) -> _Results:
+    async def _send(self, reads: dict[str, Document], wanted: dict[str, Document], since: int | None) -> _Results:
         """Asks only for the etags of the reads that are not `wanted`. Nodes of 0.3.0 cannot do that for a list,
-        and those of 0.4.0 take only true for a guard, and have no content etags."""
+        and those of 0.4.0 take only true for a guard, and have no content etags. `since` asks for the writes after
+        that revision."""
         def brief(key: str, read: Document) -> Document:
             if "etag" in read and not self._has_content_etags:
                 read = _read_without(read, "etag")
@@ -242,10 +292,11 @@ class _Snapshot:
                 return read if "etag" in read else {**read, "fields": "id"}
             return read if self._has_old_node else {**read, "documents": False}
 
+        options = {} if since is None else {"headers": {"Prefer": f"written-since={since}"}}
         try:
-            reply = await _fetch_reads(self._db, [brief(*each) for each in reads.items()], self._is_exact)
+            reply = await _fetch_reads(self._db, [brief(*each) for each in reads.items()], self._is_exact, **options)
             self._kinds.note_tables(reply.get("tables", ()))
-            return _Results(dict(zip(reads, reply["results"])), reply["revision"])
+            return _Results(dict(zip(reads, reply["results"])), reply["revision"], reply.get("written"))
         except CoracleError as error:
             if not self._has_old_node and 'unknown field "documents"' in str(error):
                 self._has_old_node = True
@@ -255,7 +306,7 @@ class _Snapshot:
                 self._leave_content_etags()
             else:
                 raise
-        return await self._send(reads, wanted)
+        return await self._send(reads, wanted, since)
 
     def _leave_content_etags(self) -> None:
         """One read must not have etags of both forms, so an earlier content etag ends the run."""

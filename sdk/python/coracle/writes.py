@@ -12,8 +12,8 @@ from urllib.parse import unquote
 from .calls import _R
 from .cluster import _Cluster
 from .combine import (
-    _blame, _ends_with_delete, _fold_writes, _follow_conditions, _needs_base, _needs_order, _order_writes,
-    _ordered_entry, _replay, _WriteStep,
+    _ORDERED_WRITES_MAX, _blame, _ends_with_delete, _fold_writes, _follow_conditions, _needs_base, _needs_order,
+    _order_writes, _ordered_entry, _replay, _WriteStep,
 )
 from .errors import Conflict, CoracleError, Document
 from .ids import _get_by_ids
@@ -35,20 +35,28 @@ class _DocumentWrites:
     folded: Document | None = None  # It keeps the result of _fold_writes().
 
 
+@dataclass(frozen=True)
+class _Overlay:
+    steps: list[_WriteStep]
+    collections: set[str]
+    form: object  # see _form_of()
+    entries: dict[str, Document]  # by their paths
+
+
 def _includes_patch(steps: list[_WriteStep]) -> bool:
     return any(step.write["method"] == "patch" for step in steps)
 
 
 @contextmanager
-def _blaming_overlay(documents: list[list[_WriteStep]]) -> Iterator[None]:
-    """Raises the error that folding gives, if an ordered write of these documents fails a read."""
+def _blaming_overlay(steps: list[_WriteStep]) -> Iterator[None]:
+    """Raises the error that folding gives, if one of these writes fails a read as an ordered write."""
     try:
         yield
     except CoracleError as error:
         if "overlay" not in error.problem:
             raise
         problem = dict(error.problem)
-        step = documents[problem.pop("overlay")][problem.pop("write")]
+        step = _by_document(steps)[problem.pop("overlay")][problem.pop("write")]
         raise step.failure(problem) from None
 
 
@@ -69,10 +77,12 @@ class _Writes:
         self._kinds = db._schema_kinds
         self._combined: list[_DocumentWrites] | None = None  # combine() sets it.
         self._sent: list[list[_WriteStep]] = []  # The steps of each operation of a combined commit.
+        self._last_overlays: dict[int, _Overlay] = {}  # by the numbers of their first steps
+        self._sends_patches = False  # An overlay of whole documents was too large.
 
     def steps(self, count: int | None = None) -> list[_WriteStep]:
         """Returns the first `count` writes, or all."""
-        return [self.step(number) for number in range(len(self.texts[:count]))]
+        return [self._steps.get(number) or self.step(number) for number in range(len(self.texts[:count]))]
 
     def step(self, number: int) -> _WriteStep:
         if number not in self._steps:
@@ -88,6 +98,46 @@ class _Writes:
     ) -> _R:
         """Calls `read` with an overlay that shows these steps. With `is_for_program`, the overlay's documents may reach
         the program without passing a node."""
+        async def work() -> _R:
+            overlay = await (self._entries_of(steps, True) if is_for_program else self._overlay_of(steps))
+            with _blaming_overlay(steps):
+                return await read(overlay)
+
+        if not steps:
+            return await read([])
+        has_sent_patches = self._sends_patches
+        try:
+            return await self._repeat_for_old_node(work)
+        except CoracleError as error:
+            if has_sent_patches or error.code != "transaction_too_large" or not _includes_patch(steps):
+                raise
+        self._sends_patches = True
+        return await self._repeat_for_old_node(work)
+
+    async def _overlay_of(self, steps: list[_WriteStep]) -> list[Document]:
+        """Extends the last overlay of the same collections where it can. The entries of unchanged documents then keep
+        their identity, by which the snapshot knows them."""
+        last = self._last_overlays.get(steps[0].number)
+        if last is None or last.form != self._form_of(last.collections) or last.steps != steps[:len(last.steps)]:
+            last = _Overlay([], set(), None, {})
+        changed = steps[len(last.steps):]
+        paths = {step.path for step in changed}
+        if not last.entries.keys().isdisjoint(paths):
+            changed = [step for step in steps if step.path in paths]
+        collections = last.collections | {step.collection for step in changed}
+        form = self._form_of(collections)
+        # Each document keeps the position of its first write, by which an error names it.
+        entries = last.entries | {entry["path"]: entry for entry in await self._entries_of(changed, False)}
+        if form != self._form_of(collections):
+            return await self._overlay_of(steps)
+        self._last_overlays[steps[0].number] = _Overlay(steps, collections, form, entries)
+        return list(entries.values())
+
+    def _form_of(self, collections: set[str]) -> object:
+        """Returns all that decides whether writes are folded."""
+        return self._sends_patches, {name: self._kinds.of(name) for name in collections}
+
+    async def _entries_of(self, steps: list[_WriteStep], is_for_program: bool) -> list[Document]:
         def depends_on_kind(own: list[_WriteStep]) -> bool:  # A node completes the document of a single put by itself.
             return len(own) > 1 or _includes_patch(own) or (is_for_program and not _ends_with_delete(own))
 
@@ -98,17 +148,15 @@ class _Writes:
                     await self._require_conditions(own, base)
                     return _ordered_entry(own)
                 self._snapshot.folded.add(own[0].collection)
-            return {"path": own[0].path, "document": _replay(own, base)[0]}
-
-        async def work() -> _R:
-            overlay = [await entry_of(own) for own in documents]
-            with _blaming_overlay(documents):
-                return await read(overlay)
+            folded = {"path": own[0].path, "document": _replay(own, base)[0]}
+            if self._sends_patches and not is_for_program and len(own) <= _ORDERED_WRITES_MAX:
+                return min(folded, _ordered_entry(own), key=lambda entry: len(_stringify(entry)))
+            return folded
 
         documents = _by_document(steps)
         await self._snapshot.load_kinds({own[0].collection for own in documents if depends_on_kind(own)})
         await self._read_bases(own[0] for own in documents if own[0].write["method"] == "patch")
-        return await self._repeat_for_old_node(work)
+        return [await entry_of(own) for own in documents]
 
     async def preview(self, step: _WriteStep, stored: Document | None = None) -> Any:
         """Returns the document after its only write, whose conditions are left to the commit. A patch needs the stored
@@ -223,7 +271,7 @@ class _Writes:
     async def _replay_at_node(self, documents: list[list[_WriteStep]]) -> Document:
         """Reads the first of a collection's documents, and raises if a write of any fails."""
         overlay = [_ordered_entry(own) for own in documents]
-        with _blaming_overlay(documents):
+        with _blaming_overlay([step for own in documents for step in own]):
             return await self._snapshot.read({"path": overlay[0]["path"], "overlay": overlay})
 
     async def _repeat_for_old_node(self, work: Callable[[], Awaitable[_R]]) -> _R:
@@ -234,6 +282,7 @@ class _Writes:
             if error.code != "invalid_read" or _NO_ORDERED_OVERLAY not in str(error):
                 raise
         self._kinds.note_old_node()
+        self._sends_patches = False
         return await work()
 
     async def _read_bases(self, steps: Iterable[_WriteStep]) -> None:

@@ -174,7 +174,10 @@ def test_a_thousand_writes_and_long_lists(connect, cluster, name):
     assert client.tx("first", name, {"n": {"gt": 0}}, sort="n", offset=38, only_fields="text")["id"] == 1039
     client.collection(name, "patch", 1039, {"text": "changed"})
     assert end(client) == {"run": 2}
-    client.tx("patch_all", name, {"n": {"lt": 2000}}, {"seen": True})
+    patched = client.tx("patch_all", name, {"n": {"lt": 2000}}, {"seen": True})
+    assert client.tx("count", name, {"seen": True}) == patched
+    for id in "ab":
+        client.tx("put", name, id, {"text": "x" * 530_000})
     assert client.begin("tx", "count", name, {}).error()["code"] == "transaction_too_large"
 
 

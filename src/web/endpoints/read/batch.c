@@ -14,6 +14,7 @@
 #include "endpoints/read/explain.h"
 #include "endpoints/read/overlaid_read.h"
 #include "endpoints/read/search_wait.h"
+#include "endpoints/read/written_hashes.h"
 #include "endpoints/strict/binding.h"
 #include "endpoints/write/ordered_writes.h"
 #include "store/search.h"
@@ -26,6 +27,8 @@ enum { READS_MAX = 1000 };
 struct kept_body {
   struct attachment attachment;
   struct bytes text;
+  bool has_since; /* the request has Prefer: written-since=REVISION */
+  uint64_t since;
 };
 
 static void kept_body_release(struct attachment *attachment) {
@@ -42,6 +45,7 @@ bool reads_keep_body(struct exchange *x) {
   struct kept_body *body = memory_zalloc(sizeof *body);
   bytes_reserve(&body->text, x->request->body.n + 1);
   bytes_append_slice(&body->text, x->request->body);
+  body->has_since = slice_to_u64(preference_value(x->request, "written-since"), &body->since);
   body->attachment.bytes = body->text.capacity;
   attachment_add(x->call, &body->attachment, &kept_body_type);
   x->call->units += body->text.n / COPIED_PER_UNIT;
@@ -52,7 +56,7 @@ bool reads_keep_body(struct exchange *x) {
 
 struct batch {
   struct job job;
-  enum { BATCH_CHECKS, BATCH_OPENS, BATCH_PARSES, BATCH_EVALUATES, BATCH_SENDS } stage;
+  enum { BATCH_CHECKS, BATCH_OPENS, BATCH_PARSES, BATCH_EVALUATES, BATCH_ENDS, BATCH_SENDS } stage;
   struct slice body;            /* without a byte order mark; the kept_body owns it */
   size_t mark_bytes;            /* the length of that mark */
   struct json_checker *checker; /* owned */
@@ -69,6 +73,8 @@ struct batch {
   struct named_read *reads;       /* owned; has room for reads_max */
   struct read_result **results;   /* owned; those that are begun and not yet written are owned too */
   struct overlaid_read *overlaid; /* in place of the current result, if its read has an overlay; owned */
+  const struct kept_body *kept;   /* not owned */
+  struct written_hashes *written; /* owned; NULL unless the request asks for them */
 };
 
 /* The functions for the stages return false if they have responded. */
@@ -150,6 +156,10 @@ static bool take_view(struct exchange *x, struct batch *b, size_t *budget) {
   }
   /* No read has to wait. The response's head is written now, so that it describes the moment of the view. */
   reading_open(r, x);
+  if (b->kept->has_since) {
+    r->names_dependencies = true;
+    b->written = written_hashes_new(b->kept->since, replica_applied(x->replica));
+  }
   for (size_t i = 0; i < b->reads_n; i++)
     if (named_read_has_match(&b->reads[i]))
       store_view_pin_search(r->view, replica_store(x->replica), b->reads[i].collection);
@@ -209,6 +219,19 @@ static void add_to_timing(struct batch *b, const struct scan_report *scan) {
     explain_write_plain_timing(&b->head, b->examined);
 }
 
+/* Adds them to the result that was just written. A read with an overlay has done that itself. */
+static void add_dependencies(struct batch *b, size_t *budget) {
+  const struct named_read *read = &b->reads[b->done_n];
+  struct bytes *text = &b->reading.text;
+  struct read_key key;
+  if (!read_key_find(&key, read)) return;
+  written_hashes_add_key(b->written, &key, budget);
+  if (read->overlay.at != NULL) return;
+  object_reopen(text);
+  dependencies_write(text, &key, read_result_page(b->results[b->done_n]), budget);
+  bytes_append_string(text, "}");
+}
+
 static bool evaluate_next_read(struct exchange *x, struct batch *b, size_t *budget) {
   struct reading *r = &b->reading;
   struct read_result **result = &b->results[b->done_n];
@@ -219,14 +242,24 @@ static bool evaluate_next_read(struct exchange *x, struct batch *b, size_t *budg
   if (!(has_overlay ? overlaid_read_step(b->overlaid, r, x, budget)
                     : read_result_step(*result, r, x, budget)))
     return !r->has_failed || reject_read(x, b->done_n, &r->error);
+  if (r->names_dependencies) add_dependencies(b, budget);
   add_to_timing(b, has_overlay ? NULL : read_result_scan(*result));
   overlaid_read_free(b->overlaid);
   b->overlaid = NULL;
   read_result_free(*result);
   *result = NULL;
   b->done_n++;
-  if (b->done_n == b->reads_n) b->stage = BATCH_SENDS;
-  bytes_append_string(&r->text, b->stage == BATCH_SENDS ? "]}" : ",");
+  if (b->done_n == b->reads_n) b->stage = BATCH_ENDS;
+  bytes_append_string(&r->text, b->stage == BATCH_ENDS ? "]" : ",");
+  return true;
+}
+
+static bool end_body(struct exchange *x, struct batch *b, size_t *budget) {
+  if (b->written != NULL && !written_hashes_step(b->written, &b->reading, x, budget)) return true;
+  written_hashes_free(b->written);
+  b->written = NULL;
+  bytes_append_string(&b->reading.text, "}");
+  b->stage = BATCH_SENDS;
   return true;
 }
 
@@ -235,7 +268,8 @@ static enum api_action batch_step(struct exchange *x, struct job *job, size_t *b
                                 size_t *) = {[BATCH_CHECKS] = check_syntax,
                                              [BATCH_OPENS] = open_reads,
                                              [BATCH_PARSES] = parse_next_read,
-                                             [BATCH_EVALUATES] = evaluate_next_read};
+                                             [BATCH_EVALUATES] = evaluate_next_read,
+                                             [BATCH_ENDS] = end_body};
   struct batch *b = CONTAINER_OF(job, struct batch, job);
   struct reading *r = &b->reading;
   if (x->call->streams) return reading_send(r, x, budget);
@@ -250,7 +284,7 @@ static enum api_action batch_step(struct exchange *x, struct job *job, size_t *b
   job->bytes = sizeof *b + b->reads_max * sizeof *b->reads + b->reads_bytes + reading_memory_bytes(r);
   for (size_t i = b->done_n; i < b->reads_n; i++)
     if (b->results[i] != NULL) job->bytes += read_result_memory_bytes(b->results[i]);
-  job->bytes += overlaid_read_memory_bytes(b->overlaid);
+  job->bytes += overlaid_read_memory_bytes(b->overlaid) + written_hashes_memory_bytes(b->written);
   job->growth_bytes = reading_growth_bytes(r) + overlaid_read_growth_bytes(b->overlaid);
   if (b->done_n < b->reads_n) job->growth_bytes += read_result_growth_bytes(b->results[b->done_n]);
   if (b->awaits_search) return search_pause(x, job);
@@ -266,6 +300,7 @@ static void batch_release(struct job *job) {
   for (size_t i = 0; i < b->reads_n; i++) read_result_free(b->results[i]);
   reading_close(&b->reading, job->replica);
   for (size_t i = 0; i < b->reads_n; i++) named_read_close(&b->reads[i]);
+  written_hashes_free(b->written);
   json_checker_free(b->checker);
   bytes_close(&b->head);
   free(b->reads);
@@ -280,6 +315,7 @@ enum api_action reads_post(struct exchange *x) {
       CONTAINER_OF(attachment_find(x->call, &kept_body_type), struct kept_body, attachment);
   struct batch *b = memory_zalloc(sizeof *b);
   b->job.bytes = sizeof *b;
+  b->kept = kept;
   b->body = body_without_bom(slice_of_bytes(&kept->text));
   b->mark_bytes = kept->text.n - b->body.n;
   b->checker = json_checker_new(b->body, x->api->secret);

@@ -345,7 +345,10 @@ bool overlaid_read_step(struct overlaid_read *o, struct reading *r, const struct
     } else if (derive_check_of_documents(o)) {
       parse_derived_read(o, r, x, budget);
     } else {
-      bytes_append_string(&r->text, "]}");
+      bytes_append_string(&r->text, "]");
+      if (o->overlay.has_key)
+        dependencies_write_overlaid(&r->text, &o->overlay.key, slice_of_bytes(&o->overlay.hashes), budget);
+      bytes_append_string(&r->text, "}");
       return reading_require_space(r);
     }
   }

@@ -86,6 +86,10 @@ static bool require_shown_collection(const struct named_read *read, struct slice
              (int)collection.n, collection.at);
 }
 
+static void hash_version(struct overlay *o, struct slice document, size_t *budget) {
+  if (o->has_key && document.n > 0) dependencies_add_values(&o->hashes, &o->key, document, budget);
+}
+
 /* The document is empty if the transaction has deleted it. */
 static void add_own_entry(struct overlay *o, struct slice collection, struct slice id, struct slice document,
                           size_t *budget) {
@@ -95,6 +99,8 @@ static void add_own_entry(struct overlay *o, struct slice collection, struct sli
   entry->is_own = true;
   entry->is_checked = o->next.is_checked;
   o->own_n++;
+  hash_version(o, document, budget);
+  if (o->has_key) bytes_append_string(&o->hashes, "]");
 }
 
 /* Begins the replay of the next entry. */
@@ -137,6 +143,8 @@ static bool parse_entry(struct overlay *o, const struct named_read *read, struct
   const struct slice stored_text = stored != NULL ? store_record_body(stored) : (struct slice){0};
   budget_spend(budget, OVERLAY_DOCUMENT_UNITS + object.n);
   o->next.is_checked = slice_is(checked, "true");
+  if (o->has_key) bytes_append_string(&o->hashes, o->own_n == 0 ? "[" : ",[");
+  hash_version(o, stored_text, budget);
   if (slice_is(document, "null")) {
     add_own_entry(o, collection, id, (struct slice){0}, budget);
   } else if (document.at != NULL) {
@@ -169,8 +177,11 @@ static bool parse_entries(struct overlay *o, const struct named_read *read, stru
   struct slice object;
   bool is_fine = true;
   if (json_type(read->overlay) != JSON_ARRAY) return reject_form(&r->error);
-  if (!o->has_begun) o->unparsed = json_open(read->overlay);
-  o->has_begun = true;
+  if (!o->has_begun) {
+    o->unparsed = json_open(read->overlay);
+    o->has_key = r->names_dependencies && read_key_find(&o->key, read) && o->key.conditions_n > 0;
+    o->has_begun = true;
+  }
   while (is_fine && *budget > 0) {
     if (o->next.replay.stage != REPLAY_CLOSED)
       is_fine = compute_entry(o, x, budget, &r->error);
@@ -234,7 +245,7 @@ bool overlay_step(struct overlay *o, const struct named_read *read, struct readi
 
 size_t overlay_memory_bytes(const struct overlay *o) {
   return write_replay_memory_bytes(&o->next.replay) + o->records_bytes + ARRAY_BYTES(o->entries) +
-         ARRAY_BYTES(o->hidden) + o->rows.capacity * sizeof *o->rows.ranked;
+         ARRAY_BYTES(o->hidden) + o->rows.capacity * sizeof *o->rows.ranked + o->hashes.capacity;
 }
 
 void overlay_close(struct overlay *o) {
@@ -243,6 +254,7 @@ void overlay_close(struct overlay *o) {
   free(o->hidden.at);
   write_replay_close(&o->next.replay);
   bytes_close(&o->next.names);
+  bytes_close(&o->hashes);
   best_close(&o->rows);
   evaluator_close(&o->evaluator);
 }

@@ -13,6 +13,7 @@
 #define CORACLE_ENDPOINTS_READ_OVERLAY_H
 
 #include "base/array.h"
+#include "endpoints/read/dependencies.h"
 #include "endpoints/read/named_read.h"
 #include "endpoints/read/reading.h"
 #include "endpoints/write/ordered_writes.h"
@@ -42,6 +43,10 @@ struct overlay {
   struct best
       rows; /* those after the read's cursor; in the end, the first rows_n of rows.ranked are sorted */
   size_t rows_n;
+
+  bool has_key; /* the client wants dependencies, and the read's key has fields that tell entries apart */
+  struct read_key key;
+  struct bytes hashes; /* for each entry, those of its stored and its own version; owned */
 
   struct json_cursor unparsed;
   bool has_begun;

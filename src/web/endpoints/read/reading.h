@@ -19,6 +19,7 @@ struct reading {
   struct advisor *advisor; /* of index_advice_make(); owned, or NULL */
   struct advice advice;    /* its result */
   struct overlay *overlay; /* of the current read (overlay.h), or NULL; not owned */
+  bool names_dependencies; /* the results get that field (dependencies.h) */
   bool has_failed;         /* `error` says why; only reading_close() may follow */
   struct error error;
   bool has_digest; /* `digest` is under way */

@@ -287,6 +287,10 @@ const struct scan_report *read_result_scan(const struct read_result *result) {
   return result->kind == RESULT_PAGE ? &result->page.scan.report : &result->groups.scan.report;
 }
 
+const struct page *read_result_page(const struct read_result *result) {
+  return result->kind == RESULT_PAGE ? &result->page : NULL;
+}
+
 size_t read_result_rows(const struct read_result *result) {
   return result->kind == RESULT_PAGE ? result->page.written_n : 0;
 }

@@ -13,6 +13,7 @@
 #include "endpoints/read/reading.h"
 #include "query/scan.h"
 
+struct page;
 struct read_result;
 
 /* Writes nothing yet, so several results can be begun before the first is written. The reading may fail here.
@@ -23,6 +24,8 @@ struct read_result *read_result_new(const struct named_read *, struct reading *,
 bool read_result_step(struct read_result *, struct reading *, const struct exchange *, size_t *budget);
 /* Returns the scan of a list, or NULL for a document. */
 const struct scan_report *read_result_scan(const struct read_result *);
+/* Returns NULL for groups and for a document. */
+const struct page *read_result_page(const struct read_result *);
 /* Returns the number of documents on a written page, and 0 for other results. */
 size_t read_result_rows(const struct read_result *);
 /* Returns true if the reading has failed because the read's guard has refused a document. */
