@@ -64,7 +64,12 @@ def all_runs(build: Path, scale: float, seed: int) -> dict[str, list[Step]]:
             pytest("clients/javascript/calls_at_once.py", "-s", CALLS_AT_ONCE=f"{10_000 * scaled(10)} {scaled(10)}"),
         ],
         "late": [pytest("clients/sdk/test_late_attempts.py", "-s", "-k", "random", LATE_SECONDS=scaled(60, least=6))],
-        "replay": [pytest("clients/sdk/test_random_transactions.py", "-s", REPLAY=f"{scaled(5000)} postgres")],
+        "replay": [
+            pytest("clients/sdk/test_random_transactions.py", "-s", REPLAY=f"{scaled(5000)} postgres"),
+            pytest(
+                "clients/sdk/test_random_transactions.py", "-s", REPLAY=f"{scaled(1000)} postgres", REPLAY_LONG="0.3"
+            ),
+        ],
         "tables": [
             pytest("clients/sdk/test_random_tables.py", "-s", TABLE_WRITES=f"{scaled(5000)} postgres"),
             pytest(

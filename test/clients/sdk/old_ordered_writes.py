@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 from old_commits import hand_over
 from test_cases import stored
-from test_long_transactions import look_up_and_add, write
+from test_long_transactions import look_up_and_add, write_beside
 from test_ordered_writes import COMMIT, DONE, SPELT, declare, language  # noqa: F401
 from test_transactions import begin, end
 
@@ -50,13 +50,13 @@ def test_a_long_transaction_moves_between_versions(connect: Any, cluster: Any, p
         assert i == 0 or client.tx("first", name, {"mail": "m3"})["id"] == "own3"
         look_up_and_add(client, name, range(14 * i, 14 * (i + 1)))
     proxy.node = cluster.leader
-    write(cluster, "PUT", f"{name}/new", {"mail": "m5"})
+    write_beside(cluster, "PUT", f"{name}/new", {"mail": "m5"})
     assert client.begin("tx", "first", name, {"mail": "x"}).error()["code"] == "transaction_conflict"
 
 
 def test_an_old_node_needs_whole_documents(connect: Any, cluster: Any, proxy: Any, name: str) -> None:
     client = begin(connect([proxy]))
     for id in "ab":
-        write(cluster, "PUT", f"{name}/{id}", {"text": "x" * 530_000})
+        write_beside(cluster, "PUT", f"{name}/{id}", {"text": "x" * 530_000})
         client.tx("patch", name, id, {"n": 1})
     assert client.begin("tx", "count", name, {}).error()["code"] == "transaction_too_large"

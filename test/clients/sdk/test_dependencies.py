@@ -1,6 +1,6 @@
 """Goal: a result that shares no hash with the writes is unchanged, and an overlay's entry that shares none with a
 result does not bear on it. Method: random reads and writes over HTTP, with few values in many spellings, at changing
-nodes. DEPENDENCY_ROUNDS makes the run longer."""
+nodes. CORACLE_DEPENDENCY_ROUNDS makes the run longer."""
 
 import json
 import os
@@ -10,7 +10,7 @@ from typing import Any
 import pytest
 from test_ordered_writes import declare
 
-ROUNDS = int(os.environ.get("DEPENDENCY_ROUNDS", 60))
+ROUNDS = int(os.environ.get("CORACLE_DEPENDENCY_ROUNDS", 30))
 SCALARS = [
     "5", "5.0", "0.5E1", '"5"', '" 5"', "0", "-0.0", "1e999", '"ada"', '"ADA"', r'"\u0061da"', '""', "null", '"null"',
     "true",

@@ -17,7 +17,7 @@ def look_up_and_add(client: Client, name: str, numbers: range = range(14)) -> No
         client.tx("add", name, {"id": f"own{n}", "mail": f"m{n}"})
 
 
-def write(cluster: Any, method: str, path: str, document: Any = None) -> None:
+def write_beside(cluster: Any, method: str, path: str, document: Any = None) -> None:
     response = cluster.leader.request(method, f"/v1/collections/{path}", document and json.dumps(document))
     assert response.status < 300, response.body
 
@@ -27,7 +27,7 @@ def test_requests_do_not_grow_beside_other_writes(connect: Any, cluster: Any, pr
     for n in range(40):
         proxy.node = cluster.nodes[n % 3]
         look_up_and_add(client, name, range(n, n + 1))
-        write(cluster, "PUT", f"{name}/counter", {"mail": f"other{n}", "n": n})
+        write_beside(cluster, "PUT", f"{name}/counter", {"mail": f"other{n}", "n": n})
     sizes = [len(body) for request, body in zip(proxy.seen, proxy.bodies) if request == READS]
     assert len(sizes) == 40 and sizes[-1] <= sizes[15] < sizes[8]
 
@@ -49,7 +49,7 @@ def test_the_next_read_finds_that_an_omitted_one_has_changed(connect: Any, clust
         look_up_and_add(begin(client), collection)
         assert client.tx("first", collection, {"mail": "a"}) and client.tx("count", collection, {"mail": "b"}) == 1
         look_up_and_add(client, collection, range(20, 23))
-        write(cluster, method, collection + path, document)
+        write_beside(cluster, method, collection + path, document)
         assert client.begin("tx", "count", f"{name}-other", {}).error()["code"] == "transaction_conflict"
         assert end(client) == {"run": 2} and end(client) == DONE
 

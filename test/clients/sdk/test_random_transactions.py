@@ -3,7 +3,8 @@ run random ones at once while leaders are killed. SQL replays them in the order 
 reads and the same data. A transaction that was refused must fail in SQL too, at some moment while it ran.
 
     CORACLE_REPLAY='5000 postgres'    transactions, and the database (100 and sqlite; make torture NAME=replay)
-    CORACLE_REPLAY_TABLE=cards        the collection that is declared as a table, and so gets ordered writes (lists)"""
+    CORACLE_REPLAY_TABLE=cards        the collection that is declared as a table, and so gets ordered writes (lists)
+    CORACLE_REPLAY_LONG=0.3           the share of transactions that are long enough to leave out reads (0)"""
 
 import itertools
 import json
@@ -25,6 +26,7 @@ from client import wait_until
 
 TRANSACTIONS, DATABASE = os.environ.get("CORACLE_REPLAY", "100 sqlite").split()
 DECLARED_TABLE = os.environ.get("CORACLE_REPLAY_TABLE", "lists")
+LONG_SHARE = float(os.environ.get("CORACLE_REPLAY_LONG", 0))
 SEED = os.environ.get("CORACLE_TORTURE_SEED") or "1"
 ROUND = 100  # transactions between two comparisons of the data; one leader dies in each round
 TABLES, IDS = ["cards", "lists"], list("abcdefghijkl")
@@ -72,7 +74,24 @@ def draw_call(r):
     return method, [table, *values], options
 
 
+def draw_lookups(r: random.Random) -> list:
+    """Returns many reads by equality, between writes that cannot fail."""
+    table, calls = r.choice(TABLES), []
+    for _ in range(40):
+        id, where, document = r.choice(IDS), {"n": r.randrange(20)}, {"kind": r.choice("xyz"), "n": r.randrange(20)}
+        calls.append((r.choice(["first", "list", "count"]), [table, where], {}))
+        writes = [
+            ("put", [table, id, document], {}), ("patch", [table, id, document], {"create": True}),
+            ("patch_all", [table, where, document], {}), ("delete_all", [table, where], {}),
+        ]
+        if r.random() < 0.4:
+            calls.append(r.choice(writes))
+    return calls
+
+
 def draw_calls(r):
+    if LONG_SHARE and r.random() < LONG_SHARE:
+        return draw_lookups(r)
     calls = []
     for method, values, options in (draw_call(r) for _ in range(r.randint(3, 9))):
         if method == "put" and any("only_fields" in call[2] for call in calls):
