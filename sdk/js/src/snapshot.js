@@ -95,6 +95,11 @@ export class Snapshot {
   /** The collections of which the function has seen folded writes. @type {Set<string>} */
   folded = new Set();
   kinds;
+  /** May hold back the reads of a request, and return options for it.
+   *  @type {((reads: Map<string, Read>) => Promise<object | undefined>) | undefined} */
+  beforeReads;
+  /** @type {object | undefined} */
+  #nextOptions;
   #db;
   #signal;
   /** @type {Set<ReadPromise>} */
@@ -278,6 +283,7 @@ export class Snapshot {
     const keys = reads.map(keyOfRead);
     // A read that is repeated keeps the limit that its etag belongs to.
     const wanted = new Map(keys.map((key, i) => [key, this.seen.get(key)?.read ?? reads[i]]));
+    this.#nextOptions = await this.beforeReads?.(wanted);
     const added = [...wanted].filter(([key]) => !this.seen.has(key));
     requireFewReads(this.seen.size + added.length);
     const triesAlone = this.seen.size > REPEATED_READS_MAX && reads.every(isDocumentRead);
@@ -416,9 +422,11 @@ export class Snapshot {
       if (isDocumentRead(read)) return read.etag ? read : { ...read, fields: 'id' };
       return { ...read, guard: undefined, documents: this.#hasOldNode ? undefined : false };
     });
+    const headers = since === undefined ? undefined : { Prefer: `written-since=${since}` };
+    const options = { signal: this.#signal, headers, ...this.#nextOptions };
+    this.#nextOptions = undefined;
     try {
-      const headers = since === undefined ? undefined : { Prefer: `written-since=${since}` };
-      const reply = await fetchReads(this.#db, brief, { signal: this.#signal, headers });
+      const reply = await fetchReads(this.#db, brief, options);
       this.kinds.noteTables(reply.tables);
       return reply;
     } catch (error) {

@@ -89,6 +89,7 @@ class _Snapshot:
         self.is_closed = False  # Reads that end later fail, and change nothing here.
         self._db, self._mutex = db, db._runtime.new_mutex()
         self._kinds = db._schema_kinds
+        self.before_reads: Callable[[dict[str, Document]], Awaitable[None]] | None = None  # It may hold them back.
         self.reads: dict[str, Document] = {}  # by _key_of_read()
         self.etags: dict[str, str | None] = {}
         self.checked_paths: set[str] = set()  # The written documents whose stored state these reads cover.
@@ -173,6 +174,8 @@ class _Snapshot:
 
     async def _confirm(self, wanted: dict[str, Document]) -> dict[str, Document]:
         self.require_open()
+        if self.before_reads:
+            await self.before_reads(wanted)
         _require_few_reads(len(self.reads) + sum(key not in self.reads for key in wanted))
         tries_alone = len(self.reads) > _REPEATED_READS_MAX and all("/" in read["path"] for read in wanted.values())
         results = (await self._fetch_unchanged(wanted) if tries_alone else None) or await self._fetch_all(wanted)
