@@ -221,6 +221,7 @@ class Story:
 
 
 @pytest.mark.parametrize("first", range(FIRST, LAST + 1, SEEDS_PER_NODE))
+@pytest.mark.limit_s(1200)  # It runs hundreds of commands.
 def test_each_document_is_right_or_listed(make_cluster, measured, first):
     node, counts = make_cluster(1).start().wait_leader(), Counter()
     for seed in range(first, min(first + SEEDS_PER_NODE, LAST + 1)):

@@ -181,14 +181,14 @@ def send_twice(node: Node, writes: list[Write], part: str) -> list[dict[str, obj
 
 
 def write_until_snapshot(leader: Node, node: Node, index: int) -> None:
-    """Writes until the node has a snapshot beyond that index."""
-
-    def attempt() -> bool:
+    """Writes until the node has a snapshot beyond that index. The limit is a number of writes, since a slow machine
+    needs as many as a fast one."""
+    for _ in range(3000):
         leader.put("filler", json.dumps({"filler": FILLER}))
         found = json.loads(run(node.folder, "inspect", "--json", node.data_dir).stdout or "{}")
-        return any(snapshot["index"] > index for snapshot in found.get("snapshots", []))
-
-    wait_until("a snapshot", attempt)
+        if any(snapshot["index"] > index for snapshot in found.get("snapshots", [])):
+            return
+    raise AssertionError(f"{node} has made no snapshot beyond {index}")
 
 
 def add_standby(cluster: Cluster) -> Node:
