@@ -564,6 +564,10 @@ static enum api_action declaration_result(struct exchange *x, struct job *job, s
     if (of->verdict == REPLICA_APPLIED) c->give_up_ms = 0;
     return continue_filling(x, c, filling_take_result(&c->filling, x, of, &error), &error);
   }
+  if (c->stage == STAGE_FINISHING && of->verdict != REPLICA_APPLIED) {
+    filling_explain_verdict(x, of->verdict, &error);
+    return continue_filling(x, c, FILLING_FAILED, &error);
+  }
   if (c->stage == STAGE_PROPOSED || c->stage == STAGE_FINISHING) {
     if (of->verdict != REPLICA_APPLIED) return respond_write_unconfirmed(&x->response, of->verdict);
     if (c->stage == STAGE_FINISHING) return respond_report(x, c, c->status);

@@ -95,6 +95,7 @@ def test_only_imports_and_undos_change_created(items):
     old = {"id": "a", "created": LONG_AGO, "updated": LONG_AGO}
     for write in (lambda: items.send("PUT", "/a", old), lambda: items.send("PATCH", "/a", old),
                   lambda: items.send("PATCH", "?id:eq=a&limit=all", old), lambda: items.commit("put", body=old),
+                  lambda: items.commit("put", writes=[PUT_EMPTY | {"body": one} for one in ({"created": 5}, old)]),
                   lambda: items.add_all([old], "existing=merge"),
                   lambda: items.add_all([{"id": "a"}, {"id": "a"}], "existing=replace")):
         revision = items.send("GET", "/a").revision

@@ -58,7 +58,7 @@ TABLE = ("PUT", "/v1/collections/items/schema/current?table=true&existing=fill",
 
 
 def test_an_old_member_prevents_a_table_whoever_leads(make_cluster: Callable[..., Cluster]) -> None:
-    cluster = start_mixed(make_cluster, BINARY, OLD_BINARY, [*PATIENT, "--follower-writes", "forward"])
+    cluster = start_mixed(make_cluster, BINARY, OLD_BINARY, PATIENT)
     new, _, old = cluster.nodes
     for leader in (old, new):
         make_leader(cluster, leader)

@@ -6,7 +6,9 @@
  * connection continues to fill call->body. The answer begins with the first result: a client that waits for
  * 100 Continue gets that first. (Behind a proxy connections/ keeps it back until the body has come.)
  *
- * With existing=merge each line is a merge patch of the document with its id, or of an empty one.
+ * With existing=merge each line is a merge patch of the document with its id, or of an empty one. Such a
+ * line, like a replacement in a table with timestamps, is repeated if another write overtakes it. Its result
+ * then comes later.
  *
  * When this node ceases to lead, no further line is tried. Else a later line could be stored behind a gap
  * that the client does not know of yet. */
@@ -437,6 +439,7 @@ static enum api_action write_lines(struct exchange *x, struct import *i, size_t 
         replica_newest_version(x->replica, next->collection, next->id).patches_n > 0)
       return job_await_next_entry(x, &i->job, PATCH_WAIT_MS);
     if (next->kind == WRITE_REPLACE_BASE) {
+      i->kind = WRITE_REPLACE_BASE; /* so no later line for this document can overtake a repeated one */
       writer_load_base(w, x);
       w->stage = STAGE_HAS_BASE;
       return API_WORKING;

@@ -318,7 +318,7 @@ static enum api_action result(struct exchange *x, struct job *job, struct replic
     r->was_refused = false;
     for (size_t i = 0; i < BATCHES_MAX; i++) {
       if (r->states[i] != BATCH_PROPOSED) continue;
-      if (count_applied_entries(&r->batches[i]) > 0) writer_restart(&r->batches[i]);
+      writer_restart(&r->batches[i]);
       r->states[i] = BATCH_DUE;
     }
     return step_after_result(x, r);

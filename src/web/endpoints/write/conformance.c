@@ -226,7 +226,10 @@ bool schema_trial_begin(struct schema_trial *trial, const struct exchange *x, st
   if (trial->skips_rules) trial->hash++;
   /* The stamp of a table's trial is good for nothing else: the document was not completed, and only this
    * trial has its paths. */
-  if (schema_is_table(schema)) trial->number = ++s->table_trials_n;
+  if (schema_is_table(schema)) {
+    s->table_trials_n++;
+    trial->number = 2 * s->table_trials_n; /* even, so that it cannot make up for skips_rules */
+  }
   list_append(&s->trials, &trial->link);
   return true;
 }

@@ -64,6 +64,14 @@ enum filling_progress filling_step(struct filling *f, struct exchange *x, size_t
   return FILLING_MORE;
 }
 
+void filling_explain_verdict(const struct exchange *x, enum replica_verdict verdict, struct error *error) {
+  assert(verdict != REPLICA_APPLIED);
+  if (verdict == REPLICA_UNKNOWN || verdict == REPLICA_NOT_LEADER)
+    error_set(error, PROBLEM_OUTCOME_UNKNOWN, "This node no longer leads.");
+  else if (write_is_accepted(x, error)) /* otherwise that has set the reason */
+    error_set(error, PROBLEM_BUSY, "The leader accepts no more writes at the moment.");
+}
+
 enum filling_progress filling_take_result(struct filling *f, const struct exchange *x,
                                           struct replica_result *result, struct error *error) {
   struct bulk_writer *w = &f->writer;
@@ -82,10 +90,7 @@ enum filling_progress filling_take_result(struct filling *f, const struct exchan
   writer_restart(w);
   if (progress == FILLING_FAILED || result->verdict == REPLICA_APPLIED) return progress;
 
-  if (result->verdict == REPLICA_UNKNOWN || result->verdict == REPLICA_NOT_LEADER)
-    error_set(error, PROBLEM_OUTCOME_UNKNOWN, "This node no longer leads.");
-  else if (write_is_accepted(x, error)) /* otherwise that has set the reason */
-    error_set(error, PROBLEM_BUSY, "The leader accepts no more writes at the moment.");
+  filling_explain_verdict(x, result->verdict, error);
   return FILLING_FAILED;
 }
 

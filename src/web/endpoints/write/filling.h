@@ -31,6 +31,8 @@ void filling_begin(struct filling *, struct exchange *, struct slice collection,
 enum filling_progress filling_step(struct filling *, struct exchange *, size_t *budget, struct error *);
 enum filling_progress filling_take_result(struct filling *, const struct exchange *, struct replica_result *,
                                           struct error *);
+/* Says why a proposal was not applied. */
+void filling_explain_verdict(const struct exchange *, enum replica_verdict, struct error *);
 void filling_close(struct filling *);
 
 #endif

@@ -119,7 +119,10 @@ static bool apply_put(struct write_replay *r, struct error *error) {
 /* Continues to compute r->next. A delete leaves it empty. */
 static enum json_patch_progress apply_write(struct write_replay *r, const struct exchange *x, size_t *budget,
                                             struct error *error) {
-  if (r->write.method == ORDERED_DELETE) return JSON_PATCH_DONE;
+  if (r->write.method == ORDERED_DELETE) {
+    r->stored = (struct slice){0};
+    return JSON_PATCH_DONE;
+  }
   if (r->write.method == ORDERED_PUT) {
     budget_spend(budget, r->write.body.n + r->document.n); /* both are searched for their ids */
     return apply_put(r, error) ? JSON_PATCH_DONE : JSON_PATCH_FAILED;
@@ -162,8 +165,9 @@ static bool continue_writing(struct write_replay *r, const struct exchange *x, s
     end_write(r);
     return true;
   }
+  /* The versions in between are not validated, so their timestamps must not replace the stored ones. */
   const struct completion completion = {.timestamps = timestamp_rule_of_request(x),
-                                        .base = r->document,
+                                        .base = r->stored.n > 0 ? r->stored : r->document,
                                         .wall_ms = x->view->wall_ms,
                                         .bytes_max = x->api->document_bytes_max,
                                         .check = CHECK_NOTHING};
@@ -195,6 +199,7 @@ void write_replay_begin(struct write_replay *r, struct slice collection, struct 
   r->stage = REPLAY_BETWEEN_WRITES;
   r->collection = collection;
   r->id = id;
+  r->stored = stored;
   r->document = stored;
   r->left = json_open(writes);
   r->begun_n = 0;

@@ -35,6 +35,7 @@ void table_names_end(struct bytes *names, struct bytes *object);
 struct write_replay {
   enum { REPLAY_CLOSED, REPLAY_BETWEEN_WRITES, REPLAY_WRITING, REPLAY_COMPLETING } stage;
   struct slice collection, id; /* not owned */
+  struct slice stored;         /* the stored document, until a write deletes it; not owned */
   struct json_cursor left;     /* the writes that are not begun yet */
   struct ordered_write write;  /* the current one */
   size_t begun_n;

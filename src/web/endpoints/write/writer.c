@@ -190,9 +190,9 @@ static enum writer_status check_write(struct bulk_writer *w, struct exchange *x,
     writer_drop_next(w);
     return WRITER_MORE;
   }
-  /* Defaults may have made the document far larger than its batch had room for. */
+  /* Defaults may have made this document or an earlier one far larger than the batch had room for. */
   const size_t bytes = write->copied_bytes + (completed_bytes > 0 ? completed_bytes : write->patched.n);
-  if (completed_bytes > 0 && w->ready_n > 0 && w->bytes + bytes > 2 * WRITER_BATCH_BYTES) return WRITER_FULL;
+  if (w->ready_n > 0 && w->bytes + bytes > 2 * WRITER_BATCH_BYTES) return WRITER_FULL;
 
   uint64_t growth_bytes = w->growth_bytes;
   if (write->kind != WRITE_DELETE) growth_bytes += write_store_growth_bytes(x, &command);

@@ -41,7 +41,7 @@ void client_open_with(struct client *c, enum client_view which, struct api_optio
   options.routes = &endpoint_routes;
   options.name = "a";
   options.seed = 1;
-  options.document_bytes_max = CLIENT_DOCUMENT_BYTES_MAX;
+  if (options.document_bytes_max == 0) options.document_bytes_max = CLIENT_DOCUMENT_BYTES_MAX;
   memset(options.token, 1, sizeof options.token);
   *c = (struct client){.verdict = REPLICA_APPLIED, .read_verdict = REPLICA_READABLE};
   c->api = api_new(&options);

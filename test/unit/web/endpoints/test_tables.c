@@ -127,6 +127,32 @@ TEST(each_write_gets_the_default_of_the_schema_before_it) {
   }
 }
 
+/* A new table makes the first of two prepared lines very large. Together they might exceed a log entry. */
+TEST(a_document_that_has_grown_gets_a_batch_of_its_own) {
+  enum { DEFAULT_BYTES = 60000 };
+  struct bytes schema = {0};
+  bool has_grown = true;
+  bytes_printf(&schema,
+               TABLE_MARK
+               "{\"properties\":{\"l\":{\"items\":{\"properties\":{\"t\":{\"default\":\"%*s\"}}}}}}",
+               DEFAULT_BYTES, "");
+  next_schema = bytes_text(&schema);
+  for (change_at_slice = 0; has_grown; change_at_slice++) {
+    struct client c;
+    client_open_with(&c, LEADER, (struct api_options){.document_bytes_max = (size_t)20 * DEFAULT_BYTES});
+    declare(&c, "true");
+    changed_at = 0;
+    c.budget = 8;
+    c.between = change_schema_between;
+    ask(&c, "POST", ITEMS, LINES, "{\"id\":\"a\",\"l\":[{},{},{},{},{},{},{},{},{},{}]}\n{\"id\":\"b\"}\n");
+    has_grown = stored(&c, "a")->body_bytes > DEFAULT_BYTES;
+    assert_int_equal(stored(&c, "a")->revision < stored(&c, "b")->revision, has_grown);
+    client_close(&c);
+  }
+  assert_true(change_at_slice > 4);
+  bytes_close(&schema);
+}
+
 /* ---- Timestamps ---- */
 
 TEST(a_put_that_is_overtaken_takes_the_timestamps_of_the_new_version) {
@@ -177,7 +203,10 @@ TEST(an_interrupted_filling_is_not_done_until_it_is_repeated) {
     is_interrupted = c.verdict == REPLICA_UNKNOWN;
     assert_int_equal(c.status, is_interrupted ? 504 : 201);
     assert_int_equal(is_finished_table(&c), !is_interrupted);
-    if (strstr(c.body, "\"unfinished\":true") != NULL) unfinished_n++;
+    if (is_interrupted && store_schema(replica_store(c.replica), slice_of("items")) != NULL) {
+      assert_non_null(strstr(c.body, "\"unfinished\":true"));
+      unfinished_n++;
+    }
 
     c.between = NULL;
     c.verdict = REPLICA_APPLIED;
