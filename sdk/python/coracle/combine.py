@@ -21,7 +21,7 @@ from .values import _parse_exactly, _stringify
 
 _PATCH_OPERATIONS_MAX = 4096
 _ORDERED_WRITES_MAX = 1000
-_is_time_with_zone = re.compile(r"\d{4}-\d\d-\d\d[Tt ]\d\d:[\d:.]+([Zz]|[+-][\d:]+)", re.ASCII).fullmatch
+_may_be_zoned_time = re.compile(r"\d{4}-\d\d-\d\d[Tt ]\d\d:[\d:.]+([Zz]|[+-][\d:]+)", re.ASCII).fullmatch
 _is_time_as_stored = re.compile(r".{10}T.{8}\.\d{3}Z").fullmatch
 # The meaning of such a name in a merge patch depends on the document, or the node would refuse it.
 _is_special_name = re.compile(r"^([0-9]+|-)$|^\$|[.\[]").search
@@ -190,7 +190,7 @@ def _fold_writes(steps: list[_WriteStep], base: Document | None) -> Document | N
 
 def _has_unconverted_time(value: object) -> bool:
     if isinstance(value, str):
-        return bool(_is_time_with_zone(value)) and not _is_time_as_stored(value)
+        return bool(_may_be_zoned_time(value)) and not _is_time_as_stored(value)
     if isinstance(value, dict):
         return any(map(_has_unconverted_time, value.values()))
     return isinstance(value, list) and any(map(_has_unconverted_time, value))

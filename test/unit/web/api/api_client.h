@@ -65,7 +65,7 @@ enum client_view { LEADER, FOLLOWER, LEADERLESS };
 void client_open(struct client *, enum client_view, enum api_follower_writes);
 /* A leader with --max-data-bytes. */
 void client_open_limited(struct client *, uint64_t data_bytes_max);
-/* The name, the seed, the token and the limit of documents are the client's own. */
+/* The name, the seed and the token are the client's own, and so is the limit of documents unless it is set. */
 void client_open_with(struct client *, enum client_view, struct api_options);
 void client_close(struct client *);
 
