@@ -21,7 +21,7 @@ from .layouts import (
 )
 from .loading import _has_id_alias, _load_document
 from .models import _SCALARS, _dump_model, _is_model, _Path, _pydantic_dumps, _with_own_forms
-from .patches import _has_change
+from .patches import _REMOVAL, _has_change
 from .round_trips import (
     _checked_dump, _dump_and_misreads, _Facts, _fields_of, _Judge, _Misread, _OnRead, _report, _ThroughJson,
 )
@@ -344,7 +344,7 @@ def _as_replacement(layout: _Layout, value: Any, form: Any, is_table: bool) -> A
     stale = {field.stored for field in layout.own_fields}
     if not is_table or layout.choice_for(form).extra == "allow":  # A table refuses to remove an unknown field.
         stale.update(name for field in own if field.is_renamed for name in field.other_names)
-    patch = {**dict.fromkeys(sorted(stale - {field.stored for field in own})), **form}
+    patch = {**dict.fromkeys(sorted(stale - {field.stored for field in own}), _REMOVAL if is_table else None), **form}
     for field, inner, is_lost in _stored_fields(layout, value, form):
         replacement = _as_replacement(field.layout, inner, form[field.stored], is_table)
         patch[field.stored] = _Change({"op": "add", "value": None}) if is_lost else replacement

@@ -26,6 +26,9 @@ _OTHER_OPERATORS = {
     "divide": "update()",
 }
 
+# Removes a field also where a table would store None.
+_REMOVAL = _Change({"op": "remove"})
+
 
 def increment(value: Number = 1, *, min: Number | None = None, max: Number | None = None, start: Number = 0) -> _Change:
     """Adds to a number atomically. A missing field counts as `start`. Passing `min` or `max` is a Conflict."""
@@ -96,6 +99,8 @@ class _EncodedPatch:
         """Yields the JSON patch that has the effect of a merge patch. `merge` counts the objects around the value
         that have no change such as increment()."""
         nested = {"parents": True, "merge": merge} if len(steps) > 1 else {}  # Nodes before 0.4.0 ignore this.
+        if value is _REMOVAL:  # To remove a missing field is an error.
+            yield {"op": "add", "path": _pointer(steps), "value": False, **nested}
         if _kind_of(value) == "change":
             yield {**value.operation, "path": _pointer(steps), **nested}
         elif _is_model(type(value)):

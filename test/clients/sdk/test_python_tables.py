@@ -82,6 +82,7 @@ def test_a_replay_without_a_strict_schema_needs_no_read(client: Any, run: Any, p
     proxy.once("PUT", "lose")
     proxy.once("GET", 403)
     assert run(client(proxy.url)[plain.name].put("a", {"n": 1})) == {"id": "a", "n": 1}
+    assert proxy.rules.pop() == ("GET", 403)
 
 
 def test_a_replay_that_cannot_be_read_is_no_refusal(client: Any, run: Any, proxy: Any, plain: Any) -> None:
