@@ -121,6 +121,10 @@ static const struct slice_request lists[] = {
      "{\"reads\":[{\"path\":\"items\",\"sort\":\"body\",\"limit\":3,\"expand\":\"n:items\",\"overlay\":["
      "{\"path\":\"items/3\",\"document\":{\"body\":\"$JSON\",\"n\":1}},{\"path\":\"items/"
      "2\",\"document\":null}]}]}"},
+    {200, "POST", "/v1/reads", JSON "Prefer: written-since=3\r\n",
+     "{\"reads\":[{\"path\":\"items/3\"},{\"path\":\"items\",\"where\":\"address.city:in=c1,c2\"},"
+     "{\"path\":\"items\",\"where\":\"state:eq=open\",\"fields\":\"n\",\"overlay\":["
+     "{\"path\":\"items/3\",\"document\":{\"body\":\"$JSON\",\"state\":\"open\"}}]}]}"},
     {400, "POST", "/v1/reads", JSON,
      "{\"reads\":[{\"path\":\"items\",\"q\":\"note2\"},{\"path\":\"items\",\"group\":\"body\"}]}"},
     GET(200, ITEMS "/3?" READ),
