@@ -9,7 +9,7 @@ from typing import Iterator
 
 import mounts
 import pytest
-from client import wait_until
+from client import DEADLINE_S, document_path, request_following, wait_until
 from cluster import Cluster, Maker
 from documents import put_until_accepted
 from node import Node
@@ -44,7 +44,9 @@ def advice(node: Node) -> str:
 
 
 def store(node: Node, collection: str, number: int) -> bool:
-    answer = node.put(str(number), MEGABYTE, collection, headers={"Prefer": "return=minimal"})
+    """Follows redirects, since the first leader whose disk is full transfers its leadership."""
+    path = document_path(collection, str(number))
+    answer = request_following(node, "PUT", path, MEGABYTE, {"Prefer": "return=minimal"}, DEADLINE_S)
     assert answer.status in (200, 201, 204, 507), answer
     return answer.status != 507
 
