@@ -375,6 +375,8 @@ def test_reads_are_refused_for_a_table_or_a_patch(make_cluster):
     method, path, backup, headers = WITH_UNFINISHED[0]
     assert leader.request(method, path, Place("items").fill(backup), headers).status == 200
     assert leader.request("POST", "/v1/reads", '{"reads":[{"path":"items","sort":"m"}]}').status == 409
-    assert leader.get("/v1/changes?collection=items&since=0&m:eq=1").status == 409
+    for method in ("GET", "HEAD"):
+        assert leader.request(method, "/v1/collections/items?m:eq=1").status == 409
+        assert leader.request(method, "/v1/changes?collection=items&since=0&m:eq=1").status == 409
     entry = '{"path":"items/a","writes":[{"method":"patch","body":[{"op":"test","path":"/m","value":2}]}]}'
     assert leader.request("POST", "/v1/reads", '{"reads":[{"path":"items","overlay":[%s]}]}' % entry).status == 422
