@@ -25,7 +25,7 @@ TUNABLE(PARSED_BYTES_MAX, 60000, 100, 60000);
 /* A scan has this budget for filling the cache beside the sieve, and an eighth of its documents more. */
 TUNABLE(FILL_BUDGET_MIN, 65536, 64, 65536);
 
-/* What the parser will probably read of a document. */
+/* The parts of a document that the parser will probably read. */
 struct prefetching {
   size_t head_bytes, tail_bytes;
   bool needs_length; /* otherwise head_bytes count from the record's address, and there is no tail */

@@ -7,7 +7,7 @@
 
 enum { SUMMARY_UNITS_MAX = 128 * 1024, SUBSCHEMA_UNITS = 32 };
 
-/* What some subschemas say about the field. */
+/* The facts about one field, collected from some of its subschemas. */
 struct field_facts {
   unsigned types; /* TYPE_NUMBER always comes with TYPE_INTEGER, so that an intersection keeps the integers */
   bool is_required, has_default;

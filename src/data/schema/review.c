@@ -53,7 +53,7 @@ static const struct {
                                                    "text. For a time, write \"format\":\"date-time\"."},
 };
 
-/* What a subschema describes. In all places but the last, it is certain (placement.h). */
+/* The place that a subschema describes. All places but the last are certain (placement.h). */
 enum place { PLACE_DOCUMENT, PLACE_TOP_FIELD, PLACE_INNER_FIELD, PLACE_ITEM, PLACE_UNCERTAIN };
 
 struct position {

@@ -29,7 +29,7 @@ enum batch_state {
   BATCH_PROPOSED, /* until it is applied, or is due again */
 };
 
-/* What becomes of a token of the backup. Only the first two change the cluster. */
+/* The outcome of restoring a token. Only the first two outcomes change the cluster. */
 enum token_outcome { TOKEN_ADDED, TOKEN_REPLACED, TOKEN_UNCHANGED, TOKEN_RENEWED, TOKEN_EXPIRED };
 
 struct restore {

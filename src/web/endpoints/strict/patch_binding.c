@@ -8,7 +8,7 @@ enum { OPERATION_UNITS = 16, PASSED_PER_UNIT = 4, POINTER_BYTES_MAX = 16 * 1024 
 
 /* ---- Pointers ---- */
 
-/* What the schema says about the place that a pointer leads to. */
+/* The field that a pointer leads to, as the schema describes it. */
 struct target {
   const struct field_type *type, *container; /* The document counts as its own container. */
   bool is_nullable;
