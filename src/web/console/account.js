@@ -1,10 +1,12 @@
-// Signing in and out, at the head of every view.
+// What the user may do, and signing in and out, beside every view.
 
 import { onCluster } from './cluster.js';
-import { button, byId, say } from './dom.js';
+import { button, byId, make, say } from './dom.js';
 import { here, isHome } from './nodes.js';
+import { rights } from './rights.js';
 import { signIn } from './sign_in.js';
 import { keepToken, token } from './token.js';
+import { rightsText } from './written.js';
 
 /** Nothing of what the token could see stays in the window. */
 export function signOut() {
@@ -13,11 +15,20 @@ export function signOut() {
   else location.assign(`${here().url}/${location.hash}`);
 }
 
+/** Returns '' until a node has told the rights. */
+export function accessText() {
+  const own = rights();
+  const who = own.name === 'anyone' ? 'Without a token, you' : `Your token ${own.name}`;
+  return own.name && `${who} may ${rightsText(own)}.`;
+}
+
 export function showAccount() {
-  const act = button('', () => (token() ? signOut() : signIn()), { id: 'account', hidden: true });
+  const act = button('', () => (token() ? signOut() : signIn()), { hidden: true });
+  const access = make('small');
   let wasRefused = false;
-  byId('top').append(act);
+  byId('account').append(access, act);
   onCluster(({ anyone, refusal }) => {
+    say(access, accessText());
     say(act, token() ? 'Sign out' : 'Sign in');
     act.hidden = !token() && !refusal && (anyone ?? 'manage') === 'manage';
     if (refusal?.code === 'token_needed' && !wasRefused) signIn(refusal.detail);

@@ -46,17 +46,26 @@ function indexOffer({ collection, missing_index: index, missing_collation: colla
   return make('p', { class: 'warning' }, `An index ${indexText(index)} would help. `, offer);
 }
 
+/** @param {string} percent */
+const share = (percent) =>
+  draw('svg', { class: 'share', 'aria-hidden': true }, draw('rect', { width: percent, height: '100%' }));
+
+/** @param {Activity['nodes'][number]} node */
+function loadCard({ node, load_percent: load }) {
+  const percent = `${load}%`;
+  return make('div', { class: 'card figure' }, make('h2', {}, `Load of ${node}`), make('b', {}, percent), share(percent));
+}
+
 /** @param {ShapeRow} shape @param {number} allWork */
 function shapeEntry(shape, allWork) {
   const { calls, examined, returned, errors, conflicts } = shape;
   const percent = `${Math.round((100 * shape.work) / allWork)}%`;
-  const bar = draw('rect', { class: 'used', width: percent, height: '100%' });
   const mean = (/** @type {number} */ us) => duration(us / Math.max(1, calls));
   const waited = shape.waited_us > 0 && `, waited ${mean(shape.waited_us)}`;
   return make(
     'li',
     {},
-    make('div', {}, make('b', {}, percent), draw('svg', { class: 'meter', 'aria-hidden': true }, bar)),
+    make('div', {}, make('b', {}, percent), share(percent)),
     requestPart(shape, indexOffer(shape)),
     make(
       'div',
@@ -102,11 +111,10 @@ export class ActivityView {
     this.opened = new Set();
     const spans = ['The last minute', 'Since the nodes started'].map((text) => make('option', {}, text));
     this.span = make('select', { 'aria-label': 'Time span', onchange: () => this.load() }, ...spans);
-    this.message = make('p', { role: 'status', class: 'attention' });
+    this.message = make('p', { role: 'status', class: 'warning' });
     this.content = make('div');
-    const back = make('a', { href: '#/', class: 'back' }, 'Cluster');
-    const head = make('header', {}, back, make('h1', {}, 'Activity'), make('div', { class: 'actions' }, this.span));
-    this.element = make('section', { class: 'activity' }, head, this.message, this.content);
+    const head = make('header', {}, make('h1', {}, 'Activity'), make('div', { class: 'actions' }, this.span));
+    this.element = make('section', { class: 'view activity' }, head, this.message, this.content);
     this.watch();
   }
 
@@ -123,6 +131,7 @@ export class ActivityView {
 
   /** Returns whether it has asked the nodes. They log each refusal, so it does not ask without the right. */
   async load() {
+    this.span.hidden = !may('manage');
     if (!may('manage')) {
       refresh(this.content);
       say(this.message, rights().name && 'To see the activity, sign in with a token that may manage.');
@@ -157,14 +166,14 @@ export class ActivityView {
     const { nodes, shapes, collections, hasMoreCollections } = activity;
     const work = shapes.reduce((sum, shape) => sum + shape.work, 1);
     const requests = shapes.map((shape) => shapeEntry(shape, work));
-    const loads = nodes.map(({ node, load_percent: percent }) => `${node}\u00a0${percent}%`);
     const uptime = spanOf(Math.min(...nodes.map((node) => node.uptime_ms)) / SECOND);
     const since = `No list has used these since the last start of a node, ${uptime} ago.`;
     const limit = hasMoreCollections && `Only the first ${written(collections.length)} by name are compared.`;
     say(this.message, activity.faults.join(' '));
     refresh(
       this.content,
-      this.section('Requests, by their share of the work', requests, `Load of the nodes: ${loads.join(', ')}`),
+      make('div', { class: 'cards' }, ...nodes.map(loadCard)),
+      this.section('Requests, by their share of the work', requests),
       this.section('Running now', activity.running.map(runningEntry)),
       this.section('Sizes of the collections', collectionEntries(activity), limit),
       this.section('Unused indexes', unusedEntries(activity), since),

@@ -12,7 +12,7 @@ export class Advice {
   /** @param {string} collection */
   constructor(collection) {
     this.collection = collection;
-    this.element = make('p', { class: 'advice', role: 'status' });
+    this.element = make('p', { class: 'advice warning', role: 'status' });
     /** The signal of the page that was last reported as slow. @type {AbortSignal | undefined} */
     this.reported = undefined;
     /** @type {{list: string, index: Promise<{index?: string, isCaseless?: boolean}>} | undefined} */

@@ -1,17 +1,20 @@
-// The documents of a collection: filters, the table, its pages, and what changes in it meanwhile.
+// A collection: its actions, its tabs, and its documents with their filters, pages and live changes.
 
 import { ActionBar } from './action_bar.js';
 import { Advice } from './advice.js';
 import { clusterId } from './cluster.js';
+import { CollectionTabs } from './collection_tabs.js';
 import { countOf, documents, onCounts } from './collections.js';
-import { ColumnChooser, listOf, TTL } from './columns.js';
+import { ColumnChooser } from './column_chooser.js';
+import { listOf, TTL } from './columns.js';
 import { conditionOf, fitted, pairOf } from './conditions.js';
 import { button, fill, make, say, set } from './dom.js';
 import { follow, publish } from './feed.js';
 import { Fields } from './fields.js';
-import { Filters, toggleFor } from './filters.js';
-import { openIndexes } from './indexes.js';
+import { Filters } from './filters.js';
+import { iconButton } from './icons.js';
 import { askRows, changedRow, count, filterFor, firstForFilter, load, ROWS, withFound } from './list.js';
+import { Menu } from './menu.js';
 import { couldShow, showPages } from './pages.js';
 import { Refresher } from './refresher.js';
 import { remember, withRemembered } from './remembered.js';
@@ -22,17 +25,18 @@ import { hasMatch, withoutMatch } from './search.js';
 import { Selection } from './selection.js';
 import { Summary } from './summary.js';
 import { DocumentTable } from './table.js';
-import { openSchema, withDialogs } from './transfer.js';
+import { withDialogs } from './transfer.js';
 import { written } from './written.js';
 
 const AGAIN_MS = 2000;
-const NO_NUMBER = 'No document matches. The search finds ids and text. For a number in another field, add a condition.';
+const CASELESS = 'Ignore case when sorting';
+const NO_NUMBER = 'No document matches. The search finds ids and text. For a number in another field, add a filter.';
 
 export class CollectionView {
   /** @param {string} name @param {Record<'create' | 'import' | 'export' | 'drop' | 'showCurl', () => void>} acts */
   constructor(name, acts) {
     this.name = name;
-    this.showCurl = acts.showCurl;
+    this.acts = acts;
     this.closing = new AbortController();
     this.loading = new AbortController();
     /** @type {Page | undefined} */
@@ -54,8 +58,7 @@ export class CollectionView {
     this.filters = new Filters(this.fields, goTo);
     this.chooser = new ColumnChooser(this.fields, (list) => goTo(withValue(this.route.query, 'columns', list), true));
     this.selection = new Selection(() => this.showActions(), (action) => this.openChange(action, false));
-    this.bar = new ActionBar(this.selection, (action, isForAll) =>
-      isForAll ? this.afterSearch(() => this.openChange(action, true)) : this.openChange(action, false));
+    this.bar = new ActionBar(this.selection);
     this.advice = new Advice(name);
     this.summary = new Summary(this.fields, goTo);
     const inAddress = (/** @type {string} */ parameter) => valueOf(this.route.query, parameter);
@@ -65,32 +68,33 @@ export class CollectionView {
       goTo(sorted(this.route.query, order, collation));
     };
     const flipCase = () => sort(inAddress('sort'), inAddress('collation') ? '' : 'caseless');
-    this.caseless = button('Ignore case when sorting', flipCase, { class: 'toggle' });
-    this.table = new DocumentTable(this.fields, this.selection, sort, (id) => hashOf({ ...this.route, id }));
-    this.buttons = {
-      create: button('New', acts.create, { class: 'main' }),
-      import: button('Import', acts.import),
-      export: button('Export', () => this.afterSearch(acts.export)),
-      indexes: button('Indexes', () => openIndexes(name)),
-      schema: button('Schema', () => openSchema(name)),
-      drop: button('Drop', acts.drop),
-    };
-    this.filters.toggles.append(this.summary.toggle, toggleFor('Columns', this.chooser.element), this.caseless);
+    this.caseless = button('Aa', flipCase, { class: 'square toggle', title: CASELESS, 'aria-label': CASELESS });
+    this.table = new DocumentTable(this.fields, this.selection, {
+      sort,
+      chooseColumns: (columns) => this.chooser.choose(listOf(columns)),
+      hrefOf: (id) => hashOf({ ...this.route, id }),
+    });
 
-    this.total = make('p', { class: 'total', role: 'status' });
     // The keyboard reaches the links above the table without passing every row.
-    this.pages = ['above', 'below'].map((side) => make('nav', { class: 'pages', 'aria-label': `Pages, ${side}` }));
-    this.tools = make('div', { class: 'tools' }, this.bar.element, this.advice.element, this.pages[0]);
+    this.pages = ['above', 'below'].map((side) =>
+      make('nav', { class: 'pages', 'aria-label': `Pages, ${side}`, hidden: true }));
+    this.filters.tools.append(this.caseless, this.summary.toggle, this.chooser.element, this.pages[0]);
     const region = { class: 'scroll', role: 'region', tabindex: 0, 'aria-label': 'The documents' };
     this.scroll = make('div', region, this.table.element);
-    this.message = make('p', { class: 'message' });
+    this.message = make('p', { class: 'empty' });
+    const offers = [iconButton('plus', 'Add a document', acts.create), iconButton('upload', 'Import a file', acts.import)];
+    this.firstSteps = make('span', { class: 'actions' }, ...offers);
     this.news = button('', () => this.reload(), { class: 'news', hidden: true });
-    const back = make('a', { href: '#/', class: 'back' }, 'Collections');
-    const actions = make('div', { class: 'actions' }, ...Object.values(this.buttons));
-    const head = make('header', {}, back, make('h1', { title: name }, name), this.total, actions);
-    const above = [head, this.filters.element, this.chooser.element, this.summary.element, this.tools, this.message];
-    const below = [this.news, this.pages[1]];
-    this.element = make('section', { class: 'collection', tabindex: -1 }, ...above, this.scroll, ...below);
+    const above = [this.filters.element, this.advice.element, this.summary.element, this.bar.element, this.message];
+    const list = make('div', { class: 'documents' }, ...above, this.scroll, this.news, this.pages[1]);
+    this.tabs = new CollectionTabs(name, list);
+
+    this.total = make('p', { class: 'total', role: 'status' });
+    this.create = iconButton('plus', 'New', acts.create, { class: 'main' });
+    this.menu = new Menu('More actions');
+    this.actions = make('div', { class: 'actions' }, this.create, this.menu.element);
+    const head = make('header', {}, make('h1', { title: name }, name), this.total, this.actions);
+    this.element = make('section', { class: 'collection', tabindex: -1 }, head, this.tabs.links, list, this.tabs.other);
     onCounts(() => this.showTotal(), this.closing.signal);
     onRights(() => this.showActions(), this.closing.signal);
     this.table.countDown(name, this.closing.signal);
@@ -100,6 +104,7 @@ export class CollectionView {
     this.closing.abort();
     this.loading.abort();
     this.summary.loading.abort();
+    this.tabs.close();
   }
 
   /** The filters of the list, as they are sent. */
@@ -128,8 +133,9 @@ export class CollectionView {
     return { filters: this.conditions, order, fields: this.fieldList, areChosen: Boolean(valueOf(query, 'columns')) };
   }
 
-  /** Returns the request that lists the same documents and columns, from /v1 on. */
+  /** Returns the request that lists what is shown, from /v1 on. The schema's tab has a curl line of its own. */
   path() {
+    if (this.tabs.current) return this.tabs.current === 'indexes' ? '/v1/indexes' : '';
     const { query } = this.route;
     const { columns } = this.table;
     const list = this.page && this.shown === rowsKey(query) ? this.page.query : undefined;
@@ -156,6 +162,8 @@ export class CollectionView {
       this.matches = undefined;
       this.selection.reset();
     }
+    this.tabs.show(route.query);
+    this.showTotal();
     this.filters.show(route.query);
     const isCaseless = Boolean(valueOf(route.query, 'collation'));
     set(this.caseless, { hidden: !valueOf(route.query, 'sort'), 'aria-pressed': String(isCaseless) });
@@ -202,9 +210,9 @@ export class CollectionView {
     if (!signal.aborted && queryText(better) !== queryText(query)) go({ ...this.route, query: better }, true);
   }
 
-  /** Shows a text in place of the table. @param {string} text */
-  say(text) {
-    fill(this.message, text);
+  /** Shows a text in place of the table. @param {string} text @param {Child} [offer] */
+  say(text, offer) {
+    fill(this.message, text, offer);
     this.message.hidden = text === '';
     this.scroll.hidden = text !== '';
     set(this.scroll, { 'aria-busy': undefined });
@@ -236,7 +244,7 @@ export class CollectionView {
     else if (page.offset > 0) this.say('This page of the list has no documents any more.');
     else if (!page.found?.isId && /^[-\d.,\s]+$/.test(valueOf(query, 'q') ?? '')) this.say(NO_NUMBER);
     else if (this.conditions.length > 0) this.say('No document matches the filters.');
-    else this.say(`This collection has no documents.${may('write', this.name) ? ' Add one with New or Import.' : ''}`);
+    else this.say('This collection has no documents.', this.firstSteps);
   }
 
   /** @param {Page} [page] without it, the table keeps its rows */
@@ -246,14 +254,14 @@ export class CollectionView {
     this.chooser.show(this.table.columns, valueOf(query, 'columns') !== undefined);
     this.summary.show(query, this.conditions);
     if (this.page) for (const links of this.pages) showPages(links, this.page, this.route);
-    this.showCurl();
+    this.acts.showCurl();
   }
 
   showTotal() {
     const all = countOf(this.name);
     const matches = this.matches === undefined ? '…' : written(this.matches);
     const total = all === undefined ? '' : documents(all);
-    say(this.total, this.conditions.length > 0 ? `${matches} of ${total}` : total);
+    say(this.total, this.conditions.length > 0 && !this.tabs.current ? `${matches} of ${total}` : total);
     this.showActions();
     this.summary.showLine(); // the console may have moved to another node
   }
@@ -261,14 +269,27 @@ export class CollectionView {
   showActions() {
     const mayWrite = may('write', this.name);
     const isFiltered = this.conditions.length > 0;
-    this.buttons.create.hidden = this.buttons.import.hidden = !mayWrite;
-    this.buttons.export.hidden = this.buttons.indexes.hidden = this.buttons.schema.hidden = !may('read', this.name);
-    this.buttons.drop.hidden = !mayWrite || isFiltered; // it would also take the documents that are not shown
-    this.advice.offer.hidden = !mayWrite;
-    this.table.element.classList.toggle('choosable', mayWrite);
     const total = isFiltered ? this.matches : countOf(this.name) || this.matches;
-    this.bar.element.hidden = !mayWrite || !this.page || this.scroll.hidden || total === 0;
-    this.bar.show(total, isFiltered);
+    const canChange = mayWrite && this.page !== undefined && !this.scroll.hidden && total !== 0;
+    this.actions.hidden = this.tabs.current !== ''; // they depend on filters that other tabs do not show
+    this.create.hidden = this.firstSteps.hidden = this.advice.offer.hidden = !mayWrite;
+    this.table.element.classList.toggle('choosable', mayWrite);
+    this.bar.show(canChange);
+
+    // While rows are chosen, "all" could be taken for all chosen rows.
+    const offersAll = canChange && this.selection.chosen.size === 0;
+    const all = `all ${total === undefined ? 'matches' : written(total)}`;
+    const exportAll = () => this.afterSearch(this.acts.export);
+    const changeAll = () => this.afterSearch(() => this.openChange('change', true));
+    const deleteAll = () => this.afterSearch(() => this.openChange('delete', true));
+    this.menu.show([
+      mayWrite && { key: 'import', icon: 'upload', text: 'Import', act: this.acts.import },
+      may('read', this.name) && { key: 'export', icon: 'download', text: 'Export', act: exportAll },
+      offersAll && { key: 'change', icon: 'edit', text: `Change ${all}`, act: changeAll },
+      offersAll && isFiltered && { key: 'delete', icon: 'trash', text: `Delete ${all}`, act: deleteAll, isDanger: true },
+      // With a filter, Drop would also take the documents that are not shown.
+      mayWrite && !isFiltered && { key: 'drop', icon: 'trash', text: 'Drop', act: this.acts.drop, isDanger: true },
+    ]);
   }
 
   /** @param {'change' | 'delete'} action @param {boolean} isForAll */

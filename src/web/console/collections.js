@@ -1,6 +1,7 @@
 // The collections and their counts, beside every view.
 
 import { button, byId, fill, make, say, set } from './dom.js';
+import { icon } from './icons.js';
 import { askText, isRefusal, nextOf, rest } from './request.js';
 import { may, onRights } from './rights.js';
 import { go, hashOf, route } from './route.js';
@@ -9,16 +10,21 @@ import { counted, written } from './written.js';
 const EVERY_MS = 1500;
 const REFUSED_MS = 15000; // where it needs another token
 const PAGE = 200;
+const NONE = 'No collections yet. A new collection exists once it has a document.';
 
 const news = new EventTarget();
 const list = byId('collections');
 const none = byId('no-collections');
-const NONE = none.textContent ?? '';
 /** @type {Map<string, {line: HTMLElement, link: HTMLElement, count: HTMLElement}>} */
 const lines = new Map();
 /** @type {Collection[] | undefined} */
 let known;
 let pages = 1;
+let hasMore = false;
+let refusal = '';
+
+/** The collections that are loaded, or the reason why the node refuses to list them. */
+export const collectionList = () => ({ known, hasMore, refusal });
 
 /** @param {number} n */
 export const documents = (n) => counted(n, 'document');
@@ -50,20 +56,12 @@ function lineOf(name) {
   return { line: make('li', {}, link), link, count };
 }
 
-const more = make(
-  'li',
-  {},
-  button('Show more', () => pages++ && load(), { class: 'quiet' }),
-);
-
-/** Phones show the first twelve only (frame.css), so that the nodes below are not too far away. */
-function showAll() {
-  const first = [...lines.values()].find(({ line }) => line.offsetParent === null);
-  list.classList.add('whole');
-  first?.link.focus();
+export function showMore() {
+  pages++;
+  load().catch(() => {}); // watchCollections() tries again
 }
 
-const all = make('li', { class: 'all' }, button('Show all', showAll, { class: 'link' }));
+const more = make('li', {}, button('Show more', showMore, { class: 'quiet' }));
 
 export async function load() {
   /** @type {Collection[]} */
@@ -76,6 +74,9 @@ export async function load() {
   }
   const isSame = known?.length === found.length && found.every(({ name }) => lines.has(name));
   known = found;
+  hasMore = next !== '';
+  more.hidden = !hasMore;
+  refusal = '';
   for (const { name, count } of found) {
     const line = lines.get(name) ?? lineOf(name);
     lines.set(name, line);
@@ -84,7 +85,7 @@ export async function load() {
   if (!isSame) {
     const names = new Set(found.map(({ name }) => name));
     for (const name of lines.keys()) if (!names.has(name)) lines.delete(name);
-    fill(list, ...found.map(({ name }) => lines.get(name)?.line), next !== '' && more, all);
+    fill(list, ...found.map(({ name }) => lines.get(name)?.line), more);
     say(none, NONE);
     none.hidden = found.length > 0;
     markCollection();
@@ -95,22 +96,43 @@ export async function load() {
 /** @param {string} why */
 function refuse(why) {
   known = undefined;
+  hasMore = false;
+  refusal = why;
   fill(list);
   say(none, why);
   none.hidden = false;
+  news.dispatchEvent(new Event('counts'));
+}
+
+/** Returns the form that opens a collection by its name. @param {AbortSignal} [signal] aborts when the form is gone */
+export function newCollectionForm(signal) {
+  const name = make('input', {
+    'aria-label': 'New collection',
+    placeholder: 'New collection',
+    required: true,
+    maxlength: 128,
+    pattern: '(?!\\.\\.?$)[A-Za-z0-9._\\-]+',
+    title: 'Use only letters, digits, hyphens, underscores and dots.',
+    autocomplete: 'off',
+    autocapitalize: 'off',
+    spellcheck: 'false',
+  });
+  const onsubmit = (/** @type {Event} */ event) => {
+    event.preventDefault();
+    go({ collection: name.value, query: [] });
+    name.value = '';
+  };
+  const add = make('button', { class: 'square', 'aria-label': 'Add the collection' }, icon('plus'));
+  const form = make('form', { class: 'new-collection', hidden: !may('write'), onsubmit }, name, add);
+  onRights(() => (form.hidden = !may('write')), signal);
+  return form;
 }
 
 export async function watchCollections() {
-  const form = /** @type {HTMLFormElement} */ (byId('new-collection'));
-  form.addEventListener('submit', (event) => {
-    event.preventDefault();
-    go({ collection: String(new FormData(form).get('name')), query: [] });
-    form.reset();
-  });
-  onRights(() => (form.hidden = !may('write')));
+  none.after(newCollectionForm());
   for (;;) {
     const problem = document.hidden ? undefined : await load().catch((error) => error);
-    if (isRefusal(problem)) refuse(problem.message); // of anything else the head of the page tells
+    if (isRefusal(problem)) refuse(problem.message); // the health tells of other problems
     await rest(isRefusal(problem) ? REFUSED_MS : EVERY_MS);
   }
 }

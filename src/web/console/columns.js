@@ -1,14 +1,14 @@
 // Documents have any shape. This file decides which of their fields are columns, and what a cell shows. The user can
 // choose other columns, which the address then names, and the browser remembers.
 
-import { button, make, renew } from './dom.js';
+import { make } from './dom.js';
 import { itemOf, itemsOf, pathTo, stepsOf, unquoted, valueAt } from './fields.js';
-import { remember } from './remembered.js';
 import { counted, SECOND, spanOf } from './written.js';
 
 const COLUMNS_MAX = 11; // beside the id; all other fields are counted in the last column
 const LEVELS_MAX = 3; // of a nested field that is a column by default
 const TEXT_MAX = 160; // characters of a value; no screen shows more of it in a line
+const UNCUT_MAX = 30; // a longer text may not fit its cell, so it is a tooltip too
 const PARTS_MAX = 50; // of an array or object in a cell; they fill TEXT_MAX
 
 /** The column of the time to live. pathTo() writes no field like this. */
@@ -17,24 +17,35 @@ export const TTL = '@ttl';
 /** @param {string} column @param {import('./fields.js').Fields} fields */
 export const titleOf = (column, fields) => (column === TTL ? 'time to live' : fields.nameOf(column));
 
-/** Returns the paths of the fields in a field, or none unless it holds only objects and null.
+/** Returns the values of a field that are not null. @param {Row[]} rows @param {string} path */
+const valuesAt = (rows, path) => rows.flatMap((row) => valueAt(row, path) ?? []).filter(({ source }) => source !== 'null');
+
+/** Returns the paths of the first fields in a field, or none unless it holds only objects and null.
  * @param {Row[]} rows @param {string} path */
-function pathsIn(rows, path) {
-  const values = rows.flatMap((row) => valueAt(row, path) ?? []).filter(({ source }) => source !== 'null');
-  if (!values.every(({ members }) => members && members.size <= COLUMNS_MAX && !members.has('*'))) return [];
-  const names = new Set(values.flatMap(({ members }) => [...(members?.keys() ?? [])]));
-  return Array.from(names, (name) => pathTo(...stepsOf(path), name));
+export function pathsIn(rows, path) {
+  const values = valuesAt(rows, path);
+  if (!values.every(({ members }) => members && !members.has('*'))) return [];
+  const names = new Set(values.flatMap(({ members }) => [...(members?.keys() ?? [])].slice(0, PARTS_MAX)));
+  return [...names].slice(0, PARTS_MAX).map((name) => pathTo(...stepsOf(path), name));
 }
 
-/** Replaces objects by their fields, level by level, as far as they fit. @param {Row[]} rows @param {string[]} paths */
+/** Replaces objects by their fields, level by level, as far as they fit. Larger objects then share the spare columns,
+ * for the fields that have a value in most documents. @param {Row[]} rows @param {string[]} paths */
 function unfolded(rows, paths) {
   const columns = [...paths];
+  const large = [];
   for (let level = 1; level < LEVELS_MAX; level++) {
     for (const path of columns.filter((column) => stepsOf(column).length === level)) {
       const inner = pathsIn(rows, path);
-      const fits = inner.length > 0 && columns.length - 1 + inner.length <= COLUMNS_MAX;
-      if (fits) columns.splice(columns.indexOf(path), 1, ...inner);
+      if (columns.length - 1 + inner.length > COLUMNS_MAX) large.push({ path, inner });
+      else if (inner.length > 0) columns.splice(columns.indexOf(path), 1, ...inner);
     }
+  }
+  const spare = COLUMNS_MAX - columns.length;
+  for (const { path, inner } of large) {
+    const usual = inner.filter((field) => valuesAt(rows, field).length > rows.length / 2);
+    const shown = usual.slice(0, 1 + Math.floor(spare / large.length));
+    if (shown.length > 1) columns.splice(columns.indexOf(path), 1, ...shown);
   }
   return columns;
 }
@@ -56,7 +67,7 @@ export function columnsOf(rows, chosen) {
 }
 
 /** @param {Row[]} rows @param {string} path */
-export const isNumeric = (rows, path) => rows.every((row) => (valueAt(row, path)?.kind ?? 'number') === 'number');
+export const isNumeric = (rows, path) => valuesAt(rows, path).every(({ kind }) => kind === 'number');
 
 /** Writes columns for the address, or for the parameter `fields`. @param {string[]} columns */
 export const listOf = (columns) => ['id', ...columns].map(itemOf).join(',');
@@ -90,7 +101,9 @@ function outlineOf(value) {
 /** @param {Value | undefined} value */
 export function cell(value) {
   if (!value) return make('td', { class: 'missing' });
-  return make('td', { class: value.text === '' ? 'word' : value.kind }, make('span', {}, outlineOf(value)));
+  const text = outlineOf(value);
+  const kind = value.text === '' || value.source === 'null' ? 'blank' : value.kind;
+  return make('td', { class: kind, title: text.length > UNCUT_MAX && text }, make('span', {}, text));
 }
 
 /** @param {Row} row */
@@ -115,34 +128,4 @@ export function restOf(row, columns) {
     return n;
   };
   return rest(row.members, [['id'], ...shown]);
-}
-
-/** A checkbox for each known field. */
-export class ColumnChooser {
-  /** @param {import('./fields.js').Fields} fields @param {(list: string) => void} onChoice gets '' for the default */
-  constructor(fields, onChoice) {
-    this.fields = fields;
-    this.onChoice = onChoice;
-    this.element = make('div', { class: 'chooser', role: 'group', 'aria-label': 'Columns', hidden: true });
-  }
-
-  /** @param {string} list */
-  choose(list) {
-    remember(this.fields.collection, 'columns', list);
-    this.onChoice(list);
-  }
-
-  /** @param {string[]} columns @param {boolean} areChosen */
-  show(columns, areChosen) {
-    const known = this.fields.plainPaths();
-    const boxes = Array.from(new Set([...known, TTL, ...columns]), (path) => {
-      const checked = columns.includes(path);
-      const others = columns.filter((other) => other !== path);
-      const onchange = () => this.choose(listOf(checked ? others : [...others, path]));
-      const box = make('input', { type: 'checkbox', checked, onchange, 'data-key': `column ${path}` });
-      return make('label', {}, box, make('span', {}, titleOf(path, this.fields)));
-    });
-    const reset = { class: 'link', 'data-key': 'reset', 'aria-disabled': !areChosen };
-    renew(this.element, ...boxes, button('Reset', () => this.choose(''), reset));
-  }
 }

@@ -35,6 +35,18 @@ const OPERATORS = [
 /** No array equals a single value, so these operators are meant for its elements. @type {Record<string, string>} */
 const FOR_ARRAYS = { eq: 'contains', in: 'containsAny', ne: 'notContains' };
 
+/** The operators that can be typed into the search box. @type {Record<string, string>} */
+const SIGNS = { '=': 'eq', '==': 'eq', '!=': 'ne', '<': 'lt', '<=': 'lte', '>': 'gt', '>=': 'gte', '~': 'contains' };
+
+/** Reads a text such as "price >= 5". It is a condition only if it begins with a known field.
+ * @param {string} text @param {import('./fields.js').Fields} fields @returns {Condition | undefined} */
+export function typedCondition(text, fields) {
+  const [, name, sign, value] = /^([^=!<>~]+)([=!<>~]+)\s*(.*)$/.exec(text.trim()) ?? [];
+  if (!value || !SIGNS[sign]) return undefined;
+  const path = fields.pathFor(name);
+  return fields.known.has(path) ? { path, operator: SIGNS[sign], value, isAlternative: false } : undefined;
+}
+
 /** Returns the operators that fit a field, with their words. An unknown field gets those of strings.
  * @param {Field | undefined} field @returns {Map<string, string>} */
 export function operatorsFor(field) {

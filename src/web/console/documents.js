@@ -1,9 +1,11 @@
 // Documents, indexes, tokens, activity and backups. The first view does without them, and main.js gets them after it.
 
-export { ActivityView } from './activity_view.js';
-export { openBackup } from './backup.js';
+import { ActivityView } from './activity_view.js';
+import { BackupsView } from './backups_view.js';
+import { DataOverview } from './data_view.js';
+import { TokensView } from './tokens_view.js';
+
 export { CollectionView } from './collection_view.js';
 export { Editor } from './editor.js';
-export { openIndexes } from './indexes.js';
-export { TokensView } from './tokens_view.js';
 export { openDrop, openExport, openImport } from './transfer.js';
+export const PANELS = { data: DataOverview, activity: ActivityView, tokens: TokensView, backups: BackupsView };

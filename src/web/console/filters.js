@@ -1,8 +1,10 @@
-// The search and the conditions of a list. The form offers the operators and values that fit the chosen field.
+// The bar with the search and the conditions of a list. A condition is typed into the search box, or put together in a
+// form, which offers the operators and values that fit the chosen field.
 
 import { asAlternative, clausesOf, conditionOf, fitted, pairOf, sentenceOf } from './conditions.js';
-import { operandFor, operatorsFor, takesList } from './conditions.js';
+import { operandFor, operatorsFor, takesList, typedCondition } from './conditions.js';
 import { button, fill, make, renew, set } from './dom.js';
+import { icon, iconButton } from './icons.js';
 import { changed, sorted, valueOf } from './route.js';
 
 const TYPING_MS = 250;
@@ -21,16 +23,6 @@ const input = (label, list) =>
 /** @param {HTMLDataListElement} list @param {Iterable<string>} values */
 export const suggest = (list, values) => fill(list, ...Array.from(values, (value) => make('option', { value })));
 
-/** Returns a button that shows and hides a part. @param {string} text @param {HTMLElement} part */
-export function toggleFor(text, part) {
-  const flip = () => {
-    part.hidden = !part.hidden;
-    set(toggle, { 'aria-expanded': String(!part.hidden) });
-  };
-  const toggle = button(text, flip, { class: 'toggle', 'aria-expanded': 'false' });
-  return toggle;
-}
-
 export class Filters {
   /** @param {import('./fields.js').Fields} fields @param {(query: Pairs, isSmall: boolean) => void} onQuery */
   constructor(fields, onQuery) {
@@ -41,11 +33,14 @@ export class Filters {
     this.search = make('input', {
       type: 'search',
       'aria-label': 'Search for an id or text',
-      placeholder: 'Search for an id or text',
+      placeholder: 'Search, or filter: field = value',
+      autocapitalize: 'off',
+      onkeydown: (/** @type {KeyboardEvent} */ { key, isComposing }) => key === 'Enter' && !isComposing && this.addTyped(),
+      onfocus: () => this.offerTyped(),
       onchange: () => this.applySearch(), // before a button acts on the list
       oninput: () => {
         clearTimeout(this.typing);
-        this.typing = setTimeout(() => this.applySearch(), TYPING_MS);
+        if (!this.offerTyped()) this.typing = setTimeout(() => this.applySearch(), TYPING_MS);
       },
     });
     this.joint = make('select', { 'aria-label': 'And or or' }, make('option', {}, 'and'), make('option', {}, 'or'));
@@ -57,19 +52,26 @@ export class Filters {
     this.field.addEventListener('input', () => this.offerOperators());
     const onsubmit = (/** @type {Event} */ event) => {
       event.preventDefault();
-      this.add();
+      this.addFromForm();
     };
     const parts = [this.joint, this.field, this.names, this.operator, this.value, this.values];
     const about = { class: 'condition', 'aria-label': 'A condition', hidden: true, onsubmit };
     const form = make('form', about, ...parts, make('button', {}, 'Add'));
     this.chips = make('ul', { class: 'chips', 'aria-label': 'Conditions' });
-    const more = toggleFor('Add a condition', form);
-    more.addEventListener('click', () => this.field.focus());
-    /** The buttons beside the search; the view adds its own. */
-    this.toggles = make('div', { class: 'actions' }, more);
+    const flip = () => {
+      form.hidden = !form.hidden;
+      set(toggle, { 'aria-expanded': String(!form.hidden) });
+      this.field.focus();
+    };
+    const toggle = iconButton('filter', 'Filter', flip, { class: 'quiet toggle', 'aria-expanded': 'false' });
+    // The search box keeps the focus. Leaving it would search for the condition as a text.
+    const onmousedown = (/** @type {Event} */ event) => event.preventDefault();
+    this.offer = make('p', { class: 'typed', role: 'status', onmousedown, onclick: () => this.addTyped() });
+    const box = make('div', { class: 'search-box' }, icon('search'), this.chips, this.search, this.offer, toggle);
+    /** The view puts its buttons here, beside the search. */
+    this.tools = make('div', { class: 'actions' });
     this.found = make('p', { class: 'found', role: 'status' });
-    const all = [this.search, this.toggles, form, this.chips, this.found];
-    this.element = make('div', { class: 'filters', role: 'search' }, ...all);
+    this.element = make('div', { class: 'filters', role: 'search' }, box, this.tools, form, this.found);
     this.offerOperators();
   }
 
@@ -77,6 +79,24 @@ export class Filters {
     clearTimeout(this.typing);
     const words = this.search.value.trim();
     if (words !== (valueOf(this.query, 'q') ?? '')) this.onQuery(changed(this.query, 'q', words), true);
+  }
+
+  /** Shows the condition that the search box holds, and returns whether it holds one. */
+  offerTyped() {
+    const condition = typedCondition(this.search.value, this.fields);
+    const sentence = condition && make('b', {}, sentenceOf(pairOf(condition), this.fields));
+    fill(this.offer, sentence && 'Press Enter to filter: ', sentence);
+    return condition !== undefined;
+  }
+
+  addTyped() {
+    const condition = typedCondition(this.search.value, this.fields);
+    if (!condition) return;
+    const mistake = this.mistakeIn(condition);
+    fill(this.offer, mistake);
+    if (mistake) return;
+    this.search.value = '';
+    this.add(condition);
   }
 
   /** Says how the search was understood. Words in quotes are no id, so they find the text. @param {Page} [page] */
@@ -88,7 +108,7 @@ export class Filters {
       this.applySearch();
     };
     const isLeftOut = page.rows.length === 0 && page.offset === 0;
-    const text = isLeftOut ? 'A document has this id, but does not meet the conditions. ' : 'Found by its id. ';
+    const text = isLeftOut ? 'A document has this id, but does not match the filters. ' : 'Found by its id. ';
     return fill(this.found, text, button('Search the text instead', searchText, { class: 'link' }));
   }
 
@@ -129,7 +149,13 @@ export class Filters {
     suggest(this.values, operator === 'prefix' ? [] : (this.typedField?.values ?? []));
   }
 
-  async add() {
+  /** @param {Condition} condition */
+  mistakeIn({ path, operator, value }) {
+    const hasComma = this.fields.hasOnly(path, 'number') && !takesList(operator) && /^-?[\d.]+,[\d.,]+$/.test(value);
+    return hasComma && `${value} is not a number. Write it like 1234.50.`;
+  }
+
+  addFromForm() {
     const path = this.fields.pathFor(this.field.value);
     const [operator, fixed] = this.operator.value.split('=');
     const value = fixed ?? operandFor(operator, this.value.value);
@@ -139,19 +165,26 @@ export class Filters {
       blank.reportValidity();
       return;
     }
-    if (this.fields.hasOnly(path, 'number') && !takesList(operator) && /^-?[\d.]+,[\d.,]+$/.test(value)) {
-      fill(this.found, `${value} is not a number. Write it like 1234.50.`);
+    const condition = { path, operator, value, isAlternative: this.joint.value === 'or' && this.conditions.length > 0 };
+    const mistake = this.mistakeIn(condition);
+    if (mistake) {
+      fill(this.found, mistake);
       return;
     }
-    const isAlternative = this.joint.value === 'or' && this.conditions.length > 0;
     this.value.value = '';
     this.field.focus();
-    const added = pairOf(await fitted({ path, operator, value, isAlternative }, this.fields));
+    this.add(condition);
+  }
+
+  /** @param {Condition} condition */
+  async add(condition) {
+    const { isAlternative } = condition;
+    const added = pairOf(await fitted(condition, this.fields));
     // "Or" joins the alternatives that exist, or else the last condition.
     const { conditions } = this;
     const partner = isAlternative && !conditions.some((pair) => conditionOf(pair).isAlternative) && conditions.at(-1);
     const query = this.query.map((pair) => (pair === partner ? asAlternative(pair, true) : pair));
-    this.onQuery([...changed(query, ''), added], false);
+    this.onQuery([...changed(query, 'q', this.search.value.trim()), added], false);
   }
 
   /** @param {Pair} pair @param {Pairs} clause */

@@ -12,8 +12,11 @@ const PATHS = {
   download: 'M8 2v8M5 7l3 3 3-3M2.5 11v2.5h11V11',
   edit: 'M2.5 13.5l.5-3 8-8L13.5 5l-8 8zM9.5 4L12 6.5',
   filter: 'M2 4h12M4.5 8h7M6.5 12h3',
+  first: 'M4 4v8M12 4L8 8l4 4',
   more: 'M2.5 7.5h1v1h-1zM7.5 7.5h1v1h-1zM12.5 7.5h1v1h-1z',
+  next: 'M6 4l4 4-4 4',
   plus: 'M8 3v10M3 8h10',
+  previous: 'M10 4L6 8l4 4',
   search: 'M2.5 7a4.5 4.5 0 0 0 9 0a4.5 4.5 0 0 0-9 0M10.5 10.5L14 14',
   tokens: 'M2 11a3 3 0 0 0 6 0a3 3 0 0 0-6 0M7.2 8.8L13.5 2.5M11.5 4.5l2 2',
   trash: 'M2.5 4h11M6 4V2h4v2M4 4l.5 10h7L12 4M6.7 7v4M9.3 7v4',
@@ -33,3 +36,7 @@ export function iconButton(name, ...rest) {
   element.prepend(icon(name));
   return element;
 }
+
+/** The button that removes an entry of a list. @param {string} label @param {() => void} onclick */
+export const removeButton = (label, onclick, key = label) =>
+  iconButton('trash', '', onclick, { class: 'square danger', title: label, 'aria-label': label, 'data-key': key });

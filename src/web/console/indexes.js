@@ -3,15 +3,14 @@
 import { ActionDialog, radios, VERBATIM } from './action_dialog.js';
 import { askNode, cluster } from './cluster.js';
 import { curl } from './curl.js';
-import { CurlLine } from './curl_line.js';
-import { Dialog } from './dialog.js';
 import { button, make, refresh, say } from './dom.js';
 import { suggestFields } from './field_suggestions.js';
+import { iconButton, removeButton } from './icons.js';
 import { here } from './nodes.js';
 import { tell } from './notices.js';
 import { ask, askText, hasCode, messageOf, pathOf, Problem, rest, write } from './request.js';
-import { may } from './rights.js';
-import { hashOf } from './route.js';
+import { may, onRights, rights } from './rights.js';
+import { hashOf, route } from './route.js';
 import { searchOf, searchPath } from './search.js';
 import { openSearchDeclaration, openSearchRemoval } from './search_dialogs.js';
 import { counted, sizeOf } from './written.js';
@@ -34,7 +33,7 @@ function kindOf({ member, fields, unique, check }) {
   if (check) return `being checked for duplicates, ${counted(check.documents_left, 'document')} left`;
   if (unique) return unique === 'caseless' ? 'unique, ignoring case' : 'unique';
   if (member === WORDS) return 'words, for the search';
-  return fields && fields.length > 1 ? 'compound' : '';
+  return fields && fields.length > 1 ? 'compound' : 'plain';
 }
 
 /** Each node builds its indexes by itself, so each is asked. Behind a proxy or a tunnel only one answers.
@@ -52,7 +51,8 @@ function stateItem(name, own, hasAnswered) {
   const state = own ? (STATES[own.state] ?? own.state) : hasAnswered ? 'not there yet' : 'no answer';
   const memory = own?.memory_bytes ? `, ${sizeOf(own.memory_bytes)}` : '';
   const needsAttention = own !== undefined && own.state in STATES;
-  return make('li', { class: needsAttention && 'attention' }, name && make('b', {}, `${name}: `), state + memory);
+  const colour = needsAttention ? 'attention' : state === 'ready' ? 'well' : '';
+  return make('li', { class: `badge ${colour}` }, name && make('b', {}, `${name}: `), state + memory);
 }
 
 /** @param {Index} index @param {{name: string, indexes: Index[] | undefined}} node */
@@ -77,62 +77,77 @@ async function searchEntry(collection, search) {
     {},
     make('div', {}, make('code', {}, fields.join(', ')), make('small', {}, kind), warning),
     make('ul', { class: 'states' }, ...(states.length > 0 ? states : [stateItem('', search, true)])),
-    may('write', collection) &&
-      button('Remove', () => openSearchRemoval(collection), { 'aria-label': 'Remove the ranked search' }),
+    may('write', collection) && removeButton('Remove the ranked search', () => openSearchRemoval(collection)),
   );
 }
 
-/** @param {string} collection */
-export async function openIndexes(collection) {
-  const window = new Dialog(`Indexes of ${collection}`, 'transfer');
-  const { signal } = window.closing;
-  const list = make('ul', { class: 'entries' });
-  const state = make('p', { role: 'status' });
-  const create = button('New index', () => openNewIndex(collection), { class: 'main' });
-  /** @type {Search | undefined} */
-  let search;
-  // The button is hidden until the search is known, so that a new declaration never replaces one unseen.
-  const declare = button('', () => openSearchDeclaration(collection, search), { hidden: true });
-  const actions = may('write', collection) && make('footer', { class: 'actions' }, declare, create);
-  const line = new CurlLine();
-  line.show(curl(`${here().url}/v1/indexes`));
-  window.open(state, list, actions, line.element);
+/** @param {Index} index @param {Parameters<typeof stateOn>[1][]} nodes */
+function indexEntry(index, nodes) {
+  const { collection, member } = index;
+  const kind = kindOf(index) + (index.collation ? ', with caseless order' : '');
+  // refresh() keeps a button that looks the same, so the key has all that its dialog says.
+  const key = `${member} ${index.unique}`;
+  return make(
+    'li',
+    {},
+    make('div', {}, make('code', {}, member), make('small', {}, kind)),
+    make('ul', { class: 'states' }, ...nodes.map((node) => stateOn(index, node))),
+    may('write', collection) && removeButton(`Remove ${titleOf(member)}`, () => openRemoval(index), key),
+  );
+}
 
-  /** @param {Index} index @param {Parameters<typeof stateOn>[1][]} nodes */
-  const entry = (index, nodes) => {
-    const { member } = index;
-    const kind = [kindOf(index), index.collation && 'with caseless order'].filter(Boolean).join(', ');
-    // refresh() keeps a button that looks the same, so the key has all that its dialog says.
-    const about = { 'aria-label': `Remove ${titleOf(member)}`, 'data-key': `${member} ${index.unique}` };
-    return make(
-      'li',
-      {},
-      make('div', {}, make('code', {}, member), make('small', {}, kind)),
-      make('ul', { class: 'states' }, ...nodes.map((node) => stateOn(index, node))),
-      may('write', collection) && button('Remove', () => openRemoval(index), about),
-    );
-  };
-  while (!signal.aborted) {
-    try {
-      const request = { signal, isQuiet: true };
-      const [{ text }, nodes, declared] = await Promise.all([
-        askText('/v1/indexes', request),
-        askEachNode(),
-        searchOf(collection, request),
-      ]);
-      const all = /** @type {Index[]} */ (JSON.parse(text));
-      const own = all.filter((index) => index.collection === collection);
-      const entries = own.map((index) => entry(index, nodes.length > 0 ? nodes : [{ name: '', indexes: all }]));
-      if (declared) entries.push(await searchEntry(collection, declared));
-      search = declared;
-      say(declare, search ? 'Change the ranked search' : 'New ranked search');
-      declare.hidden = false;
-      refresh(list, ...entries);
-      say(state, entries.length > 0 ? '' : NONE);
-    } catch (error) {
-      say(state, messageOf(error));
+export class IndexesTab {
+  /** @param {string} collection */
+  constructor(collection) {
+    this.collection = collection;
+    this.closing = new AbortController();
+    /** @type {Search | undefined} */
+    this.search = undefined;
+    this.list = make('ul', { class: 'entries' });
+    this.state = make('p', { class: 'empty', role: 'status' });
+    // The button is hidden until the search is known, so that a new declaration never replaces one unseen.
+    this.declare = button('', () => openSearchDeclaration(collection, this.search), { hidden: true });
+    const create = iconButton('plus', 'New index', () => openNewIndex(collection), { class: 'main' });
+    const actions = make('div', { class: 'actions', hidden: !may('write', collection) }, this.declare, create);
+    const head = make('header', {}, make('p', {}, 'Indexes speed up filters, sorting and the search.'), actions);
+    this.element = make('section', { class: 'indexes' }, head, this.state, this.list);
+    onRights(() => (actions.hidden = !may('write', collection)), this.closing.signal);
+    this.watch();
+  }
+
+  close() {
+    this.closing.abort();
+  }
+
+  async watch() {
+    while (!this.closing.signal.aborted) {
+      // A node logs each request that it refuses, so none is sent that is known to fail.
+      const mayRead = may('read', this.collection);
+      if (!mayRead) {
+        refresh(this.list);
+        say(this.state, rights().name && 'To see the indexes, sign in with a token that may read this collection.');
+      } else if (!document.hidden) await this.load().catch((error) => say(this.state, messageOf(error)));
+      await rest(mayRead ? EVERY_MS : EVERY_MS / 10);
     }
-    await rest(EVERY_MS);
+  }
+
+  async load() {
+    const { collection } = this;
+    const request = { signal: this.closing.signal, isQuiet: true };
+    const [{ text }, nodes, search] = await Promise.all([
+      askText('/v1/indexes', request),
+      askEachNode(),
+      searchOf(collection, request),
+    ]);
+    const all = /** @type {Index[]} */ (JSON.parse(text));
+    const own = all.filter((index) => index.collection === collection);
+    const entries = own.map((index) => indexEntry(index, nodes.length > 0 ? nodes : [{ name: '', indexes: all }]));
+    if (search) entries.push(await searchEntry(collection, search));
+    this.search = search;
+    say(this.declare, search ? 'Change the ranked search' : 'New ranked search');
+    this.declare.hidden = false;
+    refresh(this.list, ...entries);
+    say(this.state, entries.length > 0 ? '' : NONE);
   }
 }
 
@@ -181,7 +196,8 @@ function fieldInputs(collection, given) {
 /** The documents that keep an index from being unique, as links.
  * @param {string} collection @param {{id: string, other_id?: string}[]} documents */
 function duplicates(collection, documents) {
-  const link = (/** @type {string} */ id) => make('a', { href: hashOf({ collection, id, query: [] }) }, id);
+  const { query } = route(); // the tab stays open behind the document
+  const link = (/** @type {string} */ id) => make('a', { href: hashOf({ collection, id, query }) }, id);
   const items = documents.map(({ id, other_id }) =>
     make('li', {}, link(id), ...(other_id ? [' has the same value as ', link(other_id)] : [' has too many values'])),
   );

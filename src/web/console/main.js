@@ -8,40 +8,34 @@ import { curl } from './curl.js';
 import { CurlLine } from './curl_line.js';
 import { ignoreRepeats } from './dialog.js';
 import { byId, fill } from './dom.js';
-import { headHealth, showHealth } from './health_line.js';
+import { showHealth, withHealth } from './health_view.js';
+import { showNavigation, VIEWS } from './navigation.js';
 import { here, onMove } from './nodes.js';
 import { hush, tell } from './notices.js';
 import { keepUpWithMembers } from './policy.js';
 import { pause } from './request.js';
-import { go, hashOf, route } from './route.js';
+import { onRights } from './rights.js';
+import { go, hashOf, route, viewOf } from './route.js';
 import { afterSignIn } from './sign_in.js';
 import { onToken } from './token.js';
 
 const REST_MS = 300; // after the first view
 const PATIENCE_MS = 2500;
 const AGAIN_MS = 1000;
-/** @typedef {{hash: string, title: string, path: string, type: 'TokensView' | 'ActivityView'}} Panel */
-/** The views beside those of the cluster and of a collection. @type {Panel[]} */
-const PANELS = [
-  { hash: '#/tokens', title: 'Tokens', path: '/v1/tokens', type: 'TokensView' },
-  { hash: '#/activity', title: 'Activity', path: '/v1/activity', type: 'ActivityView' },
-];
 
 const main = byId('main');
 const line = new CurlLine();
-const clusterView = new ClusterView(async () => (await documentsFor(route()))?.openBackup());
+const clusterView = withHealth(new ClusterView().element);
 /** @type {Promise<typeof import('./documents.js')> | undefined} */
 let loading;
 /** @type {import('./collection_view.js').CollectionView | undefined} */
 let list;
-/** @type {Panel & {view: {element: HTMLElement, close(): void}} | undefined} */
+/** The view that is shown, unless that is the cluster or a collection. @type {View | undefined} */
 let panel;
 /** The document over the list, and where it was opened.
  * @type {{editor: import('./editor.js').Editor, collection: string, id?: string} | undefined} */
 let opened;
 let current = route();
-
-const wantedPanel = () => PANELS.find(({ hash }) => hash === location.hash);
 
 /** Gets the rest of the page: before anybody needs it, since the node that has it may die. */
 function documents() {
@@ -68,7 +62,8 @@ async function documentsFor(view) {
 }
 
 function showCurl() {
-  const path = list?.path() ?? panel?.path ?? '/v1/cluster';
+  const path = list ? list.path() : VIEWS[viewOf(current)].path;
+  line.element.hidden = path === '';
   line.show(curl(here().url + path));
 }
 
@@ -99,41 +94,34 @@ function edit(editor) {
  * @param {Pick<Route, 'collection' | 'id'>} other */
 const isAt = (one, other) => one.collection === other.collection && one.id === other.id;
 
-/** @param {typeof import('./documents.js') | undefined} parts */
-function openPanel(parts) {
-  const wanted = wantedPanel();
-  panel?.view.close();
-  panel = parts && wanted && { ...wanted, view: new parts[wanted.type]() };
+/** @param {Route} next @param {typeof import('./documents.js') | undefined} parts */
+function turnTo(next, parts) {
+  const view = viewOf(next);
+  (list ?? panel)?.close();
+  list = parts && next.collection !== undefined ? newList(next.collection, parts) : undefined;
+  panel = parts && !list && view !== 'cluster' ? new parts.PANELS[view]() : undefined;
+  fill(main, (list ?? panel)?.element ?? clusterView);
+  scrollTo(0, 0);
+  document.body.dataset.view = view;
+  document.title = `${next.collection ?? VIEWS[view].title} · Coracle`;
 }
 
-/** @param {string | undefined} collection @param {typeof import('./documents.js') | undefined} parts */
-function turnTo(collection, parts) {
-  list?.close();
-  list = parts && collection !== undefined ? newList(collection, parts) : undefined;
-  openPanel(parts);
-  const detail = list ?? panel?.view;
-  fill(main, (detail ?? clusterView).element);
-  document.body.dataset.view = detail ? 'detail' : 'cluster';
-  headHealth(!detail);
-  document.title = detail ? `${collection ?? panel?.title} · Coracle` : 'Coracle';
-}
-
-/** @param {string | undefined} collection */
-const isShown = (collection) =>
-  main.hasChildNodes() && list?.name === collection && panel?.hash === wantedPanel()?.hash;
+/** @param {Route} next */
+const isShown = (next) => document.body.dataset.view === viewOf(next) && list?.name === next.collection;
 
 async function show() {
   const next = route();
-  const { collection, id } = next;
+  const { id } = next;
   if (opened?.editor.isDirty && !isAt(next, opened)) {
     go(current); // first the user says what becomes of the changes
     return opened.editor.window.leave();
   }
-  const parts = collection === undefined && !wantedPanel() ? undefined : await documentsFor(next);
+  showNavigation();
+  const parts = viewOf(next) === 'cluster' ? undefined : await documentsFor(next);
   if (id !== undefined) await afterSignIn(); // the editor would cover that dialog
   if (hashOf(route()) !== hashOf(next)) return undefined; // meanwhile the user has gone on
   current = next;
-  if (!isShown(collection)) turnTo(collection, parts);
+  if (!isShown(next)) turnTo(next, parts);
   list?.show(next);
   if (opened && !isAt(next, opened)) opened.editor.window.close();
   if (parts && list && id !== undefined && !opened) edit(new parts.Editor(list.name, id));
@@ -155,6 +143,7 @@ onMove((lost) => {
 });
 addEventListener('hashchange', show);
 onToken(show);
+onRights(showNavigation);
 keepUpWithMembers();
 show();
 watchCluster();

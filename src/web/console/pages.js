@@ -1,6 +1,7 @@
 // The links from one page of a list to the others, and which ids belong on a page.
 
 import { make, renew } from './dom.js';
+import { icon } from './icons.js';
 import { compareDigits, ROWS } from './list.js';
 import { changed, hashOf, valueOf } from './route.js';
 import { hasMatch } from './search.js';
@@ -8,18 +9,21 @@ import { written } from './written.js';
 
 /** @param {HTMLElement} element @param {Page} page @param {Route} route */
 export function showPages(element, { rows, offset, isLast }, { collection, query }) {
-  const link = (/** @type {string} */ text, /** @type {number} */ first) => {
+  /** A link that leads nowhere keeps its place, so that the others do not move under the pointer.
+   * @param {string} label @param {import('./icons.js').IconName} picture @param {number | false} first */
+  const link = (label, picture, first) => {
+    if (first === false) return icon(picture);
     const href = hashOf({ collection, query: changed(query, 'offset', first > 0 ? String(first) : '') });
-    return make('a', { href, 'data-key': text }, text);
+    return make('a', { href, title: label, 'aria-label': label, 'data-key': label }, icon(picture));
   };
   const end = offset + rows.length;
   element.hidden = isLast && offset === 0;
   renew(
     element,
-    offset > 0 && link('First', 0),
-    offset > 0 && link('Previous', Math.max(0, offset - ROWS)),
     make('span', {}, rows.length > 0 ? `${written(offset + 1)} to ${written(end)}` : ''),
-    !isLast && link('Next', end),
+    link('First', 'first', offset > 0 && 0),
+    link('Previous', 'previous', offset > 0 && Math.max(0, offset - ROWS)),
+    link('Next', 'next', !isLast && end),
   );
 }
 

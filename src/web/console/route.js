@@ -2,15 +2,23 @@
 // else:
 //
 //     #/                                        the cluster
+//     #/data  #/activity  #/tokens  #/backups   the other views
 //     #/c/items?price:lt=5&sort=-price          documents; the parameters are those of the API
 //     #/c/items?columns=id,price                with these columns
 //     #/c/items?group=kind&sum=price            with a summary
 //     #/c/items?q=oar&text=all                  searched in all text, although a search is declared
 //     #/c/items/ID?…                            and one of them, open
+//     #/c/items?tab=indexes                     the collection's indexes, or its schema
 
-/** A blank search is no filter. @param {[string, string]} pair */
-const isUsed = ([name, value]) =>
-  name === 'q' ? value.trim() !== '' : /^(sort|collation|offset|columns|group|sum|text)$|:/.test(name);
+/** @type {ViewName[]} */
+const NAMED_VIEWS = ['data', 'activity', 'tokens', 'backups'];
+
+/** @param {[string, string]} pair */
+function isUsed([name, value]) {
+  if (name === 'q') return value.trim() !== ''; // a blank search is no filter
+  if (name === 'tab') return ['indexes', 'schema'].includes(value);
+  return /^(sort|collation|offset|columns|group|sum|text)$|:/.test(name);
+}
 
 /** Of a query, as people would write it. @param {string} text */
 const escaped = (text) => encodeURIComponent(text).replace(/%(3A|2C|2F)/g, decodeURIComponent);
@@ -43,8 +51,11 @@ export const sorted = (query, sort, collation) =>
 export const conditionsOf = (query) => query.filter(([name]) => /^(q|match|words)$|:/.test(name));
 
 /** @param {Route} route */
-export function hashOf({ collection, id, query }) {
-  if (collection === undefined) return '#/';
+export const viewOf = ({ view = 'cluster', collection }) => (collection === undefined ? view : 'data');
+
+/** @param {Route} route */
+export function hashOf({ view = 'cluster', collection, id, query }) {
+  if (collection === undefined) return view === 'cluster' ? '#/' : `#/${view}`;
   const path = [collection, ...(id === undefined ? [] : [id])].map(encodeURIComponent);
   return `#/c/${path.join('/')}${queryText(query)}`;
 }
@@ -54,7 +65,7 @@ export function route() {
   const [, path, search = ''] = /^#?([^?]*)\??(.*)$/s.exec(location.hash) ?? ['', ''];
   try {
     const [kind, collection, id] = path.split('/').slice(1).map(decodeURIComponent);
-    if (kind !== 'c' || !collection) return { query: [] };
+    if (kind !== 'c' || !collection) return { view: NAMED_VIEWS.find((name) => name === kind), query: [] };
     const query = [...new URLSearchParams(search)].filter(isUsed);
     return { collection, id: id || undefined, query };
   } catch {
@@ -71,4 +82,5 @@ export function go(to, isSmall = false) {
 }
 
 /** Returns the part of an address that decides which rows are shown. @param {Pairs} query */
-export const rowsKey = (query) => queryText(query.filter(([name]) => !['columns', 'group', 'sum'].includes(name)));
+export const rowsKey = (query) =>
+  queryText(query.filter(([name]) => !['columns', 'group', 'sum', 'tab'].includes(name)));

@@ -3,9 +3,10 @@
 import { tableOf, timelineOf } from './chart.js';
 import { curl } from './curl.js';
 import { CurlLine } from './curl_line.js';
-import { button, fill, make, renew, say, set } from './dom.js';
+import { fill, make, renew, say, set } from './dom.js';
 import { itemOf, labelOf } from './fields.js';
 import { filtersFor, groupingOf, groupItem, groupsQuery, loadGroups, loadTotal } from './groups.js';
+import { iconButton } from './icons.js';
 import { here } from './nodes.js';
 import { Refresher } from './refresher.js';
 import { messageOf, pathOf, Problem } from './request.js';
@@ -46,12 +47,12 @@ export class Summary {
     this.charts = make('div', { class: 'charts', hidden: true }, this.timeline, this.table);
     this.line = new CurlLine('The summary with curl');
     const toggle = () => this.go(groupingOf(this.query) ? '' : this.likelyGroup(), '');
-    this.toggle = button('Summary', toggle, { class: 'toggle', 'aria-expanded': 'false' });
+    this.toggle = iconButton('chart', 'Summary', toggle, { class: 'toggle', 'aria-expanded': 'false' });
     const labelled = (/** @type {string} */ text, /** @type {HTMLElement} */ select) =>
       make('div', {}, make('label', { for: select.id }, text), select);
     const choices = [labelled('Group by', this.by), labelled('Sum of', this.sum)];
     const head = make('div', { class: 'actions' }, ...choices, this.state, this.outdated);
-    const about = { class: 'summary', 'aria-label': 'Summary', hidden: true };
+    const about = { class: 'card summary', 'aria-label': 'Summary', hidden: true };
     this.element = make('section', about, head, this.charts, this.line.element);
   }
 

@@ -1,8 +1,9 @@
 // The table of documents. A row that changes stays in its place, so nothing moves while the user reads or chooses.
 
-import { cell, columnsOf, isNumeric, restOf, titleOf, TTL, ttlOf } from './columns.js';
+import { cell, columnsOf, isNumeric, pathsIn, restOf, titleOf, TTL, ttlOf } from './columns.js';
 import { button, make, renew, say, set } from './dom.js';
-import { itemOf, valueAt } from './fields.js';
+import { itemOf, stepsOf, valueAt } from './fields.js';
+import { iconButton } from './icons.js';
 import { askRows, changedRow, filterFor, firstForFilter, ROWS } from './list.js';
 import { pause } from './request.js';
 import { valueOf } from './route.js';
@@ -10,26 +11,28 @@ import { SECOND } from './written.js';
 
 const MARKED_MS = 2500;
 const DOUBLE_CLICK_MS = 300;
+/** A ULID, a UUID, or a long hexadecimal id. The table shows only its end, in which it differs from its neighbours. */
+const GENERATED_ID = /^([0-7][\dA-HJKMNP-TV-Z]{25}|[\da-f]{8}(-[\da-f]{4}){3}-[\da-f]{12}|[\da-f]{24,})$/i;
 
 export class DocumentTable {
   /**
    * @param {import('./fields.js').Fields} fields
    * @param {import('./selection.js').Selection} selection
-   * @param {(sort: string) => void} onSort
-   * @param {(id: string) => string} hrefOf where a document opens
+   * @param {{sort(order: string): void, chooseColumns(columns: string[]): void, hrefOf(id: string): string}} acts
    */
-  constructor(fields, selection, onSort, hrefOf) {
+  constructor(fields, selection, acts) {
     this.element = make('table', { class: 'rows', onmousedown: () => clearTimeout(this.opening) });
     this.fields = fields;
     this.selection = selection;
-    this.onSort = onSort;
-    this.hrefOf = hrefOf;
+    this.acts = acts;
     /** @type {Map<string, {row: Row, line: HTMLTableRowElement}>} */
     this.shown = new Map();
     /** @type {string[]} */
     this.columns = [];
     /** @type {string[]} */
     this.titles = [];
+    /** The columns that have only numbers. @type {Set<string>} */
+    this.numeric = new Set();
     /** Rows whose time to live may be wrong, because a change event does not have it. @type {Set<Row>} */
     this.unsure = new Set();
     this.isAll = false;
@@ -49,8 +52,9 @@ export class DocumentTable {
     this.columns = columnsOf(rows, chosen);
     this.hasRest = !chosen && rows.some((row) => restOf(row, this.columns) > 0);
     this.titles = this.columns.map((path) => titleOf(path, this.fields));
+    this.numeric = new Set(this.columns.filter((path) => path !== TTL && isNumeric(rows, path)));
     const sort = valueOf(query, 'sort');
-    const heads = ['id', ...this.columns].map((path) => this.head(path, sort, path !== 'id' && isNumeric(rows, path)));
+    const heads = ['id', ...this.columns].map((path) => this.head(path, sort, rows));
     if (this.hasRest) heads.push(make('th', { scope: 'col' }, 'more'));
     const all = make('td', { class: 'choose' }, make('label', {}, this.selection.all));
     this.body = make('tbody', {}, ...rows.map((row) => this.add(row)));
@@ -59,22 +63,36 @@ export class DocumentTable {
     this.selection.show();
   }
 
-  /** @param {string} path @param {string | undefined} sort @param {boolean} isNumber */
-  head(path, sort, isNumber) {
+  /** @param {string} path @param {string | undefined} sort @param {Row[]} rows */
+  head(path, sort, rows) {
     const title = titleOf(path, this.fields);
     if (path === TTL) return make('th', { scope: 'col' }, title);
     const up = itemOf(path);
     const down = `-${up}`;
     const order = sort === up ? 'ascending' : sort === down ? 'descending' : undefined;
     const next = sort === up ? down : sort === down ? '' : up;
-    const press = button(title, () => this.onSort(next), { title, 'data-key': `sort ${up}` });
-    return make('th', { scope: 'col', 'aria-sort': order, class: isNumber && 'number' }, press);
+    // The parents of a nested field stand above its name, which keeps the column narrow.
+    const name = title.startsWith('/') ? title : stepsOf(path).at(-1) || title;
+    const press = button(name, () => this.acts.sort(next), { title, 'aria-label': title, 'data-key': `sort ${up}` });
+    if (name !== title) press.prepend(make('small', {}, title.slice(0, -name.length)));
+    const about = { scope: 'col', 'aria-sort': order, class: this.numeric.has(path) && 'numeric' };
+    return make('th', about, press, this.unfoldButton(path, title, pathsIn(rows, path)));
+  }
+
+  /** Returns the button that replaces an object's column by its fields.
+   * @param {string} path @param {string} title @param {string[]} inner */
+  unfoldButton(path, title, inner) {
+    const label = `Show the fields of ${title} as columns`;
+    const unfold = () => this.acts.chooseColumns(this.columns.flatMap((column) => (column === path ? inner : column)));
+    const about = { class: 'unfold', title: label, 'aria-label': label, 'data-key': `unfold ${path}` };
+    return inner.length > 0 && iconButton('unfold', '', unfold, about);
   }
 
   /** @param {Row} row */
   add(row) {
     const text = row.id.trim() ? row.id : JSON.stringify(row.id);
-    const link = make('a', { href: this.hrefOf(row.id), title: row.id }, text);
+    const about = { href: this.acts.hrefOf(row.id), title: row.id, class: GENERATED_ID.test(row.id) && 'generated' };
+    const link = make('a', about, make('bdi', {}, text));
     const onclick = (/** @type {PointerEvent} */ event) => this.handleClick(event, link);
     // While rows are chosen, Enter on a checkbox changes them.
     const onkeydown = (/** @type {KeyboardEvent} */ event) => {
@@ -112,7 +130,10 @@ export class DocumentTable {
   write(line, row) {
     const ttl = () => make('td', { class: row.expires ? 'ttl' : 'ttl word' }, ttlOf(row));
     const cells = this.columns.map((path) => (path === TTL ? ttl() : cell(valueAt(row, path))));
-    for (const [n, one] of cells.entries()) one.dataset.title = this.titles[n]; // a phone shows it before the value
+    for (const [n, one] of cells.entries()) {
+      one.dataset.title = this.titles[n]; // a phone shows it before the value
+      one.classList.toggle('numeric', this.numeric.has(this.columns[n]));
+    }
     const rest = restOf(row, this.columns);
     if (this.hasRest) cells.push(make('td', { class: 'word', 'data-title': 'more' }, rest > 0 && `+${rest}`));
     while (line.cells.length > 2) line.cells[2].remove();

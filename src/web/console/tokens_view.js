@@ -1,6 +1,7 @@
 // The tokens of the cluster, and what requests without one may do.
 
 import { button, make, refresh, say } from './dom.js';
+import { iconButton, removeButton } from './icons.js';
 import { messageOf, rest } from './request.js';
 import { isSignedInAs, may, rights } from './rights.js';
 import { openChange, openClosing, openNewToken, openRemoval, openRenewal, openRenewalEnd } from './token_dialogs.js';
@@ -11,14 +12,15 @@ const EVERY_MS = 2000;
 const SOON_S = 7 * DAY_S;
 
 /** The grant is looked up at the click, since a button outlives changes of its token.
- * @param {string} text @param {string} name @param {(grant: Grant) => void} open @param {string} [label] */
-function action(text, name, open, label = `${text} ${name}`) {
-  const press = () => {
-    const grant = knownTokens().find((other) => other.name === name);
-    if (grant) open(grant);
-  };
-  return button(text, press, { 'aria-label': label, 'data-key': label });
+ * @param {string} name @param {(grant: Grant) => void} open */
+function openFor(name, open) {
+  const grant = knownTokens().find((other) => other.name === name);
+  if (grant) open(grant);
 }
+
+/** @param {string} text @param {string} name @param {(grant: Grant) => void} open @param {string} [label] */
+const action = (text, name, open, label = `${text} ${name}`) =>
+  button(text, () => openFor(name, open), { 'aria-label': label, 'data-key': label });
 
 /** @param {Grant} grant */
 function entry(grant) {
@@ -31,7 +33,8 @@ function entry(grant) {
     action('Cancel', name, () => openRenewalEnd(name, 'latter'), `Cancel the renewal of ${name}`),
   );
   const renew = tokens !== 2 && action('Renew', name, openRenewal);
-  const actions = [renew, action('Change', name, openChange), action('Remove', name, openRemoval)];
+  const remove = removeButton(`Remove ${name}`, () => openFor(name, openRemoval));
+  const actions = [renew, action('Change', name, openChange), remove];
   const end = expires_in ? `expires in ${spanOf(expires_in)}` : 'never expires';
   const isSoon = expires_in !== undefined && expires_in < SOON_S;
   return make(
@@ -52,13 +55,12 @@ function entry(grant) {
 export class TokensView {
   constructor() {
     this.closing = new AbortController();
-    this.create = button('New token', () => openNewToken(), { class: 'main', hidden: true });
-    this.message = make('p', { role: 'status' });
-    this.anyone = make('div', { class: 'anyone' });
+    this.create = iconButton('plus', 'New token', () => openNewToken(), { class: 'main', hidden: true });
+    this.message = make('p', { class: 'empty', role: 'status' });
+    this.anyone = make('div', { class: 'card anyone' });
     this.list = make('ul', { class: 'entries' });
-    const back = make('a', { href: '#/', class: 'back' }, 'Cluster');
-    const head = make('header', {}, back, make('h1', {}, 'Tokens'), make('div', { class: 'actions' }, this.create));
-    this.element = make('section', { class: 'tokens' }, head, this.anyone, this.list, this.message);
+    const head = make('header', {}, make('h1', {}, 'Tokens'), make('div', { class: 'actions' }, this.create));
+    this.element = make('section', { class: 'view tokens' }, head, this.anyone, this.list, this.message);
     onTokens(() => this.show(), this.closing.signal);
     this.watch();
   }

@@ -1,4 +1,4 @@
-// The windows for what concerns a whole collection: import, schema, export, drop.
+// The windows for what concerns a whole collection: import, export, drop.
 
 import { ActionDialog, VERBATIM } from './action_dialog.js';
 import { documents, load } from './collections.js';
@@ -26,13 +26,10 @@ prepare();
 /** @param {(dialogs: typeof import('./dialogs.js')) => void} open */
 export const withDialogs = (open) =>
   import('./dialogs.js').then(open, () =>
-    tell(`Cannot load this dialog: the node that served the console is down. Open ${here().url}/ instead.`));
+    tell(`Cannot load this part: the node that served the console is down. Open ${here().url}/ instead.`));
 
 /** @param {string} collection */
 export const openImport = (collection) => withDialogs(({ ImportDialog }) => new ImportDialog(collection).open());
-
-/** @param {string} collection */
-export const openSchema = (collection) => withDialogs(({ SchemaDialog }) => new SchemaDialog(collection));
 
 /** NDJSON has whole documents, so that it can be imported again. CSV is for reading, and follows the table.
  * @param {string} collection @param {ExportedView} view */

@@ -175,9 +175,19 @@ type Existing = 'fail' | 'replace' | 'merge';
 type Pairs = [name: string, value: string][];
 
 interface Route {
+  /** Without it, the view is the collection, or else the cluster. */
+  view?: ViewName;
   collection?: string;
   id?: string;
   query: Pairs;
+}
+
+type ViewName = 'data' | 'cluster' | 'activity' | 'tokens' | 'backups';
+
+/** A view or a tab. It keeps itself up to date until it is closed. */
+interface View {
+  element: HTMLElement;
+  close(): void;
 }
 
 /** Of a JSON text. */

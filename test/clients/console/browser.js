@@ -55,6 +55,29 @@ export const editor = (page) => page.getByLabel('The document as JSON');
 export const row = (page, id) =>
   page.getByRole('row').filter({ has: page.getByRole('link', { name: id, exact: true }) });
 
+export const link = (page, name) => page.getByRole('link', { name, exact: true });
+export const menuItem = (page, name) => page.getByRole('menuitem', { name, exact: true });
+
+/** Opens a tab of a collection. */
+export const tab = (page, name) => link(label(page, 'This collection'), name).click();
+
+/** Waits until the badge has this verdict. */
+export const health = (page, verdict = 'healthy') => page.locator('#health').getByText(verdict).waitFor();
+
+/** Chooses an action from the collection's menu. */
+export async function pick(page, name) {
+  await press(page, 'More actions');
+  await menuItem(page, name).click();
+}
+
+/** Returns the actions that the collection's menu has now. */
+export async function menuItems(page) {
+  await press(page, 'More actions');
+  const names = await page.getByRole('menuitem').allTextContents();
+  await page.keyboard.press('Escape');
+  return names;
+}
+
 /** Runs the only curl line of a page or a dialog, and returns the output. A dialog opens some time after the click, so
  *  a test must name it: until then the page has only its own line. */
 export async function runLine(place, variables = {}, name = 'The same request with curl') {

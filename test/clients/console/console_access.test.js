@@ -6,7 +6,7 @@ import { test } from 'node:test';
 import { ask } from '../lib/client.js';
 import { withCluster } from '../lib/cluster.js';
 import { examine } from './axe.js';
-import { editor, LIMIT_MS, open, press, shows, type, whole } from './browser.js';
+import { editor, health, LIMIT_MS, link, open, press, shows, tab, type, whole } from './browser.js';
 
 const cluster = withCluster();
 const FIRST_VIEW_BYTES = 100000;
@@ -18,7 +18,7 @@ for (const colorScheme of ['light', 'dark']) {
   test(`axe-core finds nothing, ${colorScheme}`, { timeout: LIMIT_MS }, async (t) => {
     await put({ price: 12.5, tags: ['sale'], sold: null, empty: '' });
     const page = await open(t, cluster.leader.url, { colorScheme });
-    await page.getByText(/^healthy/).waitFor();
+    await health(page);
     await page.getByRole('link', { name: 'items 1' }).waitFor();
     await examine(page, 'cluster');
     await page.getByRole('heading', { name: 'How nodes find each other' }).click();
@@ -26,14 +26,14 @@ for (const colorScheme of ['light', 'dark']) {
     await examine(page, 'elections');
     await page.getByRole('link', { name: 'items 1' }).click();
     await shows(page, ['oar']);
-    await page.getByText('Add a condition').click();
+    await press(page, 'Filter');
     await type(page, 'Field', 'price');
     await type(page, 'Value', '12.5');
     await press(page, 'Add');
     await press(page, 'Remove: price is 12.5');
     await examine(page, 'documents');
     for (const name of ['Import', 'Export', 'Drop', 'New']) {
-      await press(page, name);
+      await (name === 'New' ? press : pick)(page, name);
       await page.getByRole('dialog').waitFor();
       await examine(page, name);
       await page.keyboard.press('Escape');
@@ -83,13 +83,16 @@ for (const [width, height] of SCREENS) {
     for (const name of names) await ask(cluster.leader, 'PUT', `/v1/collections/${name}/a`, { body: { n: 1 } });
     await ask(cluster.leader, 'PUT', `/v1/collections/${LONG}/wide`, { body: { text: 'word '.repeat(999), ...many } });
     const page = await open(t, cluster.leader.url, { viewport: { width, height } });
-    await page.getByRole('link', { name: LONG }).waitFor();
-    await page.getByText(/^healthy/).waitFor();
+    await page.getByTitle(LONG).waitFor({ state: 'attached' });
+    await health(page);
     const fits = async (what) => assert.deepEqual(await misfits(page), [], what);
     await fits('cluster');
-    const fifth = await page.locator('#collections a').nth(4).boundingBox();
+    await link(page, 'Data').click();
+    const fifth = await page.getByRole('main').getByRole('link').nth(4).boundingBox();
     const foot = await page.locator('#curl').boundingBox();
     assert.ok(fifth.y + fifth.height < foot.y, `the fifth collection is at ${fifth.y} px`);
+    await fits('data');
+    await link(page, 'Cluster').click();
     await page.getByRole('heading', { name: 'How nodes find each other' }).click();
     await page.getByText('following').first().waitFor();
     await fits('elections');
@@ -102,12 +105,20 @@ for (const [width, height] of SCREENS) {
     await page.getByText(/As of revision/).waitFor();
     await fits('a document');
     await press(page, 'Close');
-    for (const name of ['Import', 'Export', 'Drop', 'New', 'Indexes', 'Schema']) {
-      await press(page, name);
+    for (const name of ['Import', 'Export', 'Drop', 'New']) {
+      await (name === 'New' ? press : pick)(page, name);
       await page.getByRole('dialog').waitFor();
       await fits(name);
       await page.keyboard.press('Escape');
     }
+    for (const name of ['Indexes', 'Schema']) {
+      await tab(page, name);
+      await page.getByText(`This collection has no ${name.toLowerCase()}`).waitFor();
+      await fits(name);
+    }
+    await link(page, 'Backups').click();
+    await page.getByText('No backup is known.').waitFor();
+    await fits('backups');
     const token = { name: LONG.slice(0, 64), may: 'read', collections: [LONG] };
     await ask(cluster.leader, 'POST', '/v1/tokens', { body: token });
     await page.goto(`${cluster.leader.url}/#/tokens`);

@@ -6,7 +6,7 @@ import { readFileSync } from 'node:fs';
 import { test } from 'node:test';
 import { ask } from '../lib/client.js';
 import { withCluster } from '../lib/cluster.js';
-import { dialog, label, LIMIT_MS, open, press, row, runLine, see, shows, type } from './browser.js';
+import { dialog, label, LIMIT_MS, menuItems, open, pick, press, row, runLine, see, shows, type } from './browser.js';
 
 const cluster = withCluster();
 const NDJSON = { 'content-type': 'application/x-ndjson' };
@@ -42,7 +42,7 @@ test('conditions, a search, an order and pages', { timeout: LIMIT_MS }, async (t
     await page.locator(`[aria-sort=${order}]`).waitFor();
   }
   await shows(page, ids(119, 70));
-  await page.getByText('Add a condition').click();
+  await press(page, 'Filter');
   await type(page, 'Field', 'a.b');
   await page.getByLabel('Operator').selectOption('is less than');
   await type(page, 'Value', '5');
@@ -74,7 +74,7 @@ test('a button waits until it is known whether the search is an id', { timeout: 
   const released = new Promise((resolve) => (release = resolve));
   await page.route(/parts\?id(:|%3A)in=/, (route) => released.then(() => route.continue()));
   await type(page, 'Search for an id or text', 'p1');
-  await press(page, 'Delete all matches');
+  await pick(page, 'Delete all matches');
   release();
   await page.getByRole('dialog').getByText('id is "p1"').waitFor();
   await press(page, 'Delete 1 document');
@@ -82,7 +82,7 @@ test('a button waits until it is known whether the search is an id', { timeout: 
 
   // A document that gets the id later is one more match of the text. The dialog deletes what the table counts.
   await put('parts', [{ id: 'p1' }]);
-  await press(page, 'Delete all 3');
+  await pick(page, 'Delete all 3');
   await press(page, 'Delete 3 documents');
   await see(page, 'No document matches the filters.');
 });
@@ -107,29 +107,31 @@ test('finding one document, and its nested fields', { timeout: LIMIT_MS }, async
     await shows(page, [text]);
   }
   assert.deepEqual(JSON.parse(await runLine(page)).map((order) => order.id), [7]);
-  await press(page, 'Delete all 1');
+  await pick(page, 'Delete all 1');
   await page.getByRole('dialog').getByText('id is 7').waitFor(); // not the documents that have 7 in their text
   await press(page, 'Close');
   await press(page, 'Search the text instead');
   await shows(page, ['007']);
   await search('8');
-  await see(page, 'For a number in another field, add a condition.');
+  await see(page, 'For a number in another field, add a filter.');
   await page.goto(`${cluster.followers[0].url}/#/c/orders?q=7&shop.name:eq=Sails`);
-  await see(page, 'A document has this id, but does not meet the conditions.');
+  await see(page, 'A document has this id, but does not match the filters.');
 
   await page.getByRole('link', { name: 'orders 3' }).click();
   await press(page, 'shop.name');
   await shows(page, ['a, "b"', '7', '007']);
   await press(page, 'Columns');
   for (const name of ['shop.at.city', 'shop.v1.0', 'tags', 'lines', 'note']) await label(page, name).uncheck();
-  await press(page, 'Export');
+  await pick(page, 'Export');
   const [download] = await Promise.all([page.waitForEvent('download'), press(page, 'Download as CSV')]);
   const lines = readFileSync(await download.path(), 'utf8').split('\r\n').slice(1);
   assert.deepEqual(lines, ['"a, ""b""","Buoys",', '7,"Oar shop","dotted"', '"\'007","Sails",', '']);
   await page.goto(`${cluster.followers[0].url}/#/c/orders`);
   await page.waitForURL(/orders\?columns=id,shop.name,\/shop.name$/);
   await shows(page, ['7', '007', 'a, "b"']);
+  await press(page, 'Columns');
   await press(page, 'Reset');
+  await page.keyboard.press('Escape');
   await row(page, '7').getByText('Kiel').waitFor();
   assert.deepEqual(await page.evaluate(() => Object.keys(localStorage)), ['sort orders']);
 
@@ -181,16 +183,16 @@ test('a ranked search is live, and its buttons act on its matches', { timeout: L
   await put('texts', [{ id: 4, title: 'crust' }, { id: 1, title: 'a boat' }, { id: 5, title: 'more rust' }]);
   await shows(page, ['3', '1', '5']);
   await page.locator('tr.gone').getByText('1', { exact: true }).waitFor();
-  await press(page, 'Export');
+  await pick(page, 'Export');
   const [download] = await Promise.all([page.waitForEvent('download'), press(page, 'Download')]);
   assert.deepEqual(readFileSync(await download.path(), 'utf8').match(/"id":\d/g), ['"id":3', '"id":5']);
-  await press(page, 'Change all 2');
+  await pick(page, 'Change all 2');
   await label(page, 'Action').selectOption('Remove a field');
   await type(page.getByRole('dialog'), 'Field', 'old');
   await press(page, 'Change 2 documents');
   await see(page, 'Changed 1 of 2 documents.');
   await shows(page, ['3', '5']);
-  await press(page, 'Delete all 2');
+  await pick(page, 'Delete all 2');
   await press(page, 'Delete 2 documents');
   await see(page, 'No document matches the filters.');
   const rest = await ask(cluster.leader, 'GET', `${path}?fields=id,old`);
@@ -207,12 +209,12 @@ test('the order is remembered, 12,50 is no price, and a drop empties the view', 
   await page.getByRole('link', { name: 'prices 2' }).click();
   await shows(page, ['b', 'a']);
 
-  await press(page, 'Change all 2');
+  await pick(page, 'Change all 2');
   await type(page.getByRole('dialog'), 'Field', 'price');
   await type(page.getByRole('dialog'), 'Value', '12,50');
   await see(page, 'Enter a number, such as 1234.50. To store a string in this field, write "12,50".');
   await press(page, 'Close');
-  await press(page, 'Add a condition');
+  await press(page, 'Filter');
   await type(page, 'Field', 'price');
   await type(page, 'Value', '12,50');
   await press(page, 'Add');
@@ -220,7 +222,7 @@ test('the order is remembered, 12,50 is no price, and a drop empties the view', 
 
   await ask(cluster.leader, 'DELETE', '/v1/collections/prices');
   await see(page, 'This collection has no documents.');
-  assert.equal(await page.getByRole('button', { name: 'Change all' }).count(), 0);
+  assert.deepEqual(await menuItems(page), ['Import', 'Export', 'Drop']);
 });
 
 const NASTY = [

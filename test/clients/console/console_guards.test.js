@@ -5,7 +5,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { ask } from '../lib/client.js';
 import { withCluster } from '../lib/cluster.js';
-import { editor, LIMIT_MS, open, press, see, shows } from './browser.js';
+import { editor, LIMIT_MS, open, pick, press, see, shows } from './browser.js';
 
 const cluster = withCluster();
 const send = (method, path, body) => ask(cluster.leader, method, `/v1/collections/${path}`, { body });
@@ -60,7 +60,7 @@ test("a proxy's response does not say what was written", { timeout: LIMIT_MS }, 
 
   faults.push(loseResponse({ status: 524, body: 'A timeout occurred' }));
   await page.goto(`${cluster.leader.url}/#/c/notes?id:exists=true`);
-  await press(page, 'Delete all 2');
+  await pick(page, 'Delete all 2');
   await press(page, 'Delete 2 documents');
   await see(page, /interrupted.* 2 of 2 documents are deleted/);
 });

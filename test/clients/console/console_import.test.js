@@ -6,7 +6,7 @@ import { test } from 'node:test';
 import { JsonFile } from '../../../src/web/console/json_file.js';
 import { ask } from '../lib/client.js';
 import { withCluster } from '../lib/cluster.js';
-import { LIMIT_MS, open, press, type } from './browser.js';
+import { LIMIT_MS, open, pick, press, type } from './browser.js';
 
 const cluster = withCluster();
 const CASES = JSON.parse(readFileSync(new URL('../../csv/cases.json', import.meta.url), 'utf8'));
@@ -78,7 +78,7 @@ test('a table, its questions, and what was refused', { timeout: LIMIT_MS }, asyn
   const page = await open(t, `${cluster.followers[0].url}/#/c/goods`);
   const dialog = page.getByRole('dialog');
   const rows = () => dialog.locator('tbody tr').allInnerTexts();
-  await press(page, 'Import');
+  await pick(page, 'Import');
   await choose(page, 'goods.csv', 'SKU;Name;Kg;Price\r\nA1;S\xe4ge;1.234;9,50 \x80\r\nA2;"Mod\xe8le";9.500;7 \x80\r\n');
   await press(dialog, '“Modèle” (windows-1252)');
   await press(dialog, '“1.234” is 1234');
@@ -111,7 +111,7 @@ test('a table, its questions, and what was refused', { timeout: LIMIT_MS }, asyn
 test('what is pasted or dropped, and new ids', { timeout: LIMIT_MS }, async (t) => {
   const page = await open(t, `${cluster.leader.url}/#/c/pasted`);
   const dialog = page.getByRole('dialog');
-  await press(page, 'Import');
+  await pick(page, 'Import');
   await type(page, 'Documents', 'id\tname');
   await dialog.getByText('The input contains no documents.').waitFor();
   await type(page, 'Documents', 'id\tname\n7\tOar\n');
@@ -147,7 +147,7 @@ const LOSSES = {
 for (const [lost, answer] of Object.entries(LOSSES)) {
   test(`a ${lost} is lost, and what it has stored is not refused`, { timeout: LIMIT_MS }, async (t) => {
     const page = await open(t, `${cluster.leader.url}/#/c/lost-${lost}`);
-    await press(page, 'Import');
+    await pick(page, 'Import');
     await type(page, 'Documents', '{"id": "a"}\n{"id": "b", "n": 1}');
     await page.getByRole('dialog').getByRole('cell', { name: 'b' }).waitFor();
     if (lost === 'node') await ask(cluster.leader, 'PUT', `/v1/collections/lost-${lost}/a`, { body: { other: 1 } });
@@ -169,7 +169,7 @@ test('a file is read by the schema, also for a merge and after a lost response',
   await ask(cluster.leader, 'PUT', '/v1/collections/visits/schema/current?table=true', { body });
   const page = await open(t, `${cluster.followers[0].url}/#/c/visits`, { timezoneId: 'Europe/Berlin' });
   const dialog = page.getByRole('dialog');
-  await press(page, 'Import');
+  await pick(page, 'Import');
   await choose(page, 'visits.csv', 'id;at;zip\na;01.07.2026 12:00:00,1234;80331\n');
   await press(dialog, 'the times are in Europe/Berlin');
   await dialog.getByText('digits beyond milliseconds are cut from 1 time').waitFor();
@@ -193,7 +193,7 @@ test('a file is read by the schema, also for a merge and after a lost response',
 test('a large import is cancelled', { timeout: LIMIT_MS }, async (t) => {
   const page = await open(t, `${cluster.leader.url}/#/c/large`);
   const dialog = page.getByRole('dialog');
-  await press(page, 'Import');
+  await pick(page, 'Import');
   await drop(dialog, 'large.csv', `id;text\nA#;${'x'.repeat(100)}`, 100000);
   await dialog.getByRole('cell', { name: 'A9', exact: true }).waitFor();
   await press(dialog, 'Import');
@@ -209,7 +209,7 @@ test('a large import is cancelled', { timeout: LIMIT_MS }, async (t) => {
 test('a table over the limit, one with a title, and one with markup', { timeout: LIMIT_MS }, async (t) => {
   const page = await open(t, `${cluster.followers[0].url}/#/c/limit`);
   const dialog = page.getByRole('dialog');
-  await press(page, 'Import');
+  await pick(page, 'Import');
   await drop(dialog, 'large.csv', `id;text\nA#;${'x'.repeat(1000)}`, 17000);
   await dialog.getByText('The console imports CSV files up to 16 MiB.').waitFor();
   await choose(page, 'title.csv', 'Report,2024\nSKU,Name,Price\nA1,Saw,3\n');

@@ -9,7 +9,7 @@ import { after, test } from 'node:test';
 import { ask } from '../lib/client.js';
 import { withCluster } from '../lib/cluster.js';
 import { examine } from './axe.js';
-import { editor, LIMIT_MS, open, type, whole } from './browser.js';
+import { editor, health, LIMIT_MS, link, open, tab, type, whole } from './browser.js';
 import { HANDS } from './hands.js';
 import { fillHelpDesk } from './help_desk.js';
 
@@ -44,7 +44,7 @@ async function visit(t, address, token, by = 'mouse', options = {}) {
     await type(page, 'Token', token);
     await page.keyboard.press('Enter');
   }
-  await page.getByText(/^healthy/).waitFor();
+  await health(page);
   const radio = (name) => top().getByRole('radio', { name }).first();
   return {
     ...{ page, hands, top, see, button, field },
@@ -157,7 +157,7 @@ for (const [by, colorScheme] of Object.entries({ mouse: 'light', keyboard: 'dark
     const { page, hands, top, see, press, enter, choose } = await visit(t, '/c/tickets', tokens.desk, by, {
       colorScheme,
     });
-    await press('Indexes');
+    await hands.use(link(page, 'Indexes'));
     await press('Remove the index of words');
     await press('Remove it');
     await top().getByText('words, for the search').waitFor({ state: 'detached' });
@@ -192,7 +192,8 @@ for (const [by, colorScheme] of Object.entries({ mouse: 'light', keyboard: 'dark
 
   const [name, file, count] = by === 'mouse' ? ['boss', 'coracle-2', DOCUMENTS] : ['desk', 'coracle-partial-2', 588];
   test(`a backup with the token ${name}, by ${by}`, { timeout: LIMIT_MS }, async (t) => {
-    const { page, see, press } = await visit(t, '/', tokens[name], by, { colorScheme });
+    const { page, hands, see, press } = await visit(t, '/', tokens[name], by, { colorScheme });
+    await hands.use(link(page, 'Backups'));
     if (name === 'boss') await see('No backup is known.');
     await press(name === 'boss' ? 'Download a backup' : 'Download a partial backup');
     await see(name === 'boss' ? 'Include the tokens' : 'This backup has only what desk may read: tick*.');
@@ -226,7 +227,7 @@ test('the curl lines work', { timeout: LIMIT_MS }, async (t) => {
   assert.equal(await grantOf('script'), undefined);
 
   await page.getByRole('link', { name: /^users/ }).click();
-  await press('Indexes');
+  await tab(page, 'Indexes');
   await press('New index');
   await enter('Field 1', "it's [1]");
   assert.equal(JSON.parse(await runLine()).member, "it's [1]");
@@ -235,7 +236,7 @@ test('the curl lines work', { timeout: LIMIT_MS }, async (t) => {
   const left = JSON.parse(await runLine()).filter(({ collection }) => collection === 'users');
   assert.deepEqual(left.map(({ member }) => member), ['email']);
 
-  await page.getByRole('link', { name: 'Coracle' }).click();
+  await link(page, 'Backups').click();
   await press('Download a backup');
   await runLine();
   assert.match(readFileSync(join(folder, readdirSync(folder)[0]), 'utf8'), /\n\{"end":true.*\n$/);
@@ -243,7 +244,7 @@ test('the curl lines work', { timeout: LIMIT_MS }, async (t) => {
 
 test("markup in an index's field and in the ids of duplicates stays text", { timeout: LIMIT_MS }, async (t) => {
   const { page, top, see, press, enter, choose } = await visit(t, '/c/notes', tokens.boss);
-  await press('Indexes');
+  await tab(page, 'Indexes');
   await see('This collection has no indexes');
   await press('New index');
   await page.locator(`option[value="/${MARKUP}"]`).waitFor({ state: 'attached' });
@@ -265,14 +266,13 @@ test('what a token may not do is not offered', { timeout: LIMIT_MS }, async (t) 
   assert.deepEqual(await buttons(), ['×', 'Copy']);
   assert.equal(await editor(page).isEditable(), false);
   await page.keyboard.press('Escape');
-  await press('Indexes');
+  await tab(page, 'Indexes');
   await see('email,created');
-  assert.deepEqual(await buttons(), ['×', 'Copy']);
-  await page.keyboard.press('Escape');
-  await press('Schema');
+  const inTab = page.getByRole('main').getByRole('button');
+  assert.equal(await inTab.count(), 0);
+  await tab(page, 'Schema');
   await see('This collection has no schema.');
-  assert.deepEqual(await buttons(), ['×', 'Copy']);
-  await page.keyboard.press('Escape');
+  assert.deepEqual(await inTab.allTextContents(), ['Copy']);
   await page.goto(`${cluster.followers[0].url}/#/tokens`);
   await see('sign in with a token that may manage');
   assert.equal(await page.getByRole('main').getByRole('button').count(), 0);
@@ -282,7 +282,10 @@ test('what a token may not do is not offered', { timeout: LIMIT_MS }, async (t) 
 
   const watcher = await visit(t, '/', tokens.watcher);
   await watcher.see('Your token watcher may watch.');
-  assert.equal(await watcher.page.locator('.sections :is(a, button)').count(), 0);
+  assert.deepEqual(await watcher.field('Views').getByRole('link').allTextContents(), ['Data', 'Cluster', 'Backups']);
+  await link(watcher.page, 'Backups').click();
+  await watcher.see('The last backup was made');
+  assert.equal(await watcher.button(/^Download/).count(), 0);
 });
 
 test('the token in use is renewed, limited and removed', { timeout: LIMIT_MS }, async (t) => {
@@ -366,12 +369,13 @@ test('the home view shows memory, history and versions', { timeout: LIMIT_MS }, 
   await see("The nodes' versions differ");
   await see('900 MiB of 1 GiB, little is left');
   await see('cut short: the disk is nearly full');
+  await link(page, 'Backups').click();
   await see('The last backup was made');
   await page.unrouteAll({ behavior: 'ignoreErrors' });
 });
 
 test('a backup that is cut short is not saved', { timeout: LIMIT_MS }, async (t) => {
-  const { page, see, press } = await visit(t, '/', tokens.boss);
+  const { page, see, press } = await visit(t, '/backups', tokens.boss);
   page.on('download', () => assert.fail('a file was saved'));
   await page.route('**/v1/collections?tokens=true', async (route) => {
     const body = (await (await route.fetch()).text()).replace(/\{"end":true.*\n$/, '');
@@ -404,6 +408,6 @@ test('the leader is killed before a new token arrives', { timeout: LIMIT_MS }, a
 
   await press('Done');
   await page.getByRole('link', { name: /^users/ }).click();
-  await press('Indexes');
+  await tab(page, 'Indexes');
   await see('no answer');
 });

@@ -6,7 +6,8 @@ import { test } from 'node:test';
 import { ask } from '../lib/client.js';
 import { withCluster } from '../lib/cluster.js';
 import { examine } from './axe.js';
-import { button, dialog, fillWith, label, LIMIT_MS, open, press, row, runLine, see, shows, type } from './browser.js';
+import { button, dialog, fillWith, label, LIMIT_MS, menuItems, open, pick } from './browser.js';
+import { press, row, runLine, see, shows, type } from './browser.js';
 import { HANDS } from './hands.js';
 
 const cluster = withCluster();
@@ -61,7 +62,7 @@ for (const [name, handsOf] of Object.entries(HANDS)) {
     assert.match((await send('GET', `${name}/5`)).text, /"n":9007199254740993}/);
     await row(page, '2').getByText('9007199254740993').waitFor();
 
-    await hands.use(page.getByText('Add a condition'));
+    await hands.use(button(page, 'Filter'));
     await addCondition('tags', '', 'bug');
     await shows(page, ['4', '8', '12']);
     await hands.select(label(page, 'And or or'), 'or');
@@ -71,9 +72,9 @@ for (const [name, handsOf] of Object.entries(HANDS)) {
     await hands.check(label(page, 'time to live'));
     await row(page, '4').getByText('never expires').waitFor();
     assert.match(page.url(), /\?tags:contains:or=bug&id:in:or=1,2&columns=id,status,tags,n,%40ttl$/);
-    assert.equal(await button(page, 'Drop').count(), 0);
+    assert.ok(!(await menuItems(page)).includes('Drop'));
 
-    await hands.use(button(page, 'Delete all 5'));
+    await hands.pick('Delete all 5');
     await dialog(page).getByText('tags has bug or id is any of 1, 2').waitFor();
     await button(page, 'Delete 5 documents').waitFor();
     await hands.use(button(page, 'Delete 5 documents'));
@@ -120,7 +121,7 @@ test('ids sort as numbers, and chosen rows stay chosen from page to page', OPTIO
   await runLine(dialog(page));
   assert.equal((await send('GET', 'numbers/11')).status, 404);
   await press(page, 'Close');
-  await press(page, 'Drop');
+  await pick(page, 'Drop');
   await type(page, 'Type the collection name to confirm', 'numbers');
   await press(page, 'Drop it');
   await see(page, 'Dropped numbers.');
@@ -145,7 +146,7 @@ test('conditions on null and case, and the caseless order', OPTIONS, async (t) =
   await shows(page, range(1, 6));
   assert.match(page.url(), /names$/);
 
-  await press(page, 'Add a condition');
+  await press(page, 'Filter');
   for (const [words, value, ids] of [
     ['is null or missing', '', ['5', '6']],
     ['has a value', '', range(1, 4)],
@@ -176,11 +177,11 @@ test('a change has the filters and the count that it shows', OPTIONS, async (t) 
   await tickets('counted', 12);
   const page = await view(t, 'counted?tags:eq=bug'); // no array equals a string
   await shows(page, ['4', '8', '12']);
-  await page.getByText('Add a condition').click();
+  await press(page, 'Filter');
   await type(page, 'Field', 'status');
   await type(page, 'Value', ' ');
   await press(page, 'Add');
-  await press(page, 'Delete all 3');
+  await pick(page, 'Delete all 3');
   await button(page, 'Delete 3 documents').waitFor();
   await send('PATCH', 'counted/1', { tags: ['bug'] });
   await button(page, 'Delete 3 documents').dblclick({ delay: 50 });
@@ -191,7 +192,7 @@ test('a change has the filters and the count that it shows', OPTIONS, async (t) 
   await press(page, 'Close');
 
   await page.goto(`${cluster.leader.url}/#/c/counted?status:ne=`); // as if a variable was not set
-  await press(page, 'Delete all 8');
+  await pick(page, 'Delete all 8');
   await press(page, 'Delete 8 documents');
   await see(page, 'Nothing was changed: the filter on status has an empty or blank value');
   assert.equal(await count('counted?id:exists=true'), 8);
@@ -218,7 +219,7 @@ test('each action of the form, with odd names of fields', OPTIONS, async (t) => 
     ['Set the time to live', { 'Seconds from now': '7200' }],
   ];
   for (const [action, inputs] of changes) {
-    await press(page, 'Change all 2');
+    await pick(page, 'Change all 2');
     await label(page, 'Action').selectOption(action);
     for (const [name, text] of Object.entries(inputs)) await label(dialog(page), name).fill(text);
     await press(page, 'Change 2 documents');
@@ -249,7 +250,7 @@ test('the leader is killed in the middle of an increment by filter', OPTIONS, as
     await restartLeader();
     return route.abort();
   });
-  await press(page, 'Change all 1,200');
+  await pick(page, 'Change all 1,200');
   await label(page, 'Action').selectOption('Add to a number');
   await label(dialog(page), 'Field').fill('n');
   await label(dialog(page), 'Value').fill('1');
@@ -278,7 +279,7 @@ test('a slow list offers an index; the leader is killed in the middle of a chang
   const safe = page.getByText('It is safe to continue.');
   let round = 0;
   while (!(await safe.isVisible())) {
-    await press(page, 'Change all 30,000');
+    await pick(page, 'Change all 30,000');
     await label(dialog(page), 'Field').fill('n');
     await label(dialog(page), 'Value').fill(String(++round));
     await button(page, 'Change 30,000 documents').waitFor();
@@ -310,8 +311,9 @@ test('a token is offered only what it may do', OPTIONS, async (t) => {
     await type(page, 'Token', token);
     await page.keyboard.press('Enter');
     await shows(page, ['1', '2']);
-    await button(page, 'Export').waitFor();
+    await button(page, 'More actions').waitFor();
     if (token === reader) {
+      assert.deepEqual(await menuItems(page), ['Export']);
       assert.equal(await page.getByRole('button', { name: /^(Change|Delete|New|Import|Drop)/ }).count(), 0);
       assert.equal(await page.getByRole('checkbox').count(), 0);
       continue;
@@ -320,7 +322,7 @@ test('a token is offered only what it may do', OPTIONS, async (t) => {
     await press(page, 'Delete 1 chosen');
     await press(page, 'Delete 1 document');
     await shows(page, ['2']);
-    await press(page, 'Delete all 1');
+    await pick(page, 'Delete all 1');
     await button(page, 'Delete 1 document').waitFor();
     assert.match(await runLine(dialog(page), { CORACLE_TOKEN: token }), /^{"changed":1,/);
   }

@@ -5,7 +5,7 @@ import { test } from 'node:test';
 import { ask } from '../lib/client.js';
 import { withCluster } from '../lib/cluster.js';
 import { examine } from './axe.js';
-import { fillWith, LIMIT_MS, open } from './browser.js';
+import { fillWith, LIMIT_MS, open, tab } from './browser.js';
 
 const cluster = withCluster();
 const declared = () => ask(cluster.leader, 'GET', '/v1/collections/posts/search/current');
@@ -18,7 +18,7 @@ test('a ranked search is declared, changed and removed', { timeout: LIMIT_MS }, 
   const enter = (label, text) => top().getByLabel(label, { exact: true }).fill(text);
   const see = (text) => top().getByText(text).first().waitFor();
 
-  await press('Indexes');
+  await tab(page, 'Indexes');
   await press('New ranked search');
   await enter('Field 1', 'title');
   await enter('Weight 1', '3');
@@ -40,13 +40,12 @@ test('a ranked search is declared, changed and removed', { timeout: LIMIT_MS }, 
   const { fields, language } = (await declared()).json();
   assert.deepEqual([fields, language], [{ title: 3, body: 5 }, 'english']);
 
-  await page.keyboard.press('Escape');
   await page.goto(`${cluster.followers[0].url}/#/activity`);
   await see('posts: the ranked search');
   await see('50 documents; indexes take');
   await page.goBack();
 
-  await press('Indexes');
+  await tab(page, 'Indexes');
   await press('Remove the ranked search');
   await press('Remove it');
   await see('This collection has no indexes');

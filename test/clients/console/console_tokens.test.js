@@ -7,7 +7,7 @@ import { test } from 'node:test';
 import { ask } from '../lib/client.js';
 import { withCluster } from '../lib/cluster.js';
 import { examine } from './axe.js';
-import { editor, LIMIT_MS, open, press, row, shows, type, whole } from './browser.js';
+import { editor, health, LIMIT_MS, link, menuItems, open, pick, press, row, shows, type, whole } from './browser.js';
 
 const cluster = withCluster();
 /** By name. */
@@ -60,7 +60,7 @@ for (const [colorScheme, width] of Object.entries({ light: 1024, dark: 360 })) {
     const page = await open(t, cluster.followers[0].url, { colorScheme, viewport: { width, height: 640 } });
     const keepsSecret = watch(page);
     const keys = page.keyboard;
-    await page.getByText('You need an access token.').first().waitFor();
+    await page.getByRole('dialog').getByText('You need an access token.').waitFor();
     await examine(page, 'signing in');
     await keys.type(tokens.shop.slice(0, 30)); // the field has the focus
     await keys.press('Enter');
@@ -76,12 +76,13 @@ for (const [colorScheme, width] of Object.entries({ light: 1024, dark: 360 })) {
     await keys.press('Enter');
     await keys.type(tokens.shop);
     await keys.press('Enter');
-    await page.getByText(/^healthy/).waitFor();
-    await page.getByRole('link', { name: /^items/ }).waitFor();
+    await health(page);
+    await link(page, 'Data').press('Enter');
+    await page.getByRole('main').getByRole('link', { name: /^items/ }).waitFor();
     assert.equal(await page.getByRole('link', { name: /^secrets/ }).count(), 0);
     await examine(page, 'signed in');
     await page.reload(); // the window keeps it
-    await page.getByRole('link', { name: /^items/ }).waitFor();
+    await page.getByRole('main').getByRole('link', { name: /^items/ }).waitFor();
     await keepsSecret(tokens.shop);
 
     await page.getByRole('button', { name: 'Sign out' }).focus();
@@ -100,15 +101,15 @@ test('what a token may do is done, and what it may not do is said', { timeout: L
   await manage('PUT', '/v1/collections/items/sail', { price: 80 }); // it follows changes
   await shows(page, ['oar', 'sail']);
 
-  await press(page, 'Import');
+  await pick(page, 'Import');
   await type(page, 'Documents', '{"id": "tar", "price": 3}');
   await page.getByRole('dialog').getByRole('button', { name: 'Import' }).click();
   await shows(page, ['oar', 'sail', 'tar']);
   await page.keyboard.press('Escape');
-  await press(page, 'Export');
+  await pick(page, 'Export');
   const [download] = await Promise.all([page.waitForEvent('download'), press(page, 'Download')]);
   assert.match(readFileSync(await download.path(), 'utf8'), /"oar".*\n.*"sail".*\n.*"tar".*\n/);
-  await press(page, 'Export');
+  await pick(page, 'Export');
   const [table] = await Promise.all([page.waitForEvent('download'), press(page, 'Download as CSV')]);
   assert.equal(table.suggestedFilename(), 'items.csv');
   assert.match(readFileSync(await table.path(), 'utf8'), /^\uFEFF"id",.*\r\n"oar",.*\r\n"sail",.*80.*\r\n"tar",/);
@@ -138,7 +139,7 @@ test('the node that served the page stands still, and the token is removed', { t
   await manage('PATCH', '/v1/tokens/reader', { may: 'write' });
   await signIn(page, tokens.reader);
   await shows(page, ['oar', 'sail', 'tar']);
-  await page.getByText(/^healthy/).waitFor();
+  await health(page);
   await whole(page);
   process.kill(home.pid, 'SIGSTOP');
   t.after(() => process.kill(home.pid, 'SIGCONT'));
@@ -164,7 +165,7 @@ test('anyone may read, so writes are offered after signing in', { timeout: LIMIT
   t.after(() => anyone('nothing'));
   const page = await open(t, `${cluster.leader.url}/#/c/secrets`);
   await shows(page, ['a']);
-  await page.getByRole('button', { name: 'Export' }).waitFor();
+  assert.deepEqual(await menuItems(page), ['Export']);
   assert.equal(await page.getByRole('button', { name: 'New', exact: true }).count(), 0);
   await press(page, 'Sign in');
   await signIn(page, tokens.former);

@@ -1,17 +1,20 @@
 // The two ways to work a page, with the same functions, so that one test runs with each.
 
 import assert from 'node:assert/strict';
+import { button, menuItem, pick } from './browser.js';
 
 const TABS_MAX = 150;
 
-const mouse = () => ({
+const mouse = (page) => ({
+  pick: (name) => pick(page, name),
   use: (control) => control.click(),
   enter: (field, text) => field.fill(text),
   check: (box) => box.check(),
   select: (list, label) => list.selectOption({ label }),
 });
 
-function keyboard({ keyboard: keys }) {
+function keyboard(page) {
+  const keys = page.keyboard;
   /** Presses a key until `isThere` holds for the control. */
   const repeat = async (key, control, isThere, argument) => {
     await control.waitFor();
@@ -26,6 +29,12 @@ function keyboard({ keyboard: keys }) {
   const reach = (control) => repeat('Tab', control, hasFocus);
   return {
     use: (control) => reach(control).then(() => keys.press('Enter')),
+    async pick(name) {
+      await reach(button(page, 'More actions'));
+      await keys.press('Enter');
+      await repeat('ArrowDown', menuItem(page, name), hasFocus);
+      await keys.press('Enter');
+    },
     async enter(field, text) {
       await reach(field);
       await keys.press('Control+a');
@@ -48,5 +57,6 @@ function keyboard({ keyboard: keys }) {
   };
 }
 
-/** By name. Each takes a page, and gives use(), enter(), check() and select(), which take locators. */
+/** By name. Each takes a page, and gives use(), enter(), check() and select(), which take locators, and pick(), which
+ *  takes the name of an item in the menu. */
 export const HANDS = { mouse, keyboard };

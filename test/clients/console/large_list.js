@@ -4,7 +4,7 @@
 import { test } from 'node:test';
 import { ask } from '../lib/client.js';
 import { withCluster } from '../lib/cluster.js';
-import { button, fillWith, label, open, press, see, whole } from './browser.js';
+import { button, fillWith, health, label, open, pick, press, see, whole } from './browser.js';
 
 const DOCUMENTS = Number(process.env.DOCUMENTS ?? 1e6);
 const ROUNDS = 5;
@@ -48,7 +48,7 @@ async function timeOf([address, selector]) {
 test(`${DOCUMENTS} documents`, async (t) => {
   await fillWith(cluster.leader, 'orders', DOCUMENTS, order);
   const page = await open(t, cluster.leader.url, { viewport: { width: 1440, height: 900 } });
-  await see(page, /^healthy/);
+  await health(page);
   await whole(page);
   await page.evaluate(() => {
     globalThis.tasks = [];
@@ -66,7 +66,7 @@ test(`${DOCUMENTS} documents`, async (t) => {
   }
 
   await page.evaluate(timeOf, ['#/c/orders?status:eq=open', ROWS]);
-  await page.getByRole('button', { name: /^Change all \d/ }).click();
+  await pick(page, /^Change all \d/);
   await label(page.getByRole('dialog'), 'Field').fill('note');
   await label(page.getByRole('dialog'), 'Value').fill('late');
   const began = performance.now();

@@ -1,21 +1,24 @@
-// Screenshots of each view with a shop's orders and help desk, at three widths, light and dark: `make screenshots`.
+// Screenshots of each view with a shop's orders and help desk, on a laptop and a phone, light and dark: `make screenshots`.
 //
-//     SCREENSHOTS=FOLDER [ONLY='tokens-360'] run.sh BUILD console/screenshots.js
+//     SCREENSHOTS=FOLDER [ONLY='tokens-390'] [DATA=FOLDER] run.sh BUILD console/screenshots.js
 //
 // ONLY is a regular expression for the files' names. The last file, readme.png, is the README's docs/console.png.
+// Each JSON or CSV file in DATA is imported as a collection, and gets pictures too.
 
-import { mkdirSync } from 'node:fs';
-import { join } from 'node:path';
+import { execFileSync } from 'node:child_process';
+import { mkdirSync, readdirSync } from 'node:fs';
+import { join, parse } from 'node:path';
 import { test } from 'node:test';
 import { ask } from '../lib/client.js';
 import { withCluster } from '../lib/cluster.js';
-import { label, open, press, see, type } from './browser.js';
+import { health, label, open, pick, press, see, tab, type } from './browser.js';
 import { fillHelpDesk } from './help_desk.js';
 import { fillOrders } from './orders.js';
 
-const SCREENS = [[360, 740], [768, 1024], [1440, 900]]; // prettier-ignore
+const SCREENS = [[1366, 768], [390, 844]]; // prettier-ignore
 const folder = process.env.SCREENSHOTS;
 const only = new RegExp(process.env.ONLY ?? '');
+const files = process.env.DATA ? readdirSync(process.env.DATA) : [];
 const cluster = withCluster();
 
 const REPLY_SCHEMA = {
@@ -32,16 +35,36 @@ const REPLY_SCHEMA = {
 
 /** By name: the view's address behind #, and what is done there before the picture is taken. */
 const VIEWS = {
-  home: ['/', (page) => see(page, 'up to date')],
-  backup: ['/', (page) => press(page, 'Download a backup').then(() => see(page, 'as of one moment'))],
+  cluster: ['/', (page) => see(page, 'up to date')],
+  health: ['/c/orders', (page) => see(page, 'Mast & More').then(() => page.locator('#health').click())],
+  data: ['/data', (page) => see(page, '4,000 documents')],
+  empty: ['/c/invoices', (page) => see(page, 'Add a document')],
+  menu: ['/c/orders', (page) => see(page, 'Mast & More').then(() => press(page, 'More actions'))],
+  typed: [
+    '/c/orders?status:eq=paid',
+    (page) => see(page, 'Mast & More').then(() => type(page, 'Search for an id or text', 'total > 500')),
+  ],
+  drop: ['/c/orders', (page) => pick(page, 'Drop')],
+  import: [
+    '/c/orders',
+    async (page) => {
+      await pick(page, 'Import');
+      const buffer = Buffer.from('sku,price\noar,24\nrope,9.5\n');
+      await page.locator('[type=file]').setInputFiles({ name: 'goods.csv', mimeType: 'text/csv', buffer });
+      await see(page.getByRole('dialog'), 'rope');
+    },
+  ],
+  new: ['/c/orders', (page) => press(page, 'New').then(() => see(page, 'an id is generated'))],
+  backups: ['/backups', (page) => see(page, 'The last backup was made')],
+  backup: ['/backups', (page) => press(page, 'Download a backup').then(() => see(page, 'as of one moment'))],
   orders: ['/c/orders', (page) => see(page, 'Mast & More')],
   found: ['/c/orders?q=13777', (page) => see(page, 'Found by its id.')],
-  export: ['/c/orders?sort=-total', (page) => press(page, 'Export').then(() => see(page, 'as of one moment'))],
+  export: ['/c/orders?sort=-total', (page) => pick(page, 'Export').then(() => see(page, 'as of one moment'))],
   tickets: ['/c/tickets', (page) => see(page, 'Cannot sign in')],
   chosen: [
     '/c/tickets?status:eq=open&tags:contains:or=bug&team:eq:or=product',
     async (page) => {
-      await page.getByText('Add a condition').click();
+      await press(page, 'Filter');
       await type(page, 'Field', 'tags');
       for (const n of [1, 3, 4]) await page.getByRole('checkbox').nth(n).check();
     },
@@ -49,17 +72,17 @@ const VIEWS = {
   change: [
     '/c/tickets?status:eq=closed',
     async (page) => {
-      await press(page, 'Change all 300');
+      await pick(page, 'Change all 300');
       await label(page.getByRole('dialog'), 'Field').fill('team');
       await label(page.getByRole('dialog'), 'Value').fill('archive');
       await see(page, 'Change 300 documents');
     },
   ],
-  delete: ['/c/tickets?status:eq=closed', (page) => press(page, 'Delete all 300').then(() => see(page, 'Delete 300'))],
+  delete: ['/c/tickets?status:eq=closed', (page) => pick(page, 'Delete all 300').then(() => see(page, 'Delete 300'))],
   undo: [
     '/c/mail',
     async (page) => {
-      await press(page, 'Change all 3');
+      await pick(page, 'Change all 3');
       await label(page.getByRole('dialog'), 'Field').fill('state');
       await label(page.getByRole('dialog'), 'Value').fill('ready');
       await press(page, 'Change 3 documents');
@@ -71,12 +94,12 @@ const VIEWS = {
   days: ['/c/tickets?status:eq=closed&group=created:10', (page) => see(page, 'highest')],
   editor: ['/c/tickets/17', (page) => see(page, 'As of revision')],
   form: ['/c/replies/r1', (page) => Promise.all(['Time spent', 'tickets/17'].map((text) => see(page, text)))],
-  indexes: ['/c/tickets', (page) => press(page, 'Indexes').then(() => see(page, 'compound'))],
-  schema: ['/c/tickets', (page) => press(page, 'Schema').then(() => see(page, 'no schema'))],
+  indexes: ['/c/tickets', (page) => tab(page, 'Indexes').then(() => see(page, 'compound'))],
+  schema: ['/c/tickets', (page) => tab(page, 'Schema').then(() => see(page, 'no schema'))],
   duplicates: [
     '/c/tickets',
     async (page) => {
-      await press(page, 'Indexes');
+      await tab(page, 'Indexes');
       await press(page, 'New index');
       await type(page, 'Field 1', 'email');
       await page.getByLabel('Unique, ignoring case').check();
@@ -84,6 +107,7 @@ const VIEWS = {
       await see(page, 'has the same value as');
     },
   ],
+  activity: ['/activity', (page) => see(page, 'Sizes of the collections')],
   tokens: ['/tokens', (page) => see(page, 'being renewed')],
   'new-token': ['/tokens', (page) => press(page, 'New token').then(() => type(page, 'Name', 'reports'))],
   closing: [
@@ -98,10 +122,17 @@ const VIEWS = {
   ],
 };
 
+for (const { name } of files.map(parse))
+  VIEWS[`own-${name}`] = [`/c/${name}`, (page) => page.locator('.rows tbody tr').first().waitFor()];
+
 test('the data', async () => {
   mkdirSync(folder, { recursive: true });
   await fillHelpDesk(cluster.leader);
   await fillOrders(cluster.leader, 4000);
+  for (const file of files) {
+    const words = ['import', '--node', cluster.leader.url, '--collection', parse(file).name, join(process.env.DATA, file)];
+    execFileSync(process.env.CORACLE_BIN, words);
+  }
   const reply = { ticket_id: 17, user_id: 'u2', channel: 'mail', text: 'We have refunded it.', minutes: 7.5 };
   await ask(cluster.leader, 'PUT', '/v1/collections/replies/schema/current', { body: REPLY_SCHEMA });
   await ask(cluster.leader, 'PUT', '/v1/collections/replies/r1', { body: reply });
@@ -120,16 +151,14 @@ for (const [width, height] of SCREENS)
       if (!only.test(name)) continue;
       test(name, async (t) => {
         const page = await open(t, `${cluster.leader.url}/#${address}`, { colorScheme, viewport: { width, height } });
-        await see(page, /^healthy/);
+        await health(page);
         await prepare(page);
-        const fullPage = ['home', 'tokens'].includes(view);
-        if (fullPage) await page.locator('#curl').evaluate(({ style }) => (style.position = 'static'));
-        await page.screenshot({ path: join(folder, `${name}.png`), fullPage });
+        await page.screenshot({ path: join(folder, `${name}.png`) });
       });
     }
 
 test('readme', { skip: !only.test('readme') }, async (t) => {
-  const page = await open(t, `${cluster.leader.url}/#/c/orders?sort=-id`, { viewport: { width: 1200, height: 652 } });
-  await Promise.all([/^healthy/, '1 may fail', '4,000 documents', 'Mast & More'].map((text) => see(page, text)));
+  const page = await open(t, `${cluster.leader.url}/#/c/orders?total:gte=50&sort=-id`, { viewport: { width: 1280, height: 687 } });
+  await Promise.all([/^healthy/, /\d of 4,000 documents/, 'Mast & More'].map((text) => see(page, text)));
   await page.screenshot({ path: join(folder, 'readme.png') });
 });

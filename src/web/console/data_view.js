@@ -1,0 +1,55 @@
+// All collections as cards, or the first steps if there is none. A narrow screen has no other list of them.
+
+import { collectionList, documents, newCollectionForm, onCounts, showMore } from './collections.js';
+import { button, make, refresh, say } from './dom.js';
+import { icon } from './icons.js';
+import { may, onRights } from './rights.js';
+import { hashOf } from './route.js';
+import { counted } from './written.js';
+
+const FIRST_STEPS = 'Name your first collection above. Then add a document to it, or import a JSON or CSV file.';
+
+/** @param {Collection} collection */
+function card({ name, count }) {
+  const about = { class: 'card', href: hashOf({ collection: name, query: [] }), 'data-key': name };
+  return make('li', {}, make('a', about, icon('data'), make('b', {}, name), make('small', {}, documents(count))));
+}
+
+export class DataOverview {
+  constructor() {
+    this.closing = new AbortController();
+    const { signal } = this.closing;
+    const label = 'Find a collection';
+    this.search = make('input', { type: 'search', 'aria-label': label, placeholder: label, oninput: () => this.show() });
+    this.total = make('p');
+    this.cards = make('ul', { class: 'cards' });
+    this.message = make('p', { class: 'empty', role: 'status' });
+    this.more = button('Show more', showMore);
+    const actions = make('div', { class: 'actions' }, this.search, newCollectionForm(signal));
+    const head = make('header', {}, make('h1', {}, 'Data'), this.total, actions);
+    this.element = make('section', { class: 'view overview' }, head, this.cards, this.message, this.more);
+    onCounts(() => this.show(), signal);
+    onRights(() => this.show(), signal);
+    this.show();
+  }
+
+  close() {
+    this.closing.abort();
+  }
+
+  show() {
+    const { known, hasMore, refusal } = collectionList();
+    const all = known ?? [];
+    const wanted = this.search.value.trim().toLowerCase();
+    const shown = all.filter(({ name }) => name.toLowerCase().includes(wanted));
+    const collections = counted(all.length, 'collection');
+    const count = all.reduce((sum, collection) => sum + collection.count, 0);
+    say(this.total, hasMore ? `The first ${collections}` : `${documents(count)} in ${collections}`);
+    this.total.hidden = this.search.hidden = all.length === 0;
+    this.more.hidden = !hasMore;
+    refresh(this.cards, ...shown.map(card));
+    if (!known || shown.length > 0) say(this.message, refusal);
+    else if (all.length > 0) say(this.message, `No name${hasMore ? ` of the first ${collections}` : ''} contains this text.`);
+    else say(this.message, may('write') ? FIRST_STEPS : 'There are no collections that you may read.');
+  }
+}
