@@ -1,7 +1,7 @@
-"""A cluster of three for the JavaScript suites, which cannot start one by themselves: lib/cluster.js runs
+"""A cluster (of three, by default) for the JavaScript suites, which cannot start one by themselves: lib/cluster.js runs
 this.
 
-    CORACLE_BIN=BUILD/coracle serve_cluster.py [--advertise ADDRESS] [--elections] [OPTION...]
+    CORACLE_BIN=BUILD/coracle serve_cluster.py [--advertise ADDRESS] [--elections] [--nodes N] [OPTION...]
 
 Prints a line of JSON when the nodes, with these options, are one cluster, and obeys until its standard
 input ends; then it ends them, and exits with 0 if each of them ended well and no sanitizer or assertion
@@ -38,9 +38,10 @@ def serve(folder):
     parser = argparse.ArgumentParser(allow_abbrev=False)
     parser.add_argument("--advertise")
     parser.add_argument("--elections", action="store_true")
+    parser.add_argument("--nodes", type=int, default=3)
     arguments, options = parser.parse_known_args()
     use_default_election_timeout(arguments.elections)
-    cluster = Cluster(folder, 3, options)
+    cluster = Cluster(folder, arguments.nodes, options)
     for node in cluster.nodes:
         node.advertised = arguments.advertise
     cluster.start()

@@ -1,7 +1,6 @@
-// The cluster in detail: each node, backup and access, and the elections.
+// The cluster in detail: the election, each node, and the earlier elections.
 
-import { showBackupAndAccess } from './backup_and_access.js';
-import { onCluster } from './cluster.js';
+import { cluster, onCluster } from './cluster.js';
 import { draw, make, refresh, say } from './dom.js';
 import { ElectionView } from './election_view.js';
 import { entriesShown, logCells } from './log_cells.js';
@@ -43,69 +42,69 @@ function memory({ own }) {
 function historyOf({ own }) {
   const history = own?.body.history;
   if (history === undefined) return [];
-  if (!history?.since) return [history ? 'none yet' : 'off'];
+  if (!history?.since) return [make('small', {}, history ? 'none yet' : 'off')];
   const reach = `reaches back ${spanOf(history.reach_s)}`;
   const limit = history.limited_by === 'disk' ? 'cut short: the disk is nearly full' : 'cut short by --history-bytes';
   const note = history.limited_by && make('small', { class: 'attention' }, limit);
-  return [reach, make('small', {}, `${sizeOf(history.bytes)} on disk`), note];
+  return [make('small', {}, `${reach}, ${sizeOf(history.bytes)}`), note];
+}
+
+/** @param {Member} member @param {Member | undefined} leader */
+function roleBadge(member, leader) {
+  if (!member.up) return make('span', { class: member.silent_since ? 'wrong' : 'unknown' }, silence(member.silent_since));
+  const role = member === leader ? 'leader' : member.role || 'running';
+  const vote = member.votes ? '' : ', without a vote';
+  return make('span', { class: 'badge' }, member.standby ? 'standby' : role + vote);
+}
+
+/** @param {Member} member @param {number} commit */
+function logState({ log, storage, up }, commit) {
+  if (log === null) return make('small', {}, 'unknown');
+  const behind = log >= commit ? 'up to date' : `${written(commit - log)} behind`;
+  const disk = (up && /** @type {Record<string, string>} */ (DISKS)[storage ?? '']) || '';
+  const isWrong = storage === 'full' || storage === 'hangs';
+  return make('small', {}, behind, disk && ', ', make('span', { class: isWrong && 'wrong' }, disk));
+}
+
+/** @param {Member} member @param {Cluster} state @param {{first: number, last: number}} shown */
+function nodeRow(member, { commit, leader, members }, shown) {
+  const link = make('a', { href: member.url, 'data-key': member.id }, new URL(member.url).host);
+  const waiting = member.waits_for && make('span', {}, member.waits_for);
+  const about = make('small', {}, link, version(member, members), waiting);
+  const cell = (/** @type {string} */ title, /** @type {Child[]} */ parts) => make('td', { 'data-title': title }, ...parts);
+  return make(
+    'tr',
+    { class: member === leader && 'leader' },
+    make('th', { scope: 'row' }, make('b', {}, member.name), ' ', roleBadge(member, leader), about),
+    cell('Log', [logCells(member.log, commit, shown), logState(member, commit)]),
+    cell('Memory', memory(member)),
+    cell('History', historyOf(member)),
+  );
 }
 
 export class ClusterView {
-  /** @param {() => void} openBackup */
-  constructor(openBackup) {
+  constructor() {
     this.nodes = make('tbody');
-    this.entries = make('th', { scope: 'col' });
+    this.entries = make('small');
     this.election = new ElectionView();
-    const column = (/** @type {string} */ name) => make('th', { scope: 'col' }, name);
-    const head = make('tr', {}, column('Node'), this.entries, column('Memory'), column('History'));
-    const sections = make('div', { class: 'sections' });
-    this.element = make(
+    this.nodeCard = make(
       'section',
-      { class: 'cluster' },
-      make('h2', {}, 'Nodes'),
-      make('table', { class: 'nodes' }, make('thead', {}, head), this.nodes),
-      sections,
-      this.election.element,
+      { class: 'card node-card', hidden: true },
+      make('header', {}, make('h2', {}, 'Nodes'), this.entries),
+      make('table', { class: 'nodes' }, this.nodes),
     );
-    onCluster((cluster) => {
-      this.show(cluster);
-      showBackupAndAccess(sections, cluster, openBackup);
-    });
+    this.element = make('div', { class: 'cluster' }, this.election.element, this.nodeCard, this.election.history);
+    onCluster((state) => this.show(state));
+    // Events are fetched only while the view is on the page. When it comes back, it must not wait for the next poll.
+    new IntersectionObserver(() => this.show(cluster())).observe(this.element);
   }
 
-  /** @param {Cluster} cluster */
-  show(cluster) {
-    if (this.element.isConnected) this.election.update(cluster);
-    const shown = entriesShown(cluster);
-    say(this.entries, `Log, entries ${written(shown.first)} to ${written(shown.last)}`);
-    refresh(this.nodes, ...cluster.members.map((member) => this.row(member, cluster, shown)));
-  }
-
-  /** @param {Member} member @param {Cluster} cluster @param {{first: number, last: number}} shown */
-  row(member, { commit, leader, members }, shown) {
-    const role = member === leader ? 'leader' : member.role || 'running';
-    const vote = member.votes ? '' : ', without a vote';
-    const state = !member.up ? silence(member.silent_since) : member.standby ? 'standby' : role + vote;
-    const behind =
-      member.log === null
-        ? ''
-        : member.log >= commit
-          ? 'up to date'
-          : `${written(commit - member.log)} behind`;
-    const disk = /** @type {Record<string, string>} */ (DISKS)[member.storage ?? ''] ?? '';
-    const kind = member === leader ? 'leader' : member.silent_since ? 'silent' : '';
-    const link = make('a', { href: member.url, 'data-key': member.id }, new URL(member.url).host);
-    const about = make('small', {}, link, version(member, members), member.waits_for && ` ${member.waits_for}`);
-    const name = [make('b', {}, member.name), ' ', make('span', { class: 'state' }, state), about];
-    const isWrong = ['full', 'hangs'].includes(member.storage ?? '');
-    const log = make('small', {}, behind, behind && disk && ', ', make('span', { class: isWrong && 'wrong' }, disk));
-    return make(
-      'tr',
-      { class: kind },
-      make('th', { scope: 'row' }, ...name),
-      make('td', {}, logCells(member.log, commit, shown), log),
-      make('td', { 'data-title': 'Memory' }, ...memory(member)),
-      make('td', { 'data-title': 'History' }, ...historyOf(member)),
-    );
+  /** @param {Cluster} state */
+  show(state) {
+    if (this.element.isConnected) this.election.update(state);
+    const shown = entriesShown(state);
+    this.nodeCard.hidden = state.members.length === 0;
+    say(this.entries, `Log entries ${written(shown.first)} to ${written(shown.last)}`);
+    refresh(this.nodes, ...state.members.map((member) => nodeRow(member, state, shown)));
   }
 }

@@ -1,96 +1,140 @@
-// What the nodes tell of their elections, put together: each knows what it did itself, and what it heard.
+// Divides the nodes' events into episodes: elections, and nodes that join a leader afterwards.
+//
+// The nodes' clocks may differ, so no time is compared. An event's place follows from the terms in its own node's log.
+// Some facts are only in the events' text. The patterns match the text of 0.6.0 too.
 
-import { askNode, refusalOf } from './cluster.js';
-import { isReached, places } from './nodes.js';
+const VOTING = ['candidate', 'voted', 'refused_vote', 'got_vote'];
+export const HANDSHAKE = /** @type {const} */ (['step_4', 'step_5', 'step_6', 'step_7']);
 
-const EVENTS_MAX = 600; // of all nodes together
-const SAME_MS = 2000; // the same said by several nodes within this is one thing
-const PAUSE_MS = 5000; // an event that is followed by a longer pause has not led to the next election
+/** @param {NodeEvent} event */
+export const isHandshake = ({ name }) => HANDSHAKE.some((step) => step === name);
 
-/** The number of the last event of each node. @type {Map<string, number>} */
-const last = new Map();
-/** @type {Tiding[]} */
-let events = [];
-/** @type {Refusal | undefined} */
-let refusal;
+/** @param {NodeEvent[]} events @param {string[]} names */
+const has = (events, ...names) => events.some(({ name }) => names.includes(name));
 
-/** Why this token does not get them; '' if it does. */
-export const refusalOfEvents = () => refusal?.detail ?? '';
+/** Whether a leader has learned that it was replaced while it was away. @param {NodeEvent} event */
+const isDeposed = ({ name, text }) => name === 'stepped_down' && text.includes('without this node');
 
-/** Asks the nodes that answer for what is new. @returns {Promise<boolean>} whether anything was */
-export async function collect() {
-  const known = events.length;
-  const ask = async (/** @type {Place} */ { url }) => {
-    const answer = await askNode(url, `/v1/cluster/events?after=${last.get(url) ?? 0}`);
-    if (answer) refusal = refusalOf(answer);
-    for (const event of answer?.body?.events ?? []) {
-      if (event.number <= (last.get(url) ?? 0)) continue;
-      last.set(url, event.number);
-      events.push({ ...event, node: answer?.body.node, at: Date.parse(event.time) });
-    }
-  };
-  await Promise.all(places().filter(({ url }) => isReached(url)).map(ask));
-  if (events.length === known) return false;
-  events = events.sort((a, b) => a.at - b.at || a.number - b.number).slice(-EVENTS_MAX);
-  return true;
+/** Whether a node logs this event while it looks for a leader. @param {NodeEvent} event */
+const isSearch = (event) => /^(step_[1-4]|pre_vote)$/.test(event.name) || isDeposed(event);
+
+/** The term that an event belongs to for certain. A pre-vote's term may never begin. @param {NodeEvent} event */
+function certainTerm(event) {
+  const { name, term, text } = event;
+  if (name === 'step_5') return Number(/term (\d+)$/.exec(text)?.[1]) || null;
+  if (name === 'stepped_down' && !isDeposed(event)) return Number(term) + 1;
+  return [...VOTING, 'leading', 'following'].includes(name) ? term : null;
 }
 
-/** Both sides of a message tell it; one is enough. @param {Moment} a @param {Tiding} b */
-function isOtherSide(a, b) {
-  const votes = ['voted', 'got_vote'];
-  const isSameThing = a.name === b.name || (votes.includes(a.name) && votes.includes(b.name));
-  return (
-    isSameThing &&
-    a.nodes.includes(b.peer ?? '') &&
-    b.node === a.peer &&
-    (a.term ?? b.term) === (b.term ?? a.term)
-  );
+/** Gives each event of one node a term. A search belongs to the term in which it ends, and any other event to the term
+ * of the event before it. @param {NodeEvent[]} log @returns {TermEvent[]} */
+function withTerms(log) {
+  const certain = log.map(certainTerm);
+  const nextTerm = (/** @type {number} */ start) =>
+    certain.slice(start).find(Boolean) ?? log.slice(start).find(({ name }) => name === 'pre_vote')?.term;
+  let term = nextTerm(0) ?? 0;
+  let leads = false;
+  return log.map((event, n) => {
+    if (event.name === 'leading') leads = true;
+    else if (['stepped_down', 'following', 'step_1'].includes(event.name)) leads = false;
+    // A leader logs steps 2 and 4 too, but it is not searching.
+    if (isSearch(event) && !leads) term = nextTerm(n) ?? term;
+    // A late reply has an old term, which says nothing about the events after it.
+    if (event.name === 'got_vote') return { ...event, term: certain[n] ?? term };
+    term = certain[n] ?? term;
+    return { ...event, term };
+  });
 }
 
-/** Whether an event shows that the leader is leaving, or that a node misses it.
- * @param {Tiding} event @param {string} leader */
-function isFirstStep({ name, node }, leader) {
-  if (['hands_over', 'stepped_down', 'leaderless'].includes(name)) return true;
-  return node === leader ? name === 'stopping' : /^step_[1-4]/.test(name);
-}
-
-/** An election's first steps have no term, or the old one. So only a later event shows where they belong.
- * Removes them from the end of the old story, and returns them. @param {Story} old @param {Tiding} next */
-function takeFirstSteps({ moments, leader }, next) {
-  const lastKept = moments.findLastIndex(
-    (moment, n) => !isFirstStep(moment, leader) || (moments[n + 1] ?? next).at - moment.at > PAUSE_MS,
-  );
-  return moments.splice(lastKept + 1);
-}
-
-/** Adds an event to a story, unless another node has reported the same. @param {Story} story @param {Tiding} event */
-function add({ moments }, event) {
-  const recent = moments.filter(({ at }) => event.at - at < SAME_MS);
-  const same = recent.find(
-    ({ name, text, nodes }) => name === event.name && text === event.text && !nodes.includes(event.node),
-  );
-  if (same) same.nodes.push(event.node);
-  else if (!recent.some((other) => isOtherSide(other, event))) moments.push({ ...event, nodes: [event.node] });
-}
-
-/** What happened, told by terms. @returns {Story[]} the newest first */
-export function stories() {
-  /** @type {Story[]} */
-  const all = [{ term: 0, leader: '', moments: [] }];
+/** Splits a follower's events wherever it searches again after a complete handshake. @param {TermEvent[]} events */
+function splitSearches(events) {
+  /** @type {TermEvent[][]} */
+  const searches = [[]];
   for (const event of events) {
-    const term = event.term ?? 0;
-    const [story, before] = all;
-    // A term that nobody has won is part of the next one's story.
-    if (term > story.term && story.leader) all.unshift({ term, leader: '', moments: takeFirstSteps(story, event) });
-    else if (event.name === 'following' && !story.leader && term === before?.term) {
-      // The node has found its old leader again, so its pre-vote has led to no election.
-      before.moments.push(...story.moments);
-      all.shift();
-    } else story.term = Math.max(story.term, term);
-    // A dead leader's events are lost, so its followers say that it led.
-    if (event.name === 'leading' || event.name === 'following')
-      all[0].leader = event.name === 'leading' ? event.node : (event.peer ?? '');
-    add(all[0], event);
+    if (isSearch(event) && has(searches[searches.length - 1], 'step_7')) searches.push([]);
+    searches[searches.length - 1].push(event);
   }
-  return events.length > 0 ? all : [];
+  return searches;
+}
+
+/** Whether a follower's first known search began with a start or a return, and had no part in the election.
+ * @param {TermEvent[]} search @param {number} term */
+function missedElection(search, term) {
+  // All nodes start in term 1. Only a restarted node knows the members before its first step.
+  if (term === 1) return search[0]?.name === 'members' && has(search, 'step_1');
+  return !has(search, ...VOTING) && (has(search, 'step_8') || search.some(isDeposed));
+}
+
+/** The events of each time that a node joined the leader after the election. @param {Episode} election
+ * @param {string} node */
+function joinsOf({ events, term, leader }, node) {
+  const [first, ...later] = splitSearches(events.filter((event) => event.node === node));
+  const joins = later.filter((search) => has(search, 'step_5'));
+  const atLeader = events.filter((event) => event.node === leader && event.peer === node);
+  // The leader logs one handshake with a node in a term. If the node took part in the election, it is that one.
+  const tookPart = term === 1 || has(atLeader, 'got_vote');
+  if (missedElection(first, term)) joins.unshift(tookPart ? first : [...first, ...atLeader]);
+  else if (first.length === 0 && !tookPart && has(atLeader, 'back')) joins.unshift(atLeader);
+  return joins;
+}
+
+/** Returns the election without its later joins, and then each of them. @param {Episode} election
+ * @returns {Episode[]} */
+function separateJoins(election) {
+  const { term, leader } = election;
+  if (!leader) return [election];
+  const nodes = new Set(election.events.flatMap(({ node, peer }) => [node, peer ?? node]));
+  nodes.delete(leader);
+  const joins = [...nodes].sort().flatMap((joiner) =>
+    joinsOf(election, joiner).map((events, n) => ({ key: `${term} ${joiner} ${n}`, term, leader, joiner, events })),
+  );
+  const moved = new Set(joins.flatMap(({ events }) => events));
+  return [{ ...election, events: election.events.filter((event) => !moved.has(event)) }, ...joins];
+}
+
+/** @param {NodeEvent[][]} logs of each node @returns {Episode[]} by term, the oldest first */
+export function episodesOf(logs) {
+  const events = logs.flatMap(withTerms);
+  /** @type {Map<number, string>} */
+  const leaders = new Map();
+  for (const { name, term, node, peer } of events) {
+    if (name === 'leading') leaders.set(term, node);
+    // A dead leader's events are lost, but its followers say that it led.
+    else if (name === 'following' && peer && !leaders.has(term)) leaders.set(term, peer);
+  }
+  const terms = [...leaders.keys()].sort((a, b) => a - b);
+  const lastTerm = Math.max(...events.map(({ term }) => term));
+  if (events.length > 0 && !leaders.has(lastTerm)) terms.push(lastTerm);
+  // A term that nobody has won is part of the next election. Term 0 means that a node's log names no term.
+  return terms.flatMap((term, n) => {
+    const own = events.filter((event) => event.term === term || (event.term < term && event.term > (terms[n - 1] ?? 0)));
+    return separateJoins({ key: String(term), term, leader: leaders.get(term) ?? '', joiner: '', events: own });
+  });
+}
+
+/** The cause as the former leader has logged it. @param {TermEvent} event @returns {ElectionCause} */
+function ownCause(event) {
+  const former = event.node;
+  const reason = event.text.replace('no longer leading: ', '').replace("this node's", 'its').replace('this node', 'it');
+  const [, successor, why] = /^transferred leadership to (\S+), (.*)/.exec(reason) ?? [];
+  if (!successor) return { kind: 'resigned', former, event, text: `${former} stepped down (${reason})` };
+  const text = `${former} handed over to ${successor}, ${why.replace(' is ', ' was ')}`;
+  return { kind: 'transfer', former, successor, event, text };
+}
+
+/** Why there was an election, if a node has logged that. @param {Episode} episode
+ * @returns {ElectionCause | undefined} */
+export function causeOf({ events, leader, joiner }) {
+  if (joiner) return undefined;
+  const resignation = events.find((event) => event.name === 'stepped_down' && !isDeposed(event));
+  if (resignation) return ownCause(resignation);
+  // The winner's reason counts first, since the winner has started the election.
+  for (const event of ['leading', 'following'].flatMap((wanted) => events.filter(({ name }) => name === wanted))) {
+    const [, former, what] = /without a leader: (\S+) (.*)/.exec(event.text) ?? [];
+    if (!former) continue;
+    if (what.startsWith('transferred'))
+      return { kind: 'transfer', former, successor: leader, event, text: `${former} handed over to ${leader}` };
+    return { kind: what.includes('silent') ? 'silent' : 'gone', former, event, text: `${former} ${what}` };
+  }
+  return undefined;
 }

@@ -1,121 +1,145 @@
-// The elections, told term by term, and the eight steps in which nodes find each other.
+// Who leads and why, the diagram of that election, and the list of the earlier ones.
 
-import { collect, refusalOfEvents, stories } from './election.js';
-import { make, renew, say } from './dom.js';
-import { fold } from './fold.js';
-import { lanes } from './lanes.js';
+import { button, make, refresh, renew, say, set } from './dom.js';
+import { episodesOf } from './election.js';
+import { diagram, logLines } from './election_diagram.js';
+import { ElectionLogs } from './election_logs.js';
+import { rowsOf } from './election_rows.js';
+import { PORT } from './election_steps.js';
+import { listed, reasonOf, servingText, titleOf } from './election_text.js';
 import { rights } from './rights.js';
-import { MINUTE, SECOND, timeOf } from './written.js';
+import { timeOf } from './written.js';
 
-const STEPS = [
-  'Every node tries to bind the same UDP port, the election address.',
-  'One node binds the UDP port. That node starts a new cluster as leader or, in an existing cluster, asks for votes.',
-  'The other nodes find the port in use, and become followers.',
-  'Each follower offers to follow the leader (an ACCEPT message to the UDP port) until the leader answers.',
-  'The leader answers with its credentials: its HTTP address and a token for writes.',
-  'The follower sends its own HTTP address and token to the leader.',
-  'The leader stores the follower\'s credentials, and starts to replicate its log to the follower.',
-  'The nodes serve HTTP. The leader accepts writes; followers answer reads, and take writes only from the leader.',
-];
-const LABEL_MAX = 4; // letters over a lane; longer names stand upright
-
-/** @param {number} ms */
-function span(ms) {
-  if (ms < SECOND) return `${ms} ms`;
-  if (ms < MINUTE) return `${(ms / SECOND).toFixed(1)} s`;
-  return `${Math.round(ms / MINUTE)} min`;
-}
-
-/** @param {number} ms */
-function dayOf(ms) {
-  const date = new Date(ms);
+/** When an episode took place, by the clock of one of its nodes. @param {Episode} episode */
+function dateOf({ events }) {
+  const { time } = events.find(({ name }) => name === 'leading' || name === 'following') ?? events[0] ?? {};
+  if (!time) return '';
+  const date = new Date(time);
   return date.toDateString() === new Date().toDateString() ? timeOf(date) : date.toLocaleString('en-GB');
 }
 
-/** @param {Story} story @param {Story | undefined} before */
-function titleOf({ term, leader }, before) {
-  if (!leader) return `Term ${term}: no leader yet`;
-  if (!before?.leader) return `Term ${term}: ${leader} leads`;
-  if (leader === before.leader) return `Term ${term}: ${leader} leads again`;
-  return `Term ${term}: ${leader} took over from ${before.leader}`;
-}
-
-/** The part of each name in which all differ: nodes are called HOST-8001 and HOST-8002 unless somebody names them.
- * @param {string[]} names */
-function short(names) {
-  const parts = names.map((name) => name.split(/[-._]/));
-  for (let n = 1; names.length > 1 && parts.every((own) => own.length >= n); n++) {
-    const own = parts.map((all) => all[all.length - n]);
-    if (new Set(own).size === names.length) return own;
-  }
-  return names;
+/** Names the nodes that are drawn only from what others have logged. @param {Episode} episode @param {DiagramRow[]} rows */
+function missingText({ events, joiner }, rows) {
+  const nodes = joiner ? [joiner] : rows.flat().flatMap(({ from, to }) => (to.length > 0 ? [from, ...to] : []));
+  const missing = nodes.filter((name) => name !== PORT && !events.some(({ node }) => node === name));
+  return missing.length > 0 && ` The events of ${listed(missing)} are not available, so steps may be missing.`;
 }
 
 export class ElectionView {
   constructor() {
-    this.stories = make('div', { class: 'stories' });
-    const steps = make('ol', { class: 'steps' }, ...STEPS.map((text) => make('li', {}, text)));
-    this.element = make(
-      'div',
-      { class: 'election' },
-      make('section', {}, make('h2', {}, 'Elections'), this.stories),
-      fold('How nodes find each other', steps),
-    );
-    /** Which terms the user has opened or closed. @type {Map<number, boolean>} */
-    this.isOpen = new Map();
+    this.logs = new ElectionLogs();
+    /** The key of the episode that the user has chosen; '' follows the latest election. */
+    this.chosen = '';
+    /** The rows that the user has opened. @type {Set<string>} */
+    this.opened = new Set();
+    this.showsLog = false;
+    /** @type {Cluster | undefined} */
+    this.cluster = undefined;
+
+    this.heading = make('h2', { tabindex: -1 });
+    this.term = make('small');
+    this.reason = make('p', { class: 'election-reason' });
+    this.latest = button('Back to the latest', () => this.choose(''), { class: 'quiet' });
+    this.logButton = button('Log', () => this.toggleLog(), { class: 'toggle' });
+    this.body = make('div', { class: 'election-body' });
+    const actions = make('div', { class: 'actions' }, this.latest, this.logButton);
+    const header = make('header', {}, this.heading, this.term, actions);
+    this.element = make('section', { class: 'card election', hidden: true }, header, this.reason, this.body);
+
+    this.list = make('ol');
+    this.history = make('section', { class: 'card elections', hidden: true }, make('h2', {}, 'Elections'), this.list);
   }
 
   /** @param {Cluster} cluster */
-  async update({ members, term, leader }) {
-    const names = members.map(({ name }) => name);
-    const state = JSON.stringify([term, leader?.id, rights(), names]);
+  async update(cluster) {
+    const { id, members, term, leader, refusal, answers } = cluster;
+    if (members.length === 0 && !refusal) return; // no node has answered yet
+    // Another cluster at the same address counts its terms from 1 again.
+    if (this.cluster?.id !== id) this.logs = new ElectionLogs();
+    this.cluster = cluster;
+    const state = JSON.stringify([id, term, leader?.id, answers, rights(), members.map(({ name }) => name)]);
     const isSame = state === this.state;
     this.state = state;
-    if (isSame && refusalOfEvents()) return; // the nodes would refuse again, every second
-    const isNew = await collect();
-    if (refusalOfEvents()) say(this.stories, refusalOfEvents());
-    else if (isNew || !isSame) this.show(names);
+    if (isSame && this.logs.refusal) return; // the nodes would refuse again, every second
+    const hasNews = await this.logs.collect();
+    if (hasNews || !isSame || this.logs.refusal) this.show();
   }
 
-  /** @param {string[]} names of the members */
-  show(names) {
-    const all = stories();
-    /** @type {Map<string, Life>} */
-    const lives = new Map();
-    const told = all.toReversed().map((story, place) => {
-      const nodes = [...new Set([...names, ...story.moments.flatMap((moment) => moment.nodes)])].sort();
-      return this.tell(story, all[all.length - place], nodes, lives, place === all.length - 1);
-    });
-    renew(this.stories, ...told.reverse());
+  /** @param {string} key */
+  choose(key) {
+    this.chosen = key;
+    this.show();
+    this.heading.focus({ preventScroll: true });
+    this.element.scrollIntoView({ block: 'nearest' });
   }
 
-  /** @param {Story} story @param {Story | undefined} before @param {string[]} names
-   * @param {Map<string, Life>} lives
-   * @param {boolean} isLatest */
-  tell(story, before, names, lives, isLatest) {
-    const { term, moments } = story;
-    const drawings = lanes(moments, names, lives);
-    const began = moments[0].at;
-    const rows = moments.map(({ at, nodes, name, text }, n) => {
-      const step = /^step_(\d)/.exec(name)?.[1];
-      const words = text.replace(/^(step \d|membership|pre-vote): /, '');
-      const badge = make('i', step ? { title: `Step ${step}` } : {}, step);
-      const sentence = make('span', {}, make('b', {}, nodes.toSorted().join(', ')), `: ${words}`);
-      return make('li', {}, make('time', {}, span(at - began)), drawings[n], badge, sentence);
-    });
-    const labels = short(names);
-    const isTall = labels.some((name) => name.length > LABEL_MAX);
-    const heads = make(
-      'div',
-      { class: isTall ? 'heads tall' : 'heads', 'aria-hidden': true },
-      make('span'),
-      ...labels.map((name) => make('span', {}, name)),
+  toggleLog() {
+    this.showsLog = !this.showsLog;
+    this.show();
+  }
+
+  show() {
+    const { leader, term, answers } = this.cluster ?? {};
+    const { refusal, byNode } = this.logs;
+    // While the cluster has a leader, a node that asks for votes in vain is no election.
+    const episodes = refusal ? [] : episodesOf([...byNode.values()]).filter((episode) => episode.leader || !leader);
+    // The events are fetched after the cluster's state, so they may know of a newer leader.
+    const latest = episodes.findLast((episode) => !episode.joiner && (!leader || episode.term >= Number(term)));
+    const shown = episodes.find(({ key }) => key === this.chosen) ?? latest;
+
+    this.element.hidden = false;
+    this.history.hidden = episodes.length === 0;
+    this.latest.hidden = shown === latest;
+    set(this.logButton, { hidden: !shown, 'aria-pressed': String(this.showsLog) });
+    refresh(this.list, ...episodes.toReversed().map((episode) => this.listItem(episode, shown, latest)));
+    if (!shown) {
+      say(this.heading, leader ? `Node ${leader.name} leads` : 'Election');
+      say(this.term, leader ? `Term ${term}` : '');
+      say(this.reason, '');
+      const text = refusal || 'The nodes have no events of this election. Each keeps its last 64 events until it restarts.';
+      renew(this.body, make('p', { class: 'empty' }, text));
+      return;
+    }
+
+    let heading = titleOf(shown);
+    if (shown === latest && leader) heading = `Node ${shown.leader} leads`;
+    else if (!shown.leader && answers) heading = 'No node leads';
+    say(this.heading, heading);
+    this.showEpisode(shown);
+  }
+
+  /** @param {Episode} episode */
+  showEpisode(episode) {
+    const rows = rowsOf(episode);
+    say(this.term, [episode.term > 0 && `Term ${episode.term}`, dateOf(episode)].filter(Boolean).join(', '));
+    say(this.reason, reasonOf(episode, rows));
+    if (this.showsLog) {
+      renew(this.body, logLines(episode.events), make('small', {}, 'Each time is by the clock of its own node.'));
+      return;
+    }
+    const serving = rows.flat().filter(({ kind }) => kind === 'serves');
+    const followers = serving.map(({ from }) => from).filter((node) => node !== episode.leader);
+    renew(
+      this.body,
+      diagram(episode, rows, this.opened),
+      serving.length > 0 && make('p', { class: 'election-result' }, servingText(followers, this.logs.followerWrites)),
+      make('small', {}, 'Causes stand above their effects. Open a row for its log lines.', missingText(episode, rows)),
     );
-    const summary = make('summary', { 'data-key': term }, titleOf(story, before), ' ', make('small', {}, dayOf(began)));
-    const list = make('ol', { class: 'moments' }, ...rows);
-    const element = make('details', { open: this.isOpen.get(term) ?? isLatest }, summary, heads, list);
-    element.style.setProperty('--lanes', String(names.length));
-    summary.addEventListener('click', () => this.isOpen.set(term, !element.open));
-    return element;
+  }
+
+  /** @param {Episode} episode @param {Episode | undefined} shown @param {Episode | undefined} latest */
+  listItem(episode, shown, latest) {
+    const { key, term, joiner } = episode;
+    // refresh() keeps a button's listener while its attributes are the same, so they must include the choice.
+    const value = episode === latest ? '' : key;
+    const attributes = { type: 'button', class: 'quiet', value, 'data-key': key, 'aria-current': episode === shown };
+    const choice = make(
+      'button',
+      { ...attributes, onclick: () => this.choose(value) },
+      make('b', {}, !joiner && term > 0 && `Term ${term}`),
+      make('span', {}, titleOf(episode)),
+      make('small', {}, dateOf(episode)),
+    );
+    return make('li', { class: Boolean(joiner) && 'join' }, choice);
   }
 }

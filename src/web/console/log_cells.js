@@ -2,7 +2,7 @@
 
 import { draw } from './dom.js';
 
-const CELLS = 16;
+const CELLS = 8;
 const STEP = 14; // from one square to the next
 const SIZE = 11;
 

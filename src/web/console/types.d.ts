@@ -95,33 +95,6 @@ interface Cluster {
   at: number;
 }
 
-/** What a node tells of an election, as GET /v1/cluster/events has it. */
-interface Tiding {
-  node: string;
-  number: number;
-  at: number;
-  name: string;
-  term: number | null;
-  peer: string | null;
-  text: string;
-}
-
-/** A tiding, and all nodes that tell it in the same words. */
-interface Moment extends Tiding {
-  nodes: string[];
-}
-
-/** How one term came about, and what happened in it. */
-interface Story {
-  term: number;
-  /** '' as long as nobody leads it. */
-  leader: string;
-  moments: Moment[];
-}
-
-/** Of a node, at a moment. */
-type Life = 'leader' | 'follower' | 'candidate' | 'away';
-
 interface Collection {
   name: string;
   count: number;

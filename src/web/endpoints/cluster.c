@@ -312,6 +312,11 @@ const struct parameter events_parameters[] = {
     {0},
 };
 
+static const char *const follower_writes_names[] = {[API_REDIRECT] = "redirect",
+                                                    [API_REJECT] = "reject",
+                                                    [API_FORWARD_WRITES] = "forward",
+                                                    [API_AUTO] = "auto"};
+
 enum api_action events_get(struct exchange *x) {
   const struct api_events *events = x->view->report.events;
   const uint64_t n = events != NULL ? events->n : 0;
@@ -332,7 +337,9 @@ enum api_action events_get(struct exchange *x) {
     field_text(&body, "text", event->text);
     bytes_append_string(&body, "}");
   }
-  bytes_append_string(&body, "]}");
+  bytes_append_string(&body, "]");
+  field_text(&body, "follower_writes", follower_writes_names[x->api->follower_writes]);
+  bytes_append_string(&body, "}");
   return respond_json(&x->response, 200, &body);
 }
 

@@ -18,8 +18,7 @@ test('a leader dies that had served the page', { timeout: LIMIT_MS }, async (t) 
   const node = (name) => page.getByRole('row').filter({ has: page.locator('b', { hasText: name }) });
   await page.getByRole('heading', { name: `healthy: accepts writes, the leader is ${old.name}` }).waitFor();
   for (const { name } of cluster.nodes) await node(name).getByText('up to date').waitFor();
-  const founding = page.locator('.stories details', { hasText: `Term 1: ${old.name} leads` });
-  for (const step of [1, 2, 3, 4, 5, 6, 7, 8]) await founding.getByTitle(`Step ${step}`).first().waitFor();
+  await page.getByRole('heading', { name: `Node ${old.name} leads` }).waitFor();
 
   await whole(page);
   await cluster.tell('kill', old.name);
@@ -30,15 +29,8 @@ test('a leader dies that had served the page', { timeout: LIMIT_MS }, async (t) 
     .getByText(/silent for \d+ s, since/)
     .waitFor();
   await page.getByText('3 voters, 1 of them silent; none of the others may fail').waitFor();
-  const story = page.locator('.stories details', { hasText: `${next.name} took over from ${old.name}` });
-  await story
-    .getByText(/asking for votes in term/)
-    .first()
-    .waitFor();
-  await story
-    .getByText(/voted for|got the vote of/)
-    .first()
-    .waitFor();
+  await page.getByRole('button', { name: `${next.name} took over from ${old.name}` }).waitFor();
+  await page.getByText(new RegExp(`The former leader ${old.name} .* Node ${next.name} won term`)).waitFor();
 
   // The page is whole without the node that served it.
   await page.getByLabel('New collection').fill('after');
@@ -53,44 +45,6 @@ test('a leader dies that had served the page', { timeout: LIMIT_MS }, async (t) 
   await page.getByRole('link', { name: 'Coracle', exact: true }).click();
   await node(old.name).getByText('follower').waitFor();
   await node(old.name).getByText('up to date').waitFor();
-});
-
-test('the latest election is shown without a click', { timeout: LIMIT_MS }, async (t) => {
-  const page = await open(t, cluster.leader.url);
-  const latest = page.locator('.stories details').first();
-  await latest.getByText(`${cluster.leader.name}: became the leader`).waitFor();
-  assert.equal(await page.locator('.stories details[open]').count(), 1);
-});
-
-test('the first steps of a failover belong to the election that they lead to', { timeout: LIMIT_MS }, async (t) => {
-  // The second, the event's name, its term and its peer. The second is also the event's text.
-  const events = [
-    [0, 'following', 1, 'x'],
-    [10, 'pre_vote', 2], // it leads to no election
-    [11, 'following', 1, 'x'],
-    [12, 'step_3'], // long before the election
-    [60, 'step_2'],
-    [61, 'pre_vote', 2],
-    [62, 'leading', 2],
-    [63, 'step_2'], // the leader's own step
-    [64, 'hands_over', 2, 'x'],
-    [65, 'stepped_down', 2],
-    [66, 'following', 3, 'x'],
-  ].map(([second, name, term = null, peer = null], n) => {
-    return { number: n + 1, time: new Date(second * 1000), name, term, peer, text: String(second) };
-  });
-  const page = await open(t, 'about:blank');
-  await page.route('**/v1/cluster/events?*', (route) => {
-    const isFirst = route.request().url().startsWith(`${cluster.leader.url}/`);
-    return route.fulfill({ json: { node: 'y', events: isFirst ? events : [] } });
-  });
-  await page.goto(cluster.leader.url);
-  const story = (title) => page.locator('.stories details', { hasText: title });
-  const seconds = async (title) => (await story(title).locator('li > span').allTextContents()).join().match(/\d+/g);
-  await story('Term 3').waitFor({ state: 'attached' });
-  assert.deepEqual(await seconds('Term 1: x leads'), ['0', '10', '11', '12']);
-  assert.deepEqual(await seconds('Term 2: y took over from x'), ['60', '61', '62', '63']);
-  assert.deepEqual(await seconds('Term 3: x took over from y'), ['64', '65', '66']);
 });
 
 test('an older leader, which reports no health', { timeout: LIMIT_MS }, async (t) => {

@@ -62,3 +62,11 @@ export function withCluster(options = [], { elections = false } = {}) {
   after(() => cluster.stop());
   return cluster;
 }
+
+/** The same for one test alone. `--nodes=N` among the options gives the cluster another size. */
+export async function startCluster(t, options = [], { elections = false } = {}) {
+  const cluster = new Cluster();
+  await cluster.start(options, elections);
+  t.after(() => cluster.stop());
+  return cluster;
+}
