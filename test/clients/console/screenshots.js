@@ -130,7 +130,7 @@ test('the data', async () => {
   await fillHelpDesk(cluster.leader);
   await fillOrders(cluster.leader, 4000);
   for (const file of files) {
-    const words = ['import', '--node', cluster.leader.url, '--collection', parse(file).name, join(process.env.DATA, file)];
+    const words = ['import', '--new-ids', '--node', cluster.leader.url, '--collection', parse(file).name, join(process.env.DATA, file)];
     execFileSync(process.env.CORACLE_BIN, words);
   }
   const reply = { ticket_id: 17, user_id: 'u2', channel: 'mail', text: 'We have refunded it.', minutes: 7.5 };
