@@ -1,8 +1,7 @@
-// The dialogs for imports, schemas and changes of many documents, and the editor's form and links. They are loaded when
-// a collection is opened.
+// The dialogs for imports and changes of many documents, the Schema tab, and the editor's links. They are loaded when a
+// collection is opened.
 
 export { ChangeDialog } from './change_dialog.js';
-export { formFor } from './document_form.js';
 export { linksOf } from './document_links.js';
 export { ImportDialog } from './import_dialog.js';
-export { SchemaDialog } from './schema.js';
+export { SchemaTab } from './schema.js';

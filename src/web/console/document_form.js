@@ -1,15 +1,16 @@
-// A form for a document, made from the collection's schema. The JSON stays the document: each input changes one value
-// in that text, and the form is drawn again when the text changes in another way.
+// A form for a document, made from the collection's schema, or else from its first documents. The JSON stays the
+// document: each input changes one value in that text, and the form is drawn again when the text changes otherwise.
 
 import { cell } from './columns.js';
 import { button, make, renew, say, set } from './dom.js';
 import { withLineBreaks } from './edits.js';
 import { Rules } from './form_schema.js';
-import { compact, Mistake, pointerTo, read, readDocument, withField } from './json.js';
-import { askText, pathOf } from './request.js';
+import { compact, isNumber, Mistake, partAt, pointerTo, read, withField } from './json.js';
+import { Proposal } from './proposal.js';
+import { askSchema, firstDocuments } from './schema_requests.js';
 
 const FIELDS_MAX = 200;
-const NUMBER = /^-?(0|[1-9]\d*)(\.\d+)?([eE][+-]?\d+)?$/;
+const TEXT_LENGTH_MAX = 20000; // of a string that gets an input
 const NO_NUMBER = 'Enter a number, such as 12 or 1234.50.';
 const NO_TIME = 'Complete this date or time, or clear all its parts.';
 /** By format: the type of the input, the part of a string that it shows, and what follows that part in a new value.
@@ -24,12 +25,37 @@ const TIME_END = /^(?:\.\d+)?(Z|[+-]\d\d(?::?\d\d)?)?$/;
 /** @typedef {{steps: string[], rules: Rules, value: Value | undefined}} FormField */
 /** @typedef {import('./editor.js').Editor} Editor */
 
-/** Throws if the collection has no schema. @param {Editor} editor */
-export async function formFor(editor) {
+/** Returns undefined if no fields are known.
+ * @param {Editor} editor @param {Promise<string | undefined>} opened the document, while it is being loaded */
+export async function formFor(editor, opened) {
   const request = { signal: editor.window.closing.signal, isQuiet: true };
-  const schema = read((await askText(`${pathOf(editor.collection)}/schema/current`, request)).text);
+  const found = await askSchema(editor.collection, request);
+  const schema = read(found?.text ?? 'true');
   const rules = new Rules(schema, schema);
-  return rules.properties?.size ? new DocumentForm(rules, editor) : undefined;
+  const origin = found?.headers.has('Coracle-Table') ? 'table' : 'schema';
+  if (found) return rules.properties?.size ? new DocumentForm(rules, origin, editor) : undefined;
+
+  const [text, others] = await Promise.all([opened, firstDocuments(editor.collection, request)]);
+  const proposal = new Proposal();
+  if (text) proposal.add(read(text)); // first, so that the form has its order
+  for (const other of others) proposal.add(other);
+  const guess = read(proposal.count > 0 ? proposal.json() : 'true');
+  return guess.members?.has('properties') ? new DocumentForm(new Rules(guess, guess), 'sample', editor) : undefined;
+}
+
+/** Returns the kind of input for a field. Of several types, the value's own counts. @param {FormField} field */
+function inputKindOf({ rules, value }) {
+  const kinds = rules.types.map((type) => (type === 'integer' ? 'number' : type));
+  const isEmpty = !value || value.source === 'null';
+  if ((value?.source.length ?? 0) > TEXT_LENGTH_MAX) return undefined;
+  return ['string', 'number'].find((kind) => kinds.includes(kind) && (isEmpty || value.kind === kind));
+}
+
+/** Returns a time by the user's clock, if that differs from how it is written. @param {string} text */
+function localTimeOf(text) {
+  const time = new Date(text);
+  if (!text.endsWith('Z') || !time.getTimezoneOffset()) return '';
+  return `Your time: ${time.toLocaleString('en-GB', { dateStyle: 'medium', timeStyle: 'short' })}. `;
 }
 
 /** Returns the JSON for an empty input; undefined removes the field. @param {Rules} rules */
@@ -37,9 +63,6 @@ function emptyOf({ isNullable, isRequired, mayBeEmpty }) {
   if (isNullable) return 'null';
   return isRequired && mayBeEmpty ? '""' : undefined;
 }
-
-/** Says what an empty input stands for. */
-const placeholderOf = (json = 'not set') => (json === '""' ? '' : json);
 
 /** @param {string} end what follows the seconds of a time */
 const zoneOf = (end) => TIME_END.exec(end)?.[1]?.replace(/^Z?/, 'UTC') ?? 'No time zone';
@@ -54,8 +77,12 @@ function textInput(text = '') {
 }
 
 export class DocumentForm {
-  /** @param {Rules} rules @param {Editor} editor */
-  constructor(rules, editor) {
+  /** @param {Rules} rules @param {import('./form_schema.js').Origin} origin @param {Editor} editor */
+  constructor(rules, origin, editor) {
+    this.origin = origin;
+    /** The names of the fields that the table sets. */
+    this.timestamps = [...rules.fields()].flatMap(([name, { timestamp }]) =>
+      (origin === 'table' && timestamp ? [name] : []));
     this.rules = rules;
     this.editor = editor;
     this.isReadOnly = false;
@@ -70,14 +97,43 @@ export class DocumentForm {
 
   /** Returns the text of a new document. */
   template() {
-    return withField(this.rules.template() ?? '{}', ['id'], undefined);
+    if (this.origin === 'sample') return this.rules.blank();
+    return this.withoutTimestamps(withField(this.rules.template() ?? '{}', ['id'], undefined));
+  }
+
+  /** A new document would keep the time of creation that it brings. @param {string} json */
+  withoutTimestamps(json) {
+    return this.timestamps.reduce((text, name) => withField(text, [name], undefined), json);
+  }
+
+  /** Whether the table ignores what a write says for this field. An old document without a time of creation can be
+   * given one. @param {string} name */
+  isFixed(name) {
+    const { base } = this.editor;
+    if (!this.timestamps.includes(name)) return false;
+    const { timestamp } = new Rules(this.rules.root, this.rules.properties?.get(name));
+    return timestamp === 'updated' || (base !== undefined && partAt(read(base.text), [name])?.kind === 'string');
+  }
+
+  /** Says what an empty input stands for. @param {FormField} field @param {string} [json] undefined: it is missing */
+  placeholderOf({ steps, rules }, json) {
+    if (json !== undefined) return json === '""' ? '' : json;
+    if (pointerTo(steps) === '/id') return rules.isRequired ? '' : 'generated';
+    if (this.origin !== 'table' || rules.default === undefined) return 'not set';
+    return `default: ${read(rules.default).text || rules.default}`;
+  }
+
+  /** Whether the user has to give a value. @param {Rules} rules */
+  needsValue({ isRequired, isNullable, default: initial }) {
+    if (this.origin === 'sample' || (this.origin === 'table' && initial !== undefined)) return false;
+    return isRequired && !isNullable;
   }
 
   /** Draws the editor's text. While that is no document, the inputs are disabled. */
   show() {
     let whole;
     try {
-      whole = readDocument(this.editor.field.value);
+      whole = this.editor.field.read();
     } catch (error) {
       if (!(error instanceof Mistake)) throw error;
     }
@@ -95,6 +151,7 @@ export class DocumentForm {
   idRow(whole) {
     const rules = new Rules(this.rules.root, this.rules.properties?.get('id'));
     rules.type ??= 'string';
+    if (rules.types.length === 0) rules.types = ['string'];
     rules.isNullable = false;
     rules.isRequired = rules.type !== 'string';
     return this.row({ steps: ['id'], rules, value: whole.members?.get('id') });
@@ -109,10 +166,24 @@ export class DocumentForm {
       if (this.count >= FIELDS_MAX) break;
       if (steps.length === 0 && name === 'id') continue;
       rest.delete(name);
-      rows.push(this.row({ steps: [...steps, name], rules: inner, value: members?.get(name) }));
+      const field = { steps: [...steps, name], rules: inner, value: members?.get(name) };
+      rows.push(this.timestampRow(field) ?? this.row(field));
     }
-    if (rest.size > 0) rows.push(make('small', { class: 'cut' }, `Only in the JSON: ${[...rest].join(', ')}`));
+    const others = [...rest].slice(0, FIELDS_MAX).join(', ');
+    if (rest.size > 0) rows.push(make('small', { class: 'cut' }, `Only in the JSON: ${others}`));
     return rows;
+  }
+
+  /** Returns a row without an input, if the table sets this field. @param {FormField} field */
+  timestampRow({ steps, rules, value }) {
+    const [name] = steps;
+    const isComing = this.timestamps.includes(name) && !this.editor.base && !value;
+    if (steps.length > 1 || !(isComing || this.isFixed(name))) return undefined;
+    const time = value?.text ?? '';
+    const text = time.replace(/T(.{8}).*Z$/, ' $1 UTC') || 'automatic';
+    const when = rules.timestamp === 'created' ? 'Set when the document is created.' : 'Set by every write.';
+    const hint = make('small', {}, localTimeOf(time), when);
+    return make('div', {}, make('div', {}, name), make('p', { class: 'outline' }, text), hint);
   }
 
   /** @param {FormField} field */
@@ -126,7 +197,7 @@ export class DocumentForm {
       const legend = make('legend', {}, name, ' ', canGo && this.setter('Remove', steps, () => emptyOf(rules)));
       return make('fieldset', {}, legend, hint, ...this.rowsOf(steps, rules, value));
     }
-    const required = rules.isRequired && !rules.isNullable;
+    const required = this.needsValue(rules);
     const mark = required && make('small', {}, ' required');
     const input = this.selectFor(field) ?? this.timeInputFor(field, hint) ?? this.inputFor(field);
     if (!input) return make('div', {}, make('div', {}, name, mark), this.outlineOf(field), hint);
@@ -170,7 +241,8 @@ export class DocumentForm {
     const all = [...choices, ...(rules.isNullable ? [read('null')] : []), ...(value ? [value] : [])];
     const options = Array.from(new Map(all.map((one) => [keyOf(one), one])).values(), (one) =>
       make('option', { value: one.source, selected: one === value }, one.text || one.source));
-    const none = (!value || !rules.isRequired) && make('option', { value: '' }, 'not set');
+    const missing = this.placeholderOf({ steps, rules, value });
+    const none = (!value || !rules.isRequired) && make('option', { value: '' }, missing);
     const onchange = () => this.change(steps, select.value || undefined);
     const select = make('select', { onchange, disabled: this.isReadOnly }, none, ...options);
     return select;
@@ -191,7 +263,8 @@ export class DocumentForm {
     const end = first ? text.slice(shown.length) : kind.end;
     const isInvalid = !first && value?.text !== undefined;
     const note = make('span', {}, isInvalid && `${value.source} is not a valid ${rules.format}. `);
-    hint.prepend(note, hasTime ? `${zoneOf(end)}. ` : '');
+    const local = make('span', {}, localTimeOf(text));
+    hint.prepend(note, hasTime ? `${zoneOf(end)}. ` : '', local);
     /** @type {string | undefined} undefined while some of its parts are missing */
     let last = first;
     const update = () => {
@@ -199,11 +272,13 @@ export class DocumentForm {
       if (typed === last) return;
       last = typed;
       note.hidden = Boolean(typed);
+      const time = typed ? typed.replace(/(^|T)\d\d:\d\d$/, '$&:00') + end : '';
+      say(local, localTimeOf(time));
       if (typed === undefined) this.mistyped.set(pointer, '');
       else this.mistyped.delete(pointer);
       if (typed === undefined || typed === first) this.change(steps, value?.source);
       else if (!typed) this.change(steps, emptyOf(rules));
-      else this.change(steps, JSON.stringify(typed.replace(/(^|T)\d\d:\d\d$/, '$&:00') + end));
+      else this.change(steps, JSON.stringify(time));
     };
     this.mistyped.delete(pointer); // a new input cannot show half a date
     // An incomplete input and an empty one have the same value, so no input event tells them apart.
@@ -212,22 +287,23 @@ export class DocumentForm {
   }
 
   /** Numbers are typed as text, since an input for numbers would round them. @param {FormField} field */
-  inputFor({ steps, rules, value }) {
-    const kind = rules.type === 'integer' ? 'number' : rules.type;
+  inputFor(field) {
+    const { steps, rules, value } = field;
+    const kind = inputKindOf(field);
+    if (!kind) return undefined;
     const isEmpty = !value || value.source === 'null';
-    if ((kind !== 'string' && kind !== 'number') || (!isEmpty && value.kind !== kind)) return undefined;
     const pointer = pointerTo(steps);
     const input = kind === 'string' ? textInput(value?.text) : make('input');
     input.value = isEmpty ? '' : (value.text ?? value.source);
     const first = input.value; // with line breaks as the browser writes them
     input.value = this.mistyped.get(pointer) ?? first;
-    input.placeholder = placeholderOf(first ? emptyOf(rules) : value?.source);
+    input.placeholder = this.placeholderOf(field, first ? emptyOf(rules) : value?.source);
     let exact = value?.text ?? '';
     const oninput = () => {
       const typed = kind === 'number' ? input.value.trim() : input.value;
       exact = typed === first ? (value?.text ?? '') : withLineBreaks(exact, typed);
       this.mistyped.delete(pointer);
-      if (kind === 'number' && typed && !NUMBER.test(typed)) this.mistyped.set(pointer, typed);
+      if (kind === 'number' && typed && !isNumber(typed)) this.mistyped.set(pointer, typed);
       if (typed === first || this.mistyped.has(pointer)) this.change(steps, value?.source);
       else if (!typed) this.change(steps, emptyOf(rules));
       else this.change(steps, kind === 'number' ? typed : JSON.stringify(exact));
@@ -245,7 +321,7 @@ export class DocumentForm {
   /** @param {string} pointer @param {string} [objection] of a node */
   showError(pointer, objection) {
     const typed = this.mistyped.get(pointer);
-    const isWrong = typed !== undefined && !NUMBER.test(`${typed}0`); // "12." is a number that is still being typed
+    const isWrong = typed !== undefined && !isNumber(`${typed}0`); // "12." is a number that is still being typed
     const text = objection ?? (isWrong ? NO_NUMBER : '');
     const shown = this.inputs.get(pointer);
     if (!shown) return;

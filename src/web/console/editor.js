@@ -4,8 +4,9 @@
 import { curl } from './curl.js';
 import { CurlLine } from './curl_line.js';
 import { Dialog } from './dialog.js';
+import { formFor } from './document_form.js';
 import { button, fill, make, refresh } from './dom.js';
-import { conflictsOf, withEdits, withLineBreaks } from './edits.js';
+import { conflictsOf, editsOf, withEdits, withLineBreaks } from './edits.js';
 import { onChange } from './feed.js';
 import { compact, inLines, read, withField } from './json.js';
 import { JsonField } from './json_field.js';
@@ -22,6 +23,7 @@ import { tellUndo } from './undo_line.js';
 const NEW = '{\n  \n}';
 const WAITING_MS = 1500; // without a word
 const ROUNDING_MS = 2000; // a node tells the time to live in whole seconds
+const LARGE_LENGTH = 50000; // the form follows a longer text only after a pause in typing
 const CONFLICTS_NAMED_MAX = 5;
 
 /** As it is edited. @param {string} text */
@@ -54,7 +56,8 @@ export class Editor {
     this.window.mayLeave = () => this.mayLeave();
     this.window.hasUnsaved = () => this.isDirty;
     this.field = new JsonField('The document as JSON', () => this.look());
-    this.field.text.addEventListener('input', () => this.showForm());
+    this.field.text.addEventListener('input', () => this.followTyping());
+    this.isFormBehind = false;
     this.links = make('ul', { class: 'links', 'aria-label': 'Documents that this one names' });
     this.about = make('p', { class: 'about', role: 'status' });
     /** Apart from `about`, since a busy document would replace each message there at once. */
@@ -64,7 +67,9 @@ export class Editor {
     this.save = button(id === undefined ? 'Create' : 'Save', () => this.act(() => this.write()), {
       class: 'main',
     });
-    this.remove = id !== undefined && button('Delete', () => this.act(() => this.delete()));
+    this.remove = id !== undefined && button('Delete', () => this.act(() => this.delete()), {
+      class: 'danger',
+    });
     const duplicate = id !== undefined && button('Duplicate', () => this.act(async () => this.duplicate()));
     this.actions = make('footer', { class: 'actions' }, this.save, duplicate, this.remove);
     this.isLoaded = false;
@@ -122,40 +127,47 @@ export class Editor {
   /** @param {string} [copy] */
   async begin(copy) {
     this.showRights();
-    const seen = this.id === undefined ? undefined : await stored(this.collection, this.id);
+    const loading = this.id === undefined ? Promise.resolve(undefined) : stored(this.collection, this.id);
+    const opened = loading.then((found) => found?.text ?? copy, () => undefined);
+    // The JSON can be edited without a form.
+    const [seen, form] = await Promise.all([loading, formFor(this, opened).catch(() => undefined)]);
+    this.form = form;
+    if (form) this.field.element.before(form.element);
     this.isLoaded = true;
     if (seen) this.show(seen);
     else if (copy) {
-      this.showText(copy);
+      this.showText(form?.withoutTimestamps(copy) ?? copy);
       this.say('This copy is not saved yet, and has no time to live. If you leave out "id", an id is generated.');
-    } else {
-      this.field.value = NEW;
-      this.field.text.setSelectionRange(4, 4);
-      this.say(
-        this.id === undefined
-          ? 'If you leave out "id", an id is generated.'
-          : 'This document does not exist. Save creates it.',
-      );
-    }
+    } else this.showNew();
     this.showRights();
-    this.field.text.focus();
+    this.showForm();
+    if (form && matchMedia('(width < 48rem)').matches) form.element.focus(); // it is above the JSON
+    else this.field.text.focus();
     this.look();
-    this.addForm().catch(() => {}); // there is no schema, or the node that served the console is down
   }
 
-  async addForm() {
-    const form = await (await import('./dialogs.js')).formFor(this);
-    if (!form) return;
-    const isUntouched = this.field.value === this.exact.shown;
-    if (!this.base && this.field.value === NEW) this.opened = this.showText(form.template());
-    form.show();
-    this.form = form;
-    this.field.element.before(form.element);
-    if (isUntouched && matchMedia('(width < 48rem)').matches) form.element.focus(); // it is above the JSON
+  showNew() {
+    const template = this.form?.template() ?? '{}';
+    if (template === '{}') this.field.value = NEW;
+    else this.opened = this.showText(template);
+    // The caret waits in the first empty string, or else before the first field.
+    const empty = this.opened.indexOf(': ""');
+    const caret = empty >= 0 ? empty + ': "'.length : '{\n  '.length;
+    this.field.text.setSelectionRange(caret, caret);
+    const fields = this.form?.origin === 'sample' && 'These fields come from other documents. ';
+    if (this.id === undefined) this.say(fields, 'If you leave out "id", an id is generated.');
+    else this.say('This document does not exist. Save creates it.');
+  }
+
+  /** A form that is behind the text must not write into it. */
+  followTyping() {
+    if (!this.form || this.field.value.length <= LARGE_LENGTH) this.showForm();
+    else this.isFormBehind = this.form.fields.disabled = true;
   }
 
   /** After the text has changed in another way than by the form. */
   showForm() {
+    this.isFormBehind = false;
     this.lastSet = undefined;
     this.form?.mistyped.clear();
     this.form?.show();
@@ -185,7 +197,7 @@ export class Editor {
     this.linking = new AbortController();
     const signal = AbortSignal.any([this.linking.signal, this.window.closing.signal]);
     const { linksOf } = await import('./dialogs.js');
-    refresh(this.links, ...(await linksOf(this.collection, read(this.field.value), signal)));
+    refresh(this.links, ...(await linksOf(this.collection, this.field.read(), signal)));
   }
 
   /** The copy takes the changes that are not saved, and this document stays as it is stored. */
@@ -230,6 +242,7 @@ export class Editor {
 
   /** After each pause in typing. */
   look() {
+    if (this.isFormBehind) this.showForm();
     this.showCurl();
     this.showLinks().catch(() => {}); // the last links stay
     this.theirs.mark();
@@ -251,12 +264,21 @@ export class Editor {
         return this.done(`Created ${decodeURIComponent((headers.get('Location') ?? '').split('/').pop() ?? '')}.`);
       }
       const clash = await this.saver.save(this.base, json);
-      return clash ? this.compare(clash.theirs, 'Not saved. ') : this.done(`Saved ${this.id}.`);
+      return clash ? this.compare(clash.theirs, 'Not saved. ') : this.done(`Saved ${this.id}.${this.ignored(json)}`);
     } catch (error) {
       if (error instanceof Problem && error.code === 'schema_violated') return this.showViolation(error, json);
       if (!hasCode(error, 'document_exists')) throw error;
       return this.say('Not created: another document has this id. Choose a different "id", or leave it out.');
     }
+  }
+
+  /** Returns a sentence about edited timestamps, which a table does not take. @param {string} json */
+  ignored(json) {
+    const { base, form } = this;
+    if (!base || !form?.timestamps.length) return '';
+    const edits = editsOf(read(base.text), read(json)).filter(({ steps, after }) => after && form.isFixed(steps[0]));
+    if (edits.length === 0) return '';
+    return ` Your change to ${edits.map(({ steps }) => steps[0]).join(' and ')} was ignored: the table sets that time.`;
   }
 
   /** @param {Problem} problem @param {string} json the text that the schema has rejected */

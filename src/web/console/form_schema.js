@@ -10,6 +10,15 @@ const TEMPLATE_LEVELS_MAX = 8; // a schema may require itself
 /** @param {Value | undefined} value one value, or an array of them */
 const valuesOf = (value) => value?.items ?? (value ? [value] : []);
 
+/** A schema that is being typed may have a broken escape. @param {string} reference */
+export function stepsOfReference(reference) {
+  try {
+    return stepsIn(decodeURIComponent(reference));
+  } catch {
+    return stepsIn(reference);
+  }
+}
+
 /** Collects the keywords of a schema, and of the one schema that its $ref, allOf, anyOf or oneOf leads to.
  * @param {Value} root @param {Value | undefined} first */
 function keywordsOf(root, first) {
@@ -23,18 +32,21 @@ function keywordsOf(root, first) {
     const all = valuesOf(members.get('anyOf') ?? members.get('oneOf') ?? members.get('allOf'));
     const others = all.filter((one) => one.members?.get('type')?.text !== 'null');
     hasNull ||= others.length < all.length;
-    if (/^#(\/|$)/.test(reference ?? '')) members = partAt(root, stepsIn(decodeURIComponent(`${reference}`)))?.members;
+    if (/^#(\/|$)/.test(reference ?? '')) members = partAt(root, stepsOfReference(`${reference}`))?.members;
     else members = others.length === 1 ? others[0].members : undefined;
   }
   return { keywords, hasNull };
 }
+
+/** Where a form's rules come from. Those of a sample of documents bind nobody.
+ * @typedef {'table' | 'schema' | 'sample'} Origin */
 
 /** The rules for one value. */
 export class Rules {
   /** @param {Value} root the whole schema @param {Value} [schema] its part for this value */
   constructor(root, schema, isRequired = false) {
     const { keywords, hasNull } = keywordsOf(root, schema);
-    const types = valuesOf(keywords.get('type')).map(({ text }) => text);
+    const types = valuesOf(keywords.get('type')).map(({ text }) => text ?? '');
     const others = types.filter((type) => type !== 'null');
     const constant = keywords.get('const');
     const initial = keywords.get('default');
@@ -43,12 +55,16 @@ export class Rules {
     this.isNullable = hasNull || types.includes('null');
     this.properties = keywords.get('properties')?.members;
     this.required = new Set(valuesOf(keywords.get('required')).map(({ text }) => text));
+    /** Apart from null. */
+    this.types = others;
     /** Undefined if the value may have several types. */
     this.type = others.length === 1 ? others[0] : undefined;
     this.choices = constant ? [constant] : keywords.get('enum')?.items;
     this.default = initial && compact(initial);
     this.description = keywords.get('description')?.text;
     this.format = keywords.get('format')?.text;
+    /** It counts only at the top level of a table. */
+    this.timestamp = ['created', 'updated'].find((name) => name === keywords.get('x-timestamp')?.text);
   }
 
   /** Whether an empty input can stand for "". That is no date, address or other string with a format. */
@@ -59,6 +75,15 @@ export class Rules {
   /** @returns {Generator<[name: string, rules: Rules]>} */
   *fields() {
     for (const [name, part] of this.properties ?? []) yield [name, new Rules(this.root, part, this.required.has(name))];
+  }
+
+  /** Returns an empty value for rules from a sample. An object gets the fields that all such objects have.
+   * @returns {string} */
+  blank() {
+    if (this.isNullable) return 'null';
+    if (this.type !== 'object') return this.template() ?? 'null';
+    const common = [...this.fields()].filter(([, rules]) => rules.isRequired);
+    return `{${common.map(([name, rules]) => `${JSON.stringify(name)}:${rules.blank()}`).join(',')}}`;
   }
 
   /** Returns an empty value to begin with. An object gets the fields that are required or have a default.

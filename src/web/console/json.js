@@ -26,9 +26,9 @@ class Reader {
   /** @param {RegExp} pattern */
   take(pattern) {
     pattern.lastIndex = this.at;
-    const found = pattern.exec(this.text)?.[0] ?? '';
-    this.at += found.length;
-    return found;
+    const start = this.at;
+    if (pattern.test(this.text)) this.at = pattern.lastIndex;
+    return this.text.slice(start, this.at);
   }
 
   /** The next character that counts; '' at the end. */
@@ -54,7 +54,9 @@ class Reader {
     else if (first === '"') value = { kind: 'string', text: this.string() };
     else if (this.take(NUMBER)) value = { kind: 'number' };
     else value = this.word();
-    return { ...value, start, source: this.text.slice(start, this.at) };
+    value.start = start;
+    value.source = this.text.slice(start, this.at);
+    return /** @type {Value} */ (value);
   }
 
   /** @returns {{kind: 'word'}} */
@@ -141,6 +143,9 @@ export function readDocument(text) {
   if (!value.members) throw new Mistake('A document must be a JSON object: { … }', text.search(/\S/));
   return { ...value, members: value.members };
 }
+
+/** @param {string} text */
+export const isNumber = (text) => text !== '' && new Reader(text, 1).take(NUMBER) === text;
 
 /** @param {string[]} steps */
 export const pointerTo = (steps) =>

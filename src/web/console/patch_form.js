@@ -127,8 +127,10 @@ export class PatchForm {
     // A merge patch is easier to read. But it cannot set null, and replaces what is in the way of a nested field.
     const merge = (/** @type {string} */ json) => steps.length === 1 && `{${JSON.stringify(steps[0])}:${json}}`;
     if (action === 'remove') {
-      const json = merge('null') || `[${operation('remove')}]`;
-      return { json, isRepeatable: true, words: `Removes ${name}.`, pending: [`${path}:exists`, 'true'], needs: path };
+      // In a table, a merge patch would store null in a nullable field.
+      const json = `[${operation('remove')}]`;
+      const words = `Removes ${name}. In a table, a field with a default gets that again.`;
+      return { json, isRepeatable: true, words, pending: [`${path}:exists`, 'true'], needs: path };
     }
     const value = action === 'increment' ? this.readNumber() : this.readValue();
     const text = compact(value);

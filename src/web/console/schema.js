@@ -1,222 +1,510 @@
-// The schema of a collection. A changed one is declared only after a dry run has shown how the documents fit it.
+// The Schema tab of a collection. The JSON is the draft: a proposal and the form for a field only change that text. A
+// draft is declared only after a dry run has shown how the documents fit it. The heading always shows what the cluster
+// has stored, so a filling that was interrupted stays visible until somebody finishes it.
 
-import { ActionDialog } from './action_dialog.js';
+import { ActionDialog, radios } from './action_dialog.js';
+import { countOf } from './collections.js';
 import { curl } from './curl.js';
 import { CurlLine } from './curl_line.js';
-import { Dialog } from './dialog.js';
-import { button, fill, make, say, set } from './dom.js';
+import { button, fill, make, renew, say, set } from './dom.js';
+import { FieldDialog } from './field_dialog.js';
+import { fieldList } from './field_list.js';
 import { compact, inLines, read } from './json.js';
 import { JsonField } from './json_field.js';
 import { here } from './nodes.js';
 import { tell } from './notices.js';
-import { askText, hasCode, messageOf, pathOf, Problem, write } from './request.js';
-import { may } from './rights.js';
-import { hashOf } from './route.js';
+import { askText, hasCode, leaderLink, mayHaveHappened, messageOf, Problem, rest, write } from './request.js';
+import { may, onRights } from './rights.js';
+import { CHECK, FILL, filledFields, KEEP, reportOf, stepAfter } from './schema_check.js';
+import { withProposed } from './schema_fields.js';
+import { declaredOf, proposalFor, schemaPath } from './schema_requests.js';
 import { TheirVersion } from './their_version.js';
-import { counted, written } from './written.js';
+import { written } from './written.js';
 
-const EMPTY_SCHEMA = '{\n  "type": "object",\n  "properties": {},\n  "required": []\n}';
-const STRICT = 'Strict: refuse unknown fields, also in queries, and compare times as times';
-const CHECK = 'Check the documents';
+/** @typedef {import('./schema_requests.js').Declared} Declared */
+/** @typedef {import('./schema_check.js').Step} Step */
 
-export class SchemaDialog {
+const EMPTY_SCHEMA = '{"type":"object","properties":{}}';
+const LOOK_MS = 2000; // between looks at an unfinished table
+/** @type {[value: string, name: string, hint: string][]} */
+const KINDS = [
+  ['table', 'Table', 'Strict, and adds defaults and timestamps.'],
+  ['strict', 'Strict', 'Also refuses unknown fields, even in queries.'],
+  ['plain', 'Plain', 'Refuses writes that break its rules.'],
+];
+const HEADINGS = {
+  table: ['Table', 'Every write and every query must fit these fields. Missing fields get their defaults.'],
+  strict: ['Strict schema', 'Every write and every query must fit this strict JSON Schema.'],
+  plain: ['Plain schema', 'Every write must fit this JSON Schema.'],
+  none: ['No schema', 'This collection has no schema. It takes any document.'],
+};
+
+/** By collection. A draft outlasts its tab, so that the user can look at the documents in between.
+ * @type {Map<string, {text: string, kind: string, base: Declared}>} */
+const drafts = new Map();
+addEventListener('beforeunload', (event) => {
+  if (drafts.size > 0) event.preventDefault();
+});
+
+/** @param {string} json */
+const shown = (json) => json && inLines(read(json));
+
+/** @param {{text: string, kind?: string}} one @param {{text: string, kind?: string}} other */
+const isSame = (one, other) => one.kind === other.kind && shown(one.text) === shown(other.text);
+
+/** A node's own words for these are about routes and parameters, which the user has not written.
+ * @param {unknown} error */
+function explain(error) {
+  if (hasCode(error, 'not_found')) return 'Schemas need Coracle 0.3. Upgrade all nodes.';
+  if (!hasCode(error, 'invalid_parameter')) return messageOf(error);
+  return `A table needs Coracle 0.7 on every node, and a strict schema 0.6. ${messageOf(error)}`;
+}
+
+export class SchemaTab {
   /** @param {string} collection */
   constructor(collection) {
     this.collection = collection;
-    this.path = `${pathOf(collection)}/schema/current`;
-    this.opened = '';
-    /** The stored schema that the user has seen last; '' for none. */
-    this.seen = '';
-    this.isBusy = false;
-    /** The query with which the button sends the schema. */
-    this.query = '?dry_run=true';
-    this.window = new Dialog(`Schema of ${collection}`, 'editor');
-    this.window.mayLeave = () => this.mayLeave();
-    this.window.hasUnsaved = () => this.field.value !== this.opened;
-    this.about = make('p', { class: 'about', role: 'status' });
+    this.path = schemaPath(collection);
+    /** What the cluster has told last; undefined before its first answer. @type {Declared | undefined} */
+    this.declared = undefined;
+    /** The declaration that the draft may replace, since the user has seen it. @type {Declared} */
+    this.base = { text: '' };
+    /** What the main button does. @type {Step} */
+    this.step = CHECK;
+    /** Whether there is a schema or a draft to show. */
+    this.hasText = false;
+    this.isWriting = false;
+    this.closing = new AbortController();
+    /** Of a dry run or a proposal. Any change to the draft aborts it. */
+    this.reading = new AbortController();
+
+    this.title = make('h2', { tabindex: -1 }, 'Schema');
+    this.about = make('p', { role: 'status' });
+    this.finish = button('Finish filling', () => this.writing(() => this.finishFilling()), { class: 'main' });
+    this.add = button('Add field', () => this.addField());
+    this.complete = button('Add fields from the data', () => this.proposeAndCheck());
+    this.remove = button('Remove schema', () => this.openRemoval(), { class: 'danger' });
+    this.tools = make('div', { class: 'actions' }, this.finish, this.add, this.complete, this.remove);
+    this.head = make('div', { class: 'schema-head' }, make('div', {}, this.title, this.about), this.tools);
+    this.start = make('div', { class: 'schema-start empty' },
+      make('h3', {}, 'Make this collection a table'),
+      make('p', {}, 'A table refuses misspelt fields and wrong types, and adds defaults and timestamps. ',
+        'Coracle can propose its fields from your documents. Nothing changes until you declare it.'),
+      make('div', { class: 'actions' },
+        button('Propose a table', () => this.proposeAndCheck(), { class: 'main' }),
+        button('Write a JSON Schema', () => this.startEmpty())));
+
+    this.kinds = radios('Kind of schema', KINDS, 'table');
+    set(this.kinds.element, { class: 'schema-kinds', onchange: () => this.checkChange() });
+    this.list = make('div', { class: 'schema-fields', role: 'region', 'aria-label': 'Fields', tabindex: 0 });
     this.field = new JsonField('The schema as JSON', () => this.look(), read);
+    this.field.text.addEventListener('input', () => this.changed());
     this.theirs = new TheirVersion('The schema as it is now', this.field);
-    this.field.text.readOnly = true;
-    this.field.text.addEventListener('input', () => this.offer(CHECK, '?dry_run=true'));
-    this.nullable = make('input', { type: 'checkbox', onchange: () => this.checkAgain() });
+    this.sides = make('div', { class: 'sides' }, this.list, this.field.element, this.theirs.element);
+
+    this.result = make('div', { class: 'schema-result', role: 'status' });
+    this.nullable = make('input', { type: 'checkbox', onchange: () => this.checkChange() });
     this.nullableLabel = make('label', { hidden: true }, this.nullable, ' Allow null where the schema says "nullable"');
-    /** Whether the stored schema is strict. Older nodes refuse that parameter, so it is sent only where it matters. */
-    this.wasStrict = false;
-    this.strict = make('input', { type: 'checkbox', onchange: () => this.checkAgain() });
-    this.strictLabel = make('label', { hidden: true }, this.strict, ` ${STRICT}`);
-    this.result = make('div', { class: 'faults', role: 'status' });
-    this.send = button(CHECK, () => this.act(() => this.put()), { class: 'main' });
-    this.remove = button('Remove', () => this.openRemoval(), { hidden: true });
-    this.actions = make('footer', { class: 'actions', hidden: true }, this.send, this.remove);
+    this.send = button(CHECK.verb, (event) => this.proceed(event), { class: 'main' });
+    this.again = button('Check again', () => this.checkFromButton());
+    this.actions = make('div', { class: 'actions' }, this.send, this.again, button('Discard', () => this.discard()));
+    const review = make('div', { class: 'schema-review' }, this.result, this.nullableLabel, this.actions);
     this.curl = new CurlLine();
-    const sides = make('div', { class: 'sides' }, this.field.element, this.theirs.element);
-    const options = [this.strictLabel, this.nullableLabel];
-    this.window.open(this.about, sides, this.result, ...options, this.actions, this.curl.element);
-    this.showCurl();
-    this.act(() => this.load());
+    const parts = [this.head, this.start, this.kinds.element, this.sides, review, this.curl.element];
+    this.element = make('div', { class: 'schema' }, ...parts);
+
+    onRights(() => (this.declared ? this.look() : this.load()), this.closing.signal);
+    this.look();
+    this.load();
+    this.watchFilling();
   }
 
-  /** @param {() => Promise<void>} work */
-  async act(work) {
-    if (this.isBusy) return;
-    this.isBusy = this.strict.disabled = this.nullable.disabled = true;
-    set(this.send, { 'aria-disabled': true });
-    await work().catch((error) => {
-      // Only an older node has no such route.
-      const text = hasCode(error, 'not_found') ? 'Schemas need Coracle 0.3. Upgrade all nodes.' : messageOf(error);
-      if (this.window.closing.signal.aborted) tell(text);
-      fill(this.result, make('p', { class: 'wrong' }, text));
-    });
-    set(this.send, { 'aria-disabled': undefined });
-    this.isBusy = this.strict.disabled = this.nullable.disabled = false;
+  close() {
+    this.closing.abort();
+    this.reading.abort();
   }
 
-  /** Returns the stored schema in lines; '' if there is none. */
-  async current() {
-    const found = await askText(this.path).catch((error) => {
-      if (!hasCode(error, 'schema_not_found')) throw error;
-    });
-    return found ? inLines(read(found.text)) : '';
+  // ---- What the cluster has stored ----
+
+  async load() {
+    try {
+      const declared = await declaredOf(this.collection, { signal: this.closing.signal });
+      if (this.declared) return; // another token has loaded it first
+      const draft = drafts.get(this.collection);
+      this.take(declared);
+      if (!draft || (draft.text === this.field.value && draft.kind === declared.kind)) return;
+      this.base = draft.base;
+      this.setDraft(draft.text, draft.kind);
+    } catch (error) {
+      if (this.closing.signal.aborted || this.declared) return;
+      this.showError(error, ' ', button('Try again', () => this.load(), { class: 'link' }));
+    }
+  }
+
+  /** Shows a declaration in place of the draft. @param {Declared} declared */
+  take(declared) {
+    this.declared = this.base = declared;
+    this.theirs.hide();
+    this.nullable.checked = false;
+    this.nullableLabel.hidden = true;
+    this.setDraft(shown(declared.text), declared.kind ?? 'table');
+  }
+
+  discard() {
+    if (this.isWriting || !this.declared) return;
+    this.take(this.declared);
+    this.title.focus();
+  }
+
+  /** Another client may be filling the table, or may finish it. */
+  async watchFilling() {
+    const { signal } = this.closing;
+    while (!signal.aborted) {
+      await rest(LOOK_MS);
+      const before = this.declared;
+      if (!before?.filling || this.isWriting) continue;
+      const now = await declaredOf(this.collection, { signal, isQuiet: true }).catch(() => before);
+      if (now.filling || this.isWriting || this.declared !== before) continue;
+      this.declared = now;
+      if (this.isDirty || document.querySelector('dialog')) this.showState();
+      else this.take(now);
+    }
   }
 
   /** Shows the stored schema if somebody else has changed it. A node takes no condition for a schema, so this comes
-   * right before each write. @param {string} wanted what the write would leave, as an earlier try may have done */
+   * right before each write.
+   * @param {{text: string, kind?: string}} wanted what the write would leave, as an earlier try may have done */
   async isOutdated(wanted) {
-    const now = await this.current();
-    if (now === this.seen || now === wanted) return false;
-    this.seen = now;
-    this.remove.hidden = !now;
-    const take = button('take theirs', () => this.act(() => this.load()), { class: 'link' });
-    const text = `Somebody else has ${now ? 'changed' : 'removed'} the schema, so nothing was written. `;
-    fill(this.about, text, 'Merge their changes into your version, or ', take, '.');
-    this.offer(CHECK, '?dry_run=true');
-    this.theirs.show('Theirs', now || 'No schema');
+    const now = (this.declared = await declaredOf(this.collection));
+    if (isSame(now, this.base) || isSame(now, wanted)) return false;
+    this.base = now;
+    this.changed();
+    const take = button('take theirs', () => this.discard(), { class: 'link' });
+    const text = `Somebody else has ${now.text ? 'changed' : 'removed'} the schema, so nothing was written. `;
+    this.offer(CHECK, make('p', {}, text, 'Merge their changes into your version, or ', take, '.'));
+    if (this.closing.signal.aborted) tell(text);
+    this.look();
+    this.theirs.show(`Theirs: ${HEADINGS[now.kind ?? 'none'][0].toLowerCase()}`, shown(now.text));
     return true;
   }
 
-  async load() {
-    const { collection, field } = this;
-    const found = (this.seen = await this.current());
-    /** @type {{collection: string, strict?: boolean}[]} */
-    const all = found ? JSON.parse((await askText('/v1/schemas')).text) : [];
-    this.strict.checked = this.wasStrict = all.some((one) => one.collection === collection && one.strict);
-    const mayWrite = may('write', collection);
-    this.opened = field.value = found || EMPTY_SCHEMA;
-    this.theirs.hide();
-    this.offer(CHECK, '?dry_run=true');
-    field.element.hidden = !found && !mayWrite;
-    field.text.readOnly = this.strictLabel.hidden = this.actions.hidden = !mayWrite;
-    this.remove.hidden = !found;
-    field.text.setSelectionRange(0, 0);
-    field.text.focus();
-    if (this.wasStrict) return say(this.about, 'Every write and every query must fit this strict JSON Schema.');
-    if (found) return say(this.about, 'Every write must fit this JSON Schema.');
-    const proposal = ['To start from its documents, run ', make('code', {}, `coracle schema ${collection} --propose`)];
-    return fill(this.about, 'This collection has no schema. ', ...(mayWrite ? proposal : []));
+  // ---- The draft ----
+
+  get kind() {
+    return this.kinds.value();
   }
 
-  /** Sets what the button does next. @param {string} verb @param {string} query @param {Child[]} result */
-  offer(verb, query, ...result) {
-    this.query = query;
-    say(this.send, verb);
-    fill(this.result, ...result);
+  get isDirty() {
+    return this.hasText && (this.field.value !== shown(this.base.text) || this.kind !== this.base.kind);
   }
 
-  fullQuery() {
-    const query = new URLSearchParams(this.query);
-    if (this.strict.checked || this.wasStrict) query.set('strict', `${this.strict.checked}`);
-    if (this.nullable.checked) query.set('nullable', 'true');
-    return `${query}` && `?${query}`;
+  /** A draft keeps its buttons, which ask for another token if this one has ended. */
+  get mayEdit() {
+    return this.declared !== undefined && (may('write', this.collection) || this.isDirty);
   }
 
-  json() {
+  /** Returns the draft on one line, or goes to its mistake. */
+  checkedJson() {
     const schema = this.field.document();
+    if (!schema) this.field.goToMistake();
     return schema && compact(schema);
   }
 
+  /** @param {string} text @param {string} kind */
+  setDraft(text, kind) {
+    this.hasText = text !== '';
+    this.field.value = text;
+    for (const radio of this.kinds.element.querySelectorAll('input')) radio.checked = radio.value === kind;
+    this.changed();
+    this.look();
+  }
+
+  /** What was checked is no longer the draft. */
+  changed() {
+    this.reading.abort();
+    this.offer(CHECK, this.isDirty && make('p', {}, 'Your changes are not declared yet.'));
+    if (this.closing.signal.aborted) return; // a newer tab may have a draft of its own
+    if (this.isDirty) drafts.set(this.collection, { text: this.field.value, kind: this.kind, base: this.base });
+    else drafts.delete(this.collection);
+  }
+
+  startEmpty() {
+    this.setDraft(shown(EMPTY_SCHEMA), 'plain');
+    this.field.text.focus();
+  }
+
+  startReading() {
+    this.reading.abort();
+    this.reading = new AbortController();
+    return this.reading.signal;
+  }
+
+  /** Returns the schema that the documents have; undefined if reading them has failed or was stopped. */
+  async propose() {
+    const signal = this.startReading();
+    const count = make('span', { 'aria-hidden': true }); // screen readers would read each number
+    const stop = () => {
+      this.changed();
+      this.title.focus();
+    };
+    this.offer(CHECK, make('p', {}, 'Reading the documents… ', count, button('Stop', stop, { class: 'link' })));
+    try {
+      const proposal = await proposalFor(this.collection, signal, (n) => say(count, `${written(n)} so far. `));
+      this.changed();
+      return proposal.count > 0 ? proposal.json() : EMPTY_SCHEMA;
+    } catch (error) {
+      if (!signal.aborted) this.showError(error);
+      return undefined;
+    }
+  }
+
+  /** A schema that exists keeps its rules and defaults, and only gets the fields that it lacks. */
+  async proposeAndCheck() {
+    const json = this.hasText ? this.checkedJson() : '';
+    if (this.isWriting || json === undefined) return;
+    const proposal = await this.propose();
+    if (!proposal) return;
+    const next = json ? withProposed(json, proposal) : proposal;
+    if (proposal === EMPTY_SCHEMA)
+      this.offer(CHECK, make('p', {}, 'There are no documents to propose fields from. Use "Add field" instead.'));
+    else if (next === json) this.offer(CHECK, make('p', {}, 'The documents have no other fields at their top level.'));
+    else this.review(next, this.kind);
+  }
+
+  /** A table refuses unknown fields, so a first schema needs those of the documents too. */
+  async addField() {
+    this.openField(this.hasText ? this.checkedJson() : await this.propose());
+  }
+
+  /** @param {string | undefined} text @param {import('./schema_fields.js').SchemaField} [field] */
+  openField(text, field) {
+    if (text === undefined || this.isWriting) return;
+    const schema = { text, isTable: this.kind === 'table', hasDocuments: countOf(this.collection) !== 0 };
+    const dialog = new FieldDialog(schema, field, (json, needsTable) => {
+      this.review(json, needsTable ? 'table' : this.kind);
+      if (!field) this.list.scrollTop = this.list.scrollHeight;
+    });
+    dialog.open();
+    const { window } = dialog;
+    this.closing.signal.addEventListener('abort', () => window.close(), { signal: window.closing.signal });
+  }
+
+  /** @param {string} json @param {string} kind */
+  review(json, kind) {
+    this.setDraft(shown(json), kind);
+    if (this.isDirty) this.checkFromButton();
+  }
+
+  // ---- Drawing ----
+
+  /** After each pause in typing. While the JSON is wrong, the list shows its last fields. */
   look() {
+    const schema = this.hasText ? this.field.document() : undefined;
+    const text = this.field.value;
+    const edit = (/** @type {import('./schema_fields.js').SchemaField} */ field) => {
+      const json = this.checkedJson();
+      if (text === this.field.value) this.openField(json, field);
+    };
+    const base = this.base.text ? read(this.base.text) : undefined;
+    if (schema) renew(this.list, fieldList(schema, base, this.mayEdit ? edit : undefined));
+    this.showState();
     this.showCurl();
     this.theirs.mark();
   }
 
+  showState() {
+    const { declared, hasText, mayEdit, isWriting } = this;
+    this.tools.hidden = !mayEdit;
+    this.finish.hidden = !declared?.filling;
+    this.complete.hidden = !hasText || (this.base.kind ?? 'plain') !== 'plain'; // a strict schema knows all fields
+    this.remove.hidden = !declared?.text;
+    this.start.hidden = hasText || !mayEdit;
+    this.sides.hidden = !hasText;
+    this.kinds.element.hidden = !hasText || !mayEdit;
+    this.actions.hidden = !this.isDirty;
+    this.again.hidden = this.step !== KEEP;
+    this.field.text.readOnly = isWriting || !mayEdit;
+    this.kinds.element.disabled = this.nullable.disabled = isWriting;
+    // A disabled button would lose the focus.
+    for (const one of [...this.tools.children, ...this.actions.children]) set(one, { 'aria-disabled': isWriting });
+    if (declared) this.showHeading(declared);
+  }
+
+  /** @param {Declared} declared */
+  showHeading({ kind, filling }) {
+    let [title, about] = HEADINGS[kind ?? 'none'];
+    if (filling) {
+      title = 'Unfinished table';
+      about = `Its filling was interrupted, or is still running. Until it ends, queries on ${filledFields(filling)} are refused.`;
+    }
+    this.head.classList.toggle('warning', filling !== undefined);
+    say(this.title, title);
+    say(this.about, about);
+  }
+
   showCurl() {
-    const isUnchanged = this.field.value === this.opened && this.strict.checked === this.wasStrict;
-    const json = isUnchanged ? undefined : this.json();
-    const url = here().url + this.path;
-    this.curl.show(json === undefined ? curl(url) : curl(url + this.fullQuery(), { method: 'PUT', json }));
+    const schema = this.isDirty ? this.field.document() : undefined;
+    if (schema) this.curl.show(curl(here().url + this.pathFor(this.step), { method: 'PUT', json: compact(schema) }));
+    else this.curl.show(curl(here().url + this.path));
   }
 
-  async put() {
-    const [json, text, query, fullQuery] = [this.json(), this.field.value, this.query, this.fullQuery()];
-    if (json === undefined) return this.field.goToMistake();
-    fill(this.result, 'Checking the documents…');
-    if (query !== '?dry_run=true' && (await this.isOutdated(inLines(read(json))))) return undefined;
-    try {
-      const check = await (await write('PUT', this.path + fullQuery, { json })).json();
-      if (query !== '?dry_run=true') return this.end(`Declared the schema of ${this.collection}.`);
-      if (text === this.field.value) this.showCheck(check);
-    } catch (error) {
-      if (!(error instanceof Problem) || text !== this.field.value || this.window.closing.signal.aborted) throw error;
-      // A document may have been written since the dry run.
-      if (error.code === 'documents_violate_schema') return this.showCheck(error.body);
-      if (error.code !== 'invalid_schema' || error.body.path === undefined) throw error;
-      fill(this.result);
-      this.field.showRefusal(error.body.path, error.message);
-    }
-    return undefined;
+  /** Sets what the main button does next. @param {Step} step @param {Child[]} result */
+  offer(step, ...result) {
+    this.step = step;
+    say(this.send, step.verb);
+    fill(this.result, ...result);
+    set(this.result, { tabindex: this.result.hasChildNodes() ? 0 : undefined });
+    this.showState();
   }
 
-  /** @param {{checked: number, violations: number, documents: {id: string, detail: string}[],
-   *    ignored?: string[], warnings?: string[]}} check */
-  showCheck({ checked, violations, documents, ignored = [], warnings = [] }) {
-    const { collection } = this;
-    const all = counted(checked, 'document');
-    // Another window keeps the schema that is being edited. With an opener it inherits the token.
-    const link = (/** @type {string} */ id) =>
-      make('a', { href: hashOf({ collection, id, query: [] }), target: '_blank', rel: 'opener' }, id);
-    if (violations === 0) this.offer('Declare it', '', `It fits the ${all}. It is not declared yet.`);
-    else {
-      const advice = this.strict.checked
-        ? 'You can declare it anyway if their names, types and times fit. The other rules then apply to the next write.'
-        : 'If you declare it anyway, they stay, and each must fit when it is next written.';
-      const list = make('ul', {}, ...documents.map(({ id, detail }) => make('li', {}, link(id), ` ${detail}`)));
-      const again = button('Check again', () => this.checkAgain(), { class: 'link' });
-      const summary = make('p', { class: 'wrong' }, `It rejects ${written(violations)} of ${all}. ${advice} `, again);
-      this.offer('Declare it anyway', '?existing=keep', summary, list);
-    }
-    this.result.prepend(...warnings.map((warning) => make('p', { class: 'warning' }, warning)));
-    if (ignored.some((path) => path.endsWith('/nullable'))) this.nullableLabel.hidden = false;
+  /** @param {unknown} error @param {Child[]} more */
+  showError(error, ...more) {
+    if (this.closing.signal.aborted) tell(`The schema of ${this.collection}: ${explain(error)}`);
+    this.offer(this.step, make('p', { class: 'wrong' }, explain(error), leaderLink(error), ...more));
+  }
+
+  /** @param {import('./schema_check.js').SchemaCheck} check */
+  showCheck(check, mayKeep = true) {
+    const next = stepAfter(check, mayKeep);
+    const hasRemovals = this.list.querySelector('[data-change=removed]') !== null;
+    this.offer(next, ...reportOf(check, next, hasRemovals));
+    if (check.ignored?.some((path) => path.endsWith('/nullable'))) this.nullableLabel.hidden = false;
     this.showCurl();
   }
 
-  checkAgain() {
-    this.offer(CHECK, '?dry_run=true');
-    this.send.focus();
-    this.send.click();
+  // ---- Checking and declaring ----
+
+  /** Older nodes refuse `strict` and `table`, so each is sent only where it matters. @param {Step} step */
+  pathFor(step) {
+    const query = new URLSearchParams(step.query);
+    const kinds = [this.kind, this.base.kind];
+    if (kinds.includes('table')) query.set('table', String(this.kind === 'table'));
+    if (this.kind !== 'table' && kinds.some((kind) => kind === 'strict' || kind === 'table'))
+      query.set('strict', String(this.kind === 'strict'));
+    if (this.nullable.checked) query.set('nullable', 'true');
+    return String(query) ? `${this.path}?${query}` : this.path;
+  }
+
+  /** @param {Event} click on the main button. The second click of a double click must not take the next step. */
+  proceed(click) {
+    if (click instanceof MouseEvent && click.detail > 1) return;
+    if (this.step === CHECK) this.checkFromButton();
+    else this.writing(() => this.declare());
+  }
+
+  checkChange() {
+    this.changed();
+    this.showCurl();
+    if (this.isDirty) this.check();
+  }
+
+  /** The focus goes to the result and not to its button, so that a second Enter declares nothing. */
+  checkFromButton() {
+    this.result.focus();
+    this.check();
+  }
+
+  async check() {
+    const body = this.checkedJson();
+    if (body === undefined || this.isWriting) return;
+    const signal = this.startReading();
+    this.offer(CHECK, make('p', {}, 'Checking the documents…'));
+    try {
+      const headers = { 'Content-Type': 'application/json' };
+      const { text } = await askText(this.pathFor(CHECK), { method: 'PUT', body, headers, signal });
+      if (!signal.aborted) this.showCheck(JSON.parse(text));
+    } catch (error) {
+      if (signal.aborted) return;
+      if (error instanceof Problem && error.code === 'invalid_schema' && error.body.path !== undefined) {
+        this.offer(CHECK, make('p', { class: 'wrong' }, 'The schema has a mistake, which is marked in its JSON.'));
+        this.field.showRefusal(error.body.path, error.message);
+      } else this.showError(error);
+    }
+  }
+
+  /** The draft cannot be changed during a write. @param {() => Promise<void>} work */
+  async writing(work) {
+    if (this.isWriting) return;
+    this.reading.abort();
+    this.isWriting = true;
+    this.showState();
+    await work().catch((error) => this.showError(error));
+    this.isWriting = false;
+    this.showState();
+  }
+
+  async declare() {
+    const { step, kind, collection } = this;
+    const text = this.checkedJson();
+    if (text === undefined || (await this.isOutdated({ text, kind }))) return;
+    try {
+      await this.put(this.pathFor(step), text, step === FILL);
+    } catch (error) {
+      // An interrupted filling has declared the draft. Only the filling is left to do.
+      if (this.declared?.filling && isSame(this.declared, { text, kind })) this.endDraft();
+      // A document may have been written since the dry run.
+      const hasCheck = error instanceof Problem && error.body.checked !== undefined;
+      if (!hasCheck || !this.isDirty || this.closing.signal.aborted) throw error;
+      this.showCheck(error.body, step !== KEEP);
+      this.result.focus();
+      return;
+    }
+    this.endDraft();
+    if (kind !== 'table') tell(`Declared the schema of ${collection}.`);
+    else tell(`Declared the table ${collection}${step === FILL ? ', and filled its documents' : ''}.`);
+  }
+
+  /** Shows what a write has left. */
+  endDraft() {
+    if (drafts.get(this.collection)?.text === this.field.value) drafts.delete(this.collection);
+    this.take(this.declared ?? this.base);
+    this.title.focus();
+  }
+
+  /** Like `coracle schema --fill`, this declares the stored schema again. A draft stays. */
+  async finishFilling() {
+    const { text, filling } = (this.declared = await declaredOf(this.collection));
+    if (filling) {
+      await this.put(`${this.path}?${FILL.query}`, text, true);
+      tell(`Filled the documents of ${this.collection}.`);
+    }
+    if (this.isDirty) this.changed();
+    else this.take(this.declared);
+    this.title.focus();
+  }
+
+  /** Declares a schema, and then learns what the cluster has, whatever the outcome.
+   * @param {string} path @param {string} json @param {boolean} fills */
+  async put(path, json, fills) {
+    const doing = fills ? 'Filling the documents… Keep this page open until that ends.' : 'Declaring the schema…';
+    this.offer(this.step, make('p', {}, doing));
+    try {
+      const { filled } = await (await write('PUT', path, { json })).json();
+      // Only the node's own count shows that a filling has ended.
+      if (fills && typeof filled !== 'number') throw new Error('The response does not confirm the filling.');
+    } catch (error) {
+      this.declared = await declaredOf(this.collection, { isQuiet: true }).catch(() => this.declared);
+      if (!fills || !mayHaveHappened(error)) throw error;
+      throw new Error(`The table may be unfinished, so fill it again. ${messageOf(error)}`);
+    }
+    this.declared = await declaredOf(this.collection);
   }
 
   openRemoval() {
+    if (this.isWriting) return;
     new ActionDialog('Remove the schema', 'Remove it', {
       isDanger: true,
       line: () => curl(here().url + this.path, { method: 'DELETE' }),
       act: async (dialog) => {
-        if (await this.isOutdated('')) return dialog.close();
+        if (await this.isOutdated({ text: '' })) return dialog.close();
         await write('DELETE', this.path).catch((error) => {
           if (!hasCode(error, 'schema_not_found')) throw error; // the response to an earlier try may have been lost
         });
         dialog.close();
-        return this.end(`Removed the schema of ${this.collection}.`);
+        this.declared = { text: '' };
+        this.endDraft();
+        return tell(`Removed the schema of ${this.collection}.`);
       },
-    }).open(make('p', {}, `Without its schema, ${this.collection} takes any document.`));
-  }
-
-  /** @param {string} news */
-  end(news) {
-    this.window.close();
-    tell(news);
-  }
-
-  mayLeave() {
-    return this.field.value === this.opened || this.window.askToDiscard(this.about);
+    }).open(make('p', {}, `Without its schema, ${this.collection} takes any document. The documents stay.`));
   }
 }

@@ -1,7 +1,10 @@
 // What somebody else has stored, beside the field in which the user edits. Lines that differ are marked in both.
 
 import { fill, make } from './dom.js';
+import { coloured } from './json_colours.js';
 import { differences } from './lines.js';
+
+const COLOURED_LINES_MAX = 2000; // all lines are drawn after each pause in typing
 
 export class TheirVersion {
   /** @param {string} label @param {import('./json_field.js').JsonField} field */
@@ -30,7 +33,11 @@ export class TheirVersion {
     const lines = this.text.split(/\r\n?|\n/);
     const [mine, theirs] = differences(this.field.value.split('\n'), lines);
     if (this.field.isRight) this.field.mark(mine, 'other');
-    const rows = lines.map((line, n) => make('div', { class: theirs.includes(n) && 'other' }, line || ' '));
+    const different = new Set(theirs);
+    const rows = lines.map((line, n) => {
+      const parts = line && n < COLOURED_LINES_MAX ? coloured(line) : [line || ' '];
+      return make('div', { class: different.has(n) && 'other' }, ...parts);
+    });
     fill(this.element, make('h3', {}, this.title), ...rows);
   }
 }

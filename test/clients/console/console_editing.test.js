@@ -6,7 +6,7 @@ import { readFileSync } from 'node:fs';
 import { test } from 'node:test';
 import { ask } from '../lib/client.js';
 import { withCluster } from '../lib/cluster.js';
-import { button, dialog, editor, label, LIMIT_MS, open, press, row, runLine, see, shows, type } from './browser.js';
+import { button, dialog, editor, LIMIT_MS, open, press, row, runLine, see, shows, type } from './browser.js';
 
 const cluster = withCluster();
 const ITEMS = '/v1/collections/items';
@@ -121,73 +121,26 @@ test('the line for curl saves the same', { timeout: LIMIT_MS }, async (t) => {
   assert.deepEqual(JSON.parse(await runLine(dialog(page))), { id, n: 3, more: true });
 });
 
-test('a schema is made strict, and plain again', { timeout: LIMIT_MS }, async (t) => {
-  const boats = '/v1/collections/boats';
-  await ask(cluster.leader, 'PUT', `${boats}/a`, { body: '{"name":"Ada"}' });
-  const page = await open(t, `${cluster.followers[0].url}/#/c/boats`);
-  for (const [isStrict, about, status] of [[true, 'has no schema', 400], [false, 'this strict JSON Schema', 200]]) {
-    await press(page, 'Schema');
-    await see(page, about);
-    await type(page, 'The schema as JSON', '{"properties": {"name": true}}');
-    await page.getByLabel('Strict').setChecked(isStrict);
-    await see(page, 'It fits the 1 document.');
-    await press(page, 'Declare it');
-    await page.getByRole('dialog').waitFor({ state: 'hidden' });
-    assert.equal((await ask(cluster.leader, 'GET', `${boats}?nmae:eq=Ada`)).status, status);
-  }
-});
-
-test('a schema is checked, declared, enforced and removed', { timeout: LIMIT_MS }, async (t) => {
-  const shops = '/v1/collections/shops';
-  const schemaStatus = async () => (await ask(cluster.leader, 'GET', `${shops}/schema/current`)).status;
-  const withZip = (zip) => `{"properties": {"a/b": {"items": {"properties": {"zip": ${zip}}, "required": ["zip"]}}}}`;
-  await ask(cluster.leader, 'PUT', `${shops}/old`, { body: '{"a/b":[{"zip":"01067"},{"zip":80331}]}' });
-  const page = await open(t, `${cluster.followers[0].url}/#/c/shops`);
-  await press(page, 'Schema');
-  await see(page, 'This collection has no schema.');
-  await type(page, 'The schema as JSON', withZip('\n{"type": "text"}'));
-  await press(page, 'Check the documents');
-  await see(page, 'Line 2, character 10');
-  await type(page, 'The schema as JSON', withZip('{"nullable": true}'));
-  await press(page, 'Check the documents');
-  await see(page, 'zip/nullable is ignored');
-  await page.getByLabel('Allow null').check();
-  await see(page, 'It fits the 1 document.');
-  assert.equal(await page.getByText('is ignored').count(), 0);
-  await type(page, 'The schema as JSON', withZip('true'));
-  await button(page, 'Check the documents').dblclick();
-  await see(page, 'It fits the 1 document.');
-  await type(page, 'The schema as JSON', withZip('{"type": "string"}'));
-  await press(page, 'Check the documents');
-  await see(page, 'It rejects 1 of 1 document.');
-  await page.getByRole('dialog').getByRole('link', { name: 'old' }).waitFor();
-  assert.equal(await schemaStatus(), 404);
-  await press(page, 'Declare it anyway');
-  await see(page, 'Declared the schema of shops.');
-
-  await openItem(page, 'old');
+test('JSON has colours, and a mistake is shown far down in the largest document', { timeout: LIMIT_MS }, async (t) => {
+  const lines = Array.from({ length: 5000 }, (_, n) => `${n} ${'x'.repeat(200)}`);
+  await put('large', { lines, last: { '<i>': '<b>: 1', n: -1.5, on: null } });
+  const page = await open(t, `${cluster.leader.url}/#/c/items/large`);
+  const drawn = (selector) => page.locator(`.json-copy ${selector}`).allTextContents();
   await see(page, /As of revision/);
-  for (const [second, place] of [['{}', 'Line 2, character 1'], ['{\n"zip": 1}', 'Line 3, character 8']]) {
-    await editor(page).fill(`{"a/b": [{"zip": "01067"},\n${second}]}`);
-    await press(page, 'Save');
-    await page.locator('.mistake').getByText(place).waitFor();
-    assert.match(await page.locator('.mistake').textContent(), /zip/);
-  }
+  await editor(page).evaluate((area) => area.setSelectionRange(area.value.indexOf('-1.5'), area.value.indexOf('-1.5')));
+  await page.keyboard.insertText('oops ');
+  await editor(page).evaluate((area) => area.scrollTo(0, 0));
+  await press(page, 'Line 5007, character 10');
+  await page.locator('[data-line="5007"] .json-wrong').getByText('oops').waitFor();
+  assert.deepEqual(await drawn('.json-name'), ['"last"', '"<i>"', '"n"', '"on"']);
+  assert.deepEqual([await drawn('.json-number'), await drawn('.json-word')], [['-1.5'], ['null']]);
+  assert.equal((await drawn('.json-string')).at(-1), '"<b>: 1"');
+  assert.ok((await drawn('[data-line]')).length < 50, 'only the lines in view are drawn');
 
-  const other = await page.context().newPage();
-  await other.goto(`${cluster.leader.url}/#/c/shops`);
-  await press(other, 'Schema');
-  await see(other, 'Every write must fit');
-  const shown = await label(other, 'The schema as JSON').inputValue();
-  assert.deepEqual(JSON.parse(shown), JSON.parse(withZip('{"type": "string"}')));
-  await press(other, 'Remove');
-  await press(other, 'Remove it');
-  await see(other, 'Removed the schema of shops.');
-  assert.equal(await schemaStatus(), 404);
-  // The same text is a new write, not a repetition of the rejected one.
-  await page.bringToFront();
-  await press(page, 'Save');
-  await see(page, 'Saved old.');
+  // The colours lie exactly behind the text.
+  const { x, y, height } = await page.locator('.json-copy .json-word').boundingBox();
+  await page.mouse.click(x + 1, y + height / 2);
+  assert.equal(await editor(page).evaluate((area) => area.value.substr(area.selectionStart, 4)), 'null');
 });
 
 test('import, export and drop', { timeout: LIMIT_MS }, async (t) => {

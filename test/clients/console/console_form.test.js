@@ -8,7 +8,7 @@ import { read, withField } from '../../../src/web/console/json.js';
 import { ask } from '../lib/client.js';
 import { withCluster } from '../lib/cluster.js';
 import { examine } from './axe.js';
-import { button, editor, label, LIMIT_MS, open, press, see } from './browser.js';
+import { button, editor, label, LIMIT_MS, open, pick, press, see } from './browser.js';
 
 const cluster = withCluster();
 const input = (page, name) => label(page.getByRole('dialog'), name);
@@ -183,6 +183,63 @@ test('a text keeps its line breaks, and a quantity is no link', { timeout: LIMIT
   await press(page, 'Save');
   await see(page, 'Saved ada.');
   assert.equal(JSON.parse(await send('GET', 'cards/ada')).text, 'xa\r\nb\nc\rd\r\ny');
+});
+
+test('without a schema, New begins with the fields of other documents', { timeout: LIMIT_MS }, async (t) => {
+  await send('PUT', 'films/a', { title: 'Jaws', gross: 1, tags: ['sea'], by: { name: 'S' }, rare: true });
+  await send('PUT', 'films/b', { title: 'Boot', gross: null, tags: [], by: { name: 'P' } });
+  const page = await open(t, `${cluster.leader.url}/#/c/films`);
+  await press(page, 'New');
+  await see(page, 'These fields come from other documents.');
+  await page.keyboard.type('Kon-Tiki');
+  assert.equal(await input(page, 'rare').inputValue(), '');
+  await input(page, 'gross').fill('9007199254740993');
+  await input(page, 'id').fill('c');
+  await press(page, 'Create');
+  await see(page, 'Created c.');
+  const made = '{"title":"Kon-Tiki","gross":9007199254740993,"tags":[],"by":{"name":""},"id":"c"}';
+  assert.equal(await send('GET', 'films/c'), made);
+});
+
+test('in a table, the form shows defaults, and leaves timestamps to the cluster', { timeout: LIMIT_MS }, async (t) => {
+  const time = { type: ['string', 'null'], format: 'date-time' };
+  const stamps = { made: { ...time, 'x-timestamp': 'created' }, seen: { ...time, 'x-timestamp': 'updated' } };
+  const properties = { hours: { type: 'number', default: 8 }, due: time, ...stamps };
+  const past = '2020-01-01T00:00:00.000Z';
+  const stored = async (id) => JSON.parse(await send('GET', `jobs/${id}`));
+  await send('PUT', 'jobs/schema/current?table=true', { properties, required: ['hours', 'made', 'seen'] });
+  await send('PUT', 'jobs/old', { hours: 1, made: past });
+  const page = await open(t, `${cluster.leader.url}/#/c/jobs/old`, { timezoneId: 'Asia/Tokyo' });
+  await see(page, '2020-01-01 00:00:00 UTC');
+  assert.equal(await input(page, 'made').or(input(page, 'seen')).count(), 0);
+  await editor(page).fill((await editor(page).inputValue()).replace('2020', '2021'));
+  await input(page, 'hours').fill('');
+  assert.equal(await input(page, 'hours').getAttribute('placeholder'), 'default: 8');
+  await input(page, 'due').fill('2026-06-01T12:00');
+  await see(page, 'Your time: 1 Jun 2026, 21:00');
+  await send('PATCH', 'jobs/old', { hours: 1 }); // a newer timestamp is no conflict
+  await press(page, 'Save');
+  await see(page, 'Saved old. Your change to made was ignored');
+  const { hours, due, made } = await stored('old');
+  assert.deepEqual([hours, due, made], [8, '2026-06-01T12:00:00.000Z', past]);
+
+  await pick(page, 'Change all 1');
+  await label(page, 'Action').selectOption('Remove a field');
+  await input(page, 'Field').fill('due');
+  await press(page, 'Change 1 document');
+  await page.getByRole('dialog').waitFor({ state: 'detached' });
+  assert.equal((await stored('old')).due, undefined);
+
+  await page.getByRole('link', { name: 'old' }).click();
+  await see(page, 'As of revision');
+  await press(page, 'Duplicate');
+  await input(page, 'id').fill('copy');
+  await press(page, 'Create');
+  await see(page, 'Created copy.');
+  assert.ok((await stored('copy')).made > past);
+  await press(page, 'New');
+  await see(page, 'Set by every write.');
+  assert.deepEqual(JSON.parse(await editor(page).inputValue()), { hours: 8 });
 });
 
 test('on a phone, a reader sees the form and follows a link', { timeout: LIMIT_MS }, async (t) => {

@@ -159,29 +159,6 @@ test('a document that is gone comes back with its expiry, or the editor says tha
   assert.equal(await stored('passes/a'), '{"id":"a","door":"side"}');
 });
 
-test('a newer schema is neither replaced nor removed unseen', options, async (t) => {
-  const path = 'boats/schema/current';
-  await send('PUT', path, { required: ['a'] });
-  const page = await view(t, 'boats');
-  await press(page, 'Schema');
-  await see(page, 'Every write must fit');
-  await type(page, 'The schema as JSON', '{"required": ["mine"]}');
-  await press(page, 'Check the documents');
-  await send('PUT', path, { required: ['b'] });
-  await press(page, 'Declare it');
-  await page.getByRole('region', { name: 'The schema as it is now' }).getByText('"b"').waitFor();
-  await examine(page, 'a newer schema');
-  assert.equal(await stored(path), '{"required":["b"]}');
-  await send('PUT', path, { required: ['c'] });
-  await press(page, 'Remove');
-  await press(page, 'Remove it');
-  await see(page, '"required": ["c"]');
-  assert.equal(await stored(path), '{"required":["c"]}');
-  await press(page, 'Check the documents');
-  await save(page, 'Declare it');
-  assert.equal(await stored(path), '{"required":["mine"]}');
-});
-
 test('a merge patch does not turn an array into an object', options, async (t) => {
   await send('PUT', 'carts/c', { lines: [{ n: 1 }, { n: 2 }], years: { 2026: 1 } });
   const page = await view(t, 'carts');

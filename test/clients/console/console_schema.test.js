@@ -1,0 +1,288 @@
+// Goal: the Schema tab proposes what the command proposes, declares what it shows, and never calls an unfinished table
+// done. Method: a user works in Chromium, and the test then reads the cluster.
+
+import assert from 'node:assert/strict';
+import { execFileSync } from 'node:child_process';
+import { test } from 'node:test';
+import fc from 'fast-check';
+import { compact, read } from '../../../src/web/console/json.js';
+import { Proposal } from '../../../src/web/console/proposal.js';
+import { fieldsOf, withProposed, withSchemaField } from '../../../src/web/console/schema_fields.js';
+import { ask } from '../lib/client.js';
+import { withCluster } from '../lib/cluster.js';
+import { examine } from './axe.js';
+import { button, dialog, editor, label, LIMIT_MS, open, press, see, tab, type } from './browser.js';
+import { HANDS } from './hands.js';
+
+const cluster = withCluster();
+const options = { timeout: LIMIT_MS };
+const NDJSON = 'application/x-ndjson';
+const JSON_FIELD = 'The schema as JSON';
+const statusOf = async (path) => (await ask(cluster.leader, 'GET', `/v1/collections/${path}`)).status;
+const view = (t, name, more) => open(t, `${cluster.followers[0].url}/#/c/${name}?tab=schema`, more);
+const heading = (page, name) => page.getByRole('heading', { name, exact: true }).waitFor();
+
+async function send(method, path, body, headers) {
+  const answer = await ask(cluster.leader, method, `/v1/collections${path}`, { body, headers });
+  assert.ok(answer.status < 300, answer.text);
+  return answer.text;
+}
+
+const importLines = (name, lines) => send('POST', `/${name}`, `${lines.join('\n')}\n`, { 'content-type': NDJSON });
+
+function command(...words) {
+  const env = { ...process.env, CORACLE_URL: cluster.leader.url };
+  return execFileSync(process.env.CORACLE_BIN, ['schema', ...words], { env, encoding: 'utf8', timeout: LIMIT_MS });
+}
+
+/** Restores a backup that was made during a filling, which leaves what an interruption leaves. */
+async function declareUnfinished(collection, schema) {
+  const lines = (await send('GET', '', undefined, { accept: NDJSON })).trim().split('\n');
+  const table = JSON.stringify({ collection, strict: true, table: 'unfinished', schema });
+  const backup = `${lines[0]}\n${table}\n${lines.at(-1)}\n`;
+  await send('POST', '?existing=replace&edited=true', backup, { 'content-type': NDJSON });
+}
+
+test('the proposal is that of the command, also at its limits', options, async () => {
+  const wide = (count, prefix, value = 1) =>
+    Object.fromEntries(Array.from({ length: count }, (_, n) => [`${prefix}${n}`, value]));
+  const times = ['2024-02-29', '2026-02-29', '0000-01-01', '2026-13-01', '2026-03-01T24:00:00.000Z',
+    '2026-03-01T11:00:00.000Z', '2026-03-01T11:00:00Z', '2026-03-01T11:00:60.000Z'];
+  const random = fc.dictionary(fc.constantFrom('a', 'b', 'c', 'd'), fc.jsonValue({ maxDepth: 3 }));
+  const samples = [
+    ['{"a":12345678901234567890123,"b":1.0,"c":1e2,"d":-0,"\\u00e9":{},"__proto__":[],"e":"\\u0032026-03-01"}',
+      '{"a":null,"b":1,"é":{},"in":{"id":[[1],"x"]}}'],
+    [{ ...times, mixed: [times[0], times[5]], some: [times[5], null] }],
+    [`${'{"a":['.repeat(10)}1${']}'.repeat(10)}`, `${'{"b":'.repeat(15)}1${'}'.repeat(15)}`],
+    [{ map: { kept: 1, ...wide(150, 'a') } }, { map: { kept: 2, ...wide(150, 'b') }, later: wide(250, 'c') }],
+    [wide(30, 'größe', wide(30, '日本', [1]))],
+    fc.sample(random, { seed: 1, numRuns: 300 }),
+  ];
+  for (const [n, documents] of samples.entries()) {
+    await importLines(`sample${n}`, documents.map((one) => (typeof one === 'string' ? one : JSON.stringify(one))));
+    const proposal = new Proposal();
+    const exported = await send('GET', `/sample${n}`, undefined, { accept: NDJSON });
+    for (const line of exported.trim().split('\n')) proposal.add(read(line));
+    assert.equal(compact(read(proposal.json())), compact(read(command(`sample${n}`, '--propose'))));
+  }
+});
+
+test('a change to a field keeps its other rules, with all their digits', () => {
+  const big = '"maximum":18446744073709551615';
+  const nullable = '"anyOf":[{"type":"string"},{"type":"null"}]';
+  for (const [before, change, after] of [
+    [`{"type":"integer",${big}}`, { isNullable: true }, `{"type":["integer","null"],${big}}`],
+    ['{"type":"string","format":"email"}', { default: '"a@b.c"' }, '{"type":"string","format":"email","default":"a@b.c"}'],
+    ['{"type":"string","format":"date","default":"2026-03-01"}', { type: 'string', default: undefined }, '{"type":"string"}'],
+    ['{"enum":["a",null]}', { choices: ['a', 'b'] }, '{"enum":["a","b",null]}'],
+    ['{"enum":[1.50," a"]}', { default: '1.50' }, '{"enum":[1.50," a"],"default":1.50}'],
+    [`{${nullable}}`, { default: 'null' }, `{${nullable},"default":null}`],
+    [`{${nullable}}`, { type: 'number' }, '{"type":["number","null"]}'],
+    ['false', {}, 'false'],
+  ]) {
+    const around = (field) => `{"$ref":"#/$defs/a%20b","$defs":{"a b":{"properties":{"f":${field},"up":{"$ref":"#"}}}}}`;
+    const [field] = fieldsOf(read(around(before))).fields;
+    assert.equal(withSchemaField(around(before), field, { ...field.settings, ...change }), around(after));
+  }
+  assert.equal(withProposed(`{"properties":{"a":{${big}}}}`, '{"properties":{"a":{},"b":{}},"required":["a","b"]}'),
+    `{"properties":{"a":{${big}},"b":{}},"required":["b"]}`);
+});
+
+test('a table is proposed, changed in the form, declared and filled', options, async (t) => {
+  await importLines('tasks', ['{"id":"a","due":"2026-03-01T12:00:00+01:00","<b>n":9007199254740993}', '{"id":"b"}']);
+  const page = await view(t, 'tasks');
+  await press(page, 'Propose a table');
+  await see(page, 'It fits the 2 documents.');
+  assert.deepEqual(JSON.parse(await label(page, JSON_FIELD).inputValue()), JSON.parse(command('tasks', '--propose')));
+  await page.getByRole('rowheader', { name: '<b>n' }).waitFor();
+  await press(page, 'Edit due');
+  await label(page, 'Type').selectOption('Date and time');
+  await press(page, 'Continue');
+  await see(page, 'in 1 document: due.');
+
+  await press(page, 'Add field');
+  await label(page, 'Type').selectOption('Integer');
+  await type(page, 'Default', '1,5');
+  for (const [name, error] of [['due', 'exists already'], ['quota', 'The default must fit the type']]) {
+    await type(page, 'Name', name);
+    await press(page, 'Continue');
+    await see(page, error);
+  }
+  await examine(page, 'the form for a field');
+  await type(page, 'Default', '18446744073709551615');
+  await press(page, 'Continue');
+  await press(page, 'Add field');
+  await type(page, 'Name', 'made');
+  await label(page, 'Type').selectOption('Time of creation');
+  await press(page, 'Continue');
+
+  // The draft outlasts a look at the documents.
+  await tab(page, 'Documents');
+  await page.getByRole('link', { name: 'a', exact: true }).waitFor();
+  await tab(page, 'Schema');
+  await press(page, 'Check the documents');
+  await see(page, 'in 2 documents');
+  await examine(page, 'a checked table');
+  assert.equal(await statusOf('tasks/schema/current'), 404);
+  await press(page, 'Declare and fill');
+  await see(page, 'Declared the table tasks, and filled its documents.');
+  assert.equal(await send('GET', '/tasks/a'),
+    '{"id":"a","due":"2026-03-01T11:00:00.000Z","<b>n":9007199254740993,"quota":18446744073709551615,"made":null}');
+
+  // A field leaves the schema only when no document has it.
+  await press(page, 'Edit quota');
+  assert.equal(await label(page, 'Default').inputValue(), '18446744073709551615');
+  await press(page, 'Remove field');
+  await see(page, 'It rejects 2 of 2 documents.');
+  await see(page, 'To remove a field that documents have');
+  await press(page, 'Discard');
+  await button(page, 'Edit quota').waitFor();
+});
+
+test('the keyboard adds a field with a default to a collection without a schema', options, async (t) => {
+  await send('PUT', '/notes/a', { text: 'Tar' });
+  const page = await view(t, 'notes', { viewport: { width: 390, height: 800 } });
+  const { use, enter, select } = HANDS.keyboard(page);
+  await use(button(page, 'Add field'));
+  await enter(label(page, 'Name'), 'status');
+  await select(label(page, 'Type'), 'Choice');
+  await enter(label(page, 'Choices, one per line'), 'open\ndone');
+  await select(label(page, 'Default'), 'done');
+  await use(button(page, 'Continue'));
+  await use(button(page, 'Declare and fill'));
+  await heading(page, 'Table');
+  assert.equal(await send('GET', '/notes/a'), '{"id":"a","text":"Tar","status":"done"}');
+  assert.equal(await page.evaluate(() => document.documentElement.scrollWidth), 390);
+});
+
+test('an interrupted filling is shown as unfinished, until somebody finishes it', options, async (t) => {
+  await send('PUT', '/bills/a', {});
+  await send('PUT', '/bills/schema/current?table=true', { properties: {} });
+  const page = await view(t, 'bills');
+  const interrupt = (response) => page.route(/existing=fill/, async (route) => {
+    await declareUnfinished('bills', route.request().postData());
+    await route.fulfill(response);
+  }, { times: 1 });
+  await type(page, JSON_FIELD, '{"properties": {"paid": {"default": false}}}');
+  await press(page, 'Check the documents');
+  await interrupt({ status: 507, json: { type: 'about:blank', code: 'store_full', detail: 'No space.', filled: 0 } });
+  await press(page, 'Declare and fill');
+  await see(page, 'No space.');
+  await heading(page, 'Unfinished table');
+  await interrupt({ json: {} }); // a success that is not the node's
+  await press(page, 'Finish filling');
+  await see(page, 'The table may be unfinished');
+  assert.equal(await page.locator('#notice').textContent(), '');
+  assert.equal(await statusOf('bills?paid:eq=false'), 409);
+  await press(page, 'Finish filling');
+  await see(page, 'Filled the documents of bills.');
+  await heading(page, 'Table');
+  assert.equal(await send('GET', '/bills?paid:eq=false&fields=id'), '[{"id":"a"}]');
+
+  await declareUnfinished('bills', '{"properties":{"paid":true,"sent":{"default":0}}}');
+  await page.reload();
+  await see(page, 'queries on sent are refused');
+  command('bills', '--fill');
+  await heading(page, 'Table');
+});
+
+test('a schema changes its kind', options, async (t) => {
+  await send('PUT', '/boats/schema/current', { properties: { name: true } });
+  const page = await view(t, 'boats');
+  for (const title of ['Table', 'Strict schema', 'Plain schema']) {
+    await page.getByRole('radio', { name: new RegExp(`^${title.split(' ')[0]}`) }).check();
+    await press(page, 'Declare it');
+    await heading(page, title);
+    assert.equal(await statusOf('boats?nmae:eq=Ada'), title === 'Plain schema' ? 200 : 400);
+  }
+});
+
+test('a schema is checked, declared, enforced and removed', options, async (t) => {
+  const shops = '/v1/collections/shops';
+  const schemaStatus = async () => (await ask(cluster.leader, 'GET', `${shops}/schema/current`)).status;
+  const withZip = (zip) => `{"properties": {"a/b": {"items": {"properties": {"zip": ${zip}}, "required": ["zip"]}}}}`;
+  await ask(cluster.leader, 'PUT', `${shops}/old`, { body: '{"a/b":[{"zip":"01067"},{"zip":80331}]}' });
+  const page = await view(t, 'shops');
+  await see(page, 'This collection has no schema.');
+  await press(page, 'Write a JSON Schema');
+  await type(page, JSON_FIELD, withZip('\n{"type": "text"}'));
+  await press(page, 'Check the documents');
+  await see(page, 'Line 2, character 10');
+  await type(page, JSON_FIELD, withZip('{"nullable": true}'));
+  await press(page, 'Check the documents');
+  await see(page, 'zip/nullable is ignored');
+  await page.getByLabel('Allow null').check();
+  await see(page, 'It fits the 1 document.');
+  assert.equal(await page.getByText('is ignored').count(), 0);
+  await type(page, JSON_FIELD, withZip('true'));
+  await button(page, 'Check the documents').dblclick();
+  await see(page, 'It fits the 1 document.');
+  await type(page, JSON_FIELD, withZip('{"type": "string"}'));
+  await press(page, 'Check the documents');
+  await see(page, 'It rejects 1 of 1 document.');
+  await page.getByRole('link', { name: 'old' }).waitFor();
+  assert.equal(await schemaStatus(), 404);
+  await press(page, 'Declare it anyway');
+  await see(page, 'Declared the schema of shops.');
+
+  await page.goto(`${cluster.followers[0].url}/#/c/shops/old`);
+  await see(page, /As of revision/);
+  for (const [second, place] of [['{}', 'Line 2, character 1'], ['{\n"zip": 1}', 'Line 3, character 8']]) {
+    await editor(page).fill(`{"a/b": [{"zip": "01067"},\n${second}]}`);
+    await press(page, 'Save');
+    await dialog(page).locator('.mistake').getByText(place).waitFor();
+    assert.match(await dialog(page).locator('.mistake').textContent(), /zip/);
+  }
+
+  const other = await page.context().newPage();
+  await other.goto(`${cluster.leader.url}/#/c/shops`);
+  await tab(other, 'Schema');
+  await see(other, 'Every write must fit');
+  const shown = await label(other, JSON_FIELD).inputValue();
+  assert.deepEqual(JSON.parse(shown), JSON.parse(withZip('{"type": "string"}')));
+  await press(other, 'Remove schema');
+  await press(other, 'Remove it');
+  await see(other, 'Removed the schema of shops.');
+  assert.equal(await schemaStatus(), 404);
+  // The same text is a new write, not a repetition of the rejected one.
+  await page.bringToFront();
+  await press(page, 'Save');
+  await see(page, 'Saved old.');
+});
+
+test('a newer schema is neither replaced nor removed unseen', options, async (t) => {
+  const path = '/rafts/schema/current';
+  await send('PUT', path, { required: ['a'] });
+  const page = await view(t, 'rafts');
+  await see(page, 'Every write must fit');
+  await type(page, JSON_FIELD, '{"required": ["mine"]}');
+  await press(page, 'Check the documents');
+  await send('PUT', path, { required: ['b'] });
+  await press(page, 'Declare it');
+  await page.getByRole('region', { name: 'The schema as it is now' }).getByText('"b"').waitFor();
+  await examine(page, 'a newer schema');
+  assert.equal(await send('GET', path), '{"required":["b"]}');
+  await send('PUT', path, { required: ['c'] });
+  await press(page, 'Remove schema');
+  await press(page, 'Remove it');
+  await see(page, '"required": ["c"]');
+  assert.equal(await send('GET', path), '{"required":["c"]}');
+  await press(page, 'Check the documents');
+  await press(page, 'Declare it');
+  await see(page, 'Declared the schema of rafts.');
+  assert.equal(await send('GET', path), '{"required":["mine"]}');
+});
+
+// This one is last, since it takes the right to write away.
+test('a reader sees the fields, and is offered no change', options, async (t) => {
+  await send('PUT', '/docks/schema/current?table=true', { properties: { depth: { type: 'number', default: 2 } } });
+  const boss = await ask(cluster.leader, 'POST', '/v1/tokens', { body: { name: 'boss', may: 'manage' } });
+  const headers = { authorization: `Bearer ${boss.json().token}` };
+  await ask(cluster.leader, 'PUT', '/v1/tokens/anyone', { body: { may: 'read' }, headers });
+  const page = await open(t, `${cluster.leader.url}/#/c/docks?tab=schema`, { colorScheme: 'dark' });
+  await page.getByRole('row', { name: 'depth Number 2' }).waitFor();
+  await page.locator('#health').getByText('leads').waitFor(); // the rights are known
+  assert.deepEqual(await page.locator('.schema').getByRole('button').allTextContents(), ['Copy']);
+  assert.equal(await label(page, JSON_FIELD).isEditable(), false);
+  await examine(page, 'the schema of a reader');
+});
