@@ -95,33 +95,6 @@ interface Cluster {
   at: number;
 }
 
-/** What a node tells of an election, as GET /v1/cluster/events has it. */
-interface Tiding {
-  node: string;
-  number: number;
-  at: number;
-  name: string;
-  term: number | null;
-  peer: string | null;
-  text: string;
-}
-
-/** A tiding, and all nodes that tell it in the same words. */
-interface Moment extends Tiding {
-  nodes: string[];
-}
-
-/** How one term came about, and what happened in it. */
-interface Story {
-  term: number;
-  /** '' as long as nobody leads it. */
-  leader: string;
-  moments: Moment[];
-}
-
-/** Of a node, at a moment. */
-type Life = 'leader' | 'follower' | 'candidate' | 'away';
-
 interface Collection {
   name: string;
   count: number;
@@ -175,9 +148,19 @@ type Existing = 'fail' | 'replace' | 'merge';
 type Pairs = [name: string, value: string][];
 
 interface Route {
+  /** Without it, the view is the collection, or else the cluster. */
+  view?: ViewName;
   collection?: string;
   id?: string;
   query: Pairs;
+}
+
+type ViewName = 'data' | 'cluster' | 'activity' | 'tokens' | 'backups';
+
+/** A view or a tab. It keeps itself up to date until it is closed. */
+interface View {
+  element: HTMLElement;
+  close(): void;
 }
 
 /** Of a JSON text. */
