@@ -10,7 +10,8 @@ import { Proposal } from './proposal.js';
 import { askSchema, firstDocuments } from './schema_requests.js';
 
 const FIELDS_MAX = 200;
-const TEXT_LENGTH_MAX = 20000; // of a string that gets an input
+/** Each key in a form rewrites the whole text. Without a schema, a longer document therefore gets no form. */
+const GUESSED_LENGTH_MAX = 50000;
 const NO_NUMBER = 'Enter a number, such as 12 or 1234.50.';
 const NO_TIME = 'Complete this date or time, or clear all its parts.';
 /** By format: the type of the input, the part of a string that it shows, and what follows that part in a new value.
@@ -35,7 +36,9 @@ export async function formFor(editor, opened) {
   const origin = found?.headers.has('Coracle-Table') ? 'table' : 'schema';
   if (found) return rules.properties?.size ? new DocumentForm(rules, origin, editor) : undefined;
 
-  const [text, others] = await Promise.all([opened, firstDocuments(editor.collection, request)]);
+  const text = await opened;
+  if (text && text.length > GUESSED_LENGTH_MAX) return undefined;
+  const others = await firstDocuments(editor.collection, request);
   const proposal = new Proposal();
   if (text) proposal.add(read(text)); // first, so that the form has its order
   for (const other of others) proposal.add(other);
@@ -47,7 +50,6 @@ export async function formFor(editor, opened) {
 function inputKindOf({ rules, value }) {
   const kinds = rules.types.map((type) => (type === 'integer' ? 'number' : type));
   const isEmpty = !value || value.source === 'null';
-  if ((value?.source.length ?? 0) > TEXT_LENGTH_MAX) return undefined;
   return ['string', 'number'].find((kind) => kinds.includes(kind) && (isEmpty || value.kind === kind));
 }
 

@@ -8,7 +8,7 @@ import { formFor } from './document_form.js';
 import { button, fill, make, refresh } from './dom.js';
 import { conflictsOf, editsOf, withEdits, withLineBreaks } from './edits.js';
 import { onChange } from './feed.js';
-import { compact, inLines, read, withField } from './json.js';
+import { compact, inLines, inLongLines, read, withField } from './json.js';
 import { JsonField } from './json_field.js';
 import { count } from './list.js';
 import { here } from './nodes.js';
@@ -23,11 +23,16 @@ import { tellUndo } from './undo_line.js';
 const NEW = '{\n  \n}';
 const WAITING_MS = 1500; // without a word
 const ROUNDING_MS = 2000; // a node tells the time to live in whole seconds
-const LARGE_LENGTH = 50000; // the form follows a longer text only after a pause in typing
+const LINES_MAX = 10000; // a browser's work for each key grows with the lines of a text area
 const CONFLICTS_NAMED_MAX = 5;
 
 /** As it is edited. @param {string} text */
-const inField = (text) => (text.includes('\n') ? text : inLines(read(text)));
+function inField(text) {
+  if (text.includes('\n')) return text;
+  const document = read(text);
+  const usual = inLines(document);
+  return usual.split('\n', LINES_MAX).length < LINES_MAX ? usual : inLongLines(document);
+}
 
 /** @param {number} ms */
 const timeText = (ms) => new Date(ms).toLocaleString('en-GB');
@@ -56,8 +61,7 @@ export class Editor {
     this.window.mayLeave = () => this.mayLeave();
     this.window.hasUnsaved = () => this.isDirty;
     this.field = new JsonField('The document as JSON', () => this.look());
-    this.field.text.addEventListener('input', () => this.followTyping());
-    this.isFormBehind = false;
+    this.field.text.addEventListener('input', () => this.showForm());
     this.links = make('ul', { class: 'links', 'aria-label': 'Documents that this one names' });
     this.about = make('p', { class: 'about', role: 'status' });
     /** Apart from `about`, since a busy document would replace each message there at once. */
@@ -159,15 +163,8 @@ export class Editor {
     else this.say('This document does not exist. Save creates it.');
   }
 
-  /** A form that is behind the text must not write into it. */
-  followTyping() {
-    if (!this.form || this.field.value.length <= LARGE_LENGTH) this.showForm();
-    else this.isFormBehind = this.form.fields.disabled = true;
-  }
-
   /** After the text has changed in another way than by the form. */
   showForm() {
-    this.isFormBehind = false;
     this.lastSet = undefined;
     this.form?.mistyped.clear();
     this.form?.show();
@@ -242,7 +239,6 @@ export class Editor {
 
   /** After each pause in typing. */
   look() {
-    if (this.isFormBehind) this.showForm();
     this.showCurl();
     this.showLinks().catch(() => {}); // the last links stay
     this.theirs.mark();

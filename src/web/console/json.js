@@ -220,3 +220,23 @@ export function inLines(value, indent = '') {
   );
   return `{\n${members.join(',\n')}\n${indent}}`;
 }
+
+const LONG_LINE = 500;
+
+/** In long lines: a short value stays whole, and shares its line with its neighbours.
+ * @param {Value} value @param {string} [indent] @returns {string} */
+export function inLongLines(value, indent = '') {
+  if (value.source.length <= LONG_LINE || !(value.items || value.members)) return compact(value);
+  const deeper = `${indent}  `;
+  const parts = value.items?.map((item) => inLongLines(item, deeper)) ??
+    Array.from(value.members ?? [], ([name, of]) => `${JSON.stringify(name)}: ${inLongLines(of, deeper)}`);
+  /** @type {string[]} */
+  const lines = [];
+  for (const part of parts) {
+    const last = lines.length - 1;
+    if (last >= 0 && lines[last].length + part.length <= LONG_LINE) lines[last] += `, ${part}`;
+    else lines.push(deeper + part);
+  }
+  const [open, close] = value.items ? '[]' : '{}';
+  return `${open}\n${lines.join(',\n')}\n${indent}${close}`;
+}

@@ -6,7 +6,7 @@ import { readFileSync } from 'node:fs';
 import { test } from 'node:test';
 import { ask } from '../lib/client.js';
 import { withCluster } from '../lib/cluster.js';
-import { button, dialog, editor, LIMIT_MS, open, press, row, runLine, see, shows, type } from './browser.js';
+import { button, dialog, editor, LIMIT_MS, open, pick, press, row, runLine, see, shows, type } from './browser.js';
 
 const cluster = withCluster();
 const ITEMS = '/v1/collections/items';
@@ -143,6 +143,20 @@ test('JSON has colours, and a mistake is shown far down in the largest document'
   assert.equal(await editor(page).evaluate((area) => area.value.substr(area.selectionStart, 4)), 'null');
 });
 
+test('a document with very many values gets long lines, and keeps its bytes', { timeout: LIMIT_MS }, async (t) => {
+  const text = `{"id":"many", "n":1,"points":[${Array.from({ length: 12000 }, (_, n) => `${n}.0`)}]}`;
+  await put('many', text);
+  const page = await open(t, `${cluster.leader.url}/#/c/items/many`);
+  await see(page, /As of revision/);
+  const shown = await editor(page).inputValue();
+  assert.ok(shown.split('\n').length < 300);
+  await editor(page).evaluate((area, at) => area.setSelectionRange(at, at), shown.indexOf('1'));
+  await page.keyboard.type('2');
+  await press(page, 'Save');
+  await see(page, 'Saved many.');
+  assert.equal(await stored(`${ITEMS}/many`), text.replace('1', '21'));
+});
+
 test('import, export and drop', { timeout: LIMIT_MS }, async (t) => {
   const page = await open(t, `${cluster.followers[1].url}/#/c/fleet`);
   const lines = Array.from({ length: 5000 }, (_, i) => `{"id":"b${i}","n":${i}.0}`);
@@ -152,7 +166,7 @@ test('import, export and drop', { timeout: LIMIT_MS }, async (t) => {
     page
       .getByLabel('File', { exact: true })
       .setInputFiles({ name, mimeType: 'text/plain', buffer: Buffer.from(text) });
-  await press(page, 'Import');
+  await pick(page, 'Import');
   await choose('fleet.ndjson', lines.join('\n'));
   await press(page.getByRole('dialog'), 'Import');
   await page.getByText('5,000 documents read: 4,998 new, 2 rejected.').waitFor();
@@ -176,14 +190,14 @@ test('import, export and drop', { timeout: LIMIT_MS }, async (t) => {
 
   await page.goto(`${cluster.followers[1].url}/#/c/fleet?n:lt=3`);
   await button(page, 'Remove: n is less than 3').waitFor();
-  await press(page, 'Export');
+  await pick(page, 'Export');
   const [download] = await Promise.all([page.waitForEvent('download'), press(page, 'Download')]);
   assert.equal(download.suggestedFilename(), 'fleet.ndjson');
   const exported = readFileSync(await download.path(), 'utf8');
   assert.match(exported, /^\{"id":"[0-9A-Z]{26}","n": 1\}\n\{"id":"b1","n":1\.0\}\n$/);
 
   await press(page, 'Remove: n is less than 3'); // a part of a collection has no Drop
-  await press(page, 'Drop');
+  await pick(page, 'Drop');
   await type(page, 'Type the collection name to confirm', 'fleets');
   await press(page, 'Drop it');
   await page.getByText('The name does not match').waitFor();

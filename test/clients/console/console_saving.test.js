@@ -10,7 +10,7 @@ import { read } from '../../../src/web/console/json.js';
 import { ask } from '../lib/client.js';
 import { withCluster } from '../lib/cluster.js';
 import { examine } from './axe.js';
-import { button, editor, label, LIMIT_MS, open, press, see, type } from './browser.js';
+import { button, editor, label, LIMIT_MS, open, pick, press, see, type } from './browser.js';
 
 const cluster = withCluster();
 const options = { timeout: LIMIT_MS };
@@ -162,7 +162,7 @@ test('a document that is gone comes back with its expiry, or the editor says tha
 test('a merge patch does not turn an array into an object', options, async (t) => {
   await send('PUT', 'carts/c', { lines: [{ n: 1 }, { n: 2 }], years: { 2026: 1 } });
   const page = await view(t, 'carts');
-  await press(page, 'Change all 1');
+  await pick(page, 'Change all 1');
   await label(page, 'Action').selectOption('Apply a patch');
   await type(page, 'Merge patch or JSON patch', '{"lines": {"1": {"n": 3}}}');
   await press(page, 'Change 1 document');
