@@ -33,18 +33,19 @@ export function pathsIn(rows, path) {
  * for the fields that have a value in most documents. @param {Row[]} rows @param {string[]} paths */
 function unfolded(rows, paths) {
   const columns = [...paths];
+  const isUsual = (/** @type {string} */ path) => valuesAt(rows, path).length > rows.length / 2;
   const large = [];
   for (let level = 1; level < LEVELS_MAX; level++) {
     for (const path of columns.filter((column) => stepsOf(column).length === level)) {
       const inner = pathsIn(rows, path);
-      if (columns.length - 1 + inner.length > COLUMNS_MAX) large.push({ path, inner });
+      if (columns.length - 1 + inner.length > COLUMNS_MAX) large.push({ path, usual: inner.filter(isUsual) });
       else if (inner.length > 0) columns.splice(columns.indexOf(path), 1, ...inner);
     }
   }
   const spare = COLUMNS_MAX - columns.length;
-  for (const { path, inner } of large) {
-    const usual = inner.filter((field) => valuesAt(rows, field).length > rows.length / 2);
-    const shown = usual.slice(0, 1 + Math.floor(spare / large.length));
+  const sharing = large.filter(({ usual }) => usual.length > 1);
+  for (const { path, usual } of sharing) {
+    const shown = usual.slice(0, 1 + Math.floor(spare / sharing.length));
     if (shown.length > 1) columns.splice(columns.indexOf(path), 1, ...shown);
   }
   return columns;

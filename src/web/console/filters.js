@@ -35,7 +35,9 @@ export class Filters {
       'aria-label': 'Search for an id or text',
       placeholder: 'Search, or filter: field = value',
       autocapitalize: 'off',
-      onkeydown: (/** @type {KeyboardEvent} */ { key, isComposing }) => key === 'Enter' && !isComposing && this.addTyped(),
+      onkeydown: (/** @type {KeyboardEvent} */ event) => {
+        if (event.key === 'Enter' && !event.isComposing) this.addTyped(event);
+      },
       onfocus: () => this.offerTyped(),
       onchange: () => this.applySearch(), // before a button acts on the list
       oninput: () => {
@@ -66,7 +68,8 @@ export class Filters {
     const toggle = iconButton('filter', 'Filter', flip, { class: 'quiet toggle', 'aria-expanded': 'false' });
     // The search box keeps the focus. Leaving it would search for the condition as a text.
     const onmousedown = (/** @type {Event} */ event) => event.preventDefault();
-    this.offer = make('p', { class: 'typed', role: 'status', onmousedown, onclick: () => this.addTyped() });
+    this.offer = make('p', { class: 'typed', role: 'status', onmousedown });
+    this.offer.addEventListener('click', (event) => this.addTyped(event));
     const box = make('div', { class: 'search-box' }, icon('search'), this.chips, this.search, this.offer, toggle);
     /** The view puts its buttons here, beside the search. */
     this.tools = make('div', { class: 'actions' });
@@ -89,9 +92,11 @@ export class Filters {
     return condition !== undefined;
   }
 
-  addTyped() {
+  /** @param {Event} event */
+  addTyped(event) {
     const condition = typedCondition(this.search.value, this.fields);
     if (!condition) return;
+    event.preventDefault(); // Enter would search for it as a text
     const mistake = this.mistakeIn(condition);
     fill(this.offer, mistake);
     if (mistake) return;

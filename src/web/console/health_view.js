@@ -42,7 +42,7 @@ export function showHealth() {
   onCluster(({ health, leader, answers, at }) => {
     document.body.dataset.health = health.verdict;
     badge.disabled = false;
-    const leads = leader && make('small', {}, `${leader.name} leads`);
+    const leads = leader && make('small', {}, `leader: ${leader.name}`);
     refresh(badge, make('b', { class: 'verdict' }, health.verdict), ' ', leads);
     showDetails();
     const since = `No node answers. This data is from ${timeOf(new Date(at))}. The console keeps trying to reconnect.`;

@@ -90,7 +90,7 @@ function indexEntry(index, nodes) {
   return make(
     'li',
     {},
-    make('div', {}, make('code', {}, member), make('small', {}, kind)),
+    make('div', {}, member === WORDS ? make('b', {}, 'All text') : make('code', {}, member), make('small', {}, kind)),
     make('ul', { class: 'states' }, ...nodes.map((node) => stateOn(index, node))),
     may('write', collection) && removeButton(`Remove ${titleOf(member)}`, () => openRemoval(index), key),
   );

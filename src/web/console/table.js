@@ -73,8 +73,11 @@ export class DocumentTable {
     const next = sort === up ? down : sort === down ? '' : up;
     // The parents of a nested field stand above its name, which keeps the column narrow.
     const name = title.startsWith('/') ? title : stepsOf(path).at(-1) || title;
-    const press = button(name, () => this.acts.sort(next), { title, 'aria-label': title, 'data-key': `sort ${up}` });
-    if (name !== title) press.prepend(make('small', {}, title.slice(0, -name.length)));
+    const press = button(name, () => this.acts.sort(next), { title, 'data-key': `sort ${up}` });
+    if (name !== title) {
+      press.prepend(make('small', {}, title.slice(0, -name.length)));
+      set(press, { 'aria-label': title });
+    }
     const about = { scope: 'col', 'aria-sort': order, class: this.numeric.has(path) && 'numeric' };
     return make('th', about, press, this.unfoldButton(path, title, pathsIn(rows, path)));
   }

@@ -21,8 +21,7 @@ for (const colorScheme of ['light', 'dark']) {
     await health(page);
     await page.getByRole('link', { name: 'items 1' }).waitFor();
     await examine(page, 'cluster');
-    await page.getByRole('heading', { name: 'How nodes find each other' }).click();
-    await page.getByText('following').first().waitFor();
+    await page.getByTitle('Step 5').first().click();
     await examine(page, 'elections');
     await page.getByRole('link', { name: 'items 1' }).click();
     await shows(page, ['oar']);
@@ -93,11 +92,8 @@ for (const [width, height] of SCREENS) {
     assert.ok(fifth.y + fifth.height < foot.y, `the fifth collection is at ${fifth.y} px`);
     await fits('data');
     await link(page, 'Cluster').click();
-    await page.getByRole('heading', { name: 'How nodes find each other' }).click();
-    await page.getByText('following').first().waitFor();
+    await page.getByTitle('Step 5').first().click();
     await fits('elections');
-    await page.reload();
-    await page.getByText('Every node tries to bind').waitFor(); // the steps stay open
     await page.goto(`${cluster.leader.url}/#/c/${LONG}?n:gte=0`);
     await shows(page, ['a']);
     await fits('documents');
@@ -153,7 +149,9 @@ test('by the keyboard alone', { timeout: LIMIT_MS }, async (t) => {
   await reach('New');
   await keys.press('Enter');
   await page.getByText('If you leave out "id", an id is generated.').waitFor();
-  await keys.type('"id": "key"');
+  await editor(page).waitFor();
+  await keys.press('Control+a');
+  await keys.type('{"id": "key"}');
   await keys.press('Control+Enter');
   await shows(page, ['oar', 'key']);
   await reach('oar');

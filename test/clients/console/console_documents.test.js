@@ -121,7 +121,8 @@ test('finding one document, and its nested fields', { timeout: LIMIT_MS }, async
   await press(page, 'shop.name');
   await shows(page, ['a, "b"', '7', '007']);
   await press(page, 'Columns');
-  for (const name of ['shop.at.city', 'shop.v1.0', 'tags', 'lines', 'note']) await label(page, name).uncheck();
+  for (const name of ['shop.at.city', 'shop.v1.0', 'tags', 'lines', 'note'])
+    await label(label(page, 'Columns'), name).uncheck();
   await pick(page, 'Export');
   const [download] = await Promise.all([page.waitForEvent('download'), press(page, 'Download as CSV')]);
   const lines = readFileSync(await download.path(), 'utf8').split('\r\n').slice(1);

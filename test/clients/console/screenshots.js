@@ -2,7 +2,7 @@
 //
 //     SCREENSHOTS=FOLDER [ONLY='tokens-390'] [DATA=FOLDER] run.sh BUILD console/screenshots.js
 //
-// ONLY is a regular expression for the files' names. The last file, readme.png, is the README's docs/console.png.
+// ONLY is a regular expression for the files' names. readme.png is the README's docs/console.png.
 // Each JSON or CSV file in DATA is imported as a collection, and gets pictures too.
 
 import { execFileSync } from 'node:child_process';
@@ -11,7 +11,7 @@ import { join, parse } from 'node:path';
 import { test } from 'node:test';
 import { ask } from '../lib/client.js';
 import { withCluster } from '../lib/cluster.js';
-import { health, label, open, pick, press, see, tab, type } from './browser.js';
+import { button, health, label, open, pick, press, see, tab, type } from './browser.js';
 import { fillHelpDesk } from './help_desk.js';
 import { fillOrders } from './orders.js';
 
@@ -19,7 +19,7 @@ const SCREENS = [[1366, 768], [390, 844]]; // prettier-ignore
 const folder = process.env.SCREENSHOTS;
 const only = new RegExp(process.env.ONLY ?? '');
 const files = process.env.DATA ? readdirSync(process.env.DATA) : [];
-const cluster = withCluster();
+const cluster = withCluster([], { elections: true });
 
 const REPLY_SCHEMA = {
   type: 'object',
@@ -35,7 +35,8 @@ const REPLY_SCHEMA = {
 
 /** By name: the view's address behind #, and what is done there before the picture is taken. */
 const VIEWS = {
-  cluster: ['/', (page) => see(page, 'up to date')],
+  cluster: ['/', (page) => page.getByTitle('Step 8').waitFor()],
+  step: ['/', (page) => page.getByTitle('Step 5').click()],
   health: ['/c/orders', (page) => see(page, 'Mast & More').then(() => page.locator('#health').click())],
   data: ['/data', (page) => see(page, '4,000 documents')],
   empty: ['/c/invoices', (page) => see(page, 'Add a document')],
@@ -96,6 +97,10 @@ const VIEWS = {
   form: ['/c/replies/r1', (page) => Promise.all(['Time spent', 'tickets/17'].map((text) => see(page, text)))],
   indexes: ['/c/tickets', (page) => tab(page, 'Indexes').then(() => see(page, 'compound'))],
   schema: ['/c/tickets', (page) => tab(page, 'Schema').then(() => see(page, 'no schema'))],
+  proposal: ['/c/tickets?tab=schema', (page) => press(page, 'Propose a table').then(() => see(page, 'It fits'))],
+  fields: ['/c/replies?tab=schema', (page) => button(page, 'Add field').waitFor()],
+  'add-field': ['/c/replies?tab=schema', (page) => press(page, 'Add field')],
+  'new-search': ['/c/tickets?tab=indexes', (page) => press(page, 'New ranked search')],
   duplicates: [
     '/c/tickets',
     async (page) => {
@@ -125,6 +130,8 @@ const VIEWS = {
 for (const { name } of files.map(parse))
   VIEWS[`own-${name}`] = [`/c/${name}`, (page) => page.locator('.rows tbody tr').first().waitFor()];
 
+photograph({ 'first-steps': ['/data', (page) => see(page, 'your first collection')] }, 'healthy');
+
 test('the data', async () => {
   mkdirSync(folder, { recursive: true });
   await fillHelpDesk(cluster.leader);
@@ -144,21 +151,35 @@ test('the data', async () => {
   await ask(cluster.leader, 'GET', '/v1/collections', { headers: { accept: 'application/x-ndjson' } });
 });
 
-for (const [width, height] of SCREENS)
-  for (const colorScheme of ['light', 'dark'])
-    for (const [view, [address, prepare]] of Object.entries(VIEWS)) {
-      const name = `${view}-${width}-${colorScheme}`;
-      if (!only.test(name)) continue;
-      test(name, async (t) => {
-        const page = await open(t, `${cluster.leader.url}/#${address}`, { colorScheme, viewport: { width, height } });
-        await health(page);
-        await prepare(page);
-        await page.screenshot({ path: join(folder, `${name}.png`) });
-      });
-    }
+/** Adds a test for each picture of these views. */
+function photograph(views, verdict) {
+  for (const [width, height] of SCREENS)
+    for (const colorScheme of ['light', 'dark'])
+      for (const [view, [address, prepare]] of Object.entries(views)) {
+        const name = `${view}-${width}-${colorScheme}`;
+        if (!only.test(name)) continue;
+        test(name, async (t) => {
+          const page = await open(t, `${cluster.leader.url}/#${address}`, { colorScheme, viewport: { width, height } });
+          await health(page, verdict);
+          await prepare(page);
+          await page.screenshot({ path: join(folder, `${name}.png`) });
+        });
+      }
+}
+
+photograph(VIEWS, 'healthy');
 
 test('readme', { skip: !only.test('readme') }, async (t) => {
   const page = await open(t, `${cluster.leader.url}/#/c/orders?total:gte=50&sort=-id`, { viewport: { width: 1280, height: 687 } });
   await Promise.all([/^healthy/, /\d of 4,000 documents/, 'Mast & More'].map((text) => see(page, text)));
   await page.screenshot({ path: join(folder, 'readme.png') });
 });
+
+test('the leader dies', () => cluster.tell('kill', cluster.leader.name));
+photograph({ failover: VIEWS.cluster, attention: VIEWS.health }, 'attention');
+
+test('the cluster is closed', async () => {
+  await ask(cluster.leader, 'POST', '/v1/tokens', { body: { name: 'admin', may: 'manage' } });
+  await ask(cluster.leader, 'PUT', '/v1/tokens/anyone', { body: { may: 'nothing' } });
+});
+photograph({ 'sign-in': ['/', (page) => label(page, 'Token').waitFor()] }, 'closed');

@@ -1,0 +1,176 @@
+// The frame around the views, and a collection's bar, tabs, menu and columns. Addresses of earlier versions still work.
+
+import assert from 'node:assert/strict';
+import { execFileSync } from 'node:child_process';
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { test } from 'node:test';
+import { withCluster } from '../lib/cluster.js';
+import { examine } from './axe.js';
+import { button, dialog, fillWith, health, label, LIMIT_MS, link, menuItem, menuItems } from './browser.js';
+import { open, press, see, shows, tab, type } from './browser.js';
+
+const cluster = withCluster();
+const OPTIONS = { timeout: LIMIT_MS };
+const SEARCH = 'Search for an id or text';
+const MARKUP = '<img src=x>';
+
+const visit = (t, address, options) => open(t, `${cluster.leader.url}/#${address}`, options);
+const heading = (page, name) => page.getByRole('heading', { name, exact: true, level: 1 }).waitFor();
+const hasFocus = (control) => control.evaluate((element) => element === document.activeElement);
+const boats = (collection) =>
+  fillWith(cluster.leader, collection, 4, (id) => ({ id, price: 10 * id, tags: [`t${id % 2}`], note: `x=${id}` }));
+
+test('on a phone, each view is one link away, and Data leads to the collections', OPTIONS, async (t) => {
+  const page = await visit(t, '/', { viewport: { width: 390, height: 844 }, colorScheme: 'dark' });
+  const main = page.getByRole('main');
+  for (const name of ['Activity', 'Tokens', 'Cluster', 'Backups', 'Data']) {
+    await link(page, name).press('Enter');
+    await heading(page, name);
+    assert.deepEqual(await page.locator('#views [aria-current]').allTextContents(), [name]);
+    assert.equal(await page.title(), `${name} · Coracle`);
+    assert.ok(await hasFocus(link(page, name)));
+  }
+  await see(main, 'Name your first collection');
+  await type(main, 'New collection', 'canoes');
+  await page.keyboard.press('Enter');
+  await button(page, 'Import a file').waitFor();
+  await Promise.all(['canoes', 'kayaks'].map(boats));
+  await page.goBack();
+  await see(main, '8 documents in 2 collections');
+  await examine(page, 'the collections');
+  await type(page, 'Find a collection', 'KAY');
+  await main.getByRole('link').click();
+  await heading(page, 'kayaks');
+});
+
+test('the addresses of earlier versions', OPTIONS, async (t) => {
+  await boats('tokens');
+  await fillWith(cluster.leader, 'data', 1, () => ({ id: 'schema', tab: 'indexes' }));
+  const page = await visit(t, '');
+  const go = (address) => page.goto(`${cluster.leader.url}/#${address}`);
+  const views = { '/': 'Cluster', '/tokens': 'Tokens', '/unknown': 'Cluster', '/activity': 'Activity', '/c/%': 'Cluster' };
+  for (const [address, name] of Object.entries(views)) {
+    await go(address);
+    await heading(page, name);
+  }
+  await go('/c/tokens?price:lt=40&sort=-price&offset=1&columns=id,price&group=note&sum=price&q=x&text=all');
+  await shows(page, ['2', '1']);
+  await see(page, 'sum of price');
+  assert.deepEqual(await page.locator('.rows thead th').allTextContents(), ['id', 'price']);
+  await go('/c/data/schema?tab:eq=indexes&tab=unknown'); // these names mean a collection, a document and a field
+  await see(dialog(page), 'As of revision');
+  await press(page, 'Close');
+  await link(page, 'schema').waitFor();
+});
+
+test('conditions are typed into the search box, and tabs keep them', OPTIONS, async (t) => {
+  await boats('typed');
+  const page = await visit(t, '/c/typed?q=x');
+  const enter = (text) => type(page, SEARCH, text).then(() => page.keyboard.press('Enter'));
+  await shows(page, ['1', '2', '3', '4']);
+  await enter('x=2'); // there is no field x
+  await shows(page, ['2']);
+  await enter('price > 12,50');
+  await see(page, '12,50 is not a number.');
+  await type(page, SEARCH, `note ~ ${MARKUP}`);
+  await see(page, `Press Enter to filter: note contains ${MARKUP}`);
+  await enter('price >= 20');
+  await shows(page, ['2', '3', '4']);
+  await type(page, SEARCH, 'tags=t0');
+  await page.getByText('Press Enter to filter').click();
+  await shows(page, ['2', '4']);
+  assert.match(page.url(), /typed\?price:gte=20&tags:contains=t0$/);
+
+  await tab(page, 'Indexes');
+  await page.reload();
+  await see(page, 'This collection has no indexes');
+  assert.equal(await button(page, 'More actions').count(), 0, 'no action depends on filters that are not shown');
+  await tab(page, 'Documents');
+  await see(page, '2 of 4 documents');
+  await link(page, '4').click();
+  await page.waitForURL(/typed\/4\?price:gte=20&tags:contains=t0$/);
+});
+
+test('the menu and the health open and close by the keyboard', OPTIONS, async (t) => {
+  await boats('menu');
+  const page = await visit(t, '/c/menu');
+  const keys = page.keyboard;
+  await shows(page, ['1', '2', '3', '4']);
+  await button(page, 'New').waitFor();
+  await button(page, 'More actions').focus();
+  const steps = [['ArrowDown', 'Import'], ['ArrowUp', 'Drop'], ['ArrowUp', 'Change all 4'], ['Home', 'Import'], ['End', 'Drop']];
+  for (const [key, name] of steps) {
+    await keys.press(key);
+    assert.ok(await hasFocus(menuItem(page, name)), `${key} leads to ${name}`);
+  }
+  const colour = (name) => menuItem(page, name).evaluate((item) => getComputedStyle(item).color);
+  assert.notEqual(await colour('Drop'), await colour('Export'));
+  await examine(page, 'the menu');
+  await keys.press('Enter');
+  await see(dialog(page), 'will be deleted');
+  await keys.press('Escape');
+  assert.ok(await hasFocus(button(page, 'More actions')));
+  await keys.press('Enter');
+  await keys.press('Tab');
+  assert.equal(await page.getByRole('menu').count(), 0);
+
+  const before = await link(page, '1').boundingBox();
+  await label(page, 'Choose 1').check();
+  assert.deepEqual(await link(page, '1').boundingBox(), before, 'choosing moves no row');
+  assert.deepEqual(await menuItems(page), ['Import', 'Export', 'Drop']);
+
+  await health(page);
+  const [badge, details] = [page.locator('#health'), label(page, 'Health')];
+  await badge.press('Enter');
+  for (const text of ['3 voters; 1 may fail', ...cluster.nodes.map(({ url }) => new URL(url).host)]) await see(details, text);
+  await examine(page, 'the health');
+  await keys.press('Tab');
+  await keys.press('Escape');
+  assert.deepEqual([await details.isVisible(), await hasFocus(badge)], [false, true]);
+  await badge.click();
+  await details.getByRole('link').click();
+  await heading(page, 'Cluster');
+  assert.equal(await details.isVisible(), false);
+});
+
+test('a laptop shows 14 rows, with short ids and the fields of a large object', OPTIONS, async (t) => {
+  const names = Array.from({ length: 25 }, (_, n) => `f${n}`);
+  const id = (n) => `01JGFJJZ00ABCDEFGHJKMNP${100 + n}`;
+  const fields = { never: null, ...Object.fromEntries(names.map((name) => [name, 1])) };
+  await fillWith(cluster.leader, 'quakes', 20, (n) => ({ id: id(n), [MARKUP]: fields, votes: { [`user${n}`]: 1 } }));
+  const page = await visit(t, '/c/quakes', { viewport: { width: 1366, height: 768 } });
+  const headings = () => page.locator('.rows thead th').allTextContents();
+  const usual = names.slice(0, 10).map((name) => `${MARKUP}.${name}`);
+  const { width, y, height } = await link(page, id(14)).boundingBox();
+  assert.ok(y + height < (await page.locator('#curl').boundingBox()).y, `the 14th row is at ${y} px`);
+  assert.ok(width < 80, `a generated id takes ${width} px`);
+  assert.deepEqual(await headings(), ['id', ...usual, 'votes', 'more']);
+
+  await press(page, 'Show the fields of votes as columns');
+  await press(page, 'Columns');
+  await type(page, 'Find a column', 'F24');
+  await label(page, 'Columns').getByRole('checkbox').check();
+  await button(page, `${MARKUP}.f24`).waitFor();
+  const votes = Array.from({ length: 20 }, (_, n) => `votes.user${n + 1}`);
+  assert.deepEqual(await headings(), ['id', ...usual, ...votes, `${MARKUP}.f24`]);
+  assert.equal(await page.locator('img').count(), 0);
+});
+
+test('the commands under Backups work', OPTIONS, async (t) => {
+  const cwd = mkdtempSync(join(tmpdir(), 'coracle-console-'));
+  t.after(() => rmSync(cwd, { recursive: true }));
+  await boats('saved');
+  const page = await visit(t, '/backups');
+  const run = async (verb) => {
+    const line = await label(page, `The command that ${verb} a backup`).textContent();
+    return execFileSync('sh', ['-c', line.replace(/^coracle/, '"$CORACLE_BIN"')], { cwd, stdio: 'pipe' });
+  };
+  await see(page, 'No backup is known.');
+  await run('makes');
+  await run('checks');
+  await assert.rejects(run('restores'), /--existing/); // this cluster is not empty
+  await see(page, 'The last backup was made');
+  await examine(page, 'backups');
+});
