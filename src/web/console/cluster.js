@@ -43,8 +43,9 @@ let latest = {
 /** Before the first answer it has no members. */
 export const cluster = () => latest;
 
-/** @param {(cluster: Cluster) => void} listener is called about once a second */
-export const onCluster = (listener) => news.addEventListener('news', () => listener(latest));
+/** @param {(cluster: Cluster) => void} listener is called about once a second
+ * @param {AbortSignal} [signal] ends the calls */
+export const onCluster = (listener, signal) => news.addEventListener('news', () => listener(latest), { signal });
 
 /** The id of the cluster, as soon as a node has told it. @returns {Promise<string>} */
 export const clusterId = () =>

@@ -51,7 +51,8 @@ function historyOf({ own }) {
 
 /** @param {Member} member @param {Member | undefined} leader */
 function roleBadge(member, leader) {
-  if (!member.up) return make('span', { class: member.silent_since ? 'wrong' : 'unknown' }, silence(member.silent_since));
+  if (!member.up)
+    return make('span', { class: member.silent_since ? 'wrong' : 'unknown' }, silence(member.silent_since));
   const role = member === leader ? 'leader' : member.role || 'running';
   const vote = member.votes ? '' : ', without a vote';
   return make('span', { class: 'badge' }, member.standby ? 'standby' : role + vote);
@@ -71,7 +72,8 @@ function nodeRow(member, { commit, leader, members }, shown) {
   const link = make('a', { href: member.url, 'data-key': member.id }, new URL(member.url).host);
   const waiting = member.waits_for && make('span', {}, member.waits_for);
   const about = make('small', {}, link, version(member, members), waiting);
-  const cell = (/** @type {string} */ title, /** @type {Child[]} */ parts) => make('td', { 'data-title': title }, ...parts);
+  const cell = (/** @type {string} */ title, /** @type {Child[]} */ parts) =>
+    make('td', { 'data-title': title }, ...parts);
   return make(
     'tr',
     { class: member === leader && 'leader' },

@@ -3,11 +3,9 @@
 // The nodes' clocks may differ, so no time is compared. An event's place follows from the terms in its own node's log.
 // Some facts are only in the events' text. The patterns match the text of 0.6.0 too.
 
-const VOTING = ['candidate', 'voted', 'refused_vote', 'got_vote'];
-export const HANDSHAKE = /** @type {const} */ (['step_4', 'step_5', 'step_6', 'step_7']);
+import { byName } from './written.js';
 
-/** @param {NodeEvent} event */
-export const isHandshake = ({ name }) => HANDSHAKE.some((step) => step === name);
+const VOTING = ['candidate', 'voted', 'refused_vote', 'got_vote'];
 
 /** @param {NodeEvent[]} events @param {string[]} names */
 const has = (events, ...names) => events.some(({ name }) => names.includes(name));
@@ -46,12 +44,14 @@ function withTerms(log) {
   });
 }
 
-/** Splits a follower's events wherever it searches again after a complete handshake. @param {TermEvent[]} events */
-function splitSearches(events) {
+/** Splits a follower's events wherever it searches again after a complete handshake with the leader.
+ * @param {TermEvent[]} events @param {string} leader */
+function splitSearches(events, leader) {
   /** @type {TermEvent[][]} */
   const searches = [[]];
   for (const event of events) {
-    if (isSearch(event) && has(searches[searches.length - 1], 'step_7')) searches.push([]);
+    const isComplete = searches[searches.length - 1].some(({ name, peer }) => name === 'step_7' && peer === leader);
+    if (isComplete && isSearch(event)) searches.push([]);
     searches[searches.length - 1].push(event);
   }
   return searches;
@@ -60,15 +60,17 @@ function splitSearches(events) {
 /** Whether a follower's first known search began with a start or a return, and had no part in the election.
  * @param {TermEvent[]} search @param {number} term */
 function missedElection(search, term) {
+  if (!has(search, 'following', 'step_5')) return false;
   // All nodes start in term 1. Only a restarted node knows the members before its first step.
   if (term === 1) return search[0]?.name === 'members' && has(search, 'step_1');
-  return !has(search, ...VOTING) && (has(search, 'step_8') || search.some(isDeposed));
+  const wasAway = search.some(({ name, text }) => name === 'stepped_down' && !text.includes('transferred'));
+  return !has(search, ...VOTING) && (has(search, 'step_8') || wasAway);
 }
 
 /** The events of each time that a node joined the leader after the election. @param {Episode} election
  * @param {string} node */
 function joinsOf({ events, term, leader }, node) {
-  const [first, ...later] = splitSearches(events.filter((event) => event.node === node));
+  const [first, ...later] = splitSearches(events.filter((event) => event.node === node), leader);
   const joins = later.filter((search) => has(search, 'step_5'));
   const atLeader = events.filter((event) => event.node === leader && event.peer === node);
   // The leader logs one handshake with a node in a term. If the node took part in the election, it is that one.
@@ -94,7 +96,7 @@ function separateJoins(election) {
 
 /** @param {NodeEvent[][]} logs of each node @returns {Episode[]} by term, the oldest first */
 export function episodesOf(logs) {
-  const events = logs.flatMap(withTerms);
+  const events = logs.flatMap(withTerms).sort((a, b) => byName({ name: a.node }, { name: b.node }));
   /** @type {Map<number, string>} */
   const leaders = new Map();
   for (const { name, term, node, peer } of events) {
@@ -107,7 +109,8 @@ export function episodesOf(logs) {
   if (events.length > 0 && !leaders.has(lastTerm)) terms.push(lastTerm);
   // A term that nobody has won is part of the next election. Term 0 means that a node's log names no term.
   return terms.flatMap((term, n) => {
-    const own = events.filter((event) => event.term === term || (event.term < term && event.term > (terms[n - 1] ?? 0)));
+    const before = terms[n - 1] ?? 0;
+    const own = events.filter((event) => event.term === term || (event.term > before && event.term < term));
     return separateJoins({ key: String(term), term, leader: leaders.get(term) ?? '', joiner: '', events: own });
   });
 }
@@ -122,19 +125,26 @@ function ownCause(event) {
   return { kind: 'transfer', former, successor, event, text };
 }
 
-/** Why there was an election, if a node has logged that. @param {Episode} episode
- * @returns {ElectionCause | undefined} */
-export function causeOf({ events, leader, joiner }) {
-  if (joiner) return undefined;
-  const resignation = events.find((event) => event.name === 'stepped_down' && !isDeposed(event));
-  if (resignation) return ownCause(resignation);
+/** The cause as the other nodes have seen it. @param {Episode} episode @returns {ElectionCause | undefined} */
+function observedCause({ events, leader }) {
   // The winner's reason counts first, since the winner has started the election.
   for (const event of ['leading', 'following'].flatMap((wanted) => events.filter(({ name }) => name === wanted))) {
     const [, former, what] = /without a leader: (\S+) (.*)/.exec(event.text) ?? [];
-    if (!former) continue;
+    // A follower that misses its leader, and finds it again, has seen no election.
+    if (!former || former === event.peer) continue;
     if (what.startsWith('transferred'))
       return { kind: 'transfer', former, successor: leader, event, text: `${former} handed over to ${leader}` };
     return { kind: what.includes('silent') ? 'silent' : 'gone', former, event, text: `${former} ${what}` };
   }
   return undefined;
+}
+
+/** Why there was an election, if a node has logged that. @param {Episode} episode
+ * @returns {ElectionCause | undefined} */
+export function causeOf(episode) {
+  if (episode.joiner) return undefined;
+  const observed = observedCause(episode);
+  const resignation = episode.events.find((event) => event.name === 'stepped_down' && !isDeposed(event));
+  // A leader that wakes from a pause blames the voters. But the election began with its own silence.
+  return resignation && observed?.kind !== 'silent' ? ownCause(resignation) : observed;
 }

@@ -5,7 +5,6 @@ import { ACTIONS, PORT } from './election_steps.js';
 import { listed } from './election_text.js';
 import { byName, timeOf } from './written.js';
 
-const ROWS_MAX = 22; // more do not fit a laptop's screen
 const LANES_ROOMY = 5; // more need smaller labels
 
 /** How a node's lane looks below its action. @type {Partial<Record<ActionKind, string>>} */
@@ -32,9 +31,12 @@ function shortNames(names) {
   return names;
 }
 
-/** Log lines, node by node. @param {NodeEvent[]} events */
-export function logLines(events) {
-  const sorted = events.toSorted((a, b) => byName({ name: a.node }, { name: b.node }) || a.number - b.number);
+/** Log lines, node by node. @param {NodeEvent[]} events @param {string[]} senders whose lines come first */
+export function logLines(events, senders) {
+  const rank = (/** @type {NodeEvent} */ { node }) => (senders.includes(node) ? 0 : 1);
+  const sorted = events.toSorted(
+    (a, b) => rank(a) - rank(b) || byName({ name: a.node }, { name: b.node }) || a.number - b.number,
+  );
   const lines = sorted.map(({ node, time, text }) => {
     const date = new Date(time);
     const clock = `${timeOf(date)}.${String(date.getMilliseconds()).padStart(3, '0')}`;
@@ -69,10 +71,10 @@ function drawActions(row, lanes, leader) {
   const isFromLeader = lanes[from] === leader || lanes[from] === PORT;
   const sharesSender = arrows.length > 1 ? arrows[1][0] === from : isFromLeader;
   const hub = sharesSender ? from : to;
-  const neighbour = arrows.flat().some((lane) => lane > hub) ? hub + 1 : hub - 1;
+  const isLeft = arrows.flat().every((lane) => lane <= hub);
   return [
     ...arrows.map((ends) => placed(ends[0] < ends[1] ? 'lane-arrow' : 'lane-arrow leftward', ends)),
-    placed('lane-label', [hub, neighbour], label),
+    placed(isLeft ? 'lane-label leftward' : 'lane-label', [hub], label),
   ];
 }
 
@@ -81,14 +83,6 @@ function spoken(row) {
   const senders = listed(row.map(({ from }) => from));
   const receivers = listed(row.flatMap(({ to }) => to));
   return receivers ? `${ACTIONS[row[0].kind].label}, from ${senders} to ${receivers}` : senders;
-}
-
-/** Leaves out the earliest of many terms that nobody won. @param {DiagramRow[]} rows @param {Episode} episode */
-function shownRows(rows, { term }) {
-  let shown = rows;
-  for (const failed of [...new Set(rows.map(([action]) => action.term))].sort((a, b) => a - b))
-    if (shown.length > ROWS_MAX && failed < term - 1) shown = shown.filter(([action]) => action.term !== failed);
-  return shown;
 }
 
 /** @param {string[]} lanes @param {string} leader */
@@ -100,11 +94,10 @@ function laneHeads(lanes, leader) {
   return make('div', { class: 'lane-heads', 'aria-hidden': true }, port, ...heads);
 }
 
-/** @param {Episode} episode @param {DiagramRow[]} all
+/** @param {Episode} episode @param {DiagramRow[]} rows
  * @param {Set<string>} opened the keys of the rows that the user has opened; the rows keep it up to date */
-export function diagram(episode, all, opened) {
+export function diagram(episode, rows, opened) {
   const { leader, joiner } = episode;
-  const rows = shownRows(all, episode);
   const names = new Set(rows.flat().flatMap(({ from, to }) => [from, ...to]));
   const nodes = [...names].filter((name) => name !== PORT).sort((a, b) => byName({ name: a }, { name: b }));
   const lanes = names.has(PORT) ? [PORT, ...nodes] : nodes;
@@ -129,7 +122,7 @@ export function diagram(episode, all, opened) {
       make('span', { class: 'step-title' }, heading),
       make('span', { class: 'lanes', role: 'img', 'aria-label': spoken(row) }, ...drawing),
     );
-    const lines = logLines(row.flatMap(({ events }) => events));
+    const lines = logLines(row.flatMap(({ events }) => events), row.map(({ from }) => from));
     const text = make('div', { class: 'step-text' }, make('p', {}, help), lines);
     const details = make('details', { open: opened.has(key) }, summary, text);
     // The event "toggle" comes later, perhaps after the row was drawn again.
@@ -140,7 +133,6 @@ export function diagram(episode, all, opened) {
   const element = make(
     'div',
     { class: lanes.length > LANES_ROOMY ? 'sequence crowded' : 'sequence' },
-    rows.length < all.length && make('small', {}, 'Earlier terms without a winner are only in the log.'),
     laneHeads(lanes, leader),
     make('ol', { 'aria-label': 'The steps, in causal order' }, ...items),
   );

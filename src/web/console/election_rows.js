@@ -6,10 +6,32 @@
 //
 // One side's event is enough to prove a message, so the messages of a dead node are drawn too.
 
-import { causeOf, HANDSHAKE, isHandshake } from './election.js';
+import { causeOf } from './election.js';
 import { ACTIONS, PORT } from './election_steps.js';
 
 const KINDS = Object.keys(ACTIONS);
+const HANDSHAKE = /** @type {const} */ (['step_4', 'step_5', 'step_6', 'step_7']);
+
+/** The follower, if the event is part of a handshake with this leader. A former leader may still answer an ACCEPT, even
+ * that of its successor. @param {TermEvent} event @param {string} leader */
+function followerOf({ name, node, peer, text }, leader) {
+  if (!HANDSHAKE.some((step) => step === name)) return null;
+  if (node === leader) return text.includes(`follower ${peer}`) ? peer : null;
+  return (peer ?? leader) === leader ? node : null;
+}
+
+/** A voter finds the port in use at once, but logs that only after it has voted. Moves the event back to its step 1.
+ * @param {TermEvent[]} log of one node */
+function inOrderOfOccurrence(log) {
+  /** @type {TermEvent[]} */
+  const ordered = [];
+  for (const event of log) {
+    const last = ordered.findLastIndex(({ name }) => name !== 'voted' && name !== 'following');
+    const isDelayed = describe(event)?.[0] === 'taken' && ordered[last]?.name === 'step_1';
+    ordered.splice(isDelayed ? last + 1 : ordered.length, 0, event);
+  }
+  return ordered;
+}
 
 /** Steps 1 to 3 are arrows only where the nodes compete for one port.
  * @param {TermEvent} event @returns {[kind: ActionKind, from: string, to?: string] | undefined} */
@@ -60,9 +82,9 @@ class Contest {
     /** All that this node has done or heard of so far. @type {Set<NodeAction>} */
     const past = new Set();
     let isOver = false;
-    for (const event of log) {
-      const { name, node, peer, term } = event;
-      if (name === 'step_5' && [node, peer].includes(leader)) isOver = true;
+    for (const event of inOrderOfOccurrence(log)) {
+      const { name, term } = event;
+      if (name === 'step_5' && followerOf(event, leader)) isOver = true;
       const isHeard = name === 'got_vote' || name === 'following';
       const description = describe(event);
       // A node's actions after its handshake are no part of the contest, and the victory is no part of a join.
@@ -100,7 +122,7 @@ class Contest {
     while (left.length > 0) {
       const ready = left.filter(({ after }) => !left.some((other) => after.has(other)));
       // Logs can contradict each other, as when two nodes have had the same name. The page must not hang then.
-      const row = ready.length > 0 ? ready.filter((action) => sharesRow(ready[0], action)) : [left[0]];
+      const row = ready.length > 0 ? nextRow(ready, left) : [left[0]];
       rows.push(row);
       left = left.filter((action) => !row.includes(action));
     }
@@ -112,8 +134,20 @@ class Contest {
  * @param {NodeAction} first @param {NodeAction} other */
 function sharesRow(first, other) {
   if (first.kind !== other.kind || first.term !== other.term) return false;
+  if (first.kind === 'vote' || first.kind === 'refusal') return first.to[0] === other.to[0];
   if (first.kind === 'request' || first.kind === 'bound') return first === other;
-  return first.from === other.from || first.to[0] === other.to[0];
+  return true; // the other kinds have no arrow, or share the port
+}
+
+/** Chooses among the actions that may come next. A row that other nodes will join later waits if it can, so that it is
+ * drawn once. @param {NodeAction[]} ready @param {NodeAction[]} left all that are not drawn yet */
+function nextRow(ready, left) {
+  const isComplete = (/** @type {NodeAction} */ action) =>
+    left.every((other) => !sharesRow(action, other) || ready.includes(other));
+  // The victory never moves up: without the winner's log, only the table's order keeps it below the votes.
+  const choices = ready.filter(({ kind, term }) => kind !== 'leads' && term === ready[0].term);
+  const first = choices.find(isComplete) ?? ready[0];
+  return ready.filter((action) => sharesRow(first, action));
 }
 
 /** A leader that has stepped down by itself is part of the contest. @param {Episode} episode @returns {DiagramRow} */
@@ -126,16 +160,13 @@ function causeRow(episode) {
 
 /** Steps 4 to 8. @param {Episode} episode @returns {DiagramRow[]} */
 function handshakeRows({ events, leader, term }) {
-  const steps = events.filter((event) => isHandshake(event) && event.term === term);
-  const followerOf = (/** @type {TermEvent} */ { node, peer }) => {
-    if (node === leader) return peer;
-    return (peer ?? leader) === leader ? node : null;
-  };
+  const steps = events.filter((event) => event.term === term);
   // A follower does not know who gets its ACCEPT. So only an event that names the other side proves a handshake.
-  const followers = [...new Set(steps.filter(({ peer }) => peer).flatMap((event) => followerOf(event) ?? []))].sort();
+  const named = steps.filter(({ peer }) => peer).flatMap((event) => followerOf(event, leader) ?? []);
+  const followers = [...new Set(named)].sort();
   const rows = HANDSHAKE.map((kind) =>
     followers.flatMap((follower) => {
-      const own = steps.filter((event) => followerOf(event) === follower);
+      const own = steps.filter((event) => followerOf(event, leader) === follower);
       // A reply proves the request before it, whose event may be lost.
       const proof = own.find(({ name }) => name >= kind);
       if (!proof) return [];

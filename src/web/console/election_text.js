@@ -65,7 +65,8 @@ export function reasonOf(episode, rows) {
   sentences.push(splitText(term, actions));
   if (leader) {
     const votes = actions.filter((action) => action.kind === 'vote' && action.term === term && action.to[0] === leader);
-    const voters = votes.length > 0 ? `: ${listed(votes.map(({ from }) => from))} voted for it, besides ${leader} itself` : '';
+    const others = `${votes.length > 1 ? 'those' : 'that'} of ${listed(votes.map(({ from }) => from))}`;
+    const voters = votes.length > 0 ? ` with its own vote and ${others}` : '';
     sentences.push(`Node ${leader} won term ${term}${voters}.`);
   } else {
     const asking = actions.filter(({ kind }) => kind === 'preVote' || kind === 'request').map(({ from }) => from);
@@ -81,5 +82,5 @@ export function servingText(followers, settings) {
   const sentences = [...new Set(followers.map(handling))].map(
     (text) => `A write to ${listed(followers.filter((node) => handling(node) === text), 'or')} ${text}.`,
   );
-  return ['All nodes answer reads.', ...sentences].join(' ');
+  return ['Followers answer reads.', ...sentences].join(' ');
 }

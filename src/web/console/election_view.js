@@ -10,6 +10,8 @@ import { listed, reasonOf, servingText, titleOf } from './election_text.js';
 import { rights } from './rights.js';
 import { timeOf } from './written.js';
 
+const ROWS_MAX = 17; // more do not fit a laptop's screen
+
 /** When an episode took place, by the clock of one of its nodes. @param {Episode} episode */
 function dateOf({ events }) {
   const { time } = events.find(({ name }) => name === 'leading' || name === 'following') ?? events[0] ?? {};
@@ -18,7 +20,8 @@ function dateOf({ events }) {
   return date.toDateString() === new Date().toDateString() ? timeOf(date) : date.toLocaleString('en-GB');
 }
 
-/** Names the nodes that are drawn only from what others have logged. @param {Episode} episode @param {DiagramRow[]} rows */
+/** Names the nodes that are drawn only from what others have logged.
+ * @param {Episode} episode @param {DiagramRow[]} rows */
 function missingText({ events, joiner }, rows) {
   const nodes = joiner ? [joiner] : rows.flat().flatMap(({ from, to }) => (to.length > 0 ? [from, ...to] : []));
   const missing = nodes.filter((name) => name !== PORT && !events.some(({ node }) => node === name));
@@ -33,13 +36,14 @@ export class ElectionView {
     /** The rows that the user has opened. @type {Set<string>} */
     this.opened = new Set();
     this.showsLog = false;
+    this.showsFailedTerms = false;
     /** @type {Cluster | undefined} */
     this.cluster = undefined;
 
     this.heading = make('h2', { tabindex: -1 });
     this.term = make('small');
     this.reason = make('p', { class: 'election-reason' });
-    this.latest = button('Back to the latest', () => this.choose(''), { class: 'quiet' });
+    this.latest = button('Back to the latest', () => this.choose(''));
     this.logButton = button('Log', () => this.toggleLog(), { class: 'toggle' });
     this.body = make('div', { class: 'election-body' });
     const actions = make('div', { class: 'actions' }, this.latest, this.logButton);
@@ -78,6 +82,11 @@ export class ElectionView {
     this.show();
   }
 
+  toggleFailedTerms() {
+    this.showsFailedTerms = !this.showsFailedTerms;
+    this.show();
+  }
+
   show() {
     const { leader, term, answers } = this.cluster ?? {};
     const { refusal, byNode } = this.logs;
@@ -96,14 +105,14 @@ export class ElectionView {
       say(this.heading, leader ? `Node ${leader.name} leads` : 'Election');
       say(this.term, leader ? `Term ${term}` : '');
       say(this.reason, '');
-      const text = refusal || 'The nodes have no events of this election. Each keeps its last 64 events until it restarts.';
-      renew(this.body, make('p', { class: 'empty' }, text));
+      const lost = 'The nodes have no events of this election. Each keeps its last 64 events until it restarts.';
+      renew(this.body, make('p', { class: 'empty' }, refusal || lost));
       return;
     }
 
     let heading = titleOf(shown);
     if (shown === latest && leader) heading = `Node ${shown.leader} leads`;
-    else if (!shown.leader && answers) heading = 'No node leads';
+    else if (!shown.leader && answers) heading = 'No leader is known';
     say(this.heading, heading);
     this.showEpisode(shown);
   }
@@ -111,17 +120,24 @@ export class ElectionView {
   /** @param {Episode} episode */
   showEpisode(episode) {
     const rows = rowsOf(episode);
-    say(this.term, [episode.term > 0 && `Term ${episode.term}`, dateOf(episode)].filter(Boolean).join(', '));
+    // Without a winner, the term may be that of a pre-vote, and so may never begin.
+    say(this.term, [episode.leader && `Term ${episode.term}`, dateOf(episode)].filter(Boolean).join(', '));
     say(this.reason, reasonOf(episode, rows));
     if (this.showsLog) {
-      renew(this.body, logLines(episode.events), make('small', {}, 'Each time is by the clock of its own node.'));
+      const lines = logLines(episode.events, [episode.leader]);
+      renew(this.body, lines, make('small', {}, 'Each time is by the clock of its own node.'));
       return;
     }
     const serving = rows.flat().filter(({ kind }) => kind === 'serves');
     const followers = serving.map(({ from }) => from).filter((node) => node !== episode.leader);
+    // A long election begins folded to its last term.
+    const lastTerm = rows.filter(([{ term }]) => term === episode.term);
+    const isLong = rows.length > ROWS_MAX && lastTerm.length < rows.length;
+    const offer = `${this.showsFailedTerms ? 'Hide' : 'Show'} the terms that nobody won`;
     renew(
       this.body,
-      diagram(episode, rows, this.opened),
+      isLong && button(offer, () => this.toggleFailedTerms(), { class: 'link', 'data-key': 'failed terms' }),
+      diagram(episode, isLong && !this.showsFailedTerms ? lastTerm : rows, this.opened),
       serving.length > 0 && make('p', { class: 'election-result' }, servingText(followers, this.logs.followerWrites)),
       make('small', {}, 'Causes stand above their effects. Open a row for its log lines.', missingText(episode, rows)),
     );
@@ -136,7 +152,7 @@ export class ElectionView {
     const choice = make(
       'button',
       { ...attributes, onclick: () => this.choose(value) },
-      make('b', {}, !joiner && term > 0 && `Term ${term}`),
+      make('b', {}, !joiner && (episode.leader ? `Term ${term}` : 'Now')),
       make('span', {}, titleOf(episode)),
       make('small', {}, dateOf(episode)),
     );

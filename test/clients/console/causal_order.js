@@ -5,7 +5,7 @@ import assert from 'node:assert/strict';
 
 const PORT = 'UDP port';
 
-/** Runs in the page. Returns each arrow and each label on a lane as {y, what, from, to, term, lines}. */
+/** Runs in the page. Returns each arrow and each label on a lane as {y, what, from, to, lines}. */
 function measure() {
   const middle = (element) => {
     const { left, right } = element.getBoundingClientRect();
@@ -84,6 +84,7 @@ function checkLog(marks, node, log, isLeader, check) {
   for (const action of actions)
     for (const earlier of logged.filter(({ n }) => n < action.n)) {
       if (earlier.what === '4 ACCEPT' && !isLeader) continue;
+      if (action.what === '3 in use' && earlier.what === 'yes') continue; // a voter logs step 3 late, after its vote
       const isOtherFollower = isHandshake(earlier) && ![earlier.from, earlier.to].includes(action.to);
       if (isHandshake(action) && isOtherFollower) continue;
       check(earlier.y < action.y, `${node} logged ${textOf(earlier)} before ${textOf(action)}`);
@@ -94,6 +95,7 @@ function checkLog(marks, node, log, isLeader, check) {
 export function checkDiagram(marks, { leader, term, voters, logs }) {
   const check = (holds, rule) => assert.ok(holds, `term ${term}: ${rule}, in\n${marks.map(textOf).join('\n')}`);
   const above = (mark) => marks.filter(({ y }) => y < mark.y).map(textOf);
+  const below = (mark) => marks.filter(({ y }) => y > mark.y).map(textOf);
 
   const victories = marks.filter(({ what }) => what.endsWith('leader'));
   check(victories.length === 1 && victories[0].from === leader, `only ${leader} wins`);
@@ -105,8 +107,10 @@ export function checkDiagram(marks, { leader, term, voters, logs }) {
     if (what in REQUESTS) check(above(mark).includes(`${REQUESTS[what]} ${to}>${from}`), `${textOf(mark)} has a request`);
     if (what === '5 CREDENTIALS') check(from === leader && victories[0].y < mark.y, 'only the winner answers');
     if (what === '8 reads') check(above(mark).includes(`7 SAVED ${leader}>${from}`), `${from} serves after step 7`);
-    const witnesses = [from, to].filter((node) => node in logs);
-    if (what in EVENTS && witnesses.length > 0)
+    const witnesses = [from, to].filter((node, side) => node in logs && EVENTS[what]?.[side]);
+    if (what === 'vote for me' && to)
+      check(['yes', 'no'].some((reply) => below(mark).includes(`${reply} ${to}>${from}`)), `a reply proves ${textOf(mark)}`);
+    else if (witnesses.length > 0)
       check(witnesses.some((node) => placeInLog(mark, node, logs[node]) >= 0), `${textOf(mark)} was logged`);
   }
   for (const [node, log] of Object.entries(logs)) checkLog(marks, node, log, node === leader, check);

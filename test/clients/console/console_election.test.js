@@ -3,6 +3,7 @@
 //   CORACLE_ELECTIONS=50 CORACLE_BIN=BUILD/coracle node --test test/clients/console/console_election.test.js
 
 import assert from 'node:assert/strict';
+import { readFileSync } from 'node:fs';
 import { test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { ask } from '../lib/client.js';
@@ -125,26 +126,29 @@ for (let done = 0; done < ELECTIONS; done += changes.length) {
 }
 
 test('the eight steps fit the screen, and open to the log', { timeout: LIMIT_MS }, async (t) => {
-  const cluster = await startCluster(t, ['--nodes=5', '--follower-writes=redirect']);
+  const cluster = await startCluster(t, ['--nodes=5']);
   const { leader, followers } = cluster;
   const [b, c, d, e] = followers.map(({ name }) => name);
   const page = await open(t, followers[0].url, LAPTOP);
   await see(page, `Node ${leader.name} was the first to bind the UDP port, so it created the cluster.`);
-  await see(page, `A write to ${b}, ${c}, ${d} or ${e} is redirected to the leader.`);
+  await see(page, `A write to ${b}, ${c}, ${d} or ${e} is redirected to the leader, or forwarded if`);
   assert.equal((await page.locator('.step-number').allTextContents()).join(''), '122345678');
   const { y, height } = await page.locator('.election').boundingBox();
-  assert.ok(y + height <= LAPTOP.viewport.height, `the election ends at ${y + height}`);
+  assert.ok(y + height <= (await page.locator('#curl').boundingBox()).y, `the election ends at ${y + height}`);
 
   const line = page.getByText(`step 5: sent CREDENTIALS to follower ${b}`);
   assert.ok(await line.isHidden());
   await page.locator('summary', { has: page.getByTitle('Step 5') }).press('Enter');
   await line.waitFor();
+  assert.match(await page.locator('.sequence [open] li').first().textContent(), /step 5: sent/);
   await examine(page, 'an opened step');
 
   // A restart is no election, and the opened row stays open.
   await cluster.tell('kill', b);
   await cluster.tell('start', `${b} --follower-writes=forward`);
-  await see(page, `A write to ${b} is forwarded to the leader. A write to ${c}, ${d} or ${e} is redirected`);
+  await cluster.tell('kill', c);
+  await cluster.tell('start', `${c} --follower-writes=redirect`);
+  await see(page, `A write to ${b} is forwarded to the leader. A write to ${c} is redirected to the leader. `);
   assert.ok(await line.isVisible());
   await page.getByRole('button', { name: `${b} joined ${leader.name}` }).click();
   await page.getByTitle('Step 7').waitFor();
@@ -168,4 +172,69 @@ test('a lone node, before and after a restart', { timeout: LIMIT_MS }, async (t)
   await cluster.tell('kill', 'a');
   await cluster.tell('start', 'a');
   await see(page, 'Node a restarted, and found no leader. Node a won term 2.');
+});
+
+// No test can force a split vote. These events are from five real nodes of 0.6.0 with --peers and a short election
+// timeout, whose leader b was paused.
+const RECORDED = readFileSync(new URL('split_vote.ndjson', import.meta.url), 'utf8').trim().split('\n').map(JSON.parse);
+
+test('a recorded split vote of 0.6.0', { timeout: LIMIT_MS }, async (t) => {
+  const cluster = await startCluster(t, ['--nodes=5']);
+  const recordedLogs = () =>
+    Object.fromEntries(cluster.nodes.map(({ name }) => [name, RECORDED.filter(({ node }) => node === name)]));
+  const page = await open(t, 'about:blank', LAPTOP);
+  let served;
+  await page.route('**/v1/cluster/events?*', (route) => {
+    const { name } = cluster.nodes.find(({ url }) => route.request().url().startsWith(`${url}/`));
+    const events = (served[name] ?? []).map((event, n) => ({ ...event, number: n + 1 }));
+    return route.fulfill({ json: { node: name, events } });
+  });
+  /** Draws term 10 from these logs, and checks the order. */
+  const draw = async (logs) => {
+    served = logs;
+    await page.goto(cluster.leader.url);
+    await see(page, 'The vote in term 9 was split between c and d. Node e won term 10 with its own vote and those of a, c and d.');
+    await see(page, 'b joined e');
+    for (const name of Object.keys(logs).filter((node) => node !== 'b'))
+      await page.locator('.log-lines b', { hasText: name }).first().waitFor({ state: 'attached' });
+    const more = page.getByRole('button', { name: 'Show the terms that nobody won' });
+    if (await more.isVisible()) await more.click();
+    const marks = await readDiagram(page);
+    checkDiagram(marks, { leader: 'e', term: 10, voters: 5, logs });
+    return marks.map(textOf);
+  };
+
+  const complete = await draw(recordedLogs());
+  const votes = complete.filter((text) => text.startsWith('yes'));
+  assert.deepEqual(votes, ['yes a>c', 'yes e>d', 'yes a>e', 'yes c>e', 'yes d>e']);
+  assert.deepEqual(complete.filter((text) => /\bb\b/.test(text)), ['silent b']);
+  await see(page, 'is redirected, forwarded or refused, as --follower-writes says.');
+
+  await t.test('events that are no part of it change nothing, and their text stays text', async () => {
+    const logs = recordedLogs();
+    const event = (name, term, peer, text) => ({ time: logs.a[0].time, name, term, peer, text });
+    const lateAnswer = event('step_5', null, 'b', 'step 5: received CREDENTIALS from leader b: <img src=x>, term 10');
+    logs.e.splice(logs.e.findIndex(({ name }) => name === 'leading'), 0, lateAnswer);
+    const foundAgain = event('following', 10, 'e', 'after 9 ms without a leader: e was silent for 8 ms');
+    logs.a.push(event('pre_vote', 11, null, 'pre-vote'), foundAgain);
+    logs.b[0] = event('stepped_down', 8, null, 'no longer leading: 4 of 5 voters do not answer: a, c, d, e');
+    assert.deepEqual(await draw(logs), complete);
+    await press(page, 'Log');
+    await see(page, '<img src=x>');
+  });
+
+  await t.test('the followers prove the steps of a leader whose events are lost', async () => {
+    const logs = recordedLogs();
+    delete logs.e;
+    const handshakes = (marks) => marks.filter((text) => /^[4-8]/.test(text));
+    assert.deepEqual(handshakes(await draw(logs)), handshakes(complete));
+    await see(page, 'The events of e are not available');
+  });
+
+  await t.test('without events, nothing is drawn', async () => {
+    served = {};
+    await page.reload();
+    await see(page, 'The nodes have no events of this election.');
+    await page.getByRole('heading', { name: `Node ${cluster.leader.name} leads` }).waitFor();
+  });
 });
