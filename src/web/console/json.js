@@ -26,9 +26,9 @@ class Reader {
   /** @param {RegExp} pattern */
   take(pattern) {
     pattern.lastIndex = this.at;
-    const found = pattern.exec(this.text)?.[0] ?? '';
-    this.at += found.length;
-    return found;
+    const start = this.at;
+    if (pattern.test(this.text)) this.at = pattern.lastIndex;
+    return this.text.slice(start, this.at);
   }
 
   /** The next character that counts; '' at the end. */
@@ -54,7 +54,9 @@ class Reader {
     else if (first === '"') value = { kind: 'string', text: this.string() };
     else if (this.take(NUMBER)) value = { kind: 'number' };
     else value = this.word();
-    return { ...value, start, source: this.text.slice(start, this.at) };
+    value.start = start;
+    value.source = this.text.slice(start, this.at);
+    return /** @type {Value} */ (value);
   }
 
   /** @returns {{kind: 'word'}} */
@@ -142,6 +144,9 @@ export function readDocument(text) {
   return { ...value, members: value.members };
 }
 
+/** @param {string} text */
+export const isNumber = (text) => text !== '' && new Reader(text, 1).take(NUMBER) === text;
+
 /** @param {string[]} steps */
 export const pointerTo = (steps) =>
   steps.map((step) => `/${step.replaceAll('~', '~0').replaceAll('/', '~1')}`).join('');
@@ -214,4 +219,24 @@ export function inLines(value, indent = '') {
     ([name, of]) => `${deeper}${JSON.stringify(name)}: ${inLines(of, deeper)}`,
   );
   return `{\n${members.join(',\n')}\n${indent}}`;
+}
+
+const LONG_LINE = 500;
+
+/** In long lines: a short value stays whole, and shares its line with its neighbours.
+ * @param {Value} value @param {string} [indent] @returns {string} */
+export function inLongLines(value, indent = '') {
+  if (value.source.length <= LONG_LINE || !(value.items || value.members)) return compact(value);
+  const deeper = `${indent}  `;
+  const parts = value.items?.map((item) => inLongLines(item, deeper)) ??
+    Array.from(value.members ?? [], ([name, of]) => `${JSON.stringify(name)}: ${inLongLines(of, deeper)}`);
+  /** @type {string[]} */
+  const lines = [];
+  for (const part of parts) {
+    const last = lines.length - 1;
+    if (last >= 0 && lines[last].length + part.length <= LONG_LINE) lines[last] += `, ${part}`;
+    else lines.push(deeper + part);
+  }
+  const [open, close] = value.items ? '[]' : '{}';
+  return `${open}\n${lines.join(',\n')}\n${indent}${close}`;
 }
