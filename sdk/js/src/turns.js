@@ -20,6 +20,8 @@ const TICK_MS_MAX = 100;
 const EARLY_TICKS = 3; // Unlike a clock, ticks hardly advance while the whole process is held up.
 const SLOW_RUN_MS = 2; // A run of this time, plus that of three commits, makes its lines slow.
 const LAST_COMMIT_WEIGHT = 0.125; // in the usual time of a commit
+const LAST_COLLISION_WEIGHT = 0.03; // in the rate of collisions
+const EARLY_COLLISION_RATE = 0.3; // Below this rate, early turns cost more time than the runs that they save.
 const SHARERS_SEARCHED_MAX = 64; // So the start of a turn stays cheap in a long line.
 const TURN_LANES = 8;
 const WAITING_FOR_LANE = 2; // A shorter line is not worth a connection.
@@ -68,6 +70,8 @@ class Contention {
   histories = new Map();
   /** These wait or run only because of a prediction. @type {Set<Turn>} */
   early = new Set();
+  /** The share of the recent commits that have waited for the client's other transactions, or conflicted with them. */
+  collisionRate = 0;
   foreignConflictAt = -Infinity;
   commitMs = 0;
   tick = 0;
@@ -129,6 +133,7 @@ export class Turn {
   #runBegan = now();
   #runMs = 0;
   #conflicts = 0;
+  #hasCollided = false;
   #lostMs = 0; // in runs that have conflicted, and in pauses
 
   /** @param {{retrySeconds: number}} db @param {AbortSignal} [signal] @param {Function} [work] the program's */
@@ -145,12 +150,13 @@ export class Turn {
     return this.#all.lines.size > 0;
   }
 
-  /** Takes an early turn in the first run, if the transaction is expected to write. With `takesLane`, the caller sends
-   *  the reads with the returned options. @param {Map<string, Read>} reads by their keys
-   *  @returns {Promise<Options | undefined>} */
+  /** Takes an early turn in the first run, if the transaction is expected to write and to collide. With `takesLane`,
+   *  the caller sends the reads with the returned options.
+   *  @param {Map<string, Read>} reads by their keys @returns {Promise<Options | undefined>} */
   async beforeReads(reads, { takesLane = false } = {}) {
     const changes = this.#mayBeEarly && this.#predictor.predict(reads);
-    const modes = changes && this.#modesFor(...changes);
+    if (!changes || this.#all.collisionRate < EARLY_COLLISION_RATE) return undefined;
+    const modes = this.#modesFor(...changes);
     if (!modes) return undefined;
     this.#takesLane = takesLane;
     this.#all.early.add(this);
@@ -210,7 +216,8 @@ export class Turn {
     if (isWider) modes.set(path, 'exclusive');
 
     const isOwnConflict = (this.#all.writtenAt.get(path) ?? -1) >= this.#runBegan;
-    if (!isOwnConflict) this.#all.foreignConflictAt = now();
+    if (isOwnConflict) this.#hasCollided = true;
+    else this.#all.foreignConflictAt = now();
     const isKept = (/** @type {Line} */ line) => line.running.length === 1 && modes.has(line.key);
     const keepsTurn = modes.size === this.#lines.length && this.#lines.every(isKept);
     const hasWaited = !keepsTurn && (await this.#take(modes));
@@ -225,7 +232,9 @@ export class Turn {
     const [all, time] = [this.#all, now()];
     if (all.writtenAt.size > RECENT_WRITES_MAX) all.writtenAt.clear();
     for (const path of paths) all.writtenAt.set(path, time);
-    if (this.#isRunning) all.commitMs += (time - this.#runBegan - this.#runMs - all.commitMs) * LAST_COMMIT_WEIGHT;
+    if (!this.#isRunning) return;
+    all.commitMs += (time - this.#runBegan - this.#runMs - all.commitMs) * LAST_COMMIT_WEIGHT;
+    all.collisionRate += (Number(this.#hasCollided) - all.collisionRate) * LAST_COLLISION_WEIGHT;
     for (const line of this.#lines) {
       line.succeededAt = time;
       line.succeededTick = all.tick;
@@ -325,6 +334,7 @@ export class Turn {
   async #take(modes) {
     this.#moveTo(modes);
     if (this.#isRunning) return false;
+    this.#hasCollided = true;
     const [lines, began, signal, isEarly] = [this.#lines, now(), this.#signal, this.#all.early.has(this)];
     signal?.throwIfAborted();
     const unlink = signal && onAbort(signal, () => this.#wake());

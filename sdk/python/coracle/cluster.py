@@ -93,6 +93,8 @@ class _Cluster:
         self._contention: WeakValueDictionary[object, Any] = WeakValueDictionary()  # turns.py keeps its lines here.
         self._written_at: dict[str, float] = {}  # turns.py notes the latest commits here, by their paths.
         self._histories: dict[object, Any] = {}  # predictions.py notes here what transactions have changed.
+        # The share of the recent commits that have waited for the client's other transactions, or conflicted with them.
+        self._collision_rate = 0.0
         self._old_form_ends_at = 0.0  # Until then, snapshot.py avoids content etags.
         self._set_up()
         self._leader_search = _LeaderSearch(self._nodes, self._runtime, self._transport.exchange)

@@ -28,6 +28,8 @@ _TICK_SECONDS_MAX = 0.1
 _EARLY_TICKS = 3  # Unlike a clock, ticks hardly advance while the whole process is held up.
 _SLOW_RUN_SECONDS = 0.002  # A run of this time, plus that of three commits, makes its lines slow.
 _LAST_COMMIT_WEIGHT = 0.125  # in the usual time of a commit
+_LAST_COLLISION_WEIGHT = 0.03  # in the rate of collisions
+_EARLY_COLLISION_RATE = 0.3  # Below this rate, early turns cost more time than the runs that they save.
 _SHARERS_SEARCHED_MAX = 64  # So the start of a turn stays cheap in a long line.
 _PAUSE_RUNS_MAX = 64
 _PAUSE_SECONDS_MAX = 0.25
@@ -191,7 +193,7 @@ class _Turn:
     def __init__(self, db: _Cluster, function: object = None) -> None:
         scope = os.getpid() if isinstance(db, _Blocking) else _running_loop()
         self._all: _Contention = db._contention.get(scope) or db._contention.setdefault(scope, _Contention(db))
-        self._runtime, self._written_at = db._runtime, db._written_at
+        self._db, self._runtime, self._written_at = db, db._runtime, db._written_at
         self._predictor = _Predictor(db._histories, function)
         self.ticket, self.ends_at = next(_tickets), 0.0
         self.lines: list[_WaitingLine] = []  # It waits or runs in these.
@@ -205,6 +207,7 @@ class _Turn:
         self._run_began, self._run_seconds = time.monotonic(), 0.0
         self._deadline = self._run_began + db.retry_seconds
         self._conflicts = 0
+        self._has_collided = False
         self._lost_seconds = 0.0  # in runs that have conflicted, and in pauses
 
     def __lt__(self, other: _Turn) -> bool:
@@ -218,10 +221,12 @@ class _Turn:
             self.leave()
 
     async def before_reads(self, reads: Mapping[str, Document]) -> None:
-        """Takes an early turn in the first run, if the transaction is expected to write."""
+        """Takes an early turn in the first run, if the transaction is expected to write and to collide."""
         with self._all.mutex:
             changes = self._predictor.predict(reads) if self._may_be_early else None
-            if not (modes := changes and self._modes_for(*changes)):
+            if not changes or self._db._collision_rate < _EARLY_COLLISION_RATE:
+                return
+            if not (modes := self._modes_for(*changes)):
                 return
             self.is_early = True
             started = None if self._all.extend(self, modes) else self._enter(modes)
@@ -255,6 +260,7 @@ class _Turn:
             return False
         self._conflicts += 1
         is_own_conflict = self._written_at.get(path, -1) >= self._run_began
+        self._has_collided = self._has_collided or is_own_conflict
         is_wider = self._conflicts % 3 == 0 and path != changed
         with self._all.mutex:
             # The first run may have ended before the reads for which it has waited.
@@ -283,6 +289,7 @@ class _Turn:
             return
         commit_seconds = now - self._run_began - self._run_seconds
         self._all.commit_seconds += (commit_seconds - self._all.commit_seconds) * _LAST_COMMIT_WEIGHT
+        self._db._collision_rate += (int(self._has_collided) - self._db._collision_rate) * _LAST_COLLISION_WEIGHT
         is_slow = self._run_seconds > _SLOW_RUN_SECONDS + 3 * self._all.commit_seconds
         for line in self.lines:
             line.succeeded_at, line.succeeded_tick = now, self._all.tick
@@ -298,6 +305,7 @@ class _Turn:
         """Takes the result of _enter(), and returns whether it had to wait."""
         if started is None:
             return False
+        self._has_collided = True
         began, lines = time.monotonic(), self.lines
         await self._runtime.resolve(started.wait())
         self._run_began = time.monotonic()

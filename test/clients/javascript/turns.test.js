@@ -15,10 +15,21 @@ const writer = () => [['c/a'], [], []];
 const checker = () => [[], [], ['c/a']];
 const reader = () => [[], [], []];
 
-/** Begins these functions in a client that has seen each of them. started() tells which may read since its last call. */
-async function lineUp(t, works, read = { path: 'c/a' }) {
+/** All but the first of these writers collide. */
+const commitWriters = (db, count) =>
+  atOnce(count, async () => {
+    const turn = new Turn(db);
+    await turn.giveWay(...writer());
+    turn.succeed(undefined, []);
+    turn.leave();
+  });
+
+/** Begins these functions in a client that has seen each of them, and these bursts of writers. started() tells which
+ *  may read since its last call. */
+async function lineUp(t, works, { read = { path: 'c/a' }, bursts = [30] } = {}) {
   t.mock.method(performance, 'now', () => 0); // So no run is slow.
   const [db, reads, options, begun] = [{ retrySeconds: 600 }, new Map([[read.path, read]]), [], []];
+  for (const count of bursts) await commitWriters(db, count);
   for (const work of new Set(works)) {
     const turn = new Turn(db, undefined, work);
     await turn.beforeReads(reads);
@@ -51,6 +62,13 @@ test('writers go one by one, those that only check go together, and readers do n
   assert.equal(turns[0].isContended, false);
 });
 
+for (const bursts of [[], [3], [30, ...Array(50).fill(1)]]) {
+  test(`no first run waits while collisions are rare, after ${bursts.length} bursts`, async (t) => {
+    const { started } = await lineUp(t, [writer, writer], { bursts });
+    assert.deepEqual(await started(), [0, 1]);
+  });
+}
+
 test('a function that has lately written nothing does not wait', async (t) => {
   const { db, reads, turns, started } = await lineUp(t, [writer, writer]);
   await turns[0].giveWay(...reader());
@@ -74,7 +92,8 @@ test('all that wait behind a stuck early turn go on together', async (t) => {
 });
 
 test('the next reads follow a commit only in a pipeline, also those of getMany()', async (t) => {
-  const { turns, options, started } = await lineUp(t, [writer, writer, writer], { path: 'c', where: ['id:in="a"'] });
+  const read = { path: 'c', where: ['id:in="a"'] };
+  const { turns, options, started } = await lineUp(t, [writer, writer, writer], { read });
   await turns[0].giveWay(...writer());
   const { lane, onPipelined } = turns[0].commitOptions();
   assert.deepEqual(await started(), [0]);
@@ -113,6 +132,7 @@ test('predicted transactions may nest, wait for each other, or be aborted', asyn
     };
     return db.transaction(build, { signal });
   };
+  await commitWriters(db, 100);
   await atOnce(3, () => addOne());
   await addOne(addOne);
 

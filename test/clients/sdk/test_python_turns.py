@@ -34,7 +34,24 @@ def without_ticks(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("coracle.turns._Contention.tick_seconds", 600)
 
 
+async def commit_writers(db: AsyncCoracle, count: int) -> None:
+    """All but the first of them collide."""
+    async def commit() -> None:
+        with _Turn(db) as turn:
+            await turn.give_way(*writer())
+            await asyncio.sleep(0)
+            turn.succeed({})
+
+    await asyncio.gather(*(commit() for _ in range(count)))
+
+
 async def line_up(db: AsyncCoracle, *functions: Callable[[], _ChangedReads]) -> tuple[list[_Turn], dict[int, Any]]:
+    """Begins the functions in a client whose transactions collide."""
+    await commit_writers(db, 30)
+    return await begin(db, *functions)
+
+
+async def begin(db: AsyncCoracle, *functions: Callable[[], _ChangedReads]) -> tuple[list[_Turn], dict[int, Any]]:
     """Begins the functions after the client has seen each of them. Returns their turns and their waits."""
     for function in set(functions):
         with _Turn(db, function) as turn:
@@ -59,6 +76,18 @@ def test_writers_go_one_by_one_checkers_together_and_readers_at_once(without_tic
                 with turns[n]:
                     assert not await turns[n].give_way(*functions[n]())
         assert not turns[0]._all.lines
+
+    run(main())
+
+
+@pytest.mark.parametrize("bursts", [[], [3], [30] + 50 * [1]])
+def test_no_first_run_waits_while_collisions_are_rare(without_ticks: None, bursts: list[int]) -> None:
+    async def main() -> None:
+        db = AsyncCoracle("unused:1")
+        for count in bursts:
+            await commit_writers(db, count)
+        _, waits = await begin(db, writer, writer)
+        assert await started(waits) == [0, 1]
 
     run(main())
 
@@ -121,6 +150,7 @@ def test_predicted_transactions_may_nest_or_wait_for_each_other(cluster: Any, na
 
     with Coracle(cluster.leader.url) as db, ThreadPoolExecutor(5) as threads:
         add_one()
+        db._collision_rate = 1
         add_one(add_one)
         list(threads.map(add_one, 5 * [threading.Barrier(5).wait]))
         assert db[name].get("a") == {"id": "a", "n": 8}
