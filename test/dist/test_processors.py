@@ -32,13 +32,6 @@ def lines_from(first):
     return "".join(map(line, range(first, first + DOCUMENTS))).encode()
 
 
-def hand_over(cluster, node):
-    leader, _ = cluster.wait_formed()
-    if leader is not node:
-        assert leader.request("POST", "/v1/cluster/leader", json.dumps({"name": node.name})).status == 200
-    assert cluster.wait_formed()[0] is node
-
-
 def check_duplicate(leader, number):
     answer = leader.put("twin", json.dumps({"email": f"u{number}@example.ORG"}))
     assert answer.code == "not_unique" and f"d{number}" in answer.body.decode(), answer
@@ -66,7 +59,7 @@ def test_both_processors_in_one_cluster(make_cluster, unpack, own, tmp_path):
     cluster.start()
 
     for number, leader in enumerate([native, foreign]):
-        hand_over(cluster, leader)
+        cluster.make_leader(leader)
         results = import_lines(leader, "items", lines_from(number * DOCUMENTS))
         assert [result["status"] for result in results] == [201] * DOCUMENTS
         for index in INDEXES[number::2]:
@@ -81,6 +74,6 @@ def test_both_processors_in_one_cluster(make_cluster, unpack, own, tmp_path):
     assert cluster.shut_down() == []
     native.binary, foreign.binary = foreign.binary, native.binary
     native.wrapper, foreign.wrapper = foreign.wrapper, native.wrapper
-    hand_over(cluster.start(), native)
+    cluster.start().make_leader(native)
     check_duplicate(native, DOCUMENTS + 2)
     assert responses(cluster) == before

@@ -1,6 +1,7 @@
 """A Cluster is several nodes that share an election address of their own."""
 
 import itertools
+import json
 import os
 import re
 import shutil
@@ -124,6 +125,17 @@ class Cluster:
             return leaders[0] if len(leaders) == 1 and leaders[0].get("/readyz").status == 200 else None
 
         return wait_until("a leader", look)
+
+    def make_leader(self, node):
+        """Transfers the leadership to this node. Any node may have won the first election."""
+
+        def leads():
+            leader, _ = self.wait_formed()
+            if leader is not node:
+                leader.request("POST", "/v1/cluster/leader", json.dumps({"name": node.name}))
+            return leader is node
+
+        wait_until(f"{node} leads", leads)
 
     def leaders_of_terms(self):
         """[(term, node, start)] of every leadership that a log speaks of, over all nodes and starts."""

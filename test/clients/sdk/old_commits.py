@@ -1,7 +1,6 @@
 """Goal: a transaction with content etags takes effect once in a cluster that has a node of 0.4.0, whose program is
 CORACLE_OLD_BIN. As the leader, that node answers 400 to such a commit, even to one that has taken effect."""
 
-import json
 import os
 
 import pytest
@@ -25,18 +24,8 @@ def cluster(make_cluster):
 
 @pytest.fixture(autouse=True)
 def item(cluster, name):
-    hand_over(cluster, cluster.leader)
+    cluster.make_leader(cluster.leader)
     fill(cluster.leader, name, [{"id": "oar", "price": 20, "sold": 0}])
-
-
-def hand_over(cluster, node):
-    def leads():
-        leader, _ = cluster.wait_formed()
-        if leader is not node:
-            leader.request("POST", "/v1/cluster/leader", json.dumps({"name": node.name}))
-        return leader is node
-
-    wait_until(f"{node} leads", leads)
 
 
 def sell(client, name):
@@ -51,7 +40,7 @@ def sold(cluster, name):
 
 def test_a_lost_response_is_replayed_by_the_next_new_leader(connect, cluster, proxy, name):
     client = sell(begin(connect([proxy])), name)
-    proxy.once(COMMIT, lambda: hand_over(cluster, cluster.old))
+    proxy.once(COMMIT, lambda: cluster.make_leader(cluster.old))
     client.begin("end", result="sold")
 
     def repeats_after_closing():
@@ -59,13 +48,13 @@ def test_a_lost_response_is_replayed_by_the_next_new_leader(connect, cluster, pr
         return closings and len(proxy.bodies) > closings[0] + 2
 
     wait_until("the old leader has refused a repeat", repeats_after_closing)
-    hand_over(cluster, cluster.leader)
+    cluster.make_leader(cluster.leader)
     assert client.result() == "sold" and sold(cluster, name) == 1
 
 
 def test_a_lost_response_stays_unknown_under_an_old_leader(connect, cluster, proxy, name):
     client = sell(begin(connect([proxy], retry_seconds=1)), name)
-    proxy.once(COMMIT, lambda: hand_over(cluster, cluster.old))
+    proxy.once(COMMIT, lambda: cluster.make_leader(cluster.old))
     error = end(client)
     assert (*kind(error), error["unknown"]) == ("Unavailable", "outcome_unknown", True)
     assert sold(cluster, name) == 1
@@ -73,11 +62,11 @@ def test_a_lost_response_stays_unknown_under_an_old_leader(connect, cluster, pro
 
 def test_a_late_copy_has_no_effect_after_the_fallback(connect, cluster, proxy, name):
     client = sell(begin(connect([proxy])), name)
-    hand_over(cluster, cluster.old)
+    cluster.make_leader(cluster.old)
     proxy.once(COMMIT, "keep")
     assert end(client) == {"run": 2}
     assert end(sell(client, name)) == {"result": None}
-    hand_over(cluster, cluster.leader)
+    cluster.make_leader(cluster.leader)
     assert proxy.kept.get()().code == "idempotency_key_reused" and sold(cluster, name) == 1
 
 
@@ -88,7 +77,7 @@ def test_reads_fall_back_without_mixing_their_forms(connect, cluster, proxy, nam
     assert end(client) == {"run": 2}
     assert end(sell(client, name)) == {"result": None}
 
-    hand_over(cluster, cluster.old)
+    cluster.make_leader(cluster.old)
     client = begin(connect([cluster.old]))
     assert client.tx("patch_all", name, {"price": 20}, {"sold": increment(1)}) == 1
     assert end(client) == {"result": None} and sold(cluster, name) == 2

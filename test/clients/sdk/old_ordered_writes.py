@@ -6,7 +6,6 @@ import os
 from typing import Any
 
 import pytest
-from old_commits import hand_over
 from test_cases import stored
 from test_long_transactions import look_up_and_add, write_beside
 from test_ordered_writes import COMMIT, DONE, SPELT, declare, language  # noqa: F401
@@ -19,7 +18,7 @@ def cluster(make_cluster: Any) -> Any:
     cluster.leader, cluster.new, _ = cluster.nodes
     cluster.leader.binary = os.environ["CORACLE_OLD_BIN"]
     cluster.start().wait_formed()
-    hand_over(cluster, cluster.leader)
+    cluster.make_leader(cluster.leader)
     return cluster
 
 

@@ -122,7 +122,7 @@ def test_followers_that_are_fuller_than_their_leader(make_cluster: Maker, tmp_pa
     """Goal: they stop the leader's writes, and still store the drop."""
     with started(make_cluster, tmp_path, [400, DISK_MIB, DISK_MIB]) as cluster:
         roomy, *small = cluster.nodes
-        assert roomy.request("POST", "/v1/cluster/leader", json.dumps({"name": roomy.name})).status == 200
+        cluster.make_leader(roomy)
         fill(cluster, "keep", KEPT)
         fill(cluster, "logs")
         wait_for_hint(small)
@@ -134,7 +134,7 @@ def test_a_full_follower_keeps_appending(make_cluster: Maker, tmp_path: Path) ->
     """Goal: it stores the others' writes in its kept space, and does not call itself healthy when that is gone."""
     with started(make_cluster, tmp_path, [400, 400, DISK_MIB]) as cluster:
         roomy, _, small = cluster.nodes
-        assert roomy.request("POST", "/v1/cluster/leader", json.dumps({"name": roomy.name})).status == 200
+        cluster.make_leader(roomy)
         assert fill(cluster, "keep", KEPT) + fill(cluster, "logs", 70) == 90  # in the last of six segments
         small.wait_logged("the disk is full")
         assert HINT not in advice(small) and not small.logged("has free space again")

@@ -68,8 +68,7 @@ def test_backups_between_the_versions(make_cluster, tmp_path):
     for node in upgraded:
         restart_as(cluster, node, BINARY)
     (old,) = set(cluster.nodes) - set(upgraded)
-    assert old.request("POST", "/v1/cluster/leader", json.dumps({"name": upgraded[0].name})).status == 200
-    cluster.wait_formed()
+    cluster.make_leader(upgraded[0])
     version = upgraded[0].view()["protocol_version"]
     assert command(BINARY, upgraded[1], "backup", "--overwrite", file).returncode == 0
     wait_until("the leader has saved the time", (upgraded[0].data_dir / "last-backup").exists)

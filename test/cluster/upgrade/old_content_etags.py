@@ -4,7 +4,7 @@ answers 400 to it in either case. docs/reads.md has the method. This is run as o
 import json
 
 from old_nodes import OLD_BINARY
-from old_protocol_10 import PATIENT, make_leader, start_mixed
+from old_protocol_10 import PATIENT, start_mixed
 from process import BINARY
 
 READ = {"path": "items/a", "fields": "price", "etag": "content"}
@@ -23,7 +23,7 @@ def transact(node, key, operations):
 def test_closing_the_key_tells_a_committed_transaction_from_a_rejected_one(make_cluster):
     cluster = start_mixed(make_cluster, BINARY, OLD_BINARY, PATIENT)
     new, _, old = cluster.nodes
-    make_leader(cluster, new)
+    cluster.make_leader(new)
     assert new.request("PUT", "/v1/collections/items/a", '{"price":20,"sold":0}').status == 201
     reads = json.dumps({"reads": [READ]})
     assert old.request("POST", "/v1/reads", reads).code == "invalid_read"
@@ -31,13 +31,13 @@ def test_closing_the_key_tells_a_committed_transaction_from_a_rejected_one(make_
     sale = [SALE, {"method": "check", **READ, "if_match": result["etag"]}]
     assert transact(old, "committed", sale).status == 200
 
-    make_leader(cluster, old)
+    cluster.make_leader(old)
     for key, code in (("committed", "idempotency_key_reused"), ("rejected", "transaction_failed")):
         assert transact(new, key, sale).code == "invalid_read"
         for node in (new, old):
             assert transact(node, key, CLOSE_KEY).code == code
 
-    make_leader(cluster, new)
+    cluster.make_leader(new)
     assert transact(new, "rejected", sale).code == "idempotency_key_reused"  # a late copy
     replay = transact(new, "committed", sale)
     assert (replay.status, replay.header("idempotency-replayed")) == (200, "true")

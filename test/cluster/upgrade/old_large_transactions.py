@@ -4,7 +4,7 @@ run as old_protocol_11.py is."""
 from client import wait_until
 from documents import wait_same
 from old_nodes import OLD_BINARY
-from old_protocol_10 import PATIENT, make_leader, start_mixed
+from old_protocol_10 import PATIENT, start_mixed
 from process import BINARY
 from transactions.test_large_transactions import CHECKS, DELETES, NUMBERS, SHIFTS, transact
 from recovery.test_undo import ITEMS, fill, ok, undo
@@ -16,7 +16,7 @@ def test_the_gate(make_cluster):
     ok(new.request("PUT", ITEMS + "/indexes/n?unique=true"))
     fill(new, NUMBERS)
     for leader in (old, new):
-        make_leader(cluster, leader)
+        cluster.make_leader(leader)
         for node in cluster.nodes:
             ok(transact(node, CHECKS[:128]))
             for operations in (DELETES[:129], CHECKS[:128] + DELETES[:1]):
@@ -26,7 +26,7 @@ def test_the_gate(make_cluster):
     assert old.stop() == 0
     old.binary = BINARY
     old.start().wait_ready()
-    make_leader(cluster, new)
+    cluster.make_leader(new)
     wait_until("all are new", lambda: transact(new, CHECKS).status == 200)
     # The two transactions share a document, so the undo has a group that only a large transaction would hold.
     first = ok(transact(new, [each | {"body": {"m": 1}} for each in SHIFTS[:128]])).revision

@@ -37,16 +37,6 @@ def start_mixed(make_cluster, founder, other, options=()):
     return cluster
 
 
-def make_leader(cluster, node):
-    def leads():
-        leader, _ = cluster.wait_formed()
-        if leader is not node:
-            leader.request("POST", "/v1/cluster/leader", json.dumps({"name": node.name}))
-        return leader is node
-
-    wait_until(f"{node} leads", leads)
-
-
 def patch_once(node, path, body, key):
     """Sends the patch again while the cluster cannot answer it."""
     request = "PATCH", path, body, {"Idempotency-Key": key}
@@ -84,7 +74,7 @@ def test_each_version_leads_and_all_go_back(make_cluster, founder, other):
     all nodes have the same state, and the cluster's version stays 10. So at the end old nodes alone can run it."""
     cluster, claims = start_mixed(make_cluster, founder, other), {}
     for step, node in enumerate((cluster.nodes[0], cluster.nodes[2], cluster.nodes[0])):
-        make_leader(cluster, node)
+        cluster.make_leader(node)
         use(cluster, step, claims)
     for node in cluster.nodes:
         if node.binary != OLD_BINARY:
@@ -97,7 +87,7 @@ def test_both_versions_forget(make_cluster, founder, other):
     """Goal: a forget erases the data on nodes of both versions, and they keep the same state."""
     cluster = start_mixed(make_cluster, founder, other)
     leader = cluster.nodes[0]
-    make_leader(cluster, leader)
+    cluster.make_leader(leader)
     write_address(leader)
     erase_address(leader)
     forget(leader, "--yes")
@@ -112,7 +102,7 @@ def test_a_standby_is_refused_until_all_are_upgraded(make_cluster):
     a, b, old = voters = list(cluster.nodes)
     old.binary = OLD_BINARY
     cluster.start().wait_formed()
-    make_leader(cluster, old)
+    cluster.make_leader(old)
     standby = add_standby(cluster).start()
     standby.wait_logged("refuses this node: cluster_too_old: c ignores a standby's request")
     assert len(old.view()["members"]) == 3

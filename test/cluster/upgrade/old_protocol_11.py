@@ -7,7 +7,7 @@ from client import wait_until
 from documents import wait_same
 from lines import import_lines
 from old_nodes import NDJSON, OLD_BINARY, compare_states, of_old_nodes, restart_as
-from old_protocol_10 import EITHER, PATIENT, make_leader, start_mixed
+from old_protocol_10 import EITHER, PATIENT, start_mixed
 from process import BINARY, run
 from terminal import Terminal
 from data.test_declarations import NEW_DECLARATIONS, SEARCH, backup_of, declare, lines_of, restore
@@ -43,7 +43,7 @@ def test_each_version_leads(make_cluster, founder, other):
     """Goal: all writes work through each node under either leader, and the upgrade cannot be finished."""
     cluster = start_mixed(make_cluster, founder, other, PATIENT)
     for leader in (cluster.nodes[0], cluster.nodes[2]):
-        make_leader(cluster, leader)
+        cluster.make_leader(leader)
         for node in cluster.nodes:
             write_in_every_way(node)
             assert node.request("POST", UPGRADE).status == (404 if node.binary == OLD_BINARY else 409)
@@ -167,7 +167,7 @@ def test_new_declarations_wait_for_all_nodes(make_cluster):
     *upgraded, old = cluster.nodes
     before = lines_of(old)
     for leader in (old, upgraded[0]):
-        make_leader(cluster, leader)
+        cluster.make_leader(leader)
         for node in upgraded:
             for request in NEW_DECLARATIONS["search"] + NEW_DECLARATIONS["order"]:
                 assert node.request("PUT", *request).code == "cluster_too_old"
@@ -187,9 +187,9 @@ def test_an_old_leader_checks_a_translated_schema(make_cluster):
     path = "/v1/collections/items/schema/current?nullable=true"
     pair = {"type": "array", "items": [{"type": "string"}], "additionalItems": False, "nullable": True}
     schema = json.dumps({"$schema": "http://json-schema.org/draft-07/schema#", "properties": {"v": pair}})
-    make_leader(cluster, new)
+    cluster.make_leader(new)
     wait_until("all are known", lambda: new.request("PUT", path, schema).status in (200, 201))
-    make_leader(cluster, old)
+    cluster.make_leader(old)
     values = (["a"], None, [1], ["a", "b"])
     assert [old.put(f"d{n}", json.dumps({"v": v})).status for n, v in enumerate(values)] == [201, 201, 422, 422]
     assert new.request("PUT", path, schema).code == "cluster_too_old" and version(old) == 11

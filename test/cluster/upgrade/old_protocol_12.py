@@ -8,7 +8,7 @@ import process
 import pytest
 from client import NETWORK_ERRORS, wait_until
 from old_nodes import OLD_BINARY, of_old_nodes, restart_as
-from old_protocol_10 import PATIENT, make_leader, start_mixed
+from old_protocol_10 import PATIENT, start_mixed
 from old_protocol_11 import command, version
 from process import BINARY
 from commands.test_declarations_command import SAMPLE
@@ -21,7 +21,7 @@ def test_searches_beside_0_4_0(make_cluster):
     cluster = start_mixed(make_cluster, OLD_BINARY, BINARY, PATIENT)
     old, _, new = cluster.nodes
     assert (old.binary, new.binary) == (OLD_BINARY, BINARY)
-    make_leader(cluster, old)
+    cluster.make_leader(old)
     for number in range(3):
         assert old.put(f"p{number}", '{"title":"boat"}', "posts").status == 201
     for collection in ("posts", "empty"):
@@ -49,7 +49,7 @@ def test_declarations_at_a_node_of_0_4_0(make_cluster):
     """Goal: `coracle declarations` works without GET /v1/searches, and says what a dump may lack."""
     cluster = start_mixed(make_cluster, OLD_BINARY, BINARY, PATIENT)
     old, _, new = cluster.nodes
-    make_leader(cluster, old)
+    cluster.make_leader(old)
     file = old.folder / "coracle.json"
     file.write_text(SAMPLE)
     command(old, "declarations", "apply", file, "--prune", status=0)
@@ -84,7 +84,7 @@ def test_a_strict_schema_needs_every_node(make_cluster):
     cluster = start_mixed(make_cluster, BINARY, OLD_BINARY, PATIENT)
     new, _, old = cluster.nodes
     for leader in (old, new):
-        make_leader(cluster, leader)
+        cluster.make_leader(leader)
         assert new.request("PUT", strict, schema).code == "cluster_too_old"
         assert old.request("PUT", strict, schema).code == "invalid_parameter"
         assert leader.request(*backup).code == ("invalid_backup" if leader is old else "cluster_too_old")

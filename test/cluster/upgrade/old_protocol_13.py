@@ -9,7 +9,7 @@ import pytest
 from cluster import Cluster
 from old_data.make import declare_strict_schema, write_until_snapshot
 from old_nodes import COMPACT, OLD_BINARY, of_old_nodes, restart_as
-from old_protocol_10 import PATIENT, make_leader, start_mixed
+from old_protocol_10 import PATIENT, start_mixed
 from old_protocol_11 import command, version
 from process import BINARY
 from test_old_data import check_strict_schemas
@@ -19,12 +19,12 @@ def test_each_version_declares_a_strict_schema(make_cluster: Callable[..., Clust
     """Goal: a new cluster with an old voter takes strict schemas, and both versions enforce each other's."""
     cluster = start_mixed(make_cluster, BINARY, OLD_BINARY, PATIENT)
     new, _, old = cluster.nodes
-    make_leader(cluster, new)
+    cluster.make_leader(new)
     declare_strict_schema(new, "first")
-    make_leader(cluster, old)
+    cluster.make_leader(old)
     declare_strict_schema(old, "second")
     for leader in (old, new):
-        make_leader(cluster, leader)
+        cluster.make_leader(leader)
         for node in cluster.nodes:
             check_strict_schemas(node)
     assert version(new) == 13
@@ -61,7 +61,7 @@ def test_an_old_member_prevents_a_table_whoever_leads(make_cluster: Callable[...
     cluster = start_mixed(make_cluster, BINARY, OLD_BINARY, PATIENT)
     new, _, old = cluster.nodes
     for leader in (old, new):
-        make_leader(cluster, leader)
+        cluster.make_leader(leader)
         assert leader.put("a", "{}").status < 300
         assert new.request(*TABLE).code == "cluster_too_old"
         assert old.request(*TABLE).code in ("invalid_parameter", "cluster_too_old")

@@ -3,7 +3,7 @@
 from client import wait_until
 from documents import wait_same
 from old_nodes import OLD_BINARY, restart_as
-from old_protocol_10 import make_leader, start_mixed
+from old_protocol_10 import start_mixed
 from process import BINARY
 
 SCHEMA = "/v1/collections/items/schema/current"
@@ -15,7 +15,7 @@ def test_refused_until_all_are_upgraded(make_cluster):
     cluster = start_mixed(make_cluster, BINARY, OLD_BINARY)
     *upgraded, old = cluster.nodes
     for leader in (old, upgraded[0]):
-        make_leader(cluster, leader)
+        cluster.make_leader(leader)
         for node in upgraded:
             refused = node.request("PUT", SCHEMA, NAMED)
             detail = refused.json()["detail"]

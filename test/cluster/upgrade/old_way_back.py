@@ -11,7 +11,7 @@ from cluster import Cluster
 from documents import Writer, documents, wait_same
 from old_data.make import TEN_YEARS_S, fill, use_every_feature, write_until_snapshot
 from old_nodes import COMPACT, OLD_BINARY, compare_states, of_old_nodes, restart_as
-from old_protocol_10 import EITHER, PATIENT, make_leader, start_mixed
+from old_protocol_10 import EITHER, PATIENT, start_mixed
 from old_protocol_11 import HINT, command, version, write_in_every_way
 from process import BINARY
 from test_old_data import check_declarations, check_keys, check_searches, undo_mistakes
@@ -35,7 +35,7 @@ def test_each_version_leads_and_sends_its_snapshot(make_cluster, founder, other)
     assert version(a) == old_protocol()
     with Writer(cluster.nodes) as writer:
         for part, leader, emptied in (("first", a, c), ("second", c, a)):
-            make_leader(cluster, leader)
+            cluster.make_leader(leader)
             refusal = command(leader, "upgrade", "--finish", status=1).stderr
             assert ("leader is too old for 14" if leader.binary == OLD_BINARY else "(older version)") in refusal
             parts.append(use_every_feature(leader, part, keyed))
