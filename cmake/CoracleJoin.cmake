@@ -9,15 +9,6 @@
 
 set(IMPORT "(import|export) ({[^}\n]*}) from '\\./([a-z_]+)\\.js'")
 
-# Removes indentation, and the comments that begin a line, from the script or style sheet in `variable`. They are a
-# third of the source. So no string may span lines.
-function(coracle_strip variable)
-  string(REGEX REPLACE "\n +" "\n" text "\n${${variable}}")
-  string(REGEX REPLACE "\n(//[^\n]*|/\\*[^*]*\\*+([^*/][^*]*\\*+)*/)" "\n" text "${text}")
-  string(REGEX REPLACE "\n\n+" "\n" text "${text}")
-  set(${variable} "${text}" PARENT_SCOPE)
-endfunction()
-
 # Puts the modules that `name` imports before it.
 function(coracle_modules folder name list)
   file(READ ${folder}/${name}.js text)
@@ -68,6 +59,5 @@ function(coracle_join output entry)
   endif()
   list(TRANSFORM modules PREPEND "$")
   list(JOIN modules ", " modules)
-  coracle_strip(joined)
   file(CONFIGURE OUTPUT ${output} CONTENT "${joined}export { ${modules} };\n" @ONLY)
 endfunction()

@@ -53,7 +53,8 @@ const share = (percent) =>
 /** @param {Activity['nodes'][number]} node */
 function loadCard({ node, load_percent: load }) {
   const percent = `${load}%`;
-  return make('div', { class: 'card figure' }, make('h2', {}, `Load of node ${node}`), make('b', {}, percent), share(percent));
+  const title = make('h2', {}, `Load of node ${node}`);
+  return make('div', { class: 'card figure' }, title, make('b', {}, percent), share(percent));
 }
 
 /** @param {ShapeRow} shape @param {number} allWork */

@@ -53,7 +53,8 @@ export class BackupsView {
       step('Restore', 'Loads the backup into a cluster that has no documents.', this.restore),
     );
     const head = make('header', {}, make('h1', {}, 'Backups'), this.actions);
-    this.element = make('section', { class: 'view backups' }, head, this.figures, make('h2', {}, 'In a terminal'), steps);
+    const terminal = make('h2', {}, 'In a terminal');
+    this.element = make('section', { class: 'view backups' }, head, this.figures, terminal, steps);
     onCluster((now) => this.show(now), this.closing.signal);
     this.show(cluster());
   }

@@ -82,8 +82,12 @@ export class CollectionView {
     const region = { class: 'scroll', role: 'region', tabindex: 0, 'aria-label': 'The documents' };
     this.scroll = make('div', region, this.table.element);
     this.message = make('p', { class: 'empty' });
-    const offers = [iconButton('plus', 'Add a document', acts.create), iconButton('upload', 'Import a file', acts.import)];
-    this.firstSteps = make('span', { class: 'actions' }, ...offers);
+    this.firstSteps = make(
+      'span',
+      { class: 'actions' },
+      iconButton('plus', 'Add a document', acts.create),
+      iconButton('upload', 'Import a file', acts.import),
+    );
     this.news = button('', () => this.reload(), { class: 'news', hidden: true });
     const above = [this.filters.element, this.advice.element, this.summary.element, this.bar.element, this.message];
     const list = make('div', { class: 'documents' }, ...above, this.scroll, this.news, this.pages[1]);
@@ -286,7 +290,8 @@ export class CollectionView {
       mayWrite && { key: 'import', icon: 'upload', text: 'Import', act: this.acts.import },
       may('read', this.name) && { key: 'export', icon: 'download', text: 'Export', act: exportAll },
       offersAll && { key: 'change', icon: 'edit', text: `Change ${all}`, act: changeAll },
-      offersAll && isFiltered && { key: 'delete', icon: 'trash', text: `Delete ${all}`, act: deleteAll, isDanger: true },
+      offersAll && isFiltered &&
+        { key: 'delete', icon: 'trash', text: `Delete ${all}`, act: deleteAll, isDanger: true },
       // With a filter, Drop would also take the documents that are not shown.
       mayWrite && !isFiltered && { key: 'drop', icon: 'trash', text: 'Drop', act: this.acts.drop, isDanger: true },
     ]);

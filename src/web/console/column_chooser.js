@@ -14,7 +14,8 @@ export class ColumnChooser {
     /** @type {string[]} */
     this.columns = [];
     const label = 'Find a column';
-    this.search = make('input', { type: 'search', 'aria-label': label, placeholder: label, oninput: () => this.draw() });
+    this.search = make('input', { type: 'search', 'aria-label': label, placeholder: label });
+    this.search.addEventListener('input', () => this.draw());
     this.boxes = make('div');
     this.reset = button('Reset', () => this.choose(''), { class: 'quiet' });
     const about = { class: 'chooser', role: 'group', 'aria-label': 'Columns' };

@@ -18,7 +18,8 @@ export const TTL = '@ttl';
 export const titleOf = (column, fields) => (column === TTL ? 'time to live' : fields.nameOf(column));
 
 /** Returns the values of a field that are not null. @param {Row[]} rows @param {string} path */
-const valuesAt = (rows, path) => rows.flatMap((row) => valueAt(row, path) ?? []).filter(({ source }) => source !== 'null');
+const valuesAt = (rows, path) =>
+  rows.flatMap((row) => valueAt(row, path) ?? []).filter(({ source }) => source !== 'null');
 
 /** Returns the paths of the first fields in a field, or none unless it holds only objects and null.
  * @param {Row[]} rows @param {string} path */

@@ -20,7 +20,8 @@ export class DataOverview {
     this.closing = new AbortController();
     const { signal } = this.closing;
     const label = 'Find a collection';
-    this.search = make('input', { type: 'search', 'aria-label': label, placeholder: label, oninput: () => this.show() });
+    this.search = make('input', { type: 'search', 'aria-label': label, placeholder: label });
+    this.search.addEventListener('input', () => this.show());
     this.total = make('p');
     this.cards = make('ul', { class: 'cards' });
     this.message = make('p', { class: 'empty', role: 'status' });
@@ -49,7 +50,8 @@ export class DataOverview {
     this.more.hidden = !hasMore;
     refresh(this.cards, ...shown.map(card));
     if (!known || shown.length > 0) say(this.message, refusal);
-    else if (all.length > 0) say(this.message, `No name${hasMore ? ` of the first ${collections}` : ''} contains this text.`);
+    else if (all.length > 0)
+      say(this.message, `No name${hasMore ? ` of the first ${collections}` : ''} contains this text.`);
     else say(this.message, may('write') ? FIRST_STEPS : 'There are no collections that you may read.');
   }
 }

@@ -4,13 +4,15 @@ import { make, refresh } from './dom.js';
 import { icon, iconButton } from './icons.js';
 import { Popup } from './popup.js';
 
+/** @import {IconName} from './icons.js' */
+
 /** An item stays while its `key` stays, and keeps its first `act`. Its text may change.
- * @typedef {{key: string, text: string, icon: import('./icons.js').IconName, act(): void, isDanger?: boolean}} MenuItem */
+ * @typedef {{key: string, text: string, icon: IconName, act(): void, isDanger?: boolean}} MenuItem */
 
 export class Menu {
   /** @param {string} label */
   constructor(label) {
-    const about = { type: 'button', class: 'square toggle', title: label, 'aria-label': label, 'aria-haspopup': 'menu' };
+    const about = { class: 'square toggle', title: label, 'aria-label': label, 'aria-haspopup': 'menu' };
     this.list = make('div', { role: 'menu', 'aria-label': label });
     this.popup = new Popup(make('button', about, icon('more')), this.list, () => this.focusFirst());
     this.element = this.popup.element;

@@ -97,7 +97,7 @@ export async function fillWith(node, collection, count, documentOf) {
 /** Waits until the table has these ids, in this order. */
 export async function shows(page, ids) {
   const isShown = (wanted) =>
-    wanted === JSON.stringify([...document.querySelectorAll('tbody th a')].map((link) => link.title));
+    wanted === JSON.stringify([...document.querySelectorAll('tbody th a')].map(({ title }) => title));
   await page.waitForFunction(isShown, JSON.stringify(ids)).catch(async (error) => {
     assert.deepEqual(await page.locator('tbody th a').allTextContents(), ids);
     throw error;

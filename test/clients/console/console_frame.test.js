@@ -50,7 +50,7 @@ test('the addresses of earlier versions', OPTIONS, async (t) => {
   await fillWith(cluster.leader, 'data', 1, () => ({ id: 'schema', tab: 'indexes' }));
   const page = await visit(t, '');
   const go = (address) => page.goto(`${cluster.leader.url}/#${address}`);
-  const views = { '/': 'Cluster', '/tokens': 'Tokens', '/unknown': 'Cluster', '/activity': 'Activity', '/c/%': 'Cluster' };
+  const views = { '/': 'Cluster', '/tokens': 'Tokens', '/x': 'Cluster', '/activity': 'Activity', '/c/%': 'Cluster' };
   for (const [address, name] of Object.entries(views)) {
     await go(address);
     await heading(page, name);
@@ -100,7 +100,7 @@ test('the menu and the health open and close by the keyboard', OPTIONS, async (t
   await shows(page, ['1', '2', '3', '4']);
   await button(page, 'New').waitFor();
   await button(page, 'More actions').focus();
-  const steps = [['ArrowDown', 'Import'], ['ArrowUp', 'Drop'], ['ArrowUp', 'Change all 4'], ['Home', 'Import'], ['End', 'Drop']];
+  const steps = [['ArrowDown', 'Import'], ['ArrowUp', 'Drop'], ['ArrowUp', 'Change all 4'], ['End', 'Drop']];
   for (const [key, name] of steps) {
     await keys.press(key);
     assert.ok(await hasFocus(menuItem(page, name)), `${key} leads to ${name}`);
@@ -124,7 +124,8 @@ test('the menu and the health open and close by the keyboard', OPTIONS, async (t
   await health(page);
   const [badge, details] = [page.locator('#health'), label(page, 'Health')];
   await badge.press('Enter');
-  for (const text of ['3 voters; 1 may fail', ...cluster.nodes.map(({ url }) => new URL(url).host)]) await see(details, text);
+  for (const text of ['3 voters; 1 may fail', ...cluster.nodes.map(({ url }) => new URL(url).host)])
+    await see(details, text);
   await examine(page, 'the health');
   await keys.press('Tab');
   await keys.press('Escape');

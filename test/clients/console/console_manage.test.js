@@ -260,7 +260,7 @@ test("markup in an index's field and in the ids of duplicates stays text", { tim
 });
 
 test('what a token may not do is not offered', { timeout: LIMIT_MS }, async (t) => {
-  const { page, top, see, press } = await visit(t, '/c/tickets/17', tokens.reader);
+  const { page, top, see } = await visit(t, '/c/tickets/17', tokens.reader);
   const buttons = () => top().getByRole('button').allTextContents();
   await see('As of revision');
   assert.deepEqual(await buttons(), ['×', 'Copy']);

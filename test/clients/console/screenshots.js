@@ -1,4 +1,4 @@
-// Screenshots of each view with a shop's orders and help desk, on a laptop and a phone, light and dark: `make screenshots`.
+// Screenshots of each view with a shop's data, on a laptop and a phone, light and dark: `make screenshots`.
 //
 //     SCREENSHOTS=FOLDER [ONLY='tokens-390'] [DATA=FOLDER] run.sh BUILD console/screenshots.js
 //
@@ -137,8 +137,8 @@ test('the data', async () => {
   await fillHelpDesk(cluster.leader);
   await fillOrders(cluster.leader, 4000);
   for (const file of files) {
-    const words = ['import', '--new-ids', '--node', cluster.leader.url, '--collection', parse(file).name, join(process.env.DATA, file)];
-    execFileSync(process.env.CORACLE_BIN, words);
+    const words = ['import', '--new-ids', '--node', cluster.leader.url, '--collection', parse(file).name];
+    execFileSync(process.env.CORACLE_BIN, [...words, join(process.env.DATA, file)]);
   }
   const reply = { ticket_id: 17, user_id: 'u2', channel: 'mail', text: 'We have refunded it.', minutes: 7.5 };
   await ask(cluster.leader, 'PUT', '/v1/collections/replies/schema/current', { body: REPLY_SCHEMA });
@@ -170,7 +170,8 @@ function photograph(views, verdict) {
 photograph(VIEWS, 'healthy');
 
 test('readme', { skip: !only.test('readme') }, async (t) => {
-  const page = await open(t, `${cluster.leader.url}/#/c/orders?total:gte=50&sort=-id`, { viewport: { width: 1280, height: 687 } });
+  const viewport = { width: 1280, height: 690 };
+  const page = await open(t, `${cluster.leader.url}/#/c/orders?total:gte=50&sort=-id`, { viewport });
   await Promise.all([/^healthy/, /\d of 4,000 documents/, 'Mast & More'].map((text) => see(page, text)));
   await page.screenshot({ path: join(folder, 'readme.png') });
 });
