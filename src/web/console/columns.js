@@ -53,14 +53,14 @@ function unfolded(rows, paths) {
 }
 
 /** Returns the columns of the address. Without them, it returns the time to live if a document has one, and the
- * fields that most documents have.
+ * fields that have a value in most documents.
  * @param {Row[]} rows @param {string} [chosen] @returns {string[]} */
 export function columnsOf(rows, chosen) {
   if (chosen) return [...new Set(itemsOf(chosen).map(unquoted))].filter((path) => path !== 'id');
   /** @type {Map<string, number>} */
   const times = new Map();
   for (const { members } of rows)
-    for (const name of members.keys()) times.set(name, (times.get(name) ?? 0) + 1);
+    for (const [name, { source }] of members) times.set(name, (times.get(name) ?? 0) + (source === 'null' ? 0 : 1));
   times.delete('id');
   const often = [...times].sort(([, a], [, b]) => b - a).slice(0, COLUMNS_MAX);
   const kept = new Set(often.map(([name]) => name));

@@ -27,7 +27,7 @@ function entry(grant) {
   const { name, made = '', tokens, expires_in } = grant;
   const renewal = make(
     'div',
-    { class: 'renewal' },
+    { class: 'renewal warning' },
     make('small', { class: 'attention' }, 'being renewed: the old and the new token are both valid'),
     action('Finish', name, () => openRenewalEnd(name, 'former'), `Finish the renewal of ${name}`),
     action('Cancel', name, () => openRenewalEnd(name, 'latter'), `Cancel the renewal of ${name}`),

@@ -31,6 +31,12 @@ export const withDialogs = (open) =>
 /** @param {string} collection */
 export const openImport = (collection) => withDialogs(({ ImportDialog }) => new ImportDialog(collection).open());
 
+/** @param {string} name @param {string} text @param {Child} start @param {CurlLine} line @param {Child} [option] */
+function formatCard(name, text, start, line, option) {
+  const about = make('div', {}, make('h3', {}, name), make('small', {}, text), option);
+  return make('div', { class: 'card format' }, about, start, line.element);
+}
+
 /** NDJSON has whole documents, so that it can be imported again. CSV is for reading, and follows the table.
  * @param {string} collection @param {ExportedView} view */
 export function openExport(collection, { filters, order, fields, areChosen }) {
@@ -61,17 +67,13 @@ export function openExport(collection, { filters, order, fields, areChosen }) {
     button('Download', () => download(wholePath, NDJSON, `${collection}.ndjson`), { class: 'main' }),
     button('Download as CSV', () => download(tablePath(), CSV, `${collection}.csv`)),
   ];
+  const option = make('label', { class: 'check' }, asShown, 'Only the columns of the table');
   const sequence = hasMatch(filters) ? 'the best match first' : 'in the order of their ids';
   showLines();
   window.open(
     make('p', {}, `The file has all documents${filters.length > 0 ? ' that match the filters' : ''}, as of one moment.`),
-    make('p', {}, make('b', {}, 'NDJSON'), ` has whole documents, one per line, ${sequence}.`),
-    make('div', { class: 'actions' }, starts[0]),
-    wholeLine.element,
-    make('p', {}, make('b', {}, 'CSV'), ' is for spreadsheets, and is sorted like the table.'),
-    make('label', { class: 'check' }, asShown, 'Only the columns of the table'),
-    make('div', { class: 'actions' }, starts[1]),
-    tableLine.element,
+    formatCard('NDJSON', `It has whole documents, one per line, ${sequence}.`, starts[0], wholeLine),
+    formatCard('CSV', 'It is for spreadsheets, and is sorted like the table.', starts[1], tableLine, option),
     state,
   );
 }

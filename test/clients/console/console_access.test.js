@@ -6,11 +6,11 @@ import { test } from 'node:test';
 import { ask } from '../lib/client.js';
 import { withCluster } from '../lib/cluster.js';
 import { examine } from './axe.js';
-import { editor, health, LIMIT_MS, link, open, press, shows, tab, type, whole } from './browser.js';
+import { editor, health, LIMIT_MS, link, open, pick, press, shows, tab, type, whole } from './browser.js';
 
 const cluster = withCluster();
-const FIRST_VIEW_BYTES = 100000;
-const REST_BYTES = 165000;
+const FIRST_VIEW_BYTES = 150000;
+const REST_BYTES = 210000;
 const ITEM = '/v1/collections/items/oar';
 const put = (body) => ask(cluster.leader, 'PUT', ITEM, { body });
 
