@@ -10,6 +10,9 @@ const VOTING = ['candidate', 'voted', 'refused_vote', 'got_vote'];
 /** @param {NodeEvent[]} events @param {string[]} names */
 const has = (events, ...names) => events.some(({ name }) => names.includes(name));
 
+/** Whether a node has logged this as that follower's leader. @param {NodeEvent} event @param {string | null} node */
+export const isAboutFollower = ({ peer, text }, node) => peer === node && text.includes(`follower ${node}`);
+
 /** Whether a leader has learned that it was replaced while it was away. @param {NodeEvent} event */
 const isDeposed = ({ name, text }) => name === 'stepped_down' && text.includes('without this node');
 
@@ -72,9 +75,9 @@ function missedElection(search, term) {
 function joinsOf({ events, term, leader }, node) {
   const [first, ...later] = splitSearches(events.filter((event) => event.node === node), leader);
   const joins = later.filter((search) => has(search, 'step_5'));
-  const atLeader = events.filter((event) => event.node === leader && event.peer === node);
+  const atLeader = events.filter((event) => event.node === leader && isAboutFollower(event, node));
   // The leader logs one handshake with a node in a term. If the node took part in the election, it is that one.
-  const tookPart = term === 1 || has(atLeader, 'got_vote');
+  const tookPart = term === 1 || events.some(({ name, peer }) => name === 'got_vote' && peer === node);
   if (missedElection(first, term)) joins.unshift(tookPart ? first : [...first, ...atLeader]);
   else if (first.length === 0 && !tookPart && has(atLeader, 'back')) joins.unshift(atLeader);
   return joins;

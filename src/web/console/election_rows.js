@@ -6,7 +6,7 @@
 //
 // One side's event is enough to prove a message, so the messages of a dead node are drawn too.
 
-import { causeOf } from './election.js';
+import { causeOf, isAboutFollower } from './election.js';
 import { ACTIONS, PORT } from './election_steps.js';
 
 const KINDS = Object.keys(ACTIONS);
@@ -14,9 +14,10 @@ const HANDSHAKE = /** @type {const} */ (['step_4', 'step_5', 'step_6', 'step_7']
 
 /** The follower, if the event is part of a handshake with this leader. A former leader may still answer an ACCEPT, even
  * that of its successor. @param {TermEvent} event @param {string} leader */
-function followerOf({ name, node, peer, text }, leader) {
+function followerOf(event, leader) {
+  const { name, node, peer } = event;
   if (!HANDSHAKE.some((step) => step === name)) return null;
-  if (node === leader) return text.includes(`follower ${peer}`) ? peer : null;
+  if (node === leader) return isAboutFollower(event, peer) ? peer : null;
   return (peer ?? leader) === leader ? node : null;
 }
 

@@ -25,7 +25,7 @@ export const ACTIONS = {
     'Only one node can hold the port. It creates a new cluster or, in an existing cluster, asks for votes first.'),
   first: kind(2, 'goes first', 'One node goes first',
     'With --peers, the lowest address creates the cluster. Later, the voters ask for votes in the order of their ids.'),
-  founds: kind(2, 'leader', 'It creates the cluster',
+  founds: kind(0, 'leader', 'Create the cluster',
     'The node has found no existing cluster. It creates one, and leads term 1 without a vote.'),
   taken: kind(3, 'in use', 'The port is in use',
     'A node that finds the port in use becomes a follower, unless it wins the vote.'),

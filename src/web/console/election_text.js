@@ -79,8 +79,11 @@ export function reasonOf(episode, rows) {
 export function servingText(followers, settings) {
   if (followers.length === 0) return 'The leader takes reads and writes.';
   const handling = (/** @type {string} */ node) => FOLLOWER_WRITES[settings.get(node) ?? ''] ?? UNREPORTED_WRITES;
-  const sentences = [...new Set(followers.map(handling))].map(
-    (text) => `A write to ${listed(followers.filter((node) => handling(node) === text), 'or')} ${text}.`,
+  const reached = followers.filter((node) => settings.has(node));
+  const ways = [...new Set(reached.map(handling))];
+  if (ways.length <= 1) return `Followers answer reads. A write to a follower ${ways[0] ?? UNREPORTED_WRITES}.`;
+  const sentences = ways.map(
+    (text) => `A write to ${listed(reached.filter((node) => handling(node) === text), 'or')} ${text}.`,
   );
   return ['Followers answer reads.', ...sentences].join(' ');
 }

@@ -54,7 +54,6 @@ const EVENTS = {
   yes: ['voted', 'got_vote'],
   no: ['refused_vote'],
   leader: ['leading'],
-  '2 leader': ['leading'],
   'steps down': ['stepped_down'],
   '4 ACCEPT': ['step_4', 'step_4'],
   '5 CREDENTIALS': ['step_5', 'step_5'],
@@ -97,7 +96,7 @@ export function checkDiagram(marks, { leader, term, voters, logs }) {
   const above = (mark) => marks.filter(({ y }) => y < mark.y).map(textOf);
   const below = (mark) => marks.filter(({ y }) => y > mark.y).map(textOf);
 
-  const victories = marks.filter(({ what }) => what.endsWith('leader'));
+  const victories = marks.filter(({ what }) => what === 'leader');
   check(victories.length === 1 && victories[0].from === leader, `only ${leader} wins`);
   const votes = new Set(above(victories[0]).filter((text) => text.startsWith('yes') && text.endsWith(`>${leader}`)));
   check(term === 1 || 2 * (votes.size + 1) > voters, 'a majority votes before the victory');

@@ -129,10 +129,11 @@ test('the eight steps fit the screen, and open to the log', { timeout: LIMIT_MS 
   const cluster = await startCluster(t, ['--nodes=5']);
   const { leader, followers } = cluster;
   const [b, c, d, e] = followers.map(({ name }) => name);
-  const page = await open(t, followers[0].url, LAPTOP);
+  const page = await open(t, followers.at(-1).url, LAPTOP);
   await see(page, `Node ${leader.name} was the first to bind the UDP port, so it created the cluster.`);
-  await see(page, `A write to ${b}, ${c}, ${d} or ${e} is redirected to the leader, or forwarded if`);
-  assert.equal((await page.locator('.step-number').allTextContents()).join(''), '122345678');
+  await page.getByRole('img', { name: `in use, from UDP port to ${b}, ${c}, ${d} and ${e}` }).waitFor();
+  await see(page, 'A write to a follower is redirected to the leader, or forwarded if');
+  assert.equal((await page.locator('.step-number').allTextContents()).join(''), '12345678');
   const { y, height } = await page.locator('.election').boundingBox();
   assert.ok(y + height <= (await page.locator('#curl').boundingBox()).y, `the election ends at ${y + height}`);
 
@@ -160,6 +161,9 @@ test('the eight steps fit the screen, and open to the log', { timeout: LIMIT_MS 
   await press(page, 'Back to the latest');
   await press(page, 'Log');
   await see(page, 'membership: voters');
+
+  for (const name of [b, c, leader.name]) await cluster.tell('kill', name);
+  await page.getByRole('heading', { name: 'No leader is known' }).waitFor();
 });
 
 test('a lone node, before and after a restart', { timeout: LIMIT_MS }, async (t) => {
@@ -167,7 +171,7 @@ test('a lone node, before and after a restart', { timeout: LIMIT_MS }, async (t)
   const page = await open(t, cluster.leader.url, { viewport: { width: 390, height: 844 } });
   await see(page, 'The leader takes reads and writes.');
   const drawn = (await readDiagram(page)).map(textOf);
-  assert.deepEqual(drawn, ['1 bind a>UDP port', '2 bound UDP port>a', '2 leader a', '8 writes a']);
+  assert.deepEqual(drawn, ['1 bind a>UDP port', '2 bound UDP port>a', 'leader a', '8 writes a']);
   await whole(page);
   await cluster.tell('kill', 'a');
   await cluster.tell('start', 'a');
