@@ -82,15 +82,20 @@ function partsOf(filter, place) {
   if (!isPlainObject(filter)) {
     throw new TypeError(`The filter is ${describeValue(filter)}, but must be an object, such as { status: "open" }.`);
   }
-  return entriesOf(filter).flatMap(([key, value]) => {
-    if (isJunction(key, value, place)) return [junctionPart(key, value, place)];
-    const testsElement = place === 'element' && OPERATORS.includes(key) && !isPlainObject(value);
-    if (testsElement) return [conditionPart(undefined, key, value, place)];
-    if (Array.isArray(value)) throw new TypeError(`The filter on "${key}" is an array. Write { in: … } or { eq: … }.`);
-    const operators = operatorsOf(value);
-    if (operators.length === 0) throw new TypeError(`The filter on "${key}" has no operator.`);
-    return operators.map(([operator, operand]) => conditionPart(key, operator, operand, place));
-  });
+  const parts = []; // flatMap() is several times slower.
+  for (const [key, value] of entriesOf(filter)) parts.push(...partsOfEntry(key, value, place));
+  return parts;
+}
+
+/** @param {string} key @param {any} value @param {Place} place @returns {Part[]} */
+function partsOfEntry(key, value, place) {
+  if (isJunction(key, value, place)) return [junctionPart(key, value, place)];
+  const testsElement = place === 'element' && OPERATORS.includes(key) && !isPlainObject(value);
+  if (testsElement) return [conditionPart(undefined, key, value, place)];
+  if (Array.isArray(value)) throw new TypeError(`The filter on "${key}" is an array. Write { in: … } or { eq: … }.`);
+  const operators = operatorsOf(value);
+  if (operators.length === 0) throw new TypeError(`The filter on "${key}" has no operator.`);
+  return operators.map(([operator, operand]) => conditionPart(key, operator, operand, place));
 }
 
 /** @param {unknown} value */

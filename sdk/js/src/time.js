@@ -22,13 +22,26 @@ const timers = findTimers();
 /** Returns the milliseconds of a monotonic clock. @returns {number} */
 export const now = () => timers.performance.now();
 
+// One call for many random numbers takes hardly longer than a call for one.
+const RANDOM_WORDS_DRAWN = 128;
+/** @type {number[]} */
+let randomWords = [];
+
+/** Returns 32 random bits. */
+function randomWord() {
+  // Node.js 18 has no global crypto. Its Math.random() is seeded well enough to keep ids apart.
+  if (!environment.crypto) return (Math.random() * 2 ** 32) >>> 0;
+  if (randomWords.length === 0) {
+    randomWords = [...environment.crypto.getRandomValues(new Uint32Array(RANDOM_WORDS_DRAWN))];
+  }
+  return /** @type {number} */ (randomWords.pop());
+}
+
 let lastId = 0n;
 
 /** Returns a ULID that is greater than the one before. */
 export function newId() {
-  // Node.js 18 has no global crypto. Its Math.random() is seeded well enough to keep ids apart.
-  const weak = () => (Math.random() * 2 ** 32) >>> 0;
-  const [high, low] = environment.crypto?.getRandomValues(new Uint32Array(2)) ?? [weak(), weak()];
+  const [high, low] = [randomWord(), randomWord()];
   const time = BigInt(Date.now()) << 80n;
   lastId = (time > lastId ? time : lastId) + (BigInt(high) << 32n) + BigInt(low) + 1n;
   let id = '';
