@@ -70,6 +70,7 @@ export class Predictor {
 
   /** @param {Changes} changes of a run @param {boolean} wasSlow Then the next transaction gets no prediction. */
   learn([sure, possible, checked], wasSlow) {
+    if (this.#requests.length === 0) return;
     const [changed, writes] = [new Set(sure), sure.length + possible.length + checked.length > 0];
     if (this.#histories.size > HISTORIES_MAX) this.#histories.clear();
     for (const { shape, reads } of this.#requests) {

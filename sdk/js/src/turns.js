@@ -118,7 +118,7 @@ export class Turn {
   #modes = new Map();
   /** The reads that its last complete run has only checked. @type {string[]} */
   #checked = [];
-  #mayBeEarly = true;
+  #mayBeEarly;
   #isRunning = false;
   #takesLane = false;
   /** Its next reads must follow the commits in this lane. @type {Lane | undefined} */
@@ -141,6 +141,7 @@ export class Turn {
     this.#all = contentionOfClients.get(db) ?? new Contention();
     contentionOfClients.set(db, this.#all);
     this.#predictor = new Predictor(this.#all.histories, work);
+    this.#mayBeEarly = this.#all.collisionRate >= EARLY_COLLISION_RATE;
     this.#signal = signal;
     this.#deadline = this.#runBegan + db.retrySeconds * 1000;
   }
@@ -155,8 +156,7 @@ export class Turn {
    *  @param {Map<string, Read>} reads by their keys @returns {Promise<Options | undefined>} */
   async beforeReads(reads, { takesLane = false } = {}) {
     const changes = this.#mayBeEarly && this.#predictor.predict(reads);
-    if (!changes || this.#all.collisionRate < EARLY_COLLISION_RATE) return undefined;
-    const modes = this.#modesFor(...changes);
+    const modes = changes && this.#modesFor(...changes);
     if (!modes) return undefined;
     this.#takesLane = takesLane;
     this.#all.early.add(this);

@@ -201,7 +201,7 @@ class _Turn:
         self.is_running = False
         self.is_early = False  # It waits or runs only because of a prediction.
         self.tick = 0  # It has begun to wait or to run in this tick.
-        self._may_be_early = True
+        self._may_be_early = db._collision_rate >= _EARLY_COLLISION_RATE
         self._checked: Sequence[str] = ()  # Its last complete run has only checked these reads.
         self._wake: Callable[[], None] = lambda: None
         self._run_began, self._run_seconds = time.monotonic(), 0.0
@@ -224,9 +224,7 @@ class _Turn:
         """Takes an early turn in the first run, if the transaction is expected to write and to collide."""
         with self._all.mutex:
             changes = self._predictor.predict(reads) if self._may_be_early else None
-            if not changes or self._db._collision_rate < _EARLY_COLLISION_RATE:
-                return
-            if not (modes := self._modes_for(*changes)):
+            if not (modes := changes and self._modes_for(*changes)):
                 return
             self.is_early = True
             started = None if self._all.extend(self, modes) else self._enter(modes)

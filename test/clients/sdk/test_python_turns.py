@@ -149,8 +149,8 @@ def test_predicted_transactions_may_nest_or_wait_for_each_other(cluster: Any, na
         db.transaction(build)
 
     with Coracle(cluster.leader.url) as db, ThreadPoolExecutor(5) as threads:
-        add_one()
         db._collision_rate = 1
+        add_one()
         add_one(add_one)
         list(threads.map(add_one, 5 * [threading.Barrier(5).wait]))
         assert db[name].get("a") == {"id": "a", "n": 8}
