@@ -46,10 +46,13 @@ export async function formFor(editor, opened) {
   return guess.members?.has('properties') ? new DocumentForm(new Rules(guess, guess), 'sample', editor) : undefined;
 }
 
-/** Returns the kind of input for a field. Of several types, the value's own counts. @param {FormField} field */
-function inputKindOf({ rules, value }) {
-  const kinds = rules.types.map((type) => (type === 'integer' ? 'number' : type));
+/** Returns what a field's input takes. A string stays a string, even if the field allows numbers too.
+ * @param {FormField} field @param {boolean} isGuessed whether its rules come from a sample */
+function inputKindOf({ rules, value }, isGuessed) {
   const isEmpty = !value || value.source === 'null';
+  const kinds = rules.types.map((type) => (type === 'integer' ? 'number' : type));
+  const takesBoth = (isGuessed && kinds.length === 0) || (kinds.includes('string') && kinds.includes('number'));
+  if (takesBoth && (isEmpty || value.kind === 'number')) return 'either';
   return ['string', 'number'].find((kind) => kinds.includes(kind) && (isEmpty || value.kind === kind));
 }
 
@@ -153,7 +156,7 @@ export class DocumentForm {
   idRow(whole) {
     const rules = new Rules(this.rules.root, this.rules.properties?.get('id'));
     rules.type ??= 'string';
-    if (rules.types.length === 0) rules.types = ['string'];
+    rules.types = [rules.type];
     rules.isNullable = false;
     rules.isRequired = rules.type !== 'string';
     return this.row({ steps: ['id'], rules, value: whole.members?.get('id') });
@@ -291,7 +294,7 @@ export class DocumentForm {
   /** Numbers are typed as text, since an input for numbers would round them. @param {FormField} field */
   inputFor(field) {
     const { steps, rules, value } = field;
-    const kind = inputKindOf(field);
+    const kind = inputKindOf(field, this.origin === 'sample');
     if (!kind) return undefined;
     const isEmpty = !value || value.source === 'null';
     const pointer = pointerTo(steps);
@@ -308,7 +311,7 @@ export class DocumentForm {
       if (kind === 'number' && typed && !isNumber(typed)) this.mistyped.set(pointer, typed);
       if (typed === first || this.mistyped.has(pointer)) this.change(steps, value?.source);
       else if (!typed) this.change(steps, emptyOf(rules));
-      else this.change(steps, kind === 'number' ? typed : JSON.stringify(exact));
+      else this.change(steps, kind !== 'string' && isNumber(typed) ? typed : JSON.stringify(exact));
     };
     set(input, { oninput, readonly: this.isReadOnly, autocomplete: 'off', autocapitalize: 'off', spellcheck: 'false' });
     return input;

@@ -3,8 +3,8 @@
 import { VERBATIM } from './action_dialog.js';
 import { Dialog } from './dialog.js';
 import { button, fill, make, say, set } from './dom.js';
-import { compact, isNumber, Mistake, read } from './json.js';
-import { FIELD_TYPES, fieldsOf, withProperty, withSchemaField } from './schema_fields.js';
+import { compact, isNumber, Mistake, pointerTo, read } from './json.js';
+import { FIELD_TYPES, fieldsOf, stepsTo, withProperty, withSchemaField } from './schema_fields.js';
 
 /** @typedef {import('./schema_fields.js').FieldSettings} FieldSettings */
 /** @typedef {HTMLInputElement | HTMLSelectElement | HTMLTextAreaElement} Control */
@@ -67,7 +67,8 @@ function typedDefault({ type, default: json = '' }) {
 export class FieldDialog {
   /** @param {{text: string, isTable: boolean, hasDocuments: boolean}} schema
    * @param {import('./schema_fields.js').SchemaField | undefined} field undefined: a new one
-   * @param {(text: string, needsTable: boolean) => void} onDone gets the changed schema */
+   * @param {(text: string, needsTable: boolean, place: string) => void} onDone gets the changed schema, and the
+   *   field's JSON pointer in it */
   constructor(schema, field, onDone) {
     this.schema = schema;
     this.field = field;
@@ -101,7 +102,7 @@ export class FieldDialog {
   open() {
     const { field } = this;
     const remove = field && button('Remove field', () => {
-      this.end(withProperty(this.schema.text, field.parent, field.name, undefined, false), false);
+      this.end(field, withProperty(this.schema.text, field.parent, field.name, undefined, false), false);
     }, { class: 'danger' });
     const onsubmit = (/** @type {Event} */ event) => {
       event.preventDefault();
@@ -229,7 +230,7 @@ export class FieldDialog {
         isNullable: this.isNewTimestamp ? this.schema.hasDocuments : this.nullable.checked,
         description: this.description.value.trim(),
       };
-      this.end(withSchemaField(this.schema.text, field, settings), this.needsTable);
+      this.end(field, withSchemaField(this.schema.text, field, settings), this.needsTable);
     } catch (error) {
       if (!(error instanceof WrongInput)) throw error;
       say(this.error, error.message);
@@ -238,9 +239,9 @@ export class FieldDialog {
     }
   }
 
-  /** @param {string} text @param {boolean} needsTable */
-  end(text, needsTable) {
+  /** @param {Parameters<typeof stepsTo>[0]} field @param {string} text @param {boolean} needsTable */
+  end(field, text, needsTable) {
     this.window.close();
-    this.onDone(text, needsTable);
+    this.onDone(text, needsTable, pointerTo(stepsTo(field)));
   }
 }

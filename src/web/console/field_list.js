@@ -3,12 +3,9 @@
 import { button, make } from './dom.js';
 import { compact, partAt, pointerTo } from './json.js';
 import { coloured } from './json_colours.js';
-import { fieldsOf } from './schema_fields.js';
+import { fieldsOf, stepsTo } from './schema_fields.js';
 
 /** @typedef {import('./schema_fields.js').SchemaField} SchemaField */
-
-/** @param {SchemaField} field */
-const stepsTo = ({ parent, name }) => [...parent.steps, 'properties', name];
 
 /** Returns by each field's place the field, and a text that changes with its rules. @param {Value | undefined} root */
 function versionsOf(root) {

@@ -11,6 +11,7 @@ import { FieldDialog } from './field_dialog.js';
 import { fieldList } from './field_list.js';
 import { compact, inLines, read } from './json.js';
 import { JsonField } from './json_field.js';
+import { Menu } from './menu.js';
 import { here } from './nodes.js';
 import { tell } from './notices.js';
 import { askText, hasCode, leaderLink, mayHaveHappened, messageOf, Problem, rest, write } from './request.js';
@@ -83,8 +84,10 @@ export class SchemaTab {
     this.finish = button('Finish filling', () => this.writing(() => this.finishFilling()), { class: 'main' });
     this.add = button('Add field', () => this.addField());
     this.complete = button('Add fields from the data', () => this.proposeAndCheck());
-    this.remove = button('Remove schema', () => this.openRemoval(), { class: 'danger' });
-    this.tools = make('div', { class: 'actions' }, this.finish, this.add, this.complete, this.remove);
+    this.menu = new Menu('Schema actions');
+    const act = () => this.openRemoval();
+    this.menu.show([{ key: 'remove', text: 'Remove schema', icon: 'trash', act, isDanger: true }]);
+    this.tools = make('div', { class: 'actions' }, this.finish, this.add, this.complete, this.menu.element);
     this.head = make('div', { class: 'schema-head' }, make('div', {}, this.title, this.about), this.tools);
     this.start = make('div', { class: 'schema-start empty' },
       make('h3', {}, 'Make this collection a table'),
@@ -280,9 +283,10 @@ export class SchemaTab {
   openField(text, field) {
     if (text === undefined || this.isWriting) return;
     const schema = { text, isTable: this.kind === 'table', hasDocuments: countOf(this.collection) !== 0 };
-    const dialog = new FieldDialog(schema, field, (json, needsTable) => {
-      this.review(json, needsTable ? 'table' : this.kind);
-      if (!field) this.list.scrollTop = this.list.scrollHeight;
+    const dialog = new FieldDialog(schema, field, async (json, needsTable, place) => {
+      await this.review(json, needsTable ? 'table' : this.kind);
+      // Only now, since the result has made the list shorter.
+      this.list.querySelector(`[data-key="${CSS.escape(place)}"]`)?.closest('tr')?.scrollIntoView({ block: 'nearest' });
     });
     dialog.open();
     const { window } = dialog;
@@ -290,9 +294,9 @@ export class SchemaTab {
   }
 
   /** @param {string} json @param {string} kind */
-  review(json, kind) {
+  async review(json, kind) {
     this.setDraft(shown(json), kind);
-    if (this.isDirty) this.checkFromButton();
+    if (this.isDirty) await this.checkFromButton();
   }
 
   // ---- Drawing ----
@@ -317,7 +321,7 @@ export class SchemaTab {
     this.tools.hidden = !mayEdit;
     this.finish.hidden = !declared?.filling;
     this.complete.hidden = !hasText || (this.base.kind ?? 'plain') !== 'plain'; // a strict schema knows all fields
-    this.remove.hidden = !declared?.text;
+    this.menu.element.hidden = !declared?.text;
     this.start.hidden = hasText || !mayEdit;
     this.sides.hidden = !hasText;
     this.kinds.element.hidden = !hasText || !mayEdit;
@@ -326,7 +330,8 @@ export class SchemaTab {
     this.field.text.readOnly = isWriting || !mayEdit;
     this.kinds.element.disabled = this.nullable.disabled = isWriting;
     // A disabled button would lose the focus.
-    for (const one of [...this.tools.children, ...this.actions.children]) set(one, { 'aria-disabled': isWriting });
+    for (const one of [this.finish, this.add, this.complete, ...this.actions.children])
+      set(one, { 'aria-disabled': isWriting });
     if (declared) this.showHeading(declared);
   }
 
@@ -401,7 +406,7 @@ export class SchemaTab {
   /** The focus goes to the result and not to its button, so that a second Enter declares nothing. */
   checkFromButton() {
     this.result.focus();
-    this.check();
+    return this.check();
   }
 
   async check() {

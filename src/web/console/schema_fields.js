@@ -33,6 +33,9 @@ const OF_TYPE = [...INDIRECT, 'type', 'format', 'x-timestamp', 'enum', 'items', 
  * @typedef {{steps: string[], path: string[]}} FieldParent */
 /** @typedef {{parent: FieldParent, name: string, label: string, settings: FieldSettings}} SchemaField */
 
+/** Returns the steps to a field's own schema. @param {{parent: FieldParent, name: string}} field */
+export const stepsTo = ({ parent, name }) => [...parent.steps, 'properties', name];
+
 /** @param {Rules} rules */
 const choicesOf = (rules) => rules.choices?.filter(({ source }) => source !== 'null') ?? [];
 
@@ -139,7 +142,7 @@ export function withProperty(text, { steps }, name, json, isRequired) {
 /** Returns the schema with a field added or changed. @param {string} text
  * @param {{parent: FieldParent, name: string, settings?: FieldSettings}} field @param {FieldSettings} wanted */
 export function withSchemaField(text, { parent, name, settings }, wanted) {
-  const schema = partAt(read(text), [...parent.steps, 'properties', name]) ?? read('{}');
+  const schema = partAt(read(text), stepsTo({ parent, name })) ?? read('{}');
   return withProperty(text, parent, name, withSettings(schema, settings, wanted), wanted.isRequired);
 }
 

@@ -186,7 +186,7 @@ test('a text keeps its line breaks, and a quantity is no link', { timeout: LIMIT
 });
 
 test('without a schema, New begins with the fields of other documents', { timeout: LIMIT_MS }, async (t) => {
-  await send('PUT', 'films/a', { title: 'Jaws', gross: 1, tags: ['sea'], by: { name: 'S' }, rare: true });
+  await send('PUT', 'films/a', { title: 'Jaws', gross: null, tags: ['sea'], by: { name: 'S' }, rare: true });
   await send('PUT', 'films/b', { title: 'Boot', gross: null, tags: [], by: { name: 'P' } });
   const page = await open(t, `${cluster.leader.url}/#/c/films`);
   await press(page, 'New');
@@ -248,7 +248,7 @@ test('on a phone, a reader sees the form and follows a link', { timeout: LIMIT_M
   const headers = { authorization: `Bearer ${boss.json().token}` };
   await ask(cluster.leader, 'PUT', '/v1/tokens/anyone', { body: { may: 'read' }, headers });
   const page = await open(t, url, { viewport: { width: 360, height: 740 }, colorScheme: 'dark' });
-  await page.locator('#new-collection[hidden]').waitFor({ state: 'attached' }); // the rights are known
+  await page.getByText('you may read').waitFor({ state: 'attached' }); // the rights are known
   await page.getByRole('link', { name: 'products/oar' }).waitFor();
   assert.equal(await input(page, 'total').isEditable(), false);
   assert.ok(await input(page, 'status').isDisabled());

@@ -11,7 +11,7 @@ import { fieldsOf, withProposed, withSchemaField } from '../../../src/web/consol
 import { ask } from '../lib/client.js';
 import { withCluster } from '../lib/cluster.js';
 import { examine } from './axe.js';
-import { button, dialog, editor, label, LIMIT_MS, open, press, see, tab, type } from './browser.js';
+import { button, dialog, editor, label, LIMIT_MS, menuItem, open, press, see, tab, type } from './browser.js';
 import { HANDS } from './hands.js';
 
 const cluster = withCluster();
@@ -31,8 +31,8 @@ async function send(method, path, body, headers) {
 const importLines = (name, lines) => send('POST', `/${name}`, `${lines.join('\n')}\n`, { 'content-type': NDJSON });
 
 function command(...words) {
-  const env = { ...process.env, CORACLE_URL: cluster.leader.url };
-  return execFileSync(process.env.CORACLE_BIN, ['schema', ...words], { env, encoding: 'utf8', timeout: LIMIT_MS });
+  const all = ['schema', '--node', cluster.leader.url, ...words];
+  return execFileSync(process.env.CORACLE_BIN, all, { encoding: 'utf8', timeout: LIMIT_MS });
 }
 
 /** Restores a backup that was made during a filling, which leaves what an interruption leaves. */
@@ -240,7 +240,8 @@ test('a schema is checked, declared, enforced and removed', options, async (t) =
   await see(other, 'Every write must fit');
   const shown = await label(other, JSON_FIELD).inputValue();
   assert.deepEqual(JSON.parse(shown), JSON.parse(withZip('{"type": "string"}')));
-  await press(other, 'Remove schema');
+  await press(other, 'Schema actions');
+  await menuItem(other, 'Remove schema').click();
   await press(other, 'Remove it');
   await see(other, 'Removed the schema of shops.');
   assert.equal(await schemaStatus(), 404);
@@ -263,7 +264,8 @@ test('a newer schema is neither replaced nor removed unseen', options, async (t)
   await examine(page, 'a newer schema');
   assert.equal(await send('GET', path), '{"required":["b"]}');
   await send('PUT', path, { required: ['c'] });
-  await press(page, 'Remove schema');
+  await press(page, 'Schema actions');
+  await menuItem(page, 'Remove schema').click();
   await press(page, 'Remove it');
   await see(page, '"required": ["c"]');
   assert.equal(await send('GET', path), '{"required":["c"]}');
@@ -281,7 +283,7 @@ test('a reader sees the fields, and is offered no change', options, async (t) =>
   await ask(cluster.leader, 'PUT', '/v1/tokens/anyone', { body: { may: 'read' }, headers });
   const page = await open(t, `${cluster.leader.url}/#/c/docks?tab=schema`, { colorScheme: 'dark' });
   await page.getByRole('row', { name: 'depth Number 2' }).waitFor();
-  await page.locator('#health').getByText('leads').waitFor(); // the rights are known
+  await page.getByText('you may read').waitFor({ state: 'attached' }); // the rights are known
   assert.deepEqual(await page.locator('.schema').getByRole('button').allTextContents(), ['Copy']);
   assert.equal(await label(page, JSON_FIELD).isEditable(), false);
   await examine(page, 'the schema of a reader');
