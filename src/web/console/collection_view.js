@@ -32,6 +32,10 @@ const AGAIN_MS = 2000;
 const CASELESS = 'Ignore case when sorting';
 const NO_NUMBER = 'No document matches. The search finds ids and text. For a number in another field, add a filter.';
 
+/** The list follows no changes behind another tab, where filling a new field may change every document. An open
+ * document needs them. @param {Route} route */
+const isPaused = ({ query, id }) => valueOf(query, 'tab') !== undefined && id === undefined;
+
 export class CollectionView {
   /** @param {string} name @param {Record<'create' | 'import' | 'export' | 'drop' | 'showCurl', () => void>} acts */
   constructor(name, acts) {
@@ -161,6 +165,7 @@ export class CollectionView {
       return;
     }
     const before = this.route.query;
+    const wasPaused = isPaused(this.route);
     this.route = route;
     if (queryText(conditionsOf(before)) !== queryText(conditionsOf(route.query))) {
       this.matches = undefined;
@@ -171,7 +176,9 @@ export class CollectionView {
     this.filters.show(route.query);
     const isCaseless = Boolean(valueOf(route.query, 'collation'));
     set(this.caseless, { hidden: !valueOf(route.query, 'sort'), 'aria-pressed': String(isCaseless) });
-    if (!this.page || rowsKey(route.query) !== rowsKey(before)) this.reload();
+    if (wasPaused) this.summary.refresh();
+    if (isPaused(route)) this.loading.abort();
+    else if (wasPaused || !this.page || rowsKey(route.query) !== rowsKey(before)) this.reload();
     else if (queryText(route.query) !== queryText(before) && this.shown === rowsKey(before)) this.showTable();
   }
 

@@ -89,6 +89,11 @@ test('conditions are typed into the search box, and tabs keep them', OPTIONS, as
   assert.equal(await button(page, 'More actions').count(), 0, 'no action depends on filters that are not shown');
   await tab(page, 'Documents');
   await see(page, '2 of 4 documents');
+  await tab(page, 'Schema');
+  await see(page, 'This collection has no schema.');
+  await fillWith(cluster.leader, 'typed', 1, () => ({ id: 6, price: 60, tags: ['t0'], colour: 'red' }));
+  await page.goBack();
+  await button(page, 'colour').waitFor(); // a field that was added meanwhile is a column
   await link(page, '4').click();
   await page.waitForURL(/typed\/4\?price:gte=20&tags:contains=t0$/);
 });

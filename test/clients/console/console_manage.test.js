@@ -263,6 +263,7 @@ test('what a token may not do is not offered', { timeout: LIMIT_MS }, async (t) 
   const { page, top, see } = await visit(t, '/c/tickets/17', tokens.reader);
   const buttons = () => top().getByRole('button').allTextContents();
   await see('As of revision');
+  await see('Go to the JSON');
   assert.deepEqual(await buttons(), ['×', 'Go to the JSON', 'Copy']);
   assert.equal(await editor(page).isEditable(), false);
   await page.keyboard.press('Escape');

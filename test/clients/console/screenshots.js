@@ -170,7 +170,7 @@ function photograph(views, verdict) {
 photograph(VIEWS, 'healthy');
 
 test('readme', { skip: !only.test('readme') }, async (t) => {
-  const viewport = { width: 1280, height: 690 };
+  const viewport = { width: 1280, height: 685 };
   const page = await open(t, `${cluster.leader.url}/#/c/orders?total:gte=50&sort=-id`, { viewport });
   await Promise.all([/^healthy/, /\d of 4,000 documents/, 'Mast & More'].map((text) => see(page, text)));
   await page.screenshot({ path: join(folder, 'readme.png') });
