@@ -8,7 +8,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { mergeHealth } from '../../../src/web/console/health.js';
 import { ask } from '../lib/client.js';
 import { withCluster } from '../lib/cluster.js';
-import { editor, LIMIT_MS, open, press, row, shows, whole } from './browser.js';
+import { editor, health, LIMIT_MS, open, press, row, shows, whole } from './browser.js';
 
 const cluster = withCluster([], { elections: true });
 
@@ -132,20 +132,20 @@ test('nodes that stand still', { timeout: LIMIT_MS }, async (t) => {
   const [home] = cluster.followers;
   const page = await open(t, `${home.url}/#/c/prices`);
   await row(page, 'oar').getByText('1', { exact: true }).waitFor();
-  await page.getByText('3 voters; 1 may fail').waitFor();
+  await health(page, 'healthy');
 
   signal([home], 'SIGSTOP');
   await page.getByText(`${home.name} does not answer any more. The console now uses`).waitFor();
   await put(2);
   await row(page, 'oar').getByText('2', { exact: true }).waitFor();
-  await page.getByRole('link', { name: 'Show details' }).waitFor();
+  await health(page, 'attention');
 
   signal(cluster.nodes, 'SIGSTOP');
   await page.getByText(STANDS).waitFor();
   assert.ok(await row(page, 'oar').isVisible()); // what is known stays
   signal(cluster.nodes, 'SIGCONT');
   await page.getByText(STANDS).waitFor({ state: 'detached' });
-  await page.getByText('3 voters; 1 may fail').waitFor();
+  await health(page, 'healthy');
   await ask(home, 'PUT', prices, { body: { price: 3 } });
   await row(page, 'oar').getByText('3', { exact: true }).waitFor();
 });
