@@ -23,6 +23,7 @@ import { tellUndo } from './undo_line.js';
 const NEW = '{\n  \n}';
 const WAITING_MS = 1500; // without a word
 const ROUNDING_MS = 2000; // a node tells the time to live in whole seconds
+const LARGE_LENGTH = 50000; // the form follows a longer text only after a pause in typing
 const LINES_MAX = 10000; // a browser's work for each key grows with the lines of a text area
 const CONFLICTS_NAMED_MAX = 5;
 
@@ -61,7 +62,8 @@ export class Editor {
     this.window.mayLeave = () => this.mayLeave();
     this.window.hasUnsaved = () => this.isDirty;
     this.field = new JsonField('The document as JSON', () => this.look());
-    this.field.text.addEventListener('input', () => this.showForm());
+    this.field.text.addEventListener('input', () => this.followTyping());
+    this.isFormBehind = false;
     this.links = make('ul', { class: 'links', 'aria-label': 'Documents that this one names' });
     this.about = make('p', { class: 'about', role: 'status' });
     /** Apart from `about`, since a busy document would replace each message there at once. */
@@ -163,8 +165,17 @@ export class Editor {
     else this.say('This document does not exist. Save creates it.');
   }
 
+  followTyping() {
+    if (!this.form || this.field.value.length <= LARGE_LENGTH) return this.showForm();
+    this.isFormBehind = true;
+    this.form.mistyped.clear();
+    this.form.fields.disabled = true; // it must not write its old values into the text
+    return undefined;
+  }
+
   /** After the text has changed in another way than by the form. */
   showForm() {
+    this.isFormBehind = false;
     this.lastSet = undefined;
     this.form?.mistyped.clear();
     this.form?.show();
@@ -239,6 +250,7 @@ export class Editor {
 
   /** After each pause in typing. */
   look() {
+    if (this.isFormBehind) this.showForm();
     this.showCurl();
     this.showLinks().catch(() => {}); // the last links stay
     this.theirs.mark();

@@ -6,7 +6,7 @@ import { readFileSync } from 'node:fs';
 import { test } from 'node:test';
 import { ask } from '../lib/client.js';
 import { withCluster } from '../lib/cluster.js';
-import { button, dialog, editor, LIMIT_MS, open, pick, press, row, runLine, see, shows, type } from './browser.js';
+import { button, dialog, editor, label, LIMIT_MS, open, pick, press, row, runLine, see, shows, type } from './browser.js';
 
 const cluster = withCluster();
 const ITEMS = '/v1/collections/items';
@@ -145,16 +145,20 @@ test('JSON has colours, and a mistake is shown far down in the largest document'
 
 test('a document with very many values gets long lines, and keeps its bytes', { timeout: LIMIT_MS }, async (t) => {
   const text = `{"id":"many", "n":1,"points":[${Array.from({ length: 12000 }, (_, n) => `${n}.0`)}]}`;
-  await put('many', text);
-  const page = await open(t, `${cluster.leader.url}/#/c/items/many`);
+  const plots = '/v1/collections/plots';
+  await ask(cluster.leader, 'PUT', `${plots}/schema/current`, { body: { properties: { n: { type: 'integer' } } } });
+  await ask(cluster.leader, 'PUT', `${plots}/many`, { body: text });
+  const page = await open(t, `${cluster.leader.url}/#/c/plots/many`);
   await see(page, /As of revision/);
   const shown = await editor(page).inputValue();
   assert.ok(shown.split('\n').length < 300);
   await editor(page).evaluate((area, at) => area.setSelectionRange(at, at), shown.indexOf('1'));
   await page.keyboard.type('2');
+  await label(dialog(page), 'n').click(); // it is disabled until the form has followed
+  assert.equal(await label(dialog(page), 'n').inputValue(), '21');
   await press(page, 'Save');
   await see(page, 'Saved many.');
-  assert.equal(await stored(`${ITEMS}/many`), text.replace('1', '21'));
+  assert.equal(await stored(`${plots}/many`), text.replace('1', '21'));
 });
 
 test('import, export and drop', { timeout: LIMIT_MS }, async (t) => {

@@ -189,6 +189,9 @@ test('an interrupted filling is shown as unfinished, until somebody finishes it'
 test('a schema changes its kind', options, async (t) => {
   await send('PUT', '/boats/schema/current', { properties: { name: true } });
   const page = await view(t, 'boats');
+  const radio = await page.getByRole('radio', { name: /^Strict/ }).boundingBox();
+  const words = await page.getByText('Strict Also refuses').boundingBox();
+  assert.ok(radio.x < words.x && radio.y >= words.y, 'the radio button is beside its label');
   for (const title of ['Table', 'Strict schema', 'Plain schema']) {
     await page.getByRole('radio', { name: new RegExp(`^${title.split(' ')[0]}`) }).check();
     await press(page, 'Declare it');
