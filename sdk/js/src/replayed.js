@@ -23,6 +23,8 @@ export async function documentOfReplay(db, name, id, sent, replay, signal) {
     return { id, ...(await sendReads(db, [overlaid], { signal }))[0].document };
   } catch (error) {
     if (!(error instanceof CoracleError)) throw error;
+    // Outside a table, the sent document differs at most in the spelling of its times.
+    if (replay.headers.get('Coracle-Strict') !== 'table') return { id, ...document };
     // Any other error would tell the program that it may repeat the write.
     throw unknownOutcome(`"${name}/${id}" was written, but cannot be read back. ${error.message}`, error);
   }

@@ -15,6 +15,7 @@
 #include "http/request.h"
 #include "replica/replica.h"
 #include "store/loans.h"
+#include "store/stored_schema.h"
 
 struct api;
 struct api_routes;
@@ -138,7 +139,7 @@ struct api_call {
   uint8_t shared_key[COMMAND_DIGEST_BYTES]; /* the hash of the Idempotency-Key without the token's name */
   struct list_link in_flight; /* a write with an idempotency key is in api->in_flight until it ends */
   struct bytes location;      /* the Location header for a replay of this write; owned */
-  bool has_strict_schema;     /* such a replay says that the document may differ from the one sent */
+  enum schema_kind schema_kind; /* a replay says whether the document may differ from the one sent */
 
   /* Set by the framework when the request waits, or runs as a job. */
   struct saved_read *saved; /* the request data of a read that waits; owned */

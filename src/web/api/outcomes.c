@@ -165,7 +165,7 @@ static void replay_success_response(const struct response *a, const struct api_c
   if (status != 204 && call->minimal)
     http_response_header(a->out, "Preference-Applied", slice_of("return=minimal"));
   if (status != 204) response_write_etag(a, first->revision);
-  if (call->has_strict_schema) http_response_header(a->out, "Coracle-Strict", slice_of("true"));
+  if (call->schema_kind != SCHEMA_PLAIN) http_response_header(a->out, "Coracle-Strict", slice_of(call->schema_kind == SCHEMA_TABLE ? "table" : "true"));
   if (status == 201 && call->location.n > 0) {
     struct bytes location = {0};
     char made[ULID_CHARACTERS];

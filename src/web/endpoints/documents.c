@@ -94,8 +94,8 @@ static enum api_action store_document(struct exchange *x, struct slice id) {
     if (preconditions_set_from_headers(x, &command) && idempotency_claim_key(x, NULL)) {
       if (is_post) idempotency_set_location(x, document.id, document.has_generated_id);
       if (idempotency_has_key(x->request))
-        x->call->has_strict_schema =
-            stored_schema_is_strict(replica_newest_schema(x->replica, x->collection).body);
+        x->call->schema_kind =
+            stored_schema_parse(replica_newest_schema(x->replica, x->collection).body).kind;
       action = propose_document(x, &command);
     }
   }

@@ -362,6 +362,8 @@ test('after a lost response, add() and put() return their own complete document'
   proxy.lose(() => (proxy.refusesReads = true));
   await assert.rejects(tasks.put('d', given), { code: 'outcome_unknown', message: /was written/ });
   proxy.lose(() => {});
+  assert.deepEqual(await strict.put('b', { due: AT }), { id: 'b', due: AT.toISOString() });
+  proxy.lose(() => {});
   assert.deepEqual(await lossy.collection('t-plain').put('d', given), { id: 'd', ...given });
 });
 

@@ -85,6 +85,14 @@ def test_a_replay_without_a_strict_schema_needs_no_read(client: Any, run: Any, p
     assert proxy.rules.pop() == ("GET", 403)
 
 
+def test_a_strict_replay_succeeds_without_its_read(client: Any, run: Any, proxy: Any, plain: Any) -> None:
+    plain.schema(BILLS, strict=True)
+    proxy.once("PUT", "lose")
+    proxy.once("GET", 403)
+    assert run(client(proxy.url)[plain.name].put("a", {"due": STORED_DUE})) == plain.get("a")
+    assert not proxy.rules
+
+
 def test_a_replay_that_cannot_be_read_is_no_refusal(client: Any, run: Any, proxy: Any, plain: Any) -> None:
     plain.schema(BILLS, table=True)
     proxy.once("PUT", "lose")
