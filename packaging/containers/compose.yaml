@@ -19,6 +19,11 @@
 #     docker compose exec a coracle token set anyone --may nothing
 #
 # In a container of its own, coracle takes its token from the file that CORACLE_TOKEN_FILE names, such as a secret of Compose.
+#
+# Under Docker Swarm, turn the health check off with `healthcheck: {disable: true}` in each service. Swarm resolves a
+# service's name only once its container is healthy, and a node is healthy only once it has found the others. Also set
+# `deploy: {endpoint_mode: dnsrr}`, so that a name resolves to the container's own address; such a service publishes
+# ports only with `mode: host`.
 
 name: coracle
 

@@ -1,4 +1,4 @@
-# Alert rules for Prometheus; docs/metrics.md has the metrics. They belong to the job "coracle".
+# Alert rules for Prometheus; docs/reference/metrics.md has the metrics. They belong to the job "coracle".
 groups:
   - name: coracle
     rules:

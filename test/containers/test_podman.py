@@ -30,7 +30,7 @@ def indented_blocks(page: str, heading: str) -> list[str]:
 
 
 def procedure(heading: str) -> list[str]:
-    blocks = re.findall(r"```sh\n(.*?)```", section("containers.md", heading), re.S)
+    blocks = re.findall(r"```sh\n(.*?)```", section("reference/containers.md", heading), re.S)
     return [block for block in blocks if "docker compose" in block]
 
 
@@ -99,7 +99,7 @@ def operator(tmp_path: Path) -> Iterator[Operator]:
 
 
 def check_procedures(operator: Operator, project: str) -> None:
-    """Follows docs/containers.md from top to bottom, with the volume names of that project."""
+    """Follows docs/reference/containers.md from top to bottom, with the volume names of that project."""
 
     def steps(heading: str) -> list[str]:
         return [block.replace("coracle_data", f"{project}_data") for block in procedure(heading)]

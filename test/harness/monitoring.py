@@ -1,11 +1,12 @@
-"""Reads the metrics of docs/metrics.md and packaging/monitoring/, so that tests can compare them with real nodes."""
+"""Reads the metrics of the manual and packaging/monitoring/, so that tests can compare them with real nodes."""
 
 import json
 import re
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[2]
-PAGE = ROOT / "docs/metrics.md"
+GUIDE = ROOT / "docs/monitoring.md"
+PAGE = ROOT / "docs/reference/metrics.md"
 RULES = ROOT / "packaging/monitoring/alerts.yml"
 DASHBOARD = ROOT / "packaging/monitoring/dashboard.json"
 
@@ -37,13 +38,13 @@ def series(types):
 
 
 def documented():
-    """The names in the tables' first column."""
-    return set(re.findall(r"^\| `(\w+)` \|", PAGE.read_text(), re.MULTILINE))
+    """The names in the tables."""
+    return set(NAME.findall(PAGE.read_text()))
 
 
 def configuration():
     """The whole prometheus.yml."""
-    return re.search(r"^```yaml\n(.*?)^```", PAGE.read_text(), re.MULTILINE | re.DOTALL).group(1)
+    return re.search(r"^```yaml\n(.*?)^```", GUIDE.read_text(), re.MULTILINE | re.DOTALL).group(1)
 
 
 def queries():

@@ -9,7 +9,19 @@
  *   standby.c    which standbys a leader admits
  *   message.c    the bytes of messages and of members' data
  *
- * In all of them `j` is the join, and `s` the situation of the consensus core. */
+ * In all of them `j` is the join, and `s` the situation of the consensus core.
+ *
+ * A node that gets REMOVED cannot be sure of its removal: the message may have come from a sole voter that
+ * was restored from an old disk. So the node keeps campaigning, and reports its removal only after ten
+ * election timeouts without a leader. Even then it asks for pre-votes, and forgets REMOVED if it hears a
+ * leader.
+ *
+ * Member data: the leader writes the size once an operator has set it. It writes hosts and https flags
+ * only while it is in contact with every member. A cluster of one member gets no https flags. If a member
+ * is below protocol version 9, the leader clears all https flags.
+ *
+ * After `coracle recover`, the recovered node's member data may be empty. The node fills it in when it
+ * becomes the leader. */
 #ifndef CORACLE_JOIN_INTERNAL_H
 #define CORACLE_JOIN_INTERNAL_H
 

@@ -5,7 +5,17 @@
  *
  * An older leader would promote it like any learner. Two rules prevent that. An older leader cannot read the
  * standby's credentials, so it never adds it. A newer one adds it only after the cluster's protocol version
- * was raised, from when on older nodes get no log. */
+ * was raised, from when on older nodes get no log.
+ *
+ *   - The leader admits a standby only once the cluster takes writes and has protocol version 11 or later.
+ *     If the cluster's version is lower and all members support 11, the leader raises it.
+ *   - A standby never replaces a voter. If the leader's `--peers` lists the standby's address, the leader
+ *     expects a voter there and refuses the standby, unless `coracle resize` has set the size.
+ *   - A node refuses to start with `--standby` on an ordinary member's data directory, or without
+ *     `--standby` on a standby's directory.
+ *   - To save time, the leader sends entries to a standby in batches, at most 20 ms after their commit.
+ *   - An absent standby does not delay the compaction of the log, and the leader never removes it to make
+ *     room for a new member. */
 #include "join/internal.h"
 
 #include <stdio.h>

@@ -2,7 +2,15 @@
  *
  * Followers do not talk to each other, so a firewall between them goes unnoticed until the leader fails, and
  * its successor cannot open its streams. A check opens a TCP connection to the voter's HTTP port, and closes
- * it unused. So it works with every release, and counts as no request. The result is only shown to people. */
+ * it unused. So it works with every release, and counts as no request. The result is only shown to people.
+ *
+ * Each voting follower checks every two seconds, and reports `link_broken` after three failures in a row.
+ * UDP and loopback addresses are not checked.
+ *
+ * A follower cannot tell a broken link from a node that is down. `coracle status`, the console and the
+ * alert `CoracleLinkBroken` therefore show the finding only while the leader hears the other voter.
+ * `coracle status` then lowers its count of voters that may fail, so that the upgrade procedure waits. The
+ * leader's field `may_fail` does not consider these links. */
 #include "peers/internal.h"
 
 enum {

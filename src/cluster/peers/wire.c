@@ -1,4 +1,61 @@
-/* The bytes of datagrams, frames and messages. internal.h has the layouts. */
+/* The bytes of datagrams, frames and messages. internal.h has the layouts.
+ *
+ * ---- When frames are sent ----
+ *
+ *   - APPEND and SNAPSHOT: The leader sends these while the window is open. When the commit index
+ *     advances, the leader waits up to 2 ms, so that it can send the index together with new entries. If
+ *     none come, it sends an empty APPEND. The leader does not wait if the follower's last WAITING was
+ *     true, or if a READ_REPLY needs the index.
+ *   - WAITING: A follower sends true as soon as a client waits for changes, so that its change feed does
+ *     not lag by those 2 ms. It sends false when no client has waited for a second. On a new stream, the
+ *     leader assumes false.
+ *   - BACKUP: A node that knows of a backup sends the backup's time when the stream opens, whenever this
+ *     time changes, and every minute. The receiver keeps the latest time, but ignores a time that is over
+ *     five minutes ahead of its clock. If a backup was copied to another site, the node first sends an
+ *     extra BACKUP frame with that backup's time, and sets the time's top bit. Releases before 0.6.0
+ *     ignore the extra frame, since its time seems to be in the future.
+ *   - SAMPLE: The leader sends it before the first APPEND. It describes the leader's entries around the
+ *     follower's `Coracle-Commit`, so that the follower can detect a second history. A digest is the
+ *     XXH3-64 of an entry's first 64 KiB, seeded with the entry's length. Its lowest bit is always set.
+ *   - MARKS: The leader sends it right after HELLO, even if it has no marks. The follower compares them
+ *     with its own.
+ *   - INDEXING and STORAGE: A follower sends these whenever their value changes, and STORAGE also when the
+ *     stream opens. On a new stream, the leader assumes that INDEXING is false.
+ *   - STATE: When the stream opens, the leader sends the hash for the newest index that is a multiple of
+ *     1024. It then sends the hash for each further multiple, and for its last index after a second
+ *     without writes. A follower exits if its own hash differs. If the follower is already past the index,
+ *     it compares the hashes only if the index is a recent multiple of 1024.
+ *   - ACKNOWLEDGED: If the follower has acknowledged any entry in this term, the leader sends this frame
+ *     before any other Raft message. The follower answers it like an empty APPEND. If it lacks the named
+ *     entry, it first writes its acknowledged file.
+ *   - REACHED: A follower requests `GET /livez` from the leader when the stream opens, and then every two
+ *     seconds. It sends REACHED with the first result, and again whenever the result changes. A 200 within
+ *     1.5 seconds means true. Two failures in a row, a second apart, mean false. A connection that is
+ *     closed without a response does not count.
+ *
+ * A node sends REACHED only to a peer of protocol version 7 or later. WAITING and BACKUP need version 10,
+ * INDEXING 11, SAMPLE 13, and MARKS 14.
+ *
+ * If a follower's data directory is gone, the follower requests `GET /v1/cluster` in place of `/livez`,
+ * with the leader's write token. It exits once the response's `may_fail` is above 0. In a closed cluster,
+ * the write token can read only this field, and only at the leader.
+ *
+ * ---- Silence ----
+ *
+ * When a stream has been idle for one heartbeat interval, the leader sends a STATE frame with index 1 and
+ * hash 0 as a keepalive, and the follower repeats its last STORAGE frame. A node closes a stream on which
+ * it has received nothing for two election timeouts. Time in which the node was not reading does not
+ * count.
+ *
+ * If a follower's CREDENTIALS have a new token, the follower has restarted, so the leader closes the old
+ * stream. If the leader receives a follower's datagrams but has no stream to it, the leader starts a new
+ * connection every half second, and keeps the first that opens.
+ *
+ * ---- Replacing the secret ----
+ *
+ * If a secret is removed from the file, the node closes the streams that use it. A follower does not wait
+ * for the removal: it closes the streams that use its second secret as soon as the leader encrypts
+ * datagrams with the follower's first secret. */
 #include "base/codec.h"
 #include "base/memory.h"
 #include "peers/internal.h"

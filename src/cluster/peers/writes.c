@@ -6,7 +6,13 @@
  * frames of at most PIECE_BYTES_MAX.
  *
  * A follower always has one stream that it does not use yet. Its writes share a few, and each import takes
- * one for itself. The leader sees that by the first bytes, and opens the next. */
+ * one for itself. The leader sees that by the first bytes, and opens the next.
+ *
+ * The leader closes none of these streams while it leads and hears from the follower.
+ *
+ * If the leader or the follower is below protocol version 7, the follower sends writes to the leader's
+ * HTTP port as plain HTTP, with the leader's write token. A leader accepts such writes only while it has a
+ * stream to a follower below version 7. Otherwise it answers 503. */
 #include <stdlib.h>
 
 #include "base/protocol.h"

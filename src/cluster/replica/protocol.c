@@ -6,7 +6,34 @@
  *
  * A raise takes effect once it is queued or appended, before it commits. A new leader commits all entries in
  * its log, so it must reject older nodes even before it applies those entries. If the raise is refused or
- * truncated from the log, so are all later commands, and the previous version applies again. */
+ * truncated from the log, so are all later commands, and the previous version applies again.
+ *
+ * The cluster's version is the first of these that applies:
+ *
+ *   - the highest raise in its log or snapshot;
+ *   - the first version (see below), if it has one voter that accepts writes, and a founder of version 10
+ *     or later;
+ *   - 8 with tokens, 6 with an index or the clock for expiry, and otherwise 1.
+ *
+ * A command may need a higher version than the cluster has. The leader proposes such a command only while
+ * it has a stream to every member, learners included, and all of them have the needed version. The leader
+ * does not wait for an absent standby, except in `coracle upgrade --finish`.
+ *
+ * A cluster's founder writes its protocol version into the cluster id. (A founder of version 11 writes
+ * 10.) Before the first command, the leader chooses the cluster's first version:
+ *
+ *   - If the leader has a stream to every expected voter, and no connected node is older than the version
+ *     in the id, it chooses that version.
+ *   - If the oldest of these nodes has version 12 or 13, and the id has a later one, the leader chooses
+ *     that node's version.
+ *   - Otherwise the leader chooses 10, as soon as all members have version 10 or later.
+ *
+ * The leader logs the first version when the cluster gets its second voter or its first write. Until then,
+ * nodes of version 10 can join. A cluster that `coracle recover` has made has no version in its id, and
+ * keeps the version of its data.
+ *
+ * If a follower's protocol version is below the cluster's, the leader closes its stream right after the
+ * `101` response, and answers each of its ACCEPTs with REFUSED until the follower restarts. */
 #include "replica/internal.h"
 
 #include "base/memory.h"

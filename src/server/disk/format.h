@@ -1,5 +1,106 @@
 /* The files of a data directory one by one, as docs/internals/disk-format.md lays them out: for `coracle
- * inspect`, which reads each by itself, and for the files of this module. Nothing here changes anything. */
+ * inspect`, which reads each by itself, and for the files of this module. Nothing here changes anything.
+ *
+ * A starting node reads the files by the following rules. Since the last sync may have failed, it then
+ * rewrites the newest meta record and the log's last frame, and syncs `log/`, `snapshot/`, the data
+ * directory and its parent.
+ *
+ * ---- Meta files ----
+ *
+ * A block is "good" if its checksum, stamp and zeros are right. The node reads the files by these rules:
+ *
+ *   1. The directory is new if `log/` and `snapshot/` are empty and no meta file exists. A lone `meta-2`
+ *      with sequence 1 and no cluster counts as no meta file. In any other directory, both files must have
+ *      8192 bytes and a good block.
+ *   2. Of a file's two blocks, the good one with the higher sequence holds the file's record. If a file's
+ *      two records differ, a write was torn: their sequences must be two apart, or 1 and 2. An even
+ *      sequence must be in `meta-2`, and an odd sequence above 1 in `meta-1`.
+ *   3. Of the two files' records, the one with the higher sequence is the "newest". The other record's
+ *      sequence must be one lower, unless the records are identical and have sequence 1.
+ *   4. The newest record's start number must be at least the other record's. Its generation must be one
+ *      higher, or else all of these must hold:
+ *      - The stamps are equal.
+ *      - The fields term, segment and snapshot have not decreased.
+ *      - If the terms are equal, the vote is unchanged or was 0 before.
+ *
+ * If a file has one good and one bad block, the node reports and overwrites the bad block. If the older
+ * file has two different records, the node treats the older record as a bad block.
+ *
+ * ---- The end of a segment ----
+ *
+ * At the first position that has no good frame, the reader distinguishes three cases:
+ *
+ *   - Only zeros follow. The segment ends here.
+ *   - The frame's header is good: its magic, offset and header checksum are right. The frame is "torn" if
+ *     all of these hold:
+ *     - Its chain is right, its length n is valid, and it fits into the file.
+ *     - More than z of its sectors are zero. In its first and last sector, only the frame's own bytes
+ *       count.
+ *     - Only zeros follow the frame.
+ *   - The frame's header is bad. The frame is torn if all of these hold:
+ *     - A sector of the header was never written (see below).
+ *     - The file's last nonzero byte lies within the longest frame that could begin here.
+ *     - No good header stands at a later multiple of 8.
+ *     - At least 56 bytes remain in the file.
+ *
+ * A sector of the header counts as never written in either of two cases:
+ *
+ *   - The header's first sector is zero from the header on.
+ *   - The header spans two sectors, the second sector is zero, and the fields in the first sector are
+ *     right. The reader checks magic, n, and, if present, offset, z (at most n/512) and chain.
+ *
+ * Anything else is damage. A torn frame was never acknowledged. The node leaves it in place, and continues
+ * the log in a new segment, chained to the last good frame. So a torn frame may end only the newest
+ * segment, or a segment whose successor is chained in this way. Damage looks like a torn frame if it
+ * zeroes whole sectors at the end of the newest segment and leaves no later header.
+ *
+ * ---- Which segments are needed ----
+ *
+ *   1. The newest segment's number must be at least the newest meta record's field "segment". If no
+ *      segment exists, that field must be 0.
+ *   2. Replay begins at the "first needed segment", which must exist. Earlier segments are leftovers. The
+ *      log can be replayed from a segment if the snapshot holds all entries before that segment. The first
+ *      needed segment is the newest such segment. So the field "last index" in its header is:
+ *      - below the snapshot's index; or
+ *      - equal to the snapshot's index, and the header's last term is not 0; or
+ *      - 0, if there is no snapshot.
+ *   3. Needed segments have consecutive numbers. Each header's chain and last index must match the end of
+ *      the preceding segments. Its last term must match too, if both terms are known.
+ *
+ * ---- Replaying the records ----
+ *
+ * The log begins after the last index in the first needed segment's header. The records must obey these
+ * rules:
+ *
+ *   - An ENTRY has the next index, and at least the previous entry's term.
+ *   - A TRUNCATE's index is at most the last entry's index plus 1, and above the latest SNAPSHOT record's
+ *     index.
+ *   - A SNAPSHOT record's index is at least the previous SNAPSHOT record's, and at most the newest
+ *     snapshot file's. If the record has that file's index, it also has that file's term.
+ *   - If a SNAPSHOT record has keep 1, its index is at most the last entry's. Its term is that of the
+ *     entry at its index. If the last entry's term was unknown, the record supplies it.
+ *
+ * Normally the log contains the newest snapshot's last entry, with the same index and term, or begins
+ * right after that entry. Otherwise the node crashed between renaming the snapshot and writing its
+ * SNAPSHOT record. The node then drops the whole log, and writes the missing record before any other. No
+ * term in the log or snapshot may exceed the newest meta record's term.
+ *
+ * ---- The commit file ----
+ *
+ * At startup, the node ignores the file unless all of these hold:
+ *
+ *   - The checksum is right.
+ *   - The stamp equals the newest meta record's stamp.
+ *   - The log or the newest snapshot has this index and term.
+ *
+ * A power cut may leave the file empty or all zeros. Any other wrong checksum is damage, but does not stop
+ * the node.
+ *
+ * ---- The acknowledged file ----
+ *
+ * The node installs the file before it answers the leader, so a wrong length or checksum is damage. At
+ * startup, the node deletes the file if the log has caught up, or if the file's stamp differs from the
+ * newest meta record's stamp. */
 #ifndef CORACLE_DISK_FORMAT_H
 #define CORACLE_DISK_FORMAT_H
 

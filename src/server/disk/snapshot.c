@@ -6,7 +6,20 @@
  *
  * Version 0.1.0 could write other bytes in the place of the members: its two threads took memory from the
  * same lists. The checksums are right then, and all documents are there. So such a file is not damaged: it is
- * read as one without members, and start.c looks for them elsewhere. */
+ * read as one without members, and start.c looks for them elsewhere.
+ *
+ * There are up to 32,768 such bytes. The node takes the configuration with the same index from the log or
+ * an older snapshot. If neither has that configuration, the node appends `?` to its own name, as in `b?`.
+ * The changed name makes the leader log the configuration again. The node then writes a new snapshot.
+ *
+ * The node installs a snapshot, and records it first in a meta file and then in the log. It then removes
+ * older snapshots and the segments that only they needed, or moves them to the history. If the node took
+ * the snapshot itself, it keeps as many of those segments as fit into a quarter of `--compact-bytes`. They
+ * stay until the next snapshot or restart, or until the node needs the space.
+ *
+ * At startup, the node uses its generation's newest snapshot, whose index must be at least the meta
+ * record's field "snapshot". The node first checks the whole file, and never falls back to an older
+ * snapshot. */
 #include "disk/internal.h"
 
 #include "base/memory.h"

@@ -11,7 +11,16 @@
  * A drop frees nothing unless a snapshot of the remaining data fits. So once no whole snapshot fits, the disk
  * also counts as full if the next segment would take the space for a snapshot without the largest collection.
  * That snapshot may use the spare segment's space. A follower reports such a disk as full, but keeps
- * appending: the drop could not reach it otherwise. */
+ * appending: the drop could not reach it otherwise.
+ *
+ * The node keeps this space only if the other collections and the idempotency keys fit into both a fifth
+ * of the file system and its free space. It also needs a file system of at least 64 MiB. Otherwise a full
+ * disk has less than 16 MiB free, and you may have to delete most documents. If the other voters still
+ * take writes, a full follower stores them in its kept space. It then needs more disk space, also after
+ * the drop.
+ *
+ * The reserve has up to 12 MiB for deletes, and 3 MiB more for drops. On file systems other than ext4, XFS
+ * and tmpfs, the reserve is no larger than the free space. */
 #include "node/internal.h"
 #include "store/image.h"
 

@@ -9,7 +9,24 @@
  *     (store/marks.h), which outlast a compaction.
  *   - Marks cover only commands, and older clusters have none. So a follower also compares terms, and digests
  *     of some entries. It notes the fork on disk, since a compaction at the leader removes that proof.
- *   - A sole voter falls silent while another leader of its cluster keeps calling it. */
+ *   - A sole voter falls silent while another leader of its cluster keeps calling it.
+ *
+ * A follower's refusal also ends when the leader restarts or leads a later term. A restarted sole voter
+ * waits one election timeout to hear from its --peers.
+ *
+ * To compare marks, the follower takes the one that covers its newest committed command, and looks for it
+ * among the leader's. It does not judge a leader of an older term, which may rightly lack committed
+ * entries.
+ *
+ *   - If the leader has that mark, and it reaches that command, the follower takes entries and snapshots,
+ *     whatever it has refused before.
+ *   - If the mark is missing or ends earlier, it refuses the leader.
+ *   - It also refuses a leader that has another mark for a term in the follower's log, committed or not,
+ *     since Raft would take the entries of that term for equal.
+ *   - If the leader's marks no longer reach back that far, or the follower has none, it takes a snapshot
+ *     only if it knows of no second history.
+ *
+ * In every case it also compares terms, digests and the length of the log. */
 #include "node/fencing.h"
 #include "node/internal.h"
 

@@ -1,4 +1,69 @@
-/* The thresholds of free memory, as a pure function. */
+/* The thresholds of free memory, as a pure function.
+ *
+ * This is how a shortage of memory shows to users. memory_policy.h has the thresholds.
+ *
+ *   - Below the first, writes that add data get 507, and no index is built.
+ *   - Below the second, replacing a document gets 503 `busy`, and so does deleting a missing document with
+ *     an idempotency key.
+ *   - Below the third, a leader answers 503 `busy` to a delete with such a key, if the document has under
+ *     128 bytes. Reads, and deletes without a key, are never rejected in these states.
+ *
+ * After the leader has dropped its log, a follower that was out of contact needs a snapshot. The advice on
+ * how much to delete assumes documents of average size.
+ *
+ * A large write briefly needs three times its size in memory on a follower, and four times or more on the
+ * leader. A follower accepts a write of over 640 KiB only when that memory is free. If the leader or a
+ * majority lacks that memory, the write gets 507 or 503. This is likely only with a limit below 256 MiB.
+ *
+ * The log and the metrics report the limit as the memory that the node uses, plus the memory that it can
+ * still get. This sum is lower than a `ulimit`, which also counts memory that is mapped but unused.
+ *
+ * ---- What gives way ----
+ *
+ * A node frees memory in this order, until it has enough. None of these steps changes a result, or the
+ * effect of a write.
+ *
+ *   1. Slow readers, such as exports that keep many old versions of documents in memory, end with 503.
+ *      While a large transaction is being applied, new list requests wait, instead of using a copy of the
+ *      indexes.
+ *   2. Indexes and searches that are being built are discarded, and built again later.
+ *   3. Indexes leave out arrays of over 32 elements or 4 KiB. Lists examine the documents that have such
+ *      arrays.
+ *   4. Indexes on fields and words are evicted, the largest first. Lists scan the collection instead.
+ *   5. Searches are evicted, the largest first. Queries that need them get 503.
+ *   6. The node waits for memory.
+ *
+ * A node evicts indexes if they grow while less than 1/16 of the limit is free, or if a committed write
+ * needs their memory. A full node also evicts indexes if they take more memory than the documents.
+ *
+ * The cache of scans counts as free memory. A node that is short of memory also remembers fewer deletions,
+ * so a reader of changes that is far behind may get a reset.
+ *
+ * The log and `coracle status` name each evicted index and search. The node rebuilds an evicted index when
+ * it fits with memory to spare. After a delay, it also tries if the index only just fits. This delay
+ * doubles with each failed build.
+ *
+ * ---- Waiting for memory ----
+ *
+ * A waiting leader hands over to another voter. If it is the only voter, all writes get 503, even deletes.
+ * A starting node also waits if its snapshot does not fit into memory, and answers no requests meanwhile.
+ *
+ * Once the data has shrunk by a sixteenth, the waiting follower discards its documents, and loads a
+ * snapshot from the leader. Until a snapshot fits, the follower answers reads with 503 `not_ready`. In a
+ * cluster with tokens, even `/metrics` gets 503, because the follower learns the tokens from that
+ * snapshot.
+ *
+ * ---- After a restart ----
+ *
+ * A starting node must read the log into memory, so a running node always counts its log as used memory.
+ *
+ * After a restart, a node rebuilds its indexes and searches as long as 3/32 of the limit stays free. An
+ * index that had left out long arrays includes them again only if all of them fit. The node also rebuilds
+ * indexes that it had evicted, and may then reject new documents. In that case, delete an index or add
+ * memory.
+ *
+ * With a lower limit, the node may log `the data may not fit into memory`. `coracle doctor` estimates what
+ * a start needs. If the log alone does not fit, the node exits, or the kernel kills it. */
 #include "node/memory_policy.h"
 
 static enum storage_condition classify(enum storage_condition before, uint64_t max_bytes,

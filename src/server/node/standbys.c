@@ -5,7 +5,10 @@
  *
  * A standby's lag is the age of the oldest committed entry that is not on its disk: what the loss of all
  * voters would cost. Entries carry no time, so the leader notes when its commit index passed the standby. A
- * new leader counts from its election. */
+ * new leader counts from its election.
+ *
+ * The lag that the standby itself reports never exceeds its uptime. So the real lag can exceed both
+ * figures. */
 #include "base/protocol.h"
 #include "node/internal.h"
 

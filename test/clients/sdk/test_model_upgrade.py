@@ -1,4 +1,4 @@
-"""Goal: the check and the commands of docs/upgrading.md find what the Python client of 0.4.0 has stored wrongly."""
+"""Goal: the check and the commands of the upgrade notes find what the Python client of 0.4.0 has stored wrongly."""
 
 import re
 from decimal import Decimal
@@ -13,7 +13,8 @@ from test_random_models import db, node, released  # noqa: F401
 # flake8 takes the imported fixtures for names that the tests redefine.
 # flake8: noqa: F811
 
-NOTES = (ROOT / "docs/upgrading.md").read_text().partition("### Documents of Python models")[2].partition("\n## ")[0]
+PAGE = ROOT / "docs/reference/upgrading.md"
+NOTES = PAGE.read_text().partition("### Documents of Python models")[2].partition("\n## ")[0]
 
 
 @pytest.fixture

@@ -1,11 +1,11 @@
-"""Goal: the commands that docs/questions.md asks for in a bug report work, and print no document and no token."""
+"""Goal: the commands that docs/troubleshooting.md asks for in a bug report work, and print no document or token."""
 
 import re
 from pathlib import Path
 
 from process import run
 
-PAGE = Path(__file__).resolve().parents[3] / "docs/questions.md"
+PAGE = Path(__file__).resolve().parents[3] / "docs/troubleshooting.md"
 
 
 def test_the_commands_of_a_bug_report(trio, tmp_path):

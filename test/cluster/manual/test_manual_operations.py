@@ -1,4 +1,4 @@
-"""Goal: an operator who types what docs/operations.md, security.md and backups.md say gets what they promise.
+"""Goal: an operator who follows docs/operations.md, monitoring.md, security.md and backups.md gets what they promise.
 Method: harness/procedures.py types their blocks as they stand. test/debian/in_debian.sh types the block "sh debian".
 
 All other pages are only read: each command that they name must exist, with its options, variables and targets."""
@@ -21,7 +21,8 @@ from process import BINARY
 
 ROOT = Path(__file__).resolve().parents[3]
 PAGE, BACKUPS, SECURITY = (ROOT / "docs" / name for name in ("operations.md", "backups.md", "security.md"))
-PAGES = [ROOT / "README.md", *sorted((ROOT / "docs").glob("*.md"))]
+MONITORING = ROOT / "docs/monitoring.md"
+PAGES = [ROOT / "README.md", *sorted(ROOT.glob("docs/*.md")), *sorted(ROOT.glob("docs/reference/*.md"))]
 
 BY_HAND = ["Set up by hand", "Make an authority", "Add TLS to a running cluster", "Connect an application"]
 ONLY_BY_HAND = {"Set up by hand", "Add TLS to a running cluster"}
@@ -65,7 +66,8 @@ def check_document(host, token):
 def test_the_life_of_a_cluster(tmp_path, early):
     """One cluster goes through all sections in order. Those in `early` come right after the set-up, so that each later
     step meets them. In the end, both the standby and the backup have given back the first document and token."""
-    headings = [heading for heading in sections(PAGE, SECURITY, BACKUPS) if heading not in {*ONLY_BY_HAND, *early}]
+    pages = PAGE, MONITORING, SECURITY, BACKUPS
+    headings = [heading for heading in sections(*pages) if heading not in {*ONLY_BY_HAND, *early}]
     with Machines(tmp_path, 7) as machines, client_without_token(machines):
         for heading in headings[:2]:
             follow(machines, heading)
@@ -108,7 +110,7 @@ def help_of(*command):
     return subprocess.run([BINARY, *command, "--help"], capture_output=True, text=True, check=True).stdout
 
 
-@pytest.mark.parametrize("page", PAGES, ids=lambda page: page.name)
+@pytest.mark.parametrize("page", PAGES, ids=lambda page: str(page.relative_to(ROOT)))
 def test_commands_are_there(page):
     """Goal: no page names a command or an option that Coracle does not have."""
     commands = re.findall(r"^  (\w+) ", help_of(), re.M)
@@ -118,14 +120,14 @@ def test_commands_are_there(page):
             assert re.search(rf"{option}\b", help_of(command)), f"coracle {command}{rest}"
 
 
-@pytest.mark.parametrize("page", PAGES, ids=lambda page: page.name)
+@pytest.mark.parametrize("page", PAGES, ids=lambda page: str(page.relative_to(ROOT)))
 def test_targets_are_there(page):
     """Goal: the same of what is made with `make`."""
     targets = re.findall(r"^([a-z-]+):", (ROOT / "Makefile").read_text(), re.M)
     assert set(re.findall(r"(?:`|^    |sudo )make ([a-z-]+)", page.read_text(), re.M)) <= set(targets)
 
 
-@pytest.mark.parametrize("page", PAGES, ids=lambda page: page.name)
+@pytest.mark.parametrize("page", PAGES, ids=lambda page: str(page.relative_to(ROOT)))
 def test_curl_that_retries_prints_no_refusal(page):
     """Goal: each curl with --retry has -f. Without it, the body of every 503 is printed before the answer, and ends
     up in the reader's file. A run of the page shows that only when a node is slow to start."""
@@ -142,6 +144,7 @@ def test_all_commands_are_listed():
 def test_variables_are_there():
     """Goal: the same of the settings in the operators' pages."""
     known = "".join(help_of(command) for command in ("serve", "status", "backup"))
-    text = PAGE.read_text() + BACKUPS.read_text() + (ROOT / "docs/hosts.md").read_text()
+    pages = PAGE, BACKUPS, MONITORING, ROOT / "docs/troubleshooting.md", ROOT / "docs/reference/hosts.md"
+    text = "".join(page.read_text() for page in pages)
     for variable in re.findall(r"\bCORACLE_\w+", text):
         assert re.search(rf"\b{variable}\b", known), variable

@@ -3,7 +3,7 @@
 There is no container engine here. Instead each node has a network namespace with the address of its container, and a
 mount namespace with the files that its container has: the volume, the secret, and names for the others. It gets the
 arguments, the environment and the user that the files give it, and nothing else. Two classes imitate `docker` and
-`kubectl`, as far as docs/containers.md uses them."""
+`kubectl`, as far as docs/reference/containers.md uses them."""
 
 import json
 import os
@@ -475,11 +475,11 @@ def test_a_new_pod_announces_its_own_address(start, network):
 @pytest.mark.long
 @pytest.mark.parametrize("kind", [Compose, Kubernetes])
 def test_the_page(start, kind):
-    """Goal: each procedure of docs/containers.md has its effect, and ends with a whole cluster that has the data."""
+    """Goal: each procedure of the manual has its effect, and ends with a whole cluster that has the data."""
     engine = start(kind)
     cluster = engine.cluster
     _, second, third = cluster.nodes
-    page = (CONTAINERS.parents[1] / "docs/containers.md").read_text()
+    page = (CONTAINERS.parents[1] / "docs/reference/containers.md").read_text()
     blocks = [block for block in re.findall(r"```sh\n(.*?)```", page, re.S) if kind.program in block]
 
     def follow(blocks_n=1, voters=3):

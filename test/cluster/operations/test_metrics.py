@@ -70,7 +70,7 @@ def test_what_is_said_of_metrics_is_true(make_cluster, tmp_path):
     wait_until("all is measured", lambda: late <= set(scrape(leader)[0]))
     assert 3000 < value(leader, "coracle_certificate_expires_in_seconds") <= 3600
     types, _ = scrape(leader)
-    assert documented() == set(types), "docs/metrics.md and GET /metrics differ"
+    assert documented() == set(types), "docs/reference/metrics.md and GET /metrics differ"
     reasons = re.findall(r'dropped_total\{reason="(.*)"', leader.get("/metrics").body.decode())
     assert " ".join(reasons) == "short long magic version seal reserved sender type cluster receiver replay body"
     known = series(types)

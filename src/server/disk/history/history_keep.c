@@ -15,7 +15,21 @@
  * so the time in which it was down does not count.
  *
  * A bulk change writes about as much as the documents take, and so does its undo. Either could push the
- * moment before it out of a bounded history. So the bound gives way while a base is followed by one. */
+ * moment before it out of a bounded history. So the bound gives way while a base is followed by one.
+ *
+ * When a new snapshot replaces an old one, the old snapshot always stays as a base if replaying the log
+ * from an earlier base might not reach it. Otherwise it stays only if its first needed segment is later
+ * than the previous base's, and one of these holds:
+ *
+ *   - The segments between the two bases are at least twice as large as the old snapshot.
+ *   - The previous base is older by at least a quarter of `--history`.
+ *   - The previous base is the only one, and the limit `--history-bytes` is about to delete it.
+ *
+ * The renames are not synced: a power cut may leave a file under both names, or lose it. At startup, the
+ * node deletes history files that have a bad header or a stamp other than its own. It also deletes history
+ * files that are at least as new as its own log and snapshot. Such files remain when `log/` and
+ * `snapshot/` are restored from an old copy. The node ignores files with other names. If a write finds the
+ * disk full, the node shrinks the history first. */
 #include "disk/internal.h"
 
 #include <errno.h>

@@ -2,7 +2,10 @@
  * slow disk delays no sample.
  *
  * A quiet node writes nothing. It only remembers until when it was quiet, and notes that when the next entry
- * comes, or a gap. */
+ * comes, or a gap.
+ *
+ * The node samples the commit index every 100 ms, and notes a new index at most every 900 ms. It syncs new
+ * notes after about five seconds, and when their file is full. */
 #include "disk/disk.h"
 
 enum {
