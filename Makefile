@@ -65,7 +65,7 @@ help:
 	@echo 'make format        formats the C sources with clang-format'
 	@echo 'make clean         removes what was built'
 	@echo
-	@echo 'test/README.md describes each NAME.'
+	@echo 'test/long_runs.py and test/bench/README.md lead to the script of each NAME.'
 	@echo '  torture: $(TORTURES)'
 	@echo '  bench:   $(BENCHES)'
 	@echo

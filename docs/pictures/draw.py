@@ -148,7 +148,7 @@ def read_layers(page: str) -> list[Layer]:
     """Reads the table "layer | job | modules"."""
     table = re.search(r"^\| layer \|.*\n\|[-| ]+\n((?:\|.*\n)+)", page, re.M)
     if table is None:
-        raise ValueError('architecture.md has no table whose first column is "layer"')
+        raise ValueError('internals/architecture.md has no table whose first column is "layer"')
     rows = [row.split("|") for row in table[1].splitlines()]
     return [(cells[1].strip(" `/"), cells[2].strip(), re.findall(r"`(\w+)`", cells[3])) for cells in rows]
 

@@ -368,7 +368,7 @@ def read_options() -> argparse.Namespace:
     add("--link-mbit", type=count, default=200, help="the rate of each link there, in Mbit/s (200)")
     add("--kills", type=count, default=50, help="rounds of the part kills (50)")
     add("--write", nargs="?", type=Path, const=report.PAGE, metavar="FILE",
-        help="rewrites the tables in docs/internals/benchmarks.md, or in FILE, and the picture beside it")
+        help="rewrites the tables in test/bench/results.md, or in FILE, and their picture")
     options = parser.parse_args()
 
     options.coracles = {"Coracle": options.binary}

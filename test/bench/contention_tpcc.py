@@ -1,7 +1,26 @@
 """The part of contention.py that runs the five transactions of TPC-C, on Coracle and on PostgreSQL.
 
 There are no think times or screens, so these are no TPC-C results. Each row has new servers and new data. A client
-stands for a process of the application, but all clients share one Node.js, as PostgreSQL's connections do."""
+stands for a process of the application, but all clients share one Node.js, as PostgreSQL's connections do.
+
+There are two warehouses, and a tenth of the items and customers. Each row first warms up with a third as many
+transactions as it measures. PostgreSQL uses typed tables, prepared statements and row locks. The parts of a row's
+name mean:
+
+- `plain`: the transactions read whole documents.
+- `fields`: the transactions read warehouses, districts and customers with `onlyFields`.
+- `1`, `20`: the number of concurrent callers (TPC-C's terminals), each with one transaction at a time.
+- `apart`: the callers are spread over ten clients in one process, which share no turns; other rows use one client.
+- `three`: the cluster has three nodes; other rows have one node.
+- `1ms`: a relay delays each request by about a millisecond. The rate is compared with that of `postgres-20-1ms`.
+- `python`: the callers use `AsyncCoracle`. PostgreSQL's callers still use Node.js.
+- `beside`: the client comes from `--beside SDK`, such as the folder `sdk` of an earlier release.
+- `faults`: three clients use three nodes. `--kill` kills the leader nine times, and `--old PROGRAM` runs an older
+  release on one node.
+
+The benchmark fails if a transaction throws, if the data breaks one of TPC-C's twelve consistency conditions, or if
+a confirmed transaction has not taken effect exactly once. With one caller, all results and tables must also equal
+PostgreSQL's."""
 
 import argparse
 import contextlib

@@ -1,5 +1,19 @@
 // Asks the queries of postgres_scans_rows.mjs without indexes: for the first time, again, and after writes. It measures
-// each server's processor time. docs/internals/benchmarks.md has the method.
+// each server's processor time.
+//
+// These 15 queries count, sort or group a whole collection: 160,000 flights (eight copies of 20,000, with a derived
+// fare and status), or one copy of Debian's package index. The output has the server's processor time in
+// nanoseconds for each document, in four columns:
+//
+// - `first`: Coracle's first call of the query. Earlier queries may have scanned the same fields.
+// - `again`: the fastest of Coracle's next four calls, each with other values in its filter.
+// - `written`: the fastest of three more calls. Before each call, 0.8% of the documents are replaced, 0.1% deleted
+//   and 0.1% added.
+// - `columns`: the fastest of PostgreSQL's five calls before those writes, on typed columns.
+//
+// The queries take turns, and all answers must equal PostgreSQL's. PostgreSQL runs as in postgres_shapes.mjs, but
+// has no index except its primary key. Its table of packages has a column for each queried field, and one for the
+// whole document.
 
 import { setTimeout } from 'node:timers/promises';
 import { isDeepStrictEqual } from 'node:util';

@@ -6,7 +6,35 @@
 Each program has three nodes. Both get the same requests at the same time, on one core. The exit status is 1 if a row
 is worse by more than a tenth and by more than its spread, or if a response is wrong.
 
-previous_rows.py has the rows, and docs/internals/benchmarks.md explains the method."""
+A run takes a few minutes, and tolerates a busy machine. The first one builds the old release from git, with the
+same optimisation. Each row is a workload of previous_rows.py, usually on 50,000 orders.
+
+- Rounds: Both programs get the same requests at the same time. Their six nodes and the client share one core, so
+  the machine's speed affects both alike. One round warms up. Seven more count, or three if a round handles all
+  documents.
+- Requests: A fixed number of requests goes over one connection, in bursts of up to 50. So the nodes' batches do not
+  depend on the machine's speed. A wrong response, or a difference between the programs' documents, fails the run.
+- Time: The processes' CPU clocks give the time, including the kernel's share. A round ends when all threads sleep,
+  so the work of followers and indexes counts. Waiting, such as for an extra sync, does not count: only the other
+  benchmarks show it.
+- Memory: The benchmark waits until memory stops falling. It then reads the nodes' median resident memory without
+  mapped files, and the highest peak of any node.
+- Ratios: A ratio is new ÷ old within a round, and the output has the median of the rounds. A row has two ratios:
+  the time of all nodes and of the leader, or resident and peak memory. The *spread* is the ratio's interquartile
+  range.
+- Repeats: If a ratio plus half its spread exceeds 1.05, the row runs up to twice more, on fresh nodes. All rounds
+  count.
+- The rows "between scans": Before each round, every node scans five fields without an index. Only the writes are
+  timed, to show how much a node's cache of scans slows them.
+- The row "50 fields in turn": Each request filters and sorts by the next of 50 numeric fields, without an index.
+
+The verdicts:
+
+- `WORSE`: One of the row's ratios exceeds 1 by more than a tenth and by more than its spread.
+- `unclear`: A ratio exceeds 1.1, but its spread is larger than its distance from 1. Repeat the row with `--only`,
+  and raise `--rounds` or `--work`.
+- `better`: The row's first ratio is below 1 by more than a tenth and by more than its spread.
+- `only in the new program`: The old program lacks the feature."""
 
 import argparse
 import itertools

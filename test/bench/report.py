@@ -12,8 +12,8 @@ import subprocess
 from pathlib import Path
 from xml.sax.saxutils import escape
 
-PAGE = Path(__file__).resolve().parents[2] / "docs" / "internals" / "benchmarks.md"
-PICTURE = "figures.svg"
+PAGE = Path(__file__).resolve().with_name("results.md")
+PICTURE = PAGE.parents[2] / "docs/internals/figures.svg"  # the manual shows it too
 BEGIN, END = "<!-- make bench: begin -->", "<!-- make bench: end -->"
 
 MILLION = 1_000_000
@@ -385,6 +385,7 @@ def has_markers(page: Path) -> bool:
 def write(page: Path, tables: str, drawing: str) -> None:
     before, _, rest = page.read_text().partition(BEGIN)
     after = rest.partition(END)[2]
-    image = f"![Bars for the main figures of the tables below]({PICTURE})"
-    page.with_name(PICTURE).write_text(drawing)
+    picture_file = PICTURE if page.resolve() == PAGE else page.with_name(PICTURE.name)
+    image = f"![Bars for the main figures of the tables below]({os.path.relpath(picture_file, page.parent)})"
+    picture_file.write_text(drawing)
     page.write_text(f"{before}{BEGIN}\n\n{image}\n\n{tables}\n\n{END}{after}")

@@ -102,7 +102,7 @@ def same(what, found, expected):
 
 
 def output_in_the_documentation():
-    text = (SOURCE / "docs/library.md").read_text()
+    text = (SOURCE / "docs/reference/library.md").read_text()
     block = re.search(r"^    \$ \./counter\n((?:    .*\n)+)", text, re.M).group(1)
     return re.sub(r"^    ", "", block, flags=re.M)
 
@@ -111,7 +111,7 @@ def check_example(program, **environment):
     """It says what the documentation says that it does, and the same again; other seeds differ and succeed."""
     first = run(program, **environment)
     if first != output_in_the_documentation():
-        fail(f"{program} printed\n{first}\nbut docs/library.md says\n{output_in_the_documentation()}")
+        fail(f"{program} printed\n{first}\nbut the manual says\n{output_in_the_documentation()}")
     seeds = [run(program, seed, **environment) for seed in range(1, 21)]
     if seeds[0] != first:
         fail(f"{program} with seed 1 is not what it is without:\n{seeds[0]}")
@@ -121,14 +121,14 @@ def check_example(program, **environment):
 
 def check_ledger(program, **environment):
     """The documentation's commands, typed in an empty folder, print what it says."""
-    text = (SOURCE / "docs/library.md").read_text()
+    text = (SOURCE / "docs/reference/library.md").read_text()
     block = re.search(r"^    \$ \./ledger .*\n(?:    .*\n)+", text, re.M).group()
     with tempfile.TemporaryDirectory() as folder:
         pathlib.Path(folder, "ledger").symlink_to(program)
         for command, output in re.findall(r"^\$ (.*)\n((?:[^$].*\n)*)", re.sub(r"(?m)^    ", "", block), re.M):
             printed = run("sh", "-c", f'cd "$0" && {command}', folder, **environment)
             if printed != output:
-                fail(f"{command} printed\n{printed}\nbut docs/library.md says\n{output}")
+                fail(f"{command} printed\n{printed}\nbut the manual says\n{output}")
 
 
 def ledger_on(folder, content, *numbers, before=()):

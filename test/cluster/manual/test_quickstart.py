@@ -1,5 +1,5 @@
 """docs/quickstart.md as it stands: each of its command lines is run, in order, and prints what the page
-shows. And the lines that docs/raft.md and the README quote are the demo's."""
+shows. And the lines that docs/concepts.md and the README quote are the demo's."""
 
 import re
 from pathlib import Path
@@ -25,7 +25,7 @@ def form_of(line):
 def test_raft_quotes_the_demo(tmp_path):
     """Goal: the demo prints each line that the page on Raft shows of it, and the eight steps for which that page
     refers to the README."""
-    blocks = re.findall(r"^```text\n(.*?)^```", PAGE.with_name("raft.md").read_text(), re.M | re.S)
+    blocks = re.findall(r"^```text\n(.*?)^```", PAGE.with_name("concepts.md").read_text(), re.M | re.S)
     readme = re.sub(r"pc-800\d", "a", (PAGE.parents[1] / "README.md").read_text())
     quoted = {form_of(line) for line in "".join(blocks).splitlines() + re.findall(r"^a: step .*", readme, re.M)}
     assert len(quoted) >= 10

@@ -29,7 +29,7 @@ def read_messages(locale):
 
 def read_collections(dice):
     """Returns the language and the texts of each collection. A language without messages is left out."""
-    lines = [line for page in sorted(MANUAL.glob("*.md")) for line in page.read_text(encoding="utf-8").splitlines()]
+    lines = [line for page in sorted(MANUAL.rglob("*.md")) for line in page.read_text(encoding="utf-8").splitlines()]
     sources = [("english", lines), ("none", lines)] + [(name, read_messages(code)) for code, name in LANGUAGES.items()]
     for language, source in sources:
         if texts := [text for text in source if len(text.split()) > 2]:
