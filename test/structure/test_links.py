@@ -57,6 +57,21 @@ class Links(unittest.TestCase):
         }
         self.assertEqual(faults("", others), ["docs/more/b.md:1: no link back to the index, docs/README.md"])
 
+    def test_pages_that_the_source_names(self):
+        for text, fault in [
+            ('/* docs/a.md#old-disks, or a.md, "Old disks". */', None),
+            ('"see /usr/share/doc/coracle/docs/a.md."', None),
+            (r'"see \"Old disks\" in a.md"', None),
+            ("/* docs/b.md */", "docs/b.md: no such file"),
+            ('"see b.md."', "b.md: no such file"),
+            ("/* docs/a.md#new */", "docs/a.md#new: no such heading"),
+            ('/* a.md, "New disks" */', "a.md#new-disks: no such heading"),
+            ('"see \\"New "\n  "disks\\" in "  \\\n  "a.md"', "a.md#new-disks: no such heading"),
+        ]:
+            others = {"docs/README.md": "[a](a.md)", "docs/a.md": "[index](README.md)\n## Old disks", "src/a.c": text}
+            with self.subTest(text):
+                self.assertEqual(faults("", others), [f"src/a.c: {fault}"] if fault else [])
+
 
 if __name__ == "__main__":
     unittest.main()
