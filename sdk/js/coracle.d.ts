@@ -7,17 +7,25 @@ import type {
 
 export type { CollectionOf, DocumentOf, DraftOf, Model, ModelCollection, ModelField, ModelFilter } from './models.js';
 
-/** A client of one cluster. Make one, and share it. */
+/** A client of one cluster. Make one, and share it. The package works with `import` and `require`, even if a bundler
+ *  includes several copies of it.
+ *
+ *  Most calls ignore unknown options, so that one object can serve several calls, but refuse a likely mistake such as
+ *  `ttl`. `patchAll`, `deleteAll`, `claim`, `drop`, `schema`, `declareSearch` and `getMany` refuse all unknown options,
+ *  except that the first two ignore `fields`, `onError` and `offset: 0`. */
 export class Coracle {
   /** A node is `HOST:PORT` or a URL. In a web page, `''` is the page's own origin. */
   constructor(nodes: string | readonly string[], options?: ClientOptions);
   token: ClientOptions['token'];
-  /** Takes the types from a zod model. `add`, `addAll` and `put` fill its defaults, and `z.date()` is read as a Date. */
+  /** Takes the types from a zod model. `add`, `addAll` and `put` fill its defaults, and `z.date()` is read as a Date.
+   *  Groups, changes, live lists and expanded documents have Dates too. `z.bigint()` is read as a bigint, and
+   *  `z.number()` as a number unless that would change its digits. A patch leaves defaults to the table, and so does a
+   *  merging `addAll` for a document with an id. */
   collection<M extends Model<object>>(name: string, options: { model: M }): CollectionOf<M>;
   /** A field of the type `Date` is written as a Date or a string, and read as a string. */
   collection<T extends object = Untyped>(name: IfDated<T, string>): DatedCollection<T>;
   collection<T extends object = Untyped>(name: string): Collection<T>;
-  /** The model describes a job's data. */
+  /** The model describes a job's data. `push` fills its defaults, and the worker gets its Dates. */
   queue<M extends Model>(name: string, options: { model: M }): Queue<Written<M>, M['_zod']['output']>;
   queue<Data = any>(name: IfDated<Data, string>): Queue<Dates<Data, Date | string>, Dates<Data, string>>;
   queue<Data = any>(name: string): Queue<Data>;
@@ -31,7 +39,8 @@ export class Coracle {
   /** Sends any request of the HTTP API, with failover and retries. Throws unless it succeeds. */
   request(method: string, path: string, options?: RequestOptions): Promise<Reply>;
   /** Ends live lists, loops over `changes()` and workers, waits for running jobs, and closes the idle connections.
-   *  Other calls that are under way continue. A later call works, and opens a new connection. */
+   *  Other calls that are under way continue. A later call works, and opens a new connection. Locks stay held, and the
+   *  connections of `fetch` stay open. A job must not await this call, which waits for that job. */
   close(): Promise<void>;
 }
 
@@ -45,14 +54,19 @@ export interface ClientOptions {
   retrySeconds?: number | undefined;
   /** How long to wait for one node. The default is 8. */
   attemptSeconds?: number | undefined;
-  /** The default, `auto`, uses sockets in Node.js, unless `fetch` was replaced or has a dispatcher or a proxy. */
+  /** The default, `auto`, uses sockets in Node.js, unless `fetch` was replaced or has a dispatcher or a proxy. Sockets
+   *  need less CPU, so choose them where a framework wraps `fetch`. Choose `fetch` for tracing that observes it without
+   *  replacing it, such as OpenTelemetry's. Neither reads from a framework's cache. */
   transport?: 'auto' | 'sockets' | 'fetch' | undefined;
   /** The default for all transactions of this client. */
   combineWrites?: boolean | undefined;
 }
 
 export interface TransactionOptions extends Abortable {
-  /** Allows several writes to one document, which take effect in their order. */
+  /** Allows several writes to one document, which take effect in their order. Patches usually become one patch, which
+   *  needs no read. For other writes the client may read the document, which can cause a conflict. Each write keeps its
+   *  conditions and expiry, and `ifRevision` means the revision before the transaction. Schemas and unique indexes
+   *  check only the final document. */
   combineWrites?: boolean | undefined;
 }
 
@@ -167,7 +181,7 @@ export interface Collection<T, Read = T> {
   readonly name: string;
   get<E extends Expand>(id: Id, options: Expanding<T, E> & Abortable): Promise<Row<Read, E> | undefined>;
   get(id: Id, options?: Abortable): Promise<Stored<Read> | undefined>;
-  /** The document of each id, or `undefined` in its place. It takes any number of ids. */
+  /** The document of each id, or `undefined` in its place. It takes any number of ids. It reads 1,000 at a time. */
   getMany(ids: Ids, options?: Abortable): Promise<(Stored<Read> | undefined)[]>;
   /** Like `get`, with the revision for `ifRevision`. */
   read(id: Id, options?: Abortable): Promise<{ document: Stored<Read>; revision: number } | undefined>;
@@ -176,7 +190,9 @@ export interface Collection<T, Read = T> {
   /** Stores a new document. The cluster makes an id if it has none. */
   add(document: Draft<T>, options?: { expiresIn?: number } & Abortable): Promise<Stored<Read>>;
   /** Stores many documents, and returns their ids. This is no transaction: if some are refused, it stores the others,
-   *  and throws `import_incomplete`. The error's `problem` has `failures`, and `ids` with `null` for those not stored. */
+   *  and throws `import_incomplete`. The error's `problem` has `failures`, and `ids` with `null` for those not stored.
+   *  A failure has `index`, `id`, `code` and `detail`. `Unavailable` has both fields too, with `null` for a document
+   *  that is not known to be stored. */
   addAll(documents: Iterable<Draft<T>>, options?: AddAllOptions): Promise<Stored<Read>['id'][]>;
   put(id: Id, document: Draft<T>, options?: PutOptions & Abortable): Promise<Stored<Read>>;
   /** Returns the patched document. It is `undefined` if the response was lost and that version is gone already. */
@@ -222,15 +238,17 @@ export interface Collection<T, Read = T> {
   explain(filter?: Filter<T>, options?: (ListOptions<T> & { count?: unknown }) | GroupOptions<T>): Promise<QueryPlan>;
   /** The changes of matching documents, without end. The first batch comes at once, even if it has only a position. */
   changes(filter?: Filter<T>, options?: ChangesOptions<T>): AsyncGenerator<Changes<Stored<Read>>, void>;
-  /** Calls `show` with all matching documents in the order of their ids, or with a window, now and after each change. */
+  /** Calls `show` with all matching documents in the order of their ids, or with a window, now and after each change. A
+   *  web page may have many live lists, which share one long poll, and pause while the page is hidden. */
   live(
     filter: Filter<T>,
     show: (documents: Stored<Read>[], revisions: Map<string, number>) => void,
     options?: LiveOptions<T>,
   ): Task;
 
-  /** Returns the number of changed documents. This is no transaction. Unlike other writes, it is not repeated if a
-   *  node fails meanwhile: it throws `outcome_unknown`. */
+  /** Returns the number of changed documents. This is no transaction. Unlike other writes, it is not repeated if a node
+   *  fails meanwhile: it throws `outcome_unknown`. Like `claim`, it refuses a filter that selects too much, and warns
+   *  of a suspicious condition such as `notIn: null`. */
   patchAll(filter: Filter<T>, changes: AnyPatch<T>, options?: PatchAllOptions<T>): Promise<number>;
   /** Like `patchAll`. An empty filter is an error. */
   deleteAll(filter: Filter<T>, options?: ChangeAllOptions<T>): Promise<number>;
@@ -251,7 +269,13 @@ export interface Collection<T, Read = T> {
   /** Returns whether the collection had a search. */
   removeSearch(options?: Abortable): Promise<boolean>;
   /** Declares the schema that all later writes must fit, in place of any other. If existing documents violate it, this
-   *  throws `documents_violate_schema`, whose `problem` is a `SchemaCheck`. */
+   *  throws `documents_violate_schema`, whose `problem` is a `SchemaCheck`.
+   *  - Pass a zod model itself. `z.toJSONSchema()` loses the flags of regular expressions, and writes a computed
+   *    default like a constant. To tell the two apart, this call runs each default's function many times.
+   *  - The models of drizzle-zod lack their columns' defaults. Repeat them with `extend`, as in
+   *    `createSelectSchema(posts).omit({id: true}).extend({likes: z.int().default(0), created: createdAt(z.date())})`.
+   *  - Somebody else's schema may have defaults that its documents never meant. Declare it with `strict` in place of
+   *    `table`, and do not use it as the collection's `model`. */
   schema(schema: JsonSchema | StandardJsonSchema, options?: SchemaOptions): Promise<SchemaCheck>;
   getSchema(options?: Abortable): Promise<Record<string, any> | boolean | undefined>;
   /** Returns whether the collection had a schema. */
@@ -306,7 +330,8 @@ export interface SchemaOptions extends Abortable {
   /** Refuse unknown fields, also in queries, and compare times as times. Later schemas stay strict, until `false`. */
   strict?: boolean;
   /** With `'keep'`, an existing document must fit only when it is next written. A strict schema still checks its names,
-   *  types and times. With `'fill'`, a table gives its defaults to the existing documents. */
+   *  types and times. With `'fill'`, a table gives its defaults to the existing documents. The call then waits until
+   *  all are filled, even through a change of leader. */
   existing?: 'check' | 'keep' | 'fill';
   /** Allow `null` where the schema has OpenAPI's `nullable: true`. */
   nullable?: boolean;
@@ -449,14 +474,15 @@ type Conditional<T> = string extends keyof T ? Record<string, unknown> : Nested<
 export type Filter<T> = string extends keyof T ? Record<string, unknown> : Nested<ByField<Stored<T>>>;
 
 export interface Search<T> {
-  /** Words that must all occur. */
+  /** Words that must all occur. A blank text matches all documents, here and in `match`. */
   q?: string | undefined;
   /** The fields in which to look for them. */
   search?: Some<Field<T>> | undefined;
 }
 
 export interface RankedSearch<T> extends Search<T> {
-  /** Whole words to find in the fields of `declareSearch`. Without `sort`, the best matches come first. */
+  /** Whole words to find in the fields of `declareSearch`. Without `sort`, the best matches come first. Transactions,
+   *  changes by filter and live lists do not take it. */
   match?: string | undefined;
   /** Which words of `match` must occur. The default is `'all'`. With `'typing'`, the last may be a word's beginning. */
   words?: 'all' | 'any' | 'typing' | undefined;
@@ -476,12 +502,14 @@ export interface ListOptions<T> extends RankedSearch<T>, Abortable {
 export interface FirstOptions<T> extends Omit<ListOptions<T>, 'limit'> {}
 
 export interface PaginateOptions<T> extends Omit<ListOptions<T>, 'offset'> {
-  /** The `next` of the page before. It may come from a user: a bad one throws `invalid_cursor`. */
+  /** The `next` of the page before. It may come from a user: a bad one throws `invalid_cursor`. So does an outdated
+   *  one, and an empty one gives the first page. It works with any node and either client. It shows the id and sort
+   *  values of the page's last document, and a forged one can test a guess at the sort values of any known id. */
   cursor?: string | null | undefined;
 }
 
 export interface LiveOptions<T> extends Search<T>, Pick<ListOptions<T>, 'fields'>, TaskOptions {
-  /** Shows only the first matches in this order. */
+  /** Shows only the first matches in this order. They always include their `id`. */
   window?: Pick<ListOptions<T>, 'sort' | 'collation' | 'limit'>;
 }
 
@@ -690,7 +718,14 @@ export interface View {
   groups<T = Untyped>(from: Target<T>, filter: Given<Filter<T>>, options: Inner<GroupOptions<T>>): Planned<Group[]>;
 }
 
-/** The read returns only these fields and the id. A change of other fields is then no conflict. */
+/** The read returns only these fields and the id. A change of other fields is then no conflict. The option `fields`
+ *  avoids no conflict.
+ *  - `'lines.*.qty'` returns each line with only its `qty`, so a patch with that array would remove the other fields.
+ *    Patch by position instead: `{lines: {0: {qty: 2}}}`. The commit throws if a patch holds the very objects that were
+ *    read, but it cannot recognize copies.
+ *  - `'lines.2'` returns that element at position 0. A patch must still name position 2.
+ *  - A list still conflicts if it gains or loses a document, or if a `sort` field or an expanded document changes. So
+ *    do not sort by a busy counter, not even in `patchAll` or `deleteAll`. */
 type OnlyFields<F> = { onlyFields: F | readonly F[]; fields?: undefined };
 /** A path such as `address.city` keeps the type of its first name. A JSON pointer keeps all names. */
 type FirstName<F> = F extends `/${string}` ? string : F extends `${infer First}.${string}` ? First | F : F;
@@ -699,7 +734,21 @@ type WithFields<T, F> = string extends keyof T ? Stored<T>
 type MayHaveOnly<O> = { onlyFields?: O | readonly O[] };
 type AndId<O> = [O] extends [never] ? never : O | 'id';
 
-/** Each read shows the writes that the transaction has made before it. */
+/** Each read shows the writes that the transaction has made before it. Such a read sends the writes along as an
+ *  overlay, and usually counts as two reads. Hundreds of lookups by equality stay cheap, but other reads may get slower
+ *  as the transaction grows.
+ *
+ *  For code that nothing awaits, the client waits for running reads, and for the writes that directly follow them. It
+ *  does not notice when that code throws, or awaits anything else.
+ *
+ *  These rules hold for `patchAll` and `deleteAll`:
+ *  - The commit checks only that the same documents still match, so another client may increment a counter in them.
+ *  - The commit has a copy of the patch for each match, and must fit the size limit of a request.
+ *  - A filter that selects too much is refused, as it is outside a transaction.
+ *  - A read that starts together with such a call does not show its change. Await the change first.
+ *  - Calls that start together choose their matches before any of them writes, so two calls can swap values.
+ *  - If two calls match one document, they need `combineWrites`, and the later call chooses its matches again after the
+ *    earlier one's writes. JavaScript keeps the order of the calls; Python orders them by when their matches arrive. */
 export interface Transaction {
   get<D, O extends ModelField<D> = never>(
     from: ModelTarget<D>,
@@ -844,7 +893,8 @@ export interface Lock {
 
 /** A job's data is pushed as `Data`, and read as `Read`. */
 export interface Queue<Data, Read = Data> {
-  /** The jobs that are not finished. */
+  /** The jobs that are not finished. A table or strict schema for them needs `"additionalProperties":true` to allow the
+   *  queue's own fields. In zod, that is `z.looseObject({data: Mail})`. */
   readonly jobs: Collection<StoredJob<Data>, StoredJob<Read>>;
   /** Returns the job's id. */
   push(data: Data, options?: PushOptions & Abortable): Promise<string>;
@@ -852,7 +902,9 @@ export interface Queue<Data, Read = Data> {
   retry(id: Id, options?: Abortable): Promise<boolean>;
   /** Retries all failed jobs, and returns their number. */
   retryAll(options?: Abortable): Promise<number>;
-  /** Starts a worker. A job is finished when `handler` returns, and fails if it throws. */
+  /** Starts a worker. A job is finished when `handler` returns, and fails if it throws. A job that crashes its process
+   *  costs the other running jobs a try too. So a process runs repeatedly interrupted jobs one at a time, and they must
+   *  not wait for each other. */
   work(handler: Handler<Read>, options?: WorkOptions): Task;
 }
 

@@ -1,5 +1,8 @@
 // The types of collections that have a zod model. They also check nested paths and the values of enums, and know which
 // fields a result has. `D` is a document as it is read, and `N` one as it is written.
+//
+// Paths are checked up to five steps deep. In a call of `tx` or `view`, TypeScript may report a wrong argument as "No
+// overload matches this call", and point at the collection.
 
 import type {
   Abortable, ChangeAllOptions, Changes, ChangesOptions, ClaimOptions, Collection, CursorPage, Draft,

@@ -1,4 +1,4 @@
-// A database adapter for better-auth. docs/adapters.md is its manual.
+// A database adapter for better-auth. docs/reference/frameworks.md is its manual.
 
 import type { BetterAuthOptions } from 'better-auth';
 import type { DBAdapter, DBAdapterDebugLogOption } from 'better-auth/adapters';
@@ -12,5 +12,27 @@ export interface CoracleAdapterOptions {
   debugLogs?: DBAdapterDebugLogOption;
 }
 
-/** Returns the value for better-auth's option `database`. */
+/** Returns the value for better-auth's option `database`. Each model, such as `user`, is a collection.
+ *  - No migration is needed. The first call on a model declares its indexes. Calls on the model fail while one of its
+ *    unique indexes cannot be declared, for example because of duplicate values. The adapter never deletes an index.
+ *  - An update checks its conditions atomically. So a one-time token is used once, and a rate limit counts exactly.
+ *  - A deletion follows the schema's `references`, like SQL's `ON DELETE`: deleting a user also deletes the user's
+ *    memberships. You can repeat an interrupted deletion. A reference with `restrict` or `no action` makes the deletion
+ *    throw `row_is_referenced`.
+ *  - `generateId: 'serial'` takes ids from a counter in the collection `serial_ids`, with the prefix. The numbers
+ *    may have gaps.
+ *  - `joins: true` reads a session and its user in one request. A one-to-many join takes further requests.
+ *
+ *  The adapter passes better-auth 1.7's test suites, except for the test of a rollback. It differs from PostgreSQL in
+ *  these ways:
+ *  - Transactions run as separate writes. A sign-up that fails halfway may leave a user without a password; a password
+ *    reset mends that.
+ *  - The adapter enforces `references` itself, in separate requests. So a row that is added during a deletion may refer
+ *    to a deleted row.
+ *  - When a node fails, an update or deletion gets up to three attempts. `updateMany` and `deleteMany` count only the
+ *    last attempt's rows.
+ *  - `contains` always ignores case and accents, and `ends_with` always ignores the case of ASCII letters. `lt`, `lte`,
+ *    `gt` and `gte` never ignore case. Other comparisons with `mode: 'insensitive'` ignore only the case of ASCII
+ *    letters.
+ *  - `ne` and `not_in` also match `null`. */
 export function coracleAdapter(db: Coracle, options?: CoracleAdapterOptions): (options: BetterAuthOptions) => DBAdapter;

@@ -1,4 +1,4 @@
-// A store for Keyv. docs/adapters.md is its manual.
+// A store for Keyv. docs/reference/frameworks.md is its manual.
 
 import type { Coracle } from '../coracle.js';
 
@@ -7,7 +7,15 @@ export interface KeyvCoracleOptions {
   collection?: string;
 }
 
-/** Give each Keyv a store of its own, since Keyv sets the store's namespace. Stores may share a client. */
+/** Give each Keyv a store of its own, since Keyv sets the store's namespace. Stores may share a client. They may also
+ *  share a collection.
+ *  - Any string is a key. A key and its value must fit into a document.
+ *  - Listen for errors, with `cache.on('error', console.error)`. Keyv 5 reports a failed `get` as a missing key, unless
+ *    you set `throwOnErrors`.
+ *  - `clear` and `iterator` cover one namespace. `setMany`, `deleteMany` and `clear` are not atomic.
+ *
+ *  The store passes Keyv 5's test suite. It also works with Keyv 6, where `deleteMany` reports `false` for every key if
+ *  any one key was missing. */
 export class KeyvCoracle {
   constructor(db: Coracle, options?: KeyvCoracleOptions);
   namespace: string | undefined;

@@ -125,7 +125,15 @@ function hasChange(value) {
   return false;
 }
 
-// The marks for elements of arrays are described in docs/internals/http.md.
+// The patch {lines: {1: {n: 3}}} changes an element if `lines` is an array. Only the node knows whether it is, so the
+// client adds one of two marks. Nodes before 0.5.0 ignore both.
+// - A merge patch gets "$elements":null in each object whose names are all positions. If the stored value is an array
+//   with all these positions, the node merges each value into its element. Otherwise, or with the content type
+//   application/merge-patch+json, it applies an ordinary merge patch.
+// - A JSON patch gets "merge":N beside "parents":true. In an array, `add` then replaces an existing element, and
+//   `remove` fails. If the path cannot continue through one of its last N parents, such as a string, the node replaces
+//   that parent with an object. It never replaces a nonempty array if the next step is a position or `-`. N counts the
+//   objects around the value from the inside out, and stops at the first that has an increment or a similar change.
 export const ELEMENTS = '$elements';
 export const isPosition = (/** @type {string} */ name) => /^(0|[1-9]\d{0,18})$/.test(name);
 

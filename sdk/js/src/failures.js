@@ -1,4 +1,8 @@
 // Says what the failed attempts of a request mean: whether it may have taken effect, and whether to retry it.
+//
+// A client stays with one node until that node is silent, or answers 408 or a 5xx other than 501, 505 and 507. A write
+// then counts as not written only after a 503 or 408 with one of Coracle's codes. Its outcome is also unknown after a
+// redirect that nodes.js does not follow. A call fails at once if no node has a trusted certificate.
 
 import { Conflict, CoracleError, NoResponse, Unavailable, revisionOf } from './errors.js';
 import { parse } from './json.js';

@@ -2,6 +2,15 @@
 //
 // A filter means the same in both. In a URL, a number or a boolean also matches its text, so the JSON names that text
 // too. Conditions go into the URL where they can, since nodes of 0.2.0 have no other form.
+//
+// The client does not remember a node's version: it resends a refused JSON filter as conditions, if it can. These
+// features need 0.3.0, for a write at the leader, and otherwise throw `cluster_too_old`:
+// - $and, $not, an alternative with several conditions, isNull, any, caseless operators, and eq or ne of an array or
+//   object. The error is a TypeError, or a Conflict if a newer follower refuses the request.
+// - A filter over 8 KiB, collation, expand, db.read(), a read in a transaction, and schemas. It is a CoracleError.
+//
+// A node of 0.2.0 treats null and "null" as equal in ne, notIn, $or and a path with `*`. It also accepts a change by
+// filter whose only condition is an empty notIn.
 
 import { copyAsJson } from './encode.js';
 import { ExactNumber, stringify } from './json.js';

@@ -1,4 +1,16 @@
 // Knows the nodes, and which of them gets the requests.
+//
+// After a node's redirect, this request and later ones go to the leader, with the token. Browsers follow all redirects
+// themselves, but send no token to another origin.
+//
+// A client with several URLs searches for the leader once it has received three responses, and then whenever
+// `Coracle-Term` changes. It sends `GET /livez` with its token to the node that has responded, and then to the other
+// given URLs. The leader is the node that answers with `Coracle-Role: leader`, unless its term is outdated. No call
+// waits for the search.
+//
+// The client then sends its writes to the leader, as well as its linearizable reads of collections and of the change
+// feed. If a request fails at the leader, the client returns to its previous node. It searches again five seconds after
+// such a failure, or after an unsuccessful search.
 
 import { warnOnce } from './errors.js';
 import { prepare } from './request.js';

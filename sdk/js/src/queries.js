@@ -1,4 +1,7 @@
 // The arguments and pages of lists, counts and groups. Collections, db.read() and transactions share them.
+//
+// If a sorted list makes the node examine over four documents for each one that it returns, the client fetches longer
+// pages with `POST /v1/reads`. If a node or proxy refuses that request, the client reads short pages with `GET`.
 
 import { BUCKETS, encodeBuckets, withPeriodName } from './buckets.js';
 import { isGiven, nameOf, searchParameters } from './encode.js';

@@ -1,5 +1,20 @@
 // Tells a silent node from a slow call. A frozen process or a vanished host closes no connection, so its calls would
-// wait a whole attempt. docs/internals/clients.md has the rules.
+// wait a whole attempt.
+//
+// A client that knows several nodes sends a probe: GET /livez, without a token. All calls at a node share one probe.
+// - When a call has waited 0.25 s, and its node has not responded to anything for 0.5 s, the client probes the node. So
+//   a long poll costs two probes a second, and an idle client none.
+// - When the probe has waited 0.25 s, the client probes the other nodes.
+// - When it has waited 0.5 s, and another node has responded with a status below 500, the client repeats the calls
+//   elsewhere, with the same keys and bytes. For one second, it ignores redirects to the silent node.
+// - A call that cannot be repeated keeps waiting: a write with `retry: 'never'`, or a call whose `retrySeconds` are
+//   over.
+// - A silent node may only have paused, and perhaps no other node takes over. So the first time that the client moves a
+//   call away from a silent node, it adds `attemptSeconds` to the call's `retrySeconds`.
+// - A slow link must not look like silence. So before it leaves the silent node, the client also waits twice as long as
+//   the other node took to answer. If the client has left silent nodes `n` times in the last 20 seconds, it waits
+//   n * n * 0.5 s for a probe's response, instead of 0.5 s.
+// - Before its first request to a node, the Python client gives the node one second to show that it is alive.
 
 import { prepare } from './request.js';
 import { environment, isNodeJs, nextTask, now, pause, startTimer, stopTimer } from './time.js';

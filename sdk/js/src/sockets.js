@@ -1,4 +1,21 @@
 // The transport of Node.js: a pool of connections for each node and lane.
+//
+// Lanes share no connection. Calls beyond a lane's limit wait in the client, in order, and `attemptSeconds` and
+// `retrySeconds` count only from when a call is sent. The lanes are:
+// - Reads of one document: 512 calls in flight, or 64 with fetch(). Python's AsyncCoracle allows 1,024.
+// - Writes of one document, and transactions: the same limits.
+// - Contended commits and the reads behind them: up to 8 lanes without a limit, only in Node.js.
+// - Renewals and releases of locks: no limit. Node.js opens a connection for each call, up to 64.
+// - Lists, changes by filter, imports, bodies over 64 KiB and all else: 48 calls, each with its own connection. Only 16
+//   may have one shape, which is the same method, collection and parameter names.
+// - Long polls: no limit, each with its own connection.
+//
+// Where calls share connections, a lane has up to 8 pipelines to a node, or 4 in AsyncCoracle. A proxy or a node of
+// 0.2.0 offers no pipelining, and gets up to 64 plain connections, or 32. Python's Coracle has no lanes: each request
+// has a connection to itself.
+//
+// A connection is replaced after four idle seconds, a timeout, or a failure other than `busy`. Each lane replaces at
+// most 50 a second because of error responses.
 
 import { trustAlso, trustOnly } from './authority.js';
 import { Call, Connection } from './connection.js';

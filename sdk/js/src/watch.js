@@ -2,6 +2,10 @@
 //
 // The poll carries only ids. Each reader fetches what it needs by itself, so readers may have different filters, and
 // one reader's errors stay its own.
+//
+// A live list fetches its changes if it holds one of the changed documents. For the other lists, one POST /v1/reads
+// asks whether those documents match their filters. If over 100 documents change at once, all lists of the collection
+// fetch their changes. Python's AsyncCoracle works in the same way.
 
 import { findCurrentNode } from './cluster.js';
 import { query } from './encode.js';

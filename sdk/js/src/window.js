@@ -3,6 +3,9 @@
 // Most windows fit into one page. The pages of a longer one are of different moments, so the changes since before the
 // first page are applied to them. Writes never make this begin again. The node's order stays, and the client only
 // finds the place of each document that those changes have moved.
+//
+// A page holds up to 50,000 documents or 2 MiB. The client sorts very long numbers, and letters outside ASCII in a
+// caseless order, less exactly than a node. So a moved document may be out of order until the list's next result.
 
 import { findCurrentNode } from './cluster.js';
 import { stepsOfPath } from './encode.js';

@@ -1,4 +1,15 @@
 // Claims the jobs of a queue and runs them, by the rules of docs/internals/clients.md.
+//
+// A node may reject the writes to a job:
+// - If the store has no room for the worker's lock or the claim, or the job's size or schema does not allow `worker`,
+//   the job stays `ready`. The worker increments `tries`, sets `due` to `seconds` from now, and keeps postponing it
+//   like a lock. If the worker dies, the job becomes due by itself. If the workers' clocks differ by more than a fifth
+//   of `seconds`, such a job may run twice at once, but only one worker can finish it.
+// - If there is no room for `error`, or the schema rejects it, the worker shortens or omits the message. A failed job's
+//   `due` then becomes 0, to save space.
+// - If a unique index rejects the claim, the worker postpones the job by a second.
+// - If the claim's patch cannot be applied, as when `tries` is not a number, the job fails with the reason in `error`.
+// - If the node rejects these writes too, the worker reports the error, and for five seconds claims only later jobs.
 
 import { newAttemptId } from './attempts.js';
 import { Claim, doesNotFit } from './claim.js';

@@ -3,7 +3,7 @@
     db = Coracle(["db1:8001", "db2:8001", "db3:8001"])
     ticket = db["tickets"].add({"subject": "The printer is on fire"})
 
-AsyncCoracle has the same calls for asyncio. docs/clients.md is the manual. Every node serves this package as one file,
+AsyncCoracle has the same calls for asyncio. docs/python.md is the manual. Every node serves this package as one file,
 /client.py, which works alone when it is saved as coracle.py.
 """
 

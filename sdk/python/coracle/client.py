@@ -42,7 +42,9 @@ class _Client(_Cluster, Generic[_L, _Q]):
 
     @_call
     async def close(self) -> None:
-        """Closes the idle connections. A later call works, and opens a new connection."""
+        """Closes the idle connections. A later call works, and opens a new connection.
+
+        Running calls continue, and locks stay held. Leave your loops and stop your workers yourself."""
         self._leader_search.stop()
         self._monitor.stop()
         self._transport.close_idle()
@@ -55,7 +57,9 @@ class _Client(_Cluster, Generic[_L, _Q]):
     @_call
     async def read(self, choose: Callable[[View], object], /) -> Any:
         """Makes several reads in one request, as of one moment. `choose` returns a tuple, a list or a dict of the
-        view's reads, and the results come in the same shape."""
+        view's reads, and the results come in the same shape.
+
+        mypy knows the results' types for a tuple of up to five reads."""
         return await _read_together(self, choose)
 
     @_call
@@ -103,7 +107,15 @@ class Coracle(_Client[Lock, Queue], _Blocking):
     fraction is read as a float, or as a Decimal if a float would round it; `parse_float` fixes one of the two.
     A datetime with a zone is written in UTC: as "12:00:00.000Z", or with time_format="isoformat" as "12:00:00+00:00".
     `ca` is the only certificate authority to trust, as a file or in PEM; the default is CORACLE_CA and the system's.
-    """
+    `tls` takes an ssl.SSLContext in place of `ca`.
+
+    The "isoformat" form keeps microseconds. datetime.fromisoformat() needs it before Python 3.11, since it cannot read
+    a Z. A table converts it to the default form, and a strict schema refuses its microseconds. In other collections,
+    use one form for all times of a field. A date, or a datetime without a zone, is written as its isoformat(). A UUID
+    or a member of an Enum may also be an id.
+
+    With parse_float=Decimal, averages are Decimals too. parse_float=float rounds long numbers, and update() then stores
+    the rounded ones."""
 
     _lock_class, _queue_class, _transaction_class = Lock, Queue, Transaction
     read: _ReadTogether  # type: ignore[assignment]
@@ -169,7 +181,10 @@ _OWN_REQUEST = Coracle.request
 class AsyncCoracle(_Client[AsyncLock, AsyncQueue], _Awaiting):
     """The client for asyncio. It has the options and calls of Coracle, for `await`, `async for` and `async with`.
     Functions that you pass to it may be `async def`. Make one, and share it among tasks: calls that are under way
-    together share connections, and have no order among each other."""
+    together share connections, and have no order among each other.
+
+    `async with` closes its connections; otherwise asyncio.run() closes them when it ends. The attribute `lost` of a
+    lock or job is an asyncio.Event. A task that is cancelled while it holds a lock releases it, also under anyio."""
 
     _lock_class, _queue_class, _transaction_class = AsyncLock, AsyncQueue, AsyncTransaction
     read: _AsyncReadTogether  # type: ignore[assignment]

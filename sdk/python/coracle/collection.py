@@ -158,7 +158,16 @@ class _Collection(_Named[T]):
         if_revision: int | None = None,
     ) -> T | None:
         """Sets fields; None removes one, unless a table allows null there. Returns the patched document, or None if
-        the response was lost and that version is gone already."""
+        the response was lost and that version is gone already.
+
+        An instance as a field's value writes all its fields, also its defaults, and a dict within it replaces the
+        stored dict. If the field's type is a union of classes, the other classes' fields are removed. An instance's
+        None is stored as null. Outside a table, it removes the field instead if the default is None, or if the
+        collection has no model.
+
+        If a class writes a field under one name and reads it under another, a patch with its instance removes the other
+        name. A strict schema refuses that, and so may a table within a transaction. Pass such an instance in
+        `set_to`."""
         path = f"{self._path}/{_segment(id)}{_query(**_write_options(expires_in, renew, create))}"
         patch, conditions = await self._prepare_patch(changes), _conditions(if_revision)
         if patch.dotted:
@@ -195,7 +204,15 @@ class _Collection(_Named[T]):
         self, id: Id, change: Callable[[T], T | Awaitable[T]], *, expires_in: Expiry = "keep",
         renew: bool | None = None,
     ) -> T:
-        """Replaces the document by the result of `change`, which runs again if another write came in between."""
+        """Replaces the document by the result of `change`, which runs again if another write came in between.
+
+        Stored fields that the model lacks stay, except within an array that you change. In a table they stay there too,
+        in each element that is the same object or an unambiguous, equal copy; a changed copy gets a warning. If a
+        validator upgrades an old format, the old fields that would trigger it again are removed.
+
+        A value that a validator derives, such as a total, is recomputed if it was correct for the old document, and you
+        have not set a derived field yourself. If the model has an excluded field or an InitVar, the old value stays,
+        with a warning. A dataclass's field(init=False) is never recomputed, and gets no warning."""
         options = _write_options(expires_in, renew)
         _function("The second argument of update()", change, self._db)
         key = _document_path(self, id)
@@ -349,7 +366,17 @@ class _Collection(_Named[T]):
         existing: Literal["replace", "merge"] | None = None,
     ) -> builtins.list[str | int]:
         """Stores the documents, and returns their ids. This is no transaction: if some are refused, the others are
-        stored, and the error import_incomplete lists both."""
+        stored, and the error import_incomplete lists both.
+
+        With existing="merge", an instance's None works as in patch(), but a None inside a dict removes its key. Each
+        document that gets a new null needs a separate request. A merge writes all fields of a dataclass. With pydantic,
+        a field that you have not set keeps its stored value. Its default is written instead in these cases:
+        - The default is computed, as with `default_factory=now` or the field's `validate_default`. An empty container
+          does not count as computed.
+        - The field is a `Literal` of one value.
+        - Keeping the stored value would change how the model reads the merged document. For example, an old `version`
+          would make a validator upgrade the document, or a validator would now cap the value. The client warns once of
+          such a reset."""
         if existing not in (None, "replace", "merge"):
             raise _wrong("existing", existing, '"replace" or "merge"')
         options = {"existing": existing, **_write_options(expires_in)}
@@ -518,7 +545,11 @@ class _Collection(_Named[T]):
         queries, and compares times as times. Later schemas stay strict, until `strict` is False.
 
         A `table` is strict, and also stores defaults and timestamps. It stays one until `table` is False. With
-        existing="fill", old documents get the defaults too. That has no timeout by default; else it is 300 seconds."""
+        existing="fill", old documents get the defaults too. That has no timeout by default; else it is 300 seconds.
+
+        Live lists and workers that filter on a field wait while it is filled. Old documents get None for a new
+        timestamp. Warnings go to the logger "coracle", and into the result's "warnings". A dataclass works only within
+        a model of pydantic; for a collection of dataclasses, write the JSON Schema yourself."""
         if existing not in ("check", "keep", "fill"):
             raise _wrong("existing", existing, '"check", "keep" or "fill"')
         options = {
@@ -544,7 +575,54 @@ class _Collection(_Named[T]):
 
 
 class Collection(_Collection[T], _Blocking):
-    """The documents of one collection. Get it with db[name]."""
+    """The documents of one collection. Get it with db[name].
+
+    The rest of this text is about collections with a model.
+
+    Reading
+    -------
+    A field with the alias _id counts as the id. `fields` and `only_fields` are refused, since the model would fill in
+    defaults; use db[name] to read some fields. A document that does not fit the model raises a ValueError or TypeError.
+    If patch() or claim() raises it for the result, the write has taken effect. A table keeps most such documents out.
+    If a table has a field that the model forbids, only add() and put() work, with a warning.
+
+    The client builds a dataclass from its type hints. It understands nested and generic classes, containers, unions,
+    aliases such as `type Day = date`, dates, times, UUIDs, Enums and Decimals. Fields of other types get the JSON as it
+    is.
+
+    If a field's type is a union, a value keeps its JSON type where possible: a string stays a string in `Union[date,
+    str]`. Otherwise the client chooses the type that loses the least data, and in a tie the first one. A document does
+    not name its class, so give similar classes a field such as `kind: Literal["card"]`. The client refuses to write an
+    instance that would be read back as another class, even as its base class.
+
+    Writing
+    -------
+    Before the client writes an instance of the collection's model, it checks that a read would return the same values.
+    The check runs the validators again, so they should have no side effects. `add_all`, `tx.add` and `tx.put` skip the
+    check for a dataclass without nested models. These calls construct a new instance of such a dataclass only if its
+    `id` is `None`.
+    - If the model refuses the document, `add`, `put` and `update` raise the model's error and write nothing. For
+      example, `item.left -= 1` may break the rule `ge=0`. `add_all` and a transaction store the document and warn once,
+      since a program may use a model only to write. In a table, `add` and `put` also check a dict in this way.
+    - If a validator or `__post_init__` would change a value on a read, the call stores the value that you gave, and
+      warns once.
+    - If the client's conversions would change a value, the call raises a `ValueError` and writes nothing. For example,
+      a validator of pydantic may derive the local day from a time, which the client converts to UTC. Harmless changes
+      pass, such as `19.9` for `Decimal("19.90")`. A dataclass whose `__post_init__` derives such a value only gets the
+      warning.
+
+    For an instance inside a patch, the client checks only the last case, its own conversions. If the instance's class
+    is not the collection's model, a failed check is only a warning.
+
+    put() and add_all(existing="replace") remove the stored fields that the model lacks. update(), patch() and
+    add_all(existing="merge") keep them.
+
+    Aliases
+    -------
+    Suppose that paid_at has the alias paidAt. The client does not translate names, because documents made by
+    model_dump() do have paid_at. It warns when you use paid_at, and refuses a write whose filter or patch uses it if a
+    selected document has only paidAt. A filter or patch with both names is not checked, so that you can migrate. To
+    remove a stray field, call patch_all({"paid_at": {"exists": True}}, {"paid_at": None})."""
 
     get: _Get[T | None, Row[T] | None]  # type: ignore[assignment]
     list: _List[Iterator[T], Iterator[Row[T]], Iterator[Scored[T]]]  # type: ignore[assignment]

@@ -33,7 +33,23 @@ Schema = Union[Mapping[str, Any], bool, _Model, _OldModel]
 
 def json_schema(model: _Model | _OldModel, *, table: bool = True, strict: bool = False) -> Document:
     """Returns the JSON Schema that schema() sends for a table, and logs the client's warnings. With table=False, it
-    is the one for a plain or a `strict` schema."""
+    is the one for a plain or a `strict` schema.
+
+    Tables and strict schemas use the stored names. A plain schema uses the names that pydantic accepts as input, such
+    as a `validation_alias`. All use pydantic's input types, except that a table refuses a `Decimal` as text. If your
+    documents have other names or types, edit the result. A table also checks `max_digits` and `decimal_places`. It
+    stores a `NaiveDatetime` as text, any integer for a `Flag`, and any value for a field with `SkipJsonSchema`.
+
+    A table does not get these defaults, and each causes a warning:
+    - A value with a date, a time, this year, or a number within 400 days of the Unix time. It may come from the clock,
+      so the field is required. Values of an Enum or Literal count as constants.
+    - The default of a field that a model with extra="allow" also reads under another name. It would hide that value.
+    - The default of a field whose name is a string in a before-validator or __init__, since the model may derive it.
+      The client cannot see a name in a variable or another function. Store such values with update() before you fill.
+    - The default of an id with the alias _id. Filter on id, since _id lacks a generated id.
+    - default_factory=datetime.utcnow or datetime.now, whose times have no zone and are refused. Use CreatedAt, or
+      `lambda: datetime.now(UTC)`.
+    - `name: str = None` in pydantic 2. Write Optional[str]."""
     if not _has_json_schema(model):
         raise _wrong("The model", model, "a model of pydantic")
     schema, warnings = _schema_of_model(model, bool(_flag("table", table)), bool(_flag("strict", strict)))

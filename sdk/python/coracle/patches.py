@@ -17,7 +17,7 @@ Patch = Union[Mapping[str, Any], Sequence[Mapping[str, Any]]]
 _PLAIN_TYPES = (str, int, float, bool)  # They are much quicker to recognise than a Mapping is to rule out.
 _match_path = re.compile(r"([^.\[\]]+)[.\[\]]+[^.\[\]]").match
 
-# The marks for elements of arrays are described in docs/internals/http.md.
+# The marks for elements of arrays are described in sdk/js/src/encode.js.
 _ELEMENTS = "$elements"
 _is_position = re.compile("0|[1-9][0-9]{0,18}").fullmatch
 

@@ -1,5 +1,5 @@
 """Tells a silent node from a slow call. A frozen process or a vanished host closes no connection, so its calls would
-wait a whole attempt. docs/internals/clients.md has the rules.
+wait a whole attempt. sdk/js/src/silence.js has the rules.
 
 The waiting calls drive the probes, so a client whose calls are quick has no thread or task for them."""
 
