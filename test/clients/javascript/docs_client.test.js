@@ -11,12 +11,13 @@ import { NO_ADAPTERS, newProject, runNode, runPython } from '../lib/project.js';
 
 const BLOCK = /^```(\w*)\n([^]*?)^```$/gm;
 const PRINTS = /^ *(?:console\.log|print)\(.*\);? +(?:\/\/|#) (.*)$/gm;
+const FIRST_PROGRAMS = { js: 'docs/clients.md', python: 'docs/python.md' };
 const cluster = withCluster();
 
 function blocksOf(page, language) {
   const text = readFileSync(new URL(`../../../${page}`, import.meta.url), 'utf8');
   const blocks = [...text.matchAll(BLOCK)].flatMap(([, kind, block]) => (kind === language ? [block] : []));
-  if (text.includes('continue the first program')) blocks.unshift(blocksOf('docs/clients.md', language)[0]);
+  if (text.includes('continue the first program')) blocks.unshift(blocksOf(FIRST_PROGRAMS[language], language)[0]);
   return blocks;
 }
 
@@ -36,18 +37,14 @@ async function emptyCluster() {
 for (const [page, language, run, skip] of [
   ['README.md', 'js', runNode],
   ['docs/clients.md', 'js', runNode],
-  ['docs/clients.md', 'python', runPython],
-  ['docs/client-lists.md', 'js', runNode],
-  ['docs/client-lists.md', 'python', runPython],
-  ['docs/client-transactions.md', 'js', runNode],
-  ['docs/client-transactions.md', 'python', runPython],
-  ['docs/client-queues.md', 'js', runNode],
-  ['docs/client-queues.md', 'python', runPython],
-  ['docs/client-failures.md', 'js', runNode],
+  ['docs/transactions.md', 'js', runNode],
+  ['docs/transactions.md', 'python', runPython],
   ['docs/python.md', 'python', runPython],
   ['docs/recipes.md', 'js', runNode],
   ['docs/recipes.md', 'python', runPython],
-  ['docs/adapters.md', 'js', runNode, NO_ADAPTERS],
+  ['docs/reference/transactions.md', 'js', runNode],
+  ['docs/reference/python.md', 'python', runPython],
+  ['docs/reference/frameworks.md', 'js', runNode, NO_ADAPTERS],
 ]) {
   test(`${language} in ${page}`, { timeout: 120000, skip }, async (t) => {
     const source = blocksOf(page, language)

@@ -1,5 +1,5 @@
 // People's own clients, and nodes with certificates of an authority that no system knows. Each client is given the
-// authority's file as docs/connecting.md says, "With TLS". It reads and writes at each node, and goes on when the leader
+// authority's file as docs/reference/connecting.md says. It reads and writes at each node, and goes on when the leader
 // dies. To the nodes all clients are on other hosts, so nothing gets through without TLS. (Postman: newman.test.js;
 // Prometheus: metrics.py; proxies: behind_proxies.test.js.)
 
@@ -44,7 +44,7 @@ certify(former, ADDRESS);
 const both = [former, folder].map((each) => readFileSync(join(each, 'authority.pem')));
 writeFileSync(join(folder, 'authority.pem'), Buffer.concat(both));
 
-const [, section] = /^## With TLS\n([^]*?)^## /m.exec(docs('connecting.md'));
+const [, section] = /^## With TLS\n([^]*?)^## /m.exec(docs('reference/connecting.md'));
 
 /** What stands as code in a client's row of the table there. */
 function told(client) {

@@ -1,5 +1,5 @@
 """The clients where people run them: a production build of Next.js, FastAPI, Jest, and behind HAProxy and Varnish. The
-applications are the recipes of docs/frameworks.md, with the files of clients/surroundings/project beside them.
+applications are those of docs/reference/frameworks.md, with the files of clients/surroundings/project beside them.
 `make test-surroundings` installs what they need, and runs this file."""
 
 import concurrent.futures
@@ -31,7 +31,7 @@ class Project:
     def __init__(self, folder):
         self.folder = shutil.copytree(FILES / "project", folder)
         self.nodes, self.servers = "", []
-        page = (ROOT / "docs/frameworks.md").read_text()
+        page = (ROOT / "docs/reference/frameworks.md").read_text()
         for name, source in re.findall(r"^```\w+\n(?://|#) (\S+)\n(.*?)^```", page, re.M | re.S):
             (folder / name).parent.mkdir(parents=True, exist_ok=True)
             (folder / name).write_text(source)
