@@ -1,4 +1,4 @@
-/* Reads a filter in JSON into a query's tree. docs/lists.md has the form.
+/* Reads a filter in JSON into a query's tree. docs/reference/queries.md has the form.
  *
  * Each function adds one part of the filter, or with `is_negated` its opposite. The reader passes the text
  * once, however deep the filter is, since it cannot pause. */

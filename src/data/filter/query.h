@@ -57,7 +57,7 @@ enum query_operator {
   OPERATOR_OR,           /* one of condition->filters holds; it has no field, and is never negated */
 };
 
-/* FIELD:OPERATOR=VALUE, or a choice. docs/lists.md says what each operator means for each type. */
+/* FIELD:OPERATOR=VALUE, or a choice. docs/reference/queries.md says what each operator means. */
 struct condition {
   const struct operator_row *row; /* the operator that the client has named; NULL for a choice */
   enum query_operator op;

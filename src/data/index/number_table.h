@@ -6,7 +6,10 @@
  *
  * The table is a radix tree of pages, shared copy-on-write like the trees of the indexes. It hands out the
  * lowest free number, and frees its empty pages. It borrows its records from the document tree of the same
- * store, view or build. */
+ * store, view or build.
+ *
+ * The table takes 8.5 bytes a document, in pages of 64 numbers. The `memory_bytes` of each field index
+ * includes an equal share of it. */
 #ifndef CORACLE_INDEX_NUMBER_TABLE_H
 #define CORACLE_INDEX_NUMBER_TABLE_H
 

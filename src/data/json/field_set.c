@@ -1,6 +1,10 @@
 /* There are three ways to find a field, and each leaves to the next what it cannot decide. The *search* looks
  * for the bytes of one outermost name. The *pass* reads an object from its beginning, for all names at once.
- * The finder also decodes names. */
+ * The finder also decodes names.
+ *
+ * If an outermost field is where the previous object had it, only the text between that field and the nearer
+ * end of the object is read. If the fields are many or come early, one pass from the beginning finds them
+ * all. */
 #include "json/field_set.h"
 
 #include <assert.h>

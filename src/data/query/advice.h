@@ -6,7 +6,13 @@
  *     advice = advisor_result(advisor, store);
  *
  * The advice does not depend on how far the scan has come. If several indexes help only together, it names
- * one of them, and the next one once that is declared. */
+ * one of them, and the next one once that is declared.
+ *
+ * The sample has up to 2,048 evenly spread documents, about 1 MiB in all, and the advisor takes up to 5 MiB.
+ * It tries up to 24 indexes, which combine up to 16 filtered fields with those of the order or the groups. It
+ * prefers fewer fields, since such an index serves more lists. A list gets no advice if it is too cheap for
+ * the sample to measure: among 300,000 documents, it must read about 450. Later pages get the same advice as
+ * the first. */
 #ifndef CORACLE_QUERY_ADVICE_H
 #define CORACLE_QUERY_ADVICE_H
 

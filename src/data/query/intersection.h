@@ -3,7 +3,11 @@
  *
  * It has each document once, so it also unites the ranges of alternatives and of elements. If the sources and
  * their keys decide all conditions, its members are the matches, except for a few uncertain ones. Either way,
- * a reader of any other source can skip the documents that are not members. */
+ * a reader of any other source can skip the documents that are not members.
+ *
+ * An intersection combines up to four indexes, or unions of them for alternatives, in a collection with up to
+ * 33 million document numbers. If a condition matches most entries of its index, the bitmap is built from the
+ * few entries that do not match. */
 #ifndef CORACLE_QUERY_INTERSECTION_H
 #define CORACLE_QUERY_INTERSECTION_H
 

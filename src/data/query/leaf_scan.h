@@ -4,7 +4,12 @@
  * most of a batch at once: documents that fail, and matches that need only be counted or grouped. The others
  * go to the scan one by one, with their fields already found. So the scan examines the same documents, and
  * finds the same matches in the same order, whatever the cache has. Between two calls, nothing points into
- * the cache. */
+ * the cache.
+ *
+ * Searching a document's bytes can be faster than parsing it, above all if it is short or the fields are
+ * nested. A filter with rare matches then fills the cache only when its fields are scanned a second time, and
+ * in a large collection only a part with each scan. The cache does not serve `q`, `match`, reads through an
+ * index, queries with over 32 fields, or documents over 60,000 bytes. */
 #ifndef CORACLE_QUERY_LEAF_SCAN_H
 #define CORACLE_QUERY_LEAF_SCAN_H
 

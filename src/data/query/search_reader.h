@@ -7,7 +7,11 @@
  *
  * A sorted list of a common word walks a source that has the order, and looks up each document among the
  * candidates. The search itself is then the plan's fallback. Nothing may be known about the filters, so a
- * walk gets only a part of the fallback's cost at first, and more with each match. */
+ * walk gets only a part of the fallback's cost at first, and more with each match.
+ *
+ * Scores are computed only if the list returns them or is sorted by them. A list without a count skips each
+ * document whose score puts it outside the page, without checking phrases or filters. That matters most for
+ * exports, which read the posting lists again for every 16,384 matches. */
 #ifndef CORACLE_QUERY_SEARCH_READER_H
 #define CORACLE_QUERY_SEARCH_READER_H
 

@@ -2,7 +2,10 @@
  *
  * Most sources are ranges of an index's tree or of the collection's tree. Trees know the rank of every entry,
  * so a source can count its candidates without reading a document. It also knows which ranges hold only
- * matches, and which can be read in the query's sort order. */
+ * matches, and which can be read in the query's sort order.
+ *
+ * A source may skip over one field that the filter leaves open, by searching the index once for each of its
+ * values. The field may have up to 4,096 values, with at least 16 entries each on average. */
 #ifndef CORACLE_QUERY_SOURCE_H
 #define CORACLE_QUERY_SOURCE_H
 

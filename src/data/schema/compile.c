@@ -1,7 +1,14 @@
 /* Compiles a schema. The phases are: read the text onto a tape, index its names, turn each subschema into a
  * node, resolve the references, compile the patterns, and look for references that loop. A strict schema then
  * gets its field types and a review, a table also its defaults. A schema that is being declared gets its
- * warnings and its translation. */
+ * warnings and its translation.
+ *
+ * The leader compiles a new schema twice. First it compiles the author's text, so that errors and warnings
+ * point into that text. Then it compiles the text to be stored, as 0.3.0 does, so that leaders of every
+ * version give it the same meaning. A schema that needs no translation is stored byte for byte.
+ *
+ * Field names and the strings of `enum` share one hash table. Its hash function is keyed by the schema's
+ * text, so an author cannot choose names that collide. */
 #include "schema/translation.h"
 
 #include "json/paths.h"

@@ -1,5 +1,8 @@
 /* The validator's walk over the field types, when it also completes the document (completion.h). Changes are
- * met in the order of the text, so the new text is written on the way. It stays empty without a change. */
+ * met in the order of the text, so the new text is written on the way. It stays empty without a change.
+ *
+ * Writing stops as soon as the text passes a limit. Missing fields go to the end of their object, in the
+ * schema's order. Only a changed document is read onto a second tape for the rules. */
 #ifndef CORACLE_SCHEMA_COMPLETER_H
 #define CORACLE_SCHEMA_COMPLETER_H
 

@@ -1,5 +1,8 @@
 /* Prepares a table's automatic fields. Each default is completed and validated once, so a write only copies
- * its text. A default that needs another one waits on a stack, and starts again when that one is ready. */
+ * its text. A default that needs another one waits on a stack, and starts again when that one is ready.
+ *
+ * A default that needs itself is refused. The limit on all their texts also stops defaults that nest
+ * exponentially. */
 #include "schema/placement.h"
 
 #include "json/compact.h"

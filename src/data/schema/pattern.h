@@ -3,7 +3,11 @@
  *
  * pattern.c compiles a pattern into a nondeterministic automaton. matcher.c follows all its paths at once,
  * and caches the steps. Each lookahead or lookbehind is a *pass* of its own over the text, which marks the
- * positions where it holds. The last pass is the pattern itself, and reads those marks. */
+ * positions where it holds. The last pass is the pattern itself, and reads those marks.
+ *
+ * A cached step counts as the same work as any other. Classes such as \p{L} follow utf8proc's version of
+ * Unicode, which is 15.0 on Debian 12. Extended_Pictographic also matches the code points reserved for later
+ * emoji. */
 #ifndef CORACLE_SCHEMA_PATTERN_H
 #define CORACLE_SCHEMA_PATTERN_H
 

@@ -2,7 +2,10 @@
  *
  * A subschema is *certain* for a value if it applies whatever the value holds, null aside: it is reached
  * through $ref, allOf and nullable pairs. Only certain subschemas complete a document. They are listed from
- * the outside in, and the first default wins. */
+ * the outside in, and the first default wins.
+ *
+ * These subschemas are part of a field type's state, so one definition can have its defaults in one place,
+ * and lack them within a union. */
 #ifndef CORACLE_SCHEMA_PLACEMENT_H
 #define CORACLE_SCHEMA_PLACEMENT_H
 

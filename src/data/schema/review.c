@@ -1,5 +1,7 @@
 /* Reviews a strict schema for parts that do not do what their author expects. It walks the subschemas and the
- * field types side by side, and makes one warning for each kind of finding, which names the first fields. */
+ * field types side by side, and makes one warning for each kind of finding, which names the first fields.
+ *
+ * The review stops after 16,384 subschemas. */
 #include "schema/placement.h"
 
 /* The walk gives up at these limits. */

@@ -4,7 +4,11 @@
  * node to one value. Most rules need all their subschemas to hold, so a violation simply ends their frames
  * too. Others, such as anyOf, *try* a subschema: their frame waits, and receives the verdict.
  *
- * Work is counted only where it makes progress, so the total is the same in slices of any size. */
+ * Work is counted only where it makes progress, so the total is the same in slices of any size.
+ *
+ * The tape takes 16 bytes for each value and name. Numbers are compared as doubles where rounding cannot
+ * change their order, and otherwise digit by digit; multipleOf takes the remainder of the digits. Arrays and
+ * objects are compared by their 128-bit digests (digest.h). */
 #include "schema/completer.h"
 #include "schema/digest.h"
 

@@ -9,7 +9,14 @@
  *     inverted_index_add(index, record);
  *     while (!inverted_index_step(index, &budget)) ...    // next turn
  *
- * Records are borrowed. The index reads one only while it is added, and otherwise knows it by its address. */
+ * Records are borrowed. The index reads one only while it is added, and otherwise knows it by its address.
+ *
+ * A segment has up to 16,384 documents and the lengths of their fields, but no positions of words. A term
+ * that occurs once takes 3 to 5 bytes, plus the letters that it does not share with the term before.
+ *
+ * Two segments are merged only if their dictionaries total at most 4 MiB. That bounds a merge's memory, and
+ * how long a search waits for it. New terms gather in a hash table. A huge text is compressed in parts, so
+ * that this table stays near 4 MiB. */
 #ifndef CORACLE_SEARCH_INVERTED_INDEX_H
 #define CORACLE_SEARCH_INVERTED_INDEX_H
 

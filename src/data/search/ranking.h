@@ -2,7 +2,10 @@
  *
  * It finds the candidates (search/candidates.h), scores them one segment after the other, and checks their
  * phrases (search/phrases.h). Removed documents count for nothing, so a score depends only on the
- * collection's documents, and not on the history of the index. */
+ * collection's documents, and not on the history of the index.
+ *
+ * Scores are added up for one segment at a time. So besides its page, a search needs about 400 KiB, plus up
+ * to 4 KiB for each segment, however many words a prefix matches. */
 #ifndef CORACLE_SEARCH_RANKING_H
 #define CORACLE_SEARCH_RANKING_H
 

@@ -4,7 +4,15 @@
  * characters, and the last one stands alone. So every character is the beginning of some word.
  *
  * A compound consists of words that punctuation joins, as in Wi-Fi and 1.5, or ends with signs, as C++ does.
- * The tokenizer returns it after its last word. */
+ * The tokenizer returns it after its last word.
+ *
+ * A word is stemmed before its accents are removed, since stemmers need them. The suffix of stems and
+ * compounds lets the score prefer the written form without a flag in each posting. Compounds are not stemmed,
+ * which would often double their cost. Possessives and elided words form compounds in documents, but not in a
+ * search, whose parser does not know the language.
+ *
+ * A search must still find every document that it finds in 0.4.0. test/cluster/upgrade/old_matches.py
+ * compares both versions on random searches. */
 #ifndef CORACLE_SEARCH_TOKENIZER_H
 #define CORACLE_SEARCH_TOKENIZER_H
 

@@ -8,7 +8,15 @@
  * cache is a *reserve* for small scans that repeat.
  *
  * A store and its views share one cache. A pointer into it is valid until the next column_cache_open(), and
- * never across turns. */
+ * never across turns.
+ *
+ * A column has each value's position, and a copy if the value has at most 40 bytes. So a row takes about 6
+ * bytes plus the longest copy in its leaf. The cache has three limits: 1/16 of the node's memory, twice the
+ * documents' size, and 2 GiB. The reserve is its last eighth, and it restarts after refusing eight times its
+ * size.
+ *
+ * The cache has its own mappings, and counts as free memory. It shrinks once less than a quarter of the
+ * memory is free, and is gone at 3/16. It is dropped at once if a large log entry needs the memory. */
 #ifndef CORACLE_STORE_COLUMN_CACHE_H
 #define CORACLE_STORE_COLUMN_CACHE_H
 

@@ -1,5 +1,8 @@
 /* Does the work on indexes that no write waits for: it begins and continues builds, signs pending words, and
- * adds deferred arrays. Builds begin only as far as their expected sizes fit into the account together. */
+ * adds deferred arrays. Builds begin only as far as their expected sizes fit into the account together.
+ *
+ * Search indexes begin first. The estimate ignores that keys share bytes, so an index that seems too large is
+ * still tried once. */
 #include "store/index_build.h"
 
 /* ---- Estimates ---- */

@@ -5,7 +5,12 @@
  * do not know their age, but have similar sizes. So samples show which share of them the store no longer has.
  *
  * Defragmentation replaces nodes too, but bounds its copies itself. So they end no view of unchanged data.
- */
+ *
+ * While a quarter of the node's memory is free, views have no limit. Otherwise the node reserves a sixteenth
+ * of its memory, and views may keep half of the free remainder. A view that keeps at most 256 KiB is never
+ * ended. Besides reads, the limit can end a transaction's checks, a schema's declaration, or a filtered
+ * feed's first scan; that request then has no effect. While memory is short, a change by filter keeps no old
+ * versions, unless it is a sorted patch. */
 #include "store/loans.h"
 
 #include "base/simulated.h"

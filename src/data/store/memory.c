@@ -5,7 +5,12 @@
  * store_give_way(). The next one waits until the last one is freed.
  *
  * Contents that have given way come back when their real size fits with a margin. The margin ends after a
- * wait. Both grow with each failure, so that nothing is built and discarded over and over. */
+ * wait. Both grow with each failure, so that nothing is built and discarded over and over.
+ *
+ * At first, the free memory must be 1.5 times the size, and the wait is about half a minute. The factor grows
+ * up to 4, and the wait doubles up to about 17 minutes. If long arrays take at least a quarter of an index,
+ * their entries are evicted first. While an evicted index is being freed, all indexes and searches together
+ * may overdraw the account by 1 MiB. */
 #include "store/internal.h"
 
 #include "base/simulated.h"

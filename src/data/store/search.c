@@ -1,7 +1,14 @@
 /* Follows the declarations of searches, builds their indexes, and draws their memory on the account.
  *
  * A build first puts all documents into the queue, in the order of their ids, and writes to those that it has
- * passed follow them. That is much faster than writes can be, so every build ends. */
+ * passed follow them. That is much faster than writes can be, so every build ends.
+ *
+ * The open segments of all searches may take 512 KiB, plus an eighth of the memory that is left for indexes.
+ * Beyond that, the largest is flushed. Queued documents have a separate limit of the same size, beyond which
+ * writes wait for indexing.
+ *
+ * A pin keeps its index alive even if a drop, a declaration or a snapshot discards it. No budget covers such
+ * an index, so the search gets 503 if it would have to grow by over 1 MiB, or beyond the free memory. */
 #include "store/internal.h"
 
 #include "base/array.h"

@@ -7,7 +7,20 @@
  * then while a long request runs. Requests hold no pointer to a row, so any row can be evicted at any time.
  *
  * The table is a set-associative cache. A new shape evicts the row of its set that has had the least work
- * lately, so a flood of shapes costs little and does not hide the costly ones. */
+ * lately, so a flood of shapes costs little and does not hide the costly ones.
+ *
+ * Work is estimated from the bytes read, without replication and disk writes. A transaction without lists
+ * counts under its first collection. A field name that looks like an id is hidden: `likes.u20417` becomes
+ * `likes.?`. A row names a missing index only if its lists each examine 100 documents or more, and together
+ * 32,768, or as many as the collection has. A busy node logs its costliest shape at most once a minute.
+ *
+ * A request is slow after 2 seconds or 40 heartbeats, whichever is longer, except for imports, exports and
+ * reads that wait for a revision. At most five are logged a minute. The line names an index if the request
+ * has examined 1,000 documents or 16,000 index entries.
+ *
+ * --log-requests skips successful probes of /livez and /readyz, and a follower's writes until it has caught
+ * up. An id or name that contains a token is logged as `...`. Control characters and direction marks are
+ * escaped or replaced by `?`, as everywhere in the log. */
 #ifndef CORACLE_API_ACTIVITY_H
 #define CORACLE_API_ACTIVITY_H
 

@@ -18,7 +18,10 @@
  *
  * Views. A job whose view keeps too many old documents and indexes in memory is ended (store/loans.h).
  *
- * Each token has its own queues. A request gets 503 if its queue is too long, or it has waited too long. */
+ * Each token has its own queues. A request gets 503 if its queue is too long, or it has waited too long.
+ *
+ * A free slot goes to the token with the fewest running jobs. A token with less than a quarter of the slots
+ * gets an extra one, until the node runs twice its limit. With the right to manage, it gets one even then. */
 #include "connections/internal.h"
 
 #include <inttypes.h>

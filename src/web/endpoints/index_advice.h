@@ -7,7 +7,10 @@
  * advice is mostly for the lists that cause its work.
  *
  * The advisor for a shape works in the background, one at a time. Any other counts as memory of its request.
- * None begins if the node or the request lacks the memory. */
+ * None begins if the node or the request lacks the memory.
+ *
+ * Lists share a shape if they have the same token, fields and operators. The shape gets its first advice when
+ * they have examined 32,768 documents, or as many as the collection has, and then at growing intervals. */
 #ifndef CORACLE_ENDPOINTS_INDEX_ADVICE_H
 #define CORACLE_ENDPOINTS_INDEX_ADVICE_H
 

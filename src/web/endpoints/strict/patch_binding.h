@@ -5,7 +5,11 @@
  * show that mistake.
  *
  * A table also completes the document first, starts each new object with its defaults, and stores a merge
- * patch's null in a nullable field. The clients may send that null as an `add` and a `remove`. */
+ * patch's null in a nullable field. The clients may send that null as an `add` and a `remove`.
+ *
+ * Merge patches and "parents":true get the same new object (json_patch_rules), so both forms in which the
+ * clients send a patch give the same document. Outside tables, if a patch can move a value to a place of
+ * another type, the values that it adds stay as they are until the result is completed. */
 #ifndef CORACLE_ENDPOINTS_STRICT_PATCH_BINDING_H
 #define CORACLE_ENDPOINTS_STRICT_PATCH_BINDING_H
 

@@ -1,5 +1,9 @@
 /* Refuses a query whose result depends on a field that an unfinished table is still filling. The check holds
- * for this node's store as it is now, so make it in each step that takes a view. */
+ * for this node's store as it is now, so make it in each step that takes a view.
+ *
+ * A path is refused if it is above, at or below one that still changes (schema/changed_paths.h). A view from
+ * before the declaration stays valid. A change by filter takes several views, so it may stop with
+ * change_incomplete. A change feed is checked only if it starts with since=0. */
 #ifndef CORACLE_ENDPOINTS_STRICT_UNFINISHED_H
 #define CORACLE_ENDPOINTS_STRICT_UNFINISHED_H
 

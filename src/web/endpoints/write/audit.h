@@ -4,7 +4,11 @@
  *
  * The right to write is enough for such changes, so their lines are limited (base/log_limit.h). Each sender
  * has its own limit for each kind of line, so that routine work hides nothing else. One step of a request can
- * log one line. */
+ * log one line.
+ *
+ * A change by filter, import or restore is logged if it overwrites or deletes 25 documents or more. A smaller
+ * change by filter or import is logged if it changes two or more documents, and at least half of their
+ * collection. A token gets 30 lines of each kind (ten for forbidden requests), and then one per minute. */
 #ifndef CORACLE_ENDPOINTS_WRITE_AUDIT_H
 #define CORACLE_ENDPOINTS_WRITE_AUDIT_H
 
