@@ -66,7 +66,8 @@ class Operators(unittest.TestCase):
         self.assertEqual(words(r"(\w+)`", part_of(path, "The operators are those of `where`", ".")), ALL - IN_URL)
 
     def test_manual(self):
-        first_column = words(r"^\|(.*?)\|", part_of("docs/lists.md", "| operator | matches |", "\n\n"))
+        table = part_of("docs/reference/queries.md", "| operator | matches |", "\n\n")
+        first_column = words(r"^\|(.*?)\|", table)
         self.assertEqual(words(r" `(\w+)", "".join(first_column)), IN_URL)
 
 

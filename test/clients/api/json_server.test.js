@@ -1,5 +1,5 @@
 // json-server 0.17, whose clients Coracle understands: both have the same documents and get the same
-// requests. Those that docs/lists.md takes over are answered alike; the rest is as its table of differences says.
+// requests. Those that docs/reference/queries.md takes over are answered alike; the rest is as its table of differences says.
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
@@ -122,7 +122,7 @@ test('json-server and Coracle', async (t) => {
     assert.ok(found > QUERIES / 3, `only ${found} found anything`);
   });
 
-  await t.test('differ as docs/lists.md says', async () => {
+  await t.test('differ as docs/reference/queries.md says', async () => {
     const ids = (answer) => (answer.status === 200 ? answer.json().map(({ id }) => id) : answer.status);
     for (const [target, ...expected] of DIFFERENCES)
       assert.deepEqual((await both(target)).map(ids), expected, target);

@@ -1,4 +1,4 @@
-"""docs/limits.md says what is so. Each row of its tables is tried on a running node, at the limit and one beyond it;
+"""Each row of the tables in docs/reference/limits.md is tried on a running node, at the limit and one beyond it;
 where that would take long, its number is held against the constant in the source, or `coracle serve --help`."""
 
 import json
@@ -12,7 +12,8 @@ from process import BINARY
 
 ROOT = Path(__file__).resolve().parents[3]
 SOURCES = [path.read_text() for folder in ("src", "include") for path in sorted((ROOT / folder).rglob("*.[ch]"))]
-PAGE = (ROOT / "docs/limits.md").read_text()
+LINK = re.compile(r"\[([^]]+)\]\([^)]+\)")
+PAGE = LINK.sub(r"\1", (ROOT / "docs/reference/limits.md").read_text())
 ITEMS = "/v1/collections/items"
 ITEM = f"{ITEMS}/a"
 UNITS = {"KiB": 1024, "MiB": 1024 * 1024, "GiB": 1024 ** 3}
@@ -64,7 +65,7 @@ TRIED = {
     "Bytes of an id": lambda size: put("{}", f"{ITEMS}/{'i' * size}"),
     "Writes of a transaction": lambda size: transaction(size, method="put", body={}),
     "Checks of a transaction": lambda size: transaction(size, method="check", path="none/a", if_none_match="*"),
-    "[Reads](reads.md) of a request": lambda size: reads(*[{"path": "items/a"}] * size),
+    "Reads of a request": lambda size: reads(*[{"path": "items/a"}] * size),
     "Fields of `expand`": lambda size: reads({"path": "items", "expand": [f"f{n}:items" for n in range(size)]}),
     "`*` in a field of `expand`": lambda size: reads({"path": "items", "expand": "a" + ".*" * size + ":items"}),
     "Operations of a JSON patch": patch,
@@ -92,15 +93,15 @@ TRIED = {
     "Headers of a request": lambda size: headers(8192, size),
 }
 CONSTANTS = {
-    "Bytes of a [CSV file](import-export.md) sent over HTTP": ("API_CSV_BYTES_MAX", 1),
+    "Bytes of a CSV file sent over HTTP": ("API_CSV_BYTES_MAX", 1),
     "Columns of a CSV file sent over HTTP": ("CSV_COLUMNS_MAX", 1),
     "Columns of a CSV export": ("CSV_COLUMNS_MAX", 1),
     "Sorted documents that `offset` and `limit` reach": ("SELECTION_SORTED_MAX", 1),
     "Claims at a time on one collection": ("CLAIM_PERMITS_MAX", 1),
     "Words of `q`": ("QUERY_WORDS_MAX", 1),
-    "Words of [`match`](search.md)": ("MATCH_WORDS_MAX", 1),
+    "Words of `match`": ("MATCH_WORDS_MAX", 1),
     "Fields of a declared search": ("SEARCH_FIELDS_MAX", 1),
-    "[Groups](groups.md) of a result": ("GROUPS_MAX", 1),
+    "Groups of a result": ("GROUPS_MAX", 1),
     "Memory of groups without a `limit`": ("GROUPS_BYTES_MAX", 1),
     "Memory of groups with a `limit`": ("GROUPS_LIMITED_BYTES_MAX", 1),
     "Edges of `buckets`": ("BUCKET_EDGES_MAX", 1),
@@ -110,7 +111,7 @@ CONSTANTS = {
     "Bytes of a value in `group`, `min` or `max`": ("GROUP_VALUE_BYTES_MAX", 1),
     "Digits of a number in `sum` or `avg`": ("DECIMAL_DIGITS_MAX", 1),
     "Start of a document in which an index finds a field": ("WALK_STEPS_MAX", 1 / 64),  # a step is 64 bytes
-    "Values of a document in a [unique index](unique.md)": ("UNIQUE_VALUES_MAX", 1),
+    "Values of a document in a unique index": ("UNIQUE_VALUES_MAX", 1),
     "Seconds to wait until an index is unique": ("CHECK_WAIT_MS", 1000),
     "Fields of an index": ("INDEX_FIELDS_MAX", 1),
     "Elements of an array in an index": ("INDEX_ELEMENTS_MAX", 1),
@@ -144,20 +145,20 @@ CONSTANTS = {
     "Significant digits of `multipleOf`": ("SCHEMA_DIVISOR_DIGITS_MAX", 1),
     "Characters of a number": ("SCHEMA_NUMBER_BYTES_MAX", 1),
     "Exports and backups": ("JOBS_OF_A_KIND_MAX", 1),
-    "Filtered, sorted or grouped lists, and transactions that check such lists; short ones are not counted":
+    "Filtered, sorted or grouped queries, and transactions that check them; short ones are not counted":
         ("JOBS_OF_A_KIND_MAX", 1),
-    "Sorted documents of a change by filter or a CSV export": ("SELECTION_SORTED_MAX", 1),
-    "Changes by filter other than claims, and declarations of schemas": ("JOBS_OF_A_KIND_MAX", 1),
+    "Sorted documents of a bulk update or a CSV export": ("SELECTION_SORTED_MAX", 1),
+    "Bulk updates other than claims, and declarations of schemas": ("JOBS_OF_A_KIND_MAX", 1),
     "Bytes of a read, without `filter` and `overlay`": ("READ_FIELDS_BYTES_MAX", 1),
-    "Documents of an [overlay](reads.md#overlays)": ("OVERLAY_DOCUMENTS_MAX", 1),
-    "Documents that an [overlay](reads.md#overlays) refers to through `expand`": ("OVERLAY_REFERENCES_MAX", 1),
-    "`offset` of a list with an overlay": ("READ_LIMIT_MAX", 1),
+    "Documents of an overlay": ("OVERLAY_DOCUMENTS_MAX", 1),
+    "Documents that an overlay refers to through `expand`": ("OVERLAY_REFERENCES_MAX", 1),
+    "`offset` of a query with an overlay": ("READ_LIMIT_MAX", 1),
     "Groups of a read with an overlay; with `avg`, its matches": ("CHECKS_EXAMINED_MAX", 1),
     "Values that a request expands": ("READING_LOOKUPS_MAX", 1),
     "Bytes of the results of reads, or of a page with `expand`": ("READING_BYTES_MAX", 1),
     "Documents that a transaction's checks examine": ("CHECKS_EXAMINED_MAX", 1),
     "Attempts of a transaction's checks": ("CHECK_ATTEMPTS_MAX", 1),
-    "Levels of a [filter as JSON](lists.md#filters-as-json)": ("FILTER_DEPTH_MAX", 1),
+    "Levels of a filter as JSON": ("FILTER_DEPTH_MAX", 1),
     "Conditions of a filter as JSON": ("FILTER_CONDITIONS_MAX", 1),
     "Values of a filter as JSON": ("FILTER_LIST_VALUES_MAX", 1),
     "Bytes of a filter as JSON": ("FILTER_BYTES_MAX", 1),

@@ -453,5 +453,5 @@ def test_what_an_older_version_has_left(scripted):
 def test_the_files_of_the_manual(site):
     desk = (ROOT / "docs/examples/help_desk.json").read_text()
     assert site.apply(desk).stderr == "" and site.run("dump").stdout == desk
-    shown = re.search(r"```json\n(.*?)```", (ROOT / "docs/declarations.md").read_text(), re.S)[1]
+    shown = re.search(r"```json\n(.*?)```", (ROOT / "docs/reference/schemas.md").read_text(), re.S)[1]
     assert site.apply(shown, "--prune").stderr == ""

@@ -17,32 +17,27 @@ START = [
     """until [ "$(curl -s http://127.0.0.1:8001/v1/cluster | grep -o '"voter"' | wc -l)" = 3 ]; do :; done""",
     "curl -fs -o /dev/null --retry 20 http://127.0.0.1:8002/readyz http://127.0.0.1:8003/readyz",
 ]
+# The pages under docs/, and the least number of commands that must be found in each.
+PAGES = {
+    "api.md": 23,
+    "queries.md": 24,
+    "search.md": 8,
+    "changes.md": 5,
+    "tables.md": 32,
+    "import-export.md": 11,
+    "transactions.md": 8,
+    "recipes.md": 17,
+    "terminal.md": 9,
+    "reference/cluster-api.md": 6,
+    "reference/consistency.md": 2,
+    "reference/errors.md": 1,
+    "reference/queries.md": 8,
+    "reference/schemas.md": 2,
+    "reference/transactions.md": 9,
+}
 
 
-@pytest.mark.parametrize(
-    ("page", "least"),
-    [
-        ("api.md", 21),
-        ("transactions.md", 8),
-        ("changes-by-filter.md", 5),
-        ("errors.md", 1),
-        ("lists.md", 8),
-        ("groups.md", 7),
-        ("reads.md", 11),
-        ("search.md", 7),
-        ("changes.md", 5),
-        ("import-export.md", 7),
-        ("consistency.md", 2),
-        ("cluster-api.md", 6),
-        ("unique.md", 7),
-        ("schemas.md", 6),
-        ("tables.md", 10),
-        ("declarations.md", 4),
-        ("locks.md", 8),
-        ("terminal.md", 9),
-        ("recipes.md", 17),
-    ],
-)
+@pytest.mark.parametrize(("page", "least"), PAGES.items())
 def test_page(tmp_path, page, least):
     """Goal: whoever types what a page about the API says sees what it shows, with `a` as the leader."""
     shown = commands_of(ROOT / "docs" / page)

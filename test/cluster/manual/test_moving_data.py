@@ -1,5 +1,5 @@
-"""The page for people who know SQL or MongoDB: its statements and differences hold on a node, and its commands move
-untidy data in from the real programs, and out again.
+"""The pages for people who know SQL or MongoDB: their statements and differences hold on a node, and their commands
+move untidy data in from the real programs, and out again.
 
 The set-up installs neither server: Debian's PostgreSQL starts a service, and Debian has no MongoDB. Their cases run
 where PostgreSQL is installed, and where `mongod` and MongoDB's tools are on the PATH."""
@@ -26,7 +26,8 @@ sys.path.append(str(ROOT / "test/bench"))
 from measure import Failure  # noqa: E402
 from postgres import find_postgres, running_postgres  # noqa: E402
 
-PAGE = (ROOT / "docs/sql-and-mongodb.md").read_text()
+PAGES = ("sql-and-mongodb.md", "import-export.md", "reference/moving-data.md")
+MANUAL = "".join((ROOT / "docs" / page).read_text() for page in PAGES)
 TEXT = 'C:\\new\\table \\. \\N "double" \'single\' a,b|c\ttab\nline\r\n\x01\x02\x1f Zoë 船 🚣 \u2028 '
 NESTED = {"text": TEXT, "list": [1, None, {"deep": [True, []]}], "a.b": {}}
 LARGE = 2**53 + 1
@@ -54,7 +55,7 @@ class User:
 
     def follow(self, heading, *replacement, succeeds=True):
         """Runs the commands below this heading, with one text replaced by another if two are given."""
-        script = re.search(rf"^### {heading}\n.*?^```sh\n(.*?)^```", PAGE, re.M | re.S)[1]
+        script = re.search(rf"^### {heading}\n.*?^```sh\n(.*?)^```", MANUAL, re.M | re.S)[1]
         if replacement:
             assert replacement[0] in script
             script = script.replace(*replacement)
@@ -84,8 +85,8 @@ def user(make_cluster, tmp_path):
 
 
 def shown(text):
-    """Returns the text, which the page must have as code."""
-    assert re.search(rf"`\??{re.escape(text)}`", PAGE), text
+    """Returns the text, which one of the pages must have as code."""
+    assert re.search(rf"`\??{re.escape(text)}`", MANUAL), text
     return text
 
 

@@ -1,5 +1,5 @@
-/* Goal: each operator says of values of each type what the table in docs/lists.md says; of any document the
- * same as a plain model on a tree of it; and the same in slices of any size. */
+/* Goal: each operator says of values of each type what the table in docs/reference/queries.md says; of any
+ * document the same as a plain model on a tree of it; and the same in slices of any size. */
 #include <stdio.h>
 #include <stdlib.h>
 

@@ -1,5 +1,5 @@
-/* Goal: values are in the order that docs/lists.md gives; the first ones of any number are those that
- * sorting all of them would give; and a place comes back from its text. */
+/* Goal: values are in the order that docs/reference/queries.md gives; the first ones of any number are those
+ * that sorting all of them would give; and a place comes back from its text. */
 #include <stdio.h>
 #include <stdlib.h>
 
