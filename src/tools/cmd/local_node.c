@@ -149,6 +149,9 @@ int local_node_open(struct local_node *node, const struct local_node_options *op
   struct past_options past_options = {.memory_bytes = options->memory_mib != 0 ? options->memory_mib << 20
                                                                                : memory_left_bytes() / 2,
                                       .in_use = node->owner.in_use};
+  /* The first release made random ids, whose times nearly all lie in the future. */
+  const uint64_t created_ms = cluster_id_created_ms(node->owner.cluster);
+  if (created_ms <= clock_wall_ms()) past_options.created_ms = created_ms;
   randombytes_buf(past_options.key, sizeof past_options.key);
   error = past_open(&node->files, &past_options, &node->past, fault);
   if (error == 0) return 0;

@@ -232,6 +232,13 @@ static int find_revision_of_time(struct past *past, const struct moment *moment,
                                  struct disk_fault *fault) {
   const char *time = TIME_TEXT(moment->wall_ms);
   const struct occurrences found = find_occurrences(past, moment->wall_ms);
+  if (found.n == 0 && moment->wall_ms < past->options.created_ms) {
+    disk_fault_set(fault,
+                   "%s is before the cluster was created, at %s. Give a later time or a revision; 'coracle "
+                   "history' shows both",
+                   time, TIME_TEXT(past->options.created_ms));
+    return CORACLE_ENOTFOUND;
+  }
   if (past->notes_n == 0) return past_refuse(past, fault, "this node has noted no times, so give a revision");
   if (found.n == 0) return past_refuse(past, fault, "%s is before this node's history", time);
 

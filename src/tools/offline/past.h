@@ -26,6 +26,7 @@ struct past_options {
   uint8_t key[STORE_HASH_KEY_BYTES]; /* a random hash key */
   uint64_t memory_bytes;             /* the most that the documents of a replay may take */
   bool in_use;                       /* a node is running in the directory */
+  uint64_t created_ms;               /* when the cluster was created, by its id; 0 if that is not known */
 };
 
 /* `files` must outlive the result. */
