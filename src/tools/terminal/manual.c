@@ -188,6 +188,13 @@ void manual_page(const struct option_command *command, struct bytes *out) {
   bytes_printf(out, "%s\n.SH DESCRIPTION\n",
                command->options_n > 0 && !command->runs_program ? any_options : "");
   append_prose(out, command->summary);
+  if (command->terms != NULL) {
+    bytes_printf(out, ".SS %s\n", command->terms_title);
+    for (const struct option_term *term = command->terms; term->name != NULL; term++) {
+      bytes_printf(out, ".TP\n\\fB%s\\fR\n", term->name);
+      append_prose(out, term->meaning);
+    }
+  }
   for (size_t i = 0; i < command->actions_n; i++) {
     const char *rest = command->actions[i].rest;
     bytes_printf(out, ".TP\n\\fB%s\\fR%s", command->actions[i].name, rest[0] != '\0' ? " " : "");
@@ -214,6 +221,10 @@ void manual_page(const struct option_command *command, struct bytes *out) {
     options_describe(option, &text);
     append_prose(out, bytes_text(&text));
     bytes_close(&text);
+  }
+  for (size_t i = 0; command->notes != NULL && command->notes[i] != NULL; i++) {
+    bytes_append_string(out, i == 0 ? ".SH NOTES\n" : ".PP\n");
+    append_prose(out, command->notes[i]);
   }
   bytes_append_string(out, ".SH SEE ALSO\n\\fBcoracle\\fR(1)\n");
 }

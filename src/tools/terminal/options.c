@@ -19,6 +19,7 @@ enum {
   PATH_BYTES_MAX = 4000,
   HELP_COLUMNS = 80,
   HELP_INDENT = 6,
+  HELP_TERM_COLUMNS = 24,
   ENVIRONMENT_BYTES_MAX = sizeof "CORACLE_" + NAME_BYTES_MAX,
 };
 
@@ -610,12 +611,19 @@ static void append_wrapped(struct bytes *out, const char *text, int indent) {
   bytes_append(out, "\n", 1);
 }
 
+/* The help leaves out limits that no ordinary value reaches. The error for such a value still names them. */
+static bool has_notable_limits(const struct option *option) {
+  if (option->kind == OPTION_TEXT) return option->allowed != NULL || option->max < PATH_BYTES_MAX;
+  if (option->kind == OPTION_NUMBER) return option->min > 1 || option->max < INT64_MAX;
+  return option->kind != OPTION_FLAG && option->kind != OPTION_CHOICE && option->kind != OPTION_PATH;
+}
+
 void options_describe(const struct option *option, struct bytes *text) {
   char variable[ENVIRONMENT_BYTES_MAX];
   bytes_append_string(text, option->help);
   const char *initial = option->initial != NULL ? option->initial : option->initial_help;
   if (initial != NULL) bytes_printf(text, " Default: %s.", initial);
-  if (option->kind != OPTION_FLAG && option->kind != OPTION_CHOICE) {
+  if (has_notable_limits(option)) {
     bytes_append_string(text, " Allowed: ");
     append_allowed(text, option);
     bytes_append(text, ".", 1);
@@ -638,6 +646,12 @@ void options_help(const struct option_command *command, struct bytes *out) {
   if (command->runs_program) options_words(command, out);
   bytes_append_string(out, "\n\n");
   append_wrapped(out, command->summary, 0);
+  if (command->terms != NULL) {
+    bytes_printf(out, "\n%s:\n", command->terms_title);
+    for (const struct option_term *term = command->terms; term->name != NULL; term++)
+      bytes_printf(out, "  %-*s%s\n", HELP_TERM_COLUMNS, term->name, term->meaning);
+    bytes_append_string(out, "\nOptions:\n");
+  }
   for (size_t i = 0; i < command->actions_n; i++) {
     const struct option_action *action = &command->actions[i];
     bytes_printf(out, "\n  %s%s%s\n", action->name, action->rest[0] != '\0' ? " " : "", action->rest);
@@ -655,4 +669,8 @@ void options_help(const struct option_command *command, struct bytes *out) {
     bytes_close(&text);
   }
   bytes_append_string(out, "\n  --help\n      Print this text.\n");
+  for (size_t i = 0; command->notes != NULL && command->notes[i] != NULL; i++) {
+    bytes_append_string(out, i == 0 ? "\nNotes:\n\n" : "\n");
+    append_wrapped(out, command->notes[i], 2);
+  }
 }

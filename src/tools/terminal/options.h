@@ -77,6 +77,11 @@ struct option_action {
   const char *help; /* one or two sentences */
 };
 
+/* A row of a table in the help, which must fit one line. */
+struct option_term {
+  const char *name, *meaning;
+};
+
 enum { OPTION_ARGUMENTS_MAX = 64 };
 
 /* The arguments of a command that takes several. None is empty. */
@@ -89,6 +94,10 @@ struct option_arguments {
 struct option_command {
   const char *name;    /* "serve" */
   const char *summary; /* one or two sentences */
+  /* A table below the summary, or NULL. It ends with a row whose name is NULL. */
+  const struct option_term *terms;
+  const char *terms_title;
+  const char *const *notes; /* paragraphs below the options, ending with NULL; or NULL */
   const struct option *options;
   size_t options_n;
   /* The first word is one of these, and the field, a size_t, gets its place in the table. If no word is given

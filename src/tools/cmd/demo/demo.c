@@ -347,7 +347,7 @@ static const struct option_command COMMAND = {
     .name = "demo",
     .summary = "Starts a cluster on free ports of this machine, and shows how it elects a leader, replicates "
                "documents and survives the loss of its leader. The cluster then keeps running for you to "
-               "try. Ctrl-C stops it and removes its data.",
+               "try. Ctrl-C stops it and removes its data. A second Ctrl-C kills the nodes at once.",
     OPTION_TABLE(OPTIONS),
 };
 

@@ -551,11 +551,19 @@ int index_command(int argc, char **argv) {
           "search keeps its language, and a new one has none."),
       COMMON_OPTIONS,
   };
+  static const char *const notes[] = {
+      "If 'index add --unique' times out, the cluster continues to check for duplicates. Repeat the command "
+      "to wait for the result.",
+      "In the JSON of 'index list', the entry of a ranked search has no key 'member', and its 'fields' maps "
+      "each field to its weight.",
+      NULL,
+  };
   static const struct option_command command = {
       .name = "index",
       .summary = "Manages indexes, which make filters, sorting and searches faster, and can keep values "
                  "unique." EXIT_STATUSES_WITH(
                      "3 for a missing index, 4 if documents keep an index from being unique, "),
+      .notes = notes,
       OPTION_TABLE(table),
       .actions = actions,
       .actions_n = sizeof actions / sizeof *actions,

@@ -224,6 +224,22 @@ int lock_command(int argc, char **argv) {
       CLIENT_CONNECTION_OPTIONS(struct lock_options),
       TIMEOUT_OPTION(offsetof(struct lock_options, timeout_ms)),
   };
+  static const char *const notes[] = {
+      "The lock expires --seconds after its last renewal. If renewals fail for 80% of that time, the command "
+      "gets SIGTERM, and at 90% it gets SIGKILL. If somebody deletes or replaces the lock's document, the "
+      "command gets SIGTERM at the next renewal.",
+      "A helper process, lock-guard, ends the command on time even if 'coracle lock' hangs or is killed. If "
+      "both processes are killed at once, the command dies, but its children survive.",
+      "The command's children are ended before the lock is released. Daemons keep running, and so do "
+      "processes that sudo runs as another user. A daemon here is a process that has its own session and "
+      "whose parent has exited.",
+      "SIGHUP, SIGINT, SIGQUIT, SIGTERM, SIGUSR1 and SIGUSR2 are forwarded to the command's process group. "
+      "The command can read from the terminal. Ctrl-C works as usual, and Ctrl-Z has no effect.",
+      "If a signal ends the command, the exit status is 128 plus its number. The status is 2 for a wrong "
+      "argument, 126 if the command cannot be run, and 127 if it was not found. Status 123 comes after "
+      "--wait and a last attempt that takes up to --timeout.",
+      NULL,
+  };
   static const struct option_command command = {
       .name = "lock",
       .summary = "Takes the lock NAME, runs the command, and releases the lock. The command gets the fencing "
@@ -231,6 +247,7 @@ int lock_command(int argc, char **argv) {
                  "get SIGTERM and then SIGKILL before the lock expires. The exit status is the command's, or "
                  "121 if the lock is taken, 122 if it was lost, 123 if the cluster is unavailable, and 125 "
                  "after another error.",
+      .notes = notes,
       OPTION_TABLE(table),
       .argument = "NAME -- COMMAND [ARGUMENT]...",
       .argument_offset = offsetof(struct lock_options, arguments),

@@ -542,6 +542,19 @@ int schema_command(int argc, char **argv) {
       CLIENT_OPTIONS(struct schema_options),
       TIMEOUT_OPTION(SCHEMA_FIELD(timeout_ms)),
   };
+  static const char *const notes[] = {
+      "Without options, the command also names the schema's kind on standard error. Without a terminal, it "
+      "does so only for a table.",
+      "A proposal marks a field as a time or a date if all its strings have the form that a strict schema "
+      "needs. It describes up to 12 levels of nesting and about 300 fields. If an object has over 200 "
+      "different field names, the proposal allows any name there.",
+      "With --fill, the command waits as long as its node responds, and --timeout limits only the retries "
+      "after an interruption. It continues through a change of leader if --node names a node that survives. "
+      "The exit status is 0 only when the table is finished. Until then, queries on the new fields are "
+      "refused, and 'coracle status' warns of the table. The filled values stay after --no-table and "
+      "--no-strict.",
+      NULL,
+  };
   static const struct option_command command = {
       .name = "schema",
       .summary = "Prints the JSON Schema that a collection's documents must fit, or proposes, sets or "
@@ -549,6 +562,7 @@ int schema_command(int argc, char **argv) {
                  "no schema to print or no document to propose one from, 4 if documents violate the schema "
                  "or need --fill, "
                  "5 if the cluster is unavailable, 6 if access is denied, and 1 after another error.",
+      .notes = notes,
       OPTION_TABLE(table),
       .argument = "COLLECTION",
       .argument_offset = SCHEMA_FIELD(arguments),
