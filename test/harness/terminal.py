@@ -1,5 +1,6 @@
 """A command in a terminal of its own, for what people see and type there."""
 
+import codecs
 import contextlib
 import fcntl
 import os
@@ -21,6 +22,7 @@ class Terminal:
 
     def __init__(self, folder, *arguments, wrapper=(), **environment):
         self.text = ""
+        self.decoder = codecs.getincrementaldecoder("utf-8")()  # a read may end within a character
         gate, opener = os.pipe()  # the command must not change the terminal's settings before they are noted
         self.pid, self.fd = pty.fork()
         if self.pid == 0:
@@ -37,7 +39,7 @@ class Terminal:
         """What has come, and is not left out: the command waits for its reader."""
         with contextlib.suppress(OSError):  # it has ended
             while select.select([self.fd], [], [], deadline_s)[0]:
-                self.text += os.read(self.fd, 65536).decode()
+                self.text += self.decoder.decode(os.read(self.fd, 65536))
         return self.text
 
     def wait(self, text, since=0):

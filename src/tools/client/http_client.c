@@ -261,6 +261,8 @@ static void keep_fields(struct http_client_reply *reply, struct slice head) {
     if (slice_is_caseless(name, "WWW-Authenticate")) copy_nonce(reply, value);
     if (slice_is_caseless(name, "Coracle-Revision") && !slice_to_u64(value, &reply->revision))
       reply->revision = 0;
+    if (slice_is_caseless(name, "Coracle-Revision-Before") && !slice_to_u64(value, &reply->revision_before))
+      reply->revision_before = 0;
     head = (struct slice){end + 2, head.n - (size_t)(end + 2 - head.at)};
   }
 }

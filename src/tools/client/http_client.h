@@ -62,6 +62,7 @@ struct http_client_reply {
   char location[HTTP_CLIENT_LOCATION_MAX]; /* as sent: a path or a whole URL */
   char nonce[HTTP_CLIENT_NONCE_MAX];   /* of a 401, for a proof (http/authorization.h); empty without */
   uint64_t revision;                   /* Coracle-Revision; 0 without */
+  uint64_t revision_before;            /* Coracle-Revision-Before; 0 without */
   struct bytes link;                   /* owned; the Link header */
   struct bytes body;                   /* owned */
   char error[HTTP_CLIENT_ERROR_MAX];

@@ -18,8 +18,8 @@
   X(get, "print a document")                                                                                 \
   X(add, "add a document with a new id")                                                                     \
   X(put, "create or replace a document")                                                                     \
-  X(patch, "change a part of a document")                                                                    \
-  X(delete, "delete a document")                                                                             \
+  X(patch, "change a part of a document, or of all that match")                                              \
+  X(delete, "delete a document, or all that match")                                                          \
   X(list, "list documents, groups or collections")                                                           \
   X(count, "count documents")                                                                                \
   X(watch, "print changes as they happen")                                                                   \
@@ -31,6 +31,7 @@
   X(import, "import documents from a CSV, JSON or NDJSON file")                                              \
   X(export, "export documents as NDJSON or CSV")                                                             \
   X(csv, "convert a CSV file to JSON documents")                                                             \
+  X(drop, "delete all documents of a collection")                                                            \
   GROUP("The cluster")                                                                                       \
   X(status, "show a cluster's health")                                                                       \
   X(top, "show which requests cause the most work")                                                          \
@@ -63,6 +64,6 @@ struct survey;
 struct health;
 /* Appends the output of `coracle status`: the overall health, a table of the nodes, and the problems found.
  */
-void status_text(const struct survey *, const struct health *, struct bytes *out);
+void status_text(const struct survey *, const struct health *, bool is_terminal, struct bytes *out);
 
 #endif

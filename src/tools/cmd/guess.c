@@ -19,7 +19,7 @@ static const struct {
     {"ls find query search select scan keys collections doc docs documents",
      "'coracle list' lists collections, and finds documents"},
     {"rm", "'coracle delete' deletes a document"},
-    {"drop truncate", "no command drops a collection: use the console, or send DELETE /v1/collections/NAME"},
+    {"truncate clear", "'coracle drop' deletes all documents of a collection"},
     {"unlock release", "'coracle lock' releases its lock when its command ends"},
     {"tail follow subscribe changes", "'coracle watch' prints changes as they happen"},
     {"indexes indices", "'coracle index' lists the indexes"},

@@ -9,6 +9,7 @@
 #include <jansson.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <unistd.h>
 
 enum {
   WATCH_MS = 1000,
@@ -103,7 +104,13 @@ static void append_protocol_version(const struct survey *survey, const struct cl
                PROTOCOL_VERSION);
 }
 
-void status_text(const struct survey *survey, const struct health *health, struct bytes *out) {
+/* People see the console's word. Scripts look for "voter", so a pipe gets that. */
+static const char *role_text(const struct cluster_member *member, bool is_terminal) {
+  return is_terminal && member->votes && !member->leads ? "follower" : cluster_text_role(member);
+}
+
+void status_text(const struct survey *survey, const struct health *health, bool is_terminal,
+                 struct bytes *out) {
   static const char *const head[] = {"NAME", "ROLE",      "HERE",   "CONTACT", "LOG",    "BEHIND",
                                      "DISK", "DOCUMENTS", "UPTIME", "VERSION", "HISTORY"};
   struct table table = {.columns = sizeof head / sizeof *head, .right = "00001101101"};
@@ -122,7 +129,7 @@ void status_text(const struct survey *survey, const struct health *health, struc
       cluster_text_span(node->view.history_reach_s.n * 1000, history);
     if (node != NULL && node->view.uptime_ms.known) cluster_text_span(node->view.uptime_ms.n, uptime);
     table_cell(&table, "%s", standing.member->name);
-    table_cell(&table, "%s", cluster_text_role(standing.member));
+    table_cell(&table, "%s", role_text(standing.member, is_terminal));
     table_cell(&table, "%s", node != NULL ? "yes" : "no");
     cluster_text_contact(standing.member, &table);
     cluster_text_number(standing.log, &table);
@@ -283,7 +290,7 @@ static void describe(const struct observation *seen, enum client_output output, 
     status_json(&seen->survey, &seen->health, &text->lines);
     return;
   }
-  status_text(&seen->survey, &seen->health, &text->lines);
+  status_text(&seen->survey, &seen->health, isatty(STDOUT_FILENO), &text->lines);
   text->marked_n = strlen(health_verdict_text(seen->health.verdict));
   text->colour = colours[seen->health.verdict];
 }

@@ -1,6 +1,7 @@
 """`coracle help`, and the advice for words that are not commands. No node is needed."""
 
 import re
+from pathlib import Path
 
 import pytest
 from process import run
@@ -15,6 +16,15 @@ def test_help_describes_each_command(tmp_path):
     assert "did you mean list?" in run(tmp_path, "help", "lsit", status=2).stderr
 
 
+def test_the_help_of_list_has_every_operator(tmp_path: Path) -> None:
+    source = (Path(__file__).parents[3] / "src/data/filter/operators.c").read_text()
+    operators = set(re.findall(r'{"(\w+)", OPERATOR_(?!ANY)', source))
+    text = run(tmp_path, "help", "list", status=0).stdout
+    table = text.partition("Operators:")[2].partition("Options:")[0]
+    assert {"eq", "isNull"} <= operators <= set(re.findall(r"\w+", table))
+    assert "4000 bytes" not in text and max(map(len, text.splitlines())) <= 80
+
+
 @pytest.mark.parametrize(
     "words, advice",
     [
@@ -24,7 +34,7 @@ def test_help_describes_each_command(tmp_path):
         ("set", "'coracle put' creates"),
         ("ls find doc", "'coracle list' lists"),
         ("unlock", "releases its lock when"),
-        ("drop", "no command drops"),
+        ("truncate", "'coracle drop' deletes"),
         ("load", "'coracle import' stores"),
         ("clock match head last redo store report res x", "see 'coracle help'"),
     ],

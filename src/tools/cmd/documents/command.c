@@ -76,9 +76,14 @@ int run_command(struct option_command command, int argc, char **argv,
   }
   if (!client_flush_stdout(&client)) outcome = OUTCOME_FAILED;
   if (outcome != OUTCOME_DONE) client_print_error(&client);
-  if (outcome == OUTCOME_MISSING) hint_about_collection(&client, &options);
+  if (outcome == OUTCOME_MISSING && !hint_about_collection(&client, &options))
+    hint_about_id(&client, &options);
   client_close(&client);
   return (int)outcome;
+}
+
+bool is_text_at_terminal(const struct document_options *options) {
+  return options->client.output == CLIENT_TEXT && isatty(STDOUT_FILENO);
 }
 
 bool reject_argument(const char *argument, const char *text, struct bytes *why) {
@@ -180,6 +185,57 @@ long scan_attempt_ms(const struct document_options *options) {
          (long)options->timeout_ms / 10; /* a longer --timeout gives a slow scan more time */
 }
 
+enum outcome request_scan(struct client *client, const struct document_options *options, const char *path) {
+  const struct http_client_call call = {.method = "GET", .url = path, .timeout_ms = scan_attempt_ms(options)};
+  return retry_request(client, call, options->timeout_ms);
+}
+
+/* Appends the body of a POST /v1/reads that only counts. */
+static void append_count_request(const struct document_options *options, struct bytes *body) {
+  struct bytes where = {0};
+  bytes_printf(body, "{\"reads\":[{\"path\":\"%s\",\"limit\":0", options->arguments.at[0]);
+  const char *filter;
+  for (size_t i = 0; (filter = filter_at(options, i)) != NULL; i++) {
+    if (is_json_filter(filter)) {
+      bytes_printf(body, ",\"filter\":%s", filter);
+    } else {
+      if (where.n > 0) bytes_append_string(&where, ",");
+      name_quote(slice_of(filter), &where);
+    }
+  }
+  if (where.n > 0) bytes_printf(body, ",\"where\":[%s]", bytes_text(&where));
+  const char *const texts[][2] = {
+      {"q", options->search}, {"match", options->match}, {"words", words_parameter(options)}};
+  for (size_t i = 0; i < sizeof texts / sizeof *texts; i++) {
+    if (texts[i][1] == NULL) continue;
+    bytes_printf(body, ",\"%s\":", texts[i][0]);
+    name_quote(slice_of(texts[i][1]), body);
+  }
+  bytes_append_string(body, "}]}");
+  bytes_close(&where);
+}
+
+enum outcome request_count(struct client *client, const struct document_options *options, uint64_t *count) {
+  struct bytes body = {0};
+  append_count_request(options, &body);
+  const struct http_client_call call = {.method = "POST",
+                                        .url = "/v1/reads",
+                                        .json = bytes_text(&body),
+                                        .timeout_ms = scan_attempt_ms(options)};
+  const enum outcome outcome = retry_request(client, call, options->timeout_ms);
+  bytes_close(&body);
+  if (outcome != OUTCOME_DONE) return outcome;
+  const struct slice response = json_trim(slice_of_bytes(&client->reply.body));
+  struct slice results, result;
+  if (!output_is_json(response, JSON_OBJECT) || !json_member(response, "results", &results) ||
+      json_type(results) != JSON_ARRAY)
+    return fail_on_response(client);
+  struct json_cursor cursor = json_open(results);
+  if (!json_next_element(&cursor, &result) || !find_number(result, "count", count))
+    return fail_on_response(client);
+  return OUTCOME_DONE;
+}
+
 enum outcome look_for_field(struct client *client, const struct document_options *options, struct slice field,
                             bool *exists) {
   struct bytes path = {0};
@@ -188,14 +244,41 @@ enum outcome look_for_field(struct client *client, const struct document_options
   bytes_append_string(&path, "?limit=1&count=false&fields=id&");
   percent_encode(&path, field);
   bytes_append_string(&path, ":exists=true");
-  const struct http_client_call call = {
-      .method = "GET", .url = bytes_text(&path), .timeout_ms = scan_attempt_ms(options)};
-  const enum outcome outcome = retry_request(client, call, options->timeout_ms);
+  const enum outcome outcome = request_scan(client, options, bytes_text(&path));
   bytes_close(&path);
   const struct slice page = json_trim(slice_of_bytes(&client->reply.body));
   *exists = !slice_is(page, "[]");
   if (outcome == OUTCOME_DONE && !output_is_json(page, JSON_ARRAY)) return fail_on_response(client);
   return outcome;
+}
+
+bool next_page_path(struct http_client_reply *reply, struct bytes *path) {
+  const char *query = strchr(bytes_text(&reply->link), '?');
+  if (query == NULL || strstr(query, "rel=\"next\"") == NULL) return false;
+  path->n = strcspn(bytes_text(path), "?");
+  bytes_append(path, query, strcspn(query, ">"));
+  return true;
+}
+
+bool is_conflict(const struct http_client_reply *reply) {
+  static const char *const codes[] = {"document_exists", "schema_violated", "patch_test_failed",
+                                      "increment_out_of_range", "patch_not_applicable"};
+  for (size_t i = 0; reply->status / 100 == 4 && i < sizeof codes / sizeof *codes; i++)
+    if (reply_has_error_code(reply, codes[i])) return true;
+  return false;
+}
+
+uint64_t revision_of_change(const struct http_client_reply *reply) {
+  return reply->revision_before != 0 ? reply->revision_before + 1 : 0;
+}
+
+bool find_field(struct slice object, const char *name, struct slice *value) {
+  return json_type(object) == JSON_OBJECT && json_member(object, name, value);
+}
+
+bool find_number(struct slice object, const char *name, uint64_t *number) {
+  struct slice value;
+  return find_field(object, name, &value) && slice_to_u64(value, number);
 }
 
 enum outcome fail_on_response(struct client *client) {

@@ -6,7 +6,7 @@
 #include "client/retry.h"
 #include "cmd/timeout_option.h"
 
-enum { PARAMETER_BYTES_MAX = 4000 };
+enum { PARAMETER_BYTES_MAX = 4000, PAGE_DOCUMENTS = 1000 };
 
 enum export_format { FORMAT_AUTO, FORMAT_NDJSON, FORMAT_CSV };
 enum match_words { WORDS_ALL, WORDS_ANY, WORDS_TYPING };
@@ -19,7 +19,7 @@ struct document_options {
   size_t action;
   uint64_t timeout_ms, if_revision, expires_in_ms, limit;
   bool if_missing, with_revision, with_score, explain, create, unique, caseless, caseless_order, words,
-      ranked, overwrite, allow_empty, allow_extra, prune, keep_existing, fill;
+      ranked, overwrite, allow_empty, allow_extra, prune, keep_existing, fill, dry_run, yes;
   enum export_format format;
   enum match_words match_words;
   const char *sort, *collation, *fields, *expand, *search, *match, *language;
@@ -39,12 +39,16 @@ struct document_options {
                                             .help = (text)                                                   \
   }
 #define FIELDS_OPTION PARAMETER_OPTION(fields, "FIELD,...", "Print only these fields of each document.")
+#define WHERE_OPTION(text)                                                                                   \
+  {                                                                                                          \
+    TEXTS_OPTION("where", "FILTER", FIELD(where)),                                                           \
+        .has_no_variable = true, .allowed = "FIELD:OPERATOR=VALUE, or a filter in JSON", .help = (text)      \
+  }
+#define SEARCH_OPTION                                                                                        \
+  PARAMETER_OPTION(search, "WORDS",                                                                          \
+                   "Select only documents that contain all these words, even as parts of longer words.")
 #define FILTER_OPTIONS                                                                                       \
-  {TEXTS_OPTION("where", "FILTER", FIELD(where)), .has_no_variable = true,                                   \
-   .allowed = "FIELD:OPERATOR=VALUE, or a filter in JSON",                                                   \
-   .help = "Another way to give a FILTER. The option may be repeated."},                                     \
-      PARAMETER_OPTION(search, "WORDS",                                                                      \
-                       "Select only documents that contain all these words, even as parts of longer words.")
+  WHERE_OPTION("Another way to give a FILTER. The option may be repeated."), SEARCH_OPTION
 #define MATCH_OPTIONS                                                                                        \
   PARAMETER_OPTION(match, "TEXT",                                                                            \
                    "Select documents by ranked search, with the best match first. Double quotes make a "     \
@@ -69,6 +73,7 @@ struct document_options {
 /* Parses the command line, calls `run` with an open client, and prints its error. Returns the exit status. */
 int run_command(struct option_command, int argc, char **argv,
                 enum outcome (*run)(struct client *, const struct document_options *));
+bool is_text_at_terminal(const struct document_options *);
 
 /* ---- Checks of arguments. Each returns false after it has appended the reason to `why`. ---- */
 
@@ -96,9 +101,25 @@ void add_parameter(struct bytes *path, struct slice name, const char *value);
 void add_selection(struct bytes *path, const struct document_options *);
 /* Returns the time for one attempt of a read that may scan a collection. */
 long scan_attempt_ms(const struct document_options *);
+/* Sends such a read. */
+enum outcome request_scan(struct client *, const struct document_options *, const char *path);
+/* Counts the documents that the options select. */
+enum outcome request_count(struct client *, const struct document_options *, uint64_t *count);
 /* Sets *exists to whether some document of the collection has the field. */
 enum outcome look_for_field(struct client *, const struct document_options *, struct slice field,
                             bool *exists);
+
+/* ---- Responses ---- */
+
+/* Replaces the path's query by the query of the Link header. Returns false after the last page. */
+bool next_page_path(struct http_client_reply *, struct bytes *path);
+/* Tells whether the stored documents or their schema have made a valid write fail. */
+bool is_conflict(const struct http_client_reply *);
+/* Returns the revision of a drop or a claim, or 0 if the response does not tell it. */
+uint64_t revision_of_change(const struct http_client_reply *);
+/* These two take any valid JSON. They return false unless it is an object with such a field. */
+bool find_field(struct slice object, const char *name, struct slice *value);
+bool find_number(struct slice object, const char *name, uint64_t *number);
 /* Reports a response that no node would give. */
 enum outcome fail_on_response(struct client *);
 /* Replaces these words in client->error, if it has them. A node's advice names parameters, not options. */

@@ -1,5 +1,6 @@
 /* `coracle get`, `add`, `put`, `patch`, `delete`, `list`, `count` and `watch`. */
 #include "cmd/commands.h"
+#include "cmd/documents/bulk.h"
 #include "cmd/documents/command.h"
 #include "cmd/documents/hints.h"
 #include "cmd/documents/output.h"
@@ -16,8 +17,7 @@
 
 enum {
   DOCUMENT_BYTES_MAX = 4000000, /* the most that a node's --max-document-bytes allows */
-  PAGE_DOCUMENTS = 1000,
-  STREAM_SILENCE_MS = 20000, /* a quiet stream of changes has a position every 15 s */
+  STREAM_SILENCE_MS = 20000,    /* a quiet stream of changes has a position every 15 s */
 };
 
 #define IF_REVISION_OPTION                                                                                   \
@@ -50,15 +50,6 @@ static bool check_document(const void *values, struct bytes *why) {
   }
   return check_collection(arguments->at[0], why) &&
          (!is_dots(arguments->at[1]) || reject_argument(arguments->at[1], "is not a valid id", why));
-}
-
-/* Tells whether the stored documents or their schema have made a valid write fail. */
-static bool is_conflict(const struct http_client_reply *reply) {
-  static const char *const codes[] = {"document_exists", "schema_violated", "patch_test_failed",
-                                      "increment_out_of_range", "patch_not_applicable"};
-  for (size_t i = 0; reply->status / 100 == 4 && i < sizeof codes / sizeof *codes; i++)
-    if (reply_has_error_code(reply, codes[i])) return true;
-  return false;
 }
 
 /* Sends a request for the document that the arguments name, or a POST to their collection. A write gets the
@@ -291,14 +282,29 @@ int put_command(int argc, char **argv) {
 }
 
 static enum outcome patch_document(struct client *client, const struct document_options *options) {
-  return change_document(client, options, "PATCH", "patched");
+  if (!is_by_filter(options)) return change_document(client, options, "PATCH", "patched");
+  struct bytes patch = {0};
+  enum outcome outcome = read_json(client, options->arguments.at[1], true, &patch);
+  if (outcome == OUTCOME_DONE) outcome = bulk_change(client, options, bytes_text(&patch));
+  bytes_close(&patch);
+  return outcome;
+}
+
+/* Checks a patch or delete that has no filters. */
+static bool check_single_change(const struct document_options *options, struct bytes *why) {
+  if (!check_document(options, why)) {
+    if (options->arguments.n == 1) bytes_append_string(why, ", or select documents with --where");
+    return false;
+  }
+  return !options->dry_run || reject_argument("--dry-run", "needs --where or --search", why);
 }
 
 static bool check_patch(const void *values, struct bytes *why) {
   const struct document_options *options = values;
-  if (!check_document(values, why)) return false;
+  if (is_by_filter(options)) return bulk_check(options, true, why);
+  if (!check_single_change(options, why)) return false;
   if (options->arguments.n == 2 && strchr("{[", options->arguments.at[1][0]) != NULL)
-    return reject_argument("ID", "is missing before the patch", why);
+    return reject_argument("ID", "is missing before the patch; to patch several documents, use --where", why);
   return !options->create || options->if_revision == 0 ||
          reject_argument("--create", "and --if-revision exclude each other", why);
 }
@@ -308,17 +314,19 @@ int patch_command(int argc, char **argv) {
       IF_REVISION_OPTION,
       SWITCH_OPTION("create", create, "If the document does not exist, apply the patch to an empty one."),
       EXPIRES_IN_OPTION("the document keeps its time to live"),
+      BULK_OPTIONS,
       COMMON_OPTIONS,
   };
   static const struct option_command command = {
       .name = "patch",
-      .summary = "Changes a part of one document, and prints its revision. The patch is given as an argument "
-                 "or on standard input. An object sets fields, and null removes one: "
-                 "'{\"price\":9,\"note\":null}'. An array is a JSON patch: "
-                 "'[{\"op\":\"increment\",\"path\":\"/left\",\"value\":-1}]'." EXIT_STATUSES_WITH(
-                     "3 for a missing document, 4 for a failed condition or a patch that does not fit, "),
+      .summary =
+          "Changes a part of one document, and prints its revision. The patch is given as an argument "
+          "or on standard input. An object sets fields, and null removes one: "
+          "'{\"price\":9,\"note\":null}'. An array is a JSON patch: "
+          "'[{\"op\":\"increment\",\"path\":\"/left\",\"value\":-1}]'." BULK_SUMMARY EXIT_STATUSES_WITH(
+              "3 for a missing document, 4 for a failed condition or a patch that does not fit, "),
       OPTION_TABLE(table),
-      .argument = "COLLECTION ID [JSON]",
+      .argument = "COLLECTION [ID] [JSON]",
       .arguments_max = 3,
       .check = check_patch,
   };
@@ -326,21 +334,27 @@ int patch_command(int argc, char **argv) {
 }
 
 static enum outcome delete_document(struct client *client, const struct document_options *options) {
+  if (is_by_filter(options)) return bulk_change(client, options, NULL);
   const enum outcome outcome = request_document(client, options, "DELETE", NULL);
   if (outcome == OUTCOME_DONE && client->reply.status != 204) return fail_on_response(client);
   if (outcome == OUTCOME_DONE && options->client.output == CLIENT_TEXT) puts("deleted");
   return outcome;
 }
 
+static bool check_delete(const void *values, struct bytes *why) {
+  return is_by_filter(values) ? bulk_check(values, false, why) : check_single_change(values, why);
+}
+
 int delete_command(int argc, char **argv) {
-  static const struct option table[] = {IF_REVISION_OPTION, COMMON_OPTIONS};
+  static const struct option table[] = {IF_REVISION_OPTION, BULK_OPTIONS, COMMON_OPTIONS};
   static const struct option_command command = {
       .name = "delete",
-      .summary = "Deletes one document. It never deletes several, or a collection." EXIT_STATUSES,
+      .summary = "Deletes one document, or all that match filters." BULK_SUMMARY
+                 " To delete a whole collection, use 'coracle drop'." EXIT_STATUSES,
       OPTION_TABLE(table),
-      .argument = "COLLECTION ID",
+      .argument = "COLLECTION [ID]",
       .arguments_max = 2,
-      .check = check_document,
+      .check = check_delete,
   };
   return run_command(command, argc, argv, delete_document);
 }
@@ -391,21 +405,10 @@ static void first_page_path(const struct document_options *options, struct bytes
     add_parameter(path, slice_of(parameters[i][0]), parameters[i][1]);
 }
 
-/* Replaces the path's query by the query of the Link header. Returns false after the last page. */
-static bool next_page_path(struct http_client_reply *reply, struct bytes *path) {
-  const char *query = strchr(bytes_text(&reply->link), '?');
-  if (query == NULL || strstr(query, "rel=\"next\"") == NULL) return false;
-  path->n = strcspn(bytes_text(path), "?");
-  bytes_append(path, query, strcspn(query, ">"));
-  return true;
-}
-
 static enum outcome explain_list(struct client *client, const struct document_options *options) {
   struct bytes path = {0};
   first_page_path(options, &path);
-  const struct http_client_call call = {
-      .method = "GET", .url = bytes_text(&path), .timeout_ms = scan_attempt_ms(options)};
-  const enum outcome outcome = retry_request(client, call, options->timeout_ms);
+  const enum outcome outcome = request_scan(client, options, bytes_text(&path));
   bytes_close(&path);
   if (outcome != OUTCOME_DONE) return outcome;
   const struct slice plan = json_trim(slice_of_bytes(&client->reply.body));
@@ -417,14 +420,21 @@ static enum outcome explain_list(struct client *client, const struct document_op
   return OUTCOME_DONE;
 }
 
+static void print_empty_list(const struct document_options *options) {
+  const bool has_filter = filter_at(options, 0) != NULL || options->search != NULL || options->match != NULL;
+  if (options->arguments.n == 0)
+    puts("There are no collections. 'coracle add' or 'coracle import' makes one.");
+  else
+    puts(has_filter ? "No documents match." : "There are no documents.");
+}
+
 static enum outcome list_documents(struct client *client, const struct document_options *options) {
   if (options->explain) return explain_list(client, options);
   enum output_rows kind = asks_for_wrappers(options) ? OUTPUT_WRAPPED : OUTPUT_DOCUMENTS;
   if (asks_for_groups(options)) kind = OUTPUT_GROUPS;
-  struct http_client_call call = {.method = "GET", .timeout_ms = scan_attempt_ms(options)};
   const uint64_t limit = options->limit != 0 ? options->limit : UINT64_MAX;
   uint64_t left = limit;
-  struct bytes path = {0};
+  struct bytes path = {0}, hidden = {0};
   enum outcome outcome;
   bool is_whole = true;
   const bool may_repeat = (options->sort != NULL || options->match != NULL) && kind != OUTPUT_GROUPS;
@@ -433,21 +443,25 @@ static enum outcome list_documents(struct client *client, const struct document_
   if (may_repeat) requested.fields = repeats_fields(&repeats, options->fields);
   first_page_path(&requested, &path);
   do {
-    call.url = bytes_text(&path);
-    outcome = retry_request(client, call, options->timeout_ms);
+    outcome = request_scan(client, options, bytes_text(&path));
     struct slice page = json_trim(slice_of_bytes(&client->reply.body));
     if (outcome == OUTCOME_DONE && !output_is_json(page, JSON_ARRAY)) outcome = fail_on_response(client);
     if (outcome != OUTCOME_DONE) break;
     if (may_repeat) page = repeats_remove(&repeats, page);
-    if (options->client.output == CLIENT_TEXT && !output_table(page, left, kind, options->fields))
+    if (options->client.output == CLIENT_TEXT && !output_table(page, left, kind, options->fields, &hidden))
       is_whole = false;
     struct slice row;
     for (struct json_cursor rows = json_open(page); left > 0 && json_next_element(&rows, &row); left--)
       if (options->client.output == CLIENT_JSON) output_json(row, true);
   } while (fflush(stdout) == 0 && left > 0 && next_page_path(&client->reply, &path));
+  if (hidden.n > 0) fprintf(stderr, "%s\n", bytes_text(&hidden));
   if (!is_whole)
     fputs("Some fields are not shown. Choose them with --fields, or use --output json.\n", stderr);
-  if (outcome == OUTCOME_DONE && left == limit) hint_about_selection(client, options);
+  if (outcome == OUTCOME_DONE && left == limit) {
+    if (is_text_at_terminal(options)) print_empty_list(options);
+    hint_about_selection(client, options);
+  }
+  bytes_close(&hidden);
   repeats_close(&repeats);
   bytes_close(&path);
   return outcome;
@@ -463,6 +477,20 @@ static bool check_list(const void *values, struct bytes *why) {
 }
 
 int list_command(int argc, char **argv) {
+  static const struct option_term operators[] = {
+      {"eq, ne", "equal, or not equal: status:eq=open"},
+      {"in, notIn", "one of the values, or none: status:in=open,paid"},
+      {"eqCaseless, inCaseless", "like eq and in, in upper or lower case"},
+      {"lt, lte, gt, gte", "less than, at most, greater than, at least"},
+      {"contains, notContains", "a part of a string, or an element of an array"},
+      {"containsAny", "like contains, for any value: tags:containsAny=a,b"},
+      {"prefix", "the exact beginning of a string"},
+      {"startsWith, endsWith", "the beginning or end, in upper or lower case"},
+      {"exists", "the field is present, or not: note:exists=false"},
+      {"isNull", "the field is null or missing: note:isNull=true"},
+      {"OPERATOR:or", "one of these must match: a:eq:or=1 b:eq:or=2"},
+      {0},
+  };
   static const struct option table[] = {
       FILTER_OPTIONS,
       MATCH_OPTIONS,
@@ -491,13 +519,26 @@ int list_command(int argc, char **argv) {
       PARAMETER_OPTION(avg, "FIELD,...", "Print the average of each of these fields, for each group."),
       COMMON_OPTIONS,
   };
+  static const char *const notes[] = {
+      "A long list is fetched in pages, so writes can happen between two pages. No document is printed "
+      "twice. With --sort or --match, the command keeps the printed ids in memory for that purpose.",
+      "A table has at most 16 columns. An array is shown as JSON in one column, even if --fields has a path "
+      "into it. JSON output has each document as it was stored, but on a single line.",
+      "An empty result may get a hint about a misspelt name. Only the first four filters are checked, and "
+      "none in JSON. Hints go to standard error, with text output or at a terminal, and never change the "
+      "exit status.",
+      NULL,
+  };
   static const struct option_command command = {
       .name = "list",
       .summary =
           "Lists the documents that match all filters, or without arguments the collections. A filter "
-          "is FIELD:OPERATOR=VALUE, such as price:lt=20 or status:in=open,paid. One filter may be "
+          "is FIELD:OPERATOR=VALUE, such as price:lt=20 or address.city:eq=Ulm. One filter may be "
           "JSON, such as '{\"price\":{\"lt\":20}}'. JSON output has one object on each line." EXIT_STATUSES,
+      .notes = notes,
       OPTION_TABLE(table),
+      .terms_title = "Operators",
+      .terms = operators,
       .argument = "[COLLECTION [FILTER]...]",
       .arguments_max = OPTION_ARGUMENTS_MAX,
       .check = check_list,
@@ -507,52 +548,12 @@ int list_command(int argc, char **argv) {
 
 /* ---- Counts ---- */
 
-/* Appends the body of a POST /v1/reads that only counts. */
-static void append_count_request(const struct document_options *options, struct bytes *body) {
-  struct bytes where = {0};
-  bytes_printf(body, "{\"reads\":[{\"path\":\"%s\",\"limit\":0", options->arguments.at[0]);
-  const char *filter;
-  for (size_t i = 0; (filter = filter_at(options, i)) != NULL; i++) {
-    if (is_json_filter(filter)) {
-      bytes_printf(body, ",\"filter\":%s", filter);
-    } else {
-      if (where.n > 0) bytes_append_string(&where, ",");
-      name_quote(slice_of(filter), &where);
-    }
-  }
-  if (where.n > 0) bytes_printf(body, ",\"where\":[%s]", bytes_text(&where));
-  const char *const texts[][2] = {
-      {"q", options->search}, {"match", options->match}, {"words", words_parameter(options)}};
-  for (size_t i = 0; i < sizeof texts / sizeof *texts; i++) {
-    if (texts[i][1] == NULL) continue;
-    bytes_printf(body, ",\"%s\":", texts[i][0]);
-    name_quote(slice_of(texts[i][1]), body);
-  }
-  bytes_append_string(body, "}]}");
-  bytes_close(&where);
-}
-
 static enum outcome count_documents(struct client *client, const struct document_options *options) {
-  struct bytes body = {0};
-  append_count_request(options, &body);
-  const struct http_client_call call = {.method = "POST",
-                                        .url = "/v1/reads",
-                                        .json = bytes_text(&body),
-                                        .timeout_ms = scan_attempt_ms(options)};
-  const enum outcome outcome = retry_request(client, call, options->timeout_ms);
-  bytes_close(&body);
+  uint64_t count;
+  const enum outcome outcome = request_count(client, options, &count);
   if (outcome != OUTCOME_DONE) return outcome;
-  const struct slice response = json_trim(slice_of_bytes(&client->reply.body));
-  struct slice results, result, count;
-  if (!output_is_json(response, JSON_OBJECT) || !json_member(response, "results", &results) ||
-      json_type(results) != JSON_ARRAY)
-    return fail_on_response(client);
-  struct json_cursor cursor = json_open(results);
-  if (!json_next_element(&cursor, &result) || json_type(result) != JSON_OBJECT ||
-      !json_member(result, "count", &count))
-    return fail_on_response(client);
-  output_json(count, true);
-  if (slice_is(count, "0")) hint_about_selection(client, options);
+  printf("%" PRIu64 "\n", count);
+  if (count == 0) hint_about_selection(client, options);
   return OUTCOME_DONE;
 }
 
@@ -653,7 +654,8 @@ int watch_command(int argc, char **argv) {
       .name = "watch",
       .summary =
           "Prints the changes of these collections, or of all, until it is interrupted. Filters are as "
-          "for 'coracle list'. If a node fails, it continues at another, and may then repeat a change. "
+          "for 'coracle list'. If a node fails or is silent for 20 seconds, it continues at another, and may "
+          "then repeat a change. "
           "JSON output has one event on each line." EXIT_STATUSES,
       OPTION_TABLE(table),
       .argument = "[COLLECTION,... [FILTER]...]",

@@ -69,6 +69,14 @@ bool hint_about_collection(struct client *client, const struct document_options 
   return true;
 }
 
+void hint_about_id(const struct client *client, const struct document_options *options) {
+  const bool takes_filters = strcmp(client->command, "patch") == 0 || strcmp(client->command, "delete") == 0;
+  if (!takes_filters || !is_read_by_person(options) || options->arguments.n < 2) return;
+  const char *id = options->arguments.at[1], *colon = strchr(id, ':');
+  if (is_json_filter(id) || (colon != NULL && strchr(colon, '=') != NULL))
+    fputs("hint: if that is a filter, put --where before it\n", stderr);
+}
+
 bool schema_lacks_field(struct slice text, struct slice field) {
   if (text.n == 0) return false;
   struct schema *schema = schema_new_strict(text);

@@ -10,6 +10,8 @@
 
 /* Says if the collection has no documents, and names a similar one. Returns true if it has printed that. */
 bool hint_about_collection(struct client *, const struct document_options *);
+/* Points to --where if the id of a patch or delete looks like a filter. */
+void hint_about_id(const struct client *, const struct document_options *);
 /* Explains an empty result: by the collection, or by a filter's field that no document has. */
 void hint_about_selection(struct client *, const struct document_options *);
 /* Appends a line that begins with `prefix` if no document has the field. For an empty collection it does so

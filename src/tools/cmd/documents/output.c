@@ -171,8 +171,7 @@ static struct cells cells_open(struct slice row, enum output_rows kind, const st
   return cells;
 }
 
-/* Appends a string without its quotes, and any other value as it is written. */
-static void append_value(struct slice value, struct bytes *out) {
+void output_append_value(struct slice value, struct bytes *out) {
   if (json_type(value) == JSON_STRING)
     json_decode(value, out);
   else
@@ -190,7 +189,7 @@ static bool cells_next(struct cells *cells) {
   }
   cells->name.n = cells->text.n = 0;
   json_decode(name, &cells->name);
-  append_value(value, &cells->text);
+  output_append_value(value, &cells->text);
   cells->is_number = json_type(value) == JSON_NUMBER;
   return true;
 }
@@ -214,6 +213,8 @@ struct column {
   struct bytes cell; /* of the row that is being added */
   size_t width;      /* of the widest cell, uncut */
   bool has_text;     /* not all values are numbers */
+  bool may_be_cut;
+  bool is_hidden; /* the terminal is too narrow for it */
 };
 
 /* Returns the index of the column with that name, or n. */
@@ -223,26 +224,60 @@ static size_t find_column(const struct column *columns, size_t n, const struct b
   return i;
 }
 
-/* Ids and numbers are not cut, since people copy them. */
-static size_t column_limit(const struct column *column, size_t limit) {
-  return column->has_text && !slice_is(slice_of_bytes(&column->name), "id") ? limit : SIZE_MAX;
+static bool is_id(const struct column *column) {
+  return slice_is(slice_of_bytes(&column->name), "id");
 }
 
-/* Returns the width to which cells are cut, so that the table fits the terminal if it can. */
-static size_t choose_limit(const struct column *columns, size_t n) {
+static size_t column_limit(const struct column *column, size_t limit) {
+  return column->may_be_cut ? limit : SIZE_MAX;
+}
+
+/* Returns the terminal's width, or SIZE_MAX if the output has none. */
+static size_t available_width(void) {
   struct winsize size;
-  size_t limit = CELL_COLUMNS_MAX;
-  if (ioctl(STDOUT_FILENO, TIOCGWINSZ, &size) != 0 || size.ws_col == 0) return limit;
-  for (; limit > CELL_COLUMNS_MIN; limit--) {
-    size_t total = (n - 1) * GAP_COLUMNS;
-    for (size_t i = 0; i < n; i++) total += smaller_of(columns[i].width, column_limit(&columns[i], limit));
-    if (total <= size.ws_col) break;
+  return ioctl(STDOUT_FILENO, TIOCGWINSZ, &size) == 0 && size.ws_col > 0 ? size.ws_col : SIZE_MAX;
+}
+
+static size_t table_width(const struct column *columns, size_t n, size_t limit) {
+  size_t total = 0;
+  for (size_t i = 0; i < n; i++)
+    if (!columns[i].is_hidden)
+      total += smaller_of(columns[i].width, column_limit(&columns[i], limit)) + GAP_COLUMNS;
+  return total - GAP_COLUMNS;
+}
+
+/* Makes the table fit the terminal, and returns the width to which cells are cut. */
+static size_t fit_columns(struct column *columns, size_t n) {
+  const size_t available = available_width();
+  size_t kept = 0; /* the column that is never hidden */
+  for (size_t i = 0; i < n; i++) {
+    struct column *column = &columns[i];
+    /* People copy ids and numbers, so these are cut only if a line could not even hold them alone. */
+    column->may_be_cut = (column->has_text && !is_id(column)) || column->width > available;
+    if (is_id(column)) kept = i;
   }
+  /* Shorter cells would tell too little, so the last columns give way. */
+  for (size_t i = n; i > 0 && table_width(columns, n, CELL_COLUMNS_MIN) > available; i--)
+    columns[i - 1].is_hidden = i - 1 != kept;
+  size_t limit = CELL_COLUMNS_MAX;
+  while (limit > 1 && table_width(columns, n, limit) > available) limit--;
   return limit;
 }
 
+static void name_hidden_columns(const struct column *columns, size_t n, struct bytes *line) {
+  struct bytes text = {0};
+  for (size_t i = 0; i < n; i++) {
+    if (!columns[i].is_hidden) continue;
+    bytes_append_string(&text, text.n == 0 ? "No room for: " : ", ");
+    bytes_append_slice(&text, slice_of_bytes(&columns[i].name));
+  }
+  line->n = 0;
+  terminal_show(slice_of_bytes(&text), available_width(), line);
+  bytes_close(&text);
+}
+
 static bool print_table(struct slice array, uint64_t rows_max, enum output_rows kind,
-                        const struct json_paths *fields) {
+                        const struct json_paths *fields, struct bytes *hidden) {
   struct column columns[TABLE_COLUMNS_MAX] = {0};
   size_t n = 0;
   bool is_whole = true;
@@ -266,13 +301,19 @@ static bool print_table(struct slice array, uint64_t rows_max, enum output_rows 
   }
   if (n == 0) return true;
 
-  const size_t limit = choose_limit(columns, n);
+  const size_t limit = fit_columns(columns, n);
   char right[TABLE_COLUMNS_MAX + 1] = "";
-  struct table table = {.columns = n, .right = right};
+  struct table table = {.right = right};
   struct bytes out = {0};
   for (size_t i = 0; i < n; i++) {
-    right[i] = columns[i].has_text ? '0' : '1';
-    table_text(&table, slice_of_bytes(&columns[i].name), columns[i].has_text ? limit : CELL_COLUMNS_MAX);
+    const struct column *column = &columns[i];
+    if (column->is_hidden) continue;
+    right[table.columns++] = column->has_text ? '0' : '1';
+    table_text(&table, slice_of_bytes(&column->name), column->may_be_cut ? limit : CELL_COLUMNS_MAX);
+  }
+  if (table.columns < n) {
+    is_whole = false;
+    if (hidden != NULL) name_hidden_columns(columns, n, hidden);
   }
   rows = json_open(array);
   for (uint64_t r = 0; r < rows_max && json_next_element(&rows, &row); r++) {
@@ -281,7 +322,8 @@ static bool print_table(struct slice array, uint64_t rows_max, enum output_rows 
       if (i < n && columns[i].cell.n == 0) bytes_append_slice(&columns[i].cell, slice_of_bytes(&cells.text));
     }
     for (size_t i = 0; i < n; i++) {
-      table_text(&table, slice_of_bytes(&columns[i].cell), column_limit(&columns[i], limit));
+      if (!columns[i].is_hidden)
+        table_text(&table, slice_of_bytes(&columns[i].cell), column_limit(&columns[i], limit));
       columns[i].cell.n = 0;
     }
   }
@@ -294,12 +336,13 @@ static bool print_table(struct slice array, uint64_t rows_max, enum output_rows 
   return is_whole;
 }
 
-bool output_table(struct slice array, uint64_t rows_max, enum output_rows kind, const char *fields) {
+bool output_table(struct slice array, uint64_t rows_max, enum output_rows kind, const char *fields,
+                  struct bytes *hidden) {
   struct query query = {0};
   struct bytes fault = {0};
   if (fields != NULL)
     (void)query_set_fields(&query, slice_of(fields), &fault); /* the node has accepted them */
-  const bool is_whole = print_table(array, rows_max, kind, &query.fields);
+  const bool is_whole = print_table(array, rows_max, kind, &query.fields, hidden);
   query_close(&query);
   bytes_close(&fault);
   return is_whole;
@@ -314,10 +357,10 @@ void output_event(struct slice event) {
                                          {"reset", "all documents follow"}};
   struct bytes text = {0}, line = {0};
   struct slice value;
-  if (json_member(event, "collection", &value)) append_value(value, &text);
+  if (json_member(event, "collection", &value)) output_append_value(value, &text);
   if (json_member(event, "id", &value)) {
     bytes_append_string(&text, "/");
-    append_value(value, &text);
+    output_append_value(value, &text);
   }
   for (size_t i = 0; i < sizeof words / sizeof *words; i++)
     if (json_member(event, words[i][0], &value)) bytes_append_string(&text, words[i][1]);

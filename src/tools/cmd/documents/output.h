@@ -21,6 +21,9 @@ void output_json(struct slice value, bool as_one_line);
  * space. Otherwise a value that holds an object gets a line for each part. */
 void output_append_json(struct slice value, int indent, struct bytes *out);
 
+/* Appends a string without its quotes, and any other value as it is written. */
+void output_append_value(struct slice value, struct bytes *out);
+
 /* The kind of JSON value that each row of a table shows. */
 enum output_rows {
   OUTPUT_DOCUMENTS,
@@ -32,8 +35,11 @@ enum output_rows {
 /* Prints an object with a line for each field. */
 void output_fields(struct slice object, enum output_rows);
 /* Prints up to `rows_max` objects of an array as a table. `fields` is the value of --fields, or NULL: a
- * nested field in it gets a column of its own. Returns false if it had to leave out fields. */
-bool output_table(struct slice array, uint64_t rows_max, enum output_rows, const char *fields);
+ * nested field in it gets a column of its own. Returns false if it had to leave out fields. If the terminal
+ * is too narrow for some columns, a line with their names replaces the text in `hidden`, which may be NULL.
+ */
+bool output_table(struct slice array, uint64_t rows_max, enum output_rows, const char *fields,
+                  struct bytes *hidden);
 /* Prints an event of GET /v1/changes as a line for people, unless it is a position. */
 void output_event(struct slice event);
 

@@ -1,6 +1,7 @@
 #include "cmd/documents/repeats.h"
 
 #include "base/memory.h"
+#include "cmd/documents/command.h"
 #include "filter/query.h"
 
 #include <search.h>
@@ -50,10 +51,6 @@ static void append_without_id(struct slice row, struct slice document, struct by
     separator = ",";
   }
   bytes_append(out, closing_brace, (size_t)(row.at + row.n - closing_brace));
-}
-
-static bool find_field(struct slice object, const char *name, struct slice *value) {
-  return json_type(object) == JSON_OBJECT && json_member(object, name, value);
 }
 
 struct slice repeats_remove(struct repeats *r, struct slice page) {

@@ -37,7 +37,7 @@ static void assert_page(struct survey *survey, enum health_verdict verdict, cons
   struct bytes text = {0};
   snprintf(survey->cluster_id, sizeof survey->cluster_id, "f");
   health_merge(survey, &health);
-  status_text(survey, &health, &text);
+  status_text(survey, &health, false, &text);
   bytes_append(&text, "", 1);
   assert_string_equal((const char *)text.data, expected);
   assert_int_equal(health.verdict, verdict);

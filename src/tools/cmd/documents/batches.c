@@ -1,0 +1,157 @@
+#include "cmd/documents/batches.h"
+
+#include "cmd/documents/output.h"
+#include "http/response.h"
+
+#include <assert.h>
+#include <inttypes.h>
+
+enum { BODY_BYTES = 512 * 1024 }; /* a transaction of this size gets no further write */
+
+void batches_begin(struct batches *batches) {
+  retry_make_key(batches->change_id);
+  batches->wanted_n = batches->writes_max;
+}
+
+size_t batches_finished(const struct batches *batches) {
+  return (size_t)(batches->report.changed_n + batches->report.skipped_n);
+}
+
+static enum outcome send_write(struct batches *batches, const char *method, const char *path,
+                               const char *json) {
+  struct bytes headers = {0};
+  char key[RETRY_KEY_BYTES];
+  retry_make_key(key);
+  bytes_printf(&headers, "Idempotency-Key: %s\r\nPrefer: return=minimal, change=%s, change-kind=batch\r\n",
+               key, batches->change_id);
+  const struct http_client_call call = {.method = method,
+                                        .url = path,
+                                        .json = json,
+                                        .headers = bytes_text(&headers),
+                                        .timeout_ms = RETRY_ATTEMPT_MS};
+  const enum outcome outcome = retry_request(batches->client, call, batches->options->timeout_ms);
+  bytes_close(&headers);
+  return outcome;
+}
+
+static void count_writes(struct change_report *report, size_t n, uint64_t revision) {
+  report->changed_n += n;
+  if (report->revision == 0) report->revision = revision;
+}
+
+/* Returns the object of the last response, or an empty one. */
+static struct slice response_object(const struct client *client) {
+  const struct slice body = json_trim(slice_of_bytes(&client->reply.body));
+  return output_is_json(body, JSON_OBJECT) ? body : slice_of("{}");
+}
+
+/* ---- One document ---- */
+
+/* Writes the first unfinished document if it still matches. */
+static enum outcome claim_next(struct batches *batches) {
+  struct client *client = batches->client;
+  const struct document_options *options = batches->options;
+  const char *id = batches->matches->at[batches_finished(batches)].id;
+  struct bytes path = {0};
+  bytes_printf(&path, "/v1/collections/%s?limit=1", options->arguments.at[0]);
+  if (options->expires_in_ms != 0)
+    bytes_printf(&path, "&expires_in=%" PRIu64, options->expires_in_ms / SECOND_MS);
+  add_parameter(&path, slice_of("id:eq"), id);
+  add_selection(&path, options);
+  const enum outcome outcome =
+      send_write(batches, batches->patch != NULL ? "PATCH" : "DELETE", bytes_text(&path), batches->patch);
+  bytes_close(&path);
+
+  uint64_t changed_n;
+  if (reply_has_error_code(&client->reply, "document_changed")) {
+    changed_n = 1; /* an earlier attempt has succeeded, and the document was written again */
+  } else if (outcome != OUTCOME_DONE) {
+    client_fail(client, "the document %s: %s", id, client->error);
+    return is_conflict(&client->reply) ? OUTCOME_CONFLICT : outcome;
+  } else if (!find_number(response_object(client), "changed", &changed_n)) {
+    return fail_on_response(client);
+  }
+  if (changed_n > 0)
+    count_writes(&batches->report, 1, revision_of_change(&client->reply));
+  else
+    batches->report.skipped_n++;
+  return OUTCOME_DONE;
+}
+
+/* ---- Transactions ---- */
+
+static void append_operation(const struct batches *batches, const struct match *match, struct bytes *body) {
+  const struct document_options *options = batches->options;
+  struct bytes id = {0};
+  output_append_value(slice_of(match->id), &id);
+  bytes_printf(body, "{\"method\":\"%s\",\"path\":\"%s/", batches->patch != NULL ? "patch" : "delete",
+               options->arguments.at[0]);
+  percent_encode(body, slice_of_bytes(&id));
+  bytes_printf(body, "\",\"if_match\":\"%" PRIu64 "\"", match->revision);
+  if (options->expires_in_ms != 0)
+    bytes_printf(body, ",\"expires_in\":%" PRIu64, options->expires_in_ms / SECOND_MS);
+  if (batches->patch != NULL) bytes_printf(body, ",\"body\":%s", batches->patch);
+  bytes_append_string(body, "}");
+  bytes_close(&id);
+}
+
+/* Reports that the patch, a schema or a unique index has rejected a document. */
+static void fail_on_document(struct client *client, const struct match *match, struct slice problem) {
+  struct bytes why = {0};
+  struct slice detail;
+  if (find_field(problem, "detail", &detail)) output_append_value(detail, &why);
+  client_fail(client, "the document %s: %s", match->id, bytes_text(&why));
+  bytes_close(&why);
+}
+
+/* Handles a transaction of `n` writes that has failed. Returns OUTCOME_DONE if the change can continue. */
+static enum outcome handle_failure(struct batches *batches, size_t n, enum outcome outcome) {
+  struct client *client = batches->client;
+  if (client->reply.status == 413) {
+    if (n == 1) return claim_next(batches); /* a claim needs no space around its patch */
+    batches->wanted_n = batches->writes_max = n / 2;
+    return OUTCOME_DONE;
+  }
+
+  const struct slice response = response_object(client);
+  struct slice problem;
+  uint64_t position, status;
+  if (!find_number(response, "operation", &position) || position >= n ||
+      !find_field(response, "problem", &problem) || !find_number(problem, "status", &status))
+    return outcome;
+  struct match *unfinished = &batches->matches->at[batches_finished(batches)];
+  const struct match failed = unfinished[position];
+  if (status != 404 && status != 412) {
+    fail_on_document(client, &failed, problem);
+    return status == 400 ? OUTCOME_INVALID : OUTCOME_CONFLICT;
+  }
+
+  /* The document was written or deleted after the count. If many were, large transactions would fail again
+   * and again. So the next one has only the writes that came before this one. */
+  unfinished[position] = unfinished[0];
+  unfinished[0] = failed;
+  batches->wanted_n = position > 0 ? (size_t)position : 1;
+  return claim_next(batches);
+}
+
+enum outcome batches_write_next(struct batches *batches) {
+  const size_t first = batches_finished(batches);
+  assert(first < batches->matches->n && batches->wanted_n > 0);
+  struct bytes body = {0};
+  size_t n = 0;
+  bytes_append_string(&body, "{\"operations\":[");
+  for (; n < batches->wanted_n && first + n < batches->matches->n && body.n < BODY_BYTES; n++) {
+    if (n > 0) bytes_append_string(&body, ",");
+    append_operation(batches, &batches->matches->at[first + n], &body);
+  }
+  bytes_append_string(&body, "]}");
+  const enum outcome outcome = send_write(batches, "POST", "/v1/transactions", bytes_text(&body));
+  bytes_close(&body);
+  if (outcome != OUTCOME_DONE) return handle_failure(batches, n, outcome);
+
+  const uint64_t revision = reply_etag_revision(&batches->client->reply);
+  if (revision == 0) return fail_on_response(batches->client);
+  count_writes(&batches->report, n, revision);
+  batches->wanted_n = smaller_of(2 * batches->wanted_n, batches->writes_max);
+  return OUTCOME_DONE;
+}

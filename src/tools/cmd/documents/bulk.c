@@ -1,0 +1,367 @@
+#include "cmd/documents/bulk.h"
+
+#include "base/protocol.h"
+#include "base/shell_word.h"
+#include "client/survey.h"
+#include "cmd/commands.h"
+#include "cmd/documents/batches.h"
+#include "cmd/documents/hints.h"
+#include "cmd/documents/output.h"
+#include "store/command.h"
+#include "terminal/signals.h"
+
+#include <errno.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <unistd.h>
+
+enum { PREVIEW_DOCUMENTS = 5 };
+
+struct bulk {
+  struct client *client;
+  const struct document_options *options; /* their only argument is the collection */
+  const char *collection;
+  const char *patch; /* NULL unless the change is a patch */
+  bool is_drop;
+  uint64_t matched_n, total_n; /* the selected documents, and all documents of the collection */
+  uint64_t protocol;           /* the cluster's version */
+  const char *no_undo;         /* why the change cannot be undone, or NULL */
+  bool has_full_disk;          /* of some node */
+  struct change_report report;
+};
+
+static const char *documents_noun(uint64_t n) {
+  return n == 1 ? "document" : "documents";
+}
+
+/* ---- Before the question ---- */
+
+/* Sends a patch whose filters contradict each other. It writes nothing, but the leader checks the token's
+ * rights. So nobody is asked to confirm a change that cannot begin. */
+static enum outcome check_with_leader(const struct bulk *bulk) {
+  struct bytes path = {0};
+  bytes_printf(&path, "/v1/collections/%s?id:prefix=a&id:prefix=b&limit=1", bulk->collection);
+  const struct http_client_call call = {.method = "PATCH",
+                                        .url = bytes_text(&path),
+                                        .json = "{}",
+                                        .timeout_ms = scan_attempt_ms(bulk->options)};
+  const enum outcome outcome = retry_request(bulk->client, call, bulk->options->timeout_ms);
+  bytes_close(&path);
+  /* A full cluster still accepts deletes. */
+  return bulk->client->reply.status == 507 ? OUTCOME_DONE : outcome;
+}
+
+static bool some_node_keeps_history(const struct client *client) {
+  struct survey survey = {.credentials = &client->credentials, .ca = client->options->ca};
+  struct survey_address address;
+  bool has_history = false;
+  memcpy(address.text, client->current, sizeof address.text);
+  survey_take(&survey, &address, 1, -1);
+  for (size_t i = 0; i < survey.n; i++)
+    if (survey.nodes[i].view.history_reach_s.known) has_history = true;
+  survey_close(&survey);
+  return has_history;
+}
+
+/* Finds out whether `coracle undo` will be able to take the change back. */
+static enum outcome read_cluster(struct bulk *bulk) {
+  struct client *client = bulk->client;
+  const struct http_client_call call = {
+      .method = "GET", .url = "/v1/cluster", .timeout_ms = RETRY_ATTEMPT_MS};
+  const enum outcome outcome = retry_request(client, call, bulk->options->timeout_ms);
+  if (outcome != OUTCOME_DONE) return outcome;
+  struct cluster_view view = {0};
+  if (cluster_view_parse(&view, slice_of_bytes(&client->reply.body)) != 0) {
+    cluster_view_close(&view);
+    return fail_on_response(client);
+  }
+  bulk->protocol = view.protocol.n;
+  if (view.has_history_off && !some_node_keeps_history(client))
+    bulk->no_undo = "no node that this host can reach keeps a history";
+  else if (bulk->protocol < PROTOCOL_ORIGINS && !bulk->is_drop)
+    bulk->no_undo = "the history cannot tell it from other writes until you upgrade the nodes and run "
+                    "'coracle upgrade --finish'";
+  for (size_t i = 0; i < view.members_n; i++)
+    if (strcmp(view.members[i].storage, "full") == 0) bulk->has_full_disk = true;
+  cluster_view_close(&view);
+  return OUTCOME_DONE;
+}
+
+static enum outcome count_collection(struct bulk *bulk) {
+  const struct document_options unfiltered = {.arguments = bulk->options->arguments,
+                                              .timeout_ms = bulk->options->timeout_ms};
+  return request_count(bulk->client, &unfiltered, &bulk->total_n);
+}
+
+static enum outcome prepare(struct bulk *bulk) {
+  enum outcome outcome = check_with_leader(bulk);
+  if (outcome == OUTCOME_DONE) outcome = read_cluster(bulk);
+  if (outcome == OUTCOME_DONE) outcome = count_collection(bulk);
+  return outcome;
+}
+
+/* ---- The question ---- */
+
+/* Shows the first matches. The question does not depend on them, so an error only leaves them out. */
+static void print_preview(const struct bulk *bulk) {
+  struct bytes path = {0};
+  bytes_printf(&path, "/v1/collections/%s?limit=%d&count=false", bulk->collection, PREVIEW_DOCUMENTS);
+  add_selection(&path, bulk->options);
+  const enum outcome outcome = request_scan(bulk->client, bulk->options, bytes_text(&path));
+  bytes_close(&path);
+  const struct slice page = json_trim(slice_of_bytes(&bulk->client->reply.body));
+  if (outcome != OUTCOME_DONE || !output_is_json(page, JSON_ARRAY)) return;
+  output_table(page, PREVIEW_DOCUMENTS, OUTPUT_DOCUMENTS, NULL, NULL);
+  if (bulk->matched_n > PREVIEW_DOCUMENTS)
+    printf("... and %s more\n", GROUPED(bulk->matched_n - PREVIEW_DOCUMENTS));
+  putchar('\n');
+  fflush(stdout);
+}
+
+static void print_count(const struct bulk *bulk, FILE *out) {
+  fprintf(out, "This %s ", bulk->patch != NULL ? "patches" : "deletes");
+  if (bulk->matched_n < bulk->total_n)
+    fprintf(out, "%s of the %s documents", GROUPED(bulk->matched_n), GROUPED(bulk->total_n));
+  else if (bulk->matched_n == 1)
+    fputs("the only document", out);
+  else
+    fprintf(out, "ALL %s documents", GROUPED(bulk->matched_n));
+  fprintf(out, " of %s%s.\n", bulk->collection, bulk->is_drop ? ", and any that are added meanwhile" : "");
+  fflush(out);
+}
+
+static void print_plan(const struct bulk *bulk, const char *warnings) {
+  const struct document_options *options = bulk->options;
+  if (!options->yes && is_text_at_terminal(options)) print_preview(bulk);
+  /* The count belongs with the question, wherever the output goes. JSON output has the count as a field. */
+  if (!options->yes && !options->dry_run)
+    print_count(bulk, stderr);
+  else if (options->client.output == CLIENT_TEXT)
+    print_count(bulk, stdout);
+  fputs(warnings, stderr);
+  if (bulk->no_undo != NULL)
+    fprintf(stderr, "warning: this change cannot be undone, because %s\n", bulk->no_undo);
+  else if (bulk->has_full_disk)
+    fputs("warning: an undo may be impossible, because a node with a full disk deletes its history\n",
+          stderr);
+}
+
+static enum outcome confirm(const struct bulk *bulk, const char *warnings) {
+  if (bulk->matched_n > 0) print_plan(bulk, warnings);
+  if (bulk->options->yes || bulk->options->dry_run) return OUTCOME_DONE;
+  /* A script fails even without matches, or its mistake would show only on the day that there are some. */
+  if (!isatty(STDIN_FILENO) || !isatty(STDERR_FILENO)) {
+    client_fail(bulk->client, "cannot ask for confirmation without a terminal, so nothing was changed; pass "
+                              "--yes to make the change, or --dry-run to count the documents");
+    return OUTCOME_FAILED;
+  }
+  if (bulk->matched_n == 0) return OUTCOME_DONE;
+  clearerr(stdin); /* a typed patch has ended with Ctrl-D */
+  return client_confirm(bulk->client, "") ? OUTCOME_DONE : OUTCOME_FAILED;
+}
+
+/* ---- Writing ---- */
+
+static volatile sig_atomic_t interrupt; /* the signal's number, or 0 */
+
+/* The current request runs to its end, because the count and the undo need its response. */
+static void note_interrupt(int number) {
+  static const char notice[] = "\nStopping after the current request. Press Ctrl-C again to stop at once; "
+                               "'coracle history' then shows the undo.\n";
+  const int error = errno;
+  interrupt = number;
+  if (number == SIGINT && write(STDERR_FILENO, notice, sizeof notice - 1) < 0) errno = error;
+}
+
+static enum outcome write_matches(struct bulk *bulk, struct matches *matches) {
+  struct batches batches = {.client = bulk->client,
+                            .options = bulk->options,
+                            .patch = bulk->patch,
+                            .matches = matches,
+                            .writes_max = bulk->protocol >= PROTOCOL_LARGE_TRANSACTIONS
+                                              ? COMMAND_TRANSACTION_MAX
+                                              : COMMAND_SMALL_TRANSACTION_MAX};
+  struct progress progress = {0};
+  enum outcome outcome = OUTCOME_DONE;
+  batches_begin(&batches);
+  signals_catch_interrupt_once(note_interrupt);
+  while (outcome == OUTCOME_DONE && interrupt == 0 && batches_finished(&batches) < matches->n) {
+    if (batches_finished(&batches) > 0) progress_show(&progress, batches_finished(&batches), matches->n);
+    outcome = batches_write_next(&batches);
+  }
+  progress_end(&progress);
+  bulk->report = batches.report;
+  return outcome;
+}
+
+static enum outcome write_drop(struct bulk *bulk) {
+  /* The response has no count, and the user may have taken long to answer. */
+  enum outcome outcome = count_collection(bulk);
+  if (outcome != OUTCOME_DONE) return outcome;
+  bulk->matched_n = bulk->total_n;
+  if (bulk->matched_n == 0) return OUTCOME_DONE;
+
+  struct bytes path = {0}, headers = {0};
+  char key[RETRY_KEY_BYTES];
+  retry_make_key(key);
+  bytes_printf(&path, "/v1/collections/%s", bulk->collection);
+  bytes_printf(&headers, "Idempotency-Key: %s\r\n", key);
+  const struct http_client_call call = {.method = "DELETE",
+                                        .url = bytes_text(&path),
+                                        .headers = bytes_text(&headers),
+                                        .timeout_ms = RETRY_ATTEMPT_MS};
+  signals_catch_interrupt_once(note_interrupt);
+  outcome = retry_request(bulk->client, call, bulk->options->timeout_ms);
+  bytes_close(&path);
+  bytes_close(&headers);
+  if (outcome != OUTCOME_DONE) return outcome;
+  if (bulk->client->reply.status != 204) return fail_on_response(bulk->client);
+  bulk->report.changed_n = bulk->matched_n;
+  bulk->report.revision = revision_of_change(&bulk->client->reply);
+  return OUTCOME_DONE;
+}
+
+/* ---- The result ---- */
+
+static void append_option(struct bytes *out, const char *name, const char *value) {
+  if (value == NULL) return;
+  bytes_printf(out, " --%s", name);
+  shell_argument_append(out, slice_of(value));
+}
+
+/* A revision means another change in another cluster, so the command always names the nodes. */
+static void append_undo(const struct bulk *bulk, struct bytes *out) {
+  const struct client_options *connection = &bulk->options->client;
+  bytes_printf(out, "coracle undo --change %" PRIu64, bulk->report.revision);
+  append_option(out, "node", connection->node);
+  append_option(out, "ca", connection->ca);
+  append_option(out, "secret-file", connection->secret_file);
+}
+
+static void print_json(const struct bulk *bulk, struct slice undo) {
+  struct bytes text = {0};
+  bytes_printf(&text, "{\"matched\":%" PRIu64 ",\"changed\":%" PRIu64 ",\"skipped\":%" PRIu64 ",\"undo\":",
+               bulk->matched_n, bulk->report.changed_n, bulk->report.skipped_n);
+  if (undo.n > 0)
+    name_quote(undo, &text);
+  else
+    bytes_append_string(&text, "null");
+  bytes_append_string(&text, "}");
+  output_json(slice_of_bytes(&text), true);
+  bytes_close(&text);
+}
+
+static void print_text(const struct bulk *bulk, struct slice undo) {
+  const struct change_report *report = &bulk->report;
+  if (bulk->matched_n == 0) {
+    printf("%s, so nothing was changed.\n", bulk->is_drop ? "There are no documents" : "No documents match");
+    return;
+  }
+  if (bulk->options->dry_run) {
+    puts("This is a dry run, so nothing was changed.");
+    return;
+  }
+  const bool is_complete = report->changed_n + report->skipped_n == bulk->matched_n;
+  printf("%s %s ", bulk->patch != NULL ? "Patched" : "Deleted", GROUPED(report->changed_n));
+  if (is_complete)
+    printf("%s.\n", documents_noun(report->changed_n));
+  else
+    printf("of %s %s, and then stopped.\n", GROUPED(bulk->matched_n), documents_noun(bulk->matched_n));
+  if (report->skipped_n > 0)
+    printf("Skipped %s %s that no longer matched.\n", GROUPED(report->skipped_n),
+           documents_noun(report->skipped_n));
+  if (!is_complete && bulk->patch != NULL && report->changed_n > 0)
+    puts("If you repeat the command, it patches those documents again if they still match.");
+  if (undo.n > 0) printf("To undo this, run on a node's host:\n  %.*s\n", (int)undo.n, undo.at);
+}
+
+/* Prints what was changed, also after an error. */
+static void finish(const struct bulk *bulk, enum outcome outcome) {
+  struct bytes undo = {0};
+  if (bulk->no_undo == NULL && bulk->report.revision != 0) append_undo(bulk, &undo);
+  if (bulk->options->client.output == CLIENT_JSON)
+    print_json(bulk, slice_of_bytes(&undo));
+  else
+    print_text(bulk, slice_of_bytes(&undo));
+  fflush(stdout);
+  const bool may_have_written = outcome == OUTCOME_UNAVAILABLE || bulk->report.changed_n > 0;
+  if (may_have_written && undo.n == 0 && bulk->no_undo == NULL)
+    fputs("On a node's host, 'coracle history' shows what was changed, and how to undo it.\n", stderr);
+  bytes_close(&undo);
+  if (bulk->matched_n == 0) hint_about_selection(bulk->client, bulk->options);
+  if (interrupt == 0) return;
+  if (outcome != OUTCOME_DONE) client_print_error(bulk->client);
+  signals_die(interrupt); /* a shell stops its script only if the command ends by the signal */
+}
+
+/* ---- The commands ---- */
+
+/* Returns the options without the patch, which filter_at() would take for a filter. */
+static struct document_options selection_of(const struct document_options *options) {
+  struct document_options selection = *options;
+  selection.arguments.n = smaller_of(selection.arguments.n, 1);
+  return selection;
+}
+
+static bool may_be_patch(const char *argument) {
+  const struct slice text = json_trim(slice_of(argument));
+  return slice_is(text, "-") || (text.n > 0 && (text.at[0] == '{' || text.at[0] == '['));
+}
+
+bool bulk_check(const struct document_options *options, bool takes_patch, struct bytes *why) {
+  for (size_t i = 1; i < options->arguments.n; i++) {
+    if (i == 1 && takes_patch && may_be_patch(options->arguments.at[i])) continue;
+    return reject_argument(options->arguments.at[i],
+                           "is unexpected: give either an id or filters, and put --where before each filter",
+                           why);
+  }
+  if (options->create || options->if_revision != 0)
+    return reject_argument(options->create ? "--create" : "--if-revision",
+                           "is for one document: give an id instead of filters", why);
+  const struct document_options selection = selection_of(options);
+  return check_selection(&selection, why);
+}
+
+enum outcome bulk_change(struct client *client, const struct document_options *options, const char *patch) {
+  const struct document_options selection = selection_of(options);
+  struct bulk bulk = {
+      .client = client, .options = &selection, .collection = options->arguments.at[0], .patch = patch};
+  struct matches matches = {0};
+  enum outcome outcome = prepare(&bulk);
+  if (outcome == OUTCOME_DONE) outcome = matches_find(client, &selection, patch, &matches);
+  bulk.matched_n = matches.n;
+  if (outcome == OUTCOME_DONE) outcome = confirm(&bulk, bytes_text(&matches.warnings));
+  if (outcome == OUTCOME_DONE) {
+    if (!options->dry_run && bulk.matched_n > 0) outcome = write_matches(&bulk, &matches);
+    finish(&bulk, outcome);
+  }
+  matches_close(&matches);
+  return outcome;
+}
+
+static enum outcome drop_collection(struct client *client, const struct document_options *options) {
+  struct bulk bulk = {
+      .client = client, .options = options, .collection = options->arguments.at[0], .is_drop = true};
+  enum outcome outcome = prepare(&bulk);
+  bulk.matched_n = bulk.total_n;
+  if (outcome == OUTCOME_DONE) outcome = confirm(&bulk, "");
+  if (outcome != OUTCOME_DONE) return outcome;
+  if (!options->dry_run && bulk.matched_n > 0) outcome = write_drop(&bulk);
+  finish(&bulk, outcome);
+  return outcome;
+}
+
+int drop_command(int argc, char **argv) {
+  static const struct option table[] = {CONFIRMATION_OPTIONS, COMMON_OPTIONS};
+  static const struct option_command command = {
+      .name = "drop",
+      .summary = "Deletes all documents of a collection in one step. It counts them, asks for confirmation, "
+                 "and prints the command that brings them back. The collection's indexes, schema and search "
+                 "stay declared." EXIT_STATUSES_WITH(""),
+      OPTION_TABLE(table),
+      .argument = "COLLECTION",
+      .arguments_max = 1,
+      .check = check_selection,
+  };
+  return run_command(command, argc, argv, drop_collection);
+}

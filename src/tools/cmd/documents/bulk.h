@@ -1,0 +1,31 @@
+/* The commands that change many documents: `coracle drop`, and `delete` and `patch` with filters. Each counts
+ * the documents, says if no undo is possible, asks, writes, and prints the command that takes the change
+ * back. It also prints that command if an error or Ctrl-C stops the change partway. */
+#ifndef CORACLE_CMD_DOCUMENTS_BULK_H
+#define CORACLE_CMD_DOCUMENTS_BULK_H
+
+#include "cmd/documents/command.h"
+
+#define CONFIRMATION_OPTIONS                                                                                 \
+  SWITCH_OPTION("dry-run", dry_run, "Only count the documents, and change nothing."),                        \
+      SWITCH_OPTION("yes", yes, "Do not ask for confirmation after the count. A script needs this option.")
+#define BULK_OPTIONS                                                                                         \
+  WHERE_OPTION("Instead of an ID: select all documents that match this filter. The option may be "           \
+               "repeated. 'coracle help list' has the operators."),                                          \
+      SEARCH_OPTION, CONFIRMATION_OPTIONS
+#define BULK_SUMMARY                                                                                         \
+  " With --where or --search, it counts the matches, asks for confirmation, and prints the command that "    \
+  "undoes the change. Only the counted documents are written, and only if they still match."
+
+/* Returns true if options select the documents. An argument is always an id, even if it looks like a filter.
+ */
+static inline bool is_by_filter(const struct document_options *options) {
+  return options->where.n > 0 || options->search != NULL;
+}
+
+/* Checks the command line of a change by filter. */
+bool bulk_check(const struct document_options *, bool takes_patch, struct bytes *why);
+/* Patches the matches, or deletes them if `patch` is NULL. After an interrupt it ends the process. */
+enum outcome bulk_change(struct client *, const struct document_options *, const char *patch);
+
+#endif
