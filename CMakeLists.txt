@@ -11,7 +11,7 @@ endif()
 project(Coracle VERSION 0.7.0 LANGUAGES C
   DESCRIPTION "A small replicated store of JSON documents")
 
-# Inside another project (FetchContent, add_subdirectory) this is the library alone, docs/library.md.
+# Inside another project (FetchContent, add_subdirectory) this is the library alone, docs/reference/library.md.
 option(CORACLE_PROGRAM "Build the program, and not only the library of its consensus core" ${PROJECT_IS_TOP_LEVEL})
 option(CORACLE_INSTALL "Install what is built, with the project that this is part of" ${PROJECT_IS_TOP_LEVEL})
 option(CORACLE_HARDENING "Harden the program as Debian does its own" ${PROJECT_IS_TOP_LEVEL})

@@ -1,5 +1,5 @@
 /* A counter that outlives its leader: three servers of one Raft cluster in one process, to show how
- * coracle/raft.h is embedded. docs/library.md shows a run.
+ * coracle/raft.h is embedded. docs/reference/library.md shows a run.
  *
  *     counter [SEED]
  *

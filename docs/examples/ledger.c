@@ -1,5 +1,5 @@
 /* A sum that outlives its process: one Raft server with its log on disk, to show how coracle/raft.h is
- * persisted and restored. docs/library.md shows a run; counter.c has the network.
+ * persisted and restored. docs/reference/library.md shows a run; counter.c has the network.
  *
  *     ledger [NUMBER...]      adds the numbers, each from 0 to 255, and prints the sum
  *

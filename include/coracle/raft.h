@@ -25,7 +25,7 @@
  * nothing. A struct coracle_raft is used by one thread at a time, and so are all servers that share entries:
  * references are counted without locks. Pointers that are given must not be NULL, unless it says so.
  *
- * docs/library.md tells how to embed it; docs/examples/counter.c and ledger.c do. */
+ * docs/reference/library.md tells how to embed it; docs/examples/counter.c and ledger.c do. */
 #ifndef CORACLE_RAFT_H
 #define CORACLE_RAFT_H
 

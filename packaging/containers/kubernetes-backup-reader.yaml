@@ -1,5 +1,5 @@
 # A pod that shows the files of kubernetes-backup.yaml for an hour. It has another image, since Coracle's can neither list
-# nor copy files. docs/containers.md has the commands.
+# nor copy files. docs/reference/containers.md has the commands.
 
 apiVersion: v1
 kind: Pod

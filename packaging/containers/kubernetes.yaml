@@ -11,7 +11,8 @@
 #     kubectl exec coracle-0 -- coracle token add shop --may write
 #     kubectl exec coracle-0 -- coracle token set anyone --may nothing
 #
-# kubernetes-backup.yaml shows how another pod gets its token. docs/containers.md says how to upgrade, scale and repair.
+# kubernetes-backup.yaml shows how another pod gets its token. docs/reference/containers.md says how to upgrade, scale
+# and repair.
 
 apiVersion: v1
 kind: Service

@@ -13,7 +13,7 @@
 
 #include "base/bytes.h"
 
-/* docs/upgrading.md lists the protocol version of each release. */
+/* docs/reference/upgrading.md lists the protocol version of each release. */
 enum {
   PROTOCOL_FIRST = 1, /* the first release, which announces no version */
 

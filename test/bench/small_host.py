@@ -3,10 +3,11 @@
 
     python3 test/bench/small_host.py BUILD/coracle [--writes 1500000] [--documents 1000,300000,1500000]
 
-One node gets the memory that docs/figures.md asks for, and the --history-bytes of docs/history.md. The JavaScript
-client writes the documents in turn, with idempotency keys and under a unique index. Two other documents are deleted at
-the start, and one after two thirds of the writes. Each command then gets only the memory that the node has left of its
-limit. The exit status is 1 if a write or a command fails, or if a document does not come back. It needs Node.js."""
+One node gets the memory that docs/guarantees.md asks for, and the --history-bytes of docs/reference/history.md. The
+JavaScript client writes the documents in turn, with idempotency keys and under a unique index. Two other documents are
+deleted at the start, and one after two thirds of the writes. Each command then gets only the memory that the node has
+left of its limit. The exit status is 1 if a write or a command fails, or if a document does not come back. It needs
+Node.js."""
 
 import argparse
 import subprocess

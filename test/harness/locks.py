@@ -1,4 +1,4 @@
-"""Clients that take one lock in turn, as docs/locks.md tells it, and the account of who held it when.
+"""Clients that take one lock in turn, as docs/reference/transactions.md tells it, and the account of who held it when.
 
     work = LockWork(nodes, clients=5, seed=1)
     with work:

@@ -276,7 +276,7 @@ def install():
     same("headers installed", headers, {"include/coracle/raft.h", "include/coracle/version.h"})
     libraries = {path.name.partition(".so.")[0] for path in STAGE.rglob("lib*.*") if path.suffix != ".md"}
     same("libraries installed", libraries, {"libcoracle_raft.a", "libcoracle_raft.so", "libcoracle_raft"})
-    for name in ("README.md", "LICENSE", "library.md", "counter.c", "ledger.c"):
+    for name in ("README.md", "LICENSE", "reference/library.md", "counter.c", "ledger.c"):
         if not list((STAGE / "share/doc").rglob(name)):
             fail(f"{name} was not installed")
 

@@ -1,6 +1,6 @@
-/* Clients that take one lock in turn, as docs/locks.md says: a PUT with If-None-Match: * and expires_in, a
- * PATCH on condition of the revision to renew it, and a DELETE on that to release it. What has no answer is
- * asked for again with its key, of any node, while its time lasts.
+/* Clients that take one lock in turn, as docs/reference/transactions.md says: a PUT with If-None-Match: * and
+ * expires_in, a PATCH on condition of the revision to renew it, and a DELETE on that to release it. What has
+ * no answer is asked for again with its key, of any node, while its time lasts.
  *
  * Each counts itself the holder until the lock's time is up since it sent the request. So at no time there
  * may be two, and tokens grow. Its clock is slow by a thousandth, and the nodes' are wrong by as much. */

@@ -4,9 +4,9 @@
 
 SOURCE is the project's folder. openapi.json has every route of src/web/endpoints/routes.c, with its methods and query
 parameters, and no other. It says of each that needs a right that the answer can be 401. Every code of a problem, with its
-status, is in openapi.json and in the table of docs/errors.md, and no other. The table of docs/options.md has
-the options of "coracle serve --help", with their values and defaults, and no others; that is looked at when the binary is
-named as a second argument.
+status, is in openapi.json and in the table of docs/reference/errors.md, and no other. The table of
+docs/reference/options.md has the options of "coracle serve --help", with their values and defaults, and no others; that
+is looked at when the binary is named as a second argument.
 Exit status: 0 all is well, 1 something is missing.
 """
 
@@ -111,12 +111,13 @@ def check_problems(source, document):
     listed = set(document["components"]["schemas"]["ProblemCode"]["enum"])
     for code in sorted(codes ^ listed):
         yield f"openapi.json: ProblemCode {'has' if code in listed else 'lacks'} {code}"
-    page = (source / "docs/errors.md").read_text()
+    page = (source / "docs/reference/errors.md").read_text()
     told = set()
     for statuses, names in ROW.findall(page):
         told |= {(int(s), name) for s in statuses.split(",") for name in re.findall(r"\w+", names)}
     for status, code in sorted(problems ^ told):
-        yield f"docs/errors.md: the table of problems {'has' if (status, code) in told else 'lacks'} {status} {code}"
+        verb = "has" if (status, code) in told else "lacks"
+        yield f"docs/reference/errors.md: the table of problems {verb} {status} {code}"
     text = json.dumps(document)
     for code in sorted(codes):
         if f"`{code}`" not in text and f'"code": "{code}"' not in text:
@@ -129,10 +130,10 @@ def check_options(shown, page):
     options.pop("--help", None)
     rows = {name.replace("\\|", "|"): default.replace("`", "").strip() for name, default in OPTION_ROW.findall(page)}
     for name in sorted(options.keys() ^ rows.keys()):
-        yield f"docs/options.md: the table of options {'has' if name in rows else 'lacks'} {name}"
+        yield f"docs/reference/options.md: the table of options {'has' if name in rows else 'lacks'} {name}"
     for name in sorted(options.keys() & rows.keys()):
         if not f"{options[name]},".startswith(f"{rows[name]},"):
-            yield f"docs/options.md: the default of {name} is not '{rows[name]}' but '{options[name]}'"
+            yield f"docs/reference/options.md: the default of {name} is not '{rows[name]}' but '{options[name]}'"
 
 
 def check(source, binary=None):
@@ -141,7 +142,7 @@ def check(source, binary=None):
     yield from check_problems(source, document)
     if binary is not None:
         shown = subprocess.run([binary, "serve", "--help"], capture_output=True, text=True, check=True).stdout
-        yield from check_options(shown, (source / "docs/options.md").read_text())
+        yield from check_options(shown, (source / "docs/reference/options.md").read_text())
 
 
 def main(arguments):

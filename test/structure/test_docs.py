@@ -71,7 +71,7 @@ class Docs(unittest.TestCase):
         path.write_text(text)
 
     def expect(self, *expected):
-        self.write("docs/errors.md", self.page)
+        self.write("docs/reference/errors.md", self.page)
         self.write("src/web/endpoints/openapi.json", json.dumps(self.document))
         self.assertEqual(sorted(docs.check(self.source)), sorted(expected))
 
@@ -123,7 +123,7 @@ class Docs(unittest.TestCase):
     def test_a_problem_that_is_nowhere(self):
         self.write("src/web/api/problem.h", PROBLEMS + '  X(BUSY, 503, "busy", "Too much")\n')
         self.expect(
-            "docs/errors.md: the table of problems lacks 503 busy",
+            "docs/reference/errors.md: the table of problems lacks 503 busy",
             "openapi.json: ProblemCode lacks busy",
             "openapi.json: no response says when it is busy",
         )
@@ -131,13 +131,14 @@ class Docs(unittest.TestCase):
     def test_a_status_that_is_another_one(self):
         self.page = PAGE
         self.expect(
-            "docs/errors.md: the table of problems has 408 not_found",
-            "docs/errors.md: the table of problems lacks 408 request_timeout",
+            "docs/reference/errors.md: the table of problems has 408 not_found",
+            "docs/reference/errors.md: the table of problems lacks 408 request_timeout",
         )
 
     def test_options(self):
         def found(old, new):
-            return [line.removeprefix("docs/options.md: ") for line in docs.check_options(HELP, OPTIONS.replace(old, new))]
+            found = docs.check_options(HELP, OPTIONS.replace(old, new))
+            return [line.removeprefix("docs/reference/options.md: ") for line in found]
 
         self.assertEqual(found("", ""), [])
         self.assertEqual(found("--fast", "--slow"), ["the table of options lacks --fast", "the table of options has --slow"])

@@ -1,7 +1,7 @@
 coracle_module(raft TARGET coracle_raft_module)
 target_link_libraries(coracle_raft_module PRIVATE Coracle::base)
 
-# The same objects are what others embed: libcoracle_raft, which docs/library.md describes. Only what
+# The same objects are what others embed: libcoracle_raft, which docs/reference/library.md describes. Only what
 # coracle/raft.h declares can be seen from outside; what the module needs of base/ is inline.
 set_target_properties(coracle_raft_module PROPERTIES
   POSITION_INDEPENDENT_CODE ON
@@ -39,9 +39,9 @@ foreach(kind static shared)
   add_library(CoracleRaft::raft_${kind} ALIAS coracle_raft_${kind})
 endforeach()
 
-# The library under the names that docs/library.md gives it: `cmake --build BUILD --target coracle_raft` makes both kinds,
-# and CoracleRaft::raft is one of them, as in the installed package. A project that has the source in it links the static
-# one unless it says otherwise, so that its program can be copied by itself.
+# The library under the names that docs/reference/library.md gives it: `cmake --build BUILD --target coracle_raft` makes
+# both kinds, and CoracleRaft::raft is one of them, as in the installed package. A project that has the source in it
+# links the static one unless it says otherwise, so that its program can be copied by itself.
 add_custom_target(coracle_raft DEPENDS coracle_raft_static coracle_raft_shared)
 if(NOT DEFINED CoracleRaft_USE_STATIC_LIBS)
   set(CoracleRaft_USE_STATIC_LIBS ON)

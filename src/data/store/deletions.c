@@ -14,7 +14,7 @@ struct deletion_entry {
   uint16_t id_bytes;
   uint8_t collection_bytes;
 };
-_Static_assert(sizeof(struct deletion_entry) <= 24, "the 8 MiB in docs/limits.md assume this size");
+_Static_assert(sizeof(struct deletion_entry) <= 24, "the 8 MiB in docs/reference/limits.md assume this size");
 
 static struct deletion_entry *deletion_entry_at(const struct deletions *d, uint64_t number) {
   const uint64_t position = number % DELETIONS_MAX;

@@ -198,8 +198,9 @@ bool fencing_exit_if_fenced(struct node *node) {
         &node->outbox, NODE_LOG_ERROR,
         "exiting: this node is a copy, because its original answered at the address in its log. Its data is "
         "kept. To make it a cluster of its own, run 'coracle recover DATA', and give it another secret, "
-        "other peers and another backup target, as in \"A copy for staging\" in hosts.md. If you are moving "
-        "the node, turn the original off for good, and run 'coracle recover DATA --unfence'");
+        "other peers and another backup target, as in \"A copy for staging\" in reference/hosts.md. "
+        "If you are moving the node, turn the original off for good, and run 'coracle recover DATA "
+        "--unfence'");
   else
     outbox_log(
         &node->outbox, NODE_LOG_ERROR,

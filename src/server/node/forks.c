@@ -38,7 +38,7 @@
 #define REMEDY                                                                                               \
   "If the others have the data that you want, stop %s, move its data directory away, and start it with all " \
   "nodes in --peers; 'coracle recover DATA --into DIR' makes a copy of the old data that can be served. "    \
-  "To keep that node's data instead, see \"Restored machines\" in hosts.md."
+  "To keep that node's data instead, see \"Restored machines\" in reference/hosts.md."
 
 enum {
   DIGESTED_BYTES_MAX = 64 * 1024, /* of an entry */

@@ -676,7 +676,7 @@ static int confirm_and_run_recovery(const struct files *files, const struct reco
   if (fence_is_copy(&recovery.fence))
     bytes_append_string(
         &text, "Give the node another secret, other peers and another backup target before you start it.\n"
-               "\"A copy for staging\" in hosts.md has the commands.\n");
+               "\"A copy for staging\" in reference/hosts.md has the commands.\n");
   else if (request.fences)
     bytes_printf(&text, "Start the node with its previous options%s: coracle serve --data-dir %s\n",
                  is_of_standby(&recovery) ? ", but without --standby and the lost nodes in --peers" : "",

@@ -9,7 +9,7 @@
 /* ---- Origins ----
  *
  * Any web page can make a browser send requests to hosts that only the browser's user can reach. Coracle
- * recognises web pages by two headers that scripts cannot set (docs/connecting.md#browsers).
+ * recognises web pages by two headers that scripts cannot set (docs/reference/connecting.md#browsers).
  *
  * Host reveals DNS rebinding, in which a page makes its own name resolve to 127.0.0.1 to pass as a page of
  * this node. Host is checked only on loopback, because only there are all valid names known.

@@ -1,4 +1,4 @@
-/* Delays a read until the store is as current as the request demands (docs/consistency.md). */
+/* Delays a read until the store is as current as the request demands (docs/concepts.md). */
 #ifndef CORACLE_API_READS_H
 #define CORACLE_API_READS_H
 

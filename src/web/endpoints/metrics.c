@@ -1,5 +1,5 @@
-/* GET /metrics, in the Prometheus text format 0.0.4. A test checks that docs/metrics.md lists every metric in
- * this file. All values are already in memory, so a response takes microseconds. */
+/* GET /metrics, in the Prometheus text format 0.0.4. A test checks that docs/reference/metrics.md lists every
+ * metric in this file. All values are already in memory, so a response takes microseconds. */
 #include <inttypes.h>
 
 #include "api/last_backup.h"

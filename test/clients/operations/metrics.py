@@ -1,6 +1,6 @@
 """Goal: Prometheus has nothing to complain about: neither about what nodes answer, nor about the alert rules, nor
-about the queries of the dashboard; and with the configuration of docs/metrics.md it scrapes all nodes. Each alert fires
-when its trouble is there, and none while the nodes are restarted one after the other."""
+about the queries of the dashboard; and with the configuration of docs/monitoring.md it scrapes all nodes. Each alert
+fires when its trouble is there, and none while the nodes are restarted one after the other."""
 
 import contextlib
 import itertools
@@ -95,7 +95,7 @@ def quick_rules(patience):
 
 
 class Prometheus:
-    """It scrapes the nodes as docs/metrics.md says, but more often."""
+    """It scrapes the nodes as docs/monitoring.md says, but more often."""
 
     def __init__(self, folder, nodes, patience="1s", token=None, authority=None):
         self.address = f"{LOOPBACK}:{free_port()}"

@@ -73,7 +73,8 @@ def statuses(seen):
 @pytest.mark.parametrize("follower_writes", ["auto", "redirect"])
 def test_in_a_browser(make_cluster, page_server, tmp_path, follower_writes):
     """Goal: a real browser shows a page that is let in every answer and the headers that count, from every node; but
-    for writes that a follower redirects, which the page has to send to the leader (docs/connecting.md#browsers)."""
+    for writes that a follower redirects, which the page has to send to the leader
+    (docs/reference/connecting.md#browsers)."""
     cluster = make_cluster(3, ["--cors-origin", page_server, "--follower-writes", follower_writes]).start()
     leader, followers = cluster.wait_formed()
     assert leader.put("x", "{}", collection="seen").status == 201

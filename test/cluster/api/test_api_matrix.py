@@ -28,7 +28,7 @@ def ask(node, row, place):
 
 
 def check_common(node, answer):
-    """What every answer says (docs/api.md#headers)."""
+    """What every answer says (docs/api.md#headers-and-errors)."""
     assert answer.header("coracle-node") == node.name
     assert answer.header("coracle-role") in ("leader", "follower", "candidate")
     assert answer.header("coracle-term").isdigit() and answer.header("coracle-revision").isdigit()

@@ -1,4 +1,4 @@
-"""Goal: an operator who types what docs/hosts.md says keeps one cluster, its writes and its backups.
+"""Goal: an operator who types what docs/reference/hosts.md says keeps one cluster, its writes and its backups.
 Method: harness/procedures.py types the page's blocks. test_setup_again.py follows "Hosts from an image"."""
 
 import contextlib

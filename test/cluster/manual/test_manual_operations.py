@@ -136,8 +136,8 @@ def test_curl_that_retries_prints_no_refusal(page):
 
 
 def test_all_commands_are_listed():
-    """Goal: the table at the head of docs/options.md has the commands of `coracle help`, and no others."""
-    listed = re.findall(r"^\| `(\w+)` \|", (ROOT / "docs/options.md").read_text(), re.M)
+    """Goal: the table at the head of docs/reference/options.md has the commands of `coracle help`, and no others."""
+    listed = re.findall(r"^\| `(\w+)` \|", (ROOT / "docs/reference/options.md").read_text(), re.M)
     assert listed[1:] == re.findall(r"^  (\w+) ", help_of(), re.M)
 
 

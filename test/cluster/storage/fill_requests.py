@@ -1,4 +1,4 @@
-"""Every kind of request for test_fill.py, at the largest size that docs/limits.md allows, and its expected result."""
+"""Every kind of request for test_fill.py, at the largest size in docs/reference/limits.md, and its result."""
 
 import collections
 import http.client

@@ -1,4 +1,4 @@
-"""A lock by the recipe of docs/locks.md while leaders die, or sleep for longer than anybody waits for them.
+"""The lock of docs/reference/transactions.md while leaders die, or sleep for longer than anybody waits for them.
 
     CORACLE_TORTURE_ROUNDS=20     leaders lost (2 if not set; make torture NAME=locks)
     CORACLE_LOCK_CLIENTS=50       (5)

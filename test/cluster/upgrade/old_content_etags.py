@@ -1,5 +1,5 @@
 """Goal: a client can find out whether a transaction with a content etag has taken effect, although a leader of 0.4.0
-answers 400 to it in either case. docs/reads.md has the method. This is run as old_protocol_12.py is."""
+answers 400 to it in either case. docs/internals/http.md has the method. This is run as old_protocol_12.py is."""
 
 import json
 

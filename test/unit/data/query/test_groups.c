@@ -13,7 +13,7 @@ enum {
   GROUPS_MAX = 100000,
   GROUPS_OF_DOCUMENT_MAX = 10000,
   GROUP_VALUE_BYTES_MAX = 1024
-}; /* docs/limits.md */
+}; /* docs/reference/limits.md */
 
 /* Tests write JSON with single quotes. The result lives until the next call. */
 static const char *quoted(const char *text) {
