@@ -2,14 +2,20 @@
  *
  * This is how a shortage of memory shows to users. memory_policy.h has the thresholds.
  *
- *   - Below the first, writes that add data get 507, and no index is built.
- *   - Below the second, replacing a document gets 503 `busy`, and so does deleting a missing document with
- *     an idempotency key.
- *   - Below the third, a leader answers 503 `busy` to a delete with such a key, if the document has under
- *     128 bytes. Reads, and deletes without a key, are never rejected in these states.
+ *   - Below the first (3/16 of the limit is free), writes that add data get 507, and no index is built.
+ *   - Below the second (1/16), replacing a document gets 503 `busy`, and so does deleting a missing
+ *     document with an idempotency key.
+ *   - Below the third (1/32), a leader answers 503 `busy` to a delete with such a key, if the document has
+ *     under 128 bytes. Reads, and deletes without a key, are never rejected in these states.
  *
  * After the leader has dropped its log, a follower that was out of contact needs a snapshot. The advice on
  * how much to delete assumes documents of average size.
+ *
+ * The cluster rejects writes only if the leader is short of memory, or if the voters with enough memory are
+ * no majority.
+ *
+ * The values of unique indexes can take far more memory than their documents. Before each write, the leader
+ * checks that the new values fit, and otherwise answers 507.
  *
  * A large write briefly needs three times its size in memory on a follower, and four times or more on the
  * leader. A follower accepts a write of over 640 KiB only when that memory is free. If the leader or a

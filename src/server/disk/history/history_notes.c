@@ -1,7 +1,8 @@
 /* The files with the notes of time. history.h says what a note means.
  *
  * A file is only appended to, and only by the process that began it. So the last note of a file is followed
- * by a gap, unless the file is the newest; where there was no gap, the next file repeats that note. */
+ * by a gap, unless the file is the newest; where there was no gap, the next file repeats that note. A reader
+ * also assumes a gap before a damaged note. */
 #include "disk/internal.h"
 
 #include "base/memory.h"
