@@ -9,9 +9,8 @@
  * The prefix names the formula of the scores. 0.4.0 has formula 1, and refuses a cursor that does not begin
  * with hexadecimal digits. SEALED is a tag and the encrypted numbers, in base64url.
  *
- * Change the prefix whenever a change to the terms or the formula changes any score. A cursor also has the
- * last document's score, and a hash of the collection, the words and the declaration. The encryption is
- * deterministic, since all nodes must return equal pages. */
+ * A cursor also has the last document's score, and a hash of the collection, the words and the declaration.
+ * The encryption is deterministic, since all nodes must return equal pages. */
 #ifndef CORACLE_SEARCH_CURSOR_H
 #define CORACLE_SEARCH_CURSOR_H
 

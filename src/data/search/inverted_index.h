@@ -15,8 +15,8 @@
  * that occurs once takes 3 to 5 bytes, plus the letters that it does not share with the term before.
  *
  * Two segments are merged only if their dictionaries total at most 4 MiB. That bounds a merge's memory, and
- * how long a search waits for it. New terms gather in a hash table. A huge text is compressed in parts, so
- * that this table stays near 4 MiB. */
+ * how long a search waits for it. New terms gather in a hash table, which is flushed between documents once
+ * it has 2 MiB. A huge text is compressed in parts, so that this table stays near 4 MiB. */
 #ifndef CORACLE_SEARCH_INVERTED_INDEX_H
 #define CORACLE_SEARCH_INVERTED_INDEX_H
 

@@ -12,8 +12,8 @@
  *
  * A column has each value's position, and a copy if the value has at most 40 bytes. So a row takes about 6
  * bytes plus the longest copy in its leaf. The cache has three limits: 1/16 of the node's memory, twice the
- * documents' size, and 2 GiB. The reserve is its last eighth, and it restarts after refusing eight times its
- * size.
+ * documents' size, and 2 GiB. The reserve is its last eighth, and the cache starts again after refusing eight
+ * times its size.
  *
  * The cache has its own mappings, and counts as free memory. It shrinks once less than a quarter of the
  * memory is free, and is gone at 3/16. It is dropped at once if a large log entry needs the memory. */

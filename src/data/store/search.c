@@ -8,7 +8,8 @@
  * writes wait for indexing.
  *
  * A pin keeps its index alive even if a drop, a declaration or a snapshot discards it. No budget covers such
- * an index, so the search gets 503 if it would have to grow by over 1 MiB, or beyond the free memory. */
+ * an index, so the search gets 503 if the index would have to grow by over 1 MiB, or beyond the free memory,
+ * to reach the pin. */
 #include "store/internal.h"
 
 #include "base/array.h"

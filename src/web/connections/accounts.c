@@ -14,7 +14,7 @@
  * Jobs wait in admission.c. The connection over which a follower forwards the writes of all its clients is
  * never closed, and waits only with a large body.
  *
- * An account waits once it holds over a sixteenth of the bound. Probes, /metrics, /v1/cluster and
+ * The small part in the first rule is a sixteenth of the bound. Probes, /metrics, /v1/cluster and
  * /v1/activity never wait. A client has stalled if it sends under 64 KiB, or reads under 1 MiB, a second. */
 #include "base/memory.h"
 #include "connections/internal.h"

@@ -10,7 +10,8 @@
  * None begins if the node or the request lacks the memory.
  *
  * Lists share a shape if they have the same token, fields and operators. The shape gets its first advice when
- * they have examined 32,768 documents, or as many as the collection has, and then at growing intervals. */
+ * they have examined 32,768 documents, or as many as the collection has, and new advice at growing
+ * intervals. */
 #ifndef CORACLE_ENDPOINTS_INDEX_ADVICE_H
 #define CORACLE_ENDPOINTS_INDEX_ADVICE_H
 
