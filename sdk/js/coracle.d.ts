@@ -197,7 +197,8 @@ export interface Collection<T, Read = T> {
   put(id: Id, document: Draft<T>, options?: PutOptions & Abortable): Promise<Stored<Read>>;
   /** Returns the patched document. It is `undefined` if the response was lost and that version is gone already. */
   patch(id: Id, changes: AnyPatch<T>, options?: PatchOptions & Abortable): Promise<Stored<Read> | undefined>;
-  /** Replaces the document by the result of `change`, which runs again if another write came in between. */
+  /** Replaces the document by the result of `change`, which runs again if another write came in between. The
+   *  document keeps its time to live, unless you give `expiresIn`. */
   update(
     id: Id,
     change: (old: Stored<Read>) => Draft<T> | Promise<Draft<T>>,
@@ -606,6 +607,7 @@ export interface Group {
   sum: Record<string, Numeric>;
   min: Record<string, Numeric | string | null>;
   max: Record<string, Numeric | string | null>;
+  /** Averages are floating point. */
   avg: Record<string, number | null>;
 }
 

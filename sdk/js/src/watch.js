@@ -5,7 +5,7 @@
 //
 // A live list fetches its changes if it holds one of the changed documents. For the other lists, one POST /v1/reads
 // asks whether those documents match their filters. If over 100 documents change at once, all lists of the collection
-// fetch their changes. Python's AsyncCoracle works in the same way.
+// fetch their changes. Python's AsyncCoracle works in the same way. One poll covers up to 48 collections.
 
 import { findCurrentNode } from './cluster.js';
 import { query } from './encode.js';

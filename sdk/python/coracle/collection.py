@@ -204,7 +204,8 @@ class _Collection(_Named[T]):
         self, id: Id, change: Callable[[T], T | Awaitable[T]], *, expires_in: Expiry = "keep",
         renew: bool | None = None,
     ) -> T:
-        """Replaces the document by the result of `change`, which runs again if another write came in between.
+        """Replaces the document by the result of `change`, which runs again if another write came in between. The
+        document keeps its time to live, unless you give `expires_in`.
 
         Stored fields that the model lacks stay, except within an array that you change. In a table they stay there too,
         in each element that is the same object or an unambiguous, equal copy; a changed copy gets a warning. If a
