@@ -168,6 +168,34 @@ def test_mistakes_change_nothing(node: Node) -> None:
     assert stored(node) == before
 
 
+def test_a_malformed_patch_is_refused_before_the_question(node: Node) -> None:
+    before = fill(node, 3, **{"a.b": 1, "tags": ["x"]})
+    valid = [{"op": "remove", "path": "/tags/0", "value": "x"}, {"op": "replace", "path": "/a.b", "value": 2}]
+    for patch, reason in (
+        ({"$set": {"n": 1}}, "not an operator"),
+        (valid[0], "inside an array"),
+        ([1], "must be an object"),
+        ([*valid, {"op": "incremnet"}], '"op" has to be'),
+        ([{"op": "remove", "path": "n"}], "JSON pointer"),
+    ):
+        words = ("patch", "items", json.dumps(patch))
+        assert reason in command(node, *words, *ALL, "--dry-run", status=USAGE).stderr
+        assert reason in command(node, *words, "--where=n:eq=99", "--yes", status=USAGE).stderr
+        terminal = Terminal(node.folder, *words, *ALL, "--node", node.address)
+        assert terminal.end(b"")[0] == USAGE and QUESTION not in terminal.text
+    assert stored(node) == before
+    assert script(node, "patch", "items", *ALL, json.dumps(valid))["changed"] == 3
+
+
+def test_the_check_of_a_patch_writes_nothing(node: Node) -> None:
+    """The leader gets the patch beforehand, with filters on the prefixes of these ids."""
+    for name in ("a", "ab", "b", "ba"):
+        node.put(name, '{"n":0}')
+    before = stored(node)
+    assert script(node, *CHANGES["patch"], "--dry-run")["matched"] == 4
+    assert stored(node) == before
+
+
 def test_misspelt_names(node: Node) -> None:
     fill(node, 3, state="open")
     for text in ("staet:ne=open", '{"$not":{"staet":"open"}}'):

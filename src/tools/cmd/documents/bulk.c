@@ -9,9 +9,11 @@
 #include "cmd/documents/output.h"
 #include "store/command.h"
 #include "terminal/signals.h"
+#include "json/patch.h"
 
 #include <errno.h>
 #include <inttypes.h>
+#include <sodium.h>
 #include <stdio.h>
 #include <unistd.h>
 
@@ -36,14 +38,45 @@ static const char *documents_noun(uint64_t n) {
 
 /* ---- Before the question ---- */
 
+/* Tries an operation of a JSON patch on an empty document. Only an error that every document would have
+ * counts. */
+static bool check_operation(struct client *client, struct slice operation) {
+  uint8_t seed[JSON_SEED_BYTES];
+  struct bytes text = {0};
+  randombytes_buf(seed, sizeof seed);
+  bytes_printf(&text, "[%.*s]", (int)operation.n, operation.at);
+  struct json_patch *patch = json_patch_new(JSON_PATCH, slice_of("{}"), slice_of_bytes(&text), text.n, seed);
+  json_patch_reject_mistakes(patch);
+  enum json_patch_progress progress = JSON_PATCH_MORE;
+  while (progress == JSON_PATCH_MORE) progress = json_patch_step(patch, &(size_t){SIZE_MAX});
+  bool is_valid = true;
+  if (progress == JSON_PATCH_FAILED) {
+    const struct json_patch_fault fault = json_patch_fault(patch);
+    is_valid = fault.kind != JSON_PATCH_INVALID || fault.is_valid_elsewhere;
+    if (!is_valid) client_fail(client, "%s", fault.detail);
+  }
+  json_patch_free(patch);
+  bytes_close(&text);
+  return is_valid;
+}
+
+/* A node reads an operation only when it applies it, which is too late for a dry run or the question. */
+static bool check_operations(struct client *client, struct slice patch) {
+  if (json_type(patch) != JSON_ARRAY) return true;
+  struct slice operation;
+  for (struct json_cursor operations = json_open(patch); json_next_element(&operations, &operation);)
+    if (!check_operation(client, operation)) return false;
+  return true;
+}
+
 /* Sends a patch whose filters contradict each other. It writes nothing, but the leader checks the token's
- * rights. So nobody is asked to confirm a change that cannot begin. */
+ * rights, and the form of a merge patch. So nobody is asked to confirm a change that cannot begin. */
 static enum outcome check_with_leader(const struct bulk *bulk) {
   struct bytes path = {0};
   bytes_printf(&path, "/v1/collections/%s?id:prefix=a&id:prefix=b&limit=1", bulk->collection);
   const struct http_client_call call = {.method = "PATCH",
                                         .url = bytes_text(&path),
-                                        .json = "{}",
+                                        .json = bulk->patch != NULL ? bulk->patch : "{}",
                                         .timeout_ms = scan_attempt_ms(bulk->options)};
   const enum outcome outcome = retry_request(bulk->client, call, bulk->options->timeout_ms);
   bytes_close(&path);
@@ -323,6 +356,7 @@ bool bulk_check(const struct document_options *options, bool takes_patch, struct
 }
 
 enum outcome bulk_change(struct client *client, const struct document_options *options, const char *patch) {
+  if (patch != NULL && !check_operations(client, json_trim(slice_of(patch)))) return OUTCOME_INVALID;
   const struct document_options selection = selection_of(options);
   struct bulk bulk = {
       .client = client, .options = &selection, .collection = options->arguments.at[0], .patch = patch};
