@@ -126,6 +126,14 @@ static void lower_priority(void) {
   close(score);
 }
 
+uint64_t local_node_cluster_created_ms(const char *path) {
+  struct data_dir_owner owner;
+  if (data_dir_owner(path, &owner) != 0) return 0;
+  /* The first release made random ids, whose times nearly all lie in the future. */
+  const uint64_t created_ms = cluster_id_created_ms(owner.cluster);
+  return created_ms <= clock_wall_ms() ? created_ms : 0;
+}
+
 int local_node_open(struct local_node *node, const struct local_node_options *options, const uint8_t *cluster,
                     struct disk_fault *fault) {
   *node = (struct local_node){0};
@@ -148,10 +156,8 @@ int local_node_open(struct local_node *node, const struct local_node_options *op
   }
   struct past_options past_options = {.memory_bytes = options->memory_mib != 0 ? options->memory_mib << 20
                                                                                : memory_left_bytes() / 2,
-                                      .in_use = node->owner.in_use};
-  /* The first release made random ids, whose times nearly all lie in the future. */
-  const uint64_t created_ms = cluster_id_created_ms(node->owner.cluster);
-  if (created_ms <= clock_wall_ms()) past_options.created_ms = created_ms;
+                                      .in_use = node->owner.in_use,
+                                      .created_ms = local_node_cluster_created_ms(node->path)};
   randombytes_buf(past_options.key, sizeof past_options.key);
   error = past_open(&node->files, &past_options, &node->past, fault);
   if (error == 0) return 0;

@@ -60,4 +60,7 @@ MUST_CHECK int local_node_find_revision(struct past *, const struct moment *, co
 /* Checks the arguments COLLECTION [ID]. Returns false, and appends the reason, if they are not valid. */
 bool local_node_read_subject(const struct option_arguments *, struct past_subject *, struct bytes *why);
 
+/* Returns when the cluster of a data directory was created, or 0 if that is not known. */
+uint64_t local_node_cluster_created_ms(const char *path);
+
 #endif

@@ -84,9 +84,9 @@ static void free_loaded_data(struct loaded_data *loaded_data) {
   disk_free(loaded_data->disk);
 }
 
-static int open_past(const struct files *files, bool in_use, const uint8_t key[STORE_HASH_KEY_BYTES],
-                     struct past **past, struct disk_fault *fault) {
-  struct past_options options = {.memory_bytes = UINT64_MAX, .in_use = in_use};
+static int open_past(const struct files *files, struct past_options options,
+                     const uint8_t key[STORE_HASH_KEY_BYTES], struct past **past, struct disk_fault *fault) {
+  options.memory_bytes = UINT64_MAX;
   memcpy(options.key, key, sizeof options.key);
   return past_open(files, &options, past, fault);
 }
@@ -97,7 +97,7 @@ static int build_from_history(const struct files *files, const struct disk_found
                               struct disk_fault *fault) {
   const uint64_t first = state_first_revision(found);
   struct past *past;
-  int error = open_past(files, false, key, &past, fault);
+  int error = open_past(files, (struct past_options){0}, key, &past, fault);
   if (error != 0) return error;
   error = past_build_store(past, until, store, fault);
   if (error == CORACLE_ENOTFOUND && !lacks_image(found) && past_oldest(past) >= first)
@@ -606,15 +606,17 @@ static int recover_into_directory(const struct files *files, struct recovery_req
 }
 
 /* Sets request->until from the option. For a time, this appends to `out` which revision it means. */
-static int find_revision(const struct files *files, const char *until,
+static int find_revision(const struct files *files, const struct recover_options *options,
                          const uint8_t key[STORE_HASH_KEY_BYTES], struct recovery_request *request,
                          struct bytes *out, struct disk_fault *fault) {
   struct moment moment;
   struct past *past;
-  int error = moment_parse(until, clock_wall_ms(), &moment, fault);
+  int error = moment_parse(options->until, clock_wall_ms(), &moment, fault);
   request->until = moment.revision;
   if (error != 0 || !moment.is_time) return error;
-  error = open_past(files, request->in_use, key, &past, fault);
+  const struct past_options past_options = {.in_use = request->in_use,
+                                            .created_ms = local_node_cluster_created_ms(options->path)};
+  error = open_past(files, past_options, key, &past, fault);
   if (error != 0) return error;
   error = local_node_find_revision(past, &moment, NULL, &request->until, fault);
   bytes_printf(out, "%s is revision %" PRIu64 ".\n", TIME_TEXT(moment.wall_ms), request->until);
@@ -634,7 +636,7 @@ static void append_last_write_time(const struct files *files, bool in_use,
                                    const uint8_t key[STORE_HASH_KEY_BYTES], struct bytes *out) {
   struct disk_fault ignored;
   struct past *past;
-  if (open_past(files, in_use, key, &past, &ignored) != 0) return;
+  if (open_past(files, (struct past_options){.in_use = in_use}, key, &past, &ignored) != 0) return;
   const uint64_t noted_ms = past_time_of(past, past_newest(past), NULL);
   if (noted_ms != 0)
     bytes_printf(out, "This standby received its last write at %s.\n\n", TIME_TEXT(noted_ms));
@@ -656,7 +658,7 @@ static int confirm_and_run_recovery(const struct files *files, const struct reco
   if (request.uses_new_directory &&
       data_dir_look(options->path, &request.in_use, message, sizeof message) != 0)
     request.in_use = false;
-  int error = options->until != NULL ? find_revision(files, options->until, key, &request, &text, &fault) : 0;
+  int error = options->until != NULL ? find_revision(files, options, key, &request, &text, &fault) : 0;
   if (error == 0) error = recovery_plan(files, &request, key, &recovery, &fault);
   if (error != 0) goto done;
   if (is_of_standby(&recovery)) append_last_write_time(files, request.in_use, key, &text);

@@ -161,7 +161,7 @@ def test_recover_takes_a_time(make_cluster):
         words = ["recover", node.data_dir, "--until", until, "--into", node.folder / into]
         return run(node.folder, *words, status=status, **environment)
 
-    assert re.search(r"before this node's history.* revisions 1 to \d+", recover("1 day ago", 1).stderr)
+    assert "before the cluster was created" in recover("1 day ago", 1).stderr
     assert "in the future" in recover("2999-01-01 12:00", 2).stderr
     told = recover(f"@{between}", 0).stdout
     assert f" is revision {kept}.\n" in told and re.search(r"items +1 deleted", told), told
