@@ -107,6 +107,20 @@ def test_an_entry_without_a_shared_hash_can_be_left_out(cluster: Any, name: str)
     assert omitted > ROUNDS
 
 
+def test_numbers_share_a_hash_only_if_they_are_equal(cluster: Any, name: str) -> None:
+    spellings = [
+        ["1700000000000000010", '"1700000000000000010"', "1.70000000000000001E18", "0.0170000000000000001000e+20"],
+        ["1700000000000000011", "17000000000000000110e-1"], ["-1700000000000000011"],
+        ["0", "-0.0", "0e5"], ["100.5", "1005e-1", "0.10050e3"], ["10.05"],
+    ]
+    found = set()
+    for equals in spellings:
+        results = ask(cluster.leader, [f'{{"path":"{name}","filter":{{"a":{each}}}}}' for each in equals], 0)["results"]
+        (shared,) = {result["dependencies"]["hashes"][0] for result in results}
+        found.add(shared)
+    assert len(found) == len(spellings)
+
+
 def test_what_the_hashes_leave_out(cluster: Any, name: str) -> None:
     node, reads, path = cluster.leader, [f'{{"path":"{name}"}}'], f"/v1/collections/{name}"
     assert node.request("POST", path, '{"id":1}').status == 201

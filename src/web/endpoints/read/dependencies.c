@@ -29,6 +29,24 @@ static uint64_t hash_of_field(const struct condition *c) {
   return hash;
 }
 
+/* Long ids differ only in digits that a double drops, so these are hashed too. The text is in lower case. */
+static uint64_t hash_of_number(const char *text, double number, uint64_t seed) {
+  uint64_t bits = 0;
+  if (number != 0) memcpy(&bits, &number, sizeof bits); /* -0 equals 0 */
+
+  /* Every spelling of a number has the same digits between its leading and its trailing zeros. */
+  struct bytes digits = {0};
+  for (const char *at = text + strspn(text, "+-0."); *at != '\0' && *at != 'e'; at++)
+    if (*at != '.') bytes_append(&digits, at, 1);
+  while (digits.n > 0 && digits.data[digits.n - 1] == '0') digits.n--;
+
+  bits = htole64(bits);
+  seed = hash_of_text((struct slice){(const char *)&bits, sizeof bits}, seed);
+  const uint64_t hash = hash_of_text(slice_of_bytes(&digits), seed);
+  bytes_close(&digits);
+  return hash;
+}
+
 /* All that a condition can take for equal must have one hash: 5, 5.0 and "5", or "Ada" and "ADA". The text is
  * a string's meaning, or the JSON of another value. */
 static uint64_t hash_of_value(const struct condition *c, struct slice text, size_t *budget) {
@@ -39,16 +57,12 @@ static uint64_t hash_of_value(const struct condition *c, struct slice text, size
   budget_spend(budget, HASH_UNITS + text.n);
 
   const char *begin = bytes_text(&lower);
-  struct slice hashed = {begin, lower.n};
-  uint64_t bits = 0;
+  uint64_t hash = hash_of_text((struct slice){begin, lower.n}, hash_of_field(c));
   if (strspn(begin, "0123456789+-.e") == lower.n) {
     char *end;
     const double number = strtod(begin, &end);
-    if (number != 0) memcpy(&bits, &number, sizeof bits); /* -0 equals 0 */
-    bits = htole64(bits);
-    if (*end == '\0') hashed = (struct slice){(const char *)&bits, sizeof bits};
+    if (*end == '\0') hash = hash_of_number(begin, number, hash_of_field(c));
   }
-  const uint64_t hash = hash_of_text(hashed, hash_of_field(c));
   bytes_close(&lower);
   return hash;
 }
