@@ -22,6 +22,7 @@ const SLOW_RUN_MS = 2; // A run of this time, plus that of three commits, makes 
 const LAST_COMMIT_WEIGHT = 0.125; // in the usual time of a commit
 const LAST_COLLISION_WEIGHT = 0.03; // in the rate of collisions
 const EARLY_COLLISION_RATE = 0.3; // Below this rate, early turns cost more time than the runs that they save.
+const EARLY_WAITING_MAX = 32; // A prediction may be wrong, so it makes nobody wait behind a longer line.
 const SHARERS_SEARCHED_MAX = 64; // So the start of a turn stays cheap in a long line.
 const TURN_LANES = 8;
 const WAITING_FOR_LANE = 2; // A shorter line is not worth a connection.
@@ -158,6 +159,10 @@ export class Turn {
     const changes = this.#mayBeEarly && this.#predictor.predict(reads);
     const modes = changes && this.#modesFor(...changes);
     if (!modes) return undefined;
+    for (const key of modes.keys()) {
+      const waiting = this.#all.lines.get(key)?.waiting.length ?? 0;
+      if (waiting >= EARLY_WAITING_MAX && !this.#modes.has(key)) return undefined;
+    }
     this.#takesLane = takesLane;
     this.#all.early.add(this);
     Turn.#tickSoon(this.#all);

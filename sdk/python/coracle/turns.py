@@ -30,6 +30,7 @@ _SLOW_RUN_SECONDS = 0.002  # A run of this time, plus that of three commits, mak
 _LAST_COMMIT_WEIGHT = 0.125  # in the usual time of a commit
 _LAST_COLLISION_WEIGHT = 0.03  # in the rate of collisions
 _EARLY_COLLISION_RATE = 0.3  # Below this rate, early turns cost more time than the runs that they save.
+_EARLY_WAITING_MAX = 32  # A prediction may be wrong, so it makes nobody wait behind a longer line.
 _SHARERS_SEARCHED_MAX = 64  # So the start of a turn stays cheap in a long line.
 _PAUSE_RUNS_MAX = 64
 _PAUSE_SECONDS_MAX = 0.25
@@ -225,6 +226,9 @@ class _Turn:
         with self._all.mutex:
             changes = self._predictor.predict(reads) if self._may_be_early else None
             if not (modes := changes and self._modes_for(*changes)):
+                return
+            added = [self._all.lines.get(key) for key in modes if key not in self.modes]
+            if any(line and len(line.waiting) >= _EARLY_WAITING_MAX for line in added):
                 return
             self.is_early = True
             started = None if self._all.extend(self, modes) else self._enter(modes)

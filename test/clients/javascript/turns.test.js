@@ -69,6 +69,11 @@ for (const bursts of [[], [3], [30, ...Array(50).fill(1)]]) {
   });
 }
 
+test('no first run waits behind a long line, since it may write nothing', async (t) => {
+  const { started } = await lineUp(t, Array(35).fill(writer));
+  assert.deepEqual(await started(), [0, 33, 34]);
+});
+
 test('a function that has lately written nothing does not wait', async (t) => {
   const { db, reads, turns, started } = await lineUp(t, [writer, writer]);
   await turns[0].giveWay(...reader());

@@ -92,6 +92,14 @@ def test_no_first_run_waits_while_collisions_are_rare(without_ticks: None, burst
     run(main())
 
 
+def test_no_first_run_waits_behind_a_long_line(without_ticks: None) -> None:
+    async def main() -> None:
+        _, waits = await line_up(AsyncCoracle("unused:1"), *(35 * [writer]))
+        assert await started(waits) == [0, 33, 34]
+
+    run(main())
+
+
 def test_a_cancelled_read_leaves_its_line_and_a_finished_run_passes_an_early_turn(without_ticks: None) -> None:
     async def main() -> None:
         db = AsyncCoracle("unused:1")
