@@ -4,10 +4,11 @@
 import { curl } from './curl.js';
 import { CurlLine } from './curl_line.js';
 import { Dialog } from './dialog.js';
+import { formFor } from './document_form.js';
 import { button, fill, make, refresh } from './dom.js';
-import { conflictsOf, withEdits, withLineBreaks } from './edits.js';
+import { conflictsOf, editsOf, withEdits, withLineBreaks } from './edits.js';
 import { onChange } from './feed.js';
-import { compact, inLines, read, withField } from './json.js';
+import { compact, inLines, inLongLines, read, withField } from './json.js';
 import { JsonField } from './json_field.js';
 import { count } from './list.js';
 import { here } from './nodes.js';
@@ -22,10 +23,16 @@ import { tellUndo } from './undo_line.js';
 const NEW = '{\n  \n}';
 const WAITING_MS = 1500; // without a word
 const ROUNDING_MS = 2000; // a node tells the time to live in whole seconds
+const LINES_MAX = 10000; // a browser's work for each key grows with the lines of a text area
 const CONFLICTS_NAMED_MAX = 5;
 
 /** As it is edited. @param {string} text */
-const inField = (text) => (text.includes('\n') ? text : inLines(read(text)));
+function inField(text) {
+  if (text.includes('\n')) return text;
+  const document = read(text);
+  const usual = inLines(document);
+  return usual.split('\n', LINES_MAX).length < LINES_MAX ? usual : inLongLines(document);
+}
 
 /** @param {number} ms */
 const timeText = (ms) => new Date(ms).toLocaleString('en-GB');
@@ -64,7 +71,9 @@ export class Editor {
     this.save = button(id === undefined ? 'Create' : 'Save', () => this.act(() => this.write()), {
       class: 'main',
     });
-    this.remove = id !== undefined && button('Delete', () => this.act(() => this.delete()));
+    this.remove = id !== undefined && button('Delete', () => this.act(() => this.delete()), {
+      class: 'danger',
+    });
     const duplicate = id !== undefined && button('Duplicate', () => this.act(async () => this.duplicate()));
     this.actions = make('footer', { class: 'actions' }, this.save, duplicate, this.remove);
     this.isLoaded = false;
@@ -122,36 +131,36 @@ export class Editor {
   /** @param {string} [copy] */
   async begin(copy) {
     this.showRights();
-    const seen = this.id === undefined ? undefined : await stored(this.collection, this.id);
+    const loading = this.id === undefined ? Promise.resolve(undefined) : stored(this.collection, this.id);
+    const opened = loading.then((found) => found?.text ?? copy, () => undefined);
+    // The JSON can be edited without a form.
+    const [seen, form] = await Promise.all([loading, formFor(this, opened).catch(() => undefined)]);
+    this.form = form;
+    if (form) this.field.element.before(form.element);
     this.isLoaded = true;
     if (seen) this.show(seen);
     else if (copy) {
-      this.showText(copy);
+      this.showText(form?.withoutTimestamps(copy) ?? copy);
       this.say('This copy is not saved yet, and has no time to live. If you leave out "id", an id is generated.');
-    } else {
-      this.field.value = NEW;
-      this.field.text.setSelectionRange(4, 4);
-      this.say(
-        this.id === undefined
-          ? 'If you leave out "id", an id is generated.'
-          : 'This document does not exist. Save creates it.',
-      );
-    }
+    } else this.showNew();
     this.showRights();
-    this.field.text.focus();
+    this.showForm();
+    if (form && matchMedia('(width < 48rem)').matches) form.element.focus(); // it is above the JSON
+    else this.field.text.focus();
     this.look();
-    this.addForm().catch(() => {}); // there is no schema, or the node that served the console is down
   }
 
-  async addForm() {
-    const form = await (await import('./dialogs.js')).formFor(this);
-    if (!form) return;
-    const isUntouched = this.field.value === this.exact.shown;
-    if (!this.base && this.field.value === NEW) this.opened = this.showText(form.template());
-    form.show();
-    this.form = form;
-    this.field.element.before(form.element);
-    if (isUntouched && matchMedia('(width < 48rem)').matches) form.element.focus(); // it is above the JSON
+  showNew() {
+    const template = this.form?.template() ?? '{}';
+    if (template === '{}') this.field.value = NEW;
+    else this.opened = this.showText(template);
+    // The caret waits in the first empty string, or else before the first field.
+    const empty = this.opened.indexOf(': ""');
+    const caret = empty >= 0 ? empty + ': "'.length : '{\n  '.length;
+    this.field.text.setSelectionRange(caret, caret);
+    const fields = this.form?.origin === 'sample' && 'These fields come from other documents. ';
+    if (this.id === undefined) this.say(fields, 'If you leave out "id", an id is generated.');
+    else this.say('This document does not exist. Save creates it.');
   }
 
   /** After the text has changed in another way than by the form. */
@@ -185,7 +194,7 @@ export class Editor {
     this.linking = new AbortController();
     const signal = AbortSignal.any([this.linking.signal, this.window.closing.signal]);
     const { linksOf } = await import('./dialogs.js');
-    refresh(this.links, ...(await linksOf(this.collection, read(this.field.value), signal)));
+    refresh(this.links, ...(await linksOf(this.collection, this.field.read(), signal)));
   }
 
   /** The copy takes the changes that are not saved, and this document stays as it is stored. */
@@ -251,12 +260,21 @@ export class Editor {
         return this.done(`Created ${decodeURIComponent((headers.get('Location') ?? '').split('/').pop() ?? '')}.`);
       }
       const clash = await this.saver.save(this.base, json);
-      return clash ? this.compare(clash.theirs, 'Not saved. ') : this.done(`Saved ${this.id}.`);
+      return clash ? this.compare(clash.theirs, 'Not saved. ') : this.done(`Saved ${this.id}.${this.ignored(json)}`);
     } catch (error) {
       if (error instanceof Problem && error.code === 'schema_violated') return this.showViolation(error, json);
       if (!hasCode(error, 'document_exists')) throw error;
       return this.say('Not created: another document has this id. Choose a different "id", or leave it out.');
     }
+  }
+
+  /** Returns a sentence about edited timestamps, which a table does not take. @param {string} json */
+  ignored(json) {
+    const { base, form } = this;
+    if (!base || !form?.timestamps.length) return '';
+    const edits = editsOf(read(base.text), read(json)).filter(({ steps, after }) => after && form.isFixed(steps[0]));
+    if (edits.length === 0) return '';
+    return ` Your change to ${edits.map(({ steps }) => steps[0]).join(' and ')} was ignored: the table sets that time.`;
   }
 
   /** @param {Problem} problem @param {string} json the text that the schema has rejected */

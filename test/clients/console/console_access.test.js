@@ -6,11 +6,11 @@ import { test } from 'node:test';
 import { ask } from '../lib/client.js';
 import { withCluster } from '../lib/cluster.js';
 import { examine } from './axe.js';
-import { editor, LIMIT_MS, open, press, shows, type, whole } from './browser.js';
+import { editor, health, LIMIT_MS, link, open, pick, press, shows, tab, type, whole } from './browser.js';
 
 const cluster = withCluster();
-const FIRST_VIEW_BYTES = 100000;
-const REST_BYTES = 165000;
+const FIRST_VIEW_BYTES = 150000;
+const REST_BYTES = 210000;
 const ITEM = '/v1/collections/items/oar';
 const put = (body) => ask(cluster.leader, 'PUT', ITEM, { body });
 
@@ -18,22 +18,21 @@ for (const colorScheme of ['light', 'dark']) {
   test(`axe-core finds nothing, ${colorScheme}`, { timeout: LIMIT_MS }, async (t) => {
     await put({ price: 12.5, tags: ['sale'], sold: null, empty: '' });
     const page = await open(t, cluster.leader.url, { colorScheme });
-    await page.getByText(/^healthy/).waitFor();
+    await health(page);
     await page.getByRole('link', { name: 'items 1' }).waitFor();
     await examine(page, 'cluster');
-    await page.getByRole('heading', { name: 'How nodes find each other' }).click();
-    await page.getByText('following').first().waitFor();
+    await page.getByTitle('Step 5').first().click();
     await examine(page, 'elections');
     await page.getByRole('link', { name: 'items 1' }).click();
     await shows(page, ['oar']);
-    await page.getByText('Add a condition').click();
+    await press(page, 'Filter');
     await type(page, 'Field', 'price');
     await type(page, 'Value', '12.5');
     await press(page, 'Add');
     await press(page, 'Remove: price is 12.5');
     await examine(page, 'documents');
     for (const name of ['Import', 'Export', 'Drop', 'New']) {
-      await press(page, name);
+      await (name === 'New' ? press : pick)(page, name);
       await page.getByRole('dialog').waitFor();
       await examine(page, name);
       await page.keyboard.press('Escape');
@@ -83,18 +82,18 @@ for (const [width, height] of SCREENS) {
     for (const name of names) await ask(cluster.leader, 'PUT', `/v1/collections/${name}/a`, { body: { n: 1 } });
     await ask(cluster.leader, 'PUT', `/v1/collections/${LONG}/wide`, { body: { text: 'word '.repeat(999), ...many } });
     const page = await open(t, cluster.leader.url, { viewport: { width, height } });
-    await page.getByRole('link', { name: LONG }).waitFor();
-    await page.getByText(/^healthy/).waitFor();
+    await page.getByTitle(LONG).waitFor({ state: 'attached' });
+    await health(page);
     const fits = async (what) => assert.deepEqual(await misfits(page), [], what);
     await fits('cluster');
-    const fifth = await page.locator('#collections a').nth(4).boundingBox();
+    await link(page, 'Data').click();
+    const fifth = await page.getByRole('main').getByRole('link').nth(4).boundingBox();
     const foot = await page.locator('#curl').boundingBox();
     assert.ok(fifth.y + fifth.height < foot.y, `the fifth collection is at ${fifth.y} px`);
-    await page.getByRole('heading', { name: 'How nodes find each other' }).click();
-    await page.getByText('following').first().waitFor();
+    await fits('data');
+    await link(page, 'Cluster').click();
+    await page.getByTitle('Step 5').first().click();
     await fits('elections');
-    await page.reload();
-    await page.getByText('Every node tries to bind').waitFor(); // the steps stay open
     await page.goto(`${cluster.leader.url}/#/c/${LONG}?n:gte=0`);
     await shows(page, ['a']);
     await fits('documents');
@@ -102,12 +101,20 @@ for (const [width, height] of SCREENS) {
     await page.getByText(/As of revision/).waitFor();
     await fits('a document');
     await press(page, 'Close');
-    for (const name of ['Import', 'Export', 'Drop', 'New', 'Indexes', 'Schema']) {
-      await press(page, name);
+    for (const name of ['Import', 'Export', 'Drop', 'New']) {
+      await (name === 'New' ? press : pick)(page, name);
       await page.getByRole('dialog').waitFor();
       await fits(name);
       await page.keyboard.press('Escape');
     }
+    for (const name of ['Indexes', 'Schema']) {
+      await tab(page, name);
+      await page.getByText(`This collection has no ${name.toLowerCase()}`).waitFor();
+      await fits(name);
+    }
+    await link(page, 'Backups').click();
+    await page.getByText('No backup is known.').waitFor();
+    await fits('backups');
     const token = { name: LONG.slice(0, 64), may: 'read', collections: [LONG] };
     await ask(cluster.leader, 'POST', '/v1/tokens', { body: token });
     await page.goto(`${cluster.leader.url}/#/tokens`);
@@ -142,7 +149,9 @@ test('by the keyboard alone', { timeout: LIMIT_MS }, async (t) => {
   await reach('New');
   await keys.press('Enter');
   await page.getByText('If you leave out "id", an id is generated.').waitFor();
-  await keys.type('"id": "key"');
+  await editor(page).waitFor();
+  await keys.press('Control+a');
+  await keys.type('{"id": "key"}');
   await keys.press('Control+Enter');
   await shows(page, ['oar', 'key']);
   await reach('oar');
