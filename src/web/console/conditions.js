@@ -1,6 +1,6 @@
 // Filters as the API writes them, FIELD:OPERATOR=VALUE, and as people read them.
 
-import { itemsOf, labelOf, pathTo, stepsOf } from './fields.js';
+import { itemsOf, labelOf, looksLikeJson, pathTo, stepsOf } from './fields.js';
 
 /** Each operator with its words, and the kinds of values that it fits. An array has other words for some.
  * @type {[operator: string, words: string, kinds: string][]} */
@@ -43,8 +43,21 @@ const SIGNS = { '=': 'eq', '==': 'eq', '!=': 'ne', '<': 'lt', '<=': 'lte', '>': 
 export function typedCondition(text, fields) {
   const [, name, sign, value] = /^([^=!<>~]+)([=!<>~]+)\s*(.*)$/.exec(text.trim()) ?? [];
   if (!value || !SIGNS[sign]) return undefined;
-  const path = fields.pathFor(name);
-  return fields.known.has(path) ? { path, operator: SIGNS[sign], value, isAlternative: false } : undefined;
+  const exact = fields.pathFor(name.trim());
+  const alike = [...fields.known.keys()].filter((path) => labelOf(path).toLowerCase() === exact.toLowerCase());
+  const path = fields.known.has(exact) ? exact : alike.length === 1 && alike[0];
+  return path ? { path, operator: SIGNS[sign], value, isAlternative: false } : undefined;
+}
+
+/** A node compares with any value as a text, so with != each of these mistakes would match all documents.
+ * @param {Condition} condition @param {import('./fields.js').Fields} fields */
+export function mistakeInTyped({ path, value }, fields) {
+  const asText = 'If you mean this text, put it in double quotes.';
+  if (/^"([^"\\]|\\.)*"$/.test(value) || looksLikeJson(value)) return undefined;
+  if (/(\s(and|or)\s|[&|,;]).*[=<>~]/i.test(value)) return `Enter one condition at a time. ${asText}`;
+  if (/^("|['‘“„].*['’”“]$)/.test(value)) return 'Put a text between two double quotes ("), or use no quotes.';
+  if (fields.hasOnly(path, 'number')) return `${value} is not a number. Write it like 1234.50. ${asText}`;
+  return fields.hasOnly(path, 'boolean') ? `Write true or false. ${asText}` : undefined;
 }
 
 /** Returns the operators that fit a field, with their words. An unknown field gets those of strings.

@@ -4,9 +4,11 @@
 import { cell } from './columns.js';
 import { button, make, renew, say, set } from './dom.js';
 import { withLineBreaks } from './edits.js';
+import { stepsOf } from './fields.js';
 import { Rules } from './form_schema.js';
 import { compact, isNumber, Mistake, partAt, pointerTo, read, withField } from './json.js';
 import { Proposal } from './proposal.js';
+import { askText } from './request.js';
 import { askSchema, firstDocuments } from './schema_requests.js';
 
 const FIELDS_MAX = 200;
@@ -43,7 +45,17 @@ export async function formFor(editor, opened) {
   if (text) proposal.add(read(text)); // first, so that the form has its order
   for (const other of others) proposal.add(other);
   const guess = read(proposal.count > 0 ? proposal.json() : 'true');
-  return guess.members?.has('properties') ? new DocumentForm(new Rules(guess, guess), 'sample', editor) : undefined;
+  if (!guess.members?.has('properties')) return undefined;
+  const hasNumericIds = others.length > 0 && others.every((other) => partAt(other, ['id'])?.kind === 'number');
+  return new DocumentForm(new Rules(guess, guess), 'sample', editor, hasNumericIds);
+}
+
+/** Returns the steps to each field of the collection's unique indexes. @param {Editor} editor */
+export async function uniqueFields(editor) {
+  const { text } = await askText('/v1/indexes', { signal: editor.window.closing.signal, isQuiet: true });
+  return /** @type {Index[]} */ (JSON.parse(text))
+    .filter(({ collection, unique }) => unique && collection === editor.collection)
+    .flatMap(({ fields, member }) => (fields ?? [member]).map(stepsOf));
 }
 
 /** Returns what a field's input takes. A string stays a string, even if the field allows numbers too.
@@ -83,7 +95,8 @@ function textInput(text = '') {
 
 export class DocumentForm {
   /** @param {Rules} rules @param {import('./form_schema.js').Origin} origin @param {Editor} editor */
-  constructor(rules, origin, editor) {
+  constructor(rules, origin, editor, hasNumericIds = false) {
+    this.hasNumericIds = hasNumericIds;
     this.origin = origin;
     /** The names of the fields that the table sets. */
     this.timestamps = [...rules.fields()].flatMap(([name, { timestamp }]) =>
@@ -100,10 +113,12 @@ export class DocumentForm {
     this.element = make('section', { class: 'form', tabindex: 0, 'aria-label': 'The document as a form' }, this.fields);
   }
 
-  /** Returns the text of a new document. */
-  template() {
-    if (this.origin === 'sample') return this.rules.blank();
-    return this.withoutTimestamps(withField(this.rules.template() ?? '{}', ['id'], undefined));
+  /** Returns the text of a new document. No unique field begins as "", which only one document can have.
+   * @param {string[][]} unique */
+  template(unique) {
+    let json = this.origin === 'sample' ? this.rules.blank() : (this.rules.template() ?? '{}');
+    for (const steps of unique) if (partAt(read(json), steps)?.text === '') json = withField(json, steps, undefined);
+    return this.withoutTimestamps(withField(json, ['id'], undefined));
   }
 
   /** A new document would keep the time of creation that it brings. @param {string} json */
@@ -156,7 +171,7 @@ export class DocumentForm {
   idRow(whole) {
     const rules = new Rules(this.rules.root, this.rules.properties?.get('id'));
     rules.type ??= 'string';
-    rules.types = [rules.type];
+    rules.types = this.hasNumericIds ? ['string', 'integer'] : [rules.type];
     rules.isNullable = false;
     rules.isRequired = rules.type !== 'string';
     return this.row({ steps: ['id'], rules, value: whole.members?.get('id') });

@@ -4,7 +4,7 @@
 import { curl } from './curl.js';
 import { CurlLine } from './curl_line.js';
 import { Dialog } from './dialog.js';
-import { formFor } from './document_form.js';
+import { formFor, uniqueFields } from './document_form.js';
 import { button, fill, make, refresh } from './dom.js';
 import { conflictsOf, editsOf, withEdits, withLineBreaks } from './edits.js';
 import { onChange } from './feed.js';
@@ -132,11 +132,13 @@ export class Editor {
 
   /** @param {string} [copy] */
   async begin(copy) {
+    this.showCurl();
     this.showRights();
     const loading = this.id === undefined ? Promise.resolve(undefined) : stored(this.collection, this.id);
     const opened = loading.then((found) => found?.text ?? copy, () => undefined);
     // The JSON can be edited without a form.
     const [seen, form] = await Promise.all([loading, formFor(this, opened).catch(() => undefined)]);
+    const unique = form && !seen && !copy ? await uniqueFields(this).catch(() => []) : [];
     this.form = form;
     if (form) this.field.element.before(form.element);
     this.isLoaded = true;
@@ -144,7 +146,7 @@ export class Editor {
     else if (copy) {
       this.showText(form?.withoutTimestamps(copy) ?? copy);
       this.say('This copy is not saved yet, and has no time to live. If you leave out "id", an id is generated.');
-    } else this.showNew();
+    } else this.showNew(unique);
     this.showRights();
     this.showForm();
     if (form && matchMedia('(width < 48rem)').matches) form.element.focus(); // it is above the JSON
@@ -152,8 +154,9 @@ export class Editor {
     this.look();
   }
 
-  showNew() {
-    const template = this.form?.template() ?? '{}';
+  /** @param {string[][]} unique the steps to each field of a unique index */
+  showNew(unique) {
+    const template = this.form?.template(unique) ?? '{}';
     if (template === '{}') this.field.value = NEW;
     else this.opened = this.showText(template);
     // The caret waits in the first empty string, or else before the first field.
@@ -257,7 +260,7 @@ export class Editor {
   }
 
   showCurl() {
-    const json = this.isDirty ? this.json() : undefined;
+    const json = this.isDirty || (this.isLoaded && this.id === undefined) ? this.json() : undefined;
     const request = json === undefined ? undefined : this.saver.request(this.base, json);
     this.curl.show(curl(here().url + (request?.path ?? pathOf(this.collection, this.id)), request));
   }

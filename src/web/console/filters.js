@@ -2,7 +2,7 @@
 // form, which offers the operators and values that fit the chosen field.
 
 import { asAlternative, clausesOf, conditionOf, fitted, pairOf, sentenceOf } from './conditions.js';
-import { operandFor, operatorsFor, takesList, typedCondition } from './conditions.js';
+import { mistakeInTyped, operandFor, operatorsFor, takesList, typedCondition } from './conditions.js';
 import { button, fill, make, renew, set } from './dom.js';
 import { icon, iconButton } from './icons.js';
 import { changed, sorted, valueOf } from './route.js';
@@ -97,7 +97,7 @@ export class Filters {
     const condition = typedCondition(this.search.value, this.fields);
     if (!condition) return;
     event.preventDefault(); // Enter would search for it as a text
-    const mistake = this.mistakeIn(condition);
+    const mistake = mistakeInTyped(condition, this.fields);
     fill(this.offer, mistake);
     if (mistake) return;
     this.search.value = '';
@@ -106,7 +106,10 @@ export class Filters {
 
   /** Says how the search was understood. Words in quotes are no id, so they find the text. @param {Page} [page] */
   showFound(page) {
-    if (!page?.found?.isId) return this.showSearched(page?.searched ?? []);
+    if (!page?.found?.isId) {
+      this.showSearched(page?.searched ?? []);
+      return page && this.warnOfText();
+    }
     const searchText = () => {
       this.search.value = page.found?.search.replace(/[^\s"]+/g, '"$&"') ?? '';
       this.search.focus();
@@ -115,6 +118,16 @@ export class Filters {
     const isLeftOut = page.rows.length === 0 && page.offset === 0;
     const text = isLeftOut ? 'A document has this id, but does not match the filters. ' : 'Found by its id. ';
     return fill(this.found, text, button('Search the text instead', searchText, { class: 'link' }));
+  }
+
+  /** The search box may look like a filter while the rows are those of a search. */
+  warnOfText() {
+    const words = valueOf(this.query, 'q') ?? '';
+    if (!/^[^"=<>~]+[=<>~]/.test(words)) return;
+    const remedy = typedCondition(words, this.fields)
+      ? 'To filter, press Enter in the search box.'
+      : 'A filter needs a known field, one of = != < <= > >= ~, and a value.';
+    this.found.prepend(`This is a search for text. ${remedy} `);
   }
 
   /** @param {string[]} fields of the collection's declared search */

@@ -201,6 +201,20 @@ test('without a schema, New begins with the fields of other documents', { timeou
   assert.equal(await send('GET', 'films/c'), made);
 });
 
+test('New stores no "" in a unique field, and keeps ids numeric', { timeout: LIMIT_MS }, async (t) => {
+  await send('POST', 'crew', { id: 1, name: 'Ada', 'e.mail': 'a@x' });
+  await send('PUT', 'crew/indexes/%2Fe.mail?unique=true');
+  const page = await open(t, `${cluster.leader.url}/#/c/crew`);
+  for (const id of [2, 3]) {
+    await press(page, 'New');
+    await see(page, `--json '{"name":""}'`);
+    await input(page, 'id').fill(`${id}`);
+    await press(page, 'Create');
+    await see(page, `Created ${id}.`);
+    assert.deepEqual(JSON.parse(await send('GET', `crew/${id}`)), { id, name: '' });
+  }
+});
+
 test('in a table, the form shows defaults, and leaves timestamps to the cluster', { timeout: LIMIT_MS }, async (t) => {
   const time = { type: ['string', 'null'], format: 'date-time' };
   const stamps = { made: { ...time, 'x-timestamp': 'created' }, seen: { ...time, 'x-timestamp': 'updated' } };

@@ -98,6 +98,33 @@ test('conditions are typed into the search box, and tabs keep them', OPTIONS, as
   await page.waitForURL(/typed\/4\?price:gte=20&tags:contains=t0$/);
 });
 
+test('a typed condition means what it seems to, or the bar says why not', OPTIONS, async (t) => {
+  await fillWith(cluster.leader, 'slips', 3, (id) => ({ id, s: `s${id}`, ok: true, 'a.b': 0, a: { b: id } }));
+  const page = await visit(t, '/c/slips');
+  const enter = (text) => type(page, SEARCH, text).then(() => page.keyboard.press('Enter'));
+  await shows(page, ['1', '2', '3']);
+  const mistakes = {
+    's != s1 and id > 2': 'Enter one condition at a time.',
+    "s != 's1'": 'Put a text between two double quotes',
+    'ok != True': 'Write true or false.',
+    'a.b != $1': '$1 is not a number.',
+  };
+  for (const [text, message] of Object.entries(mistakes)) {
+    await enter(text);
+    await see(page, message);
+    assert.match(page.url(), /slips$/);
+  }
+  await enter('unknown > 1');
+  await see(page, 'A filter needs a known field');
+  await type(page, SEARCH, 'a.b > 1');
+  await page.keyboard.press('Tab');
+  await see(page, 'This is a search for text. To filter, press Enter');
+  await label(page, SEARCH).press('Enter');
+  await shows(page, ['2', '3']);
+  await enter('S != "s2"');
+  await shows(page, ['3']);
+});
+
 test('the menu and the health open and close by the keyboard', OPTIONS, async (t) => {
   await boats('menu');
   const page = await visit(t, '/c/menu');
