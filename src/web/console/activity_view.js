@@ -15,7 +15,10 @@ const EVERY_MS = 2000;
 const FIRST_ROWS = 8;
 
 /** @param {number} us */
-const duration = (us) => (us < 1e6 ? `${(us / 1e3).toFixed(1)}\u00a0ms` : `${(us / 1e6).toFixed(1)}\u00a0s`);
+function duration(us) {
+  if (us < 100) return '<\u00a00.1\u00a0ms';
+  return us < 1e6 ? `${(us / 1e3).toFixed(1)}\u00a0ms` : `${(us / 1e6).toFixed(1)}\u00a0s`;
+}
 
 /** @param {string} collection */
 const collectionLink = (collection) => make('a', { href: hashOf({ collection, query: [] }) }, collection);
@@ -25,14 +28,15 @@ const indexText = (name) => (name === '*' ? 'of words' : `on ${name}`);
 
 /** @param {RequestShape} shape @param {Child} [advice] */
 function requestPart({ token, method, route, collection, query }, advice) {
-  if (token === null) return make('div', {}, 'Rare shapes, for which the table has no space');
+  if (token === null) return make('div', {}, 'Other requests, too rare to be listed');
   const path = route?.replace('{collection}', collection ?? '{collection}');
   const place = collection && path === route && `, on ${collection}`;
+  const purpose = route?.startsWith('/page/') && ", for the console's own files";
   return make(
     'div',
     {},
     make('code', {}, path ? `${method} ${path}` : 'No route', query && make('span', {}, ` ${query}`)),
-    make('small', {}, token === 'anyone' ? 'without a token' : `token ${token}`, place || null),
+    make('small', {}, token === 'anyone' ? 'without a token' : `token ${token}`, place || null, purpose),
     advice,
   );
 }
@@ -62,6 +66,7 @@ function shapeEntry(shape, allWork) {
   const { calls, examined, returned, errors, conflicts } = shape;
   const percent = `${Math.round((100 * shape.work) / allWork)}%`;
   const mean = (/** @type {number} */ us) => duration(us / Math.max(1, calls));
+  const failed = errors > 0 && make('span', { class: 'attention' }, `, ${counted(errors, 'error')}`);
   const waited = shape.waited_us > 0 && `, waited ${mean(shape.waited_us)}`;
   return make(
     'li',
@@ -71,9 +76,7 @@ function shapeEntry(shape, allWork) {
     make(
       'div',
       { class: 'figures' },
-      counted(calls, 'call'),
-      errors > 0 && make('span', { class: 'attention' }, `, ${counted(errors, 'error')}`),
-      conflicts > 0 && `, ${counted(conflicts, 'conflict')}`,
+      make('p', {}, counted(calls, 'call'), failed, conflicts > 0 && `, ${counted(conflicts, 'conflict')}`),
       make('small', {}, `mean ${mean(shape.time_us)}`, waited, `, slowest ${duration(shape.slowest_us)}`),
       examined > 0 && make('small', {}, `${written(examined)} examined, ${written(returned)} returned`),
     ),
@@ -91,8 +94,8 @@ const collectionEntries = ({ collections, indexes }) =>
   collections.map(({ name, documents, bytes }) => {
     const indexBytes = indexes.reduce((sum, index) => sum + (index.collection === name ? index.memory_bytes : 0), 0);
     const details = [counted(documents, 'document'), indexBytes > 0 && `; indexes take ${sizeOf(indexBytes)}`];
-    const about = make('div', {}, collectionLink(name), make('small', {}, ...details));
-    return make('li', {}, make('b', {}, sizeOf(bytes)), about);
+    const figures = make('small', { class: 'figures' }, ...details);
+    return make('li', {}, make('b', {}, sizeOf(bytes)), make('div', {}, collectionLink(name)), figures);
   });
 
 /** A node that has not answered may be the only one that uses an index. @param {Activity} activity */

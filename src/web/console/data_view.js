@@ -7,7 +7,14 @@ import { may, onRights } from './rights.js';
 import { hashOf } from './route.js';
 import { counted } from './written.js';
 
-const FIRST_STEPS = 'Name your first collection above. Then add a document to it, or import a JSON or CSV file.';
+const firstSteps = () =>
+  make(
+    'div',
+    { class: 'empty first-steps' },
+    icon('data'),
+    make('h2', {}, 'Name your first collection'),
+    make('p', {}, 'Then add a document to it, or import a JSON or CSV file.'),
+  );
 
 /** @param {Collection} collection */
 function card({ name, count }) {
@@ -26,9 +33,13 @@ export class DataOverview {
     this.cards = make('ul', { class: 'cards' });
     this.message = make('p', { class: 'empty', role: 'status' });
     this.more = button('Show more', showMore);
-    const actions = make('div', { class: 'actions' }, this.search, newCollectionForm(signal));
-    const head = make('header', {}, make('h1', {}, 'Data'), this.total, actions);
-    this.element = make('section', { class: 'view overview' }, head, this.cards, this.message, this.more);
+    this.form = newCollectionForm(signal);
+    this.form.querySelector('button')?.classList.add('main');
+    this.firstSteps = firstSteps();
+    this.actions = make('div', { class: 'actions' }, this.search);
+    const head = make('header', {}, make('h1', {}, 'Data'), this.total, this.actions);
+    const parts = [head, this.firstSteps, this.cards, this.message, this.more];
+    this.element = make('section', { class: 'view overview' }, ...parts);
     onCounts(() => this.show(), signal);
     onRights(() => this.show(), signal);
     this.show();
@@ -49,9 +60,13 @@ export class DataOverview {
     this.total.hidden = this.search.hidden = all.length === 0;
     this.more.hidden = !hasMore;
     refresh(this.cards, ...shown.map(card));
-    if (!known || shown.length > 0) say(this.message, refusal);
+    const isFirst = known?.length === 0 && may('write');
+    const place = isFirst ? this.firstSteps : this.actions;
+    this.firstSteps.hidden = !isFirst;
+    if (this.form.parentNode !== place) place.append(this.form); // moving it takes its focus
+    if (!known || isFirst || shown.length > 0) say(this.message, refusal);
     else if (all.length > 0)
       say(this.message, `No name${hasMore ? ` of the first ${collections}` : ''} contains this text.`);
-    else say(this.message, may('write') ? FIRST_STEPS : 'There are no collections that you may read.');
+    else say(this.message, 'There are no collections that you may read.');
   }
 }

@@ -139,7 +139,7 @@ export class ElectionView {
       isLong && button(offer, () => this.toggleFailedTerms(), { class: 'link', 'data-key': 'failed terms' }),
       diagram(episode, isLong && !this.showsFailedTerms ? lastTerm : rows, this.opened),
       serving.length > 0 && make('p', { class: 'election-result' }, servingText(followers, this.logs.followerWrites)),
-      make('small', {}, 'Causes stand above their effects. Open a row for its log lines.', missingText(episode, rows)),
+      make('small', {}, 'Read from top to bottom. Open a step to see its log lines.', missingText(episode, rows)),
     );
   }
 

@@ -28,7 +28,7 @@ const details = ({ health, members, leader, answers }, onLeave) => [
   make('p', {}, ...sentence(health)),
   make('ul', { class: 'notes' }, ...noteItems(health)),
   make('ul', { class: 'members' }, ...members.map((member) => nodeItem(member, leader))),
-  make('small', {}, answers && members.length > 1 && `The console is connected to ${here().name}. `, accessText()),
+  make('small', {}, answers && members.length > 1 && `The console is connected to node ${here().name}. `, accessText()),
   make('a', { href: '#/', onclick: onLeave }, 'Show the nodes and elections'),
 ];
 

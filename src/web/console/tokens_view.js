@@ -28,7 +28,7 @@ function entry(grant) {
   const renewal = make(
     'div',
     { class: 'renewal warning' },
-    make('small', { class: 'attention' }, 'being renewed: the old and the new token are both valid'),
+    make('p', {}, 'This token is being renewed: the old and the new token are both valid.'),
     action('Finish', name, () => openRenewalEnd(name, 'former'), `Finish the renewal of ${name}`),
     action('Cancel', name, () => openRenewalEnd(name, 'latter'), `Cancel the renewal of ${name}`),
   );
@@ -41,14 +41,10 @@ function entry(grant) {
     'li',
     {},
     make('div', {}, make('code', {}, name), make('small', {}, isSignedInAs(name) && 'signed in here')),
-    make(
-      'div',
-      {},
-      `may ${rightsText(grant)}`,
-      make('small', {}, `made ${made.slice(0, 10)}, `, make('span', { class: isSoon && 'attention' }, end)),
-      tokens === 2 && renewal,
-    ),
+    make('div', {}, `may ${rightsText(grant)}`),
+    make('div', {}, make('span', { class: isSoon && 'attention' }, end), make('small', {}, `made ${made.slice(0, 10)}`)),
     make('div', { class: 'actions' }, ...actions),
+    tokens === 2 && renewal,
   );
 }
 

@@ -33,6 +33,8 @@ const REPLY_SCHEMA = {
   required: ['ticket_id', 'text'],
 };
 
+const toEnd = (element) => element.scrollTo(0, element.scrollHeight);
+
 /** By name: the view's address behind #, and what is done there before the picture is taken. */
 const VIEWS = {
   cluster: ['/', (page) => page.getByTitle('Step 8').waitFor()],
@@ -113,6 +115,7 @@ const VIEWS = {
     },
   ],
   activity: ['/activity', (page) => see(page, 'Sizes of the collections')],
+  sizes: ['/activity', (page) => see(page, 'Sizes of the collections').then(() => page.locator('html').evaluate(toEnd))],
   tokens: ['/tokens', (page) => see(page, 'being renewed')],
   'new-token': ['/tokens', (page) => press(page, 'New token').then(() => type(page, 'Name', 'reports'))],
   closing: [
