@@ -115,7 +115,7 @@ const VIEWS = {
     },
   ],
   activity: ['/activity', (page) => see(page, 'Sizes of the collections')],
-  sizes: ['/activity', (page) => see(page, 'Sizes of the collections').then(() => page.locator('html').evaluate(toEnd))],
+  sizes: ['/activity', (page) => see(page, 'Sizes of the').then(() => page.locator('html').evaluate(toEnd))],
   tokens: ['/tokens', (page) => see(page, 'being renewed')],
   'new-token': ['/tokens', (page) => press(page, 'New token').then(() => type(page, 'Name', 'reports'))],
   closing: [
