@@ -1,4 +1,4 @@
-// A dialog that does one thing: some fields, a line for its state, one button, and the same request for curl.
+// A dialog that does one thing: some fields, a line for its state, its buttons, and the same request for curl.
 
 import { CurlLine } from './curl_line.js';
 import { Dialog } from './dialog.js';
@@ -9,12 +9,14 @@ import { leaderLink, messageOf } from './request.js';
 export class ActionDialog extends Dialog {
   /** `line` is called again after each input. `act` closes the dialog when it has succeeded; what it throws is shown.
    * @param {string} title @param {string} verb on the button
-   * @param {{line: () => string, act: (dialog: ActionDialog) => Promise<unknown>, isDanger?: boolean}} action */
+   * @param {{line: () => string, act: (dialog: ActionDialog) => Promise<unknown>, isDanger?: boolean,
+   *   cancelText?: string}} action */
   constructor(title, verb, action) {
     super(title, 'transfer');
     this.action = action;
     this.state = make('div', { class: 'state', role: 'status' });
     this.button = make('button', { class: action.isDanger ? 'danger' : 'main' }, verb);
+    this.cancel = this.cancelButton(action.cancelText);
     this.curl = new CurlLine();
     this.isBusy = false;
   }
@@ -26,7 +28,7 @@ export class ActionDialog extends Dialog {
       event.preventDefault();
       this.submit();
     };
-    const footer = make('footer', { class: 'actions' }, this.button);
+    const footer = make('footer', { class: 'actions' }, this.button, this.cancel);
     const form = make('form', { onsubmit, oninput: showLine }, ...children, this.state, footer);
     showLine();
     super.open(form, this.curl.element);
@@ -46,6 +48,7 @@ export class ActionDialog extends Dialog {
     if (this.isBusy) return;
     this.isBusy = true;
     set(this.button, { 'aria-disabled': true }); // a disabled button would lose the focus
+    this.cancel.disabled = true; // it could not take the request back
     this.say();
     try {
       await act(this);
@@ -55,7 +58,7 @@ export class ActionDialog extends Dialog {
       this.say(messageOf(error), leaderLink(error));
       this.state.classList.add('wrong');
     }
-    this.isBusy = false;
+    this.isBusy = this.cancel.disabled = false;
     set(this.button, { 'aria-disabled': undefined });
   }
 }

@@ -53,13 +53,14 @@ export class ChangeDialog {
     this.transactions = undefined;
     this.hasRecounted = this.hasBegun = this.isInterrupted = this.isBusy = this.shallStop = false;
 
-    this.window = new Dialog(`${this.verb} in ${this.collection}`, 'change');
+    this.window = new Dialog(`${this.verb} documents in ${this.collection}`, 'change');
     this.window.mayLeave = () => !this.isBusy;
     this.window.hasUnsaved = () => this.isBusy;
     this.scope = make('p', { role: 'status' });
     this.state = make('p', { class: 'about', role: 'status' });
     this.submit = make('button', { class: this.form ? 'main' : 'danger' });
     this.stop = button('Stop', () => (this.shallStop = true), { hidden: true });
+    this.cancel = this.window.cancelButton();
     this.line = new CurlLine();
     const clauses = clausesOf(target.filters ?? []).map((clause) => clause.map((pair) => sentenceOf(pair, fields)));
     const chips = clauses.map((clause) => make('li', {}, make('span', {}, clause.join(' or '))));
@@ -67,7 +68,7 @@ export class ChangeDialog {
       event.preventDefault();
       this.act(() => this.confirm());
     };
-    const footer = make('footer', { class: 'actions' }, this.submit, this.stop);
+    const footer = make('footer', { class: 'actions' }, this.submit, this.stop, this.cancel);
     this.window.open(
       this.scope,
       chips.length > 0 && make('ul', { class: 'chips', 'aria-label': 'The filters' }, ...chips),
@@ -119,6 +120,7 @@ export class ChangeDialog {
     else fill(this.scope, number, n === 1 ? ' matches:' : ' match:');
     say(this.submit, this.isInterrupted ? 'Continue' : `${this.verb} ${n === undefined ? 'documents' : documents(n)}`);
     set(this.submit, { 'aria-disabled': this.isBusy || !n }); // a disabled button would lose the focus
+    this.cancel.hidden = this.isBusy || this.isInterrupted; // it would take no write back
     if (this.form) this.form.element.disabled = this.isInterrupted;
     let line = '';
     try {

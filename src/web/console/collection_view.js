@@ -10,7 +10,7 @@ import { listOf, TTL } from './columns.js';
 import { conditionOf, fitted, pairOf } from './conditions.js';
 import { button, fill, make, say, set } from './dom.js';
 import { follow, publish } from './feed.js';
-import { Fields } from './fields.js';
+import { Fields, itemsOf, unquoted } from './fields.js';
 import { Filters } from './filters.js';
 import { iconButton } from './icons.js';
 import { askRows, changedRow, count, filterFor, firstForFilter, load, ROWS, withFound } from './list.js';
@@ -174,8 +174,7 @@ export class CollectionView {
     this.tabs.show(route.query);
     this.showTotal();
     this.filters.show(route.query);
-    const isCaseless = Boolean(valueOf(route.query, 'collation'));
-    set(this.caseless, { hidden: !valueOf(route.query, 'sort'), 'aria-pressed': String(isCaseless) });
+    this.showTools();
     if (wasPaused) this.summary.refresh();
     if (isPaused(route)) this.loading.abort();
     else if (wasPaused || !this.page || rowsKey(route.query) !== rowsKey(before)) this.reload();
@@ -249,6 +248,7 @@ export class CollectionView {
     this.fields.learn(page.rows);
     this.filters.show(query);
     this.filters.showFound(page);
+    this.showTools();
     this.showTable(page);
     this.advice.showOrder(page);
     if (page.rows.length > 0) this.say('');
@@ -266,6 +266,17 @@ export class CollectionView {
     this.summary.show(query, this.conditions);
     if (this.page) for (const links of this.pages) showPages(links, this.page, this.route);
     this.acts.showCurl();
+  }
+
+  /** Hides the tools that would do nothing. One that is switched on stays, so that it can be switched off. */
+  showTools() {
+    const { page, route: { query } } = this;
+    const paths = itemsOf(valueOf(query, 'sort')?.replace(/(^|,)-/g, '$1') ?? '').map(unquoted);
+    const sortsText = paths.some((path) => this.fields.has(path, 'string') || !this.fields.known.get(path)?.kinds.size);
+    const isCaseless = paths.length > 0 && Boolean(valueOf(query, 'collation'));
+    set(this.caseless, { hidden: !sortsText && !isCaseless, 'aria-pressed': String(isCaseless) });
+    const isEmpty = this.shown === rowsKey(query) && page?.rows.length === 0 && page.offset === 0;
+    this.filters.element.hidden = isEmpty && this.conditions.length === 0 && valueOf(query, 'group') === undefined;
   }
 
   showTotal() {

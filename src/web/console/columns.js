@@ -10,6 +10,7 @@ const LEVELS_MAX = 3; // of a nested field that is a column by default
 const TEXT_MAX = 160; // characters of a value; no screen shows more of it in a line
 const UNCUT_MAX = 30; // a longer text may not fit its cell, so it is a tooltip too
 const PARTS_MAX = 50; // of an array or object in a cell; they fill TEXT_MAX
+const TIME = /^(\d{4}-\d\d-\d\d)T(\d\d:\d\d(?::\d\d)?)([\d.:Z+-]*)$/;
 
 /** The column of the time to live. pathTo() writes no field like this. */
 export const TTL = '@ttl';
@@ -94,18 +95,25 @@ function partOf(value) {
 /** Returns a value for a cell: "bug, vip", "city: Kiel, zip: 24103" or "3 items". @param {Value} value */
 function outlineOf(value) {
   const { items, members } = value;
-  if (items?.some((item) => item.members || item.items)) return partOf(value);
+  if (items?.length === 0 || items?.some((item) => item.members || item.items)) return partOf(value);
   const fields = [...(members ?? [])].slice(0, PARTS_MAX).map(([name, part]) => `${name}: ${partOf(part)}`);
   const parts = items?.slice(0, PARTS_MAX).map(partOf) ?? fields;
   return parts.length > 0 ? cut(parts.join(', ')) : textOf(value);
+}
+
+/** Sets the date and the time of day of a timestamp apart. Its text stays exact, for copying. @param {string} text */
+function styled(text) {
+  const [, date, time, end] = TIME.exec(text) ?? [];
+  if (!date) return [text];
+  return [date, make('span', { class: 'time-mark' }, 'T'), time, make('span', { class: 'time-end' }, end)];
 }
 
 /** @param {Value | undefined} value */
 export function cell(value) {
   if (!value) return make('td', { class: 'missing' });
   const text = outlineOf(value);
-  const kind = value.text === '' || value.source === 'null' ? 'blank' : value.kind;
-  return make('td', { class: kind, title: text.length > UNCUT_MAX && text }, make('span', {}, text));
+  const kind = value.text === '' || value.source === 'null' || value.items?.length === 0 ? 'blank' : value.kind;
+  return make('td', { class: kind, title: text.length > UNCUT_MAX && text }, make('span', {}, ...styled(text)));
 }
 
 /** @param {Row} row */

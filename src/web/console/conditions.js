@@ -49,15 +49,23 @@ export function typedCondition(text, fields) {
   return path ? { path, operator: SIGNS[sign], value, isAlternative: false } : undefined;
 }
 
-/** A node compares with any value as a text, so with != each of these mistakes would match all documents.
+const AS_TEXT = 'If you mean this text, put it in double quotes.';
+const QUOTED = /^"([^"\\]|\\.)*"$/;
+
+/** A node compares with any value as a text, so with "is not" each of these mistakes would match all documents.
+ * @param {string} value @param {string} path @param {import('./fields.js').Fields} fields */
+export function mistakeInValue(value, path, fields) {
+  if (QUOTED.test(value) || looksLikeJson(value)) return undefined;
+  if (/^("|['‘“„].*['’”“]$)/.test(value)) return 'Put a text between two double quotes ("), or use no quotes.';
+  if (fields.hasOnly(path, 'number')) return `${value} is not a number. Write it like 1234.50. ${AS_TEXT}`;
+  return fields.hasOnly(path, 'boolean') ? `Write true or false. ${AS_TEXT}` : undefined;
+}
+
+/** In the search box, a second condition would become a part of the value.
  * @param {Condition} condition @param {import('./fields.js').Fields} fields */
 export function mistakeInTyped({ path, value }, fields) {
-  const asText = 'If you mean this text, put it in double quotes.';
-  if (/^"([^"\\]|\\.)*"$/.test(value) || looksLikeJson(value)) return undefined;
-  if (/(\s(and|or)\s|[&|,;]).*[=<>~]/i.test(value)) return `Enter one condition at a time. ${asText}`;
-  if (/^("|['‘“„].*['’”“]$)/.test(value)) return 'Put a text between two double quotes ("), or use no quotes.';
-  if (fields.hasOnly(path, 'number')) return `${value} is not a number. Write it like 1234.50. ${asText}`;
-  return fields.hasOnly(path, 'boolean') ? `Write true or false. ${asText}` : undefined;
+  const hasSecond = !QUOTED.test(value) && /(\s(and|or)\s|[&|,;]).*[=<>~]/i.test(value);
+  return hasSecond ? `Enter one condition at a time. ${AS_TEXT}` : mistakeInValue(value, path, fields);
 }
 
 /** Returns the operators that fit a field, with their words. An unknown field gets those of strings.

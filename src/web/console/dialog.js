@@ -35,7 +35,7 @@ export class Dialog {
     this.element = make('dialog', { class: kind, 'aria-labelledby': id }, head);
     /** Aborts when the window is closed. */
     this.closing = new AbortController();
-    /** Whether it may be closed by Escape or the cross; who has something to lose asks first. */
+    /** Whether it may be closed by Escape, Cancel or the cross; who has something to lose asks first. */
     this.mayLeave = () => true;
     /** Whether leaving or reloading the page would lose something. The browser then asks first. */
     this.hasUnsaved = () => false;
@@ -66,6 +66,10 @@ export class Dialog {
     fill(status, 'You have changes that are not saved. ', discard);
     discard.focus();
     return false;
+  }
+
+  cancelButton(text = 'Cancel') {
+    return button(text, () => this.leave());
   }
 
   leave() {

@@ -82,7 +82,7 @@ function emptyOf({ isNullable, isRequired, mayBeEmpty }) {
 }
 
 /** @param {string} end what follows the seconds of a time */
-const zoneOf = (end) => TIME_END.exec(end)?.[1]?.replace(/^Z?/, 'UTC') ?? 'No time zone';
+const zoneOf = (end) => TIME_END.exec(end)?.[1]?.replace(/^Z?/, 'The time is in UTC') ?? 'No time zone';
 
 /** An <input> would drop line breaks. But in a text of one line, Enter is a habit, so a new line needs Shift. */
 function textInput(text = '') {

@@ -58,7 +58,7 @@ export class Editor {
     this.onDuplicate = () => {};
     this.linking = new AbortController();
     this.saver = new Saver(collection, id);
-    this.window = new Dialog(id ?? 'New document', 'editor');
+    this.window = new Dialog(id === undefined ? `New document in ${collection}` : `${collection} / ${id}`, 'editor');
     this.window.mayLeave = () => this.mayLeave();
     this.window.hasUnsaved = () => this.isDirty;
     this.field = new JsonField('The document as JSON', () => this.look());
@@ -77,7 +77,8 @@ export class Editor {
       class: 'danger',
     });
     const duplicate = id !== undefined && button('Duplicate', () => this.act(async () => this.duplicate()));
-    this.actions = make('footer', { class: 'actions' }, this.save, duplicate, this.remove);
+    const cancel = this.window.cancelButton();
+    this.actions = make('footer', { class: 'actions' }, this.save, cancel, duplicate, this.remove);
     this.isLoaded = false;
     this.window.open(
       this.about,

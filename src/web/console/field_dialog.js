@@ -108,6 +108,7 @@ export class FieldDialog {
       event.preventDefault();
       this.submit();
     };
+    const proceed = make('button', { class: 'main' }, 'Continue');
     const form = make('form', { onsubmit, oninput: () => this.show() },
       !field && labelled('Name', this.name),
       !field && this.known.parents.length > 1 && labelled('Inside', this.place),
@@ -116,7 +117,7 @@ export class FieldDialog {
       labelled('Description', this.description),
       this.effect,
       this.error,
-      make('footer', { class: 'actions' }, make('button', { class: 'main' }, 'Continue'), remove));
+      make('footer', { class: 'actions' }, proceed, this.window.cancelButton(), remove));
     this.show();
     this.window.open(form);
     (field ? this.type : this.name).focus();

@@ -2,8 +2,9 @@
 // form, which offers the operators and values that fit the chosen field.
 
 import { asAlternative, clausesOf, conditionOf, fitted, pairOf, sentenceOf } from './conditions.js';
-import { mistakeInTyped, operandFor, operatorsFor, takesList, typedCondition } from './conditions.js';
+import { mistakeInTyped, mistakeInValue, operandFor, operatorsFor, takesList, typedCondition } from './conditions.js';
 import { button, fill, make, renew, set } from './dom.js';
+import { itemsOf } from './fields.js';
 import { icon, iconButton } from './icons.js';
 import { changed, sorted, valueOf } from './route.js';
 
@@ -167,10 +168,10 @@ export class Filters {
     suggest(this.values, operator === 'prefix' ? [] : (this.typedField?.values ?? []));
   }
 
-  /** @param {Condition} condition */
-  mistakeIn({ path, operator, value }) {
-    const hasComma = this.fields.hasOnly(path, 'number') && !takesList(operator) && /^-?[\d.]+,[\d.,]+$/.test(value);
-    return hasComma && `${value} is not a number. Write it like 1234.50.`;
+  /** Checks the value as the user wrote it, since operandFor() may add quotes. @param {Condition} condition */
+  mistakeInForm({ path, operator }) {
+    const values = takesList(operator) ? itemsOf(this.value.value) : [this.value.value.trim()];
+    return values.map((value) => mistakeInValue(value, path, this.fields)).find(Boolean);
   }
 
   addFromForm() {
@@ -184,9 +185,9 @@ export class Filters {
       return;
     }
     const condition = { path, operator, value, isAlternative: this.joint.value === 'or' && this.conditions.length > 0 };
-    const mistake = this.mistakeIn(condition);
+    const mistake = !fixed && this.mistakeInForm(condition);
     if (mistake) {
-      fill(this.found, mistake);
+      fill(this.found, make('span', { class: 'wrong' }, mistake));
       return;
     }
     this.value.value = '';

@@ -110,6 +110,13 @@ function partialView({ leader, members, self }, notes) {
   return { verdict: 'partial view', summary, notes: [advice, ...notes] };
 }
 
+/** Rewords a node's "size 3, 3 voters; 1 may fail". The size matters only if it is not the number of voters.
+ * @param {string} summary */
+const explained = (summary) =>
+  summary
+    .replace(/^size (\d+), ((\d+) voters?)/, (_, size, voters, n) => (n === size ? voters : `${voters} (${size} intended)`))
+    .replace(/; [1-9]\d*( of the others)? may fail$/, '$& without stopping writes');
+
 /**
  * @param {any} best the response body of the best informed node; undefined if no node answers
  * @param {Map<string, Answer>} answers the responses of all nodes that answered, by node id
@@ -132,7 +139,7 @@ export function mergeHealth(best, answers) {
   if (isWell && view.members.length === 1)
     return { verdict: 'healthy', summary: `one node, ${view.members[0].name}, takes reads and writes`, notes };
   const leads = leader && `, the leader is ${leader.name}${answers.has(leader.id) ? '' : ' but cannot be reached from here'}`;
-  let voters = healthOf(view).summary.replace(/^size/, 'intended size');
+  let voters = explained(healthOf(view).summary);
   if (findings.some(({ peer_id }) => peer_id)) voters = voters.replace(/;[^;]*$/, '; links between them are broken');
   return {
     verdict: isWell ? 'healthy' : 'attention',

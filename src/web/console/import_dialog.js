@@ -16,6 +16,7 @@ import { save } from './transfer.js';
 import { written } from './written.js';
 
 const TYPING_MS = 400;
+const EXAMPLE = 'For example:\nname,price\nOar,12.50';
 /** @type {Record<Existing, string>} */
 const EXISTING = {
   fail: 'Reject the new document',
@@ -37,7 +38,7 @@ export class ImportDialog {
     });
     this.text = make('textarea', {
       ...{ rows: 3, spellcheck: 'false', 'aria-label': 'Documents' },
-      placeholder: 'name;price\nOar;12,50',
+      placeholder: EXAMPLE,
       oninput: () => this.type(),
     });
     const ways = Object.entries(EXISTING).map(([value, text]) => make('option', { value }, text));
@@ -46,7 +47,7 @@ export class ImportDialog {
     this.bar = make('progress', { 'aria-label': 'Progress', max: 1, hidden: true });
     this.faults = make('ul', { class: 'faults', tabindex: 0, 'aria-label': 'Rejected documents', hidden: true });
     this.start = button('Import', () => this.run(), { class: 'main', disabled: true });
-    this.cancel = button('Cancel', () => this.running?.abort(), { hidden: true });
+    this.cancel = button('Cancel', () => (this.running ? this.running.abort() : this.window.leave()));
     this.download = button('Download rejected documents', () => this.saveRefused(), { hidden: true });
     this.line = new CurlLine();
     this.name = ''; // of the file
@@ -106,6 +107,7 @@ export class ImportDialog {
   take(file) {
     if (this.running) return;
     this.name = file?.name ?? '';
+    this.text.placeholder = file ? '' : EXAMPLE; // it could be taken for the file's content
     this.faults.hidden = this.download.hidden = true;
     fill(this.state);
     this.reading.take(file);

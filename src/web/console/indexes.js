@@ -155,7 +155,7 @@ export class IndexesTab {
 function openRemoval({ collection, member, unique }) {
   const path = indexPath(collection, member);
   const effect = unique ? ' Documents may have duplicate values from then on.' : '';
-  new ActionDialog('Remove an index', 'Remove it', {
+  new ActionDialog('Remove an index', 'Remove index', {
     isDanger: true,
     line: () => curl(here().url + path, { method: 'DELETE' }),
     act: async (dialog) => {
@@ -256,5 +256,5 @@ export function openNewIndex(collection, name = '', onMade, needsCaselessOrder =
     }
   };
   const line = () => curl(here().url + path(), { method: 'PUT' });
-  new ActionDialog(`New index of ${collection}`, 'Make it', { line, act }).open(fields.element, kind.element);
+  new ActionDialog(`New index of ${collection}`, 'Make index', { line, act }).open(fields.element, kind.element);
 }

@@ -1,6 +1,6 @@
 // The Schema tab of a collection. The JSON is the draft: a proposal and the form for a field only change that text. A
-// draft is declared only after a dry run has shown how the documents fit it. The heading always shows what the cluster
-// has stored, so a filling that was interrupted stays visible until somebody finishes it.
+// draft is declared only after a dry run has shown how the documents fit it. The heading shows any schema that is
+// stored, so a filling that was interrupted stays visible until somebody finishes it.
 
 import { ActionDialog, radios } from './action_dialog.js';
 import { countOf } from './collections.js';
@@ -38,6 +38,7 @@ const HEADINGS = {
   strict: ['Strict schema', 'Every write and every query must fit this strict JSON Schema.'],
   plain: ['Plain schema', 'Every write must fit this JSON Schema.'],
   none: ['No schema', 'This collection has no schema. It takes any document.'],
+  draft: ['Draft schema', 'Until you declare it, this collection takes any document.'],
 };
 
 /** By collection. A draft outlasts its tab, so that the user can look at the documents in between.
@@ -337,7 +338,7 @@ export class SchemaTab {
 
   /** @param {Declared} declared */
   showHeading({ kind, filling }) {
-    let [title, about] = HEADINGS[kind ?? 'none'];
+    let [title, about] = HEADINGS[kind ?? (this.hasText ? 'draft' : 'none')];
     if (filling) {
       title = 'Unfinished table';
       about = `Its filling was interrupted, or is still running. Until it ends, queries on ${filledFields(filling)} are refused.`;
@@ -497,7 +498,7 @@ export class SchemaTab {
 
   openRemoval() {
     if (this.isWriting) return;
-    new ActionDialog('Remove the schema', 'Remove it', {
+    new ActionDialog('Remove the schema', 'Remove schema', {
       isDanger: true,
       line: () => curl(here().url + this.path, { method: 'DELETE' }),
       act: async (dialog) => {

@@ -13,7 +13,7 @@ import { counted, written } from './written.js';
 export const CHECK = { verb: 'Check the documents', query: 'dry_run=true' };
 export const FILL = { verb: 'Declare and fill', query: 'existing=fill' };
 export const KEEP = { verb: 'Declare it anyway', query: 'existing=keep' };
-const DECLARE = { verb: 'Declare it', query: '' };
+const DECLARE = { verb: 'Declare schema', query: '' };
 
 /** @param {string[]} pointers of the fields that a filling changes */
 export const filledFields = (pointers) =>

@@ -55,14 +55,14 @@ export function openSearchDeclaration(collection, search) {
   const path = searchPath(collection);
   const fields = weightInputs(collection, Object.entries(search?.fields ?? {}));
   const value = search?.language === 'none' ? '' : search?.language;
-  const language = make('input', { ...VERBATIM, value, placeholder: 'none, or such as english' });
+  const language = make('input', { ...VERBATIM, value, placeholder: 'Optional, such as english' });
   const json = () =>
     JSON.stringify({
       fields: Object.fromEntries(fields.value()),
       language: language.value.trim().toLowerCase() || 'none',
     });
   const effect = 'New weights apply at once. With other fields or another language, searches wait for a new index.';
-  new ActionDialog(`Ranked search of ${collection}`, search ? 'Change it' : 'Make it', {
+  new ActionDialog(`Ranked search of ${collection}`, search ? 'Change search' : 'Make search', {
     line: () => curl(here().url + path, { method: 'PUT', json: json() }),
     act: async (dialog) => {
       const repeated = fields.value().find(([name], n, all) => all.findIndex(([other]) => other === name) < n);
@@ -77,7 +77,7 @@ export function openSearchDeclaration(collection, search) {
 /** @param {string} collection */
 export function openSearchRemoval(collection) {
   const path = searchPath(collection);
-  new ActionDialog('Remove the ranked search', 'Remove it', {
+  new ActionDialog('Remove the ranked search', 'Remove search', {
     isDanger: true,
     line: () => curl(here().url + path, { method: 'DELETE' }),
     act: async (dialog) => {

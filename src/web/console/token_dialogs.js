@@ -62,7 +62,7 @@ function rightsFields(grant) {
     ['write', 'write', 'also change documents and indexes'],
     ['manage', 'manage', 'also tokens and members'],
   ];
-  const right = radios('May', choices.slice(grant ? 0 : 1), grant?.may ?? 'read');
+  const right = radios('Rights', choices.slice(grant ? 0 : 1), grant?.may ?? 'read');
   const names = make('input', { ...VERBATIM, placeholder: 'all', value: grant?.collections?.join(', ') });
   const limit = make('label', {}, 'Only in these collections', names, make('small', {}, 'Such as: items, carts-*'));
   const showLimit = () => (limit.hidden = !['read', 'write'].includes(right.value()));
@@ -206,6 +206,7 @@ export function openRenewalEnd(name, which) {
   const own = isSignedInAs(name) && ownRenewal?.made === grantOf(name)?.made ? ownRenewal : undefined;
   const request = tokenRequest('DELETE', [name, which]);
   new ActionDialog(`${verb} the renewal of ${name}`, `Revoke the ${age} token`, {
+    cancelText: 'Keep both tokens', // "Cancel" could mean the renewal
     isDanger: true,
     line: () => lineOf(request),
     act: async (dialog) => {
@@ -225,7 +226,7 @@ export function openRenewalEnd(name, which) {
 export function openRemoval({ name }) {
   const request = tokenRequest('DELETE', [name]);
   const isOwn = isSignedInAs(name);
-  new ActionDialog(`Remove ${name}`, isOwn ? 'Remove it and sign out' : 'Remove it', {
+  new ActionDialog(`Remove ${name}`, isOwn ? 'Remove token and sign out' : 'Remove token', {
     isDanger: true,
     line: () => lineOf(request),
     act: async (dialog) => {

@@ -64,7 +64,7 @@ export function openExport(collection, { filters, order, fields, areChosen }) {
     }
   };
   const starts = [
-    button('Download', () => download(wholePath, NDJSON, `${collection}.ndjson`), { class: 'main' }),
+    button('Download as NDJSON', () => download(wholePath, NDJSON, `${collection}.ndjson`), { class: 'main' }),
     button('Download as CSV', () => download(tablePath(), CSV, `${collection}.csv`)),
   ];
   const option = make('label', { class: 'check' }, asShown, 'Only the columns of the table');
@@ -72,8 +72,8 @@ export function openExport(collection, { filters, order, fields, areChosen }) {
   showLines();
   window.open(
     make('p', {}, `The file has all documents${filters.length > 0 ? ' that match the filters' : ''}, as of one moment.`),
-    formatCard('NDJSON', `It has whole documents, one per line, ${sequence}.`, starts[0], wholeLine),
-    formatCard('CSV', 'It is for spreadsheets, and is sorted like the table.', starts[1], tableLine, option),
+    formatCard('NDJSON', `Whole documents, one per line, ${sequence}.`, starts[0], wholeLine),
+    formatCard('CSV', 'For spreadsheets, sorted like the table.', starts[1], tableLine, option),
     state,
   );
 }
@@ -113,7 +113,7 @@ export function save(blob, name) {
 /** @param {string} collection @param {number | undefined} count */
 export function openDrop(collection, count) {
   const name = make('input', { ...VERBATIM, required: true });
-  new ActionDialog(`Drop ${collection}`, 'Drop it', {
+  new ActionDialog(`Drop ${collection}`, 'Drop collection', {
     isDanger: true,
     line: () => curl(here().url + pathOf(collection), { method: 'DELETE' }),
     act: async (dialog) => {

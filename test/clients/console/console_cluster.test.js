@@ -96,6 +96,19 @@ test('a lone node needs attention only if it reports a warning', () => {
   assert.equal(healthWith('warning').verdict, 'attention');
 });
 
+test('the health names the intended size only if the voters differ from it', () => {
+  const members = ['a', 'b', 'c'].map((id) => ({ id, name: id, role: 'voter', up: true }));
+  const sentences = {
+    'size 3, 3 voters; 1 may fail': '3 voters; 1 may fail without stopping writes',
+    'size 3, 2 voters; none may fail': '2 voters (3 intended); none may fail',
+  };
+  for (const [summary, shown] of Object.entries(sentences)) {
+    const body = { self: 'a', leader: members[0], members, health: { summary, findings: [] } };
+    const answers = new Map(members.map(({ id }) => [id, { body: { ...body, self: id } }]));
+    assert.equal(mergeHealth(body, answers).summary, `accepts writes, the leader is a; ${shown}`);
+  }
+});
+
 test('a broken link counts only if the node at its other end is running', () => {
   const healthWith = (up, uptime_ms) => {
     const members = ['a', 'b', 'c'].map((id) => ({ id, name: id, role: 'voter', up: id !== 'c' || up }));
@@ -106,7 +119,7 @@ test('a broken link counts only if the node at its other end is running', () => 
     });
     return mergeHealth(bodies[0], new Map(bodies.map((body) => [body.self, { body }])));
   };
-  const summary = 'accepts writes, the leader is a; intended size 3, 3 voters; links between them are broken';
+  const summary = 'accepts writes, the leader is a; 3 voters; links between them are broken';
   assert.deepEqual(healthWith(true, 60000), { verdict: 'attention', summary, notes: ['b cannot connect to c.'] });
   assert.deepEqual([healthWith(false, 60000).notes, healthWith(true, 100).notes], [[], []]);
 });

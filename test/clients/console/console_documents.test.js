@@ -185,7 +185,7 @@ test('a ranked search is live, and its buttons act on its matches', { timeout: L
   await shows(page, ['3', '1', '5']);
   await page.locator('tr.gone').getByText('1', { exact: true }).waitFor();
   await pick(page, 'Export');
-  const [download] = await Promise.all([page.waitForEvent('download'), press(page, 'Download')]);
+  const [download] = await Promise.all([page.waitForEvent('download'), press(page, 'Download as NDJSON')]);
   assert.deepEqual(readFileSync(await download.path(), 'utf8').match(/"id":\d/g), ['"id":3', '"id":5']);
   await pick(page, 'Change all 2');
   await label(page, 'Action').selectOption('Remove a field');

@@ -195,7 +195,7 @@ test('import, export and drop', { timeout: LIMIT_MS }, async (t) => {
   await page.goto(`${cluster.followers[1].url}/#/c/fleet?n:lt=3`);
   await button(page, 'Remove: n is less than 3').waitFor();
   await pick(page, 'Export');
-  const [download] = await Promise.all([page.waitForEvent('download'), press(page, 'Download')]);
+  const [download] = await Promise.all([page.waitForEvent('download'), press(page, 'Download as NDJSON')]);
   assert.equal(download.suggestedFilename(), 'fleet.ndjson');
   const exported = readFileSync(await download.path(), 'utf8');
   assert.match(exported, /^\{"id":"[0-9A-Z]{26}","n": 1\}\n\{"id":"b1","n":1\.0\}\n$/);
@@ -203,10 +203,10 @@ test('import, export and drop', { timeout: LIMIT_MS }, async (t) => {
   await press(page, 'Remove: n is less than 3'); // a part of a collection has no Drop
   await pick(page, 'Drop');
   await type(page, 'Type the collection name to confirm', 'fleets');
-  await press(page, 'Drop it');
+  await press(page, 'Drop collection');
   await page.getByText('The name does not match').waitFor();
   await type(page, 'Type the collection name to confirm', 'fleet');
-  await press(page, 'Drop it');
+  await press(page, 'Drop collection');
   await page.getByText('Dropped fleet.').waitFor();
   assert.equal(await stored('/v1/collections/fleet'), '[]');
 });

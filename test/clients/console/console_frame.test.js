@@ -9,7 +9,7 @@ import { test } from 'node:test';
 import { withCluster } from '../lib/cluster.js';
 import { examine } from './axe.js';
 import { button, dialog, fillWith, health, label, LIMIT_MS, link, menuItem, menuItems } from './browser.js';
-import { open, press, see, shows, tab, type } from './browser.js';
+import { open, pick, press, see, shows, tab, type } from './browser.js';
 
 const cluster = withCluster();
 const OPTIONS = { timeout: LIMIT_MS };
@@ -123,6 +123,58 @@ test('a typed condition means what it seems to, or the bar says why not', OPTION
   await shows(page, ['2', '3']);
   await enter('S != "s2"');
   await shows(page, ['3']);
+});
+
+test('the Filter form refuses a value that would match every document', OPTIONS, async (t) => {
+  await fillWith(cluster.leader, 'negated', 3, (id) => ({ id, s: `?a&b=${id}`, ok: true }));
+  const page = await visit(t, '/c/negated');
+  const add = async (field, operator, value) => {
+    await type(page, 'Field', field);
+    await label(page, 'Operator').selectOption({ label: operator });
+    await type(page, 'Value', value);
+    await press(page, 'Add');
+  };
+  await shows(page, ['1', '2', '3']);
+  await press(page, 'Filter');
+  for (const [field, operator, value, message] of [
+    ['id', 'is not', '$1', '$1 is not a number.'],
+    ['id', 'is none of', '1, two', 'two is not a number.'],
+    ['ok', 'is not', 'True', 'Write true or false.'],
+    ['s', 'is none of', "'a', 'b'", 'Put a text between two double quotes'],
+  ]) {
+    await add(field, operator, value);
+    await see(page, message);
+    assert.match(page.url(), /negated$/);
+  }
+  await add('s', 'is not', '?a&b=1');
+  await shows(page, ['2', '3']);
+  await add('id', 'is none of', '1, 2');
+  await shows(page, ['3']);
+});
+
+test('tools appear where they are of use, times stay exact, and Cancel closes dialogs', OPTIONS, async (t) => {
+  const at = '2026-11-30T11:04:06.664+02:00';
+  const page = await visit(t, '/c/fresh');
+  await see(page, 'This collection has no documents.');
+  assert.equal(await button(page, 'Columns').count(), 0);
+  await fillWith(cluster.leader, 'fresh', 1, (id) => ({ id, name: 'oar', n: 5, at, tags: [] }));
+  await button(page, 'Columns').waitFor();
+  assert.deepEqual(await page.locator('.rows [data-title]').allInnerTexts(), ['oar', '5', at, '0 items']);
+  for (const [column, state] of [['name', 'visible'], ['n', 'hidden']]) {
+    await press(page, column);
+    await button(page, 'Ignore case when sorting').waitFor({ state });
+  }
+  const dialogs = {
+    'fresh / 1': () => link(page, '1').click(),
+    'Change documents in fresh': () => pick(page, 'Change all 1'),
+    'Import into fresh': () => pick(page, 'Import'),
+    'Drop fresh': () => pick(page, 'Drop'),
+  };
+  for (const [name, show] of Object.entries(dialogs)) {
+    await show();
+    await press(page.getByRole('dialog', { name }), 'Cancel');
+    await dialog(page).waitFor({ state: 'detached' });
+  }
 });
 
 test('the menu and the health open and close by the keyboard', OPTIONS, async (t) => {

@@ -145,7 +145,7 @@ for (const [by, colorScheme] of Object.entries({ mouse: 'light', keyboard: 'dark
     assert.deepEqual([await isValid(first), await isValid(second)], [false, true]);
 
     await press('Remove shop');
-    await press('Remove it');
+    await press('Remove token');
     await see('Removed shop.');
     await button('Remove shop').waitFor({ state: 'detached' });
     assert.ok(await page.evaluate(() => document.activeElement !== document.body), 'the focus is lost');
@@ -159,25 +159,25 @@ for (const [by, colorScheme] of Object.entries({ mouse: 'light', keyboard: 'dark
     });
     await hands.use(link(page, 'Indexes'));
     await press('Remove the index of words');
-    await press('Remove it');
+    await press('Remove index');
     await top().getByText('words, for the search').waitFor({ state: 'detached' });
     await press('New index');
     await choose(/^Words/);
-    await press('Make it');
+    await press('Make index');
     await see('words, for the search');
 
     await press('New index');
     await enter('Field 1', 'team');
     await enter('Field 2', 'status');
     await choose(/^Unique also/);
-    await press('Make it');
+    await press('Make index');
     await see('has the same value as');
     await examine(page, 'duplicates');
     await hands.use(top().getByRole('link').first());
     await see('As of revision');
     await page.keyboard.press('Escape');
     await enter('Field 2', 'created');
-    await press('Make it');
+    await press('Make index');
     const entry = page.locator('.entries > li', { hasText: 'team,created' });
     for (const { name } of cluster.nodes) await entry.getByText(new RegExp(`^${name}: ready, \\S+\\sKiB$`)).waitFor();
     await examine(page, 'indexes');
@@ -185,7 +185,7 @@ for (const [by, colorScheme] of Object.entries({ mouse: 'light', keyboard: 'dark
 
     await press('Remove the index on team,created');
     await see('Documents may have duplicate values from then on.');
-    await press('Remove it');
+    await press('Remove index');
     await entry.waitFor({ state: 'detached' });
     assert.equal((await indexOf('tickets/indexes/team,created')).status, 404);
   });
@@ -250,10 +250,10 @@ test("markup in an index's field and in the ids of duplicates stays text", { tim
   await page.locator(`option[value="/${MARKUP}"]`).waitFor({ state: 'attached' });
   await enter('Field 1', `/${MARKUP}`);
   await choose(/^Unique also/);
-  await press('Make it');
+  await press('Make index');
   await top().getByRole('link', { name: MARKUP }).waitFor();
   await choose(/^Plain/);
-  await press('Make it');
+  await press('Make index');
   await press(`Remove the index on /${MARKUP}`);
   await see(`Without the index on /${MARKUP}, lists of notes`);
   assert.equal(await page.locator('img').count(), 0);
@@ -313,7 +313,7 @@ test('the token in use is renewed, limited and removed', { timeout: LIMIT_MS }, 
   await see('sign in with a token that may manage');
   await manage('PATCH', '/v1/tokens/own', { may: 'manage' });
   await press('Remove own');
-  await Promise.all([page.waitForEvent('load'), press('Remove it and sign out')]);
+  await Promise.all([page.waitForEvent('load'), press('Remove token and sign out')]);
   await see('You need an access token.');
   assert.equal(await grantOf('own'), undefined);
 });

@@ -123,7 +123,7 @@ test('ids sort as numbers, and chosen rows stay chosen from page to page', OPTIO
   await press(page, 'Close');
   await pick(page, 'Drop');
   await type(page, 'Type the collection name to confirm', 'numbers');
-  await press(page, 'Drop it');
+  await press(page, 'Drop collection');
   await see(page, 'Dropped numbers.');
   await undo(page);
   assert.equal(await count('numbers?id:exists=true'), 158);
@@ -267,7 +267,7 @@ test('a slow list offers an index; the leader is killed in the middle of a chang
   const page = await view(t, 'large', cluster.followers[0]);
   await see(page, 'The ids sort as text.');
   await press(page, 'Make this index');
-  await press(page, 'Make it');
+  await press(page, 'Make index');
   await see(page, 'Made the index on id.');
   while (!(await ask(cluster.followers[0], 'GET', '/v1/indexes')).text.includes('"ready"'));
   await page.reload();

@@ -92,6 +92,7 @@ test('a table is proposed, changed in the form, declared and filled', options, a
   await importLines('tasks', ['{"id":"a","due":"2026-03-01T12:00:00+01:00","<b>n":9007199254740993}', '{"id":"b"}']);
   const page = await view(t, 'tasks');
   await press(page, 'Propose a table');
+  await heading(page, 'Draft schema');
   await see(page, 'It fits the 2 documents.');
   assert.deepEqual(JSON.parse(await label(page, JSON_FIELD).inputValue()), JSON.parse(command('tasks', '--propose')));
   await page.getByRole('rowheader', { name: '<b>n' }).waitFor();
@@ -194,7 +195,7 @@ test('a schema changes its kind', options, async (t) => {
   assert.ok(radio.x < words.x && radio.y >= words.y, 'the radio button is beside its label');
   for (const title of ['Table', 'Strict schema', 'Plain schema']) {
     await page.getByRole('radio', { name: new RegExp(`^${title.split(' ')[0]}`) }).check();
-    await press(page, 'Declare it');
+    await press(page, 'Declare schema');
     await heading(page, title);
     assert.equal(await statusOf('boats?nmae:eq=Ada'), title === 'Plain schema' ? 200 : 400);
   }
@@ -245,7 +246,7 @@ test('a schema is checked, declared, enforced and removed', options, async (t) =
   assert.deepEqual(JSON.parse(shown), JSON.parse(withZip('{"type": "string"}')));
   await press(other, 'Schema actions');
   await menuItem(other, 'Remove schema').click();
-  await press(other, 'Remove it');
+  await press(other, 'Remove schema');
   await see(other, 'Removed the schema of shops.');
   assert.equal(await schemaStatus(), 404);
   // The same text is a new write, not a repetition of the rejected one.
@@ -262,18 +263,18 @@ test('a newer schema is neither replaced nor removed unseen', options, async (t)
   await type(page, JSON_FIELD, '{"required": ["mine"]}');
   await press(page, 'Check the documents');
   await send('PUT', path, { required: ['b'] });
-  await press(page, 'Declare it');
+  await press(page, 'Declare schema');
   await page.getByRole('region', { name: 'The schema as it is now' }).getByText('"b"').waitFor();
   await examine(page, 'a newer schema');
   assert.equal(await send('GET', path), '{"required":["b"]}');
   await send('PUT', path, { required: ['c'] });
   await press(page, 'Schema actions');
   await menuItem(page, 'Remove schema').click();
-  await press(page, 'Remove it');
+  await press(page, 'Remove schema');
   await see(page, '"required": ["c"]');
   assert.equal(await send('GET', path), '{"required":["c"]}');
   await press(page, 'Check the documents');
-  await press(page, 'Declare it');
+  await press(page, 'Declare schema');
   await see(page, 'Declared the schema of rafts.');
   assert.equal(await send('GET', path), '{"required":["mine"]}');
 });

@@ -23,19 +23,19 @@ test('a ranked search is declared, changed and removed', { timeout: LIMIT_MS }, 
   await enter('Field 1', 'title');
   await enter('Weight 1', '3');
   await enter('Field 2', 'title');
-  await press('Make it');
+  await press('Make search');
   await see('The field title is named twice.');
   await enter('Field 2', 'body');
   await enter('Language', 'English');
   await examine(page, 'a new search');
-  await press('Make it');
+  await press('Make search');
   await see('title ×3, body ×1');
   for (const { name } of cluster.nodes) await see(new RegExp(`^${name}: ready, \\S+\\sKiB$`));
   await examine(page, 'a search among the indexes');
 
   await press('Change the ranked search');
   await enter('Weight 2', '5');
-  await press('Change it');
+  await press('Change search');
   await see('title ×3, body ×5');
   const { fields, language } = (await declared()).json();
   assert.deepEqual([fields, language], [{ title: 3, body: 5 }, 'english']);
@@ -47,7 +47,7 @@ test('a ranked search is declared, changed and removed', { timeout: LIMIT_MS }, 
 
   await tab(page, 'Indexes');
   await press('Remove the ranked search');
-  await press('Remove it');
+  await press('Remove search');
   await see('This collection has no indexes');
   assert.equal((await declared()).status, 404);
 });

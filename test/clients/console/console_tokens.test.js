@@ -107,7 +107,7 @@ test('what a token may do is done, and what it may not do is said', { timeout: L
   await shows(page, ['oar', 'sail', 'tar']);
   await page.keyboard.press('Escape');
   await pick(page, 'Export');
-  const [download] = await Promise.all([page.waitForEvent('download'), press(page, 'Download')]);
+  const [download] = await Promise.all([page.waitForEvent('download'), press(page, 'Download as NDJSON')]);
   assert.match(readFileSync(await download.path(), 'utf8'), /"oar".*\n.*"sail".*\n.*"tar".*\n/);
   await pick(page, 'Export');
   const [table] = await Promise.all([page.waitForEvent('download'), press(page, 'Download as CSV')]);

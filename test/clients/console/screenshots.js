@@ -110,7 +110,7 @@ const VIEWS = {
       await press(page, 'New index');
       await type(page, 'Field 1', 'email');
       await page.getByLabel('Unique, ignoring case').check();
-      await press(page, 'Make it');
+      await press(page, 'Make index');
       await see(page, 'has the same value as');
     },
   ],
