@@ -331,6 +331,8 @@ TEST(test_a_turn_is_not_split) {
 
 TEST(test_a_full_disk_is_tried_again) {
   struct scene *scene = begin();
+  /* The tidying at the start would report the full disk before the first batch is taken. */
+  while (tidied() == 0) usleep(1000);
   play(false, CORACLE_EFULL, CORACLE_EFULL);
   add_turn(scene, 1);
   wait_full(scene, true);
