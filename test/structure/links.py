@@ -77,7 +77,7 @@ def check_mentions(source: pathlib.Path, anchors: dict[pathlib.Path, set[str]]) 
         if ".md" not in text or name.parts[:2] == ("test", "structure"):  # those tests invent pages
             continue
         for match in MENTION.finditer(CONTINUED.sub("", text)):
-            # What stands before docs/ depends on where the manual is installed.
+            # The path before docs/ depends on where the manual is installed.
             path = re.sub(r"^.*/(?=docs/)|^/", "", match["path"])
             pages = {(folder / path).resolve() for folder in (file.parent, source, source / "docs")} & set(anchors)
             anchor = match["anchor"] or anchor_of(match["before"] or match["after"] or "")
