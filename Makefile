@@ -312,13 +312,10 @@ chosen = $(if $(filter-out $1,$(NAME)),$(error Unknown NAME=$(NAME). Choose one 
 torture:
 	@$(MAKE) --no-print-directory -j1 $(addprefix torture-,$(call chosen,$(TORTURES),$(TORTURES)))
 
-# SCALE multiplies the length of every run. The variables that it replaces are refused, so that none is ignored.
+# SCALE multiplies the length of every run. test/long_runs.py reads single sizes, such as KILLS, from the environment.
 SCALE = 1
-FORMER_SIZES = MINUTES ROUNDS KILLS CLIENTS CUTS ITEMS QUERIES CALLS TRANSACTIONS DOCUMENTS MOMENTS
-GIVEN_SIZES = $(strip $(foreach size,$(FORMER_SIZES),$(if $($(size)),$(size))))
 torture-desk torture-holders torture-calls torture-late: $(NODE_MODULES)
 $(TORTURES:%=torture-%): torture-%: everything
-	$(if $(GIVEN_SIZES),$(error make torture no longer takes $(GIVEN_SIZES). Use SCALE, such as SCALE=0.1 for a tenth))
 	JOBS=$(JOBS) $(TEST_PYTHON) -B test/long_runs.py $(BUILD)/release $* --scale $(SCALE) --seed $(SEED)
 
 # Debian's Python comes first, since the set-up installs the modules for it.

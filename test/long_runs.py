@@ -1,7 +1,8 @@
 """Runs one of the long fault tests of `make torture`. Most are ordinary tests with larger numbers.
 
 The scale multiplies rounds, seeds, documents and minutes, but not the number of clients. Each test's variables are
-printed before it runs. One that is already set in the environment keeps its value."""
+printed before it runs. One that is already set in the environment keeps its value. The main sizes also have short
+names, such as KILLS, which make passes on from its command line."""
 
 import argparse
 import math
@@ -23,7 +24,11 @@ class Step(NamedTuple):
 def pytest(file: str, *options: str, **sizes: object) -> Step:
     """The sizes are the test's variables, without their prefix CORACLE_."""
     command = [sys.executable, "-B", "-m", "pytest", "-x", "-q", "-rs", str(HERE / file), *options]
-    return Step(command, {f"CORACLE_{name}": str(size) for name, size in sizes.items()})
+    return Step(command, {f"CORACLE_{name}": str(value) for name, value in sizes.items()})
+
+
+def size(name: str, default: int) -> str:
+    return os.environ.get(name) or str(default)
 
 
 def all_runs(build: Path, scale: float, seed: int) -> dict[str, list[Step]]:
@@ -33,39 +38,48 @@ def all_runs(build: Path, scale: float, seed: int) -> dict[str, list[Step]]:
     def rounds(full: int) -> int:
         return scaled(full, least=3)  # some tests take turns with three kinds of fault
 
+    def kills(full: int) -> str:
+        return size("KILLS", rounds(full))
+
+    sale = f"{size('ITEMS', 2000 * rounds(50))} {size('CLIENTS', 256)} {kills(50)}"
+    calls = f"{size('CALLS', 10_000 * scaled(10))} {size('KILLS', scaled(10))}"
+    transactions = size("TRANSACTIONS", scaled(5000))
+    undone_documents = size("DOCUMENTS", 2000 * scaled(500))
     faults = "cluster/clients/clients_under_faults.py"
     strict = [sys.executable, "-B", str(HERE / "bench/strict_queries.py"), str(build / "coracle"), "--seed", str(seed)]
     simulator = [str(build / "coracle-sim"), "--jobs", os.environ.get("JOBS", "2")]
     return {
         "processes": [
-            pytest("cluster/storage/test_torture.py", TORTURE_ROUNDS=scaled(300, least=8)),
+            pytest("cluster/storage/test_torture.py", TORTURE_ROUNDS=size("ROUNDS", scaled(300, least=8))),
             pytest("cluster/storage/test_disk_calls.py", CALLS="all"),
         ],
-        "once": [pytest("cluster/transactions/test_exactly_once.py", TORTURE_ROUNDS=scaled(200, least=8))],
-        "sale": [pytest("cluster/transactions/test_sale.py", SALE=f"{2000 * rounds(50)} 256 {rounds(50)}")],
-        "bookings": [pytest("cluster/transactions/test_bookings.py", TORTURE_ROUNDS=rounds(50))],
+        "once": [
+            pytest("cluster/transactions/test_exactly_once.py", TORTURE_ROUNDS=size("KILLS", scaled(200, least=8))),
+        ],
+        "sale": [pytest("cluster/transactions/test_sale.py", SALE=sale)],
+        "bookings": [pytest("cluster/transactions/test_bookings.py", TORTURE_ROUNDS=kills(50))],
         "unique": [
             pytest(
                 "cluster/data/test_unique.py", "-k", "sign_ups",
-                TORTURE_ROUNDS=rounds(20), UNIQUE_CLIENTS=64, UNIQUE_ADDRESSES=1000,
+                TORTURE_ROUNDS=kills(20), UNIQUE_CLIENTS=64, UNIQUE_ADDRESSES=1000,
             ),
         ],
         "schemas": [
-            pytest("cluster/data/test_schemas.py", "-k", "killed", TORTURE_ROUNDS=rounds(20), SCHEMA_CLIENTS=64),
+            pytest("cluster/data/test_schemas.py", "-k", "killed", TORTURE_ROUNDS=kills(20), SCHEMA_CLIENTS=64),
         ],
-        "strict": [Step([*strict, "--queries", str(scaled(5000))], {})],
+        "strict": [Step([*strict, "--queries", size("QUERIES", scaled(5000))], {})],
         "search": [pytest("cluster/data/test_search_model.py", SEARCH_SEEDS=scaled(30))],
         "limits": [pytest("cluster/api/test_routes_at_limits.py", "-s", AT_ONCE=32)],
         "fill": [pytest("cluster/storage/test_fill.py", "--maxfail=0", FILL_SEEDS=f"1..{scaled(30)}")],
-        "locks": [pytest("cluster/transactions/test_locks.py", TORTURE_ROUNDS=rounds(20), LOCK_CLIENTS=50)],
-        "desk": [pytest(faults, "-k", "help_desk", TORTURE_ROUNDS=rounds(50))],
-        "holders": [pytest(faults, "-k", "shared_lock", TORTURE_ROUNDS=rounds(50))],
-        "calls": [
-            pytest("clients/javascript/calls_at_once.py", "-s", CALLS_AT_ONCE=f"{10_000 * scaled(10)} {scaled(10)}"),
+        "locks": [
+            pytest("cluster/transactions/test_locks.py", TORTURE_ROUNDS=kills(20), LOCK_CLIENTS=size("CLIENTS", 50)),
         ],
+        "desk": [pytest(faults, "-k", "help_desk", TORTURE_ROUNDS=kills(50))],
+        "holders": [pytest(faults, "-k", "shared_lock", TORTURE_ROUNDS=kills(50))],
+        "calls": [pytest("clients/javascript/calls_at_once.py", "-s", CALLS_AT_ONCE=calls)],
         "late": [pytest("clients/sdk/test_late_attempts.py", "-s", "-k", "random", LATE_SECONDS=scaled(60, least=6))],
         "replay": [
-            pytest("clients/sdk/test_random_transactions.py", "-s", REPLAY=f"{scaled(5000)} postgres"),
+            pytest("clients/sdk/test_random_transactions.py", "-s", REPLAY=f"{transactions} postgres"),
             pytest(
                 "clients/sdk/test_random_transactions.py", "-s", REPLAY=f"{scaled(1000)} postgres", REPLAY_LONG="0.3"
             ),
@@ -79,14 +93,14 @@ def all_runs(build: Path, scale: float, seed: int) -> dict[str, list[Step]]:
         ],
         "filling": [pytest("cluster/api/test_filling.py", "-s", FILLING_DOCUMENTS=1000 * scaled(1000))],
         "undo": [
-            pytest("cluster/recovery/test_undo.py", "-k", "wrong_patch", UNDO_DOCUMENTS=2000 * scaled(500)),
+            pytest("cluster/recovery/test_undo.py", "-k", "wrong_patch", UNDO_DOCUMENTS=undone_documents),
             pytest("cluster/recovery/test_undo_model.py", UNDO_SEEDS=f"1..{scaled(500)}"),
             pytest("cluster/recovery/test_undo_change_model.py", CHANGE_SEEDS=f"1..{scaled(300)}"),
             pytest("cluster/recovery/test_undo_series_model.py", SERIES_SEEDS=f"1..{scaled(500)}"),
         ],
-        "moments": [pytest("cluster/recovery/test_moments.py", MOMENTS=scaled(200))],
-        "power": [pytest("cluster/storage/test_power_cuts.py", POWER_CUTS=rounds(50))],
-        "sim": [Step([*simulator, "--minutes", str(scaled(40))], {})],
+        "moments": [pytest("cluster/recovery/test_moments.py", MOMENTS=size("MOMENTS", scaled(200)))],
+        "power": [pytest("cluster/storage/test_power_cuts.py", POWER_CUTS=size("CUTS", rounds(50)))],
+        "sim": [Step([*simulator, "--minutes", size("MINUTES", scaled(40))], {})],
     }
 
 
