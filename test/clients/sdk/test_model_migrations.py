@@ -153,7 +153,10 @@ def test_a_write_either_succeeds_or_stores_nothing(of: Any, plain: Any, caplog: 
     ({"max_digits": 3}, "999 9.99 0.001", "1000 99.99 0.0001"),
 ])
 def test_the_digits_of_a_decimal(of: Any, plain: Any, limits: Any, fitting: str, others: str) -> None:
-    model = create_model("Price", amount=(Optional[Decimal], Field(Decimal(0), **limits)))
+    if pydantic.VERSION.startswith("1.8."):  # Its Field ignores limits on digits.
+        model = create_model("Price", amount=(Optional[pydantic.condecimal(**limits)], Decimal(0)))
+    else:
+        model = create_model("Price", amount=(Optional[Decimal], Field(Decimal(0), **limits)))
     assert not fill(plain, model)
     for id, amount in enumerate(map(Decimal, fitting.split())):
         assert of(model).patch(id, {"amount": increment(amount)}, create=True).amount == amount
