@@ -125,6 +125,15 @@ static unsigned edits_between(const char *a, const char *b) {
   return row[b_n];
 }
 
+static bool has_swapped_letters(const char *word, const char *right) {
+  while (*word != '\0' && *word == *right) {
+    word++;
+    right++;
+  }
+  if (*word == '\0' || *right == '\0') return false;
+  return word[0] == right[1] && word[1] == right[0] && strcmp(word + 2, right + 2) == 0;
+}
+
 const char *nearest_word(const char *word, const char *const *words, size_t n) {
   size_t word_n = strlen(word);
   const char *nearest = NULL;
@@ -134,6 +143,8 @@ const char *nearest_word(const char *word, const char *const *words, size_t n) {
     /* "heartbeat" is four letters away from "heartbeat-ms", and yet nothing else can be meant. */
     bool abbreviates = word_n >= 3 && strncmp(word, words[i], word_n) == 0;
     unsigned edits = abbreviates ? 0 : edits_between(word, words[i]);
+    /* A swap is one slip of the fingers, so "opne" is nearer to "open" than to "done". */
+    if (has_swapped_letters(word, words[i])) edits = 1;
     if (edits < edits_least && edits <= 1 + word_n / 4) {
       edits_least = edits;
       nearest = words[i];

@@ -127,13 +127,21 @@ struct slice field_type_nearest_field(const struct schema *s, const struct field
   return nearest_candidate(names, n, unknown);
 }
 
+static bool begin_alike(struct slice a, struct slice b) {
+  return a.n > 0 && b.n > 0 && slice_equal_caseless((struct slice){a.at, 1}, (struct slice){b.at, 1});
+}
+
 struct slice field_type_nearest_constant(const struct schema *s, const struct field_type *of,
                                          struct slice unknown) {
   struct slice strings[CANDIDATES_MAX];
   size_t n = 0;
   for (uint32_t i = 0; i < of->n_constants && n < CANDIDATES_MAX; i++) {
     const uint32_t token = s->constants.at[of->first_constant + i];
-    if (tape_type(&s->tape, token) == JSON_STRING) strings[n++] = tape_text(&s->tape, token);
+    if (tape_type(&s->tape, token) != JSON_STRING) continue;
+    /* A similar value that begins differently is often the opposite, as "paid" is of "unpaid". In a bulk
+     * delete, that advice would select the documents to keep. */
+    const struct slice text = tape_text(&s->tape, token);
+    if (begin_alike(text, unknown)) strings[n++] = text;
   }
   return nearest_candidate(strings, n, unknown);
 }

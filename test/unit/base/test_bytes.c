@@ -247,3 +247,10 @@ TEST(misspelled_words_are_recognised) {
   assert_null(nearest_word("x", words, 4));
   assert_null(nearest_word("members", words, 4));
 }
+
+TEST(swapped_letters_are_one_mistake) {
+  static const char *const words[] = {"", "o", "done", "open", "age"};
+  assert_string_equal(nearest_word("opne", words, 5), "open");
+  assert_string_equal(nearest_word("doen", words, 5), "done");
+  assert_string_equal(nearest_word("aeg", words, 5), "age");
+}

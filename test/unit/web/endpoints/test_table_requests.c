@@ -203,6 +203,7 @@ TEST(only_a_table_refuses_values_that_no_document_can_have) {
   for (size_t i = 0; i < COUNT(possible); i++) list(&c, possible[i], NULL);
   for (size_t i = 0; i < COUNT(impossible); i++) list(&c, impossible[i], "invalid_field");
   list(&c, "e:ne=payed", "Did you mean \\'paid\\'?");
+  list(&c, "e:ne=unpaid", "and never \\'unpaid\\'.',"); /* the opposite is not suggested */
   list(&c, "n:ne=3", "It can only be 1, 2 or null, and never 3.");
   declare(&c, STRICT_MARK LISTED);
   for (size_t i = 0; i < COUNT(impossible); i++) list(&c, impossible[i], NULL);
