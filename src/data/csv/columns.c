@@ -439,6 +439,14 @@ static bool can_be_listed(const struct csv *csv, struct slice text) {
   return text.n <= CSV_SHOWN_BYTES && memcmp(shown.text + strlen("“"), text.at, text.n) == 0;
 }
 
+void csv_append_column_name(const struct csv *csv, size_t i, struct bytes *out) {
+  const struct slice name = slice_of_bytes(&csv->columns.all[i].name);
+  if (name.n > 0 && can_be_listed(csv, name))
+    bytes_append_slice(out, name);
+  else
+    bytes_printf(out, "#%zu", i + 1);
+}
+
 struct csv_question *csv_ask_about(struct csv *csv, size_t i, struct csv_example example) {
   const struct slice name = slice_of_bytes(&csv->columns.all[i].name);
   struct csv_question *question =
@@ -471,13 +479,9 @@ static void offer_columns(const struct csv *csv, struct csv_question *question, 
       return;
   struct bytes *list = &csv_offer(question, option, CSV_ADDS, (struct slice){0}, "%s", effect)->value;
   for (size_t i = 0; i < csv->columns.n; i++) {
-    const struct slice name = slice_of_bytes(&csv->columns.all[i].name);
     if (!csv->check->stats[i].is_chosen) continue;
     if (list->n > 0) bytes_append(list, ",", 1);
-    if (name.n > 0 && can_be_listed(csv, name))
-      bytes_append_slice(list, name);
-    else
-      bytes_printf(list, "#%zu", i + 1);
+    csv_append_column_name(csv, i, list);
   }
 }
 

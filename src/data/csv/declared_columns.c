@@ -223,10 +223,10 @@ static void decide_date_order(struct csv *csv) {
   csv_offer(question, "dates", CSV_SETS, slice_of("mdy"), "all dates are month/day/year");
 }
 
-static void offer_text(struct csv_question *question, struct csv_example example) {
+static void offer_text(const struct csv *csv, struct csv_question *question, struct csv_example example) {
   struct csv_answer *answer =
-      csv_offer(question, "text", CSV_ADDS, slice_of("#"), "keep this column's text as it is");
-  bytes_append_u64(&answer->value, example.column + 1);
+      csv_offer(question, "text", CSV_ADDS, (struct slice){0}, "keep this column's text as it is");
+  csv_append_column_name(csv, example.column, &answer->value);
 }
 
 void csv_decide_json_column(struct csv *csv, struct csv_column *column) {
@@ -243,7 +243,7 @@ void csv_decide_json_column(struct csv *csv, struct csv_column *column) {
   if (column->null_word != NULL)
     csv_offer(question, "null", CSV_SETS, slice_of(column->null_word),
               "treat such cells as empty, in all columns");
-  offer_text(question, column->not_json);
+  offer_text(csv, question, column->not_json);
   csv_offer(question, "exported", CSV_SETS, slice_of("true"),
             "Coracle exported this file; each cell has its own type");
 }
@@ -254,14 +254,14 @@ static void ask_about_text(struct csv *csv) {
     struct csv_question *question = ask_because(csv, doubts->null_word, ", which may mean no value");
     csv_offer(question, "null", CSV_SETS, doubts->null_word.text,
               "treat such cells as empty, in all columns");
-    offer_text(question, doubts->null_word);
+    offer_text(csv, question, doubts->null_word);
   }
   if (doubts->apostrophe.line > 0) {
     struct csv_question *question =
         ask_because(csv, doubts->apostrophe, ", with an apostrophe as Coracle's exports add it");
     csv_offer(question, "exported", CSV_SETS, slice_of("true"),
               "Coracle exported this file; remove such apostrophes");
-    offer_text(question, doubts->apostrophe);
+    offer_text(csv, question, doubts->apostrophe);
   }
   if (doubts->escape.line > 0 && csv->options.escapes == CSV_ESCAPES_AUTO) {
     struct csv_question *question =

@@ -133,6 +133,8 @@ bool csv_is_null(const struct csv *, const struct csv_cell *);
 const char *csv_null_word(const struct csv *, const struct csv_cell *);
 /* Starts a question about column i that shows the example cell. */
 struct csv_question *csv_ask_about(struct csv *, size_t i, struct csv_example);
+/* Appends the column's name for an option, or its number, as in #3, if the name is hard to type. */
+void csv_append_column_name(const struct csv *, size_t column, struct bytes *out);
 
 /* ---- declared_columns.c ---- */
 

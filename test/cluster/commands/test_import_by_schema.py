@@ -213,6 +213,13 @@ def test_text_is_kept_or_noted(follower: Any, tmp_path: Path, text: str, value: 
     assert sheet.documents()[0] == {"id": "a", "v": value}
 
 
+@pytest.mark.parametrize("name, offered", [("note", "note"), ("a, b", "#2")])
+def test_advice_names_the_column(follower: Any, name: str, offered: str) -> None:
+    sheet = Collection(follower, {name: nullable(TEXT)})
+    [question] = sheet.post(f"id;{name}\na;NULL\n", "separator=semicolon")[0]["questions"]
+    assert [choice["value"] for choice in question["choices"]] == ["NULL", offered]
+
+
 @pytest.mark.parametrize("row, value", [('"a","maybe",""', ""), ("a,maybe, x ", " x ")])
 def test_refused_rows_keep_their_text(follower: Any, tmp_path: Path, row: str, value: str) -> None:
     sheet = Collection(follower, {"paid": BOOLEAN, "v": nullable(TEXT)})
