@@ -28,9 +28,10 @@ static const struct {
 } messages[FINDINGS] = {
     [FINDING_UNSTORED_DEFAULT] = {"The default of ",
                                   " is not stored, so a filter for it misses the documents that lack the "
-                                  "field. Declare the schema with table=true to store defaults."},
-    [FINDING_UNSET_TIMESTAMP] = {"The \"" TIMESTAMP_KEYWORD "\" of ",
-                                 " is ignored. Declare the schema with table=true to have timestamps set."},
+                                  "field. Declare the schema with table=true or --table to store defaults."},
+    [FINDING_UNSET_TIMESTAMP] =
+        {"The \"" TIMESTAMP_KEYWORD "\" of ",
+         " is ignored. Declare the schema with table=true or --table to have timestamps set."},
     [FINDING_FORBIDDEN_NULL] = {"The default of ",
                                 " is ignored, since it is null and the field does not allow null. Make the "
                                 "field nullable, or remove the default."},
