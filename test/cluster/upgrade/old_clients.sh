@@ -1,8 +1,10 @@
 #!/bin/sh
-# Runs the cases that a release had for its clients (sdk/test_cases.py) twice, side by side: with that release's clients
+# Runs the cases that a release had for its clients (test/clients/sdk) twice, side by side: with that release's clients
 # against today's nodes, and with today's clients against that release's nodes.
 #
 #     CORACLE_BIN=BUILD/coracle CORACLE_OLD_BIN=$(old_binary.sh BUILD COMMIT) old_clients.sh COMMIT
+#
+# CORACLE_OLD_CASES chooses some of the release's cases, as pytest's -k does.
 set -eu
 
 commit=$1
@@ -31,7 +33,7 @@ fi
 # run_cases TREE PROGRAM [SELECTION]
 run_cases() {
   CORACLE_BIN=$2 "${CORACLE_PYTHON:-python3}" -B -m pytest -q -p no:cacheprovider "$folder/$1/test/clients/sdk" \
-    -k "$not_exempt${3:+ and $3}" >"$folder/$1.log" 2>&1
+    -k "(${CORACLE_OLD_CASES:-test_}) and $not_exempt${3:+ and $3}" >"$folder/$1.log" 2>&1
 }
 
 status=0
