@@ -99,7 +99,7 @@ coracle_suite(other_processors COMMAND ../fuzz/other_processors.sh)
 
 # The longest suites begin first, so that none of them runs alone at the end.
 set_tests_properties(clients_package_bookworm clients_package_trixie clients_py_metrics clients_py_sdk_jobs
-  clients_py_sdk_cases clients_old_clients_5e71778 clients_old_clients_507965b clients_old_clients_fbb55ec
-  clients_console_manage clients_console_rows PROPERTIES COST 100)
+  clients_py_sdk_cases clients_old_clients_5e71778 clients_console_manage clients_console_rows PROPERTIES COST 100)
 # These run all files of sdk/ in a row, so they need a longer limit too.
-set_tests_properties(clients_old_clients_bbb03b6 clients_old_clients_3e7bfdd PROPERTIES COST 200 TIMEOUT 2400)
+set_tests_properties(clients_old_clients_507965b clients_old_clients_fbb55ec clients_old_clients_bbb03b6
+  clients_old_clients_3e7bfdd PROPERTIES COST 200 TIMEOUT 2400)
