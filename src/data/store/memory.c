@@ -18,6 +18,7 @@
 enum {
   RETRY_MEASUREMENTS = 32, /* doubled by each failure; an idle node measures twice a second */
   FAILURES_MAX = 6,
+  GROWTH_MAX = 16, /* the largest factor by which a former size is extrapolated */
 };
 
 /* ---- Drawing on the account ---- */
@@ -71,7 +72,9 @@ struct build_size memory_for_build(const struct store *store, const struct memor
   struct build_size size = estimate;
   if (need->failures > 0) {
     RARE("an evicted index or search may come back");
-    const double growth = (double)(scale + 1) / (double)(need->scale + 1);
+    /* The index of a nearly empty collection is mostly overhead, which does not grow with the documents. */
+    double growth = (double)(scale + 1) / (double)(need->scale + 1);
+    if (growth > GROWTH_MAX) growth = GROWTH_MAX;
     size.expected_bytes = (uint64_t)((double)need->size.expected_bytes * growth * (1 + need->failures / 2.0));
     size.least_bytes = (uint64_t)((double)need->size.least_bytes * (growth < 1 ? growth : 1));
   }

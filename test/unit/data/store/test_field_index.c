@@ -925,6 +925,23 @@ TEST(an_index_does_not_grow_into_the_last_memory) {
   store_free(store);
 }
 
+TEST(an_index_that_gave_way_while_tiny_comes_back_when_it_fits) {
+  struct store *store = store_new(test_hash_key);
+  declare(store, "items", "a");
+  build_all(store);
+  store_set_account(store, memory_account_of(0, 0, UINT64_MAX));
+  for (unsigned i = 1; i <= MANY; i++) {
+    char id[8];
+    snprintf(id, sizeof id, "%u", i);
+    put(store, store_revision(store) + 1, "items", id, "{\"a\":\"a text of some thirty characters\"}");
+  }
+  limit_and_build(store, 0);
+  assert_index(store, false, 0);
+  limit_and_build(store, 2 * (uint64_t)MANY_BYTES);
+  assert_index(store, true, MANY);
+  store_free(store);
+}
+
 /* Replaces the documents by small ones whose arrays have many different elements. */
 static void put_arrays(struct store *store, uint64_t *revision, int documents) {
   for (int i = 0; i < documents; i++) {
