@@ -192,8 +192,9 @@ def test_a_lock_in_a_table(node: Node) -> None:
 
 @pytest.mark.elections
 def test_a_filling_continues_through_a_killed_leader(trio: Cluster, tmp_path: Path) -> None:
+    # Unlike a plain request, the command survives the election that a busy machine may cause.
+    command(trio.wait_leader(), "import", "-", "--collection=items", "--new-ids", input='{"n":1}\n' * DOCUMENTS)
     leader, followers = trio.wait_formed()
-    import_lines(leader, "items", b'{"n":1}\n' * DOCUMENTS)
     (tmp_path / "new.json").write_text(json.dumps(NEW))
     nodes = ",".join(node.address for node in (leader, *followers))
     with begin(tmp_path, "schema", "items", "--set", "new.json", "--table", "--fill", "--node", nodes) as filling:
