@@ -18,7 +18,9 @@
 enum {
   RETRY_MEASUREMENTS = 32, /* doubled by each failure; an idle node measures twice a second */
   FAILURES_MAX = 6,
-  GROWTH_MAX = 16, /* the largest factor by which a former size is extrapolated */
+  /* A former size is extrapolated by this factor at most. The value is a rough choice: if it is too low, a
+   * build runs out of memory and ends, which gives a better size. */
+  GROWTH_MAX = 16,
 };
 
 /* ---- Drawing on the account ---- */
