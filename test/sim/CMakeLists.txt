@@ -124,6 +124,9 @@ coracle_test(NAME sim_machines_equal_terms LABEL sim COMMAND coracle-sim --workl
 coracle_test(NAME sim_machines_long LABEL sim LONG COMMAND coracle-sim --workload machines --seeds 21..200)
 coracle_test(NAME sim_links LABEL sim LONG COMMAND coracle-sim --workload links --first 6)
 coracle_test(NAME sim_tables LABEL sim COMMAND coracle-sim --workload tables --first 1)
+# In this seed, a follower loses its streams and returns within one millisecond.
+coracle_test(NAME sim_bookings_quick_return LABEL sim LONG
+  COMMAND coracle-sim --workload bookings --seeds 1798766843170..1798766843170)
 # In this seed, indexes are evicted while their collection is empty.
 coracle_test(NAME sim_memory_empty_collection LABEL sim LONG
   COMMAND coracle-sim --workload memory --seeds 1798766343067..1798766343067)

@@ -159,8 +159,9 @@ bool peers_unseal(struct peers *p, struct node_stream *stream, struct slice *byt
 void writes_end(struct peers *p, struct node_stream *stream) {
   const struct link *link = link_of(stream);
   struct link *follower = link_find(p, link->peer, STREAM_FOLLOWER);
-  /* A stream from before the follower's return says nothing about the next one, so it causes no pause. */
-  if (stream->kind == STREAM_FOLLOWER && follower != NULL && link->begun_ms >= follower->opened_ms)
+  /* A stream from before the follower's return says nothing about the next one, so it causes no pause. One
+   * from the same millisecond may be such a stream. */
+  if (stream->kind == STREAM_FOLLOWER && follower != NULL && link->begun_ms > follower->opened_ms)
     follower->writes_failed_ms = p->outbox->now_ms;
   outbox_stream_close(p->outbox, stream);
 }
