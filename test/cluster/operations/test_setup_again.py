@@ -45,9 +45,10 @@ def test_copies_of_a_host(machines):
     """db2 is a copy of the leader, and db3 of a follower. Then db3's disk moves to db4. At last, db3 boots from an
     early image of db1."""
     db1 = machines["db1"]
-    db1.type("apt install; coracle setup db1; coracle put items oar {}")
+    db1.type("apt install; coracle setup db1")
     # A copy asks for its original at the address in its log, which is a loopback address until this line.
-    wait_until("db1 has logged its new address", lambda: "membership: voters db1\n" in db1.log())
+    wait_until("db1 has logged its new address", lambda: f"udp {db1.place.address}:8000" in db1.log())
+    db1.type("coracle put items oar {}")  # After this write, the address is on disk too.
     db2 = machines.clone("db1", "db2")
     db1.type("cp $MACHINES/image.tar $MACHINES/early.tar")
     db1.type("coracle setup db1 db2 db3")
