@@ -41,17 +41,25 @@ static void check_turn(struct world *w, struct process *p) {
                units, replica_units);
 }
 
+/* Finds the peer by its id, since a change of the members may reorder them. Returns 0 for a new one. */
+static uint64_t checked_match(const struct checked *seen, uint64_t term, uint64_t id) {
+  for (size_t i = 0; i < CORACLE_RAFT_MEMBERS_MAX && seen->match_term == term; i++)
+    if (seen->match_id[i] == id) return seen->match[i];
+  return 0;
+}
+
 static void check_peers(struct world *w, int node, const struct coracle_raft_status *status) {
   struct checked *seen = &w->processes[node].checked;
   for (size_t i = 0; i < status->peers_n; i++) {
     const struct coracle_raft_peer_status *peer = &status->peers[i];
-    const bool known = seen->match_id[i] == peer->id && seen->match_term == status->term;
-    const uint64_t before = known ? seen->match[i] : 0;
-    if (peer->match == before && known) continue;
+    const uint64_t before = checked_match(seen, status->term, peer->id);
+    if (peer->match == before) continue;
     WORLD_CHECK(w, peer->match >= before || copy_may_take_back(w, peer->id));
     if (peer->match > 0) durable_match(w, node, peer->id, peer->match);
-    seen->match_id[i] = peer->id;
-    seen->match[i] = peer->match;
+  }
+  for (size_t i = 0; i < status->peers_n; i++) {
+    seen->match_id[i] = status->peers[i].id;
+    seen->match[i] = status->peers[i].match;
   }
   for (size_t i = status->peers_n; i < CORACLE_RAFT_MEMBERS_MAX; i++) seen->match_id[i] = 0;
   seen->match_term = status->term;
