@@ -80,6 +80,8 @@ static void seal_data(struct node_stream *stream) {
   const size_t ready = link->out_ready;
   size_t n;
   stream->out = link->plain_out;
+  /* A buffer that grew by doubling could take twice as much memory. */
+  bytes_reserve(&stream->out, plain.n + (plain.n / PIECE_BYTES_MAX + 1) * FRAME_HEADER_BYTES);
   bytes_append(&stream->out, plain.data, ready);
   for (size_t taken = ready; taken < plain.n; taken += n) {
     n = plain.n - taken < PIECE_BYTES_MAX ? plain.n - taken : PIECE_BYTES_MAX;

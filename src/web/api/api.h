@@ -331,6 +331,9 @@ bool idempotency_has_key(const struct http_request *);
 /* Responds when the leader did not: with 504 (outcome unknown) if the request was sent, else with 503. */
 void api_respond_forward_failed(struct api *, const struct api_view *, const struct api_call *, bool sent,
                                 struct bytes *out);
+/* Responds with 503 to a write that was not sent, because its copies do not fit into memory. */
+void api_respond_forward_lacks_memory(struct api *, const struct api_view *, const struct api_call *,
+                                      struct bytes *out);
 
 /* ---- Request statistics ---- */
 

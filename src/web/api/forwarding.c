@@ -238,6 +238,14 @@ bool api_forward_outcome_is_known(const struct api_call *call, struct slice resp
          memmem(response.at, response.n, replayed, sizeof replayed - 1) != NULL;
 }
 
+void api_respond_forward_lacks_memory(struct api *api, const struct api_view *view,
+                                      const struct api_call *call, struct bytes *out) {
+  const struct response r = response_new(api, view, call, out);
+  respond_problem(&r, PROBLEM_BUSY,
+                  "This node has too little memory to forward so large a write, which has not taken effect. "
+                  "Send it to the leader, or give this node more memory.");
+}
+
 void api_respond_forward_failed(struct api *api, const struct api_view *view, const struct api_call *call,
                                 bool sent, struct bytes *out) {
   const struct response r = response_new(api, view, call, out);

@@ -204,6 +204,7 @@ void connections_limit_memory(struct connections *c, uint64_t max_bytes, uint64_
   c->ceiling_bytes = c->numbers.bytes + spare_bytes;
   /* admission.c refuses a large read only if it would not fit even with the last sixteenth. */
   c->available_bytes = c->ceiling_bytes + smaller_of(left_bytes, max_bytes / 16);
+  c->exhausted_bytes = c->numbers.bytes + left_bytes;
   /* With plenty of memory, the bound is a fixed part of the limit. In a shortage it falls with the ceiling,
    * but not below `least`, so that a full node can still serve requests. */
   uint64_t bound = c->ceiling_bytes;

@@ -32,6 +32,7 @@ struct connections *connections_new(const struct connections_options *options) {
   c->slice_units = options->slice_units;
   c->job_slots_max = options->job_slots_max > 0 ? options->job_slots_max : SIZE_MAX;
   c->available_bytes = SIZE_MAX;
+  c->exhausted_bytes = SIZE_MAX;
   c->reservation_bytes_max = options->reservation_bytes_max > 0 ? options->reservation_bytes_max : SIZE_MAX;
   c->numbers.slots_max = c->connections_max = options->connections_max;
   c->numbers.bytes_max = CLIENTS_BYTES_DEFAULT;
@@ -293,7 +294,7 @@ static void take_request(struct connections *c, struct client *client) {
     begin_progress(c, client);
   }
   const struct api_arrival arrival = arrival_of(c, client);
-  const enum api_action action =
+  enum api_action action =
       api_request(c->api, c->view, c->replica, request, &arrival, &call->api, call, &call->answer);
   client->is_proven = false;
   /* Long writes take turns whatever the client prefers: a node runs only a few of them at a time. */
@@ -304,6 +305,7 @@ static void take_request(struct connections *c, struct client *client) {
   call_tell(c, call);
   turn_spend(c, call, REQUEST_UNITS, call->answer.n);
   if (call->api.lacks_token && action != API_LEADERLESS) tokenless_note(c, client);
+  if (action == API_FORWARD && forward_refuse_for_memory(c, call, request)) action = API_RESPONDED;
 
   const bool needs_relay = action == API_FORWARD && (call->body_streams || call->api.forwards_alone);
   const bool goes_apart = needs_relay || (action == API_FORWARD && call->api.forwarding_group != 0);

@@ -298,6 +298,7 @@ struct connections {
   size_t reserved_bytes;  /* of all jobs; not a part of numbers.bytes */
   size_t ceiling_bytes;   /* the most that numbers.bytes may be, with the largest job */
   size_t available_bytes; /* what numbers.bytes could be if clients took all memory that is surely there */
+  size_t exhausted_bytes; /* what numbers.bytes would be if no memory were left */
   bool checks_views;      /* memory was measured since the views last fitted */
   bool awaits_snapshot;   /* see connections_await_snapshot() */
 
@@ -549,6 +550,8 @@ uint64_t timing_now_us(const struct connections *);
 uint64_t tokenless_due_ms(const struct connections *);
 
 /* forward.c */
+/* Answers a large write with 503 if this node lacks the memory to forward it. Returns true if it did. */
+bool forward_refuse_for_memory(struct connections *, struct call *, const struct http_request *);
 /* Returns true if there is a connection over which forward_submit() can send the call. */
 bool forward_has_connection(struct connections *, const struct call *);
 /* Sends a request to the leader, and keeps a copy if it may be repeated. False: that is not possible now.

@@ -499,3 +499,28 @@ TEST(older_leaders_hear_of_a_full_disk) {
   assert_int_equal(told_to("Coracle-Level: 6\r\n", SOME_LEFT), 3);
   assert_int_equal(told_to("Coracle-Level: 6\r\n", LITTLE_LEFT), 4);
 }
+
+TEST(a_follower_forwards_a_large_write_only_if_its_copies_fit) {
+  enum { BODY_BYTES = 700 * 1000, LIMIT_BYTES = 100 * 1024 * 1024 };
+  struct world *w = world_new_formed(&(struct world_options){.seed = 1,
+                                                             .nodes = 3,
+                                                             .durable = true,
+                                                             .one_cluster = true,
+                                                             .follower_writes = API_FORWARD_WRITES,
+                                                             .document_bytes_max = 1024 * 1024});
+  const int leader = world_leader(w), follower = (leader + 1) % 3;
+  struct node_event memory = {
+      .type = NODE_MEMORY, .max_bytes = LIMIT_BYTES, .left_bytes = 3 * (uint64_t)BODY_BYTES};
+  struct bytes large = {0};
+  bytes_printf(&large, "{\"text\":\"%*s\"}", BODY_BYTES, "");
+  process_step(w, follower, memory);
+  assert_answer(w, follower, "PUT", TARGET, bytes_text(&large), 503, "too little memory to forward");
+  assert_answer(w, leader, "GET", TARGET, NULL, 404, NULL);
+  assert_answer(w, follower, "PUT", TARGET, "{}", 201, NULL);
+
+  memory.left_bytes = 5 * (uint64_t)BODY_BYTES;
+  process_step(w, follower, memory);
+  for (int i = 0; i < 3; i++) assert_answer(w, follower, "PUT", TARGET, bytes_text(&large), 200, NULL);
+  bytes_close(&large);
+  world_free(w);
+}
