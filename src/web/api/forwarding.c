@@ -243,7 +243,7 @@ void api_respond_forward_lacks_memory(struct api *api, const struct api_view *vi
   const struct response r = response_new(api, view, call, out);
   respond_problem(&r, PROBLEM_BUSY,
                   "This node has too little memory to forward so large a write, which has not taken effect. "
-                  "Send it to the leader, or give this node more memory.");
+                  "Try again, send it to the leader, or give this node more memory.");
 }
 
 void api_respond_forward_failed(struct api *api, const struct api_view *view, const struct api_call *call,

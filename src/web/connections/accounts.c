@@ -25,6 +25,8 @@
 enum {
   UNCOUNTED_BYTES = 4 * 1024,       /* of a connection's buffers, and of its only call */
   END_BYTES_MAX = 64 * 1024 * 1024, /* of the node's memory, which clients leave alone */
+  ALWAYS_HELD_BYTES = 64 * 1024,    /* of a body, since a transaction of deletes frees memory */
+  BODY_COPIES = 4,                  /* a write holds its body up to so many times */
   IN_DOUBT_FACTOR = 16,             /* see find_largest() */
   UNREAD_BYTES_PER_MS = 1024,       /* a client that reads slower has stalled */
 };
@@ -181,7 +183,8 @@ static void trim(struct client *client) {
 void accounts_count(struct connections *c, struct client *client) {
   size_t bytes = buffer_bytes(client);
   if ((bytes == 0 && client->bytes == 0) || client->account == NULL) return;
-  const bool trims = c->numbers.bytes > c->numbers.bytes_max / 4;
+  const bool trims =
+      c->numbers.bytes > smaller_of(c->numbers.bytes_max, c->exhausted_bytes / BODY_COPIES) / 4;
   if (trims) {
     trim(client);
     bytes = buffer_bytes(client);
@@ -228,6 +231,10 @@ bool accounts_are_nearly_full(const struct connections *c) {
   return c->numbers.bytes > c->numbers.bytes_max / 4 * 3;
 }
 
+bool accounts_can_hold_body(const struct connections *c, size_t body_bytes) {
+  return body_bytes <= ALWAYS_HELD_BYTES || c->numbers.bytes + body_bytes <= c->exhausted_bytes;
+}
+
 /* Only memory that will be freed counts here: not that of streams, nor of clients that wait, which would wait
  * for themselves. `own_bytes` are of one more such client. */
 static bool is_small(const struct connections *c, const struct account *account, size_t own_bytes) {
@@ -236,9 +243,14 @@ static bool is_small(const struct connections *c, const struct account *account,
 }
 
 static bool has_room(const struct connections *c, const struct client *client, bool for_body) {
-  if (for_body && c->awaits_snapshot) return false;
-  return c->numbers.bytes <= c->numbers.bytes_max / 4 * (for_body ? 2 : 3) ||
-         is_small(c, client->account, list_is_linked(&client->waiting_link) ? 0 : waiting_bytes_of(client));
+  const size_t own_bytes = list_is_linked(&client->waiting_link) ? 0 : waiting_bytes_of(client);
+  const bool has_small_account = is_small(c, client->account, own_bytes);
+  if (!for_body) return has_small_account || !accounts_are_nearly_full(c);
+  if (c->awaits_snapshot) return false;
+  /* The bound has a minimum, which a full node may not have left. So the free memory counts too. */
+  const size_t body_bytes = client->parser != NULL ? http_parser_body_wanted(client->parser) : 0;
+  if (has_small_account) return accounts_can_hold_body(c, body_bytes);
+  return !accounts_are_tight(c) && c->numbers.bytes + body_bytes <= c->exhausted_bytes / BODY_COPIES;
 }
 
 bool accounts_must_wait(struct connections *c, struct client *client, bool for_body) {

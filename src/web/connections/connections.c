@@ -305,12 +305,19 @@ static void take_request(struct connections *c, struct client *client) {
   call_tell(c, call);
   turn_spend(c, call, REQUEST_UNITS, call->answer.n);
   if (call->api.lacks_token && action != API_LEADERLESS) tokenless_note(c, client);
-  if (action == API_FORWARD && forward_refuse_for_memory(c, call, request)) action = API_RESPONDED;
+
+  /* A write behind other requests waits for their memory instead of being refused. */
+  const bool lacks_memory = action == API_FORWARD && !forward_has_memory(c, call, request);
+  if (lacks_memory && first == NULL) {
+    call->api.usage.is_left_to_leader = false;
+    api_respond_forward_lacks_memory(c->api, c->view, &call->api, &call->answer);
+    action = API_RESPONDED;
+  }
 
   const bool needs_relay = action == API_FORWARD && (call->body_streams || call->api.forwards_alone);
   const bool goes_apart = needs_relay || (action == API_FORWARD && call->api.forwarding_group != 0);
   const bool would_overtake = goes_apart && first != NULL && !call->is_independent;
-  if (would_overtake) {
+  if (would_overtake || (lacks_memory && first != NULL)) {
     client_move(client, CLIENT_RETRIES);
     client->is_proven = call->api.is_proven;
     call_free(c, call);

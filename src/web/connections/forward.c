@@ -136,15 +136,11 @@ static struct forward *choose_shared(struct connections *c, uint64_t group) {
 
 /* ---- Writes ---- */
 
-bool forward_refuse_for_memory(struct connections *c, struct call *call, const struct http_request *request) {
-  enum { ALWAYS_FORWARDED_BYTES = 64 * 1024 }; /* deletes must reach the leader, since they free memory */
-  if (call->body_streams || request->body.n <= ALWAYS_FORWARDED_BYTES) return false;
+bool forward_has_memory(struct connections *c, struct call *call, const struct http_request *request) {
+  if (call->body_streams) return true;
   /* The account counts two copies of the body: the kept one and the output. Sealing makes a third. */
   accounts_count_call(c, call);
-  if (c->numbers.bytes + request->body.n <= c->exhausted_bytes) return false;
-  call->api.usage.is_left_to_leader = false;
-  api_respond_forward_lacks_memory(c->api, c->view, &call->api, &call->answer);
-  return true;
+  return accounts_can_hold_body(c, request->body.n);
 }
 
 bool forward_has_connection(struct connections *c, const struct call *call) {

@@ -438,6 +438,8 @@ bool accounts_may_pipeline(const struct connections *, const struct client *);
 /* More than half, and more than three quarters, of the memory for clients is in use. */
 bool accounts_are_tight(const struct connections *);
 bool accounts_are_nearly_full(const struct connections *);
+/* Returns true if the node has the free memory for one more copy of a body. */
+bool accounts_can_hold_body(const struct connections *, size_t body_bytes);
 /* True: there is no memory for the client's body, or for its next request or answer. accounts_resume() calls
  * client_continue() when there is. */
 bool accounts_must_wait(struct connections *, struct client *, bool for_body);
@@ -550,8 +552,8 @@ uint64_t timing_now_us(const struct connections *);
 uint64_t tokenless_due_ms(const struct connections *);
 
 /* forward.c */
-/* Answers a large write with 503 if this node lacks the memory to forward it. Returns true if it did. */
-bool forward_refuse_for_memory(struct connections *, struct call *, const struct http_request *);
+/* Returns true if this node has the free memory to forward the request. */
+bool forward_has_memory(struct connections *, struct call *, const struct http_request *);
 /* Returns true if there is a connection over which forward_submit() can send the call. */
 bool forward_has_connection(struct connections *, const struct call *);
 /* Sends a request to the leader, and keeps a copy if it may be repeated. False: that is not possible now.

@@ -520,7 +520,12 @@ TEST(a_follower_forwards_a_large_write_only_if_its_copies_fit) {
 
   memory.left_bytes = 5 * (uint64_t)BODY_BYTES;
   process_step(w, follower, memory);
-  for (int i = 0; i < 3; i++) assert_answer(w, follower, "PUT", TARGET, bytes_text(&large), 200, NULL);
+  struct client pipeline;
+  client_open(&pipeline, w, follower);
+  for (size_t i = 0; i < 3; i++) client_ask(&pipeline, "PUT", TARGET, bytes_text(&large));
+  WORLD_UNTIL(w, client_answers(&pipeline) == 3, LONG_MS);
+  for (size_t i = 0; i < 3; i++) assert_int_equal(client_answer(&pipeline, i)->status, 200);
+  client_close(&pipeline);
   bytes_close(&large);
   world_free(w);
 }

@@ -314,6 +314,26 @@ TEST(short_memory_lowers_the_bounds) {
   node_free(node);
 }
 
+TEST(uploads_take_no_more_than_the_free_memory) {
+  start_shared(CONNECTIONS_MAX);
+  tell_memory(MEMORY, MIB / 2);
+  struct connection *first = come(), *second = come(), *of_shop = come();
+  ask(first, UPLOAD("blog/x", WITH(BLOG)));
+  ask(second, UPLOAD("blog/y", WITH(BLOG)));
+  assert_true(first->stream->paused && second->stream->paused);
+  assert_int_equal(ask_anew(HEAD("DELETE /v1/collections/blog/large", WITH(BLOG)))->status, 204);
+
+  tell_memory(MEMORY, MIB + MIB / 2);
+  settle();
+  ask(of_shop, UPLOAD("shop/x", WITH(SHOP)));
+  assert_true(!first->stream->paused && second->stream->paused && of_shop->stream->paused);
+
+  tell_memory(MEMORY, MEMORY / 2);
+  settle();
+  assert_true(!second->stream->paused && !of_shop->stream->paused);
+  node_free(node);
+}
+
 /* Sends a table without a length, until the node answers or it has that many megabytes. */
 static const struct connection *send_table(const char *head, int megabytes) {
   struct connection *c = come();
