@@ -43,7 +43,8 @@ static void check_turn(struct world *w, struct process *p) {
 
 /* Finds the peer by its id, since a change of the members may reorder them. Returns 0 for a new one. */
 static uint64_t checked_match(const struct checked *seen, uint64_t term, uint64_t id) {
-  for (size_t i = 0; i < CORACLE_RAFT_MEMBERS_MAX && seen->match_term == term; i++)
+  if (seen->match_term != term) return 0;
+  for (size_t i = 0; i < CORACLE_RAFT_MEMBERS_MAX; i++)
     if (seen->match_id[i] == id) return seen->match[i];
   return 0;
 }

@@ -25,8 +25,8 @@
 enum {
   UNCOUNTED_BYTES = 4 * 1024,       /* of a connection's buffers, and of its only call */
   END_BYTES_MAX = 64 * 1024 * 1024, /* of the node's memory, which clients leave alone */
-  ALWAYS_HELD_BYTES = 64 * 1024,    /* of a body, since a transaction of deletes frees memory */
-  BODY_COPIES = 4,                  /* a write holds its body up to so many times */
+  ALWAYS_HELD_BYTES = 64 * 1024,    /* of a body, so that deletes can free memory; a rough choice */
+  BODY_COPIES = 4,                  /* a follower has it parsed, kept, in its output, and sealed */
   IN_DOUBT_FACTOR = 16,             /* see find_largest() */
   UNREAD_BYTES_PER_MS = 1024,       /* a client that reads slower has stalled */
 };
