@@ -76,7 +76,7 @@ enum {
   PROTOCOL_TERM_MARKS = 14, /* commands, snapshots and the start of a stream hold the marks of terms */
   PROTOCOL_TABLES = 14,     /* commands and snapshots hold tables, and a node replays ordered writes */
 
-  PROTOCOL_VERSION = 14, /* the protocol version of this build */
+  PROTOCOL_VERSION = 15, /* the protocol version of this build */
   /* A new cluster starts at this version if one of its first voters is older than PROTOCOL_ORIGINS. */
   PROTOCOL_OF_NEW_CLUSTERS = 10,
 };

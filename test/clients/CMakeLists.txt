@@ -28,7 +28,8 @@ set(upgrade ../cluster/upgrade)
 foreach(commit 229a7cd16eea11ed7bfa739fa89012bf5a7d0bd5 69435ae02df2983bc9675d74591e11168df30c8a
     e6aa1d3800cfe67668da38a831c79bd56bcda1b5 5e7177867a0fa613fda4c4633909c9f52ca4cedd
     507965b31faf81428d21f9bb298a391c29ab7c55 fbb55ecb0a5851a8408a01134e5578232893d89c
-    bbb03b63718f0c196da976ac9de6c83c7e1bce0f 3e7bfdd43b3b6520a7975afd90a913dcc1255def)
+    bbb03b63718f0c196da976ac9de6c83c7e1bce0f 3e7bfdd43b3b6520a7975afd90a913dcc1255def
+    9ceb40b88ff026ba1ead7a409e59bbbeb7c39a9d)
   string(SUBSTRING ${commit} 0 7 release)
   set(commit_${release} ${commit})
   coracle_suite(build_${release} COMMAND ${upgrade}/old_binary.sh ${PROJECT_BINARY_DIR} ${commit})

@@ -27,7 +27,7 @@ from .schemas import SchemaCheck as SchemaCheck  # noqa: F401
 from .timestamps import CreatedAt as CreatedAt, UpdatedAt as UpdatedAt  # noqa: F401
 from .transaction import AsyncTransaction, Transaction
 
-__version__ = "0.7.0"
+__version__ = "0.8.0"
 # merge_patch, json_schema and the names of types, such as Document, are public too. They are left out here, since
 # programs have such names as well.
 __all__ = [
