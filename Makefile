@@ -1,83 +1,38 @@
 # Short names for the most common tasks; CMake does the work. `make help` lists them.
+# The longer tests, the benchmarks and the builds for a release are in cmake/development.mk.
 
 BUILD ?= build
 JOBS ?= 2
 ARGS ?=
-# NAME is read from the command line only, since some systems have an environment variable of that name.
-NAME =
 # ROOM is the former name of MODULE.
 MODULE = $(ROOM)
-
-TORTURES = processes once sale bookings unique schemas strict search limits fill locks desk holders calls late replay tables filling undo moments power sim
-PYTHON_BENCHES = abuse change contention groups history_cost index_build lists overload postgres previous reads restart rolling sdk search small_host standby streams tls undo year
-BENCHES = $(sort backup busy checks compare distance export failover page schemas static strict tables turns unique validator $(PYTHON_BENCHES))
 
 CORACLE = $(BUILD)/release/coracle
 # Most tests wait more than they compute.
 CTEST_OPTIONS = -j$$((3 * $(JOBS))) --output-on-failure --no-tests=error
-# The tests find only the programs that the set-up installs. `-C all` adds the long tests.
+# The tests find only the programs that the set-up installs.
 CTEST_SHORT = python3 test/programs.py tests ctest $(CTEST_OPTIONS) --progress --no-label-summary --test-dir $(BUILD)/release
-CTEST = python3 test/programs.py all ctest $(CTEST_OPTIONS) -C all
-TEST_PYTHON = $$(sed -n 's/^CORACLE_PYTHON:.*=//p' $(BUILD)/release/CMakeCache.txt)
-# LEFT_OUT is a pattern for the whole names of tests that test-medium, test-rest and test-clients shall not run.
-WITHOUT = $(if $(LEFT_OUT),-E '^($(LEFT_OUT))$$')
-# ThreadSanitizer ends at once where the kernel spreads addresses wider than it knows. setarch forbids that, if it may.
-FIXED_ADDRESSES = $$(setarch -R true 2>/dev/null && echo setarch -R)
 
 .DEFAULT_GOAL := help
-.PHONY: help setup setup-all setup-program setup-ci demo build install uninstall package everything check test test-medium test-all \
-  test-release test-rest test-asan build-tsan test-tsan test-clients lint asan tsan jitter coverage coverage-sim mutants model fuzz torture bench pictures format clean \
-  test-paused list-exempt test-surroundings test-pydantic test-random-models test-old-toolchain test-containers screenshots dist test-dist $(TORTURES:%=torture-%) $(BENCHES:%=bench-%)
+.PHONY: help demo build test check install uninstall package clean setup setup-program
 
 help:
 	@echo 'make demo          runs three nodes on this machine and shows them at work; without a terminal it exits after the tour'
 	@echo 'make build         builds the program, $(CORACLE), with its library and man pages'
+	@echo 'make test          runs the quick tests: units, scenarios, the simulator, and the main ones with real processes'
+	@echo 'make check         runs the unit tests of one module of src/, in seconds: MODULE=raft'
 	@echo 'make install       installs them below PREFIX=/usr/local; packagers can set DESTDIR'
 	@echo 'make uninstall     removes them from the same PREFIX; the data and the secret stay'
 	@echo 'make package       builds a Debian package, $(BUILD)/package/coracle_*.deb'
-	@echo 'make dist          builds archives, packages and images for any Linux in $(BUILD)/dist; CHECK=no skips their tests'
-	@echo 'make check         runs the unit tests of one module of src/, in seconds: MODULE=raft'
-	@echo 'make test          runs the quick tests: units, scenarios, the simulator, and the main ones with real processes'
-	@echo 'make test-medium   runs the other tests with processes, the heavy unit tests, and those of library and packaging'
-	@echo 'make test-all      runs both, the long tests and the models, and some tests under sanitizers'
-	@echo 'make test-clients  tests with third-party clients, test suites, proxies and Chromium'
-	@echo 'make test-paused   runs test-medium and test-clients, and freezes them for 2 s now and then; needs root'
-	@echo 'make list-exempt   lists the tests of elections and deadlines, which test-paused skips'
-	@echo 'make test-surroundings  tests the clients in Next.js, Jest and FastAPI, and behind HAProxy and Varnish'
-	@echo "make test-pydantic tests Python's models with pydantic 2.13 and SQLModel; needs micromamba"
-	@echo "make test-random-models  tries MODELS=2000 generated models with Debian's pydantic and with 2.13"
-	@echo 'make test-old-toolchain runs `make demo` and `make test` with the versions of Ubuntu 22.04; needs micromamba'
-	@echo "make test-containers  builds the image, and types the manual's Compose steps into Podman; needs root and micromamba"
-	@echo 'make test-dist     runs the tests of `make dist` again'
-	@echo 'make lint          runs clang-tidy, shellcheck, flake8 and mypy, except on the files in test/lint/older_files.txt'
-	@echo 'make asan          runs all tests with the address and undefined-behaviour sanitizers'
-	@echo 'make tsan          runs the tests with processes and threads under ThreadSanitizer'
-	@echo 'make jitter        runs the tests with processes, with random pauses; ARGS go to ctest'
-	@echo 'make coverage      measures the line coverage of src/cluster/raft/ and src/cluster/join/'
-	@echo 'make coverage-sim  measures how many lines of the indexes, queries and memory rules the simulator reaches'
-	@echo 'make mutants       puts every known bug back in, and checks that a test finds it; ARGS="--sample 6" tries six'
-	@echo 'make model         checks every state of the Spin models of founding, joining and membership'
-	@echo 'make fuzz          runs each fuzz target for MINUTES=10; needs clang'
-	@echo 'make torture       runs the long fault tests, or one of them, such as NAME=sim; SCALE=0.1 runs a tenth'
-	@echo 'make bench         compares Coracle with Redis and etcd, or runs another benchmark, such as NAME=lists'
-	@echo "make screenshots   takes screenshots of the console's views, into $(BUILD)/screenshots/"
-	@echo "make pictures      redraws the manual's pictures in docs/pictures/"
-	@echo 'make format        formats the C sources with clang-format'
 	@echo 'make clean         removes what was built'
-	@echo
-	@echo 'test/long_runs.py and test/bench/README.md lead to the script of each NAME.'
-	@echo '  torture: $(TORTURES)'
-	@echo '  bench:   $(BENCHES)'
 	@echo
 	@echo 'Targets that build first install missing Debian packages. They ask on a terminal, unless YES=1 is set.'
 	@echo 'SETUP=no installs nothing. BUILD=FOLDER builds in another folder than build/.'
+	@echo '`make help-all` also lists the longer tests, the benchmarks, and the builds for a release.'
 
-# The packages: for `make test`, for the other tests and the benchmarks, and for the program alone.
+# The packages: for `make test`, and for the program alone.
 setup:
 	@sh cmake/setup.sh tests
-
-setup-all: setup
-	@sh cmake/setup.sh all
 
 setup-program:
 	@sh cmake/setup.sh program
@@ -116,59 +71,8 @@ package: build
 	cd $(BUILD)/release && umask 022 && cpack -G DEB -B ../package
 	@ls -l $(BUILD)/package/*.deb
 
-# Some faults show only with a newer pydantic than Debian's.
-PYDANTIC = $(abspath $(BUILD))/pydantic-2.13-sqlmodel
-$(PYDANTIC)/bin/pytest:
-	micromamba create --yes --quiet --override-channels -c conda-forge -p $(PYDANTIC) \
-	  python=3.13 pydantic=2.13 sqlmodel=0.0.37 pytest cryptography
-
-test-pydantic: build $(PYDANTIC)/bin/pytest
-	for files in 'test/clients/sdk/test_*model*.py' test/cluster/data/test_strict_models.py; do CORACLE_PYDANTIC=2 \
-	  CORACLE_BIN=$(abspath $(CORACLE)) $(PYDANTIC)/bin/python3 -B -m pytest -q -p no:cacheprovider $$files || exit; done
-
-MODELS = 2000
-test-random-models: build $(PYDANTIC)/bin/pytest | setup
-	for python in /usr/bin/python3 $(PYDANTIC)/bin/python3; do CORACLE_BIN=$(abspath $(CORACLE)) CORACLE_MODELS=$(MODELS) \
-	  $$python -B -m pytest -q -s -p no:cacheprovider test/clients/sdk/test_random_models.py || exit; done
-
-test-old-toolchain:
-	test/debian/old_toolchain.sh $(BUILD)/old-toolchain
-
-# Debian 12 has only version 1 of Docker Compose. IMAGE=keep uses the image of the last run.
-COMPOSE = $(abspath $(BUILD))/docker-compose
-$(COMPOSE)/bin/docker-compose:
-	micromamba create --yes --quiet --override-channels -c conda-forge -p $(COMPOSE) docker-compose
-
-test-containers: $(COMPOSE)/bin/docker-compose
-	@sh cmake/setup.sh podman
-	test '$(IMAGE)' = keep || test/containers/podman.sh $(BUILD)/containers build
-	PATH="$(COMPOSE)/bin:$$PATH" test/containers/podman.sh $(BUILD)/containers test $(ARGS)
-
-# Static programs with musl. Their libraries take minutes, so they are kept, and `make clean` leaves them.
-ARCHITECTURES = amd64 arm64
-LIBRARIES = $(BUILD)/libraries
-CHECK = yes
-dist:
-	@sh cmake/setup.sh dist
-	JOBS=$(JOBS) packaging/dist/dist.sh $(BUILD) $(LIBRARIES) $(ARCHITECTURES)
-	@test $(CHECK) = no || $(MAKE) --no-print-directory test-dist
-
-# The process tests look for their checker beside the program.
-STATIC = $(abspath $(BUILD))/static-$(shell dpkg --print-architecture)
-HAS_STATIC = test -x $(STATIC)/coracle || { echo "There is no static program for this machine. Run: make dist"; exit 2; }
-test-dist: $(BUILD)/release/CTestTestfile.cmake | setup-all
-	@$(HAS_STATIC)
-	cmake --build $(BUILD)/release --target coracle-linearize
-	ln -sf ../release/coracle-linearize $(STATIC)/
-	CORACLE_TESTED=$(STATIC)/coracle $(CTEST) --test-dir $(BUILD)/release -L cluster
-	test/dist/run.sh $(BUILD)
-
 demo: build
 	@$(CORACLE) demo $(or $(strip $(ARGS)),--once-without-terminal)
-
-# The program and all that its tests consist of.
-everything: $(BUILD)/release/CTestTestfile.cmake
-	cmake --build $(BUILD)/release
 
 MODULES = $(sort $(notdir $(patsubst %/,%,$(dir $(wildcard test/unit/*/test_*.c test/unit/*/*/test_*.c)))))
 check: $(BUILD)/release/CTestTestfile.cmake
@@ -185,189 +89,8 @@ test: $(BUILD)/release/CTestTestfile.cmake
 	@echo '`make test-all` adds the other tests with real processes, the heavy unit tests, the fuzz targets, the library,'
 	@echo 'the packaging, the long tests, the models, and runs under sanitizers.'
 
-test-medium: everything
-	$(CTEST_SHORT) -L '^medium$$' $(WITHOUT) $(ARGS)
-
-# One stage after the other, also after a failure.
-test-all: setup-all
-	@$(MAKE) --no-print-directory -j1 --keep-going test-release test-asan test-tsan
-
-test-release: everything | setup-all
-	$(CTEST) --test-dir $(BUILD)/release
-
-# What `make test test-medium` has left out on another system: the long tests, and those that the file SKIPPED names.
-test-rest: everything | setup-all
-	$(CTEST) --test-dir $(BUILD)/release -R "^($$({ cat $(SKIPPED) </dev/null; ctest --test-dir $(BUILD)/release -N -C all -L long | \
-	  sed -n 's/^ *Test *#[0-9]*: //p'; } | paste -sd '|'))\$$" $(WITHOUT)
-
-# The sanitizers find what a release build hides. These two parts take little time; `make asan` and `make tsan` run all.
-# The search for locals that outlive their function takes a third of the time. Here it covers the modules that run jobs.
-WITH_JOBS = '^test_(api|connections|endpoints|filter|query)_'
-test-asan: $(BUILD)/asan/CTestTestfile.cmake | setup-all
-	cmake --build $(BUILD)/asan --target unit_tests
-	$(CTEST) --test-dir $(BUILD)/asan -L unit -R $(WITH_JOBS) $(WITHOUT); status=$$?; \
-	  ASAN_OPTIONS=detect_stack_use_after_return=0 $(CTEST) --test-dir $(BUILD)/asan -L unit \
-	  -E $(WITH_JOBS)'|^($(or $(LEFT_OUT),none))$$' && exit $$status
-
-build-tsan: $(BUILD)/tsan/CTestTestfile.cmake | setup-all
-	cmake --build $(BUILD)/tsan --target thread_tests
-
-test-tsan: build-tsan
-	$(FIXED_ADDRESSES) $(CTEST) --test-dir $(BUILD)/tsan -L threads
-
-# Packages come with npm the first time, and when their list has changed. Nothing of them is run in installing.
-NODE_MODULES = test/clients/node_modules/.package-lock.json
-FRAMEWORKS = test/clients/surroundings/node_modules/.package-lock.json
-BENCH_DATA = test/bench/data/node_modules/.package-lock.json
-$(NODE_MODULES) $(FRAMEWORKS) $(BENCH_DATA): %/node_modules/.package-lock.json: %/package.json %/package-lock.json
-	@sh cmake/setup.sh clients
-	cd $* && npm ci --ignore-scripts --no-audit --no-fund
-	@touch $@
-
-test-clients: everything $(NODE_MODULES)
-	@sh cmake/setup.sh debian
-	ctest --test-dir $(BUILD)/release -C clients -L clients -j$$((2 * $(JOBS))) --output-on-failure --no-tests=error $(WITHOUT) $(ARGS)
-
-# Runs PAUSED while all its processes are frozen for two seconds, about every EVERY seconds. Pytest skips the exempt
-# cases by their marks. The suite of statuses needs the responses that those cases provoke.
-PAUSED = test-medium test-clients
-EVERY = 20
-EXEMPT_FILES = $(shell grep -l 'elections: true' test/clients/*/*.test.js)
-EXEMPT_SUITES = $(patsubst %.test.js,clients_%,$(notdir $(EXEMPT_FILES))) clients_statuses
-test-paused: everything
-	test/jitter/paused.py --every $(EVERY) $(MAKE) --no-print-directory -j1 --keep-going $(PAUSED) \
-	  LEFT_OUT="$$(printf '%s|' $(EXEMPT_SUITES))"'$(or $(LEFT_OUT),none)'
-
-list-exempt:
-	@python3 -B test/jitter/exempt.py test/unit test/cluster test/clients
-	@printf 'elections %s\n' $(EXEMPT_SUITES)
-
-test-surroundings: everything $(FRAMEWORKS)
-	@sh cmake/setup.sh servers
-	CORACLE_BIN=$(abspath $(CORACLE)) CORACLE_TORTURE_SEED=$(SEED) \
-	  $(TEST_PYTHON) -B -m pytest -x -q -rs test/cluster/clients/surroundings.py $(ARGS)
-
-setup-ci: setup-all
-	@for list in clients old debian lint; do sh cmake/setup.sh $$list || exit; done
-
-lint: everything
-	@sh cmake/setup.sh lint
-	test/lint/run.sh $(BUILD)/release
-
-asan: $(BUILD)/asan/CTestTestfile.cmake | setup-all
-	cmake --build $(BUILD)/asan
-	$(CTEST) --test-dir $(BUILD)/asan
-
-# Left out is what measures time or memory, of which the sanitizer takes many times as much.
-TSAN_LEFT_OUT = torture|power|disk_calls|connections|export|hosts|memory|snapshots
-tsan: $(BUILD)/tsan/CTestTestfile.cmake | setup-all
-	cmake --build $(BUILD)/tsan --target thread_tests coracle-linearize
-	$(FIXED_ADDRESSES) $(CTEST) --test-dir $(BUILD)/tsan -L 'threads|cluster' -E 'cluster_($(TSAN_LEFT_OUT))'
-
-jitter: $(BUILD)/jitter/CTestTestfile.cmake | setup-all
-	cmake --build $(BUILD)/jitter --target coracle coracle-linearize
-	PYTHONPATH=$(abspath test/jitter) PYTEST_PLUGINS=pauses $(CTEST) --test-dir $(BUILD)/jitter -L cluster $(ARGS)
-
-# Line coverage, by the tests without processes, of the modules in which a bug could lose data.
-COVERED = --filter src/cluster/raft/ --filter src/cluster/join/
-coverage: $(BUILD)/coverage/CTestTestfile.cmake | setup-all
-	cmake --build $(BUILD)/coverage --target unit_tests coracle-scenario coracle-sim
-	find $(BUILD)/coverage -name '*.gcda' -delete
-	$(CTEST) --test-dir $(BUILD)/coverage -L 'unit|scenario|sim'
-	gcovr --root . $(COVERED) --exclude-throw-branches --fail-under-line 95 $(BUILD)/coverage
-
-MEMORY_RULES = replica/memory|node/(memory_policy|resources|capacity|index_shortages)|store/(memory|index_upkeep|search|loans|staged)
-coverage-sim: $(BUILD)/coverage/CTestTestfile.cmake | setup-all
-	cmake --build $(BUILD)/coverage --target coracle-sim
-	find $(BUILD)/coverage -name '*.gcda' -delete
-	$(BUILD)/coverage/coracle-sim --workload tables,memory --first 24 --jobs $(JOBS)
-	for files in data/index/ data/query/ '.*/($(MEMORY_RULES))\.c'; do \
-	  gcovr --root . --filter "src/$$files" --fail-under-line 85 $(addprefix $(BUILD)/coverage/src/,data cluster/replica server/node) || exit; \
-	done
-
-# Known bugs put back in, each of which some test must find.
-mutants: everything
-	JOBS=$(JOBS) python3 -B test/mutants/run.py $(BUILD)/release $(ARGS)
-
-# Checks every state of the models of the rules that Coracle adds to Raft.
-model: setup-all
-	@sh test/model/run.sh
-
-# Findings stay in $(BUILD)/fuzz/found. The next run continues with the corpus in $(BUILD)/fuzz/corpus.
-fuzz: MINUTES := 10
-fuzz: $(BUILD)/fuzz/CTestTestfile.cmake
-	cmake --build $(BUILD)/fuzz --target fuzz_targets
-	@for target in $(BUILD)/fuzz/test/fuzz/fuzz_*; do \
-	  test -f $$target -a -x $$target || continue; name=$$(basename $$target); \
-	  mkdir -p $(BUILD)/fuzz/corpus/$$name $(BUILD)/fuzz/found; echo "$$name, $(MINUTES) minutes"; \
-	  $$target -max_total_time=$$(($(MINUTES) * 60)) -timeout=10 -max_len=4096 -print_final_stats=1 -verbosity=0 \
-	    -artifact_prefix=$(BUILD)/fuzz/found/$$name- $(BUILD)/fuzz/corpus/$$name || exit 1; \
-	done
-
-# The long fault tests. Each run has a new SEED, which a failure prints.
-SEED ?= $(shell date +%s)
-# $(call chosen,NAMES,DEFAULT) is NAME, or DEFAULT without one. A name that is not among NAMES is an error.
-chosen = $(if $(filter-out $1,$(NAME)),$(error Unknown NAME=$(NAME). Choose one of: $1),$(or $(NAME),$2))
-
-torture:
-	@$(MAKE) --no-print-directory -j1 $(addprefix torture-,$(call chosen,$(TORTURES),$(TORTURES)))
-
-# SCALE multiplies the length of every run. test/long_runs.py reads single sizes, such as KILLS, from the environment.
-SCALE = 1
-torture-desk torture-holders torture-calls torture-late: $(NODE_MODULES)
-$(TORTURES:%=torture-%): torture-%: everything
-	JOBS=$(JOBS) $(TEST_PYTHON) -B test/long_runs.py $(BUILD)/release $* --scale $(SCALE) --seed $(SEED)
-
-# Debian's Python comes first, since the set-up installs the modules for it.
-BENCH_PYTHON = PYTHONPATH=test/harness $(or $(wildcard /usr/bin/python3),python3) -B
-bench:
-	@$(MAKE) --no-print-directory -j1 $(addprefix bench-,$(call chosen,$(BENCHES),compare))
-
-bench-busy: PARTS = --only writes,patches,changes --without ceiling --seconds 0.5
-bench-checks: PARTS = --only checks --without redis,etcd
-bench-distance: PARTS = --only distance --seconds 0.75
-bench-busy bench-checks bench-compare bench-distance: $(BUILD)/release/CTestTestfile.cmake | setup-all
-	cmake --build $(BUILD)/release --target coracle coracle-ceiling
-	$(BENCH_PYTHON) test/bench/compare.py $(CORACLE) $(BUILD)/release/coracle-ceiling $(PARTS) $(ARGS)
-
-bench-static:
-	@$(HAS_STATIC)
-	@$(MAKE) --no-print-directory bench-compare CORACLE=$(STATIC)/coracle ARGS="--beside ordinary=$(CORACLE) \
-	  --without ceiling,redis,etcd --only writes,reads,lists,changes,import --connections 1,64 $(ARGS)"
-
-bench-postgres bench-sdk: $(NODE_MODULES)
-bench-postgres: $(BENCH_DATA)
-$(PYTHON_BENCHES:%=bench-%): bench-%: build | setup-all
-	$(BENCH_PYTHON) test/bench/$*.py $(CORACLE) $(ARGS)
-
-bench-backup bench-export: bench-%: build | setup-all
-	$(BENCH_PYTHON) test/bench/bulk.py $(CORACLE) $* $(ARGS)
-
-bench-failover: build | setup-all
-	@sh cmake/setup.sh clients
-	$(BENCH_PYTHON) test/bench/client_failover.py $(CORACLE) $(ARGS)
-
-bench-schemas bench-strict bench-tables bench-unique: bench-%: build | setup-all
-	$(BENCH_PYTHON) test/bench/declarations.py $(CORACLE) $* $(ARGS)
-
-bench-turns bench-validator: $(BUILD)/release/CTestTestfile.cmake
-	cmake --build $(BUILD)/release --target coracle-$@
-	$(BUILD)/release/coracle-$@ $(ARGS)
-
-bench-page: everything $(NODE_MODULES)
-	test/clients/run.sh $(BUILD)/release console/first_view.js
-	test/clients/run.sh $(BUILD)/release console/large_list.js
-
-screenshots: everything $(NODE_MODULES)
-	SCREENSHOTS=$(abspath $(BUILD))/screenshots test/clients/run.sh $(BUILD)/release console/screenshots.js
-
-pictures:
-	python3 -B docs/pictures/draw.py
-
-format:
-	@command -v clang-format-14 >/dev/null || { echo 'clang-format-14 is missing; CONTRIBUTING.md says where to get it' >&2; exit 1; }
-	clang-format-14 -i $$(find src include test docs/examples -name '*.[ch]')
-
 clean:
 	rm -rf $(BUILD)/release $(BUILD)/debug $(BUILD)/asan $(BUILD)/tsan $(BUILD)/jitter $(BUILD)/fuzz $(BUILD)/coverage \
 	  $(BUILD)/static-* $(BUILD)/dist $(BUILD)/old-toolchain
+
+include cmake/development.mk

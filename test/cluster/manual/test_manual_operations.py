@@ -123,7 +123,8 @@ def test_commands_are_there(page):
 @pytest.mark.parametrize("page", PAGES, ids=lambda page: str(page.relative_to(ROOT)))
 def test_targets_are_there(page):
     """Goal: the same of what is made with `make`."""
-    targets = re.findall(r"^([a-z-]+):", (ROOT / "Makefile").read_text(), re.M)
+    rules = (ROOT / "Makefile").read_text() + (ROOT / "cmake/development.mk").read_text()
+    targets = re.findall(r"^([a-z-]+):", rules, re.M)
     assert set(re.findall(r"(?:`|^    |sudo )make ([a-z-]+)", page.read_text(), re.M)) <= set(targets)
 
 
