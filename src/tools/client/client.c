@@ -2,6 +2,7 @@
 
 #include "base/shell_word.h"
 #include "terminal/clock.h"
+#include "terminal/question.h"
 #include "terminal/terminal.h"
 
 #include <assert.h>
@@ -448,10 +449,9 @@ bool client_is_json(struct slice text) {
 /* ---- The terminal ---- */
 
 bool client_confirm(struct client *client, const char *warning) {
-  char answer[16];
   if (!isatty(STDIN_FILENO) || !isatty(STDERR_FILENO)) return true;
-  fprintf(stderr, "%sContinue? [y/N] ", warning);
-  if (fgets(answer, sizeof answer, stdin) != NULL && (answer[0] == 'y' || answer[0] == 'Y')) return true;
+  fputs(warning, stderr);
+  if (question_confirm("Continue?", QUESTION_DEFAULT_NO)) return true;
   return client_fail(client, "nothing was changed");
 }
 

@@ -125,6 +125,21 @@ def test_it_asks_and_its_undo_keeps_other_writes(node: Node, change: str) -> Non
     assert stored(node) == before | {"later": {"id": "later"}}
 
 
+def test_only_y_or_yes_confirms(node: Node) -> None:
+    """A line that was typed ahead may be the user's next command."""
+    before = fill(node, 3)
+    file = node.folder / "more.csv"
+    file.write_text("id,n\nmore,1\n")
+    for words in (CHANGES["drop"], ("import", str(file), "--collection", "items")):
+        for line in (b"yarn seed\n", b"yes | make\n", b"y" + b" " * 40 + b"z\n"):
+            terminal = Terminal(node.folder, *words, "--node", node.address)
+            assert terminal.end(line)[0] == FAILED and "[y/n]" in terminal.text.lower()
+    assert stored(node) == before
+    for line in (b"Y\n", b" Yes \n"):
+        assert ask(node, *CHANGES["patch"]).end(line)[0] == 0
+    assert stored(node) == incremented(incremented(before))
+
+
 @pytest.mark.parametrize("words", [("delete", "items"), ("patch", "items", INCREMENT)])
 def test_only_counted_documents_that_still_match_are_written(node: Node, words: tuple[str, ...]) -> None:
     fill(node, 10)

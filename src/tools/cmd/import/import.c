@@ -5,6 +5,7 @@
 #include "cmd/commands.h"
 #include "cmd/csv_options.h"
 #include "terminal/clock.h"
+#include "terminal/question.h"
 
 #include <inttypes.h>
 #include <locale.h>
@@ -426,7 +427,7 @@ static bool is_wanted(struct import *import) {
   if (!import->asks) return true;
   import_preview(source);
   tell_wrappers(import);
-  if (import_ask("Store them? [Y/n] ")) return true;
+  if (question_confirm("Store them?", QUESTION_DEFAULT_YES)) return true;
   fputs("coracle import: nothing was stored\n", stderr);
   return false;
 }

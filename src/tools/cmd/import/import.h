@@ -239,7 +239,5 @@ bool import_ask_reading(const struct csv *, struct import_reading *);
 char *import_ask_id(struct import_source *, bool *is_answered);
 /* Shows the first documents as a grid. */
 void import_preview(struct import_source *);
-/* Asks a question that yes is the answer to by default. */
-bool import_ask(const char *question);
 
 #endif

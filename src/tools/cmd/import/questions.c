@@ -1,6 +1,7 @@
 #include "cmd/import/import.h"
 
 #include "base/memory.h"
+#include "terminal/question.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -15,30 +16,6 @@ enum {
   TERMINAL_COLUMNS = 80,
   ANSWER_COLUMNS = 22,
 };
-
-/* ---- Answers ---- */
-
-/* Reads a line without its end. False: there is none. */
-static bool read_answer(const char *question, struct bytes *answer) {
-  char *line = NULL;
-  size_t capacity = 0;
-  fputs(question, stderr);
-  fflush(stderr);
-  const ssize_t n = getline(&line, &capacity, stdin);
-  answer->n = 0;
-  if (n > 0) bytes_append_slice(answer, json_trim((struct slice){line, (size_t)n}));
-  if (n <= 0) fputs("\n", stderr);
-  free(line);
-  return n > 0;
-}
-
-bool import_ask(const char *question) {
-  struct bytes answer = {0};
-  const bool is_answered = read_answer(question, &answer);
-  const bool is_yes = is_answered && (answer.n == 0 || (answer.data[0] | 0x20) == 'y');
-  bytes_close(&answer);
-  return is_yes;
-}
 
 /* ---- Readings of a CSV file ---- */
 
@@ -73,13 +50,13 @@ static bool ask_question(const struct csv_question *question, struct import_read
     bytes_append_slice(&text, slice_of_bytes(&answer->effect));
   }
   bytes_append_string(&text, "\nWhich number (or Enter to skip)? ");
-  bool is_answered = read_answer(bytes_text(&text), &typed) &&
+  bool is_answered = question_ask(bytes_text(&text), &typed) &&
                      slice_to_u64(slice_of_bytes(&typed), &chosen) && chosen > 0 &&
                      chosen <= question->answers_n;
   if (is_answered) {
     const struct csv_answer *answer = &question->answers[chosen - 1];
     if (answer->kind == CSV_ASKS)
-      is_answered = read_answer("Which value should the option have? ", &typed) && typed.n > 0;
+      is_answered = question_ask("Which value should the option have? ", &typed) && typed.n > 0;
     is_answered = is_answered &&
                   apply(reading, answer, slice_of_bytes(answer->kind == CSV_ASKS ? &typed : &answer->value));
   }
@@ -140,7 +117,7 @@ char *import_ask_id(struct import_source *source, bool *is_answered) {
   if (proposal != NULL) json_decode(slice_of(proposal), &name);
   terminal_show(proposal != NULL ? slice_of_bytes(&name) : slice_of("-"), SIZE_MAX, &question);
   bytes_append(&question, "]: ", 4);
-  while ((*is_answered = read_answer((const char *)question.data, &answer))) {
+  while ((*is_answered = question_ask((const char *)question.data, &answer))) {
     if (answer.n == 0 && proposal != NULL) chosen = memory_strndup((const char *)name.data, name.n);
     if (chosen != NULL || answer.n == 0 || slice_is(slice_of_bytes(&answer), "-")) break;
     for (const char *at = begin; at < end && chosen == NULL; at += strlen(at) + 1) {
