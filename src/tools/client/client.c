@@ -371,7 +371,33 @@ bool client_request_streamed(struct client *client, const char *method, const ch
                              const struct http_client_stream *stream) {
   const struct http_client_call call = {
       .method = method, .url = path, .timeout_ms = clock_stretch_ms(WRITE_TIMEOUT_MS), .stream = stream};
+  return client_send(client, call);
+}
+
+bool client_post_once(struct client *client, const char *path, const struct http_client_stream *stream) {
+  const struct http_client_call call = {
+      .method = "POST", .url = path, .timeout_ms = clock_stretch_ms(WRITE_TIMEOUT_MS), .stream = stream};
   return send_following_redirects(client, call);
+}
+
+static bool rewind_empty_body(void *context) {
+  (void)context;
+  return true;
+}
+
+static ssize_t read_empty_body(void *context, void *to, size_t n) {
+  (void)context, (void)to, (void)n;
+  return 0;
+}
+
+void client_fetch_stamp(struct client *client, const char *path, const char *content_type) {
+  const struct http_client_stream empty = {
+      .type = content_type, .rewind = rewind_empty_body, .read = read_empty_body};
+  const struct http_client_call call = {
+      .method = "POST", .url = path, .timeout_ms = clock_stretch_ms(READ_TIMEOUT_MS), .stream = &empty};
+  memcpy(client->attempts.stamp, "0", sizeof "0");
+  if (!send_next_attempt(client, call)) learn_stamp(client);
+  client->error[0] = '\0';
 }
 
 bool client_request_cluster_view(struct client *client, const char *method, const char *path,

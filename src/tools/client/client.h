@@ -100,10 +100,15 @@ void client_close(struct client *);
 /* Sends a request, without a body if `json` is NULL, and follows redirects within the cluster. Returns true
  * for a 2xx status. The response is in client->reply. */
 bool client_request(struct client *, const char *method, const char *path, const char *json);
-/* Like client_request(), but streams the bodies, which may be too large for memory. Such a write is not
- * numbered as an attempt, since its body may come from a pipe. So the caller must not repeat it. */
+/* Like client_request(), but streams the bodies, which may be too large for memory. The stream must be able
+ * to rewind, since a write is sent again if the leader has a new stamp. */
 bool client_request_streamed(struct client *, const char *method, const char *path,
                              const struct http_client_stream *);
+/* Posts a body that can be read only once. It is not numbered as an attempt, so it must not be repeated. */
+bool client_post_once(struct client *, const char *path, const struct http_client_stream *);
+/* Posts an empty body without a stamp, and takes the stamp from the leader's refusal. A large body then need
+ * not be sent twice. A failure only costs that saving. */
+void client_fetch_stamp(struct client *, const char *path, const char *content_type);
 /* Like client_request(), but parses the response into *view. The caller closes it, even after an error. */
 bool client_request_cluster_view(struct client *, const char *method, const char *path, const char *json,
                                  struct cluster_view *);

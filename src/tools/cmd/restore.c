@@ -17,6 +17,7 @@ enum {
   ATTEMPTS_MAX = 10,     /* maximum number of uploads if the leader keeps failing */
   NEXT_LEADER_MS = 1000, /* pause before the next attempt, so that a leader can be elected */
   REJECTIONS_SHOWN_MAX = 20,
+  LARGE_FILE_BYTES = 256 * 1024, /* a smaller file is simply sent twice, to learn the leader's stamp */
 };
 
 enum existing_document_policy { EXISTING_FAIL, EXISTING_REPLACE };
@@ -80,7 +81,7 @@ static const struct option_command COMMAND = {
 struct backup_source {
   int fd;
   int error; /* errno of a failed read, or 0 */
-  bool is_file;
+  bool is_file, is_large_file;
   struct backup_text text;
   struct progress progress;
 };
@@ -117,6 +118,7 @@ static bool open_backup_source(struct client *client, const char *file, struct b
   if (S_ISDIR(status.st_mode))
     return client_fail_on_file(client, file, "is a directory, not a backup file", 0);
   source->is_file = S_ISREG(status.st_mode);
+  source->is_large_file = source->is_file && status.st_size >= LARGE_FILE_BYTES;
   return true;
 }
 
@@ -223,7 +225,10 @@ static bool send_backup(struct client *client, struct backup_source *source, con
                                             .type = "application/x-ndjson",
                                             .rewind = rewind_backup_source,
                                             .read = read_backup_source};
-  const bool is_stored = client_request_streamed(client, "POST", path, &stream);
+  /* The uploads of a file are numbered, so that an abandoned one cannot undo later writes. */
+  if (source->is_large_file) client_fetch_stamp(client, path, stream.type);
+  const bool is_stored = source->is_file ? client_request_streamed(client, "POST", path, &stream)
+                                         : client_post_once(client, path, &stream);
   progress_end(&source->progress);
   backup_text_end(&source->text);
   if (is_stored) return true;
@@ -247,7 +252,8 @@ static bool send_backup_with_retries(struct client *client, struct backup_source
   const bool may_repeat = source->is_file && options->existing == EXISTING_REPLACE;
   bool is_stored = send_backup(client, source, path);
   for (int i = 1; !is_stored && may_repeat && source->error == 0 && i < ATTEMPTS_MAX; i++) {
-    if (!reply_is_unavailable(&client->reply)) break;
+    if (!reply_is_unavailable(&client->reply) && !reply_has_error_code(&client->reply, "stale_attempt"))
+      break;
     fprintf(stderr, "coracle restore: %s\nSending the backup again.\n", client->error);
     clock_pause_ms(NEXT_LEADER_MS);
     if (client_find_leader(client, NULL)) is_stored = send_backup(client, source, path);

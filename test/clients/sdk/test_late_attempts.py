@@ -65,7 +65,7 @@ CALLS = {
     "remove_search": ("search", method("remove_search")),
 }
 SENT_ONCE = ("patch_all", "delete_all")
-# Each command has its subject, its words, and its input.
+# Each command has its subject, its words, and its input. BACKUP is a file with that input as its document.
 COMMANDS = {
     "add": ("documents", "add NAME -", {"n": 1}),
     "put": ("documents", "put NAME a -", {"n": 1}),
@@ -74,6 +74,8 @@ COMMANDS = {
     "import": ("documents", "import - --collection NAME", {"id": "b"}),
     "replace": ("documents", "import - --collection NAME --existing=replace", CHANGED),
     "merge": ("documents", "import - --collection NAME --existing=merge", CHANGED),
+    "restore": ("documents", "restore BACKUP --existing=replace", CHANGED),
+    "large_restore": ("documents", "restore BACKUP --existing=replace", CHANGED | {"text": "x" * 300_000}),
     "index": ("no index", "index add NAME n", None),
     "remove_index": ("index", "index remove NAME n", None),
     "schema": ("schema", "schema NAME --set -", {"title": "new"}),
@@ -138,6 +140,17 @@ class HoldingHandler(http.server.BaseHTTPRequestHandler):
         pass
 
 
+def write_backup(folder, collection, document):
+    lines = [
+        {"coracle_backup": 1, "revision": 1, "documents": 1},
+        {"collection": collection, "document": document},
+        {"end": True, "documents": 1},
+    ]
+    file = folder / f"{collection}.ndjson"
+    file.write_text("".join(json.dumps(line, separators=(",", ":")) + "\n" for line in lines))
+    return file
+
+
 class Caller:
     """A client or the commands, with the same methods."""
 
@@ -162,6 +175,8 @@ class Caller:
             return None if "result" in event else event
         _, words, given = COMMANDS[kind]
         arguments = [*words.replace("NAME", name).split(), "--node", ",".join(self.urls)]
+        if "BACKUP" in arguments:
+            arguments[arguments.index("BACKUP")] = write_backup(self.folder, name, given)
         done = run(self.folder, *arguments, input=json.dumps(given).replace("NAME", name), timeout=patience_s)
         return done if done.returncode else None
 
@@ -243,6 +258,13 @@ def test_an_import_that_finds_its_documents_ends_its_attempts(node, tmp_path):
     reverted = revert([node], "documents", "found")
     held[1].send()
     assert state_of([node], "documents", "found") == reverted
+
+
+def test_a_large_backup_is_uploaded_once(node, tmp_path):
+    writes = []
+    with HoldingProxy(node, writes.append) as proxy:
+        assert Caller("command", [proxy], tmp_path).write("large_restore", "large") is None
+    assert [bool(write.body) for write in writes] == [False, True]
 
 
 def test_a_late_claim_of_a_worker_takes_no_job(connect, node, name):
