@@ -21,11 +21,20 @@ struct attempt {
   uint64_t number;
 };
 
+/* An id that the leader has refused, and remembers across new stamps. */
+struct reservation {
+  uint64_t id;
+  uint64_t number;      /* no attempt with a higher number was admitted since `first_stamp` was drawn */
+  uint64_t first_stamp; /* the stamp in the refusal */
+};
+
 struct token_attempts {
-  uint64_t token; /* the hash of the token's name */
-  char stamp[STAMP_BYTES];
+  uint64_t token;         /* the hash of the token's name */
+  uint64_t stamp;         /* begins at random, and grows by one whenever `newest` is forgotten */
   struct attempt *newest; /* one for each id that was admitted with this stamp; owned */
   size_t newest_n, newest_capacity;
+  struct reservation *reservations; /* the oldest is first; owned */
+  size_t reservations_n, reservations_capacity;
 };
 
 /* An admitted attempt. It does not depend on the stamp, so a long request outlives the forgetting of ids. */
@@ -39,7 +48,7 @@ struct running_attempt {
 
 struct attempts {
   uint64_t term;                 /* the term of all stamps */
-  uint64_t stamps_n;             /* the number of stamps that this process has drawn */
+  uint64_t stamps_n;             /* the number of first stamps that this process has drawn */
   struct token_attempts *tokens; /* owned */
   size_t tokens_n, tokens_capacity;
   struct list running[RUNNING_BUCKETS]; /* of struct running_attempt, hashed by their ids */
@@ -48,7 +57,10 @@ struct attempts {
 /* ---- The leader's memory ---- */
 
 static void forget_tokens(struct attempts *all) {
-  for (size_t i = 0; i < all->tokens_n; i++) free(all->tokens[i].newest);
+  for (size_t i = 0; i < all->tokens_n; i++) {
+    free(all->tokens[i].newest);
+    free(all->tokens[i].reservations);
+  }
   all->tokens_n = 0;
 }
 
@@ -69,11 +81,10 @@ static struct attempts *attempts_of(struct api *api) {
   return api_endpoint_state(api, &type);
 }
 
-/* Forgets the token's ids. The hash has a random key, so no other process draws the same stamps. */
-static void draw_stamp(const struct api *api, struct attempts *all, struct token_attempts *token) {
+/* The hash has a random key, so no other process draws the same stamps. Halving leaves room to count up. */
+static uint64_t draw_first_stamp(const struct api *api, struct attempts *all) {
   const uint64_t unique[] = {all->term, all->stamps_n++};
-  snprintf(token->stamp, sizeof token->stamp, "%016" PRIx64, api_keyed_hash(api, unique, sizeof unique));
-  token->newest_n = 0;
+  return api_keyed_hash(api, unique, sizeof unique) / 2;
 }
 
 static struct token_attempts *find_or_add_token(const struct exchange *x, struct attempts *all) {
@@ -89,23 +100,47 @@ static struct token_attempts *find_or_add_token(const struct exchange *x, struct
 
   if (all->tokens_n == TOKENS_MAX) forget_tokens(all); /* some of them no longer exist */
   struct token_attempts *token = ARRAY_APPEND(all->tokens, all->tokens_n, all->tokens_capacity);
-  *token = (struct token_attempts){.token = hash};
-  draw_stamp(x->api, all, token);
+  *token = (struct token_attempts){.token = hash, .stamp = draw_first_stamp(x->api, all)};
   return token;
+}
+
+static struct attempt *find_newest(const struct token_attempts *token, uint64_t id) {
+  for (size_t i = 0; i < token->newest_n; i++)
+    if (token->newest[i].id == id) return &token->newest[i];
+  return NULL;
 }
 
 /* Returns false if the id has had this number or a higher one. A proxy may have sent one attempt twice. */
 static bool remember_if_newest(struct token_attempts *token, struct attempt attempt) {
-  for (size_t i = 0; i < token->newest_n; i++) {
-    struct attempt *known = &token->newest[i];
-    if (known->id != attempt.id) continue;
-    if (known->number >= attempt.number) return false;
-    known->number = attempt.number;
-    return true;
-  }
   assert(token->newest_n < ATTEMPT_IDS_MAX);
-  *ARRAY_APPEND(token->newest, token->newest_n, token->newest_capacity) = attempt;
+  struct attempt *known = find_newest(token, attempt.id);
+  if (known != NULL && known->number >= attempt.number) return false;
+  if (known == NULL) known = ARRAY_APPEND(token->newest, token->newest_n, token->newest_capacity);
+  *known = attempt;
   return true;
+}
+
+/* ---- Reservations ---- */
+
+static struct reservation *find_reservation(const struct token_attempts *token, uint64_t id) {
+  for (size_t i = 0; i < token->reservations_n; i++)
+    if (token->reservations[i].id == id) return &token->reservations[i];
+  return NULL;
+}
+
+/* This is always safe: the id then needs the current stamp again. */
+static void remove_reservation(struct token_attempts *token, struct reservation *reservation) {
+  token->reservations_n--;
+  const size_t later_n = token->reservations_n - (size_t)(reservation - token->reservations);
+  memmove(reservation, reservation + 1, later_n * sizeof *reservation);
+}
+
+static void reserve(struct token_attempts *token, struct attempt refused) {
+  if (token->reservations_n == ATTEMPT_RESERVATIONS_MAX) remove_reservation(token, &token->reservations[0]);
+  const struct attempt *admitted = find_newest(token, refused.id);
+  *ARRAY_APPEND(token->reservations, token->reservations_n, token->reservations_capacity) =
+      (struct reservation){
+          .id = refused.id, .number = admitted != NULL ? admitted->number : 0, .first_stamp = token->stamp};
 }
 
 /* ---- Running attempts ---- */
@@ -147,6 +182,25 @@ bool attempt_may_propose(const struct exchange *x, struct error *error) {
 
 /* ---- Admitting ---- */
 
+static bool parse_stamp(struct slice text, uint64_t *stamp) {
+  char digits[STAMP_BYTES] = {0};
+  if (text.n != STAMP_BYTES - 1) return false;
+  memcpy(digits, text.at, text.n);
+  *stamp = strtoull(digits, NULL, 16);
+  return strspn(digits, "0123456789abcdef") == text.n;
+}
+
+/* A later attempt can only have been admitted after this attempt's stamp was drawn. So an old stamp is valid
+ * if the id has been reserved since then, and has had no such attempt. `reservation` may be NULL. */
+static bool is_stamp_valid(const struct token_attempts *token, const struct reservation *reservation,
+                           struct attempt attempt, struct slice text) {
+  uint64_t stamp;
+  if (!parse_stamp(text, &stamp)) return false;
+  if (stamp == token->stamp) return true;
+  return reservation != NULL && reservation->first_stamp <= stamp && stamp < token->stamp &&
+         reservation->number < attempt.number;
+}
+
 bool attempt_admit(struct exchange *x) {
   assert(x->view->role == CORACLE_RAFT_LEADER);
   struct attempt attempt;
@@ -162,9 +216,21 @@ bool attempt_admit(struct exchange *x) {
   struct token_attempts *token = find_or_add_token(x, all);
   const uint64_t names[] = {token->token, api_keyed_hash(x->api, id.at, id.n)};
   attempt.id = api_keyed_hash(x->api, names, sizeof names);
-  if (!slice_is(stamp, token->stamp) || !remember_if_newest(token, attempt)) return false;
+  struct reservation *reservation = find_reservation(token, attempt.id);
+  if (!is_stamp_valid(token, reservation, attempt, stamp) || !remember_if_newest(token, attempt)) {
+    if (reservation == NULL) reserve(token, attempt);
+    return false;
+  }
   begin_running(x, all, attempt.id);
-  if (token->newest_n == ATTEMPT_IDS_MAX) draw_stamp(x->api, all, token);
+  if (reservation != NULL) {
+    if (reservation->number < attempt.number) reservation->number = attempt.number;
+    /* An import keeps its reservation for the next batch. A queue's claims must not crowd it out. */
+    if (!x->request->streams) remove_reservation(token, reservation);
+  }
+  if (token->newest_n == ATTEMPT_IDS_MAX) {
+    token->newest_n = 0;
+    token->stamp++;
+  }
   return true;
 }
 
@@ -173,6 +239,8 @@ enum api_action attempt_respond_stale(const struct exchange *x) {
   problem_begin_body(&body, PROBLEM_STALE_ATTEMPT,
                      "The request was not run, because it may be an abandoned attempt. Repeat it with this "
                      "stamp and a higher number in the preference \"attempt\".");
-  field_text(&body, "stamp", find_or_add_token(x, attempts_of(x->api))->stamp);
+  char stamp[STAMP_BYTES];
+  snprintf(stamp, sizeof stamp, "%016" PRIx64, find_or_add_token(x, attempts_of(x->api))->stamp);
+  field_text(&body, "stamp", stamp);
   return respond_problem_body(&x->response, PROBLEM_STALE_ATTEMPT, &body);
 }

@@ -10,6 +10,9 @@
  * draws a new one whenever it forgets, and admits only the current one. A refusal has that stamp. A client
  * that still waits repeats its request at once, but nobody repeats an abandoned attempt.
  *
+ * A slow upload may take longer than any stamp lasts. So a refusal *reserves* the id: the leader keeps its
+ * number when it forgets the others, and the refusal's stamp stays valid for this id.
+ *
  * Each access token has its own ids and stamp, so that it cannot disturb the attempts of another. */
 #ifndef CORACLE_API_ATTEMPTS_H
 #define CORACLE_API_ATTEMPTS_H
@@ -18,6 +21,8 @@
 
 /* The leader forgets a token's ids when it has this many, which take 16 KiB. */
 enum { ATTEMPT_IDS_MAX = 1024 };
+/* Beyond this many reservations, which take 24 KiB, a token loses its oldest. */
+enum { ATTEMPT_RESERVATIONS_MAX = 1024 };
 
 /* The leader calls this before a write has any effect. Returns true if the write may run, and then ends its
  * earlier attempts. Otherwise the caller refuses the write with attempt_respond_stale(). */

@@ -131,6 +131,62 @@ TEST(forgetting_changes_the_stamp) {
   }
 }
 
+/* Sends writes with new ids until the stamp has changed. Each is refused once, as a new client's is. */
+static void outdate_stamp(struct client *c) {
+  static int id = 10000;
+  for (int i = 0; i < ATTEMPT_IDS_MAX; i++, id++) {
+    ask(c, "PUT", ITEMS "/a", headers_of(JSON, id, 1, (struct stamp){"0"}), "{}");
+    ask(c, "PUT", ITEMS "/a", headers_of(JSON, id, 2, stamp_of_refusal(c)), "{}");
+    assert_in_range(c->status, 200, 201);
+  }
+}
+
+static struct stamp reserve_id(struct client *c, int id) {
+  import_nothing(c, id, 1, (struct stamp){"0"});
+  return stamp_of_refusal(c);
+}
+
+TEST(a_refused_id_keeps_its_stamp_and_its_number) {
+  struct client c;
+  client_open(&c, LEADER, API_REDIRECT);
+  const struct stamp stamp = reserve_id(&c, 1);
+  outdate_stamp(&c);
+  assert_int_equal(import_nothing(&c, 1, 3, stamp), 200);
+  outdate_stamp(&c);
+  assert_int_equal(import_nothing(&c, 1, 2, stamp), 409);
+  assert_int_equal(import_nothing(&c, 1, 3, stamp), 409);
+  assert_int_equal(import_nothing(&c, 1, 4, stamp), 200);
+  hold_election(&c);
+  assert_int_equal(import_nothing(&c, 1, 5, stamp), 409);
+  assert_int_equal(import_nothing(&c, 1, 6, stamp), 409);
+  client_close(&c);
+}
+
+/* Id 1 is reserved before its number is forgotten, and id 2 after that. */
+TEST(a_late_attempt_gains_nothing_by_a_reservation) {
+  struct client c;
+  client_open(&c, LEADER, API_REDIRECT);
+  const struct stamp stamp = current_stamp(&c);
+  for (int id = 1; id <= 2; id++) assert_int_equal(import_nothing(&c, id, 3, stamp), 200);
+  reserve_id(&c, 1);
+  outdate_stamp(&c);
+  reserve_id(&c, 2);
+  for (int id = 1; id <= 2; id++) assert_int_equal(import_nothing(&c, id, 2, stamp), 409);
+  client_close(&c);
+}
+
+TEST(the_oldest_reservation_makes_room) {
+  struct client c;
+  client_open(&c, LEADER, API_REDIRECT);
+  const struct stamp stamp = reserve_id(&c, 1);
+  reserve_id(&c, 2);
+  outdate_stamp(&c);
+  for (int id = 3; id <= ATTEMPT_RESERVATIONS_MAX + 1; id++) reserve_id(&c, id);
+  assert_int_equal(import_nothing(&c, 2, 2, stamp), 200);
+  assert_int_equal(import_nothing(&c, 1, 2, stamp), 409);
+  client_close(&c);
+}
+
 TEST(another_token_has_its_own_ids) {
   struct client c;
   char more[256];
