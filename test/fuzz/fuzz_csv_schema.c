@@ -1,4 +1,5 @@
-/* Any cells under a table with a field of each type: every row becomes a JSON object in one line.
+/* Any cells under a table or a strict schema with a field of each type: every row becomes a JSON object in
+ * one line.
  *
  * An input is one byte for the options, and bytes that choose the pieces of the cells. */
 #include "fuzz.h"
@@ -8,14 +9,16 @@
 
 static const uint8_t seed[JSON_SEED_BYTES] = {3, 1, 4};
 
-static const struct schema *table(void) {
-  static struct schema *schema;
-  if (schema != NULL) return schema;
-  schema = schema_new_table(slice_of(
+static const struct schema *schema_of_kind(bool is_table) {
+  static struct schema *compiled[2];
+  if (compiled[is_table] != NULL) return compiled[is_table];
+  const struct slice json = slice_of(
       "{\"required\":[\"s\"],\"properties\":{\"id\":{\"type\":\"integer\"},\"n\":{\"type\":\"number\"},"
       "\"s\":{\"type\":[\"string\",\"null\"]},\"b\":{\"type\":\"boolean\"},\"o\":{\"type\":\"object\"},"
       "\"d\":{\"type\":\"string\",\"format\":\"date\"},\"t\":{\"type\":\"string\",\"format\":\"date-time\"},"
-      "\"j\":{},\"a\":{\"type\":\"array\",\"items\":{\"type\":\"string\"}}}}"));
+      "\"j\":{},\"a\":{\"type\":\"array\",\"items\":{\"type\":\"string\"}}}}");
+  struct schema *schema = is_table ? schema_new_table(json) : schema_new_strict(json);
+  compiled[is_table] = schema;
   FUZZ_CHECK(schema_compile(schema, &(size_t){SIZE_MAX}) == SCHEMA_VALID);
   return schema;
 }
@@ -38,7 +41,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n) {
   struct fuzz_input in = {data, data + n};
   const uint8_t choice = fuzz_byte(&in);
   const struct csv_options options = {
-      .schema = table(),
+      .schema = schema_of_kind((choice & 64) == 0),
       .timezone = choice & 1 ? "Europe/Berlin" : NULL,
       .century = choice & 2 ? CSV_CENTURY_MAX : 0,
       .escapes = choice & 4 ? CSV_ESCAPES_BACKSLASH : CSV_ESCAPES_AUTO,

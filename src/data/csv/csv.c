@@ -450,6 +450,7 @@ static void check_row(struct csv *csv, size_t *budget) {
   /* The sheet has ended, or cannot be read any further. */
   if (has_names) csv_columns_decide(csv);
   check->stage = CSV_DONE;
+  csv_begin_fallback(csv);
 }
 
 static void look_up_column(struct csv *csv, size_t *budget) {
@@ -467,6 +468,7 @@ void csv_open(struct csv *csv, struct slice file, const struct csv_options *opti
   if (options->exported && options->quotes == CSV_QUOTES_AUTO) csv->options.quotes = CSV_QUOTES_DOUBLE;
   csv->check->file = file.n > 0 ? file : slice_of("");
   csv->check->next.line = 1;
+  csv->check->given_options = *options;
 }
 
 /* Runs the check until the budget is used up or `stage` is reached. */
@@ -487,7 +489,8 @@ static void check_until(struct csv *csv, enum csv_stage stage, size_t *budget) {
 
 enum csv_step csv_check(struct csv *csv, size_t *budget) {
   check_until(csv, CSV_DONE, budget);
-  if (csv->check->stage != CSV_DONE) return CSV_MORE;
+  while (*budget > 0 && csv->check->fallback != NULL) csv_continue_fallback(csv, budget);
+  if (csv->check->stage != CSV_DONE || csv->check->fallback != NULL) return CSV_MORE;
   csv_rewind(csv);
   return CSV_END;
 }
@@ -510,10 +513,12 @@ size_t csv_bytes(const struct csv *csv) {
              csv->row.capacity * sizeof *csv->row.cells;
   for (size_t i = 0; i < csv->columns.n; i++)
     n += COLUMN_BYTES + csv->columns.all[i].name.capacity + csv->columns.all[i].member.capacity;
+  if (csv->check != NULL && csv->check->fallback != NULL) n += csv_bytes(csv->check->fallback);
   return n;
 }
 
 void csv_close(struct csv *csv) {
+  csv_end_fallback(csv);
   for (size_t i = 0; csv->questions != NULL && i <= CSV_QUESTIONS_MAX; i++)
     csv_question_close(&csv->questions[i]);
   for (size_t i = 0; i < csv->columns.n; i++) {

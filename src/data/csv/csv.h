@@ -204,6 +204,9 @@ struct csv {
   struct csv_options options;
   struct csv_question *questions; /* owned */
   size_t questions_n;             /* at most CSV_QUESTIONS_MAX */
+  /* If questions_n is 0, `questions` has this many that stop nothing. Until they are answered, the file is
+   * read without the schema, which refuses the rows that need a conversion. */
+  size_t optional_questions_n;
 
   /* While questions are open, the fields below are only a guess, for use in a preview. */
   struct slice text;     /* UTF-8; the file itself, or `decoded` */
@@ -223,6 +226,10 @@ struct csv {
   struct csv_timezone timezone;
   struct bytes zone_file; /* owned; `timezone` points into it */
 };
+
+static inline size_t csv_count_all_questions(const struct csv *csv) {
+  return csv->questions_n + csv->optional_questions_n;
+}
 
 enum csv_step {
   CSV_MORE,     /* the budget is used up; call again */
@@ -250,7 +257,7 @@ enum csv_step csv_next(struct csv *, struct bytes *out, size_t *budget);
 /* Goes back to the first document. */
 void csv_rewind(struct csv *);
 
-/* Appends all questions and their answers as readable lines, without a final line break. */
+/* Appends all questions, even optional ones, and their answers as lines, without a final line break. */
 void csv_explain(const struct csv *, struct bytes *out);
 /* Appends a readable summary of how the file was read, without a final line break. */
 void csv_describe(const struct csv *, struct bytes *out);

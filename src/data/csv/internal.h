@@ -6,6 +6,7 @@
  *     dates.c             parses a cell as a date or a time, with timezone.c
  *     columns.c           names the columns, and decides their types
  *     declared_columns.c  checks the columns whose type the schema gives
+ *     fallback.c          reads the file without the schema, if only the schema raises questions
  *     table_text.c        keeps the spaces and empty strings of text for a table
  *     values.c            turns a cell into the value of its field
  *     questions.c         builds the questions, and parses the options that answer them */
@@ -65,6 +66,10 @@ struct csv_check {
   /* declared_columns.c */
   size_t looked_up_n; /* columns whose fields are known */
   struct csv_doubts doubts;
+
+  /* fallback.c */
+  struct csv_options given_options; /* without what the check has detected */
+  struct csv *fallback;             /* owned; the reading without the schema while it is tried, or NULL */
 
   bool has_quoted_names; /* the first column name is in quotes */
 
@@ -149,6 +154,14 @@ void csv_check_json_cell(struct csv *, size_t i);
 /* Declares such a column as JSON if all its cells are, and asks if arrays or objects stand among text. */
 void csv_decide_json_column(struct csv *, struct csv_column *);
 void csv_decide_declared_columns(struct csv *);
+
+/* ---- fallback.c ---- */
+
+/* Sets check->fallback after the last row, if that reading is worth a try. */
+void csv_begin_fallback(struct csv *);
+/* Takes one step. The last one clears check->fallback, and may replace all of the struct's contents. */
+void csv_continue_fallback(struct csv *, size_t *budget);
+void csv_end_fallback(struct csv *);
 
 /* ---- table_text.c ---- */
 

@@ -204,7 +204,7 @@ void csv_explain(const struct csv *csv, struct bytes *out) {
   if (csv->questions_n > 1)
     bytes_printf(out, "%s%zu questions about how to read the CSV file need an answer.\n",
                  csv->questions_n == CSV_QUESTIONS_MAX ? "at least " : "", csv->questions_n);
-  for (size_t i = 0; i < csv->questions_n; i++) {
+  for (size_t i = 0; i < csv_count_all_questions(csv); i++) {
     const struct csv_question *question = &csv->questions[i];
     bool adds = false;
     if (i > 0) bytes_append_string(out, "\n");

@@ -34,6 +34,8 @@ export class CsvFile {
     this.options = {};
     /** What the node has found out. @type {CsvReport} */
     this.report = {};
+    /** Without answers to these, only some rows are refused. @type {Question[]} */
+    this.optionalQuestions = [];
     /** @type {Item[]} */
     this.items = [];
   }
@@ -66,15 +68,16 @@ export class CsvFile {
     this.file = new Blob([await this.file.arrayBuffer()]);
     this.options = options;
     const [first, ...lines] = (await (await this.dryRun(count, signal)).text()).trimEnd().split('\n');
-    /** @type {{table: CsvReport, questions: Question[]}} */
-    const { table: report, questions } = JSON.parse(first);
+    /** @type {{table: CsvReport, questions: Question[], optional_questions?: Question[]}} */
+    const { table: report, questions, optional_questions: optional = [] } = JSON.parse(first);
     const asksForLine = (/** @type {Choice} */ { parameter, value }) => parameter === 'header' && !value;
     const asking = questions.filter(({ choices }) => choices.some(asksForLine));
     for (const question of asking) question.choices = question.choices.filter((choice) => !asksForLine(choice));
     asking[0]?.choices.push(...(await this.linesBelow(report)));
-    for (const { choices } of questions) offerOwnZone(choices);
+    for (const { choices } of [...questions, ...optional]) offerOwnZone(choices);
     signal.throwIfAborted();
     this.report = report;
+    this.optionalQuestions = optional;
     this.items = lines.map(itemOf);
     return questions;
   }

@@ -134,7 +134,7 @@ export class Reading {
     }
     if (signal.aborted) return;
     this.options.id ??= id;
-    if (questions.length > 0) this.ask(questions);
+    if (questions.length > 0) this.renew(...this.partsOf(questions), this.ways());
     else this.show(rowsOf(source));
     this.onRead(1);
     this.onChange(questions.length === 0);
@@ -157,12 +157,11 @@ export class Reading {
   }
 
   /** @param {Question[]} questions */
-  ask(questions) {
-    const parts = questions.flatMap(({ detail, choices }) => [
+  partsOf(questions) {
+    return questions.flatMap(({ detail, choices }) => [
       make('p', { role: 'alert' }, detail),
       choices.length > 0 && make('div', { class: 'choices' }, ...choices.map((choice) => this.offer(choice))),
     ]);
-    this.renew(...parts, this.ways());
   }
 
   /** @param {Row[]} rows */
@@ -187,12 +186,16 @@ export class Reading {
     const table = make('table', {}, head, make('tbody', {}, ...lines));
     const ids = [['', 'generate ids'], ...(this.names ?? []).map((name) => [name])];
     const report = this.source instanceof CsvFile ? this.source.report : {};
+    const optional = this.source instanceof CsvFile ? this.source.optionalQuestions : [];
     const signed = report.columns?.filter((column) => column.has_signs) ?? [];
     const noted = report.columns?.filter(({ name, note }) => note && name !== this.options.id) ?? [];
     const before = this.options.numbers ? `${this.options.numbers},` : '';
     this.renew(
       choose('Field to use as id', ids, this.options.id, (id = '') => this.look({ id })),
       make('div', { class: 'scroll', role: 'region', tabindex: 0, 'aria-label': 'The first documents' }, table),
+      ...this.partsOf(optional),
+      optional.length > 0 &&
+        make('p', { class: 'about' }, 'Without an answer, only the rows that fit the schema as they are will be stored.'),
       ...noted.map(({ name, note }) => make('p', { class: 'about' }, `${name}: ${note}.`)),
       report.looks_exported &&
         this.offer({ label: 'Read the file as a Coracle export', parameter: 'exported', value: 'true' }),

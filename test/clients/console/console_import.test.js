@@ -190,6 +190,19 @@ test('a file is read by the schema, also for a merge and after a lost response',
   assert.deepEqual(await get('visits/a'), { id: 'a', at: '2026-07-01T10:00:00.123Z', zip: '80331', paid: true });
 });
 
+test('a mistyped date costs only its row, and its question is offered', { timeout: LIMIT_MS }, async (t) => {
+  const body = { properties: { due: { type: 'string', format: 'date' } } };
+  await ask(cluster.leader, 'PUT', '/v1/collections/dues/schema/current?strict=true', { body });
+  const page = await open(t, `${cluster.leader.url}/#/c/dues`);
+  const dialog = page.getByRole('dialog');
+  await pick(page, 'Import');
+  await choose(page, 'dues.csv', 'id,due\na,2026-03-01\nb,3/1/2026\n');
+  await dialog.getByRole('button', { name: 'all dates are month/day/year' }).waitFor();
+  await press(dialog, 'Import');
+  await page.getByText('Done. 2 documents read: 1 new').waitFor();
+  assert.deepEqual(await get('dues'), [{ id: 'a', due: '2026-03-01' }]);
+});
+
 test('a large import is cancelled', { timeout: LIMIT_MS }, async (t) => {
   const page = await open(t, `${cluster.leader.url}/#/c/large`);
   const dialog = page.getByRole('dialog');

@@ -150,6 +150,48 @@ def test_a_doubt_is_asked_once(follower: Any, tmp_path: Path, field: Json, cells
     assert " created" in sheet.run(file, *shlex.split(answer), status=1 if "13" in cells[0] else 0).stdout
 
 
+DAY, MOMENT = "2026-03-01", "2026-03-01T11:00:00.000Z"
+
+
+@pytest.mark.parametrize("kind, field, right, spoilt, parameter", [
+    (STRICT, DATE, DAY, "3/1/2026", "dates"), (STRICT, DATE, DAY, "03.13.2026", "dates"),
+    (STRICT, DATE, DAY, "01.03.26", "century"), (STRICT, TIME, MOMENT, "2026-03-01 11:00", "timezone"),
+    (STRICT, DATE, DAY, "soon", "exported"), (STRICT, DATE, DAY, "NULL", "exported"),
+    (PLAIN, NUMBER, "", "12%", "numbers"), (PLAIN, NUMBER, "", "n/a", "missing"),
+    (PLAIN, NUMBER, "", "$1.250", "decimal"), (PLAIN, BOOLEAN, "", "maybe", "exported"),
+    (PLAIN, array(TEXT), "", "a", "exported"),
+])
+def test_a_spoilt_cell_costs_only_its_row(
+    follower: Any, tmp_path: Path, kind: str, field: Json, right: str, spoilt: str, parameter: str
+) -> None:
+    """The note would raise questions of its own, if cells were converted."""
+    by_command, by_http = (Collection(follower, {"v": field, "note": TEXT}, kind) for _ in range(2))
+    note, file = r"'=a\\b", tmp_path / "spoilt.csv"
+    text = f"id;v;note\na;{spoilt};x\nb;{right};{note}\n"
+    file.write_text(text, encoding="utf-16")
+    assert f"\n  --{parameter}" in by_command.run(file, status=1).stderr
+    report, refusal = by_http.post(text, "dry_run=true")[0], by_http.post(text)[0]
+    assert report["questions"] == [] and report["optional_questions"] == refusal["optional_questions"]
+    assert refusal["optional_questions"][0]["choices"][0]["parameter"] == parameter
+    stored = {"id": "b", "note": note} | ({"v": right} if right else {})
+    assert by_command.documents() == by_http.documents() == [stored]
+
+
+def test_the_named_option_imports_the_refused_row(follower: Any, tmp_path: Path) -> None:
+    sheet, file = Collection(follower, {"v": DATE}, STRICT), tmp_path / "rows.csv"
+    file.write_text(column([DAY, "3/1/2026"]))
+    command = shlex.split(sheet.run(file, status=1).stderr.splitlines()[-1])
+    process.run(tmp_path, *command[1:], "--dates=mdy", status=0)
+    assert [one["v"] for one in sheet.documents()] == [DAY, DAY]
+
+
+@pytest.mark.parametrize("kind, first, query", [(TABLE, DAY, ""), (STRICT, "", ""), (STRICT, DAY, "century=2000")])
+def test_a_question_stops_an_import_that_needs_conversions(follower: Any, kind: str, first: str, query: str) -> None:
+    sheet = Collection(follower, {"v": DATE}, kind, required=["v"])
+    assert sheet.post(column([first, "3/1/2026"]), query)[0]["questions"]
+    assert sheet.documents() == []
+
+
 def test_a_zone_that_cannot_apply_is_refused(follower: Any) -> None:
     sheet, text = Collection(follower, {"v": TIME}), column(["2026-03-01 11:00"])
     for zone in ("Europe/Berln", "Europe", "Europe/../UTC", "localtime", "-24:00"):

@@ -210,14 +210,15 @@ static bool open_file(struct import *import) {
   return is_open;
 }
 
-/* Checks a CSV file, and asks how it is to be read until that is clear. */
+/* Checks a CSV file. At a terminal it asks the file's questions, and checks again with the answers. Returns
+ * false, and prints the questions, if any but optional ones stay open. */
 static bool check_csv(struct import *import) {
   struct bytes why = {0};
-  bool is_clear = import_check_csv(&import->source, &why);
-  while (!is_clear && import->asks && import_ask_reading(&import->source.csv, &import->reading)) {
+  bool is_clear;
+  do {
     why.n = 0;
     is_clear = import_check_csv(&import->source, &why);
-  }
+  } while (import->asks && import_ask_reading(&import->source.csv, &import->reading));
   if (!is_clear) refuse_file(import, bytes_text(&why));
   bytes_close(&why);
   return is_clear;
@@ -601,6 +602,11 @@ static void tell_refused(struct import *import) {
                refused->n == 1 ? " was" : "s were");
   bytes_append_slice(&text, slice_of_bytes(&import->reasons));
   if (refused->n > REASONS_SHOWN) bytes_append_string(&text, "  …\n");
+  if (import->source.csv.optional_questions_n > 0) {
+    bytes_append_string(&text, "No cells were converted for the schema, because ");
+    csv_explain(&import->source.csv, &text);
+    bytes_append_string(&text, "\n");
+  }
   import->keeps_refused = import_refused_finish(refused);
   if (import->keeps_refused) {
     bytes_append_string(&text, "The refused documents are in ");

@@ -66,14 +66,19 @@ static bool ask_question(const struct csv_question *question, struct import_read
 }
 
 bool import_ask_reading(const struct csv *csv, struct import_reading *reading) {
-  bool is_answered = false;
-  for (size_t i = 0; i < csv->questions_n; i++)
-    if (csv->questions[i].answers_n == 0) return false; /* the file has to be corrected first */
-  for (size_t i = 0; i < csv->questions_n; i++) {
-    if (csv->questions_n > 1) fprintf(stderr, "Question %zu of %zu: ", i + 1, csv->questions_n);
-    is_answered = ask_question(&csv->questions[i], reading) || is_answered;
+  const size_t n = csv_count_all_questions(csv);
+  /* A question without answers is a mistake in the file, which the user has to correct first. */
+  for (size_t i = 0; i < n; i++)
+    if (csv->questions[i].answers_n == 0) return false;
+  if (csv->optional_questions_n > 0)
+    fputs("Without an answer, only the rows that fit the schema as they are will be stored.\n", stderr);
+  /* The user may skip questions. One answer is enough for the caller to check the file again. */
+  bool has_any_answer = false;
+  for (size_t i = 0; i < n; i++) {
+    if (n > 1) fprintf(stderr, "Question %zu of %zu: ", i + 1, n);
+    if (ask_question(&csv->questions[i], reading)) has_any_answer = true;
   }
-  return is_answered;
+  return has_any_answer;
 }
 
 /* ---- The ids ---- */

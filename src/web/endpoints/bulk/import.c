@@ -91,13 +91,15 @@ static void open_result(struct bytes *out, uint64_t number, int status, struct s
   json_append_string(out, id);
 }
 
-static void append_failure(struct bytes *out, uint64_t number, struct slice id, const struct error *error) {
+static void append_failure(struct import *i, struct bytes *out, uint64_t number, struct slice id,
+                           const struct error *error) {
   open_result(out, number, problem_status(error->problem), id);
   field_text(out, "code", problem_code(error->problem));
   field_text(out, "detail", error->detail);
   if (error->has_offset) field_u64(out, "offset", error->offset);
   if (error->has_equal) field_bool(out, "equal", error->is_equal);
   error_append_violation(error, out);
+  if (i->csv != NULL && error->problem == PROBLEM_SCHEMA_VIOLATED) import_csv_append_advice(i->csv, out);
   bytes_append_string(out, "}\n");
 }
 
@@ -110,7 +112,7 @@ static void add_failure(struct import *i, uint64_t line, struct slice id, const 
     place = before;
   }
   *place = (struct failure){.line = line};
-  append_failure(&place->result, line, id, error);
+  append_failure(i, &place->result, line, id, error);
   i->failures_bytes += place->result.n;
   i->failed++;
 }

@@ -27,6 +27,8 @@ struct import_csv *import_csv_new(struct exchange *);
 void import_csv_free(struct import_csv *); /* accepts NULL */
 /* Returns the bytes that the CSV reader has allocated, not counting the request body. */
 size_t import_csv_memory_bytes(const struct import_csv *);
+/* Appends any optional questions to the result of a row that the schema refuses, but only to the first. */
+void import_csv_append_advice(struct import_csv *, struct bytes *out);
 /* Appends the fields that only the summary of a CSV import has. */
 void import_csv_append_summary(const struct import_csv *, struct bytes *out);
 

@@ -20,6 +20,7 @@ struct import_csv {
   struct schema *schema; /* the collection's, when the body was complete; owned; may be NULL */
   struct csv csv;
   bool is_dry_run;
+  bool has_advised;      /* the result of a row has had the optional questions */
   uint64_t rows_left;    /* that a dry run still shows */
   struct bytes document; /* of the row that was found, with a line end; owned; empty: it was taken */
 };
@@ -174,9 +175,9 @@ static void append_choice(const struct csv *csv, const struct csv_answer *answer
   bytes_close(&value);
 }
 
-static void field_questions(struct bytes *out, const struct csv *csv) {
-  field_open_nested(out, "questions", "[");
-  for (size_t q = 0; q < csv->questions_n; q++) {
+static void field_questions(struct bytes *out, const char *name, const struct csv *csv, size_t n) {
+  field_open_nested(out, name, "[");
+  for (size_t q = 0; q < n; q++) {
     const struct csv_question *question = &csv->questions[q];
     struct bytes detail = {0};
     bytes_append_slice(&detail, slice_of_bytes(&question->sentence));
@@ -197,12 +198,22 @@ static void field_questions(struct bytes *out, const struct csv *csv) {
   bytes_append_string(out, "]");
 }
 
+static void field_optional_questions(struct bytes *out, const struct csv *csv) {
+  if (csv->optional_questions_n > 0)
+    field_questions(out, "optional_questions", csv, csv->optional_questions_n);
+}
+
+void import_csv_append_advice(struct import_csv *t, struct bytes *out) {
+  if (!t->has_advised) field_optional_questions(out, &t->csv);
+  t->has_advised = true;
+}
+
 static void reject_questions(const struct response *a, const struct csv *csv) {
   struct bytes body = {0}, all = {0};
   csv_explain(csv, &all);
   problem_begin_body(&body, PROBLEM_INVALID_TABLE, "Nothing was stored: %.*s", (int)all.n,
                      (const char *)all.data);
-  field_questions(&body, csv);
+  field_questions(&body, "questions", csv, csv->questions_n);
   respond_problem_body(a, PROBLEM_INVALID_TABLE, &body);
   bytes_close(&all);
 }
@@ -250,7 +261,8 @@ static void append_report(const struct csv *csv, struct bytes *out) {
     bytes_append_string(out, "]");
   }
   bytes_append_string(out, "}");
-  field_questions(out, csv);
+  field_questions(out, "questions", csv, csv->questions_n);
+  field_optional_questions(out, csv);
   bytes_append_string(out, "}\n");
 }
 
