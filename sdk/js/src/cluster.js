@@ -2,7 +2,7 @@
 
 import { Attempts } from './attempts.js';
 import { segment } from './encode.js';
-import { Failures, Redirect, errorOfResponse, unavailable } from './failures.js';
+import { Failures, Redirect, errorOfResponse, isDeclinedByNode, unavailable } from './failures.js';
 import { fetchTransport, hasPlainNodeFetch } from './fetch.js';
 import { parse } from './json.js';
 import { Nodes, warnOfPlainHttp } from './nodes.js';
@@ -17,7 +17,7 @@ import { backoffMs, environment, now, pause } from './time.js';
 /** @import { Lane, Options, Prepared, Received, Transport } from './request.js' */
 
 /** @typedef {{signal?: AbortSignal, isRepeatable: boolean, callerRepeats?: boolean, retrySeconds: number,
- *    attemptSeconds: number, onLeave?: () => void, isExtended?: boolean}} Limits */
+ *    attemptSeconds: number, onLeave?: () => void, isExtended?: boolean, mayBeHidden?: boolean}} Limits */
 
 export const MINIMAL = { Prefer: 'return=minimal' };
 // Slow calls of one shape leave room for others, so that a lookup does not wait for a burst of reports.
@@ -174,7 +174,8 @@ export class Cluster {
 
   /** @param {Options} options */
   #limitsOf({
-    signal, retry, callerRepeats, onLeave, retrySeconds = this.retrySeconds, attemptSeconds = this.attemptSeconds,
+    signal, retry, callerRepeats, mayBeHidden, onLeave,
+    retrySeconds = this.retrySeconds, attemptSeconds = this.attemptSeconds,
   }) {
     if (signal && typeof signal.throwIfAborted !== 'function') {
       throw new TypeError('signal must be an AbortSignal, such as controller.signal.');
@@ -184,6 +185,7 @@ export class Cluster {
       signal,
       isRepeatable: retry !== 'never',
       callerRepeats,
+      mayBeHidden,
       onLeave,
       retrySeconds: checkedSeconds('retrySeconds', retrySeconds),
       attemptSeconds: checkedSeconds('attemptSeconds', attemptSeconds),
@@ -223,11 +225,12 @@ export class Cluster {
   /** Returns when the next attempt is due, or throws the call's error.
    *  @param {any} error @param {Failures} failures @param {string} node @param {Prepared} request
    *  @param {Limits} limits @param {number} began */
-  async #beforeRetry(error, failures, node, request, { signal, retrySeconds, isRepeatable }, began) {
+  async #beforeRetry(error, failures, node, request, { signal, retrySeconds, isRepeatable, mayBeHidden }, began) {
     signal?.throwIfAborted();
     if (failures.add(error, node, request) === 'elsewhere') this.#nodes.leave(node);
     const { count, outcomeUnknown } = failures;
     if (count === 1 && error.status < 400 && !error.isUntrusted) return; // a redirect was followed
+    if (mayBeHidden && !isDeclinedByNode(error)) throw unavailable(request, node, error, outcomeUnknown);
     const leftMs = began + retrySeconds * 1000 - now();
     const places = this.#places[request.lane];
     if (leftMs <= 0 && places) places.outage = { error, since: places.outage?.since ?? began };

@@ -37,6 +37,9 @@ export function errorOfResponse(response) {
   return error;
 }
 
+/** Tells whether a node itself has said that it cannot serve a request now. @param {unknown} error */
+export const isDeclinedByNode = (error) => error instanceof CoracleError && NOT_WRITTEN.includes(error.code);
+
 /** A redirect that comes from no node. A proxy may also redirect to its error page after it has lost a response. */
 export class Redirect extends CoracleError {
   /** @param {number} status @param {string | null} location @param {boolean} isFollowed */

@@ -18,9 +18,10 @@ import { environment, newId } from './time.js';
  *  is a body that is sent as it is. With `raw`, the body of a successful response stays text. `shape` overrides
  *  shapeOf(). With `callerRepeats`, a request leaves a silent node although it has no retries of its own.
  *  `onLeave` is called when it does so. `onPipelined` is called when the request has joined a pipeline, so that the
- *  node will make the lane's next reads wait for it.
+ *  node will make the lane's next reads wait for it. `mayBeHidden` says that a proxy may never pass the path on, so
+ *  only a node's own errors are retried.
  *  @typedef {api.RequestOptions & {lane?: Lane, encoded?: string, raw?: boolean, shape?: string,
- *    callerRepeats?: boolean, onLeave?: () => void, onPipelined?: () => void}} Options */
+ *    callerRepeats?: boolean, mayBeHidden?: boolean, onLeave?: () => void, onPipelined?: () => void}} Options */
 
 /** The names of `headers` are spelled like Content-Type. No path or header holds anything that could end a line.
  *  @typedef {object} Prepared

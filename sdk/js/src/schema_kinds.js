@@ -3,14 +3,47 @@
 // This knowledge may be outdated. A node names the tables in each response to a read, and refuses a commit whose writes
 // to a table were folded. See docs/internals/clients.md.
 
+import { findCurrentNode } from './cluster.js';
 import { segment } from './encode.js';
 import { CoracleError, Unavailable } from './errors.js';
+import { isDeclinedByNode } from './failures.js';
 import { now, onAbort } from './time.js';
 
 /** @import { Coracle } from './client.js' */
 
 const SCHEMA_LIST_MS = 60_000;
 const NEEDED_NAMES_MAX = 1000; // Further names cause no request of their own.
+const SCHEMA_LIST_TRIES = 3;
+
+/** Returns undefined for anything but a node's list, such as a site's start page.
+ *  @param {string} text @returns {{collection: string, strict?: true, table?: true}[] | undefined} */
+function parseSchemaList(text) {
+  try {
+    const rows = JSON.parse(text);
+    return Array.isArray(rows) && rows.every((row) => typeof row?.collection === 'string') ? rows : undefined;
+  } catch {
+    return undefined;
+  }
+}
+
+/** Returns undefined if a proxy hides the list, or if the node refuses it. A node of version 0.2.0 has none.
+ *  @param {Coracle} db @param {string} collection @param {AbortSignal} [signal] */
+async function listSchemas(db, collection, signal) {
+  for (let tries = 0; tries < SCHEMA_LIST_TRIES; tries++) {
+    try {
+      const { body } = await db.request('GET', '/v1/schemas', { lane: 'read', raw: true, mayBeHidden: true, signal });
+      return parseSchemaList(body);
+    } catch (error) {
+      if (!(error instanceof CoracleError) || isDeclinedByNode(error.cause)) throw error;
+      if (!(error instanceof Unavailable)) return undefined;
+    }
+    // A lost node looks the same. So the list counts as hidden only if it keeps failing while a read gets through.
+    await findCurrentNode(db, collection, { raw: true, signal }).catch((error) => {
+      if (!(error instanceof CoracleError) || error instanceof Unavailable) throw error;
+    });
+  }
+  return undefined;
+}
 
 /** Collections are named as in a path. */
 export class SchemaKinds {
@@ -42,7 +75,7 @@ export class SchemaKinds {
     if (this.#needed.size === size && now() < this.#expires) return this.#awaitLoading(signal);
 
     this.#expires = now() + SCHEMA_LIST_MS;
-    const request = this.#fetch(signal);
+    const request = this.#fetch(collections[0], signal);
     const loading = request.catch(() => this.expire());
     this.#loading = loading;
     await loading;
@@ -65,16 +98,10 @@ export class SchemaKinds {
     this.#kinds.clear();
   }
 
-  /** @param {AbortSignal} [signal] */
-  async #fetch(signal) {
-    let schemas;
-    try {
-      schemas = (await this.#db.request('GET', '/v1/schemas', { lane: 'read', signal })).body;
-    } catch (error) {
-      // A node of version 0.2.0 has no schemas, and a proxy may hide them.
-      if (error instanceof CoracleError && !(error instanceof Unavailable)) return;
-      throw error;
-    }
+  /** @param {string} needed a collection @param {AbortSignal} [signal] */
+  async #fetch(needed, signal) {
+    const schemas = await listSchemas(this.#db, needed, signal);
+    if (!schemas) return;
     this.#kinds.clear();
     for (const { collection, strict, table } of schemas) {
       if (strict) this.#kinds.set(segment(collection), table ? 'table' : 'strict');

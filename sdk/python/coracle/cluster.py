@@ -24,7 +24,7 @@ from .errors import (
 from .leaders import _LeaderSearch
 from .messages import Reply, _header_lines, _Headers, _Lane, _Node, _Request, _Response, _tls_with_authority
 from .runtime import _Runtime
-from .schema_kinds import _SchemaKinds
+from .schema_kinds import _NoNodeAnswered, _SchemaKinds
 from .silence import _Monitor, _Silence
 from .values import _Encoded, _json_parser, _parse_exactly, _stringify, _TimeFormat
 
@@ -124,7 +124,7 @@ class _Cluster:
     def _send(
         self, method: str, path: str, body: object = None, *, headers: Mapping[str, str] | None = None,
         retry: str = "key", retry_seconds: float | None = None, attempt_seconds: float | None = None,
-        lane: _Lane | None = None, shape: str = "", caller_repeats: bool = False,
+        lane: _Lane | None = None, shape: str = "", caller_repeats: bool = False, may_be_hidden: bool = False,
     ) -> Awaitable[Reply]:
         lines, data, is_ndjson = _header_lines(headers) if headers else {}, b"", False
         if body is not None:
@@ -137,7 +137,7 @@ class _Cluster:
         request.retry_seconds = self.retry_seconds if retry_seconds is None else retry_seconds
         request.may_repeat, request.is_ndjson, request.shape = retry != "never", is_ndjson, shape
         request.is_exact = isinstance(body, _Encoded) and body.is_exact
-        request.caller_repeats = caller_repeats
+        request.caller_repeats, request.may_be_hidden = caller_repeats, may_be_hidden
         return self._transport.admit(self._try_nodes, request)
 
     # This is request() for the client's own calls, which may name a lane and a shape.
@@ -200,6 +200,8 @@ class _Cluster:
                     raise
                 cause = error
             problem = cause.problem if isinstance(cause, CoracleError) else {}
+            if request.may_be_hidden and problem.get("code") not in _NOT_RUN:
+                raise _NoNodeAnswered from cause
             is_first_redirect = failures == 0 and problem.get("code") == "not_leader" and problem["status"] == 307
             if not is_first_redirect and (time.monotonic() >= deadline or (outcome_unknown and not request.may_repeat)):
                 raise _unavailable(request.describe(node), cause, outcome_unknown) from cause

@@ -80,6 +80,7 @@ class _Request:
     retry_seconds = 0.0  # No further attempt begins after this time.
     may_repeat = True  # It may be sent again after an attempt whose outcome is unknown.
     caller_repeats = False  # It leaves a silent node although it has no retries of its own.
+    may_be_hidden = False  # A proxy may never pass its path on, so only a node's own errors are retried.
     leaves_until = 0.0  # After this monotonic time, it keeps waiting for a silent node.
     sent_at = 0.0  # Its latest attempt has begun then.
     is_ndjson = False  # Its body and its response have one value on each line.

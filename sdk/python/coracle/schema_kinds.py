@@ -5,10 +5,12 @@ a table were folded. See docs/internals/clients.md."""
 
 from __future__ import annotations
 
+import json
 import math
 import time
 from collections.abc import Iterable
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
+from urllib.parse import quote
 
 from .errors import CoracleError, Unavailable
 
@@ -19,6 +21,36 @@ _SCHEMA_LIST_SECONDS = 60
 _NEEDED_NAMES_MAX = 1000  # Further names cause no request of their own.
 _SHARED_REQUEST_SECONDS = 1  # A transaction waits so long for another's request, and then sends its own.
 _SHARED_REQUEST_POLL_SECONDS = 0.005
+_SCHEMA_LIST_TRIES = 3
+
+
+class _NoNodeAnswered(Exception):
+    """A request with `may_be_hidden` has got a proxy's error, or no response."""
+
+
+async def _read_unless_refused(db: _Cluster, path: str, may_be_hidden: bool = False) -> object:
+    """Returns None after a refusal, or if the response is no JSON."""
+    try:
+        return (await db._request("GET", path, lane="read", may_be_hidden=may_be_hidden)).body
+    except Unavailable:
+        raise
+    except (CoracleError, json.JSONDecodeError, UnicodeDecodeError):
+        return None
+
+
+async def _list_schemas(db: _Cluster, collection: str) -> list[dict[str, Any]] | None:
+    """Returns None if a proxy hides the list, or if the node refuses it. A node of version 0.2.0 has none."""
+    for _ in range(_SCHEMA_LIST_TRIES):
+        try:
+            rows = await _read_unless_refused(db, "/v1/schemas", may_be_hidden=True)
+        except _NoNodeAnswered:
+            # A lost node looks the same. The list counts as hidden only if it keeps failing while a read gets through.
+            await _read_unless_refused(db, f"/v1/collections/{quote(collection, '')}?limit=1&count=false&fields=id")
+            continue
+        if isinstance(rows, list) and all(isinstance(row, dict) and "collection" in row for row in rows):
+            return rows
+        break
+    return None
 
 
 class _SchemaKinds:
@@ -65,14 +97,9 @@ class _SchemaKinds:
         return has_asked and time.monotonic() < self._expires_at
 
     async def _fetch(self, db: _Cluster, collections: set[str]) -> None:
-        try:
-            schemas = (await db._request("GET", "/v1/schemas", lane="read")).body
+        if (schemas := await _list_schemas(db, min(collections))) is not None:
             strict = [each for each in schemas if each.get("strict")]
             self._kinds = {each["collection"]: "table" if each.get("table") else "strict" for each in strict}
-        except Unavailable:
-            raise
-        except CoracleError:
-            pass  # A node of version 0.2.0 has no schemas, and a proxy may hide them.
         if len(self._needed) < _NEEDED_NAMES_MAX:
             self._needed |= collections
         self._expires_at = time.monotonic() + _SCHEMA_LIST_SECONDS

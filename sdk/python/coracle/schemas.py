@@ -16,6 +16,7 @@ from .lists import _find_current_node
 from .matches import _collection_path, _too_old
 from .messages import Reply
 from .model_schemas import _has_json_schema, _schema_of_model, _stores_other_names
+from .schema_kinds import _list_schemas
 
 _DECLARATION_SECONDS = 300
 _FILLING_ATTEMPT_SECONDS = 3600  # It ends only a connection that has vanished. The next attempt continues the filling.
@@ -63,13 +64,8 @@ async def _request_schema(db: _Cluster, collection: str, method: str, query: str
 
 
 async def _is_strict(db: _Cluster, collection: str) -> bool:
-    try:
-        reply = await db._request("GET", "/v1/schemas")
-    except CoracleError as error:
-        if error.status not in (403, 404):  # The token may only write, or the node is too old.
-            raise
-        return False
-    return any(each["collection"] == collection and each.get("strict") for each in reply.body)
+    schemas = await _list_schemas(db, collection) or []
+    return any(each["collection"] == collection and each.get("strict") for each in schemas)
 
 
 async def _is_table(db: _Cluster, collection: str) -> bool:

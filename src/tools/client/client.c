@@ -146,7 +146,7 @@ bool reply_has_error_code(const struct http_client_reply *reply, const char *cod
   return has_code;
 }
 
-static bool is_problem_of_node(const struct http_client_reply *reply) {
+bool reply_is_problem_of_node(const struct http_client_reply *reply) {
   json_t *problem = json_loadb((const char *)reply->body.data, reply->body.n, 0, NULL);
   const bool is_of_node =
       strcmp(string_field(problem, "type"), "about:blank") == 0 && string_field(problem, "code")[0] != '\0';
@@ -158,7 +158,7 @@ bool reply_leaves_doubt(const struct http_client_reply *reply) {
   const int status = reply->status;
   if (status == 0) return !reply->is_unsent;
   if (status == 504) return true;
-  return (status / 100 == 3 || status == 408 || status >= 500) && !is_problem_of_node(reply);
+  return (status / 100 == 3 || status == 408 || status >= 500) && !reply_is_problem_of_node(reply);
 }
 
 bool reply_is_unavailable(const struct http_client_reply *reply) {
@@ -269,7 +269,7 @@ static bool send_following_redirects(struct client *client, struct http_client_c
                   client->current, reply->location);
       break;
     }
-    if (!is_problem_of_node(reply) && !keeps_path(reply->location, path)) {
+    if (!reply_is_problem_of_node(reply) && !keeps_path(reply->location, path)) {
       client_fail(client,
                   "%s redirected the request to %s, which is another page, so the redirect was not followed. "
                   "Check the proxy at that address",

@@ -4,7 +4,7 @@ import { linesOf } from './feed.js';
 import { read } from './json.js';
 import { askList } from './list.js';
 import { Proposal } from './proposal.js';
-import { ask, askText, hasCode, pathOf, pause } from './request.js';
+import { Problem, ask, askText, hasCode, pathOf, pause } from './request.js';
 
 const SAMPLE_DOCUMENTS = 50;
 const TURN_MS = 50; // of reading documents, after which the page may draw and take input
@@ -23,13 +23,25 @@ export const askSchema = (collection, request) =>
     return undefined;
   });
 
+/** Fails if a proxy hides the list. Guessing a schema's kind would change that kind with the next declaration.
+ * @param {Asking} [request]
+ * @returns {Promise<{collection: string, strict?: true, table?: true, filling?: string[]}[]>} */
+async function listSchemas(request) {
+  try {
+    const rows = JSON.parse((await askText('/v1/schemas', request)).text);
+    if (Array.isArray(rows) && rows.every((row) => row?.collection)) return rows;
+  } catch (error) {
+    if (request?.signal?.aborted || (error instanceof Problem && error.body.type === 'about:blank')) throw error;
+  }
+  throw new Error('No node has answered /v1/schemas, so the kind of this schema is unknown. A proxy must pass that path on.');
+}
+
 /** @param {string} collection @param {Asking} [request] @returns {Promise<Declared>} */
 export async function declaredOf(collection, request) {
   const found = await askSchema(collection, request);
   if (!found) return { text: '' };
-  /** @type {{collection: string, strict?: true, table?: true, filling?: string[]}[]} */
-  const all = JSON.parse((await askText('/v1/schemas', request)).text);
-  const row = all.find((one) => one.collection === collection);
+  if (found.headers.get('Coracle-Table') === 'finished') return { text: found.text, kind: 'table' };
+  const row = (await listSchemas(request)).find((one) => one.collection === collection);
   if (row?.table) return { text: found.text, kind: 'table', filling: row.filling };
   return { text: found.text, kind: row?.strict ? 'strict' : 'plain' };
 }

@@ -279,6 +279,17 @@ test('a newer schema is neither replaced nor removed unseen', options, async (t)
   assert.equal(await send('GET', path), '{"required":["mine"]}');
 });
 
+test('a proxy that hides the list of schemas is named, unless the kind is known', options, async (t) => {
+  await send('PUT', '/piers/schema/current?table=true', { properties: { depth: { type: 'number', default: 2 } } });
+  await send('PUT', '/quays/schema/current?strict=true', { properties: { depth: { type: 'number' } } });
+  const page = await open(t, `${cluster.leader.url}/`);
+  await page.route('**/v1/schemas', (route) => route.fulfill({ contentType: 'text/html', body: '<title>Shop</title>' }));
+  await page.goto(`${cluster.leader.url}/#/c/piers?tab=schema`);
+  await page.getByRole('row', { name: 'depth Number 2' }).waitFor();
+  await page.goto(`${cluster.leader.url}/#/c/quays?tab=schema`);
+  await page.getByText('A proxy must pass that path on.').waitFor();
+});
+
 // This one is last, since it takes the right to write away.
 test('a reader sees the fields, and is offered no change', options, async (t) => {
   await send('PUT', '/docks/schema/current?table=true', { properties: { depth: { type: 'number', default: 2 } } });

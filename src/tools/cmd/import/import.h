@@ -203,7 +203,7 @@ void import_end_by_signal(void);
 
 /* Sets *schema to the compiled schema, which the caller releases, or to NULL if there is none. False:
  * client->error has the reason. */
-bool import_fetch_schema(const struct import_target *, struct schema **schema);
+bool import_fetch_schema(struct import_target *, struct schema **schema);
 
 /* ---- Documents that were not taken: refused.c ---- */
 

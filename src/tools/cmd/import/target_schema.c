@@ -4,14 +4,32 @@
 #include "schema/completion.h"
 #include "store/stored_schema.h"
 
+#include <stdio.h>
+
+enum { TRIES_MAX = 3 };
+
 /* Reads a path, and sets *json to the response. That stays empty if there is no such resource, as at a node
- * without schemas, or if a proxy in front of the node does not pass the path on. */
-static bool fetch_json(struct client *client, const char *path, struct slice *json) {
+ * without schemas, or if a proxy answers in place of the node. Returns false if the cluster is unavailable.
+ */
+static bool fetch_json(struct import_target *target, const char *path, struct slice *json) {
+  struct client *client = target->client;
   *json = (struct slice){0};
-  if (!client_request(client, "GET", path, NULL)) return client->reply.status / 100 == 4;
-  const struct slice body = json_trim(slice_of_bytes(&client->reply.body));
-  if (!client_is_json(body)) return client_fail(client, "the response to GET %s is not JSON", path);
-  *json = body;
+  for (int tries = 0; tries < TRIES_MAX; tries++) {
+    const bool is_success = client_request(client, "GET", path, NULL);
+    const struct slice body = json_trim(slice_of_bytes(&client->reply.body));
+    /* The schemas true and false declare no field, but they are a node's answers too. */
+    if (is_success && (client_is_json(body) || slice_is(body, "true") || slice_is(body, "false"))) {
+      *json = body;
+      return true;
+    }
+    /* A refusal means that there is nothing to read. A node's other errors stop the import. */
+    if (client->reply.status / 100 == 4) return true;
+    if (reply_is_problem_of_node(&client->reply)) return false;
+    /* Anything else may also mean a lost node. So the path counts as hidden only if it keeps failing while
+     * the cluster answers. This also returns to the cluster after a redirect. */
+    if (!import_find_cluster(target)) return false;
+  }
+  fprintf(stderr, "coracle import: warning: a proxy hides %s, so the file is read without a schema\n", path);
   return true;
 }
 
@@ -50,15 +68,15 @@ static struct schema *compile(const struct import_target *target, struct slice j
   return NULL;
 }
 
-bool import_fetch_schema(const struct import_target *target, struct schema **schema) {
+bool import_fetch_schema(struct import_target *target, struct schema **schema) {
   struct slice json;
   enum schema_kind kind;
   *schema = NULL;
-  if (!fetch_json(target->client, "/v1/schemas", &json)) return false;
+  if (!fetch_json(target, "/v1/schemas", &json)) return false;
   if (!find_kind(json, target->collection, &kind)) return true;
   struct bytes path = {0};
   bytes_printf(&path, "/v1/collections/%s/schema/current", target->collection);
-  const bool is_fetched = fetch_json(target->client, bytes_text(&path), &json);
+  const bool is_fetched = fetch_json(target, bytes_text(&path), &json);
   bytes_close(&path);
   if (json.n > 0) *schema = compile(target, json, kind);
   return is_fetched;
