@@ -29,7 +29,7 @@ void import_catch_signals(void) {
   signals_catch_interrupt_once(end);
 }
 
-bool import_is_ended(void) {
+bool import_is_interrupted(void) {
   return ended_by != 0;
 }
 
@@ -45,6 +45,12 @@ struct import_item *import_batch_add(struct import_batch *batch) {
   return item;
 }
 
+struct import_span import_batch_keep(struct import_batch *batch, struct slice text) {
+  const struct import_span span = {batch->text.n, text.n};
+  bytes_append_slice(&batch->text, text);
+  return span;
+}
+
 void import_batch_close(struct import_batch *batch) {
   bytes_close(&batch->text);
   free(batch->items);
@@ -57,16 +63,14 @@ static size_t count_waiting(const struct import_batch *batch) {
   return n;
 }
 
-static void settle(struct import_target *target, struct import_item *item, enum import_outcome outcome) {
+static void set_outcome(struct import_target *target, struct import_item *item, enum import_outcome outcome) {
   item->outcome = outcome;
   progress_show(&target->progress, ++target->done, target->total);
 }
 
 static void refuse(struct import_target *target, struct import_item *item, struct slice why) {
-  struct bytes *text = &target->batch->text;
-  item->why = (struct import_span){text->n, why.n};
-  bytes_append_slice(text, why);
-  settle(target, item, IMPORT_REFUSED);
+  item->why = import_batch_keep(target->batch, why);
+  set_outcome(target, item, IMPORT_REFUSED);
 }
 
 /* ---- The cluster ---- */
@@ -90,10 +94,10 @@ static bool find_leader(struct import_target *target, bool is_first) {
 }
 
 /* Goes on to the next node that answers. */
-static void find_next(struct import_target *target) {
+static void switch_to_next_node(struct import_target *target) {
   const size_t first = target->client->node_at;
   do client_next_node(target->client);
-  while (!find_leader(target, false) && target->client->node_at != first && !import_is_ended());
+  while (!find_leader(target, false) && target->client->node_at != first && !import_is_interrupted());
 }
 
 bool import_find_cluster(struct import_target *target) {
@@ -109,7 +113,8 @@ bool import_find_cluster(struct import_target *target) {
 
 /* ---- Answers in lines ---- */
 
-/* Passes each whole line of an answer on, if it is an object. The rest of the piece waits in target->line. */
+/* Splits a piece of a streamed response into lines, and calls `take` for each that is a JSON object. An
+ * unfinished line waits in target->line for the next piece. */
 static void take_lines(struct import_target *target, struct slice piece,
                        void (*take)(struct import_target *, struct slice object)) {
   struct json_error error;
@@ -137,7 +142,7 @@ static void read_text(struct slice object, const char *name, struct bytes *out) 
 /* ---- Documents that are there ---- */
 
 /* Tells whether it matters what the cluster has with this id. */
-static bool is_compared(const struct import_target *target, const struct import_item *item) {
+static bool needs_comparison(const struct import_target *target, const struct import_item *item) {
   return item->outcome == IMPORT_WAITS && (item->exists || target->existing == IMPORT_REPLACE);
 }
 
@@ -145,11 +150,12 @@ static bool is_compared(const struct import_target *target, const struct import_
 static void take_comparison(struct import_target *target, struct import_item *item, bool is_equal) {
   if (is_equal && item->may_be_stored) {
     /* An earlier attempt may have stored it, and its answer was lost. */
-    settle(target, item, item->is_other ? IMPORT_REPLACED : IMPORT_CREATED);
+    set_outcome(target, item, item->differs_from_stored ? IMPORT_REPLACED : IMPORT_CREATED);
   } else if (is_equal) {
-    settle(target, item, IMPORT_UNCHANGED);
+    set_outcome(target, item, IMPORT_UNCHANGED);
   } else if (target->existing == IMPORT_REPLACE) {
-    item->is_other = true;
+    /* The item keeps waiting, and is sent next. */
+    item->differs_from_stored = true;
   } else {
     refuse(target, item,
            slice_of("a different document with this id already exists. Pass --existing=replace or "
@@ -157,33 +163,33 @@ static void take_comparison(struct import_target *target, struct import_item *it
   }
 }
 
-/* Compares a document of the cluster with the one of the batch that has its id. */
-static void compare(struct import_target *target, struct slice there) {
+/* Compares a stored document, byte for byte, with the item of the current look-up that has its id. */
+static void compare_stored_document(struct import_target *target, struct slice stored) {
   const struct import_batch *batch = target->batch;
   struct bytes id = {0};
-  size_t i = target->asked_first;
-  read_text(there, "id", &id);
-  while (i < target->asked_end &&
-         !(is_compared(target, &batch->items[i]) &&
-           slice_equal(import_slice(batch, batch->items[i].id), slice_of_bytes(&id))))
-    i++;
+  read_text(stored, "id", &id);
+  for (size_t i = target->asked_first; i < target->asked_end; i++) {
+    struct import_item *item = &batch->items[i];
+    if (!needs_comparison(target, item) || !slice_equal(import_slice(batch, item->id), slice_of_bytes(&id)))
+      continue;
+    take_comparison(target, item, slice_equal(import_slice(batch, item->text), stored));
+    break;
+  }
   bytes_close(&id);
-  if (i == target->asked_end) return;
-  struct import_item *item = &batch->items[i];
-  take_comparison(target, item, slice_equal(import_slice(batch, item->text), there));
 }
 
 static bool take_documents(void *context, struct slice piece) {
-  take_lines(context, piece, compare);
+  take_lines(context, piece, compare_stored_document);
   return true;
 }
 
-/* Appends the id for a condition. Without quotes it finds numbers and strings; with them it may have a comma.
- */
+/* Appends the id, percent-encoded, as an item of the filter id:in=. */
 static void append_id(struct bytes *path, struct slice id) {
   struct bytes text = {0};
   size_t digits = 0;
   while (digits < id.n && (isdigit((unsigned char)id.at[digits]) || id.at[digits] == '-')) digits++;
+  /* Without quotes, 7 finds both the number and the string. Any other id is quoted, since it may have a
+   * comma. */
   if (digits == id.n)
     bytes_append_slice(&text, id);
   else
@@ -192,14 +198,15 @@ static void append_id(struct bytes *path, struct slice id) {
   bytes_close(&text);
 }
 
-/* Looks up the documents that have ids of the batch, and compares them. False: client->error has the reason.
- */
-static bool look_up(struct import_target *target) {
+/* Fetches the stored documents of the items that need a comparison. The stream compares each as it arrives,
+ * which may give its item an outcome. Returns false if a request fails. */
+static bool compare_with_stored(struct import_target *target) {
   const struct http_client_stream stream = {
       .context = target, .accept = "application/x-ndjson", .write = take_documents};
   struct import_batch *batch = target->batch;
   struct bytes path = {0};
   bool is_answered = true;
+  /* A URL's length is limited, so each request covers only the items from asked_first to before asked_end. */
   for (target->asked_end = 0; is_answered && target->asked_end < batch->n;) {
     size_t ids_n = 0;
     path.n = target->line.n = 0;
@@ -207,14 +214,15 @@ static bool look_up(struct import_target *target) {
     for (target->asked_first = target->asked_end; target->asked_end < batch->n && path.n < LOOK_UP_BYTES_MAX;
          target->asked_end++) {
       const struct import_item *item = &batch->items[target->asked_end];
-      if (!is_compared(target, item)) continue;
+      if (!needs_comparison(target, item)) continue;
       if (ids_n++ > 0) bytes_append_string(&path, ",");
       append_id(&path, import_slice(batch, item->id));
     }
     if (ids_n == 0) continue;
     is_answered = client_request_streamed(target->client, "GET", bytes_text(&path), &stream);
   }
-  /* A document that was not found was deleted in the meantime, and can be created. */
+  /* If an item was said to exist but still waits, its document has been deleted since. Without the flag it is
+   * sent again. */
   for (size_t i = 0; is_answered && i < batch->n; i++) batch->items[i].exists = false;
   bytes_close(&path);
   return is_answered;
@@ -236,39 +244,52 @@ static ssize_t read_body(void *context, void *to, size_t n) {
   return (ssize_t)taken;
 }
 
-/* Takes the result of a line. */
-static void take_result(struct import_target *target, struct slice result) {
-  struct slice value;
+/* Handles the node's error for one document. The item is refused, or keeps waiting for a comparison or a
+ * retry. */
+static void take_failure(struct import_target *target, struct import_item *item, uint64_t status,
+                         struct slice result) {
+  struct slice equal;
   struct bytes code = {0}, detail = {0};
-  uint64_t line, status;
-  if (!json_member(result, "line", &value) || !slice_to_u64(value, &line) || line == 0 ||
-      line > target->sent_n || !json_member(result, "status", &value) || !slice_to_u64(value, &status))
-    return;
-  struct import_item *item = &target->batch->items[target->sent[line - 1]];
-  if (item->outcome != IMPORT_WAITS) return;
-  item->is_answered = status != 504; /* its outcome is unknown */
-  if (status < 300) {
-    settle(target, item, status == 201 ? IMPORT_CREATED : IMPORT_REPLACED);
-    return;
-  }
   read_text(result, "code", &code);
   read_text(result, "detail", &detail);
-  /* The second sentence is about how curl sends files. */
-  const char *first_end =
-      slice_is(slice_of_bytes(&code), "document_too_large") ? memmem(detail.data, detail.n, ". ", 2) : NULL;
-  if (first_end != NULL) detail.n = (size_t)(first_end - (const char *)detail.data);
-  const bool exists = slice_is(slice_of_bytes(&code), "document_exists");
-  /* If the schema has completed the line, only the node can compare it with the stored document. */
-  if (exists && json_member(result, "equal", &value))
-    take_comparison(target, item, json_type(value) == JSON_TRUE);
-  else if (exists)
-    item->exists = true;
-  else if (status >= 500 || slice_is(slice_of_bytes(&code), "write_conflict")) /* it can be sent again */
+  if (slice_is(slice_of_bytes(&code), "document_exists")) {
+    /* That is no error if both documents are equal. If the schema has completed the line, the node has
+     * compared them. Otherwise the item is marked, and the stored document is fetched later. */
+    if (json_member(result, "equal", &equal))
+      take_comparison(target, item, json_type(equal) == JSON_TRUE);
+    else
+      item->exists = true;
+  } else if (status >= 500 || slice_is(slice_of_bytes(&code), "write_conflict")) {
+    /* The failure may pass, so the item is sent again. This only records the reason. */
     client_fail(target->client, "%s", bytes_text(&detail));
-  else
+  } else {
+    if (slice_is(slice_of_bytes(&code), "document_too_large")) {
+      /* Only the first sentence is kept, since the second is advice for curl. */
+      const char *sentence_end = memmem(detail.data, detail.n, ". ", 2);
+      if (sentence_end != NULL) detail.n = (size_t)(sentence_end - (const char *)detail.data);
+    }
     refuse(target, item, slice_of_bytes(&detail));
+  }
   bytes_close(&code);
   bytes_close(&detail);
+}
+
+/* Applies one result of the node, such as {"line":3,"status":201}, to its item. A malformed or repeated
+ * result is ignored. */
+static void take_result(struct import_target *target, struct slice result) {
+  struct slice value;
+  uint64_t line, status;
+  if (!json_member(result, "line", &value) || !slice_to_u64(value, &line)) return;
+  if (!json_member(result, "status", &value) || !slice_to_u64(value, &status)) return;
+  /* The node counts the lines of the request from 1, and `sent` maps them to the batch's items. */
+  if (line == 0 || line > target->sent_n) return;
+  struct import_item *item = &target->batch->items[target->sent[line - 1]];
+  if (item->outcome != IMPORT_WAITS) return;
+  item->is_answered = status != 504; /* after a 504, the document may or may not be stored */
+  if (status < 300)
+    set_outcome(target, item, status == 201 ? IMPORT_CREATED : IMPORT_REPLACED);
+  else
+    take_failure(target, item, status, result);
 }
 
 static bool take_results(void *context, struct slice piece) {
@@ -276,7 +297,8 @@ static bool take_results(void *context, struct slice piece) {
   return true;
 }
 
-/* Sends the documents that wait, and takes their results. False: client->error has the reason. */
+/* Posts the waiting items as one NDJSON import. The stream applies each line's result as it arrives. Returns
+ * false if the request as a whole fails. */
 static bool send_documents(struct import_target *target) {
   enum { STEP_TIMEOUT_MS = 30000 }; /* a node may wait for the next leader before it answers */
   static const char *const words[] = {
@@ -291,6 +313,7 @@ static bool send_documents(struct import_target *target) {
   target->sent_n = target->body.n = 0;
   for (size_t i = 0; i < batch->n; i++) {
     struct import_item *item = &batch->items[i];
+    /* An item whose id is known to exist waits for a comparison instead. */
     if (item->outcome != IMPORT_WAITS || item->exists) continue;
     item->is_answered = false;
     *ARRAY_APPEND(target->sent, target->sent_n, target->sent_capacity) = i;
@@ -300,6 +323,7 @@ static bool send_documents(struct import_target *target) {
   /* Only a later attempt ends an abandoned one, so it is sent even if all documents were found stored. */
   if (target->sent_n == 0 && !target->has_abandoned_attempt) return true;
   bytes_printf(&path, "/v1/collections/%s?existing=%s", target->collection, words[target->existing]);
+  /* All batches share one change id, so that one undo takes the whole import back. */
   if (target->change_id[0] == '\0') retry_make_key(target->change_id);
   char prefer[sizeof "Prefer: change=\r\n" + RETRY_KEY_BYTES];
   snprintf(prefer, sizeof prefer, "Prefer: change=%s\r\n", target->change_id);
@@ -310,6 +334,7 @@ static bool send_documents(struct import_target *target) {
                                         .stream = &stream};
   const bool is_answered = client_send(target->client, call);
   target->has_abandoned_attempt = !is_answered;
+  /* A line without a result may be stored. If it is found later, it counts as written, not as unchanged. */
   for (size_t i = 0; i < target->sent_n; i++) {
     struct import_item *item = &batch->items[target->sent[i]];
     item->may_be_stored = item->may_be_stored || !item->is_answered;
@@ -318,25 +343,38 @@ static bool send_documents(struct import_target *target) {
   return is_answered;
 }
 
+/* Makes one attempt for the items that wait. Returns false if a request has failed. */
+static bool try_batch(struct import_target *target) {
+  /* A replacement compares first, so that equal documents are not written again. */
+  if (target->existing == IMPORT_REPLACE) return compare_with_stored(target) && send_documents(target);
+  /* A creation compares afterwards, and only where an id exists, to tell "unchanged" from "refused". */
+  if (target->existing == IMPORT_FAIL) return send_documents(target) && compare_with_stored(target);
+  return send_documents(target);
+}
+
+/* Tries one node after the other, and returns true once each item is stored, unchanged or refused. */
 bool import_store(struct import_target *target, struct import_batch *batch) {
   struct client *client = target->client;
-  uint64_t moved_ms = clock_now_ms();
-  bool is_told = false;
+  uint64_t last_progress_ms = clock_now_ms();
   target->batch = batch;
-  for (;;) {
-    const uint64_t done = target->done;
-    const bool is_answered = (target->existing != IMPORT_REPLACE || look_up(target)) &&
-                             send_documents(target) && (target->existing != IMPORT_FAIL || look_up(target));
+  for (bool is_first_try = true;; is_first_try = false) {
+    const uint64_t done_before = target->done;
+    const bool is_answered = try_batch(target);
+    /* An unanswered request could still arrive and undo later writes, so one more attempt must end it. */
+    if (count_waiting(batch) == 0 && !target->has_abandoned_attempt) return true;
+
+    /* A 4xx for the whole request would come again, unless it only asks for a newer attempt. */
     const bool is_refused = !is_answered && client->reply.status / 100 == 4 &&
                             !reply_has_error_code(&client->reply, "stale_attempt");
-    if (count_waiting(batch) == 0 && !target->has_abandoned_attempt) return true;
-    if (target->done > done) moved_ms = clock_now_ms();
-    if (is_refused || import_is_ended() || clock_now_ms() > moved_ms + PATIENCE_MS) return false;
+    /* The time limit counts from the last attempt that gave any item its outcome. */
+    if (target->done > done_before) last_progress_ms = clock_now_ms();
+    if (is_refused || import_is_interrupted() || clock_now_ms() > last_progress_ms + PATIENCE_MS)
+      return false;
+
     progress_end(&target->progress);
-    if (!is_told) fprintf(stderr, "coracle import: %s\nTrying again.\n", client->error);
-    is_told = true;
+    if (is_first_try) fprintf(stderr, "coracle import: %s\nTrying again.\n", client->error);
     clock_pause_ms(PAUSE_MS);
-    find_next(target);
+    switch_to_next_node(target);
   }
 }
 

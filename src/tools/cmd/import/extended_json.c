@@ -10,7 +10,8 @@
 
 enum { SHORT_BYTES = 64, UUID_BYTES = 16 };
 
-/* Copies the meaning of a short string, or the text of a number. */
+/* Copies a JSON string's decoded text, or a number's digits, as a C string. Returns false for other values,
+ * and for text that is empty, too long, or has a NUL. */
 static bool read_short(struct slice value, char text[SHORT_BYTES]) {
   struct bytes decoded = {0};
   if (json_type(value) == JSON_STRING) json_decode(value, &decoded);
@@ -52,6 +53,7 @@ static bool parse_time(const char *at, int64_t *ms) {
   *ms = (int64_t)timegm(&time) * 1000;
   if (time.tm_mday != day) return false; /* the month has no such day */
   if (calendar_take(&at, ".", &time)) *ms += calendar_take_fraction_ms(&at);
+  /* The text must end with Z or an offset. Subtracting the offset gives UTC. */
   if (*at != '+' && *at != '-') return strcmp(at, "Z") == 0;
   const int64_t sign = *at++ == '+' ? 1 : -1;
   if (!calendar_take(&at, "hh:mm", &offset) && !calendar_take(&at, "hhmm", &offset)) return false;
@@ -59,15 +61,18 @@ static bool parse_time(const char *at, int64_t *ms) {
   return *at == '\0' && offset.tm_hour < 24 && offset.tm_min < 60;
 }
 
-/* All dates get the form of JavaScript's toISOString(), so that they sort as text. */
+/* Appends the value of a $date in the form of JavaScript's toISOString(), so that dates sort as text. Returns
+ * false if it is no valid date. */
 static bool append_date(struct slice value, struct bytes *out) {
   static const int64_t year_0_ms = -62167219200000, year_10000_ms = 253402300800000;
+  /* A string is an ISO time. A number, or {"$numberLong": "…"}, is whole milliseconds since 1970. */
   const bool is_text = json_type(value) == JSON_STRING;
   char text[SHORT_BYTES], *end;
   if (json_type(value) == JSON_OBJECT && !json_member(value, "$numberLong", &value)) return false;
   if (!read_short(value, text)) return false;
   int64_t ms = strtoll(text, &end, 10);
   if (is_text ? !parse_time(text, &ms) : *end != '\0') return false;
+  /* The result has four digits for the year. */
   if (ms < year_0_ms || ms >= year_10000_ms) return false;
   bytes_printf(out, "\"%s\"", ISO_TEXT(ms));
   return true;
@@ -75,7 +80,8 @@ static bool append_date(struct slice value, struct bytes *out) {
 
 /* ---- Wrappers ---- */
 
-/* Subtype 4 is a UUID. Other bytes stay in base64. */
+/* Appends the value of a $binary, {"base64": …, "subType": …}, as a JSON string. Returns false if it is
+ * malformed. */
 static bool append_binary(struct slice value, struct bytes *out) {
   struct slice base64, subtype;
   char text[SHORT_BYTES];
@@ -84,6 +90,8 @@ static bool append_binary(struct slice value, struct bytes *out) {
   if (json_type(value) != JSON_OBJECT || !json_member(value, "base64", &base64) ||
       !json_member(value, "subType", &subtype))
     return false;
+  /* Subtype 4 is a UUID, which must have 16 bytes, and gets its usual form with hyphens. Other bytes stay in
+   * base64. */
   if (!slice_is(subtype, "\"04\"") && !slice_is(subtype, "\"4\"")) return append_string(base64, out);
   if (!read_short(base64, text) ||
       sodium_base642bin(uuid, sizeof uuid, text, strlen(text), NULL, &n, NULL,
@@ -112,22 +120,26 @@ struct wrapped {
   struct slice whole, value;
 };
 
-/* Finds the next object whose only field is a wrapper's, at any depth, and moves *rest behind it. */
+/* Finds the next wrapper, such as {"$oid": "…"}, at any depth of valid JSON, and moves *rest behind it.
+ * Returns false if there is none. */
 static bool next_wrapped(struct slice *rest, struct wrapped *found) {
   const char *end = rest->at + rest->n;
   struct slice name;
   bool is_name;
   for (const char *from = rest->at; json_next_string(rest, &name, &is_name); from = rest->at) {
+    /* The loop visits every string. One that directly follows a { is the name of an object's first field. */
     const struct slice before = json_trim((struct slice){from, (size_t)(name.at - from)});
     if (before.n == 0 || before.at[before.n - 1] != '{') continue;
     found->kind = 0;
     while (found->kind < WRAPPERS_N && !slice_is(name, wrappers[found->kind].quoted)) found->kind++;
     if (found->kind == WRAPPERS_N) continue;
+    /* The name is a wrapper's, so the whole object is taken, from that brace on. */
     const char *begin = before.at + before.n - 1, *at = begin;
     json_skip(&(struct json_skip){0}, &at, end);
     found->whole = (struct slice){begin, (size_t)(at - begin)};
     struct json_cursor fields = json_open(found->whole);
     json_next_member(&fields, &name, &found->value);
+    /* An object with a second field is no wrapper. The search continues inside it. */
     if (json_next_member(&fields, &name, &(struct slice){0})) continue;
     *rest = (struct slice){at, (size_t)(end - at)};
     return true;
@@ -149,12 +161,14 @@ bool import_unwrap(struct slice object, struct bytes *out, struct bytes *why) {
   return true;
 }
 
+/* Returns a bit for each kind of MongoDB wrapper within the document, for a warning. */
 unsigned import_find_wrappers(struct slice object, struct slice id_field) {
   struct slice rest = {object.at + 1, object.n - 1}, name, id;
   unsigned kinds = 0;
   if (memchr(rest.at, '$', rest.n) == NULL) return 0;
   const bool has_id = import_member(object, id_field, &name, &id);
   for (struct wrapped found; next_wrapped(&rest, &found);)
+    /* The id's wrapper does not count, since it is always removed. */
     if (!has_id || found.whole.at != id.at) kinds |= 1U << found.kind;
   return kinds;
 }

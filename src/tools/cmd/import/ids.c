@@ -12,8 +12,8 @@ struct seen_id {
   uint64_t hash, line;
 };
 
-/* Notes the id. Returns the line that has had it before, or 0. */
-static uint64_t note(struct import_ids *ids, struct slice id, uint64_t line) {
+/* Remembers the id by its hash. Returns the earlier line that has this id, or 0 if it is new. */
+static uint64_t remember_id(struct import_ids *ids, struct slice id, uint64_t line) {
   struct random hash = {id.n};
   for (size_t i = 0; i < id.n; i += 8) {
     uint64_t eight = 0;
@@ -56,21 +56,22 @@ bool import_member(struct slice object, struct slice quoted, struct slice *name,
   return false;
 }
 
-/* Returns the string within {"$oid": "…"} and the like, which is how MongoDB exports ids; else the value. */
-static struct slice unwrap(struct slice value) {
-  struct slice name, inner, other;
+/* MongoDB exports ids as {"$oid": "…"} and the like. Returns the string inside, or any other value as it is.
+ */
+static struct slice unwrap_id(struct slice value) {
+  struct slice name, inner, second;
   if (json_type(value) != JSON_OBJECT) return value;
-  struct json_cursor cursor = json_open(value);
-  const bool is_wrapped = json_next_member(&cursor, &name, &inner) && json_type(inner) == JSON_STRING &&
-                          (slice_is(name, "\"$oid\"") || slice_is(name, "\"$uuid\"") ||
-                           slice_is(name, "\"$numberLong\"") || slice_is(name, "\"$numberInt\"")) &&
-                          !json_next_member(&cursor, &name, &other);
-  return is_wrapped ? inner : value;
+  struct json_cursor fields = json_open(value);
+  if (!json_next_member(&fields, &name, &inner) || json_type(inner) != JSON_STRING) return value;
+  const bool has_wrapper_name = slice_is(name, "\"$oid\"") || slice_is(name, "\"$uuid\"") ||
+                                slice_is(name, "\"$numberLong\"") || slice_is(name, "\"$numberInt\"");
+  /* An object with a second field is no wrapper. */
+  return has_wrapper_name && !json_next_member(&fields, &name, &second) ? inner : value;
 }
 
 /* Appends the id that the value is. False: it is none. */
 static bool decode_id(struct slice value, struct bytes *id) {
-  value = unwrap(value);
+  value = unwrap_id(value);
   if (json_type(value) == JSON_STRING)
     json_decode(value, id);
   else if (json_type(value) == JSON_NUMBER && json_is_integer(value))
@@ -80,7 +81,9 @@ static bool decode_id(struct slice value, struct bytes *id) {
   return true;
 }
 
-bool import_is_key(struct import_source *source, struct slice quoted) {
+/* True if the field could serve as the id: every document has a string or an integer there, and no two have
+ * the same. Leaves the file rewound. */
+bool import_field_is_unique(struct import_source *source, struct slice quoted) {
   struct import_document document;
   struct import_ids ids = {0};
   struct bytes id = {0}, why = {0};
@@ -90,7 +93,7 @@ bool import_is_key(struct import_source *source, struct slice quoted) {
     struct slice name, value;
     id.n = why.n = 0;
     is_key = document.object.n > 0 && import_member(document.object, quoted, &name, &value) &&
-             decode_id(value, &id) && note(&ids, slice_of_bytes(&id), document.line) == 0;
+             decode_id(value, &id) && remember_id(&ids, slice_of_bytes(&id), document.line) == 0;
   }
   import_ids_close(&ids);
   bytes_close(&id);
@@ -99,20 +102,41 @@ bool import_is_key(struct import_source *source, struct slice quoted) {
   return is_key;
 }
 
+/* Appends the object as one line, with the field "id". That replaces `old_field`, which is a name and its
+ * value within the object. If `old_field` is empty, the id becomes the first field. */
+static void append_with_id(struct slice object, struct slice old_field, struct slice id_json,
+                           struct bytes *out) {
+  const size_t begin = out->n;
+  const size_t before_n = old_field.n > 0 ? (size_t)(old_field.at - object.at) : strlen("{");
+  const struct slice after = {object.at + before_n + old_field.n, object.n - before_n - old_field.n};
+  bytes_append(out, object.at, before_n);
+  bytes_append_string(out, "\"id\":");
+  bytes_append_slice(out, id_json);
+  /* An added field needs a comma, unless only the closing brace follows. */
+  if (old_field.n == 0 && json_trim(after).n > 1) bytes_append_string(out, ",");
+  bytes_append_slice(out, after);
+  /* In valid JSON, a line break can only be white space. */
+  for (size_t i = begin; i < out->n; i++)
+    if (out->data[i] == '\n' || out->data[i] == '\r') out->data[i] = ' ';
+}
+
+/* Finds or generates the document's id, and appends it to `id`. Appends the document, with that id as its
+ * field "id", to `text`. Returns false, with the reason in `why`, if it has no usable id. */
 bool import_identify(struct import_ids *ids, const struct import_document *document, struct bytes *id,
                      struct bytes *text, struct bytes *why) {
   const struct slice object = document->object, member = slice_of_bytes(&ids->member);
-  const char *const end = object.at + object.n;
-  const size_t id_at = id->n, text_at = text->n;
+  const size_t id_at = id->n;
   struct slice name, value;
+  /* `member` is the quoted name of the field with the ids. A null there counts as no id. */
   const bool has_member = import_member(object, member, &name, &value);
   const bool has_id = has_member && json_type(value) != JSON_NULL;
-  if (!has_id && !ids->makes_new) {
+  if (!has_id && !ids->generates_ids) {
     bytes_append_string(why, "the document has no id. Pass --id to name the column or field with the ids, or "
                              "--new-ids to generate ids");
     return false;
   }
   if (!has_id) {
+    /* Generated ids count up without the clock, so a resumed import gives each document the same id again. */
     bytes_append(id, ids->next, ULID_CHARACTERS);
     ulids_next(&ids->ulids, 0, ids->next);
   } else if (!decode_id(value, id)) {
@@ -120,6 +144,7 @@ bool import_identify(struct import_ids *ids, const struct import_document *docum
     terminal_show(value, 40, why);
     return false;
   }
+  /* The chosen field is renamed to "id", so the document must not have that field already. */
   struct slice other_name, other;
   if (!slice_is(member, "\"id\"") && import_member(object, slice_of("\"id\""), &other_name, &other)) {
     bytes_append_string(why, "the document has an \"id\" field in addition to the field chosen with --id ");
@@ -127,31 +152,23 @@ bool import_identify(struct import_ids *ids, const struct import_document *docum
     return false;
   }
   const struct slice decoded = {(const char *)id->data + id_at, id->n - id_at};
-  const uint64_t before = !has_id || ids->may_repeat ? 0 : note(ids, decoded, document->line);
-  if (before > 0) {
+  /* An id may occur only once in the file, except in a merge. Generated ids cannot repeat. */
+  const uint64_t earlier_line = !has_id || ids->may_repeat ? 0 : remember_id(ids, decoded, document->line);
+  if (earlier_line > 0) {
     bytes_append_string(why, "the id ");
     terminal_show(decoded, 40, why);
-    bytes_printf(why, " is already used in line %" PRIu64, before);
+    bytes_printf(why, " is already used in line %" PRIu64, earlier_line);
     return false;
   }
 
-  /* The id takes the place of the member, or stands in front. */
-  const char *rest = object.at + 1;
-  bytes_append_string(text, "{");
-  if (has_member) {
-    bytes_append(text, rest, (size_t)(name.at - rest));
-    rest = value.at + value.n;
-  }
-  bytes_append_string(text, "\"id\":");
+  struct bytes id_json = {0};
   if (has_id)
-    bytes_append_slice(text, unwrap(value));
+    bytes_append_slice(&id_json, unwrap_id(value));
   else
-    name_quote(decoded, text);
-  if (!has_member && json_trim((struct slice){rest, (size_t)(end - rest)}).n > 1)
-    bytes_append_string(text, ",");
-  bytes_append(text, rest, (size_t)(end - rest));
-  /* Line ends within JSON are white space. */
-  for (size_t i = text_at; i < text->n; i++)
-    if (text->data[i] == '\n' || text->data[i] == '\r') text->data[i] = ' ';
+    name_quote(decoded, &id_json);
+  struct slice old_field = {0};
+  if (has_member) old_field = (struct slice){name.at, (size_t)(value.at + value.n - name.at)};
+  append_with_id(object, old_field, slice_of_bytes(&id_json), text);
+  bytes_close(&id_json);
   return true;
 }

@@ -50,17 +50,20 @@ static const char *refuse_first_id(const void *field) {
   return ulid_read_ms(id, strlen(id), &ms) ? NULL : "is not a 26-character id printed by an earlier import";
 }
 
-static bool check(const void *values, struct bytes *why) {
+/* Returns false, and appends the reason, if options contradict each other. */
+static bool check_options(const void *values, struct bytes *why) {
   const struct import_options *options = values;
+  /* Only an object that --documents names has keys. They become the ids without --keys. */
   if (options->keys != NULL && (options->documents == NULL || strcmp(options->keys, "id") == 0)) {
     bytes_append_string(why, "--keys needs --documents, and a field other than id");
     return false;
   }
-  if (options->existing != IMPORT_MERGE || (!options->new_ids && options->first_id == NULL)) return true;
-  bytes_append_string(
-      why,
-      "--existing=merge finds documents by their ids, so it cannot be combined with --new-ids or --first-id");
-  return false;
+  if (options->existing == IMPORT_MERGE && (options->new_ids || options->first_id != NULL)) {
+    bytes_append_string(why, "--existing=merge finds documents by their ids, so it cannot be combined with "
+                             "--new-ids or --first-id");
+    return false;
+  }
+  return true;
 }
 
 static const struct option OPTIONS[] = {
@@ -164,7 +167,7 @@ static const struct option_command COMMAND = {
     .argument = "FILE",
     .argument_offset = offsetof(struct import_options, file),
     .takes_dash = true,
-    .check = check,
+    .check = check_options,
 };
 
 /* ---- The import ---- */
@@ -180,7 +183,7 @@ struct import {
   struct import_refused refused;
   bool keeps_refused; /* its files are complete */
   struct client client;
-  bool asks;               /* there is a user who can answer */
+  bool is_interactive;     /* there is a user who can answer */
   char *id;                /* owned; what the user has answered */
   struct bytes collection; /* owned; with a NUL */
   char first_id[ULID_CHARACTERS + 1];
@@ -218,109 +221,134 @@ static bool check_csv(struct import *import) {
   do {
     why.n = 0;
     is_clear = import_check_csv(&import->source, &why);
-  } while (import->asks && import_ask_reading(&import->source.csv, &import->reading));
+  } while (import->is_interactive && import_ask_reading(&import->source.csv, &import->reading));
   if (!is_clear) refuse_file(import, bytes_text(&why));
   bytes_close(&why);
   return is_clear;
 }
 
-/* Refuses options that would do nothing. */
-static bool check_form(const struct import *import) {
-  const struct csv_options *csv = &import->options.csv;
-  const bool has_other = csv->text != NULL || csv->numbers != NULL || csv->encoding != NULL ||
-                         csv->header > 0 || csv->last > 0 || csv->decimal != CSV_DECIMAL_AUTO ||
-                         csv->separator != CSV_SEPARATOR_AUTO || csv->missing != NULL || csv->null != NULL ||
-                         csv->short_rows != CSV_SHORT_REFUSE || csv->exported ||
-                         csv->quotes != CSV_QUOTES_AUTO || csv->escapes != CSV_ESCAPES_AUTO ||
-                         csv->timezone != NULL || csv->dates != CSV_DATES_AUTO || csv->century > 0;
-  if (import->source.is_empty) return true;
+/* True if any option that applies only to CSV differs from its default. --id applies to JSON too. */
+static bool has_csv_options(const struct csv_options *csv) {
+  return csv->text != NULL || csv->numbers != NULL || csv->encoding != NULL || csv->header > 0 ||
+         csv->last > 0 || csv->decimal != CSV_DECIMAL_AUTO || csv->separator != CSV_SEPARATOR_AUTO ||
+         csv->missing != NULL || csv->null != NULL || csv->short_rows != CSV_SHORT_REFUSE || csv->exported ||
+         csv->quotes != CSV_QUOTES_AUTO || csv->escapes != CSV_ESCAPES_AUTO || csv->timezone != NULL ||
+         csv->dates != CSV_DATES_AUTO || csv->century > 0;
+}
+
+/* Refuses options for the other file format, since they would silently do nothing. */
+static bool check_options_fit_form(const struct import *import) {
+  if (import->source.is_empty) return true; /* an empty file has no format */
   if (import->source.form == IMPORT_CSV && import->options.extended_json)
     return refuse_file(import, "this file is CSV, but --extended-json applies only to JSON");
   if (import->source.form == IMPORT_CSV)
     return import->options.documents == NULL ||
            refuse_file(import, "this file is CSV, but --documents applies only to JSON");
-  return !has_other ||
+  return !has_csv_options(&import->options.csv) ||
          refuse_file(import,
                      "this file is JSON, but --text, --numbers, --missing, --null, --decimal, --separator, "
                      "--quotes, --escapes, --timezone, --dates, --century, --header, --last, --short, "
                      "--exported and --encoding apply only to CSV");
 }
 
-/* Refuses a file that is one object without an id, and has documents within it. With new ids it only warns.
- */
-static bool check_wrapper(struct import *import, struct slice first) {
+static bool has_field(struct slice object, const char *name) {
+  struct bytes quoted = {0};
+  name_quote(slice_of(name), &quoted);
+  const bool is_found =
+      import_member(object, slice_of_bytes(&quoted), &(struct slice){0}, &(struct slice){0});
+  bytes_close(&quoted);
+  return is_found;
+}
+
+/* Detects a JSON file like {"items": [...]}, where the user probably means the documents inside. Prints the
+ * options that import those, and returns false. With generated ids, it only warns. `first` is the document
+ * that was just read; the caller rewinds the file afterwards. */
+static bool check_nested_documents(struct import *import, struct slice first) {
   struct import_source *source = &import->source;
   const struct import_options *options = &import->options;
+  /* A row, an array's element, and an object with an id are documents beyond doubt. */
+  const bool is_in_array = source->elements.rest.at != NULL;
+  if (source->form == IMPORT_CSV || options->documents != NULL || is_in_array) return true;
+  if (has_field(first, options->csv.id != NULL ? options->csv.id : "id")) return true;
+
+  /* The object must contain documents, and be the file's only one. */
   struct import_document second;
-  struct slice name, value;
-  struct bytes id = {0}, text = {0}, ignored = {0};
-  const bool makes_new = options->new_ids || options->first_id != NULL;
-  name_quote(slice_of(options->csv.id != NULL ? options->csv.id : "id"), &id);
-  bytes_append_string(
-      &text,
-      makes_new
-          ? "the whole file is stored as one document. To import the documents inside the file instead, pass "
-            "one of:"
-          : "the file is a single object without an id. To import the documents inside it, pass one of:");
-  const size_t sentence_n = text.n;
-  if (source->form != IMPORT_CSV && options->documents == NULL && source->elements.rest.at == NULL &&
-      !import_member(first, slice_of_bytes(&id), &name, &value))
-    import_offer_documents(&import->reading, first, &text);
-  const bool is_wrapper = text.n > sentence_n && !import_next(source, &second, &ignored);
-  if (!makes_new)
-    bytes_append_string(&text, "\n"
-                               "To import the whole file as one document, pass --id=FIELD or --new-ids.");
-  if (is_wrapper) refuse_file(import, bytes_text(&text));
-  bytes_close(&id);
-  bytes_close(&text);
+  struct bytes offers = {0}, message = {0}, ignored = {0};
+  import_offer_documents(&import->reading, first, &offers);
+  const bool are_nested = offers.n > 0 && !import_next(source, &second, &ignored);
+  const bool generates_ids = options->new_ids || options->first_id != NULL;
+  if (are_nested) {
+    if (generates_ids)
+      bytes_printf(&message,
+                   "the whole file is stored as one document. To import the documents inside the file "
+                   "instead, pass one of:%s",
+                   bytes_text(&offers));
+    else
+      bytes_printf(
+          &message,
+          "the file is a single object without an id. To import the documents inside it, pass one of:%s\n"
+          "To import the whole file as one document, pass --id=FIELD or --new-ids.",
+          bytes_text(&offers));
+    tell_about_file(import, bytes_text(&message));
+  }
+  bytes_close(&offers);
+  bytes_close(&message);
   bytes_close(&ignored);
-  return !is_wrapper || makes_new;
+  return !are_nested || generates_ids;
 }
 
-/* Looks at the first document: it may be the first line of a backup, or have no id. */
-static bool look_at_first(struct import *import, bool *has_id) {
-  struct import_document document;
-  struct slice name, value;
-  struct bytes why = {0};
+/* Refuses a backup, or a file whose documents are nested in one object. Sets *has_id if the file has a column
+ * "id", or its first document has that field. Leaves the file rewound. */
+static bool check_first_document(struct import *import, bool *has_id) {
   const struct csv_columns *columns = &import->source.csv.columns;
+  /* The column counts even if its first cell is empty. JSON has no columns. */
   *has_id = false;
   for (size_t i = 0; i < columns->n; i++)
-    *has_id = *has_id || slice_is(slice_of_bytes(&columns->all[i].member), "\"id\"");
+    if (slice_is(slice_of_bytes(&columns->all[i].member), "\"id\"")) *has_id = true;
+
+  struct import_document first;
+  struct bytes ignored = {0}; /* an invalid document is reported later, when it is to be stored */
+  bool is_importable = true;
   import_rewind(&import->source);
-  const bool has_first = import_next(&import->source, &document, &why) && document.object.n > 0;
-  const bool is_backup =
-      has_first && import_member(document.object, slice_of("\"coracle_backup\""), &name, &value);
-  *has_id = *has_id || (has_first && import_member(document.object, slice_of("\"id\""), &name, &value));
-  const bool is_right = !has_first || is_backup || check_wrapper(import, document.object);
+  if (import_next(&import->source, &first, &ignored) && first.object.n > 0) {
+    if (has_field(first.object, "id")) *has_id = true;
+    if (has_field(first.object, "coracle_backup"))
+      is_importable =
+          refuse_file(import, "this file is a backup of a whole cluster: use 'coracle restore FILE'");
+    else
+      is_importable = check_nested_documents(import, first.object);
+  }
   import_rewind(&import->source);
+  /* A pipe has kept its first lines in memory only for this rewind. */
   import->source.keeps_begin = false;
-  bytes_close(&why);
-  return is_backup
-             ? refuse_file(import, "this file is a backup of a whole cluster: use 'coracle restore FILE'")
-             : is_right;
+  bytes_close(&ignored);
+  return is_importable;
 }
 
-static bool is_collection(struct slice name) {
+/* True for a valid collection name. "." and ".." are none, since a URL would take them for folders. */
+static bool is_collection_name(struct slice name) {
   static const char allowed[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_.";
   for (size_t i = 0; i < name.n; i++)
     if (memchr(allowed, name.at[i], sizeof allowed - 1) == NULL) return false;
   return name.n > 0 && name.n <= COLLECTION_BYTES_MAX && !slice_is(name, ".") && !slice_is(name, "..");
 }
 
-/* Takes the collection from the option or from the file's name. */
+/* Takes the collection from --collection, or else from the file's name. Refuses an invalid name, and a pipe
+ * without that option. */
 static bool choose_collection(struct import *import) {
   const struct import_options *options = &import->options;
   struct bytes stem = {0};
   if (options->collection != NULL) {
     bytes_append_string(&import->collection, options->collection);
   } else if (import->source.is_file) {
+    /* data/goods.csv and data/goods.refused.csv both give "goods". */
     import_stem(options->file, &stem);
     const char *slash = memrchr(stem.data, '/', stem.n);
     const size_t begin = slash != NULL ? (size_t)(slash + 1 - (const char *)stem.data) : 0;
     bytes_append(&import->collection, stem.data + begin, stem.n - begin);
     bytes_close(&stem);
   }
-  const bool is_right = is_collection(slice_of_bytes(&import->collection));
+  const bool is_right = is_collection_name(slice_of_bytes(&import->collection));
   import->target.collection = bytes_text(&import->collection);
   return is_right || refuse_file(import, "the file's name is not a valid collection name. Pass "
                                          "--collection=NAME, with letters, digits, '-', '_' and '.'");
@@ -337,32 +365,35 @@ static bool find_target(struct import *import) {
 }
 
 /* Finds the collection, and the mistakes that concern the whole file. Only CSV needs the schema for that. */
-static bool prepare(struct import *import, bool *has_id) {
-  if (!check_form(import)) return false;
+static bool check_file_and_find_target(struct import *import, bool *has_id) {
+  if (!check_options_fit_form(import)) return false;
   if (import->source.form == IMPORT_CSV)
-    return find_target(import) && check_csv(import) && look_at_first(import, has_id);
-  return look_at_first(import, has_id) && find_target(import);
+    return find_target(import) && check_csv(import) && check_first_document(import, has_id);
+  return check_first_document(import, has_id) && find_target(import);
 }
 
-/* Settles which member has the ids, or that new ones are made. False: the user has no answer, or the file
- * cannot be read again. */
+/* Decides which field has the ids, or that ids are generated, and opens import->ids. `has_id`: the file has a
+ * field "id". Returns false if the user gives no answer, or the chosen column leaves a question open. */
 static bool choose_ids(struct import *import, bool has_id) {
   const struct import_options *options = &import->options;
   const char *id = options->csv.id;
-  bool makes_new = options->new_ids || options->first_id != NULL;
-  if (import->asks && !import->source.is_empty && id == NULL && !has_id && !makes_new) {
+  bool generates_ids = options->new_ids || options->first_id != NULL;
+  /* The user is asked only if neither the file nor an option decides. The answer NULL means generated ids. */
+  if (import->is_interactive && !import->source.is_empty && id == NULL && !has_id && !generates_ids) {
     bool is_answered;
     import->id = import_ask_id(&import->source, &is_answered);
     if (!is_answered) return false;
     import->reading.csv.id = id = import->id;
-    makes_new = id == NULL;
-    /* The column of the ids is read by other rules. */
+    generates_ids = id == NULL;
+    /* A column of ids is not converted like other columns, so the file is checked again. */
     if (id != NULL && import->source.form == IMPORT_CSV && !check_csv(import)) return false;
   }
-  /* A CSV file's column has become the member "id". */
+  /* The CSV reader has already renamed the chosen column to "id". */
   import_ids_open(&import->ids, import->source.form == IMPORT_CSV ? NULL : id, options->first_id);
-  import->ids.makes_new = makes_new;
+  import->ids.generates_ids = generates_ids;
+  /* Several lines may be merged into one document. */
   import->ids.may_repeat = options->existing == IMPORT_MERGE;
+  /* With this id, an interrupted import can generate the same ids again. */
   memcpy(import->first_id, import->ids.next, sizeof import->first_id);
   return true;
 }
@@ -374,7 +405,7 @@ static bool next_document(struct import *import, struct import_document *documen
   return true;
 }
 
-static void tell_wrappers(const struct import *import) {
+static void warn_of_extended_json(const struct import *import) {
   struct bytes text = {0};
   if (import->wrappers == 0) return;
   import_describe_wrappers(import->wrappers, &text);
@@ -382,11 +413,14 @@ static void tell_wrappers(const struct import *import) {
   bytes_close(&text);
 }
 
+/* --documents may name an object such as {"key": {...}}. Appends a warning if a key would be stored nowhere,
+ * because its document already has another value in the field for the key. */
 static void warn_of_lost_keys(struct import_source *source, struct bytes *out) {
   struct import_document document;
   struct bytes ignored = {0};
   if (source->reading->documents == NULL) return;
   source->lost_key.n = 0; /* the user may have chosen other ids since */
+  /* Reading sets lost_key. The search ends at the first such key, or at an array, which has no keys. */
   while (source->lost_key.n == 0 && import_next(source, &document, &ignored) && source->has_keys)
     ignored.n = 0;
   import_rewind(source);
@@ -402,15 +436,18 @@ static void warn_of_lost_keys(struct import_source *source, struct bytes *out) {
                            "already, add --existing=replace\n");
 }
 
-/* Tells what will be stored where, and asks at a terminal. */
-static bool is_wanted(struct import *import) {
+/* Prints what will be stored where. At a terminal it also shows a preview, and returns false unless the user
+ * agrees. */
+static bool announce_and_confirm(struct import *import) {
   struct import_source *source = &import->source;
   struct import_document document;
   struct bytes text = {0};
+  /* The check of a CSV file has counted its rows. Counting JSON takes an extra pass, which only the question
+   * at a terminal is worth. */
   if (source->form == IMPORT_CSV) {
     import->target.total = source->csv.documents;
     csv_describe(&source->csv, &text);
-  } else if (import->asks) {
+  } else if (import->is_interactive) {
     for (; next_document(import, &document, &text); text.n = 0) import->target.total++;
     import_rewind(source);
     bytes_printf(&text, "%s documents", GROUPED(import->target.total));
@@ -422,19 +459,20 @@ static bool is_wanted(struct import *import) {
   if (import->options.existing != IMPORT_FAIL)
     bytes_printf(&text, "Existing documents with the same ids will be %s\n",
                  import->options.existing == IMPORT_MERGE ? "changed" : "replaced");
-  if (import->ids.makes_new) bytes_printf(&text, "The first generated id is %s\n", import->first_id);
+  if (import->ids.generates_ids) bytes_printf(&text, "The first generated id is %s\n", import->first_id);
   fwrite(text.data, 1, text.n, stderr);
   bytes_close(&text);
-  if (!import->asks) return true;
+  if (!import->is_interactive) return true;
   import_preview(source);
-  tell_wrappers(import);
+  warn_of_extended_json(import);
   if (question_confirm("Store them?", QUESTION_DEFAULT_YES)) return true;
   fputs("coracle import: nothing was stored\n", stderr);
   return false;
 }
 
-/* Fills the batch with the next documents. Those that have no id of their own are refused at once. */
-static void fill(struct import *import) {
+/* Replaces the batch's contents by the file's next documents, up to a limit of count and size. The batch is
+ * empty at the end of the file. */
+static void read_batch(struct import *import) {
   struct import_batch *batch = &import->batch;
   struct import_document document;
   struct bytes why = {0}, id = {0}, json = {0};
@@ -442,23 +480,19 @@ static void fill(struct import *import) {
   while (batch->n < BATCH_DOCUMENTS && batch->text.n < BATCH_BYTES &&
          next_document(import, &document, &why)) {
     struct import_item *item = import_batch_add(batch);
+    const bool is_object = document.object.n > 0;
     item->line = document.line;
-    item->is_unknown = document.object.n > 0 && !import_identify(&import->ids, &document, &id, &json, &why);
-    if (document.object.n == 0 || item->is_unknown) {
+    item->lacks_usable_id = is_object && !import_identify(&import->ids, &document, &id, &json, &why);
+    /* Only objects with an id are sent. Others stay in the batch, to be reported in the file's order. */
+    if (!is_object || item->lacks_usable_id) {
       item->outcome = IMPORT_REFUSED;
       import->target.done++;
     }
-    const struct {
-      struct import_span *span;
-      struct slice text;
-    } parts[] = {{&item->source, document.source},
-                 {&item->id, slice_of_bytes(&id)},
-                 {&item->text, slice_of_bytes(&json)},
-                 {&item->why, slice_of_bytes(&why)}};
-    for (size_t i = 0; i < sizeof parts / sizeof *parts; i++) {
-      *parts[i].span = (struct import_span){batch->text.n, parts[i].text.n};
-      bytes_append_slice(&batch->text, parts[i].text);
-    }
+    /* The batch needs copies, since the next document reuses these buffers. */
+    item->source = import_batch_keep(batch, document.source);
+    item->id = import_batch_keep(batch, slice_of_bytes(&id));
+    item->text = import_batch_keep(batch, slice_of_bytes(&json));
+    item->why = import_batch_keep(batch, slice_of_bytes(&why));
     why.n = id.n = json.n = 0;
   }
   bytes_close(&why);
@@ -466,8 +500,8 @@ static void fill(struct import *import) {
   bytes_close(&json);
 }
 
-/* Counts the outcomes, and writes down what was refused. */
-static void count(struct import *import) {
+/* Adds the batch's outcomes to the totals, and writes its refused documents to their file. */
+static void record_outcomes(struct import *import) {
   const struct import_batch *batch = &import->batch;
   for (size_t i = 0; i < batch->n; i++) {
     const struct import_item *item = &batch->items[i];
@@ -475,32 +509,41 @@ static void count(struct import *import) {
     if (item->outcome != IMPORT_REFUSED) continue;
     import_refuse(&import->refused, &import->source, import->target.collection, item->line,
                   import_slice(batch, item->source), import_slice(batch, item->why));
+    /* The first few reasons are also kept for the final message. */
     if (import->refused.n > REASONS_SHOWN) continue;
     bytes_printf(&import->reasons, "  line %" PRIu64 ": ", item->line);
     const size_t begin = import->reasons.n;
     terminal_show(import_slice(batch, item->why), SIZE_MAX, &import->reasons);
+    /* If the schema wanted a string, the column was probably read as numbers or booleans. */
     if (import->source.form == IMPORT_CSV && strstr(bytes_text(&import->reasons) + begin, "must be a string"))
       bytes_append_string(&import->reasons, " To read a column as text, pass --text=COLUMN.");
     bytes_append_string(&import->reasons, "\n");
   }
 }
 
-/* Refuses the file if most of its first documents have no id of their own, since another member has the ids
- * then, or if it has no documents. */
-static bool is_plausible(const struct import *import) {
+/* Judges the first batch before anything is sent. Returns false, and prints the first refusal, if the whole
+ * file seems to be misread. */
+static bool check_first_batch(const struct import *import) {
   const struct import_batch *batch = &import->batch;
-  const struct import_item *first = NULL;
-  struct bytes why = {0};
-  size_t refused = 0, unknown = 0;
+  const struct import_item *first_refused = NULL;
+  size_t refused_n = 0, without_id_n = 0;
   for (size_t i = 0; i < batch->n; i++) {
-    if (batch->items[i].outcome != IMPORT_REFUSED) continue;
-    if (refused++ == 0) first = &batch->items[i];
-    unknown += batch->items[i].is_unknown;
+    const struct import_item *item = &batch->items[i];
+    if (item->outcome != IMPORT_REFUSED) continue;
+    if (first_refused == NULL) first_refused = item;
+    refused_n++;
+    if (item->lacks_usable_id) without_id_n++;
   }
-  if (first == NULL || (2 * unknown <= batch->n && (refused < batch->n || refused <= REASONS_SHOWN)))
-    return true;
-  bytes_printf(&why, "nothing was stored. Line %" PRIu64 ": ", first->line);
-  terminal_show(import_slice(batch, first->why), SIZE_MAX, &why);
+  if (first_refused == NULL) return true;
+  /* If most ids are missing, invalid or repeated, another field probably has the real ones. */
+  const bool has_wrong_id_field = 2 * without_id_n > batch->n;
+  /* A few refusals are listed one by one, even if nothing else is in the file. */
+  const bool has_no_documents = refused_n == batch->n && refused_n > REASONS_SHOWN;
+  if (!has_wrong_id_field && !has_no_documents) return true;
+
+  struct bytes why = {0};
+  bytes_printf(&why, "nothing was stored. Line %" PRIu64 ": ", first_refused->line);
+  terminal_show(import_slice(batch, first_refused->why), SIZE_MAX, &why);
   refuse_file(import, bytes_text(&why));
   bytes_close(&why);
   return false;
@@ -508,7 +551,7 @@ static bool is_plausible(const struct import *import) {
 
 /* ---- The end ---- */
 
-/* Appends the command with all options that are not as they are by default. */
+/* Appends a command line for a shell, with each option that differs from its default. */
 static void append_command(const struct import_options *options, struct bytes *out) {
   bytes_append_string(out, "  coracle import ");
   shell_word_append(out, slice_of(options->file));
@@ -517,17 +560,20 @@ static void append_command(const struct import_options *options, struct bytes *o
     const void *field = (const char *)options + option->offset;
     struct bytes value = {0};
     bool is_set = false;
+    /* The option's kind gives the type of its field. A flag has no value, and the number 0 means unset. */
     if (option->kind == OPTION_FLAG) {
       is_set = *(const bool *)field;
     } else if (option->kind == OPTION_NUMBER) {
       is_set = *(const uint64_t *)field > 0;
       bytes_append_u64(&value, *(const uint64_t *)field);
     } else if (option->kind == OPTION_CHOICE) {
+      /* The field is an index into a list such as "fail|replace|merge", whose first word is the default. */
       const char *choice = option->choices;
       for (unsigned c = *(const unsigned *)field; c > 0; c--) choice = strchr(choice, '|') + 1;
       is_set = choice != option->choices;
       bytes_append(&value, choice, strcspn(choice, "|"));
     } else {
+      /* All other kinds are strings. */
       const char *text = *(const char *const *)field;
       is_set = text != NULL && (option->initial == NULL || strcmp(text, option->initial) != 0);
       if (is_set) bytes_append_string(&value, text);
@@ -539,11 +585,14 @@ static void append_command(const struct import_options *options, struct bytes *o
   bytes_append_string(out, "\n");
 }
 
-/* Adds the column to a list that ends with a NUL: by its name, or by its place if a list cannot have that. */
+/* Adds the column to a comma-separated list, which ends with a NUL unless it is empty. `place` counts from 1.
+ */
 static void append_column(const struct csv_column *column, size_t place, struct bytes *list) {
+  /* A name that is empty, or has a comma or a control character, is replaced by its place, as in #3. */
   bool is_plain = column->name.n > 0;
   for (size_t i = 0; i < column->name.n; i++)
     is_plain = is_plain && column->name.data[i] != ',' && column->name.data[i] >= ' ';
+  /* The comma replaces the previous item's NUL. */
   if (list->n > 0) list->data[list->n - 1] = ',';
   if (is_plain)
     bytes_append_slice(list, slice_of_bytes(&column->name));
@@ -552,17 +601,22 @@ static void append_column(const struct csv_column *column, size_t place, struct 
   bytes_append(list, "", 1);
 }
 
-/* Appends the command for the refused documents. It reads a few rows as all of the CSV file was read. */
+/* Appends the command that imports the file of refused documents. Its few rows prove less than the whole file
+ * did, so options must state what was detected there. */
 static void append_command_for_refused(const struct import *import, struct bytes *out) {
   const struct csv_columns *columns = &import->source.csv.columns;
   struct import_options options = import->options;
   struct bytes text = {0}; /* columns that could be taken for numbers */
   options.file = import->refused.documents.name;
   options.collection = import->target.collection;
-  options.new_ids = import->ids.makes_new;
+  options.new_ids = import->ids.generates_ids;
+  /* That file has its documents at the top level, with their keys. The old first id would repeat stored ids.
+   */
   options.first_id = options.documents = options.keys = NULL;
   const struct csv_options *reading = &import->reading.csv;
   struct bytes numbers = {0}, id = {0};
+  /* The options for the meaning of cells stay. Those for the layout go, since that file is UTF-8, has
+   * complete rows, and uses ordinary quotes. */
   options.csv = (struct csv_options){.missing = reading->missing,
                                      .null = reading->null,
                                      .exported = reading->exported,
@@ -571,8 +625,10 @@ static void append_command_for_refused(const struct import *import, struct bytes
                                      .dates = columns->dates,
                                      .century = reading->century};
   if (reading->null == NULL) options.csv.null = import->source.csv.null_word;
-  options.csv.header = reading->header > 0;
+  /* A header that needed confirming needs it again, and is now in line 1. */
+  options.csv.header = reading->header > 0 ? 1 : 0;
   if (reading->quotes != CSV_QUOTES_AUTO) options.csv.quotes = CSV_QUOTES_DOUBLE;
+  /* Each column keeps its role and type. Text that could pass for numbers or booleans is listed as text. */
   for (size_t i = 0, place = 1; i < columns->n; i++) {
     const struct csv_column *column = &columns->all[i];
     if (column->is_left_out) continue;
@@ -586,6 +642,7 @@ static void append_command_for_refused(const struct import *import, struct bytes
   options.csv.id = (const char *)id.data;
   options.csv.numbers = (const char *)numbers.data;
   options.csv.text = (const char *)text.data;
+  /* JSON has no columns, so its id field is passed on as it was given. */
   if (import->source.form != IMPORT_CSV) options.csv.id = reading->id;
   append_command(&options, out);
   bytes_close(&text);
@@ -593,8 +650,9 @@ static void append_command_for_refused(const struct import *import, struct bytes
   bytes_close(&id);
 }
 
-/* Says what was not taken, why, and where it is. */
-static void tell_refused(struct import *import) {
+/* If documents were refused: completes their file, and prints the first reasons and how to import them after
+ * a correction. */
+static void report_refused(struct import *import) {
   struct import_refused *refused = &import->refused;
   struct bytes text = {0};
   if (refused->n == 0) return;
@@ -607,6 +665,7 @@ static void tell_refused(struct import *import) {
     csv_explain(&import->source.csv, &text);
     bytes_append_string(&text, "\n");
   }
+  /* An incomplete file is removed at the end. The user must then repeat the whole import. */
   import->keeps_refused = import_refused_finish(refused);
   if (import->keeps_refused) {
     bytes_append_string(&text, "The refused documents are in ");
@@ -629,13 +688,13 @@ static void tell_refused(struct import *import) {
 }
 
 /* Says how to go on with an import that has stopped. */
-static void tell_rest(const struct import *import) {
+static void print_resume_command(const struct import *import) {
   struct import_options options = import->options;
   struct bytes text = {0};
   options.collection = import->target.collection;
   options.csv = import->reading.csv;
   options.new_ids = false;
-  options.first_id = import->ids.makes_new ? import->first_id : NULL;
+  options.first_id = import->ids.generates_ids ? import->first_id : NULL;
   bytes_append_string(
       &text, "The import is not complete. This command resumes it, and leaves stored documents unchanged:\n");
   append_command(&options, &text);
@@ -643,8 +702,10 @@ static void tell_rest(const struct import *import) {
   bytes_close(&text);
 }
 
+/* Prints the count of each outcome to standard output, as a line of text or a JSON object. */
 static void print_summary(const struct import *import) {
   const bool is_json = import->options.client.output == CLIENT_JSON;
+  /* JSON has the same field names for every import, so only the text says "merged". */
   const char *replaced = import->options.existing == IMPORT_MERGE && !is_json ? "merged" : "replaced";
   const char *const names[] = {[IMPORT_CREATED] = "created",
                                [IMPORT_REPLACED] = replaced,
@@ -658,6 +719,7 @@ static void print_summary(const struct import *import) {
     else
       bytes_printf(&line, "%s%s %s", is_first ? "" : ", ", GROUPED(import->outcomes[i]), names[i]);
   }
+  /* Times that lost digits are mentioned only if there are any. */
   const uint64_t times_cut = csv_times_cut(&import->source.csv);
   if (times_cut > 0 && is_json)
     bytes_printf(&line, ",\"times_cut\":%" PRIu64, times_cut);
@@ -668,31 +730,39 @@ static void print_summary(const struct import *import) {
   bytes_close(&line);
 }
 
-/* Stores the documents. Returns the exit status. */
-static int store(struct import *import) {
+/* Stores the file batch by batch, and prints the result. Returns the exit status: 0 only if every document is
+ * stored. */
+static int store_file(struct import *import) {
   bool is_stored = true;
   import_catch_signals();
   import->target.progress.next_ms = clock_now_ms() + PROGRESS_AFTER_MS;
+  /* The loop ends with the file, at Ctrl+C, or with a batch that the cluster has not finished. Refused
+   * documents do not end it. */
   for (bool is_first = true; is_stored; is_first = false) {
-    fill(import);
-    if (import->batch.n == 0 || import_is_ended()) break;
-    if (is_first && !is_plausible(import)) return 1;
+    read_batch(import);
+    if (import->batch.n == 0 || import_is_interrupted()) break;
+    if (is_first && !check_first_batch(import)) return 1;
     is_stored = import_store(&import->target, &import->batch);
-    count(import);
+    record_outcomes(import);
   }
   progress_end(&import->target.progress);
+  /* An empty batch means the end of the file, unless reading has failed. */
   const bool is_whole = is_stored && import->batch.n == 0 && import->source.error == 0;
-  if (!is_stored && !import_is_ended()) client_print_error(&import->client);
+  if (!is_stored && !import_is_interrupted()) client_print_error(&import->client);
   if (import->source.error != 0) refuse_file(import, strerror(import->source.error));
-  if (!import->asks) tell_wrappers(import);
-  if (is_whole) tell_refused(import); /* else they are refused again */
+  /* At a terminal, this warning came before the confirmation. */
+  if (!import->is_interactive) warn_of_extended_json(import);
+  /* An unfinished import reports no refusals, since resuming it will refuse those documents again. */
+  if (is_whole) report_refused(import);
   print_summary(import);
-  if (!is_whole) tell_rest(import);
+  if (!is_whole) print_resume_command(import);
   const bool is_written = client_flush_stdout(&import->client);
   if (!is_written) client_print_error(&import->client);
   return is_written && is_whole && import->refused.n == 0 ? 0 : 1;
 }
 
+/* Runs the command: opens and checks the file, finds the collection, confirms, and stores. Returns the exit
+ * status. */
 int import_command(int argc, char **argv) {
   struct import import = {.reading.answers = QUEUE_OF(char *)};
   bool has_id;
@@ -702,6 +772,7 @@ int import_command(int argc, char **argv) {
   setlocale(LC_CTYPE, "C.UTF-8"); /* for the width of letters in the preview */
   client_open(&import.client, COMMAND.name, &import.options.client);
   client_choose_node(&import.client);
+  /* `reading` begins as a copy of the options. The user's answers change it later. */
   import.reading.csv = import.options.csv;
   import.reading.csv.is_merge = import.options.existing == IMPORT_MERGE;
   import.reading.documents = import.options.documents;
@@ -709,19 +780,21 @@ int import_command(int argc, char **argv) {
   import.reading.has_collection = import.options.collection != NULL;
   import.reading.allows_empty = import.options.allow_empty;
   import.reading.is_extended_json = import.options.extended_json;
-  import.asks = !import.options.yes && strcmp(import.options.file, "-") != 0 && isatty(STDIN_FILENO) &&
-                isatty(STDERR_FILENO);
+  /* Questions need a terminal, and a standard input that does not carry the file. */
+  import.is_interactive = !import.options.yes && strcmp(import.options.file, "-") != 0 &&
+                          isatty(STDIN_FILENO) && isatty(STDERR_FILENO);
   if (!open_file(&import)) goto done;
   if (import.source.is_empty && !import.options.allow_empty)
     tell_about_file(
         &import,
         "warning: the file is empty, so nothing is imported. If that is expected, pass --allow-empty");
-  import.asks = import.asks && import.source.is_file;
+  /* The preview reads the file several times, which a named pipe does not allow. */
+  import.is_interactive = import.is_interactive && import.source.is_file;
   import.target.client = &import.client;
   import.target.existing = import.options.existing;
   memcpy(import.target.seed, import.source.seed, sizeof import.target.seed);
-  if (!prepare(&import, &has_id)) goto done;
-  if (choose_ids(&import, has_id) && is_wanted(&import)) status = store(&import);
+  if (!check_file_and_find_target(&import, &has_id)) goto done;
+  if (choose_ids(&import, has_id) && announce_and_confirm(&import)) status = store_file(&import);
 done:
   import_close(&import.source);
   schema_release(import.schema);
@@ -735,6 +808,7 @@ done:
   free(import.id);
   for (size_t i = 0; i < import.reading.answers.n; i++) free(*(char **)queue_at(&import.reading.answers, i));
   queue_close(&import.reading.answers);
+  /* After Ctrl+C this does not return, so that the shell sees the signal. */
   import_end_by_signal();
   return status;
 }

@@ -47,8 +47,8 @@ struct import_source {
   enum import_form form;
   uint8_t seed[JSON_SEED_BYTES];
 
-  struct csv csv; /* CSV */
-  bool has_mark;  /* a byte order mark */
+  struct csv csv;           /* CSV */
+  bool has_byte_order_mark; /* a byte order mark */
 
   struct bytes text;                    /* all of the file; of LINES what was read last; owned */
   size_t at;                            /* of the next value or line */
@@ -100,7 +100,7 @@ void import_describe_wrappers(unsigned kinds, struct bytes *out);
 
 struct import_ids {
   struct bytes member; /* owned; its name in quotes */
-  bool makes_new;      /* for documents that have none */
+  bool generates_ids;  /* for documents that have none */
   struct ulids ulids;  /* each new id is the one before plus one, so a repeated import finds them */
   char next[ULID_CHARACTERS + 1]; /* the id that is made next */
   bool may_repeat;                /* several documents of the file may have the same id */
@@ -118,7 +118,7 @@ bool import_identify(struct import_ids *, const struct import_document *, struct
 /* Finds the member of that name, which is in quotes; `name` is as the object has it. */
 bool import_member(struct slice object, struct slice quoted, struct slice *name, struct slice *value);
 /* Tells whether all documents of the file have an id in that member, each its own. */
-bool import_is_key(struct import_source *, struct slice quoted);
+bool import_field_is_unique(struct import_source *, struct slice quoted);
 
 /* ---- Storing: batch.c ---- */
 
@@ -141,11 +141,11 @@ struct import_item {
   uint64_t line;                            /* of the file */
   struct import_span source, id, text, why; /* as in the file; decoded; as it is sent; why it was refused */
   enum import_outcome outcome;
-  bool is_unknown;    /* it has no id of its own */
-  bool is_answered;   /* the last request with it has told what became of it */
-  bool may_be_stored; /* an earlier request with it has not */
-  bool exists;        /* FAIL: a document with its id is there */
-  bool is_other;      /* REPLACE: likewise, and it was another one */
+  bool lacks_usable_id;     /* its id is missing, invalid, or used earlier in the file */
+  bool is_answered;         /* the last request with it has told what became of it */
+  bool may_be_stored;       /* an earlier request with it has not */
+  bool exists;              /* FAIL: a document with its id is there */
+  bool differs_from_stored; /* REPLACE: likewise, and it was another one */
 };
 
 /* All zero: empty. */
@@ -160,6 +160,8 @@ static inline struct slice import_slice(const struct import_batch *batch, struct
 }
 
 struct import_item *import_batch_add(struct import_batch *);
+/* Copies the text into the batch. */
+struct import_span import_batch_keep(struct import_batch *, struct slice text);
 void import_batch_close(struct import_batch *);
 
 /* The collection, and the way to it. The caller sets the first five. */
@@ -195,7 +197,7 @@ void import_target_close(struct import_target *);
 
 /* From now on Ctrl+C ends the import behind the batch that is under way, and a second one at once. */
 void import_catch_signals(void);
-bool import_is_ended(void);
+bool import_is_interrupted(void);
 /* Ends the process by the signal that has ended the import, if any, so that a shell's loop ends, too. */
 void import_end_by_signal(void);
 

@@ -13,19 +13,24 @@ enum {
   NAMES_MAX = 1000,        /* of files that are tried */
 };
 
-/* Appends the import's name without ".csv" and the like, and without ".refused" or ".refused-2": such a file
- * is imported again when it was corrected. */
+/* Appends the path without its extension, and without ".refused" or ".refused-2" before that. So a corrected
+ * file of refused documents has the same stem as its original. */
 void import_stem(const char *name, struct bytes *out) {
-  static const char refused[] = ".refused";
-  const char *slash = strrchr(name, '/'), *file = slash != NULL ? slash + 1 : name, *dot = strrchr(file, '.');
-  size_t n = dot != NULL && dot > file ? (size_t)(dot - name) : strlen(name);
-  size_t end = n;
-  while (end > 0 && name[end - 1] >= '0' && name[end - 1] <= '9') end--;
-  if (end == n || end == 0 || name[--end] != '-') end = n;
-  if (end > (size_t)(file - name) + sizeof refused - 1 &&
-      memcmp(name + end - (sizeof refused - 1), refused, sizeof refused - 1) == 0)
-    n = end - (sizeof refused - 1);
-  bytes_append(out, name, n);
+  static const char suffix[] = ".refused";
+  const size_t suffix_n = sizeof suffix - 1;
+  const char *slash = strrchr(name, '/'), *file = slash != NULL ? slash + 1 : name;
+  /* The leading dot of a hidden file begins no extension. */
+  const char *dot = strrchr(file, '.');
+  const char *end = dot != NULL && dot > file ? dot : file + strlen(file);
+
+  /* A number such as -2 is dropped only together with the suffix, and only if a name remains. */
+  const char *digits = end;
+  while (digits > file && digits[-1] >= '0' && digits[-1] <= '9') digits--;
+  const bool has_number = digits < end && digits > file && digits[-1] == '-';
+  const char *suffix_end = has_number ? digits - 1 : end;
+  if ((size_t)(suffix_end - file) > suffix_n && memcmp(suffix_end - suffix_n, suffix, suffix_n) == 0)
+    end = suffix_end - suffix_n;
+  bytes_append(out, name, (size_t)(end - name));
 }
 
 /* ---- Files ---- */
@@ -52,11 +57,14 @@ static void remove_file(struct import_file *file) {
   file->fd = -1;
 }
 
-/* Makes the files under the first names that are free. */
+/* Creates STEM.refused.csv, or for JSON STEM.refused.ndjson and a .txt for the reasons. No file is
+ * overwritten: a name that is taken gets a number. A failure is left in refused->error. */
 static void make_files(struct import_refused *refused, const struct import_source *source,
                        const char *collection) {
   struct bytes stem = {0};
   bool is_made = false;
+  /* The files go beside the input. For a pipe, they go into the current directory under the collection's
+   * name. */
   if (source->is_file)
     import_stem(source->name, &stem);
   else
@@ -67,8 +75,10 @@ static void make_files(struct import_refused *refused, const struct import_sourc
     } else {
       is_made = make_file(refused, &refused->documents, &stem, i, ".ndjson") &&
                 make_file(refused, &refused->reasons, &stem, i, ".txt");
+      /* Both files must have the same number, so the first is removed if the second fails. */
       if (!is_made) remove_file(&refused->documents);
     }
+    /* Another number helps only if the name was taken. */
     if (refused->error != EEXIST) break;
   }
   bytes_close(&stem);
@@ -81,18 +91,24 @@ static void write_file(struct import_refused *refused, struct import_file *file)
 
 /* ---- Documents ---- */
 
+/* Adds a document and its reason to the files of refused documents. `line` is its line in the imported file.
+ */
 void import_refuse(struct import_refused *refused, const struct import_source *source, const char *collection,
                    uint64_t line, struct slice document, struct slice why) {
   struct bytes *text = &refused->documents.text;
   struct bytes reason = {0};
   const bool is_csv = source->form == IMPORT_CSV;
+  /* The first refusal creates the files. */
   if (refused->n++ == 0) {
     make_files(refused, source, collection);
-    /* Spreadsheets take UTF-8 for something else if it has no mark. */
-    if (is_csv && (source->has_mark || !slice_is(slice_of_bytes(&source->csv.encoding), "utf-8")))
+    /* The output is UTF-8. Spreadsheets need a byte order mark for that, so only input in plain UTF-8 gets
+     * none. */
+    if (is_csv && (source->has_byte_order_mark || !slice_is(slice_of_bytes(&source->csv.encoding), "utf-8")))
       bytes_append_string(text, "\xEF\xBB\xBF");
     if (is_csv) csv_append_names(&source->csv, text);
   }
+  /* CSV has the reason as the first cell; the row already begins with a separator. JSON has it in a second
+   * file. */
   terminal_show(why, SIZE_MAX, &reason);
   if (is_csv)
     csv_quote(&source->csv, slice_of_bytes(&reason), text);
@@ -101,25 +117,31 @@ void import_refuse(struct import_refused *refused, const struct import_source *s
                  refused->n, line, bytes_text(&reason));
   const size_t begin = text->n;
   bytes_append_slice(text, document);
+  /* NDJSON needs each document in one line. A CSV cell keeps its line breaks. */
   for (size_t i = begin; i < text->n && !is_csv; i++)
     if (text->data[i] == '\n') text->data[i] = ' ';
   bytes_append_string(text, "\n");
+  /* Writes are buffered. A failure is reported when the files are finished. */
   if (text->n > WRITE_BYTES) write_file(refused, &refused->documents);
   if (refused->reasons.text.n > WRITE_BYTES) write_file(refused, &refused->reasons);
   bytes_close(&reason);
 }
 
+/* Writes what is buffered, and syncs the documents. Returns false if this or any earlier write has failed. */
 bool import_refused_finish(struct import_refused *refused) {
   if (refused->n == 0) return true;
   write_file(refused, &refused->documents);
   write_file(refused, &refused->reasons);
+  /* EINVAL only says that the file system cannot sync. */
   if (refused->error == 0 && fsync(refused->documents.fd) != 0 && errno != EINVAL) refused->error = errno;
   return refused->error == 0;
 }
 
+/* Closes both files, and deletes them unless `keeps` is set. */
 void import_refused_close(struct import_refused *refused, bool keeps) {
   struct import_file *const files[] = {&refused->documents, &refused->reasons};
   for (size_t i = 0; i < sizeof files / sizeof *files; i++) {
+    /* Without a name, the file was never needed. A negative descriptor means that it could not be created. */
     if (files[i]->name != NULL && files[i]->fd >= 0 && keeps) close(files[i]->fd);
     if (files[i]->name != NULL && !keeps) remove_file(files[i]);
     free(files[i]->name);

@@ -33,7 +33,8 @@ static bool fetch_json(struct import_target *target, const char *path, struct sl
   return true;
 }
 
-/* Finds the collection in the response to GET /v1/schemas. */
+/* Sets *kind from the collection's row in the response to GET /v1/schemas. Returns false if it has no row, or
+ * if the response is no list. */
 static bool find_kind(struct slice list, const char *collection, enum schema_kind *kind) {
   if (list.n == 0 || json_type(list) != JSON_ARRAY) return false;
   struct json_cursor rows = json_open(list);
@@ -42,6 +43,7 @@ static bool find_kind(struct slice list, const char *collection, enum schema_kin
     const struct slice name = field_of(row, "collection");
     if (json_type(name) != JSON_STRING || !slice_is((struct slice){name.at + 1, name.n - 2}, collection))
       continue;
+    /* A table is strict too, so that flag is tested last. */
     *kind = SCHEMA_PLAIN;
     if (slice_is(field_of(row, "strict"), "true")) *kind = SCHEMA_STRICT;
     if (slice_is(field_of(row, "table"), "true")) *kind = SCHEMA_TABLE;
@@ -50,7 +52,8 @@ static bool find_kind(struct slice list, const char *collection, enum schema_kin
   return false;
 }
 
-/* Returns NULL for a schema that only a later version understands. The node still checks each document. */
+/* Compiles the schema, which the caller releases. Returns NULL for one that only a later version understands;
+ * the node still checks each document. */
 static struct schema *compile(const struct import_target *target, struct slice json, enum schema_kind kind) {
   struct json_error error;
   struct schema *schema;
