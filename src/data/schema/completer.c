@@ -95,10 +95,14 @@ enum time_source { FROM_DOCUMENT, FROM_BASE, FROM_CLOCK };
 /* Applies enum timestamp_rule. Sets `time`, unless the document keeps what it has. */
 static enum time_source choose_timestamp(struct completer *c, const struct automatic_field *field,
                                          enum own_value own, char time[TIME_BYTES + 1]) {
-  const enum timestamp_rule rule = c->options.timestamps;
+  enum timestamp_rule rule = c->options.timestamps;
+  if (rule == TIMESTAMPS_UPDATED_OF_BASE)
+    rule = field->timestamp == TIMESTAMP_CREATED ? TIMESTAMPS_KEEP : TIMESTAMPS_OF_BASE;
+  if (rule == TIMESTAMPS_OF_BASE && c->options.base.n == 0) rule = TIMESTAMPS_SET_MISSING;
   if (field->timestamp == TIMESTAMP_NONE || rule == TIMESTAMPS_KEEP) return FROM_DOCUMENT;
   if (rule == TIMESTAMPS_SET_MISSING && own != OWN_NOTHING) return FROM_DOCUMENT;
   const bool base_has_time = read_base_time(c, field, time);
+  if (rule == TIMESTAMPS_OF_BASE) return base_has_time ? FROM_BASE : FROM_DOCUMENT;
   if (field->timestamp == TIMESTAMP_CREATED) {
     if (rule == TIMESTAMPS_SET_UPDATED) return FROM_DOCUMENT;
     if (base_has_time) return FROM_BASE;

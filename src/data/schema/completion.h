@@ -33,6 +33,12 @@ enum timestamp_rule {
   TIMESTAMPS_SET_MISSING,
   /* For an undo: `created` is as with TIMESTAMPS_KEEP, and `updated` as with TIMESTAMPS_SET. */
   TIMESTAMPS_SET_UPDATED,
+  /* For migrations: each timestamp is the base's time, or else the document's own. Without a base, this is
+     TIMESTAMPS_SET_MISSING. */
+  TIMESTAMPS_OF_BASE,
+  /* For an undo that keeps timestamps: `created` is as with TIMESTAMPS_KEEP, and `updated` as with
+     TIMESTAMPS_OF_BASE. */
+  TIMESTAMPS_UPDATED_OF_BASE,
 };
 
 enum completion_check {

@@ -133,6 +133,7 @@ struct api_call {
   const char *warning; /* a warning for the node's log, or NULL; valid until the next request */
 
   struct command_origin write_origin; /* set by proposals.c; the token is added for each proposal */
+  bool keeps_timestamps;              /* set by parameters.c, for timestamps=keep */
 
   /* Set by idempotency.c. */
   struct command_once once;                 /* the hashes of the Idempotency-Key and of the request */

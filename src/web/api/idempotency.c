@@ -77,6 +77,7 @@ static void hash_request(const struct exchange *x, const char *variant,
     add_to_digest(&state, slice_of("expires_in"));
     add_to_digest(&state, slice_of_bytes(&text));
   }
+  if (x->call->keeps_timestamps) add_to_digest(&state, slice_of("timestamps=keep"));
   if (variant != NULL) add_to_digest(&state, slice_of(variant));
   for (size_t i = 0; i < request->segments_n; i++) add_to_digest(&state, request->segments[i]);
   for (size_t n = 0; n < sizeof headers / sizeof *headers; n++) {

@@ -44,6 +44,18 @@ const struct parameter expiry_parameters[] = {
     {0},
 };
 
+static bool read_timestamps(struct exchange *x, struct slice name, struct slice value) {
+  enum { PROTOCOL_KEPT_TIMESTAMPS = 15 };
+  (void)name, (void)value;
+  x->call->keeps_timestamps = true;
+  return require_leader_version(x, PROTOCOL_KEPT_TIMESTAMPS, "timestamps=keep");
+}
+
+const struct parameter timestamp_parameters[] = {
+    {"timestamps", PARAMETER_CHOICE, .choices = "keep", .allowed = "only keep", .read = read_timestamps},
+    {0},
+};
+
 /* ---- Values ---- */
 
 enum { MS_PER_S = 1000 };

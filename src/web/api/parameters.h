@@ -10,7 +10,7 @@ enum { EXPIRES_IN_MAX_S = 315360000 };
 
 /* Parameter tables that many routes share. api/ applies these parameters, so endpoints need not read them. */
 extern const struct parameter staleness_parameters[], revision_parameters[], wait_parameters[],
-    expiry_parameters[];
+    expiry_parameters[], timestamp_parameters[];
 
 /* Validates all query parameters, and fills in x->consistency. */
 bool parameters_check(struct exchange *);

@@ -26,11 +26,11 @@
 static const struct route routes[] = {
     {PATH_DOCUMENT, HTTP_GET_, BY_READER, NEED_READ, document_get, TAKES(READ_PARAMETERS),
      .produces = MEDIA_JSON},
-    {PATH_DOCUMENT, HTTP_PUT_, BY_WRITER, NEED_WRITE, document_put, TAKES(wait_parameters, expiry_parameters),
-     .body_types = TYPE_JSON},
+    {PATH_DOCUMENT, HTTP_PUT_, BY_WRITER, NEED_WRITE, document_put,
+     TAKES(wait_parameters, expiry_parameters, timestamp_parameters), .body_types = TYPE_JSON},
     {PATH_DOCUMENT, HTTP_PATCH_, BY_WRITER, NEED_WRITE, document_patch,
-     TAKES(wait_parameters, expiry_parameters, patch_parameters), .body_types = TYPES_PATCH,
-     .check = patch_check_leader},
+     TAKES(wait_parameters, expiry_parameters, timestamp_parameters, patch_parameters),
+     .body_types = TYPES_PATCH, .check = patch_check_leader},
     {PATH_DOCUMENT, HTTP_DELETE_, BY_WRITER, NEED_WRITE, document_delete, TAKES(wait_parameters),
      .flags = ROUTE_IGNORES_BODY | ROUTE_DELETES, .check = document_delete_validate},
     {PATH_COLLECTIONS, HTTP_GET_, BY_READER, NEED_READ, collections_get,
@@ -45,7 +45,7 @@ static const struct route routes[] = {
      TAKES(wait_parameters, expiry_parameters, import_parameters, csv_parameters),
      .body_types = TYPE_JSON ", " API_STREAMED_TYPES, .check = document_post_validate},
     {PATH_COLLECTION, HTTP_PATCH_, BY_WRITER, NEED_WRITE, filtered_write,
-     TAKES(wait_parameters, expiry_parameters, change_parameters, filter_parameters),
+     TAKES(wait_parameters, expiry_parameters, timestamp_parameters, change_parameters, filter_parameters),
      .body_types = TYPES_PATCH, .flags = ROUTE_READS_FIRST, .check = filtered_write_validate},
     {PATH_COLLECTION, HTTP_DELETE_, BY_WRITER, NEED_WRITE, collection_drop,
      TAKES(drop_parameters, wait_parameters, change_parameters, filter_parameters),
@@ -128,8 +128,9 @@ static const struct route routes[] = {
      .flags = ROUTE_ALWAYS_AUDITED},
 
     {"/v1/replication", HTTP_GET_, BY_ANY, NEED_NOTHING, replication_upgrade_get, .flags = ROUTE_PLAIN_HTTP},
-    {"/v1/transactions", HTTP_POST_, BY_WRITER, NEED_WRITE, transaction_post, TAKES(wait_parameters),
-     .body_types = TYPE_JSON, .flags = ROUTE_READS_FIRST, .check = transaction_check_leader},
+    {"/v1/transactions", HTTP_POST_, BY_WRITER, NEED_WRITE, transaction_post,
+     TAKES(wait_parameters, timestamp_parameters), .body_types = TYPE_JSON, .flags = ROUTE_READS_FIRST,
+     .check = transaction_check_leader},
 };
 
 /* Responds with 404. Other servers keep collections at /NAME, /api/NAME or /v1/NAME, so for such a path the

@@ -109,6 +109,46 @@ def test_only_imports_and_undos_change_created(items):
     assert items.all() == [old | {"n": 10}]
 
 
+def test_timestamps_keep_leaves_updated_alone(items):
+    def commit(method, **fields):
+        body = json.dumps({"operations": [{"method": method, "path": f"{items.name}/a", **fields}]})
+        return items.node.request("POST", "/v1/transactions?timestamps=keep", body)
+
+    items.declare(COUNTER | STAMPS | {"text": {"type": "string"}})
+    old, other = dict.fromkeys(STAMPS, LONG_AGO), dict.fromkeys(STAMPS, "2002-02-02T00:00:00.000Z")
+    writes = [
+        lambda n: items.send("PUT", "/a?timestamps=keep", n | old),
+        lambda n: items.send("PUT", "/a?timestamps=keep", n | other | {"text": "x" * 100_000}),
+        lambda n: items.send("PUT", "/a?timestamps=keep", n),
+        lambda n: items.send("PATCH", "/a?timestamps=keep", n | other),
+        lambda n: items.send("PATCH", "?id=a&limit=1&timestamps=keep", n),
+        lambda n: items.send("PATCH", "?id=a&limit=all&timestamps=keep", n),
+        lambda n: commit("put", body=n),
+        lambda n: commit("patch", body=n),
+        lambda n: commit("put", writes=[PUT_EMPTY, {"method": "patch", "body": n}]),
+        lambda n: commit("put", writes=[DELETE, {"method": "put", "body": old}, {"method": "patch", "body": n}]),
+    ]
+    for n, write in enumerate(writes):
+        assert write({"n": n}).status < 300
+        assert items.send("GET", "?fields=id,n,created,updated").json() == [{"id": "a", "n": n} | old]
+    undone = items.send("PUT", "/a?timestamps=keep", other, {"Prefer": "change=1, change-kind=undo"})
+    assert undone.json() == {"id": "a", "n": 10} | other | {"updated": LONG_AGO}
+
+    new = items.send("PATCH", "/b?create=true&timestamps=keep", {"updated": None}).json()
+    assert new["created"] > LONG_AGO and new["updated"] is None
+    assert items.send("PATCH", "/b?timestamps=keep", {}).json() == new
+
+
+def test_timestamps_keep_needs_no_table_and_belongs_to_the_keyed_request(items):
+    key = {"Idempotency-Key": items.name}
+    assert items.send("PUT", "/a?timestamps=keep", {"updated": 1}, key).json() == {"id": "a", "updated": 1}
+    assert items.send("PUT", "/a?timestamps=keep", {"updated": 1}, key).status < 300
+    assert items.send("PUT", "/a", {"updated": 1}, key).json()["code"] == "idempotency_key_reused"
+    assert items.send("PUT", "/a?timestamps=true", {}).status == 400
+    for path in ("/a?", "?", "?id=a&limit=all&", "?limit=all&"):
+        assert items.send("DELETE", path + "timestamps=keep").status == 400
+
+
 def test_a_put_with_timestamps_keeps_its_conditions_and_expiry(follower):
     outcomes = []
     for items, fields in [(Collection(follower, "unstamped"), {}), (Collection(follower, "stamped"), STAMPS)]:

@@ -17,7 +17,8 @@ static bool is_filter(struct slice name) {
 
 /* Rejects parameters that a list accepts but a change would ignore. */
 static bool check_parameter(struct exchange *x, struct slice name) {
-  static const char options[] = "limit,sort,collation,search,fields,with,expires_in,renew,wait_ms,_";
+  static const char options[] =
+      "limit,sort,collation,search,fields,with,expires_in,renew,timestamps,wait_ms,_";
   return is_filter(name) || header_has_item(slice_of(options), name) ||
          reject_request(x, PROBLEM_INVALID_PARAMETER,
                         "Nothing was changed: the parameter %.*s is only for lists. To see which documents "

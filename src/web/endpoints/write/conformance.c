@@ -343,7 +343,9 @@ bool schema_violation_to_error(const struct schema_validator *validator, const s
 
 enum timestamp_rule timestamp_rule_of_request(const struct exchange *x) {
   const enum origin_kind kind = x->call->write_origin.kind;
-  return kind == ORIGIN_UNDO || kind == ORIGIN_UNDO_TRANSACTION ? TIMESTAMPS_SET_UPDATED : TIMESTAMPS_SET;
+  if (kind == ORIGIN_UNDO || kind == ORIGIN_UNDO_TRANSACTION)
+    return x->call->keeps_timestamps ? TIMESTAMPS_UPDATED_OF_BASE : TIMESTAMPS_SET_UPDATED;
+  return x->call->keeps_timestamps ? TIMESTAMPS_OF_BASE : TIMESTAMPS_SET;
 }
 
 void conformance_close(struct conformance *c) {

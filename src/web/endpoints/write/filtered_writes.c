@@ -565,7 +565,7 @@ static void add_candidate(struct exchange *x, struct change *c, const struct sto
                                          .id = store_record_id(match),
                                          .text = slice_of_bytes(&c->patch),
                                          .lasts_ms = c->lasts_ms,
-                                         .draft.timestamps = TIMESTAMPS_SET});
+                                         .draft.timestamps = timestamp_rule_of_request(x)});
   update_candidate(x, c, match->revision, budget);
 }
 

@@ -152,10 +152,11 @@ static const struct slice_request documents[] = {
     {201, "POST", ITEMS, JSON MINIMAL "If-None-Match: *\r\n", "{" LARGE ",\"id\":\"x\"}"},
     {412, "POST", ITEMS, JSON "If-Match: \"1\"\r\n", "{" LARGE ",\"id\":\"x\"}"},
     {400, "POST", ITEMS, JSON, "{" LARGE ",\"a\":1}"},
-    {201, "PUT", ITEMS "/y?wait_ms=5&expires_in=60", JSON "If-None-Match: *\r\n", "{" LARGE "}"},
+    {201, "PUT", ITEMS "/y?wait_ms=5&timestamps=keep&expires_in=60", JSON "If-None-Match: *\r\n",
+     "{" LARGE "}"},
     {204, "PUT", ITEMS "/y?expires_in=9&renew=false", JSON KEY("b") MINIMAL "If-Match: $ETAG\r\n",
      "{" LARGE "}"},
-    {200, "PATCH", ITEMS "/y?wait_ms=5&expires_in=5", JSON KEY("c") "If-Match: $ETAG\r\n",
+    {200, "PATCH", ITEMS "/y?wait_ms=5&timestamps=keep&expires_in=5", JSON KEY("c") "If-Match: $ETAG\r\n",
      "{\"a\":null,\"d\":{" LARGE "}}"},
     {200, "PATCH", ITEMS "/2", JSON,
      "[{\"op\":\"increment\",\"path\":\"/n\",\"value\":1.5},{\"op\":\"include\",\"path\":\"/"
@@ -171,7 +172,7 @@ static const struct slice_request documents[] = {
      "{" LARGE "}"},
     {204, "DELETE", ITEMS "/z?wait_ms=5", KEY("e") "If-Match: $ETAG\r\n", NULL},
     {412, "DELETE", ITEMS "/y", "If-None-Match: *\r\n", NULL},
-    {200, "POST", "/v1/transactions?wait_ms=5", JSON KEY("f"),
+    {200, "POST", "/v1/transactions?wait_ms=5&timestamps=keep", JSON KEY("f"),
      "{\"operations\":[{\"method\":\"put\",\"path\":\"items/t\",\"body\":{" LARGE "}},"
      "{\"method\":\"patch\",\"path\":\"items/3\",\"body\":{" LARGE "}},"
      "{\"method\":\"patch\",\"path\":\"items/4\",\"body\":[{\"op\":\"increment\",\"path\":\"/"
@@ -201,7 +202,8 @@ static const struct slice_request changes_by_filter[] = {
      "{\"state\":\"taken\"}"},
     {200, "PATCH", ITEMS "?where=state:eq=open&sort=-n&limit=1&fields=id,notes&with=revision", JSON KEY("a"),
      "{\"state\":\"taken\"}"},
-    {200, "PATCH", ITEMS "?q=note3&search=notes&limit=3&with=expires_in&expires_in=9&renew=false", JSON,
+    {200, "PATCH",
+     ITEMS "?q=note3&search=notes&limit=3&with=expires_in&timestamps=keep&expires_in=9&renew=false", JSON,
      "{" LARGE "}"},
     {200, "PATCH", ITEMS "?n:gte=0&limit=9&fields=title,body&with=revision,expires_in&wait_ms=5", JSON,
      "[{\"op\":\"increment\",\"path\":\"/n\",\"value\":1}]"},
