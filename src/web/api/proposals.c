@@ -38,21 +38,45 @@ uint64_t write_store_growth_bytes(const struct exchange *x, const struct command
   return command->body.n > replaced ? names + command->body.n - replaced : least;
 }
 
-static bool is_stopped_by_disk(const struct exchange *x) {
+enum disk_reserve reserve_of_command(const struct command *command) {
+  if (slice_is(command->collection, TOKENS_COLLECTION)) return RESERVE_FOR_TOKENS;
+  switch (command->type) {
+  case COMMAND_DROP:
+  case COMMAND_REMOVE_SCHEMA: /* the way back from a filling that has filled the disk */
+    return RESERVE_FOR_DROPS;
+  case COMMAND_DELETE:
+  case COMMAND_PUT:
+    return write_may_store_document(command) ? RESERVE_NONE : RESERVE_FOR_DELETES;
+  case COMMAND_TRANSACTION:
+  case COMMAND_BATCH:
+    for (size_t i = 0; i < command->operations_n; i++)
+      if (write_may_store_document(&command->operations[i])) return RESERVE_NONE;
+    return RESERVE_FOR_DELETES;
+  default:
+    return RESERVE_NONE;
+  }
+}
+
+static bool is_stopped_by_disk(const struct exchange *x, enum disk_reserve reserve) {
   if (x->view->disk_full == NULL) return false;
-  if (x->route == NULL || (x->route->flags & ROUTE_DELETES) == 0) return true;
-  return x->call->write_origin.kind == ORIGIN_DROP ? !x->view->has_drop_reserve
-                                                   : !x->view->has_delete_reserve;
+  if (reserve == RESERVE_FOR_DELETES) return !x->view->has_delete_reserve;
+  if (reserve == RESERVE_FOR_DROPS) return !x->view->has_drop_reserve;
+  if (reserve == RESERVE_FOR_TOKENS) return !x->view->has_reserve;
+  return true;
 }
 
 /* The leader checks the limits before it proposes. They cannot be checked when the write is applied, because
  * all nodes must apply it in the same way, whatever their own limits. Pending writes count as if they all
  * succeed, so the limit is approximate. */
-bool write_has_space(const struct exchange *x, uint64_t growth_bytes) {
-  if (is_stopped_by_disk(x) || (x->view->memory_short != NULL && growth_bytes > 0)) return false;
+static bool may_grow(const struct exchange *x, uint64_t growth_bytes) {
+  if (x->view->memory_short != NULL && growth_bytes > 0) return false;
   const uint64_t bytes = store_bytes(replica_store(x->replica)) + replica_pending_bytes(x->replica);
   const uint64_t limit = x->api->data_bytes_max;
   return growth_bytes == 0 || limit == 0 || (bytes <= limit && growth_bytes <= limit - bytes);
+}
+
+bool write_has_space(const struct exchange *x, uint64_t growth_bytes) {
+  return !is_stopped_by_disk(x, RESERVE_NONE) && may_grow(x, growth_bytes);
 }
 
 /* A token that is limited to some collections must not learn the size of the others. */
@@ -60,13 +84,16 @@ static bool sees_total_size(const struct exchange *x) {
   return x->call->grant != NULL && x->call->grant->collections.n == 0;
 }
 
-void write_explain_no_space(const struct exchange *x, uint64_t growth_bytes, struct error *error) {
+static bool require_disk(const struct exchange *x, enum disk_reserve reserve, struct error *error) {
+  if (!is_stopped_by_disk(x, reserve)) return true;
+  if (x->view->disk_advice != NULL && sees_total_size(x))
+    return error_set(error, PROBLEM_DISK_FULL, "%s %s", x->view->disk_full, x->view->disk_advice);
+  return error_set(error, PROBLEM_DISK_FULL, "%s", x->view->disk_full);
+}
+
+static void explain_no_growth(const struct exchange *x, uint64_t growth_bytes, struct error *error) {
   const bool has_advice = x->view->memory_advice != NULL && sees_total_size(x);
-  if (is_stopped_by_disk(x) && x->view->disk_advice != NULL && sees_total_size(x))
-    error_set(error, PROBLEM_DISK_FULL, "%s %s", x->view->disk_full, x->view->disk_advice);
-  else if (is_stopped_by_disk(x))
-    error_set(error, PROBLEM_DISK_FULL, "%s", x->view->disk_full);
-  else if (x->view->memory_short != NULL && store_is_busy(replica_store(x->replica)))
+  if (x->view->memory_short != NULL && store_is_busy(replica_store(x->replica)))
     error_set(error, PROBLEM_BUSY,
               "Memory is short while a dropped collection is still being freed; try again.");
   else if (x->view->memory_short != NULL && x->view->drops_log)
@@ -87,19 +114,25 @@ void write_explain_no_space(const struct exchange *x, uint64_t growth_bytes, str
               x->api->data_bytes_max);
 }
 
+void write_explain_no_space(const struct exchange *x, uint64_t growth_bytes, struct error *error) {
+  if (require_disk(x, RESERVE_NONE, error)) explain_no_growth(x, growth_bytes, error);
+}
+
 bool write_is_accepted(const struct exchange *x, struct error *error) {
   if (leader_can_write(x->view, error)) return true;
   if (error->problem != PROBLEM_DISK_FULL) return false;
-  if (!is_stopped_by_disk(x)) return true;
-  write_explain_no_space(x, 0, error);
-  return false;
+  /* The command is not known yet, and the reserve lasts longer for a drop than for a delete. */
+  const bool may_delete = x->route != NULL && (x->route->flags & ROUTE_MAY_DELETE) != 0;
+  return require_disk(x, may_delete ? RESERVE_FOR_DROPS : RESERVE_NONE, error);
 }
 
-bool write_require_space(const struct exchange *x, uint64_t growth_bytes) {
+bool write_require_space(const struct exchange *x, enum disk_reserve reserve, uint64_t growth_bytes) {
   struct bytes body = {0};
   struct error error;
-  if (write_has_space(x, growth_bytes)) return true;
-  write_explain_no_space(x, growth_bytes, &error);
+  if (require_disk(x, reserve, &error)) {
+    if (may_grow(x, growth_bytes)) return true;
+    explain_no_growth(x, growth_bytes, &error);
+  }
   error_append_json(&error, &body);
   if (error.problem == PROBLEM_STORE_FULL && sees_total_size(x)) {
     field_u64(&body, "data_bytes", store_bytes(replica_store(x->replica)));
@@ -235,6 +268,7 @@ static void add_origin(const struct exchange *x, struct command *command) {
 bool writes_try_propose(struct exchange *x, const struct command *command, uint64_t growth_bytes,
                         struct error *error) {
   if (!attempt_may_propose(x, error)) return false;
+  if (!require_disk(x, reserve_of_command(command), error)) return false;
   struct command whole = *command;
   idempotency_add_key_to_command(x, &whole);
   add_origin(x, &whole);

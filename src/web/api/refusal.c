@@ -65,7 +65,7 @@ void refusal_read_note(const uint8_t note[COMMAND_DIGEST_BYTES], struct error *e
 }
 
 enum api_action refusal_record(struct exchange *x, struct job *job, struct refusal *refusal,
-                               const struct error *error, size_t operation, bool is_single_patch) {
+                               const struct error *error, size_t operation, enum refused_write write) {
   /* No document has revision 0. The names are not the request's, so no reader of its collection wakes up. */
   const struct command put = {.type = COMMAND_PUT,
                               .condition = COMMAND_IF_REVISION,
@@ -76,7 +76,12 @@ enum api_action refusal_record(struct exchange *x, struct job *job, struct refus
   /* A claim would take a failed PUT for a lost race, and try again. A failed transaction is final. */
   const struct command transaction = {.type = COMMAND_TRANSACTION, .operations = &put, .operations_n = 1};
   assert(refusal_must_be_recorded(x, error) && operation <= REFUSAL_NO_OPERATION);
-  if (!write_require_space(x, x->view->memory_full ? 1 : 0)) return API_RESPONDED; /* the key takes memory */
+  /* The key takes disk space and memory. A client that deletes must learn of a conflict even on a full node,
+   * so that it can try again. */
+  const bool deletes = write == REFUSED_DELETES;
+  const bool lacks_memory = deletes ? x->view->memory_out : x->view->memory_full;
+  if (!write_require_space(x, deletes ? RESERVE_FOR_DELETES : RESERVE_NONE, lacks_memory ? 1 : 0))
+    return API_RESPONDED;
 
   refusal_close(refusal);
   *refusal = (struct refusal){.error = memory_alloc(sizeof *error), .operation = operation};
@@ -91,7 +96,7 @@ enum api_action refusal_record(struct exchange *x, struct job *job, struct refus
   /* The request's own note comes back, since the request may yet be evaluated again under another key. */
   const struct command_once once = x->call->once;
   write_note(refusal, x->call->once.note);
-  const enum api_action action = job_propose(x, job, is_single_patch ? &put : &transaction, 0);
+  const enum api_action action = job_propose(x, job, write == REFUSED_SINGLE_WRITE ? &put : &transaction, 0);
   memcpy(x->call->once.note, once.note, sizeof once.note);
   return action;
 }

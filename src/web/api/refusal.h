@@ -22,14 +22,19 @@ struct refusal {
   size_t operation; /* the operation that transaction_failed names; otherwise REFUSAL_NO_OPERATION */
 };
 
+enum refused_write {
+  REFUSED_SINGLE_WRITE, /* a PATCH, PUT or POST of one document */
+  REFUSED_WRITES,       /* a transaction or claim that would store a document */
+  REFUSED_DELETES,      /* a transaction or claim that would only delete */
+};
+
 /* Returns true if the request has an idempotency key, and the error follows from the stored documents. */
 bool refusal_must_be_recorded(const struct exchange *, const struct error *);
 /* Proposes the record, and keeps a copy of the error in *refusal. The error must be true of the store now,
  * after a linearizable read. Returns API_WAITING. If there is no space for the record, it responds with 503
- * or 507, which are not final. `is_single_patch` is true for the PATCH of one document, and false for a
- * transaction or a claim. */
+ * or 507, which are not final. */
 enum api_action refusal_record(struct exchange *, struct job *, struct refusal *, const struct error *,
-                               size_t operation, bool is_single_patch);
+                               size_t operation, enum refused_write);
 void refusal_close(struct refusal *);
 /* If the note of a replayed failure is that of a refusal, this sets *operation, and the fields "problem" and
  * "operation" of the error. Otherwise, and if the problem is of a newer version, it changes nothing. */

@@ -79,7 +79,7 @@ enum route_flag {
   ROUTE_IGNORES_BODY = 1 << 6,    /* an unexpected body is ignored, as it is for GET, instead of rejected */
   ROUTE_ANY_ID = 1 << 7,          /* the path's {id} need not be a valid document id */
   ROUTE_READS_FIRST = 1 << 8,     /* the write reads the store, and may get a 4xx before it is proposed */
-  ROUTE_DELETES = 1 << 9,         /* the write only deletes documents, so it may use a full disk's reserve */
+  ROUTE_MAY_DELETE = 1 << 9,      /* the write may be only deletes, so a full disk does not stop it unread */
 };
 
 struct route {

@@ -53,7 +53,7 @@ enum api_action document_get(struct exchange *x) {
 static enum api_action propose_write(struct exchange *x, const struct command *command) {
   const uint64_t growth = write_store_growth_bytes(x, command);
   if (replay_response_if_key_known(x)) return API_RESPONDED;
-  if (!write_require_space(x, growth)) return API_RESPONDED;
+  if (!write_require_space(x, reserve_of_command(command), growth)) return API_RESPONDED;
   return writes_propose(x, command, growth) ? API_WAITING : API_RESPONDED;
 }
 

@@ -27,7 +27,7 @@ static enum api_action propose(struct exchange *x, struct job *job, size_t *budg
   struct error error;
   (void)budget;
   if (!leader_can_write(x->view, &error)) return respond_error(&x->response, &error);
-  if (!write_require_space(x, 0)) return API_RESPONDED;
+  if (!write_require_space(x, RESERVE_NONE, 0)) return API_RESPONDED;
   if (x->view->forget_lacks_space)
     return respond_problem(&x->response, PROBLEM_DISK_FULL,
                            "%s has no disk space for the snapshot that the last forget needs. Free some "

@@ -32,7 +32,7 @@ static const struct route routes[] = {
      TAKES(wait_parameters, expiry_parameters, timestamp_parameters, patch_parameters),
      .body_types = TYPES_PATCH, .check = patch_check_leader},
     {PATH_DOCUMENT, HTTP_DELETE_, BY_WRITER, NEED_WRITE, document_delete, TAKES(wait_parameters),
-     .flags = ROUTE_IGNORES_BODY | ROUTE_DELETES, .check = document_delete_validate},
+     .flags = ROUTE_IGNORES_BODY | ROUTE_MAY_DELETE, .check = document_delete_validate},
     {PATH_COLLECTIONS, HTTP_GET_, BY_READER, NEED_READ, collections_get,
      TAKES(READ_PARAMETERS, paging_parameters, backup_parameters), .produces = MEDIA_JSON | MEDIA_NDJSON},
     {PATH_COLLECTIONS, HTTP_POST_, BY_WRITER, NEED_WRITE, backup_post,
@@ -49,7 +49,7 @@ static const struct route routes[] = {
      .body_types = TYPES_PATCH, .flags = ROUTE_READS_FIRST, .check = filtered_write_validate},
     {PATH_COLLECTION, HTTP_DELETE_, BY_WRITER, NEED_WRITE, collection_drop,
      TAKES(drop_parameters, wait_parameters, change_parameters, filter_parameters),
-     .flags = ROUTE_READS_FIRST | ROUTE_IGNORES_BODY | ROUTE_DELETES, .check = collection_drop_validate},
+     .flags = ROUTE_READS_FIRST | ROUTE_IGNORES_BODY | ROUTE_MAY_DELETE, .check = collection_drop_validate},
 
     {"/v1/reads", HTTP_POST_, BY_READER, NEED_READ, reads_post, TAKES(READ_PARAMETERS),
      .produces = MEDIA_JSON, .body_types = TYPE_JSON, .check = reads_keep_body},
@@ -67,7 +67,7 @@ static const struct route routes[] = {
     {PATH_SCHEMA, HTTP_PUT_, BY_WRITER, NEED_WRITE, schema_put, TAKES(wait_parameters, schema_parameters),
      .body_types = TYPE_JSON ", application/schema+json", .check = schema_change_validate},
     {PATH_SCHEMA, HTTP_DELETE_, BY_WRITER, NEED_WRITE, schema_delete, TAKES(wait_parameters),
-     .check = schema_change_validate},
+     .flags = ROUTE_MAY_DELETE, .check = schema_change_validate},
     {"/v1/schemas", HTTP_GET_, BY_READER, NEED_READ, schemas_get, TAKES(READ_PARAMETERS),
      .produces = MEDIA_JSON},
     {PATH_SEARCH, HTTP_GET_, BY_READER, NEED_READ, search_get, TAKES(READ_PARAMETERS),
@@ -129,8 +129,8 @@ static const struct route routes[] = {
 
     {"/v1/replication", HTTP_GET_, BY_ANY, NEED_NOTHING, replication_upgrade_get, .flags = ROUTE_PLAIN_HTTP},
     {"/v1/transactions", HTTP_POST_, BY_WRITER, NEED_WRITE, transaction_post,
-     TAKES(wait_parameters, timestamp_parameters), .body_types = TYPE_JSON, .flags = ROUTE_READS_FIRST,
-     .check = transaction_check_leader},
+     TAKES(wait_parameters, timestamp_parameters), .body_types = TYPE_JSON,
+     .flags = ROUTE_READS_FIRST | ROUTE_MAY_DELETE, .check = transaction_check_leader},
 };
 
 /* Responds with 404. Other servers keep collections at /NAME, /api/NAME or /v1/NAME, so for such a path the

@@ -242,7 +242,7 @@ static enum api_action removal_result(struct exchange *x, struct job *job, struc
   /* Without a schema nothing is written, since the entry would raise the cluster's protocol version. */
   if (store_schema(replica_store(x->replica), collection) == NULL) return respond_not_found(x);
   const struct command command = {.type = COMMAND_REMOVE_SCHEMA, .collection = collection};
-  if (!leader_can_write(x->view, &error) || !job_try_propose(x, job, &command, 0, &error))
+  if (!write_is_accepted(x, &error) || !job_try_propose(x, job, &command, 0, &error))
     return respond_error(&x->response, &error);
   audit_change(x, 0, "removes the schema of %.*s", (int)collection.n, collection.at);
   return API_WAITING;

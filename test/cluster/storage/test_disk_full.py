@@ -274,11 +274,14 @@ def mib_to(verb, text):
 
 
 def delete_mib(cluster, acknowledged, mib):
-    """Deletes one document by its id, and the rest by a filter. Returns the ids that are left."""
+    """Deletes one document by its id, one in a transaction, and the rest by a filter. Returns the ids that are left."""
     count = -(-(mib << 20) // DOCUMENT_BYTES)
     leader = cluster.wait_leader()
     assert leader.request("DELETE", document_path("items", acknowledged[0])).status == 204
-    answer = leader.request("DELETE", f"/v1/collections/items?filling:exists=true&limit={count - 1}")
+    follower = next((node for node in cluster.nodes if node is not leader), leader)
+    transaction = '{"operations":[{"method":"delete","path":"items/%s"}]}' % acknowledged[1]
+    assert follower.request("POST", "/v1/transactions", transaction, {"Via": "1.1 proxy"}).status == 200
+    answer = leader.request("DELETE", f"/v1/collections/items?filling:exists=true&limit={count - 2}")
     assert answer.status == 200, answer
     return acknowledged[count:]
 

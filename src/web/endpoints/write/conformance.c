@@ -2,6 +2,7 @@
 
 #include <stdlib.h>
 
+#include "api/proposals.h"
 #include "base/memory.h"
 #include "schema/field_types.h"
 
@@ -293,11 +294,6 @@ static bool meets(const struct demands *d, uint64_t stamp) {
   return d->trial != NULL && stamp == (d->stamp | STAMP_SUSPECT);
 }
 
-/* No document has revision 0, so such a write can never succeed. The record of a refusal is one. */
-static bool may_store_document(const struct command *c) {
-  return c->type == COMMAND_PUT && !(c->condition == COMMAND_IF_REVISION && c->revision == 0);
-}
-
 bool conformance_is_current(const struct exchange *x, struct slice collection, uint64_t stamp) {
   const struct demands d = demands_of(schemas_of(x), x, collection);
   return meets(&d, stamp);
@@ -306,7 +302,7 @@ bool conformance_is_current(const struct exchange *x, struct slice collection, u
 bool conformance_admit(const struct exchange *x, const struct command *c, struct error *error) {
   for (size_t i = 0; i < c->operations_n; i++)
     if (!conformance_admit(x, &c->operations[i], error)) return false;
-  if (!may_store_document(c)) return true;
+  if (!write_may_store_document(c)) return true;
   const struct demands d = demands_of(schemas_of(x), x, c->collection);
   if (!meets(&d, c->stamp))
     return error_set(error, PROBLEM_BUSY, "The schema of %.*s has changed during the request; try again.",
@@ -447,7 +443,7 @@ static bool is_suspect(const struct conformance *c, const struct schema_trial *t
 enum schema_result conformance_step(struct conformance *c, const struct exchange *x, struct draft *draft,
                                     struct command *command, size_t *budget, struct error *error) {
   draft->awaits_base = false;
-  if (!may_store_document(command)) return SCHEMA_VALID;
+  if (!write_may_store_document(command)) return SCHEMA_VALID;
   struct known_schemas *s = schemas_of(x);
   const struct demands d = demands_of(s, x, command->collection);
   if (command->stamp != 0 && meets(&d, command->stamp)) return SCHEMA_VALID;

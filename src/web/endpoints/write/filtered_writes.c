@@ -355,7 +355,8 @@ static enum api_action propose(struct exchange *x, struct change *c) {
     writer_restart(w);
     return API_WORKING;
   }
-  if (!write_has_space(x, w->growth_bytes)) { /* the scan for a batch may have taken long */
+  /* The scan for a batch may have taken long. */
+  if (!is_delete(c) && !write_has_space(x, w->growth_bytes)) {
     write_explain_no_space(x, w->growth_bytes, &error);
     return fail(x, c, NULL, &error);
   }
@@ -480,7 +481,8 @@ static enum api_action result(struct exchange *x, struct job *job, struct replic
 static enum api_action refuse_candidate(struct exchange *x, struct change *c, const struct error *error) {
   if (c->is_current && refusal_must_be_recorded(x, error)) {
     c->awaited = AWAITED_OUTCOME;
-    return refusal_record(x, &c->job, &c->refusal, error, REFUSAL_NO_OPERATION, false);
+    return refusal_record(x, &c->job, &c->refusal, error, REFUSAL_NO_OPERATION,
+                          is_delete(c) ? REFUSED_DELETES : REFUSED_WRITES);
   }
   const struct store_record *document = c->writer.n > 0 ? writer_next(&c->writer)->base : NULL;
   return c->is_current || error->problem == PROBLEM_BUSY ? fail(x, c, document, error)

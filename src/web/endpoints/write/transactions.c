@@ -57,6 +57,12 @@ static bool replay_if_key_known(struct exchange *x, const struct transaction *t)
   return idempotency_find_outcome(x, &first) && transaction_replay_if_retry(x, t, first);
 }
 
+static bool only_deletes(const struct transaction *t) {
+  for (size_t i = 0; i < t->operations_n; i++)
+    if (t->operations[i].command.type != COMMAND_DELETE) return false;
+  return true;
+}
+
 /* ---- Attempts ----
  *
  * One attempt takes a base for each patch, applies the patches, and proposes the results. */
@@ -117,8 +123,9 @@ static enum api_action refuse(struct exchange *x, struct transaction *t, size_t 
   if (!may_refuse(t)) return confirm_refusal(x, t);
   if (!refusal_must_be_recorded(x, error)) return transaction_respond_failure(x, operation, error);
   t->stage = STAGE_PROPOSED;
-  const enum api_action action =
-      refusal_record(x, &t->job, &t->refusal, error, operation, !t->is_transaction);
+  enum refused_write write = REFUSED_SINGLE_WRITE;
+  if (t->is_transaction) write = only_deletes(t) ? REFUSED_DELETES : REFUSED_WRITES;
+  const enum api_action action = refusal_record(x, &t->job, &t->refusal, error, operation, write);
   checks_end_attempt(t->checks, x->replica);
   end_attempt(t);
   latches_release(&t->latches);
@@ -354,7 +361,8 @@ static enum api_action propose(struct exchange *x, struct transaction *t, struct
   /* Whether a write grows its document depends on the base. */
   const uint64_t net_bytes = growth_bytes - smaller_of(growth_bytes, freed_bytes_of(x, t));
   if (t->pending_index != 0 && !write_has_space(x, net_bytes)) return confirm_refusal(x, t);
-  if (!write_require_space(x, net_bytes)) return API_RESPONDED;
+  if (!write_require_space(x, only_deletes(t) ? RESERVE_FOR_DELETES : RESERVE_NONE, net_bytes))
+    return API_RESPONDED;
   if (t->stage == STAGE_CONFIRMING) return start_again(x, t); /* the stored documents accept the patches */
 
   assert(t->stage == STAGE_BUILDING && t->job.proposals_n == 0);
@@ -488,7 +496,8 @@ static enum api_action apply_patches(struct exchange *x, struct transaction *t, 
     budget_spend(budget, t->operations_n * LOOKUP_UNITS);
     if (!t->has_bases) return action;
   }
-  if (x->view->memory_full && !write_require_space(x, 1)) return API_RESPONDED; /* patching needs memory */
+  /* Patching needs memory. */
+  if (x->view->memory_full && !write_require_space(x, RESERVE_NONE, 1)) return API_RESPONDED;
   for (const size_t first = t->at; t->at < t->operations_n; t->at++) {
     struct operation *op = &t->operations[t->at];
     if (!is_computed(op)) continue;
@@ -635,6 +644,10 @@ static enum api_action read_operations(struct exchange *x, struct transaction *t
   if (t->parsed_n > COMMAND_SMALL_TRANSACTION_MAX &&
       !require_protocol_version(x, PROTOCOL_LARGE_TRANSACTIONS, &error))
     return respond_error(&x->response, &error);
+  /* A full disk spares the work of checks and patches, unless this may be the retry of a stored transaction.
+   */
+  const bool has_key = idempotency_get_key_and_hash(x->call) != NULL;
+  if (!has_key && !only_deletes(t) && !write_require_space(x, RESERVE_NONE, 0)) return API_RESPONDED;
   t->stage = STAGE_BUILDING;
   return check_and_write(x, t, budget);
 }

@@ -196,7 +196,7 @@ static enum writer_status check_write(struct bulk_writer *w, struct exchange *x,
 
   uint64_t growth_bytes = w->growth_bytes;
   if (write->kind != WRITE_DELETE) growth_bytes += write_store_growth_bytes(x, &command);
-  if (!write_has_space(x, growth_bytes)) {
+  if (write->kind != WRITE_DELETE && !write_has_space(x, growth_bytes)) {
     write_explain_no_space(x, growth_bytes, error);
     return WRITER_REFUSED;
   }

@@ -262,3 +262,34 @@ TEST(a_refusal_that_is_not_recorded_is_not_final) {
   assert_int_equal(c.status, 200);
   client_close(&c);
 }
+
+#define DELETE_IF(condition, more)                                                                           \
+  "{\"operations\":[{\"method\":\"check\",\"path\":\"items\",\"" condition                                   \
+  "\":\"*\"},{\"method\":\"delete\",\"path\":\"items/a\"}" more "]}"
+
+TEST(a_full_node_takes_or_refuses_a_transaction_of_deletes) {
+  for (int is_disk = 0; is_disk <= 1; is_disk++) {
+    struct client c;
+    open_sold_out(&c);
+    if (is_disk) {
+      c.view.disk_full = "The disk is full.";
+      c.view.has_drop_reserve = true;
+      ask(&c, "POST", "/v1/transactions", JSON, DELETE_IF("if_match", ""));
+      assert_problem(&c, 507, "disk_full");
+      ask(&c, "DELETE", ITEMS "?id=a&limit=all", NULL, NULL);
+      assert_int_equal(c.status, 507);
+      c.view.has_delete_reserve = true;
+    } else {
+      c.view.memory_short = "Memory is low.";
+      c.view.memory_full = true;
+    }
+    ask(&c, "POST", "/v1/transactions", JSON KEY, DELETE_IF("if_match", "," PUT_NEW));
+    assert_int_equal(c.status, 507);
+    ask(&c, "POST", "/v1/transactions", JSON KEY, DELETE_IF("if_none_match", "," PUT_NEW));
+    assert_int_equal(c.status, is_disk ? 507 : 503);
+    ask(&c, "POST", "/v1/transactions", JSON "Idempotency-Key: other\r\n", DELETE_IF("if_match", ""));
+    assert_int_equal(c.status, 200);
+    assert_refusal_is_final(&c, "POST", "/v1/transactions", JSON KEY, DELETE_IF("if_match", ""), 409,
+                            "precondition_failed");
+  }
+}
