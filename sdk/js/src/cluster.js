@@ -67,6 +67,9 @@ function extendRetries(limits) {
   limits.onLeave?.();
 }
 
+/** @param {any} error */
+const isFollowedRedirect = (error) => error.status < 400 && !error.isUntrusted;
+
 export class Cluster {
   #nodes;
   #transportName;
@@ -229,7 +232,7 @@ export class Cluster {
     signal?.throwIfAborted();
     if (failures.add(error, node, request) === 'elsewhere') this.#nodes.leave(node);
     const { count, outcomeUnknown } = failures;
-    if (count === 1 && error.status < 400 && !error.isUntrusted) return; // a redirect was followed
+    if (count === 1 && isFollowedRedirect(error)) return;
     if (mayBeHidden && !isDeclinedByNode(error)) throw unavailable(request, node, error, outcomeUnknown);
     const leftMs = began + retrySeconds * 1000 - now();
     const places = this.#places[request.lane];

@@ -195,7 +195,7 @@ export class Reading {
       make('div', { class: 'scroll', role: 'region', tabindex: 0, 'aria-label': 'The first documents' }, table),
       ...this.partsOf(optional),
       optional.length > 0 &&
-        make('p', { class: 'about' }, 'Without an answer, only the rows that fit the schema as they are will be stored.'),
+        make('p', { class: 'about' }, 'Without an answer, only the rows that already fit the schema are stored.'),
       ...noted.map(({ name, note }) => make('p', { class: 'about' }, `${name}: ${note}.`)),
       report.looks_exported &&
         this.offer({ label: 'Read the file as a Coracle export', parameter: 'exported', value: 'true' }),

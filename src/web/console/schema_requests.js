@@ -33,7 +33,7 @@ async function listSchemas(request) {
   } catch (error) {
     if (request?.signal?.aborted || (error instanceof Problem && error.body.type === 'about:blank')) throw error;
   }
-  throw new Error('No node has answered /v1/schemas, so the kind of this schema is unknown. A proxy must pass that path on.');
+  throw new Error('No node answers /v1/schemas, so the schema’s kind is unknown. A proxy must pass that path on.');
 }
 
 /** @param {string} collection @param {Asking} [request] @returns {Promise<Declared>} */
