@@ -125,6 +125,17 @@ def test_a_schema_stops_only_its_violators(make_cluster):
     assert re.findall(r"items +(.* schema)", text) == ["declared a schema", "removed the schema"], text
 
 
+def test_an_undo_waits_for_space(make_cluster):
+    node = make_cluster(1, ["--max-data-bytes=100000"]).start().wait_leader()
+    fill(node, {f"d{n}": "x" * 200 for n in range(300)})
+    before = revision_before(node, "DELETE", ITEMS)
+    ok(node.put("large", json.dumps({"x": "x" * 60000}), "other"))
+    terminal = Terminal(node.folder, *words(node, "items", "--to", before, "--yes", "--timeout=1h"))
+    wait_until("the undo waits", lambda: "waiting for space" in terminal.read())
+    ok(node.request("DELETE", collection_path("other")))
+    assert terminal.end(b"")[0] == 0 and "Written: 300 of 300." in terminal.text, terminal.text
+
+
 def test_later_writes_stay_unless_asked(node):
     """Goal: a write between the count and the undo is never overwritten, whatever numbers its document has."""
     before = fill(node, dict.fromkeys("abcde", 1))
@@ -321,7 +332,7 @@ def test_what_stops_an_undo(make_cluster):
         node.start().wait_ready()
 
     restart("--max-data-bytes=500000")
-    written = undo(node, "items", "--to", before, status=1, CORACLE_TOKEN=writer)["written"]
+    written = undo(node, "items", "--to", before, "--timeout=3", status=1, CORACLE_TOKEN=writer)["written"]
     node.options.pop()
     restart()
     assert undo(node, "items", "--to", before, **secret)["written"] == 1000 - written

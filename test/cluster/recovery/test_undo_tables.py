@@ -2,6 +2,8 @@
 Method: real requests and commands; the stored documents are compared afterwards."""
 
 import json
+import shlex
+import subprocess
 from collections.abc import Callable
 from datetime import datetime, timezone
 from typing import Any
@@ -10,7 +12,7 @@ import pytest
 from client import wait_until
 from cluster import Cluster
 from node import Node
-from process import run
+from process import BINARY, clean_environment, run
 from test_history_command import changes, history
 from test_undo import ITEMS, fill, ok, seconds_left, undo, words
 from test_undo_change import add_token
@@ -149,3 +151,102 @@ def test_an_undo_recognises_a_time_that_a_strict_schema_has_converted(node: Node
     assert undo(node, "--change", mistake) == {"restore": 1, "written": 1}
     assert stored(node) == {"a": {"due": "2026-03-01T11:00:00.000Z"}}
     assert undo(node, "--change", mistake) == undo(node, "items", "--to", to) == {"unchanged": 1}
+
+
+def both_forms(mistake: int) -> list[tuple[Any, ...]]:
+    """The command has two ways to plan: from the writes of a range, and from two states."""
+    return [("--change", mistake), ("items", "--to", mistake - 1)]
+
+
+def lines_with(**fields: Any) -> dict[str, Any]:
+    line = {"type": "object", "properties": {"sku": {}} | fields}
+    return {"anyOf": [{"type": "array", "items": line}, {"type": "null"}]}
+
+
+@pytest.mark.parametrize("form", [0, 1])
+def test_defaults_that_the_table_has_lost_are_left_out(node: Node, form: int) -> None:
+    """Goal: for a removed field, also in an array, another type and another enum. Other defaults stay as filled."""
+    write(node, "PUT", "/a", '{"n":1.10,"lines":[{"sku":1},{}]}')
+    drop = write(node, "DELETE", "")
+    declare(node, important=PAID, rank=PAID, paid=PAID, state={"default": "opne"}, lines=lines_with(**{"a/~b": PAID}))
+    corrected = {"rank": {"type": "integer", "default": 3}, "state": {"enum": ["open"], "default": "open"}}
+    declare(node, urgent=PAID, paid=PAID | {"default": True}, lines=lines_with(), **corrected, **STAMPS)
+
+    assert undo(node, *both_forms(drop)[form]) == {"restore": 1, "written": 1}
+    added = {"paid": False, "urgent": False, "rank": 3, "state": "open"}
+    assert stored(node, "seen") == {"a": {"n": 1.1, "lines": [{"sku": 1}, {}]} | added}
+    assert [undo(node, *arguments) for arguments in both_forms(drop)] == [{"unchanged": 1}] * 2
+
+
+def printed_commands(node: Node, *arguments: Any) -> list[str]:
+    shown = run(node.folder, *words(node, "--yes", *arguments), status=4).stdout
+    return [line for line in shown.splitlines() if line.startswith("  coracle ")]
+
+
+def run_printed(node: Node, line: str, status: int = 0) -> None:
+    script = f'coracle() {{ {shlex.quote(BINARY)} "$@"; }}; {line}'
+    variables = clean_environment(node.folder)
+    done = subprocess.run(["sh", "-c", script], cwd=node.folder, env=variables, capture_output=True)
+    assert done.returncode == status, done
+
+
+@pytest.mark.parametrize("kind, form", [("strict=false", 0), ("strict=true", 1), ("table=true", 0), ("table=true", 1)])
+def test_the_printed_commands_bring_kept_documents_back(node: Node, kind: str, form: int) -> None:
+    write(node, "PUT", "/kept", '{"mail":"far too long"}')
+    write(node, "PUT", "/valid", '{"mail":"a"}')
+    declare(node, f"{kind}&existing=keep", mail={"type": "string", "maxLength": 3}, **STAMPS)
+    before, schema = stored(node), node.get(ITEMS + "/schema/current").json()
+    drop = write(node, "DELETE", "")
+
+    for line in printed_commands(node, *both_forms(drop)[form]):
+        run_printed(node, line)
+    assert stored(node, "seen") == before and node.get(ITEMS + "/schema/current").json() == schema
+    [row] = node.get("/v1/schemas").json()
+    assert (row.get("strict", False), row.get("table", False)) == (kind != "strict=false", kind == "table=true")
+
+
+def test_a_stored_value_of_a_removed_field_is_not_dropped(node: Node) -> None:
+    write(node, "PUT", "/a", '{"legacy":7}')
+    drop = write(node, "DELETE", "")
+    declare(node, paid=PAID)
+    removal, second_undo, declaration = printed_commands(node, "--change", drop)
+    run_printed(node, removal)
+    run_printed(node, second_undo)
+    assert stored(node) == {"a": {"legacy": 7, "paid": False}}
+    run_printed(node, declaration, status=4)
+    write(node, "PATCH", "/a", '{"legacy":null}')
+    run_printed(node, declaration)
+
+
+@pytest.mark.parametrize("form", [0, 1])
+def test_keep_timestamps_brings_the_same_bytes_back(node: Node, form: int) -> None:
+    declare(node, **STAMPS)
+    write(node, "PUT", "/a?expires_in=900", '{ "seen" : null , "n" : 1.10 }')
+    write(node, "PUT", "/b", "{}")
+    write(node, "PUT", "/c", "{}")
+    before = node.get(ITEMS).body
+    arguments = both_forms(write(node, "DELETE", ""))[form]
+    assert "--keep-timestamps" in run(node.folder, *words(node, *arguments, "--dry-run"), status=0).stdout
+
+    arguments += ("--keep-timestamps",)
+    assert "updated" not in run(node.folder, *words(node, *arguments, "--yes", "--where=id:eq=a"), status=0).stdout
+    assert undo(node, *arguments) == {"restore": 2, "unchanged": 1, "written": 2}
+    assert node.get(ITEMS).body == before
+    assert undo(node, *arguments) == {"unchanged": 3}
+
+
+def test_keep_timestamps_with_other_writes(node: Node) -> None:
+    """Goal: a restored document has the time of its last good write, and that of an existing one stays."""
+    declare(node, **STAMPS)
+    fill(node, {"deleted": 1, "changed": 2})
+    job = {"Prefer": "change=job"}
+    mistake = ok(node.request("PATCH", ITEMS + "/deleted", '{"n":0}', headers=job)).revision
+    ok(node.request("PATCH", ITEMS + "/changed", '{"n":0}', headers=job))
+    write(node, "PATCH", "/changed", '{"note":"good"}')
+    write(node, "PATCH", "/deleted", '{"note":"good"}')
+    before = stored(node)
+    ok(node.request("DELETE", ITEMS + "/deleted", headers=job))
+    ok(node.request("PUT", ITEMS + "/created", "{}", headers=job))
+
+    assert undo(node, "--change", mistake, "--keep-timestamps")["written"] == 3
+    assert stored(node) == {"deleted": before["deleted"] | {"n": 1}, "changed": before["changed"] | {"n": 2}}

@@ -140,7 +140,7 @@ static bool merge_values(const struct slice values[VERSIONS_MAX], struct bytes *
     differs = are_equal(old, new);
     if (differs)
       bytes_append_slice(out, wanted);
-    else
+    else if (conflicts != NULL)
       conflicts->field(conflicts->argument, slice_of_bytes(path), wanted, new);
   }
   if (differs) return true;

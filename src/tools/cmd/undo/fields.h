@@ -29,7 +29,8 @@ void fields_find_set_back(struct slice wanted, struct slice old, struct slice ne
 void fields_compare(struct slice from, struct slice to, const struct field_visitor *);
 
 /* Appends `wanted` with the changes that lead from `old` to `new`. Where `wanted` has a third value, that of
- * `new` wins, and `conflicts` is told. Returns false if the result has the same meaning as `new`. */
+ * `new` wins, and `conflicts` is told, unless it is NULL. Returns false if the result has the same meaning as
+ * `new`. */
 bool fields_merge(struct slice wanted, struct slice old, struct slice new, struct bytes *out,
                   const struct field_visitor *conflicts);
 

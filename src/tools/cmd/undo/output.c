@@ -2,7 +2,6 @@
 #include "cmd/undo/undo.h"
 
 #include "api/response.h"
-#include "base/shell_word.h"
 #include "cmd/undo/fields.h"
 #include "terminal/terminal.h"
 
@@ -141,6 +140,9 @@ static void append_lists(const struct undo *undo, struct bytes *out) {
 
 /* Appends what the user should know beside the counts. */
 static void append_remarks(const struct undo *undo, struct bytes *out) {
+  if (replaces_timestamps(undo))
+    bytes_append_string(out, "This replaces the table's \"updated\" timestamps with the current time. "
+                             "--keep-timestamps keeps them.\n");
   if (undo->plan.split_revision != 0)
     bytes_printf(out,
                  "This splits transactions, such as that of revision %" PRIu64
@@ -238,32 +240,6 @@ void undo_append_report(const struct undo *undo, struct bytes *out) {
         out, "To free a unique value, change or delete the other document, or delete the index.\n");
 }
 
-/* The advice names the end of the count, so the second run takes back no write that has come since. */
-void undo_append_advice(const struct undo *undo, struct bytes *out) {
-  const struct undo_rules *rules = &undo->rules;
-  bytes_printf(out, "The undo is incomplete. To count again and continue, %srepeat it with",
-               is_from_copy(undo) ? "take a new copy and " : "");
-  if (undo->options->change != 0)
-    bytes_printf(out, " --change %" PRIu64, undo->options->change);
-  else
-    bytes_printf(out, " --to %" PRIu64 " --until %" PRIu64, undo->to, undo->until);
-  if (rules->only_bulk) bytes_append_string(out, " --only-bulk");
-  if (rules->keep_changed) bytes_append_string(out, " --keep-changed");
-  if (!rules->delete_new) bytes_append_string(out, " --keep-new");
-  if (rules->include_expiring) bytes_append_string(out, " --include-expiring");
-  if (rules->split_transactions || !keeps_other_writes(undo->options))
-    bytes_append_string(out, " --split-transactions");
-  if (rules->token != NULL) {
-    bytes_append_string(out, " --token");
-    shell_argument_append(out, slice_of(rules->token));
-  }
-  if (rules->where != NULL) {
-    bytes_append_string(out, " --where");
-    shell_argument_append(out, slice_of(undo->options->where));
-  }
-  bytes_append_string(out, "\n");
-}
-
 static void append_json_name(const struct undo *undo, struct undo_name name, struct bytes *out) {
   if (undo->subject.collection.n == 0) field_string(out, "collection", name.collection);
   field_string(out, "id", name.id);
@@ -335,6 +311,7 @@ void undo_print_json(const struct undo *undo) {
   field_bool(&out, "splits_transactions", undo->plan.split_revision != 0);
   field_bool(&out, "in_parts", undo->in_parts_n > 0);
   field_bool(&out, "may_miss_writes", may_miss_writes(undo));
+  field_bool(&out, "replaces_timestamps", replaces_timestamps(undo));
   bytes_append_string(&out, "}");
 
   struct bytes shown = {0};

@@ -52,6 +52,14 @@ bool undo_is_unchanged(const struct undo_write *write) {
          slice_equal(write->wanted.body, now.body);
 }
 
+bool undo_adapt_write(const struct undo_write *write, struct store_record *stored,
+                      const struct undo_rules *rules, struct bytes *out) {
+  if (stored == NULL || write->wanted.body.at == NULL || undo_is_unchanged(write)) return false;
+  /* The `updated` of an existing document never goes back, so only a deleted one brings its own. */
+  const bool keeps_updated = rules->keep_timestamps && write->now == NULL;
+  return undo_tables_adapt(rules->tables, stored, write->wanted.body, keeps_updated, out);
+}
+
 enum undo_action undo_choose_action(const struct undo_write *write, const struct undo_rules *rules,
                                     uint64_t clock_ms) {
   const bool has_version = write->wanted.body.at != NULL && !undo_is_expired(write->wanted, clock_ms);
@@ -128,8 +136,17 @@ static void plan_versions(struct undo_plan *plan, struct store_record *then, str
   struct undo_tables *tables = then != now ? rules->tables : NULL; /* most documents were not written */
   struct store_record *wanted = undo_tables_complete(tables, then);
   struct store_record *current = undo_tables_complete(tables, now);
-  const struct undo_write write = {
-      .name = undo_name_of(first), .wanted = undo_version_of(wanted), .now = current};
+  struct undo_write write = {.name = undo_name_of(first), .wanted = undo_version_of(wanted), .now = current};
+
+  /* The written version may have to lose an outdated default, or to get its timestamp back. */
+  struct bytes adapted = {0};
+  if (undo_adapt_write(&write, then, rules, &adapted)) {
+    store_record_unref(wanted);
+    wanted = store_record_with_body(then, slice_of_bytes(&adapted));
+    write.wanted = undo_version_of(wanted);
+  }
+  bytes_close(&adapted);
+
   const enum undo_action action = undo_choose_action(&write, rules, clock_ms);
   undo_plan_add(plan, write, action);
   keep_version(plan, wanted, then, action);

@@ -16,7 +16,7 @@ struct transaction {
   bool is_split;  /* the user's choices leave one of its documents out */
 };
 
-/* A document that the mistake has written. All its versions are completed ones (tables.h). */
+/* A document that the mistake has written. Its versions are completed ones (tables.h), except `source`. */
 struct document {
   struct undo_name name;
   size_t transaction;           /* the position of a transaction of the mistake that has written it, or 0 */
@@ -24,6 +24,7 @@ struct document {
   struct store_record *base;    /* a reference to the version that holds `name`, and `wanted` unless merged */
   struct store_record *current; /* a reference, or NULL */
   struct undo_version wanted;
+  struct store_record *source;    /* a reference to the stored version for undo_adapt_write(), or NULL */
   struct undo_timeline *timeline; /* the writes that are yet to be merged, or NULL; owned */
   uint64_t revision;              /* of the last write */
   char *merged;                   /* the wanted body if no version has it; owned */
@@ -69,6 +70,7 @@ static uint64_t memory_of(const struct document *document) {
          (document->timeline != NULL ? sizeof *document->timeline + document->timeline->bytes : 0) +
          (document->base != document->current ? document->base->body_bytes : 0) +
          (document->is_current_copy ? document->current->body_bytes : 0) +
+         (document->source != NULL ? document->source->body_bytes : 0) +
          (document->merged != NULL ? document->wanted.body.n : 0) +
          (document->conflict != NULL ? strlen(document->conflict) : 0);
 }
@@ -104,6 +106,20 @@ static void want_step(struct document *document, const struct undo_step *step) {
   want(document, body.at != NULL ? step->record : NULL);
   if (body.at != NULL && !slice_equal(document->wanted.body, body)) want_text(document, body);
   document->wanted.expires_ms = step->version.expires_ms;
+}
+
+/* Notes the newest stored version that is no part of the mistake. To save memory, the document holds it only
+ * if the plan may need its timestamp, or must tell its own fields from outdated defaults. */
+static void set_source(const struct undo_rules *rules, struct document *document, struct store_record *stored,
+                       const struct store_record *completed) {
+  store_record_unref(document->source);
+  document->source = NULL;
+  if (completed == stored || !document->is_selected) return;
+  struct bytes adapted = {0};
+  if (rules->keep_timestamps ||
+      undo_tables_adapt(rules->tables, stored, store_record_body(completed), false, &adapted))
+    document->source = store_record_ref(stored);
+  bytes_close(&adapted);
 }
 
 /* ---- Later writes ---- */
@@ -294,6 +310,8 @@ static void follow_write(struct undo_range *range, struct document *document, st
     merge_step(range, document, undo_version_of(document->current),
                &(struct undo_step){record, author, undo_version_of(record)});
   set_current(document, record, stored);
+  if (stored != NULL && (author == BY_OTHER || author == BY_LOAD))
+    set_source(range->rules, document, stored, record);
   document->revision = revision;
   if (!document->is_selected) want(document, record);
   if (document->timeline != NULL && !may_be_undone(range, document->name, revision))
@@ -470,6 +488,7 @@ static struct document *add_document(struct undo_range *range, const struct past
   want(document, first);
   struct store_record *previous = undo_tables_complete(range->rules->tables, change->previous);
   want(document, previous);
+  set_source(range->rules, document, change->previous, previous);
   store_record_unref(previous);
   if (tsearch(document, &range->tree, compare_documents) == NULL) memory_exhausted();
   bytes_append(&range->documents, &document, sizeof(struct document *));
@@ -610,6 +629,18 @@ struct verdict {
   const char *conflict;    /* why a part of the mistake stays, or NULL */
 };
 
+/* Makes the wanted version the one to write: without outdated defaults, and perhaps with its old timestamp.
+ */
+static void adapt_wanted(const struct undo_range *range, struct document *document) {
+  const struct undo_write write = {.wanted = document->wanted, .now = document->current};
+  struct bytes adapted = {0};
+  if (undo_adapt_write(&write, document->source, range->rules, &adapted))
+    want_text(document, slice_of_bytes(&adapted));
+  bytes_close(&adapted);
+  store_record_unref(document->source);
+  document->source = NULL;
+}
+
 static struct verdict verdict_of(const struct undo_range *range, const struct document *document,
                                  uint64_t clock_ms) {
   const struct undo_write write = {
@@ -673,6 +704,7 @@ void undo_range_plan(struct undo_range *range, struct undo_plan *plan, uint64_t 
     struct document *document = document_at(range, i);
     follow_drops(range, document);
     merge_timeline(range, document);
+    adapt_wanted(range, document);
     struct transaction *root = find_root(range, document);
     if (root != NULL) add_to_group(root, document, verdict_of(range, document, clock_ms));
   }
@@ -688,6 +720,7 @@ static void free_document(void *argument) {
   struct document *document = argument;
   store_record_unref(document->base);
   store_record_unref(document->current);
+  store_record_unref(document->source);
   free(document->merged);
   free(document->conflict);
   close_timeline(document);

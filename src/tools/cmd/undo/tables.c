@@ -1,6 +1,7 @@
 #include "cmd/undo/tables.h"
 
 #include "base/array.h"
+#include "cmd/undo/fields.h"
 #include "schema/completion.h"
 
 #include <assert.h>
@@ -12,7 +13,7 @@ struct schema_version {
   struct bytes collection; /* owned */
   uint64_t revision;
   enum schema_kind kind;
-  struct schema *schema; /* a reference, which is compiled on first use; NULL for a plain schema */
+  struct schema *schema; /* a reference, which is compiled on first use; NULL for a removal */
   bool knows_updated;
   struct completed_document empty; /* the document {} after an undo, which shows the `updated` fields */
   struct slice updated[SCHEMA_TIMESTAMPS_MAX]; /* their quoted names; they point into `empty` */
@@ -36,6 +37,17 @@ static size_t position_after(const struct undo_tables *tables, struct slice coll
   return FIRST_WHERE(i, 0, tables->versions.n, is_after(&tables->versions.at[i], collection, revision));
 }
 
+/* Returns today's schema of the collection, which may be a removal, or NULL if it has had none. */
+static struct schema_version *newest_version(const struct undo_tables *tables, struct slice collection) {
+  const size_t end = position_after(tables, collection, UINT64_MAX);
+  return position_after(tables, collection, 0) < end ? &tables->versions.at[end - 1] : NULL;
+}
+
+enum schema_kind undo_tables_kind(const struct undo_tables *tables, struct slice collection) {
+  const struct schema_version *newest = newest_version(tables, collection);
+  return newest != NULL ? newest->kind : SCHEMA_PLAIN;
+}
+
 static void add_version(void *argument, struct slice collection, uint64_t revision, struct slice text) {
   struct undo_tables *tables = argument;
   const size_t at = position_after(tables, collection, revision);
@@ -46,10 +58,14 @@ static void add_version(void *argument, struct slice collection, uint64_t revisi
   struct schema_version version = {.revision = revision, .kind = SCHEMA_PLAIN};
   struct json_error error;
   bytes_append_slice(&version.collection, collection);
-  if (stored.kind != SCHEMA_PLAIN && json_check(stored.json, tables->seed, &error)) {
+  if (text.n > 0 && json_check(stored.json, tables->seed, &error)) {
     version.kind = stored.kind;
-    version.schema =
-        stored.kind == SCHEMA_TABLE ? schema_new_table(stored.json) : schema_new_strict(stored.json);
+    if (stored.kind == SCHEMA_TABLE)
+      version.schema = schema_new_table(stored.json);
+    else if (stored.kind == SCHEMA_STRICT)
+      version.schema = schema_new_strict(stored.json);
+    else
+      version.schema = schema_new(stored.json);
   }
   ARRAY_RESERVE(tables->versions, tables->versions.n + 1);
   struct schema_version *place = &tables->versions.at[at];
@@ -97,26 +113,39 @@ static bool complete(const struct undo_tables *tables, struct schema *schema, en
          schema_validator_take_completed(tables->validator, completed);
 }
 
-/* The `updated` fields are those that get the clock's time in an undo. */
+/* Finds the names of a table's `updated` fields, once. The schema does not list them, so this completes the
+ * document {} as the leader would for an undo, and takes the fields that get the clock's time. */
 static void find_updated_fields(const struct undo_tables *tables, struct schema_version *table) {
+  if (table->kind != SCHEMA_TABLE || table->knows_updated) return;
   table->knows_updated = true;
   if (!complete(tables, table->schema, TIMESTAMPS_SET_UPDATED, slice_of("{}"), &table->empty)) return;
   const struct slice text = slice_of_bytes(&table->empty.text);
   struct slice name, value;
-  for (struct json_cursor fields = json_open(text); json_next_member(&fields, &name, &value);)
+  for (struct json_cursor fields = json_open(text); json_next_member(&fields, &name, &value);) {
+    const char *behind_quote = value.at + 1;
     for (size_t i = 0; i < table->empty.clock_offsets_n; i++)
-      if (text.at + table->empty.clock_offsets[i] == value.at + 1) table->updated[table->updated_n++] = name;
+      if (text.at + table->empty.clock_offsets[i] == behind_quote) table->updated[table->updated_n++] = name;
+  }
   assert(table->updated_n == table->empty.clock_offsets_n);
 }
 
-/* Removes a field with one of its commas. All other bytes stay, so adding and removing it changes nothing. */
-static void remove_field(struct bytes *document, struct slice quoted) {
+bool undo_tables_has_updated(const struct undo_tables *tables, struct slice collection) {
+  struct schema_version *newest = newest_version(tables, collection);
+  if (newest == NULL) return false;
+  find_updated_fields(tables, newest);
+  return newest->updated_n > 0;
+}
+
+/* Removes the field with that quoted name from `object`, which is the document's text or a part of it. All
+ * other bytes stay, so adding and removing a field changes nothing. */
+static void remove_field(struct bytes *document, struct slice object, struct slice quoted) {
   const struct slice text = slice_of_bytes(document);
-  struct json_cursor fields = json_open(json_trim(text));
+  struct json_cursor fields = json_open(json_trim(object));
   struct slice name, value;
   for (bool is_first = true; json_next_member(&fields, &name, &value); is_first = false) {
     if (!json_strings_equal(name, quoted)) continue;
     size_t begin = (size_t)(name.at - text.at), end = (size_t)(value.at + value.n - text.at);
+    /* One comma goes too: the one before the field, or for the first field the one behind it, if any. */
     if (!is_first) {
       while (text.at[begin] != ',') begin--;
     } else if (json_next_member(&fields, &name, &value)) {
@@ -134,39 +163,147 @@ static bool is_json_object(const struct undo_tables *tables, struct slice text) 
   return json_check(text, tables->seed, &error) && json_type(json_trim(text)) == JSON_OBJECT;
 }
 
+/* Adds a table's defaults to the text, and converts its times. No timestamp is invented. */
+static void apply_schema(const struct undo_tables *tables, struct schema *schema, struct bytes *text) {
+  struct completed_document completed = {0};
+  if (!complete(tables, schema, TIMESTAMPS_KEEP, slice_of_bytes(text), &completed)) return;
+  bytes_close(text);
+  *text = completed.text;
+}
+
+/* Returns the record's body as the tables that were declared after it would have filled it. The caller closes
+ * the result. */
+static struct bytes apply_later_schemas(const struct undo_tables *tables, const struct store_record *record) {
+  const struct slice collection = store_record_collection(record);
+  const size_t end = position_after(tables, collection, UINT64_MAX);
+  struct bytes text = {0};
+  bytes_append_slice(&text, store_record_body(record));
+  for (size_t i = position_after(tables, collection, record->revision); i < end; i++) {
+    const struct schema_version *version = &tables->versions.at[i];
+    /* A strict schema fills nothing, but today's converts the times that an undo writes. */
+    if (version->kind == SCHEMA_TABLE || (version->kind == SCHEMA_STRICT && i == end - 1))
+      apply_schema(tables, version->schema, &text);
+  }
+  return text;
+}
+
+static void remove_updated_fields(const struct undo_tables *tables, struct schema_version *newest,
+                                  struct bytes *text) {
+  find_updated_fields(tables, newest);
+  for (size_t i = 0; i < newest->updated_n; i++) remove_field(text, slice_of_bytes(text), newest->updated[i]);
+}
+
 struct store_record *undo_tables_complete(struct undo_tables *tables, struct store_record *record) {
   if (record == NULL) return NULL;
   if (tables == NULL) return store_record_ref(record);
-  const struct slice collection = store_record_collection(record), body = store_record_body(record);
-  const size_t end = position_after(tables, collection, UINT64_MAX);
-  const bool has_schemas = position_after(tables, collection, 0) < end;
-  if (!has_schemas) return store_record_ref(record);
-  struct schema_version *newest = &tables->versions.at[end - 1];
-  const bool may_change = newest->kind == SCHEMA_TABLE || newest->revision > record->revision;
+  /* Only today's table, or a schema that is newer than the record, can change it. */
+  const struct slice body = store_record_body(record);
+  struct schema_version *newest = newest_version(tables, store_record_collection(record));
+  const bool may_change =
+      newest != NULL && (newest->kind == SCHEMA_TABLE || newest->revision > record->revision);
   if (!may_change || !is_json_object(tables, body)) return store_record_ref(record);
 
-  /* Apply the later tables. A strict schema fills nothing, but today's converts the times that an undo
-   * writes. */
-  struct bytes text = {0};
-  bytes_append_slice(&text, body);
-  for (size_t i = position_after(tables, collection, record->revision); i < end; i++) {
-    const struct schema_version *version = &tables->versions.at[i];
-    const bool applies =
-        version->kind == SCHEMA_TABLE || (version->kind == SCHEMA_STRICT && version == newest);
-    struct completed_document completed = {0};
-    if (!applies || !complete(tables, version->schema, TIMESTAMPS_KEEP, slice_of_bytes(&text), &completed))
-      continue;
-    bytes_close(&text);
-    text = completed.text;
-  }
-
-  /* Leave out the times that the leader will set. */
-  if (newest->kind == SCHEMA_TABLE && !newest->knows_updated) find_updated_fields(tables, newest);
-  for (size_t i = 0; i < newest->updated_n; i++) remove_field(&text, newest->updated[i]);
-
+  /* Fillings and timestamps are no user's changes, so two versions must not differ in them. */
+  struct bytes text = apply_later_schemas(tables, record);
+  remove_updated_fields(tables, newest, &text);
   struct store_record *result = slice_equal(slice_of_bytes(&text), body)
                                     ? store_record_ref(record)
                                     : store_record_with_body(record, slice_of_bytes(&text));
   bytes_close(&text);
   return result;
+}
+
+/* ---- Adapting a version for writing ---- */
+
+/* Moves *value to the element or field that a step of a JSON pointer names. Returns false if there is none.
+ * For a field, *quoted gets its name as the text spells it. */
+static bool enter_step(struct slice *value, struct slice step, struct slice *quoted) {
+  size_t index;
+  if (json_type(*value) == JSON_ARRAY && pointer_token_index(step, &index)) {
+    for (struct json_cursor elements = json_open(*value); json_next_element(&elements, value); index--)
+      if (index == 0) return true;
+    return false;
+  }
+  if (json_type(*value) != JSON_OBJECT) return false;
+  struct bytes name = {0};
+  bool is_found = false;
+  for (struct json_cursor fields = json_open(*value);
+       !is_found && json_next_member(&fields, quoted, value);) {
+    name.n = 0;
+    json_decode(*quoted, &name);
+    is_found = slice_equal(slice_of_bytes(&name), step);
+  }
+  bytes_close(&name);
+  return is_found;
+}
+
+/* `text` is `stored` with added defaults. Removes the added field into which the JSON pointer leads. Returns
+ * false if the pointer leads to a stored value, or to nothing. */
+static bool remove_added_field(struct bytes *text, struct slice stored, struct slice pointer) {
+  struct slice in_text = json_trim(slice_of_bytes(text)), in_stored = json_trim(stored);
+  struct bytes step = {0};
+  bool is_added = false;
+  /* Follow the pointer in both documents, up to the first field that only the text has. */
+  while (pointer.n > 0 && !is_added) {
+    const struct slice parent = in_text;
+    struct slice quoted = {0}, stored_name;
+    pointer_next_token(&pointer, &step);
+    if (!enter_step(&in_text, slice_of_bytes(&step), &quoted)) break;
+    is_added = !enter_step(&in_stored, slice_of_bytes(&step), &stored_name);
+    if (is_added) remove_field(text, parent, quoted);
+  }
+  bytes_close(&step);
+  return is_added;
+}
+
+/* Returns true if the leader would reject the text in an undo. The validator then has the violation. */
+static bool violates(const struct undo_tables *tables, struct schema *schema, struct slice text) {
+  const struct completion completion = {
+      .timestamps = TIMESTAMPS_SET_UPDATED, .bytes_max = COMPLETED_BYTES_MAX, .check = CHECK_ALL_RULES};
+  if (schema_compile(schema, &(size_t){SIZE_MAX}) != SCHEMA_VALID) return false;
+  schema_validator_begin_completing(tables->validator, schema, json_trim(text), &completion);
+  return schema_validator_step(tables->validator, &(size_t){SIZE_MAX}) == SCHEMA_INVALID;
+}
+
+/* `text` is the stored version with the defaults of later tables. Since then, such a field may have been
+ * removed, or have got another type. The document never had that value, so it need not fail for it. */
+static void drop_rejected_defaults(const struct undo_tables *tables, const struct store_record *stored,
+                                   struct bytes *text) {
+  const struct slice body = store_record_body(stored);
+  if (slice_equal(slice_of_bytes(text), body)) return;
+  /* A user may have removed the schema just for this undo, so the last declared one counts. One exists, since
+   * it has changed the text. */
+  const struct schema_version *last = newest_version(tables, store_record_collection(stored));
+  while (last->schema == NULL) last--;
+
+  bool has_dropped = false;
+  while (violates(tables, last->schema, slice_of_bytes(text)) &&
+         remove_added_field(text, body, schema_violation(tables->validator).path))
+    has_dropped = true;
+  /* A field that still exists gets its new default. */
+  if (has_dropped) apply_schema(tables, last->schema, text);
+}
+
+bool undo_tables_adapt(struct undo_tables *tables, struct store_record *stored, struct slice wanted,
+                       bool keeps_updated, struct bytes *out) {
+  /* Only a schema that is newer than the stored version can have added or ruled out a default. */
+  struct schema_version *newest =
+      tables != NULL ? newest_version(tables, store_record_collection(stored)) : NULL;
+  if (newest == NULL || (!keeps_updated && newest->revision < stored->revision)) return false;
+  if (!is_json_object(tables, store_record_body(stored)) || !is_json_object(tables, wanted)) return false;
+
+  /* Make the stored version as the undo would write it. */
+  struct bytes adapted = apply_later_schemas(tables, stored);
+  drop_rejected_defaults(tables, stored, &adapted);
+  if (!keeps_updated) remove_updated_fields(tables, newest, &adapted);
+
+  /* The wanted version is mostly the completed one. Otherwise it keeps the fields in which it differs. */
+  struct store_record *completed = undo_tables_complete(tables, stored);
+  if (slice_equal(wanted, store_record_body(completed)))
+    bytes_append_slice(out, slice_of_bytes(&adapted));
+  else
+    fields_merge(slice_of_bytes(&adapted), store_record_body(completed), wanted, out, NULL);
+  store_record_unref(completed);
+  bytes_close(&adapted);
+  return !slice_equal(slice_of_bytes(out), wanted);
 }

@@ -5,11 +5,13 @@
  * was declared after a version completes it, in order, as the fillings have done or would have done. Today's
  * table alone would not do, since a default may have changed after its filling.
  *
- * A completed version lacks the `updated` of today's table. The leader sets that when the undo writes. */
+ * A completed version lacks the `updated` of today's table. It may also have a default that a later schema
+ * has ruled out. undo_tables_adapt() corrects both for the version that the undo writes. */
 #ifndef CORACLE_CMD_UNDO_TABLES_H
 #define CORACLE_CMD_UNDO_TABLES_H
 
 #include "offline/past.h"
+#include "store/stored_schema.h"
 
 struct undo_tables;
 
@@ -24,5 +26,17 @@ void undo_tables_add_schema(struct undo_tables *, const struct store_record *sch
 /* Returns a reference to the completed version, which has the record's revision and deadline. That is the
  * record itself if nothing changes. Either argument may be NULL. */
 struct store_record *undo_tables_complete(struct undo_tables *, struct store_record *);
+
+/* Adapts `wanted`, which comes from the completed version of `stored`, for writing. It loses the defaults
+ * that the last schema rejects, but never a value that `stored` has. With `keeps_updated`, it gets the
+ * `updated` of `stored` back. Returns false if nothing changes; otherwise `out` has the result. The tables
+ * may be NULL. */
+bool undo_tables_adapt(struct undo_tables *, struct store_record *stored, struct slice wanted,
+                       bool keeps_updated, struct bytes *out);
+
+/* Returns the kind of the collection's schema today. */
+enum schema_kind undo_tables_kind(const struct undo_tables *, struct slice collection);
+/* Returns true if the collection is a table with an `updated` timestamp today. */
+bool undo_tables_has_updated(const struct undo_tables *, struct slice collection);
 
 #endif

@@ -53,10 +53,6 @@ bool undo_is_same_version(const struct undo_rules *rules, struct undo_version ol
   return has_fields(rules, older) && has_fields(rules, newer) && fields_are_equal(older.body, newer.body);
 }
 
-static void ignore_field(void *argument, struct slice path, struct slice from, struct slice to) {
-  (void)argument, (void)path, (void)from, (void)to;
-}
-
 /* A write has led from `before` to `after`, and `rewritten` replaces `after`. Returns what replaces `before`.
  * The write is cancelled in the fields that differ between `after` and `rewritten`, and stays in the others.
  */
@@ -67,8 +63,7 @@ static struct undo_version rewrite_before(struct undo_timeline *timeline, const 
     return rewritten;
   struct bytes merged = {0};
   if (undo_has_deadline(after.expires_ms, rewritten.expires_ms)) rewritten.expires_ms = before.expires_ms;
-  if (fields_merge(before.body, after.body, rewritten.body, &merged,
-                   &(struct field_visitor){ignore_field, NULL})) {
+  if (fields_merge(before.body, after.body, rewritten.body, &merged, NULL)) {
     char *text = memory_strndup(bytes_text(&merged), merged.n);
     *ARRAY_PUSH(timeline->texts) = text;
     rewritten.body = (struct slice){text, merged.n};

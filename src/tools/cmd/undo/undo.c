@@ -81,6 +81,11 @@ static const struct option OPTIONS[] = {
         .help = "Also change or delete documents that exist and expire. Do not use this on locks: a lock "
                 "could get two holders.",
     },
+    {
+        UNDO_FLAG("keep-timestamps", rules.keep_timestamps),
+        .help = "Do not set a table's 'updated' timestamps: a deleted document comes back with its old time, "
+                "and a changed one keeps the time that it has now.",
+    },
     {UNDO_FLAG("diff", diff), .help = "First show each change, and name each document that is left."},
     {UNDO_FLAG("dry-run", dry_run), .help = "Only count the documents, and write nothing."},
     {
@@ -342,6 +347,16 @@ static enum outcome fail_for_ambiguity(struct undo *undo) {
   return OUTCOME_INVALID;
 }
 
+static bool plan_touches_timestamps(const struct undo *undo) {
+  for (size_t i = 0; i < undo->plan.writes_n; i++) {
+    const struct undo_write *write = &undo->plan.writes[i];
+    if (undo_write_action(write) != UNDO_DELETE &&
+        undo_tables_has_updated(undo->rules.tables, write->name.collection))
+      return true;
+  }
+  return false;
+}
+
 static enum outcome make_plan(struct undo *undo) {
   const char *to = undo->options->to, *until = undo->options->until;
   const uint64_t now_ms = clock_wall_ms();
@@ -362,6 +377,9 @@ static enum outcome make_plan(struct undo *undo) {
     outcome = count_documents(undo, UINT64_MAX);
   }
   if (outcome == OUTCOME_DONE && undo->ambiguity.n > 0) return fail_for_ambiguity(undo);
+  /* Older nodes refuse timestamps=keep, so it is sent only where it matters. */
+  undo->touches_timestamps = plan_touches_timestamps(undo);
+  undo->target.keeps_timestamps = undo->touches_timestamps && undo->rules.keep_timestamps;
   for (size_t i = 0; i < undo->plan.writes_n && undo->target.clock_ms == 0; i++)
     if (undo->plan.writes[i].wanted.expires_ms != 0) {
       client_fail_node_too_old(&undo->client,

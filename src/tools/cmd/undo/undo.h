@@ -31,6 +31,7 @@ struct undo {
   struct undo_range range;         /* otherwise */
   struct past_request request;     /* with --change */
   size_t in_parts_n;               /* writes of transactions that are too large for one request */
+  bool touches_timestamps;         /* the plan puts documents into a table that has an `updated` field */
   struct undo_plan plan;
   struct undo_report report;
 };
@@ -49,6 +50,10 @@ static inline bool may_miss_writes(const struct undo *undo) {
   return undo->request.may_have_more || (undo->rules.token != NULL && undo->range.unnamed_n > 0);
 }
 
+static inline bool replaces_timestamps(const struct undo *undo) {
+  return undo->touches_timestamps && !undo->rules.keep_timestamps;
+}
+
 static inline uint64_t count_failures(const struct undo_report *report) {
   return report->counts[UNDO_CHANGED] + report->counts[UNDO_NOT_UNIQUE] + report->counts[UNDO_REJECTED];
 }
@@ -58,10 +63,14 @@ static inline uint64_t count_failures(const struct undo_report *report) {
 /* These two describe the plan, before the user confirms it. */
 void undo_print_differences(const struct undo *);
 void undo_append_plan(const struct undo *, struct bytes *out);
-/* These two tell what was written, and how to continue. */
+/* Tells what was written. */
 void undo_append_report(const struct undo *, struct bytes *out);
-void undo_append_advice(const struct undo *, struct bytes *out);
 /* Prints the plan and the result. */
 void undo_print_json(const struct undo *);
+
+/* ---- advice.c ---- */
+
+/* Tells how to continue an incomplete undo. */
+void undo_append_advice(const struct undo *, struct bytes *out);
 
 #endif

@@ -24,6 +24,7 @@ enum {
   BATCH_WRITES = COMMAND_SMALL_TRANSACTION_MAX,
   TRANSACTION_BYTES = 256 * 1024, /* larger transactions would delay other clients */
   OPERATION_BYTES = 160,          /* of an operation and its transaction, without names and document */
+  SPACE_PAUSE_MS = 200,           /* before a request that got 507 is repeated */
 };
 
 static const char CHANGED_REASON[] = "it was written or deleted after the count";
@@ -38,6 +39,7 @@ struct writer {
   atomic_size_t next;     /* the first write of plan->order that no thread has taken */
   atomic_size_t finished; /* number of writes that have their result */
   atomic_bool is_stopped; /* an error has occurred, or the threads must end because the order matters */
+  atomic_bool has_waited; /* the user was told that the undo waits for space */
   struct progress progress;
 
   pthread_mutex_t mutex; /* guards the rest, and client->error */
@@ -82,6 +84,7 @@ uint64_t undo_target_clock_ms(const struct undo_target *target) {
 void undo_report_close(struct undo_report *report) {
   for (size_t i = 0; i < report->failures_n; i++) free(report->failures[i].reason);
   free(report->failures);
+  ARRAY_CLOSE(report->rejecting_schemas);
 }
 
 static bool must_stop(const struct writer *writer) {
@@ -111,6 +114,16 @@ static void give_up(struct writer *writer, struct undo_write *write, enum undo_r
     if (group->writes[i]->state != UNDO_FINISHED)
       finish(writer, group->writes[i], result,
              "another document of its transaction was left; see --split-transactions");
+}
+
+static void note_rejecting_schema(struct writer *writer, struct slice collection) {
+  struct undo_report *report = writer->report;
+  bool is_known = false;
+  pthread_mutex_lock(&writer->mutex);
+  for (size_t i = 0; i < report->rejecting_schemas.n; i++)
+    is_known = is_known || slice_equal(report->rejecting_schemas.at[i], collection);
+  if (!is_known) *ARRAY_PUSH(report->rejecting_schemas) = collection;
+  pthread_mutex_unlock(&writer->mutex);
 }
 
 static void stop_with_error(struct worker *worker, enum outcome outcome) {
@@ -208,47 +221,87 @@ static void append_operation(struct bytes *out, const struct undo_write *write, 
   bytes_append_string(out, "}");
 }
 
-/* A single write is a plain request. So a document may be as large and as deeply nested as any, which leaves
- * no space for a transaction around it. */
+struct request {
+  const char *method;
+  struct bytes path, headers; /* owned */
+  struct bytes *body;         /* the worker's buffer */
+};
+
+static void build_transaction(struct request *request, const struct batch *batch, uint64_t clock_ms) {
+  request->method = "POST";
+  bytes_append_string(&request->path, "/v1/transactions");
+  for (size_t i = 0; i < batch->n; i++) {
+    bytes_append_string(request->body, i == 0 ? "{\"operations\":[" : ",");
+    append_operation(request->body, batch->writes[i], clock_ms);
+  }
+  bytes_append_string(request->body, "]}");
+}
+
+/* Builds the PUT or DELETE of one document. */
+static void build_single_write(struct request *request, const struct undo_write *write, uint64_t clock_ms) {
+  const bool is_put = undo_write_action(write) != UNDO_DELETE;
+  request->method = is_put ? "PUT" : "DELETE";
+  bytes_append_string(&request->path, "/v1/collections/");
+  append_path(&request->path, write);
+  if (write->wanted.expires_ms != 0)
+    bytes_printf(&request->path, "?expires_in=%" PRIu64,
+                 seconds_until_deadline(write->wanted.expires_ms, clock_ms));
+  if (is_put) bytes_append_slice(request->body, write->wanted.body);
+  /* The document must still be as the plan has seen it, so that no newer write is lost. */
+  if (write->now != NULL)
+    bytes_printf(&request->headers, "If-Match: \"%" PRIu64 "\"\r\n", write->now->revision);
+  else
+    bytes_append_string(&request->headers, "If-None-Match: *\r\n");
+}
+
+/* Sends a batch as one request, and retries while the cluster is unavailable. The response is in
+ * worker->client.reply. */
 static enum outcome request_batch(struct worker *worker, const struct batch *batch) {
   const struct undo_target *target = worker->writer->target;
   const struct undo_write *first = batch->writes[0];
-  const uint64_t clock_ms = undo_target_clock_ms(target);
-  struct http_client_call call = {.timeout_ms = RETRY_ATTEMPT_MS};
-  struct bytes path = {0}, headers = {0}, *body = &worker->body;
+  struct request request = {.body = &worker->body};
+  request.body->n = 0;
+
+  /* The key makes retries safe. The change id and the kind let the history show all requests as one undo. */
   char key[RETRY_KEY_BYTES];
   retry_make_key(key);
-  bytes_printf(&headers, "Idempotency-Key: %s\r\nPrefer: return=minimal, change=%s, change-kind=%s\r\n", key,
-               target->change_id,
-               origin_kind_name(first->group != NULL ? ORIGIN_UNDO_TRANSACTION : ORIGIN_UNDO));
-  body->n = 0;
-  if (batch->n > 1) {
-    call.method = "POST";
-    bytes_append_string(&path, "/v1/transactions");
-    for (size_t i = 0; i < batch->n; i++) {
-      bytes_append_string(body, i == 0 ? "{\"operations\":[" : ",");
-      append_operation(body, batch->writes[i], clock_ms);
-    }
-    bytes_append_string(body, "]}");
-  } else {
-    call.method = first->wanted.body.at != NULL ? "PUT" : "DELETE";
-    bytes_append_string(&path, "/v1/collections/");
-    append_path(&path, first);
-    if (first->wanted.expires_ms != 0)
-      bytes_printf(&path, "?expires_in=%" PRIu64, seconds_until_deadline(first->wanted.expires_ms, clock_ms));
-    if (first->wanted.body.at != NULL) bytes_append_slice(body, first->wanted.body);
-    if (first->now != NULL)
-      bytes_printf(&headers, "If-Match: \"%" PRIu64 "\"\r\n", first->now->revision);
-    else
-      bytes_append_string(&headers, "If-None-Match: *\r\n");
-  }
-  call.url = bytes_text(&path);
-  call.headers = bytes_text(&headers);
-  call.json = body->n > 0 ? bytes_text(body) : NULL;
+  bytes_printf(
+      &request.headers, "Idempotency-Key: %s\r\nPrefer: return=minimal, change=%s, change-kind=%s\r\n", key,
+      target->change_id, origin_kind_name(first->group != NULL ? ORIGIN_UNDO_TRANSACTION : ORIGIN_UNDO));
+
+  /* A single write is a plain request, since its document may be too large or too deep for a transaction. But
+   * a DELETE takes no timestamps=keep, with which an older node must refuse the very first request. */
+  if (batch->n > 1 || (target->keeps_timestamps && undo_write_action(first) == UNDO_DELETE))
+    build_transaction(&request, batch, undo_target_clock_ms(target));
+  else
+    build_single_write(&request, first, undo_target_clock_ms(target));
+  const bool has_query = strchr(bytes_text(&request.path), '?') != NULL;
+  if (target->keeps_timestamps) bytes_printf(&request.path, "%ctimestamps=keep", has_query ? '&' : '?');
+
+  const struct http_client_call call = {.method = request.method,
+                                        .url = bytes_text(&request.path),
+                                        .headers = bytes_text(&request.headers),
+                                        .json = request.body->n > 0 ? bytes_text(request.body) : NULL,
+                                        .timeout_ms = RETRY_ATTEMPT_MS};
   const enum outcome outcome = retry_request(&worker->client, call, target->timeout_ms);
-  bytes_close(&path);
-  bytes_close(&headers);
+  bytes_close(&request.path);
+  bytes_close(&request.headers);
   return outcome;
+}
+
+/* Like request_batch(), but also repeats the request while the cluster is out of space (507), for up to
+ * --timeout. The undo's own log entries can fill the memory or the disk until the next snapshot. */
+static enum outcome request_batch_waiting_for_space(struct worker *worker, const struct batch *batch) {
+  struct writer *writer = worker->writer;
+  const uint64_t until_ms = clock_now_ms() + writer->target->timeout_ms;
+  for (;;) {
+    const enum outcome outcome = request_batch(worker, batch);
+    if (worker->client.reply.status != 507 || clock_now_ms() >= until_ms || must_stop(writer)) return outcome;
+    /* Only the first thread that waits tells the user. */
+    if (!atomic_exchange(&writer->has_waited, true))
+      fprintf(stderr, "coracle undo: waiting for space (see --timeout): %s\n", worker->client.error);
+    clock_pause_ms(SPACE_PAUSE_MS);
+  }
 }
 
 /* ---- Responses ---- */
@@ -297,6 +350,8 @@ static enum batch_outcome read_rejection(struct worker *worker, const struct bat
     if (other_id[0] == '\0') outcome = BATCH_REPEAT; /* the response to a retry lacks the names */
   } else if (status == 400 || status == 413 || strcmp(code, "too_many_values") == 0 ||
              strcmp(code, "schema_violated") == 0) {
+    if (strcmp(code, "schema_violated") == 0 && !rejection->is_of_batch)
+      note_rejecting_schema(worker->writer, rejection->write->name.collection);
     const char *detail = string_field(problem, "detail");
     snprintf(rejection->reason, sizeof rejection->reason, "%s",
              detail[0] != '\0' ? detail : worker->client.error);
@@ -307,6 +362,18 @@ static enum batch_outcome read_rejection(struct worker *worker, const struct bat
   return outcome;
 }
 
+/* Stops the undo, and returns true, if the last response refuses timestamps=keep. */
+static bool stop_if_node_is_too_old(struct worker *worker) {
+  const struct http_client_reply *reply = &worker->client.reply;
+  if (!worker->writer->target->keeps_timestamps) return false;
+  if (!reply_has_error_code(reply, "invalid_parameter") && !reply_has_error_code(reply, "cluster_too_old"))
+    return false;
+  client_fail(&worker->client, "--keep-timestamps needs nodes of 0.8.0. Upgrade them, or leave the option "
+                               "out; the undo then replaces the \"updated\" timestamps");
+  stop_with_error(worker, OUTCOME_FAILED);
+  return true;
+}
+
 /* Sends a batch. Returns false if the cluster has rejected it; an error stops the writer instead. */
 static bool send_batch(struct worker *worker, const struct batch *batch, struct rejection *rejection) {
   struct writer *writer = worker->writer;
@@ -314,7 +381,8 @@ static bool send_batch(struct worker *worker, const struct batch *batch, struct 
   enum outcome outcome = OUTCOME_DONE;
   if (batch->n == 0) return true;
   while (result == BATCH_REPEAT && !must_stop(writer)) {
-    outcome = request_batch(worker, batch);
+    outcome = request_batch_waiting_for_space(worker, batch);
+    if (stop_if_node_is_too_old(worker)) return true;
     result = outcome == OUTCOME_DONE ? BATCH_WRITTEN : read_rejection(worker, batch, rejection);
   }
   for (size_t i = 0; result == BATCH_WRITTEN && i < batch->n; i++)

@@ -2,7 +2,7 @@
  *
  * The writes travel in transactions, which keep a document's bytes and which every released leader knows. A
  * document that the cluster rejects is left as it is, with the rest of its group, and the others continue. An
- * error that concerns all documents, such as a full disk, ends the undo. */
+ * error that concerns all documents, such as a disk that stays full, ends the undo. */
 #ifndef CORACLE_CMD_UNDO_WRITER_H
 #define CORACLE_CMD_UNDO_WRITER_H
 
@@ -16,6 +16,7 @@ struct undo_target {
   uint64_t clock_ms;          /* the cluster clock at `clock_read_ms`; 0 if the node is too old to tell it */
   uint64_t clock_read_ms;     /* by clock_now_ms() */
   char change_id[RETRY_KEY_BYTES]; /* of all requests */
+  bool keeps_timestamps;           /* all requests have timestamps=keep */
 };
 
 /* Returns the cluster clock. It may be behind, but never ahead, so no document expires early. */
@@ -41,6 +42,7 @@ struct undo_report {
     char *reason; /* owned; it may contain a user's text */
   } * failures;   /* the first documents that were left; owned */
   size_t failures_n, failures_capacity;
+  ARRAY_OF(struct slice) rejecting_schemas; /* the collections whose schemas have rejected a document */
 };
 void undo_report_close(struct undo_report *);
 

@@ -1,0 +1,124 @@
+/* Tells how to continue an incomplete undo, with options and commands that the user can paste. */
+#include "cmd/undo/undo.h"
+
+#include "base/shell_word.h"
+
+#include <inttypes.h>
+
+/* Appends nothing if the value is NULL. */
+static void append_option(const char *name, const char *value, struct bytes *out) {
+  if (value == NULL) return;
+  bytes_printf(out, " --%s", name);
+  shell_argument_append(out, slice_of(value));
+}
+
+/* Appends the options with which a second run continues this undo. */
+static void append_options_to_continue(const struct undo *undo, struct bytes *out) {
+  const struct undo_rules *rules = &undo->rules;
+  /* --until is always named, so the second run takes back no write that has come since the first. */
+  if (undo->options->change != 0)
+    bytes_printf(out, " --change %" PRIu64, undo->options->change);
+  else
+    bytes_printf(out, " --to %" PRIu64 " --until %" PRIu64, undo->to, undo->until);
+
+  /* The rules stay the same. Unlike --to alone, --until deletes new documents and keeps transactions whole by
+   * default. So --keep-new and --split-transactions may be needed although the user has not given them. */
+  if (rules->only_bulk) bytes_append_string(out, " --only-bulk");
+  if (rules->keep_changed) bytes_append_string(out, " --keep-changed");
+  if (!rules->delete_new) bytes_append_string(out, " --keep-new");
+  if (rules->include_expiring) bytes_append_string(out, " --include-expiring");
+  if (rules->split_transactions || !keeps_other_writes(undo->options))
+    bytes_append_string(out, " --split-transactions");
+  if (rules->keep_timestamps) bytes_append_string(out, " --keep-timestamps");
+  append_option("token", rules->token, out);
+  append_option("where", undo->options->where, out);
+}
+
+/* Begins a command that reaches the cluster in the same way as this undo. */
+static void begin_command(const struct undo *undo, const char *name, struct bytes *out) {
+  const struct client_options *client = &undo->options->client;
+  bytes_printf(out, "coracle %s", name);
+  append_option("node", client->node, out);
+  append_option("ca", client->ca, out);
+  append_option("secret-file", client->secret_file, out);
+}
+
+/* Appends the arguments [COLLECTION [ID]]. After "--", a name that begins with a hyphen is no option. */
+static void append_subject(struct past_subject subject, struct bytes *out) {
+  if (subject.collection.n == 0) return;
+  if (subject.collection.at[0] == '-' || (subject.id.n > 0 && subject.id.at[0] == '-'))
+    bytes_append_string(out, " --");
+  shell_argument_append(out, subject.collection);
+  if (subject.id.n > 0) shell_argument_append(out, subject.id);
+}
+
+/* The revision in the name keeps the file from overwriting one of the user's. */
+static void append_schema_file(const struct undo *undo, struct slice collection, struct bytes *out) {
+  bytes_printf(out, "schema-%.*s-%" PRIu64 ".json", (int)collection.n, collection.at, undo->cluster_revision);
+}
+
+static void append_schema_removal(const struct undo *undo, struct slice collection, struct bytes *out) {
+  bytes_append_string(out, "  ");
+  begin_command(undo, "schema", out);
+  append_subject((struct past_subject){.collection = collection}, out);
+  bytes_append_string(out, " >");
+  append_schema_file(undo, collection, out);
+  bytes_append_string(out, " && ");
+  begin_command(undo, "schema", out);
+  bytes_append_string(out, " --remove");
+  append_subject((struct past_subject){.collection = collection}, out);
+  bytes_append_string(out, "\n");
+}
+
+static void append_second_undo(const struct undo *undo, struct bytes *out) {
+  const struct local_node_options *local = &undo->options->local;
+  bytes_append_string(out, "  ");
+  begin_command(undo, "undo", out);
+  append_option("data-dir", local->data_dir, out);
+  if (local->memory_mib != 0) bytes_printf(out, " --replay-mib %" PRIu64, local->memory_mib);
+  append_options_to_continue(undo, out);
+  if (undo->options->yes) bytes_append_string(out, " --yes");
+  append_subject(undo->subject, out);
+  bytes_append_string(out, "\n");
+}
+
+static void append_schema_declaration(const struct undo *undo, struct slice collection, struct bytes *out) {
+  static const char *const kinds[] = {
+      [SCHEMA_PLAIN] = "", [SCHEMA_STRICT] = " --strict", [SCHEMA_TABLE] = " --table"};
+  bytes_append_string(out, "  ");
+  begin_command(undo, "schema", out);
+  bytes_append_string(out, " --set ");
+  append_schema_file(undo, collection, out);
+  bytes_printf(out, "%s --keep-existing", kinds[undo_tables_kind(undo->rules.tables, collection)]);
+  append_subject((struct past_subject){.collection = collection}, out);
+  bytes_append_string(out, "\n");
+}
+
+/* Appends the commands that bring back documents which today's schemas reject. No write may skip a schema,
+ * and removing one affects all clients, so the undo leaves that step to the user. */
+static void append_way_past_schemas(const struct undo *undo, struct bytes *out) {
+  const struct slice *collections = undo->report.rejecting_schemas.at;
+  const size_t n = undo->report.rejecting_schemas.n;
+  bytes_append_string(out, "A schema rejects old documents. To bring them back, pause other writers, and "
+                           "take the schema off for the undo. Run these commands one at a time:\n");
+  for (size_t i = 0; i < n; i++) append_schema_removal(undo, collections[i], out);
+  if (is_from_copy(undo)) bytes_append_string(out, "Take a new copy of the data directory, and continue:\n");
+  append_second_undo(undo, out);
+  bool has_strict = false;
+  for (size_t i = 0; i < n; i++) {
+    append_schema_declaration(undo, collections[i], out);
+    has_strict = has_strict || undo_tables_kind(undo->rules.tables, collections[i]) != SCHEMA_PLAIN;
+  }
+  /* Even with --keep-existing, a strict schema checks names and types. */
+  if (has_strict)
+    bytes_append_string(out, "If --set names documents with an old field or type, correct them with 'coracle "
+                             "patch', and repeat only that command.\n");
+}
+
+void undo_append_advice(const struct undo *undo, struct bytes *out) {
+  bytes_printf(out, "The undo is incomplete. To count again and continue, %srepeat it with",
+               is_from_copy(undo) ? "take a new copy and " : "");
+  append_options_to_continue(undo, out);
+  bytes_append_string(out, "\n");
+  if (undo->report.rejecting_schemas.n > 0) append_way_past_schemas(undo, out);
+}
