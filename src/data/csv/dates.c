@@ -117,24 +117,16 @@ static void resolve_date(const struct csv *csv, struct csv_date *date) {
   }
 }
 
-/* Returns false if the calendar has no such day. */
-static bool find_midnight(const struct csv_date *date, int64_t *midnight_s) {
-  if (date->month < 1 || date->month > 12 || date->day < 1) return false;
-  const int64_t days = csv_days_since_1970(date->year, date->month, date->day);
-  *midnight_s = days * DAY_S;
-  return days < csv_days_since_1970(date->year, date->month + 1, 1);
-}
-
 bool csv_date_append(const struct csv *csv, enum csv_kind kind, struct slice text, struct bytes *out) {
   struct csv_date date;
-  int64_t midnight_s;
   if (!csv_date_parse(text, &date)) return false;
   resolve_date(csv, &date);
-  if (!find_midnight(&date, &midnight_s)) {
+  if (!calendar_has_day(date.year, date.month, date.day)) {
     /* In this spelling, the schema's refusal can say what is wrong with the date. */
     bytes_printf(out, "\"%04d-%02d-%02d\"", date.year, date.month, date.day);
     return true;
   }
+  const int64_t midnight_s = calendar_days(date.year, date.month, date.day) * DAY_S;
   if (kind == CSV_DATES) {
     /* Programs without a type for dates write midnight. Any other time would be lost. */
     if (date.time_ms != 0 || date.is_cut) return false;
@@ -144,8 +136,7 @@ bool csv_date_append(const struct csv *csv, enum csv_kind kind, struct slice tex
   const int64_t local_s = midnight_s + date.time_ms / 1000;
   if (!date.has_offset && !csv_timezone_find_offset(&csv->timezone, local_s, &date.offset_s)) return false;
   const int64_t utc_s = local_s - date.offset_s;
-  if (utc_s < csv_days_since_1970(0, 1, 1) * DAY_S || utc_s >= csv_days_since_1970(10000, 1, 1) * DAY_S)
-    return false;
+  if (utc_s < calendar_days(0, 1, 1) * DAY_S || utc_s >= calendar_days(10000, 1, 1) * DAY_S) return false;
   name_quote(slice_of(ISO_TEXT(utc_s * 1000 + date.time_ms % 1000)), out);
   return true;
 }

@@ -1,18 +1,8 @@
 #include "csv/timezone.h"
 
-#include <assert.h>
-#include <ctype.h>
+#include "base/calendar.h"
 
-int64_t csv_days_since_1970(int year, int month, int day) {
-  enum { DAYS_BEFORE_1970 = 719528 };
-  static const int days_before_month[] = {0, 31, 59, 90, 120, 151, 181, 212, 243, 273, 304, 334, 365};
-  assert(year >= 0 && month >= 1 && month <= 13);
-  /* Of the Februaries that have passed since the year 0, the first and every fourth had a leap day, except
-   * in three of four centuries. */
-  const int februaries = month > 2 ? year + 1 : year;
-  const int leap_days = (februaries + 3) / 4 - (februaries + 99) / 100 + (februaries + 399) / 400;
-  return (int64_t)365 * year + leap_days + days_before_month[month - 1] + day - 1 - DAYS_BEFORE_1970;
-}
+#include <ctype.h>
 
 /* ---- Offsets and rules as text ---- */
 
@@ -124,19 +114,17 @@ bool csv_timezone_read(struct csv_timezone *zone, struct slice file) {
 
 /* Returns the local time of that year's change. */
 static int64_t time_of_change(const struct clock_change *change, int year) {
-  enum { WEEKDAY_OF_1970 = 4 };
-  const int64_t first = csv_days_since_1970(year, change->month, 1);
-  const int64_t first_weekday = (first + WEEKDAY_OF_1970) % 7;
+  const int64_t first = calendar_days(year, change->month, 1);
+  const int64_t first_weekday = calendar_weekday(first);
   int64_t day = first + (change->weekday - first_weekday + 7) % 7 + (int64_t)7 * (change->week - 1);
-  if (day >= csv_days_since_1970(year, change->month + 1, 1)) day -= 7;
+  if (day >= calendar_days(year, change->month + 1, 1)) day -= 7;
   return day * DAY_S + change->time_s;
 }
 
 static int offset_by_rule(const struct csv_timezone *zone, int64_t instant_s) {
-  enum { MEAN_YEAR_S = 31556952 };
   if (zone->summer_s == zone->standard_s || instant_s < 0) return zone->standard_s;
-  /* The year can be wrong within two days of New Year, when no rule changes the clocks. */
-  const int year = 1970 + (int)(instant_s / MEAN_YEAR_S);
+  /* The local year can differ from that in UTC only at New Year, when no rule changes the clocks. */
+  const int year = calendar_fields(instant_s).tm_year + 1900;
   const int64_t begin_s = time_of_change(&zone->summer_begin, year) - zone->standard_s,
                 end_s = time_of_change(&zone->summer_end, year) - zone->summer_s;
   const bool has_begun = instant_s >= begin_s, has_ended = instant_s >= end_s;

@@ -32,8 +32,6 @@ bool csv_timezone_read(struct csv_timezone *, struct slice file);
  * the clocks has skipped or repeated that time. */
 bool csv_timezone_find_offset(const struct csv_timezone *, int64_t local_s, int *offset_s);
 
-/* Returns the days since 1970-01-01. The year is 0 or later, and month 13 is the next January. */
-int64_t csv_days_since_1970(int year, int month, int day);
 /* Takes the character off the text, if the text begins with it. */
 bool csv_take(const char **at, char);
 /* Takes up to `digits_max` digits off the text, and returns how many there were. */

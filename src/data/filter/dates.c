@@ -67,8 +67,7 @@ struct date_number {
 static void add_reading(struct other_date *date, struct date_number year, int month, int day) {
   if ((year.digits_n != 2 && year.digits_n != 4) || month < 1 || month > 12 || day < 1 || day > 31) return;
   if (year.digits_n == 2) year.value += year.value < 69 ? 2000 : 1900; /* as in strptime(3) */
-  const int64_t midnight_ms =
-      1000 * (int64_t)timegm(&(struct tm){.tm_year = year.value - 1900, .tm_mon = month - 1, .tm_mday = day});
+  const int64_t midnight_ms = calendar_days(year.value, month, day) * DAY_MS;
   if (midnight_ms < date->first_ms) date->first_ms = midnight_ms;
   if (midnight_ms > date->last_ms) date->last_ms = midnight_ms;
 }
@@ -186,7 +185,7 @@ bool other_date_compare(const struct other_date *date, bool includes_day, struct
     latest_ms = date->has_time ? 2 * DAY_MS - 1 : includes_day ? DAY_MS - 1 : 0;
     time_ms = iso.n > ISO_DATE_BYTES; /* a time sorts after its date */
   }
-  const int64_t moment_ms = 1000 * (int64_t)timegm(&day) + time_ms;
+  const int64_t moment_ms = 1000 * calendar_seconds(&day) + time_ms;
   differences[0] = moment_ms - (date->first_ms + earliest_ms);
   differences[1] = moment_ms - (date->last_ms + latest_ms);
   return true;

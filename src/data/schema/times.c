@@ -1,6 +1,7 @@
-/* Every write and each of a filter's thousands of values passes here, so this does without the C library's
- * calendar. An offset moves a time by at most one day. */
+/* Reads the times of RFC 3339 part by part, so that an error can name the part that is wrong. */
 #include "schema/times.h"
+
+#include "base/calendar.h"
 
 #include <assert.h>
 #include <ctype.h>
@@ -15,12 +16,7 @@ static const struct {
                   {2, 0, 59, ':'},   {2, 0, 59, '.'}, {3, 0, 999, 'Z'}};
 
 static int highest(const int *time, enum part part) {
-  static const int days[] = {31, 28, 31, 30, 31, 30, 31, 31, 30, 31, 30, 31};
-  if (part != DAY) return parts[part].max;
-  assert(time[MONTH] >= 1 && time[MONTH] <= 12);
-  const bool is_leap = time[YEAR] % 4 == 0 && (time[YEAR] % 100 != 0 || time[YEAR] % 400 == 0);
-  if (time[MONTH] == 2 && is_leap) return 29;
-  return days[time[MONTH] - 1];
+  return part == DAY ? calendar_month_length(time[YEAR], time[MONTH]) : parts[part].max;
 }
 
 static bool take(struct slice *rest, char c) {
@@ -108,13 +104,14 @@ static bool read_offset(struct slice text, int *minutes) {
   return text.n == 0;
 }
 
-/* Adds -1 or 1 to a part of the date. Returns false if that leaves the years with four digits. */
-static bool move_date(int *time, enum part part, int by) {
-  time[part] += by;
-  if (time[part] >= parts[part].min && time[part] <= highest(time, part)) return true;
-  if (part == YEAR || !move_date(time, part - 1, by)) return false;
-  time[part] = by > 0 ? parts[part].min : highest(time, part);
-  return true;
+/* Returns false if the move leaves the years with four digits. */
+static bool move_date(int *time, int by_days) {
+  const struct tm moved =
+      calendar_fields(calendar_days(time[YEAR], time[MONTH], time[DAY] + by_days) * CALENDAR_DAY_S);
+  time[YEAR] = moved.tm_year + 1900;
+  time[MONTH] = moved.tm_mon + 1;
+  time[DAY] = moved.tm_mday;
+  return time[YEAR] >= parts[YEAR].min && time[YEAR] <= parts[YEAR].max;
 }
 
 static bool take_separator(struct slice *rest, enum part previous) {
@@ -146,10 +143,10 @@ size_t time_convert(struct slice text, char converted[TIME_BYTES + 1]) {
   /* An offset is less than a day, so the date in UTC is at most one day away. */
   int minutes = time[HOUR] * HOUR_MINUTES + time[MINUTE] - offset;
   if (minutes < 0) {
-    if (!move_date(time, DAY, -1)) return 0;
+    if (!move_date(time, -1)) return 0;
     minutes += DAY_MINUTES;
   } else if (minutes >= DAY_MINUTES) {
-    if (!move_date(time, DAY, 1)) return 0;
+    if (!move_date(time, 1)) return 0;
     minutes -= DAY_MINUTES;
   }
   assert(minutes >= 0 && minutes < DAY_MINUTES);

@@ -57,7 +57,7 @@ static int refuse_passphrase(char *to, int n, int is_writing, void *was_asked) {
 
 static int64_t seconds_of(const ASN1_TIME *time) {
   struct tm tm = {0};
-  return openssl->ASN1_TIME_to_tm(time, &tm) == 1 ? (int64_t)timegm(&tm) : 0;
+  return openssl->ASN1_TIME_to_tm(time, &tm) == 1 ? calendar_seconds(&tm) : 0;
 }
 
 bool text_contains(struct slice text, const char *part) {

@@ -249,14 +249,12 @@ static bool read_backup_name(const char *at, struct tm *fields) {
 /* Sets *midnight to the start of the date, as if it were in UTC. journalctl prints no year, so a date without
  * one is the latest such day. */
 static bool find_midnight(const struct tm *date, time_t today, time_t *midnight) {
-  struct tm fields = {0};
-  gmtime_r(&today, &fields);
+  const struct tm fields = calendar_fields(today);
   const int month = date->tm_mon, day = date->tm_mday;
   const bool is_ahead = month > fields.tm_mon || (month == fields.tm_mon && day > fields.tm_mday + 1);
   const int year = date->tm_year != NO_YEAR ? date->tm_year : fields.tm_year - is_ahead;
-  fields = (struct tm){.tm_year = year, .tm_mon = month, .tm_mday = day};
-  *midnight = timegm(&fields);
-  return year > 70 && fields.tm_mon == month; /* timegm() turns February 30 into a day of March */
+  *midnight = calendar_days(year + 1900, month + 1, day) * DAY_S;
+  return year > 70 && calendar_has_day(year + 1900, month + 1, day);
 }
 
 /* ---- Whole texts ---- */

@@ -128,9 +128,8 @@ void response_begin(const struct response *r, int status, enum cache_policy cach
   struct date_cache *date = &r->api->date;
   const time_t now_s = (time_t)(r->view->wall_ms / 1000);
   if (now_s != date->s || date->text[0] == '\0') {
-    struct tm utc;
+    const struct tm utc = calendar_fields(now_s);
     date->s = now_s;
-    gmtime_r(&now_s, &utc);
     strftime(date->text, sizeof date->text, "%a, %d %b %Y %H:%M:%S GMT", &utc);
   }
   bytes_reserve(r->out, HEAD_BYTES);

@@ -56,3 +56,27 @@ TEST(times_are_written_in_utc) {
   assert_string_equal(ISO_TEXT(-62167219200000), "0000-01-01T00:00:00.000Z");
   assert_string_equal(ISO_TEXT(253402300799999), "9999-12-31T23:59:59.999Z");
 }
+
+TEST(a_whole_cycle_of_days_agrees_with_the_c_library) {
+  for (time_t s = calendar_days(1800, 1, 1) * CALENDAR_DAY_S; s < calendar_days(2201, 1, 1) * CALENDAR_DAY_S;
+       s += CALENDAR_DAY_S - 7) {
+    const struct tm ours = calendar_fields(s);
+    struct tm theirs;
+    gmtime_r(&s, &theirs);
+    assert_true(ours.tm_year == theirs.tm_year && ours.tm_mon == theirs.tm_mon &&
+                ours.tm_mday == theirs.tm_mday);
+    assert_true(ours.tm_hour == theirs.tm_hour && ours.tm_min == theirs.tm_min &&
+                ours.tm_sec == theirs.tm_sec);
+    assert_int_equal(ours.tm_wday, theirs.tm_wday);
+    assert_int_equal(calendar_seconds(&ours), s);
+  }
+}
+
+TEST(months_and_days_carry_over_in_all_years) {
+  for (int year = -1; year <= 10000; year++)
+    for (int month = 0; month <= 14; month++) {
+      struct tm time = {.tm_year = year - 1900, .tm_mon = month - 1, .tm_mday = 29};
+      assert_int_equal(calendar_days(year, month, 29) * CALENDAR_DAY_S, timegm(&time));
+      assert_int_equal(calendar_has_day(year, month, 29), time.tm_mon == month - 1);
+    }
+}

@@ -132,7 +132,7 @@ bool backup_time_read(struct slice time, uint64_t *wall_ms) {
   if (time.n != strlen("\"2026-12-24T13:30:05.000Z\"") || memcmp(at + time.n - 2, "Z\"", 2) != 0 ||
       !calendar_take(&at, "\"YYYY-MM-DDThh:mm:ss.", &utc))
     return false;
-  const time_t wall_s = timegm(&utc);
+  const time_t wall_s = calendar_seconds(&utc);
   *wall_ms = (uint64_t)wall_s * 1000 + calendar_take_fraction_ms(&at);
   return wall_s >= 0 && at == time.at + time.n - 2;
 }
