@@ -5,6 +5,7 @@
 #include "fuzz.h"
 
 #include "csv/csv.h"
+#include "disk/zone_file.h"
 #include "schema/completion.h"
 
 static const uint8_t seed[JSON_SEED_BYTES] = {3, 1, 4};
@@ -21,6 +22,12 @@ static const struct schema *schema_of_kind(bool is_table) {
   compiled[is_table] = schema;
   FUZZ_CHECK(schema_compile(schema, &(size_t){SIZE_MAX}) == SCHEMA_VALID);
   return schema;
+}
+
+static struct slice berlin(void) {
+  static struct bytes file;
+  if (file.n == 0) zone_file_read("Europe/Berlin", &file);
+  return slice_of_bytes(&file);
 }
 
 /* Each row has one cell of up to four pieces, repeated in all columns. */
@@ -43,6 +50,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n) {
   const struct csv_options options = {
       .schema = schema_of_kind((choice & 64) == 0),
       .timezone = choice & 1 ? "Europe/Berlin" : NULL,
+      .zone_file = berlin(),
       .century = choice & 2 ? CSV_CENTURY_MAX : 0,
       .escapes = choice & 4 ? CSV_ESCAPES_BACKSLASH : CSV_ESCAPES_AUTO,
       .quotes = choice & 8 ? CSV_QUOTES_NONE : CSV_QUOTES_AUTO,

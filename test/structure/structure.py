@@ -9,6 +9,7 @@ SOURCE is the project's folder, BUILD a folder in which everything is built. The
   include each other's private headers.
 - The files of a module in ORDERED_MODULES do not call each other in a circle.
 - A third-party library is used only by the modules that LIBRARIES names for it.
+- Only the modules in SYSTEM_MODULES use files, or the C library's calendar, which reads the host's zone.
 - Every source file is built, with asserts. No file names a path on one person's machine.
 - No file is too long.
 - The endpoints read only the report of a scan.
@@ -44,6 +45,13 @@ LIBRARIES = {
     "llhttp.h": {"http"},
     "ssl.h": {"tls"},
 }
+
+SYSTEM_MODULES = {"net", "disk", "tls", "cmd", "client", "terminal", "offline"}  # all others are pure
+FILE_FUNCTIONS = """fopen freopen fdopen tmpfile popen open openat creat mkstemp opendir scandir glob dlopen
+    stat lstat fstat fstatat statx statvfs access faccessat readlink realpath mkdir rename unlink remove truncate
+    read pread fread fgets getline write pwrite tzset localtime localtime_r mktime gmtime gmtime_r timegm""".split()
+# Hardening and large files turn open() into __open_2() or open64(), for example.
+FILE_SYMBOL = re.compile(rf"(?:__)?({'|'.join(FILE_FUNCTIONS)})(?:64)?(?:_2|_chk)?")
 
 FILE_LINES_MAX = 1000  # a longer file has two subjects
 SKIPPED_FOLDERS = {"build", "__pycache__", "node_modules", "CMakeFiles"}  # and hidden folders, except SHOWN_FOLDERS
@@ -152,8 +160,10 @@ def object_of(arguments: list[str], folder: Path) -> Path:
     return (folder / arguments[arguments.index("-o") + 1]).resolve()
 
 
-def calls_between_files(source: Path, build: Path) -> Calls:
-    """A header may bring another module's functions along, so calls are read from the objects."""
+def read_symbols(source: Path, build: Path) -> tuple[set[tuple[Path, str]], dict[str, Path]]:
+    """Returns each file's undefined symbols, and the file that defines each of the project's symbols.
+
+    A header may bring another module's functions along, so calls are read from the objects."""
     files = {
         str(object_of(arguments, folder)): name
         for name, arguments, folder in compile_commands(source, build)
@@ -168,7 +178,14 @@ def calls_between_files(source: Path, build: Path) -> Calls:
             used.add((files[path], name))
         else:
             owners[name] = files[path]
-    return sorted((file, name, owners[name]) for file, name in used if name in owners)
+    return used, owners
+
+
+def check_file_access(used: set[tuple[Path, str]]) -> Violations:
+    for file, name in sorted(used):
+        match = FILE_SYMBOL.fullmatch(name)
+        if match and module_of(file) not in SYSTEM_MODULES:
+            yield f"{file}:1: {module_of(file)}/ is pure, but {match[1]}() uses a file"
 
 
 def check_file_order(calls: Calls) -> Violations:
@@ -248,7 +265,9 @@ def check(source: Path, build: Path) -> Violations:
     graphlib.TopologicalSorter(uses).prepare()  # raises an error if the modules use each other in a circle
     yield from check_layers(source, uses)
     yield from check_include_lines(source, uses)
-    calls = calls_between_files(source, build)
+    used, owners = read_symbols(source, build)
+    yield from check_file_access(used)
+    calls = sorted((file, name, owners[name]) for file, name in used if name in owners)
     yield from check_calls(calls, uses)
     yield from check_file_order(calls)
     yield from check_all_is_built(source, build)

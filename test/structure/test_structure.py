@@ -132,6 +132,17 @@ class Structure(unittest.TestCase):
         self.write("src/tools/cmd/status.c", "#include <jansson.h>\n")
         self.expect("src/data/store/store.c:1: store/ must not include <uv.h>: only net may")
 
+    def test_file_access_in_a_pure_module(self):
+        self.write("src/base/file.h", '#include <stdio.h>\nstatic void *load(void) { return fopen("a", "r"); }\n')
+        self.write("src/data/store/store.c", '#include "base/file.h"\nvoid *store(void) { return load(); }\n')
+        for name in ("web/http/file.c", "server/net/file.c"):
+            self.write(f"src/{name}", '#include <fcntl.h>\nint file(int flags) { return open("a", flags); }\n')
+        self.expect(
+            "src/data/store/store.c:1: store/ is pure, but fopen() uses a file",
+            "src/web/http/file.c:1: http/ is pure, but open() uses a file",
+            flags="-O2 -D_FORTIFY_SOURCE=2 -D_FILE_OFFSET_BITS=64",
+        )
+
     def test_a_source_that_nobody_builds(self):
         self.write("src/data/store/left_over.c", "")
         self.expect("src/data/store/left_over.c:1: no target compiles this file", left_out=["left_over.c"])

@@ -73,6 +73,8 @@ struct csv_options {
   enum csv_dates dates; /* the order of day and month in 01/03/2026 and 01-03-2026 */
   uint64_t century;     /* the first of the hundred years that two digits can mean; 0: unknown */
 
+  struct slice zone_file; /* see csv_needs_zone_file(); empty: no such zone. csv_open() copies it */
+
   /* The sheet arrives in an HTTP request. The limits above apply, only common encodings are allowed, and
    * messages spell an option as text= instead of --text=. */
   bool is_request;
@@ -240,6 +242,8 @@ enum csv_step {
 /* The file is not owned, and must stay valid until csv_close(). A file that is not UTF-8 is converted into a
  * copy of up to three times its size. The options are copied. */
 void csv_open(struct csv *, struct slice file, const struct csv_options *);
+/* Returns true if `timezone` is a zone's name. The caller then reads that zone's file into `zone_file`. */
+bool csv_needs_zone_file(const struct csv_options *);
 /* Continues the check, and subtracts its work from the budget. Any budget above 0 makes progress. */
 enum csv_step csv_check(struct csv *, size_t *budget);
 /* Opens the file and runs the whole check. Returns false if there are questions. */

@@ -10,25 +10,12 @@
 
 #include <assert.h>
 #include <inttypes.h>
-#include <stdio.h>
 
 /* ---- Before the rows ---- */
 
-/* Appends the file of a zone such as Europe/Berlin. A name has no dot, so it cannot leave the database. */
-static bool load_zone_file(const char *name, struct bytes *out) {
-  enum { ZONE_FILE_BYTES_MAX = 16 * 1024 };
-  static const char allowed[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789/_+-";
-  /* The names of zones begin with a capital. "localtime" would differ from node to node. */
-  if (*name < 'A' || *name > 'Z' || name[strspn(name, allowed)] != '\0') return false;
-  struct bytes path = {0};
-  bytes_printf(&path, "/usr/share/zoneinfo/%s", name);
-  FILE *file = fopen(bytes_text(&path), "rbe");
-  bytes_close(&path);
-  if (file == NULL) return false;
-  const size_t n = fread(bytes_reserve(out, ZONE_FILE_BYTES_MAX), 1, ZONE_FILE_BYTES_MAX, file);
-  out->n += n;
-  fclose(file);
-  return true;
+bool csv_needs_zone_file(const struct csv_options *options) {
+  int offset_s;
+  return options->timezone != NULL && !csv_read_offset(options->timezone, &offset_s);
 }
 
 static void offer_timezones(struct csv_question *question) {
@@ -45,9 +32,7 @@ static void open_timezone(struct csv *csv) {
     csv->timezone = (struct csv_timezone){.standard_s = offset_s, .summer_s = offset_s};
     return;
   }
-  if (load_zone_file(name, &csv->zone_file) &&
-      csv_timezone_read(&csv->timezone, slice_of_bytes(&csv->zone_file)))
-    return;
+  if (csv_timezone_read(&csv->timezone, slice_of_bytes(&csv->zone_file))) return;
   csv->timezone = (struct csv_timezone){0};
   offer_timezones(csv_ask(
       csv, 0, "the time zone %s is unknown. Check its spelling, and that the package tzdata is installed%s",

@@ -10,6 +10,7 @@
  *   certificate.c  the certificate that clients see, and its renewal
  *   udp.c          the node's UDP socket and the election socket
  *   resolver.c     finds the addresses of host names
+ *   zones.c        reads the files of time zones
  *   job.c          runs what may block on a thread of its own
  *   disk_thread.c  writes to the disk on a thread of its own
  *   machine.c      memory, open files, processor time, and the service manager
@@ -338,6 +339,9 @@ struct shell {
   struct last_backup saved_backup; /* as last read from the file, or given to the thread */
   bool is_saving_backup;           /* the thread is writing it */
 
+  /* zones.c */
+  bool is_reading_zone;
+
   char read_buffer[READ_BUFFER_BYTES];
 };
 
@@ -386,6 +390,11 @@ void fence_save(struct shell *);
 void last_backup_load(struct shell *);
 /* Begins to write the file if the node knows of another backup; to be called after every turn. */
 void last_backup_save(struct shell *);
+
+/* ---- zones.c: the files of time zones ---- */
+
+/* Begins to read a zone's file if a request waits for one; to be called after every turn. */
+void zones_read_wanted(struct shell *);
 
 /* ---- listener.c: the HTTP port ---- */
 

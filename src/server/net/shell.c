@@ -254,6 +254,7 @@ static void turn(struct shell *shell) {
         carry_out(shell, &effect);
       hand_over_to_disk(shell);
       units += node_turn_units(shell->node);
+      zones_read_wanted(shell);
     }
 
     const enum bind_report bind = shell->bind_report;

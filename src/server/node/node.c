@@ -1,4 +1,5 @@
 /* The calls of node.h: a node begins and ends, takes events, gives out effects, and ends its turns. */
+#include "api/zones.h"
 #include "base/memory.h"
 #include "base/protocol.h"
 #include "endpoints/routes.h"
@@ -308,6 +309,14 @@ static void stop_if_drained(struct node *node) {
 
 struct last_backup *node_last_backup(struct node *node) {
   return api_last_backup(node->api);
+}
+
+const char *node_wanted_zone(struct node *node) {
+  return api_wanted_zone(node->api);
+}
+
+void node_deliver_zone(struct node *node, const char *name, struct slice file) {
+  api_deliver_zone(node->api, name, file);
 }
 
 static void exchange_backup_time(struct node *node) {

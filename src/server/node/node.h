@@ -177,6 +177,11 @@ bool node_committed(const struct node *, struct node_commit *);
 /* Returns the node's record of the last backup (api/last_backup.h), which the shell loads and saves. */
 struct last_backup *node_last_backup(struct node *);
 
+/* Between two turns: the time zone whose file a request needs, or NULL (api/zones.h). The shell delivers the
+ * file, or an empty one if there is none, and then sends NODE_TICK. */
+const char *node_wanted_zone(struct node *);
+void node_deliver_zone(struct node *, const char *name, struct slice file);
+
 /* Returns when the node last had all that the cluster had committed; 0 if that is over a second ago, beyond
  * the time between two heartbeats. */
 uint64_t node_fresh_ms(const struct node *, uint64_t now_ms);

@@ -11,6 +11,7 @@ import re
 import shlex
 import zoneinfo
 from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
 from datetime import datetime, timedelta, timezone
 from pathlib import Path
 from typing import Any
@@ -197,6 +198,15 @@ def test_a_zone_that_cannot_apply_is_refused(follower: Any) -> None:
     for zone in ("Europe/Berln", "Europe", "Europe/../UTC", "localtime", "-24:00"):
         assert "is unknown" in sheet.post(text, f"timezone={zone}")[0]["detail"]
     assert "strict schema" in Collection(follower, {"v": TIME}, PLAIN).post(text, "timezone=UTC")[0]["detail"]
+
+
+def test_concurrent_imports_get_their_own_zones(follower: Any) -> None:
+    sheet, text = Collection(follower, {"v": TIME}), column(["2026-03-01 11:00"])
+    hours = {"Europe/Berlin": "10", "Asia/Tokyo": "02", "America/New_York": "16"}
+    zones = list(hours) * 10
+    with ThreadPoolExecutor(10) as pool:
+        answers = pool.map(lambda zone: sheet.post(text, f"dry_run=true&timezone={zone}")[1], zones)
+    assert [row["document"]["v"] for row in answers] == [f"2026-03-01T{hours[zone]}:00:00.000Z" for zone in zones]
 
 
 def test_zones_agree_with_python(follower: Any) -> None:

@@ -2,6 +2,7 @@
 
 #include "base/shell_word.h"
 #include "cmd/documents/index.h"
+#include "disk/zone_file.h"
 #include "store/command.h"
 
 #include <ctype.h>
@@ -375,7 +376,12 @@ bool import_check_csv(struct import_source *source, struct bytes *why) {
   csv_close(&source->csv);
   if (chosen.separator == CSV_SEPARATOR_AUTO && has_extension(source->name, with_tabs))
     chosen.separator = CSV_TAB;
-  if (csv_read(&source->csv, slice_of_bytes(&source->text), &chosen)) return true;
+  struct bytes zone_file = {0};
+  if (csv_needs_zone_file(&chosen)) zone_file_read(chosen.timezone, &zone_file);
+  chosen.zone_file = slice_of_bytes(&zone_file);
+  const bool is_clear = csv_read(&source->csv, slice_of_bytes(&source->text), &chosen);
+  bytes_close(&zone_file);
+  if (is_clear) return true;
   csv_explain(&source->csv, why);
   return false;
 }

@@ -4,6 +4,7 @@
 
 #include "api/content.h"
 #include "api/parameters.h"
+#include "api/zones.h"
 #include "base/memory.h"
 #include "base/protocol.h"
 #include "csv/csv.h"
@@ -18,6 +19,7 @@ struct import_csv {
   struct csv_options options;
   struct bytes values;   /* the texts of the options, each with a NUL behind; owned */
   struct schema *schema; /* the collection's, when the body was complete; owned; may be NULL */
+  struct zone_request zone;
   struct csv csv;
   bool is_dry_run;
   bool has_advised;      /* the result of a row has had the optional questions */
@@ -140,6 +142,7 @@ struct import_csv *import_csv_new(struct exchange *x) {
 void import_csv_free(struct import_csv *t) {
   if (t == NULL) return;
   csv_close(&t->csv);
+  zone_request_close(&t->zone);
   schema_release(t->schema);
   bytes_close(&t->values);
   bytes_close(&t->document);
@@ -148,7 +151,8 @@ void import_csv_free(struct import_csv *t) {
 
 size_t import_csv_memory_bytes(const struct import_csv *t) {
   const size_t schema_bytes = t->schema != NULL ? schema_memory(t->schema) : 0;
-  return t->values.capacity + schema_bytes + csv_bytes(&t->csv) + t->document.capacity;
+  return t->values.capacity + schema_bytes + t->zone.file.capacity + csv_bytes(&t->csv) +
+         t->document.capacity;
 }
 
 void import_csv_append_summary(const struct import_csv *t, struct bytes *out) {
@@ -332,6 +336,12 @@ bool import_csv_check_body(struct exchange *x, struct import_csv *t, struct slic
     return false;
   }
   if (t->state == SHEET_RECEIVING && call->body_ended) {
+    if (csv_needs_zone_file(&t->options) &&
+        !zone_request_step(&t->zone, x->api, call->job, t->options.timezone)) {
+      *action = API_SLEEPING;
+      return false;
+    }
+    t->options.zone_file = slice_of_bytes(&t->zone.file);
     t->state = SHEET_COMPILING;
     /* The node's bound counts the capacity, which may be twice the length. */
     if (call->body.n > 0) {

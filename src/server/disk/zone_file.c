@@ -1,0 +1,19 @@
+#include "disk/zone_file.h"
+
+#include <stdio.h>
+
+void zone_file_read(const char *name, struct bytes *out) {
+  enum { ZONE_FILE_BYTES_MAX = 16 * 1024 };
+  static const char allowed[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789/_+-";
+  /* The names of zones begin with a capital. "localtime" would differ from node to node. A name
+   * has no dot, so it cannot leave the database. */
+  if (*name < 'A' || *name > 'Z' || name[strspn(name, allowed)] != '\0') return;
+  struct bytes path = {0};
+  bytes_printf(&path, "/usr/share/zoneinfo/%s", name);
+  FILE *file = fopen(bytes_text(&path), "rbe");
+  bytes_close(&path);
+  if (file == NULL) return;
+  const size_t n = fread(bytes_reserve(out, ZONE_FILE_BYTES_MAX), 1, ZONE_FILE_BYTES_MAX, file);
+  out->n += n;
+  fclose(file);
+}
