@@ -1,5 +1,6 @@
 #include "cmd/undo/fields.h"
 
+#include "base/array.h"
 #include "json/text.h"
 
 #include <stdlib.h>
@@ -29,34 +30,47 @@ static int compare_names(const void *one, const void *other) {
   return order != 0 ? order : compare_positions(one, other);
 }
 
-/* Pairs the fields of some objects by sorting, since an object may have 100,000 of them. */
-static struct fields fields_join(const struct slice *objects, size_t objects_n) {
+/* Lists the fields of all the objects, one object after the other. Each has only its own object's value. */
+static struct fields list_fields(const struct slice *objects, size_t objects_n) {
   struct fields fields = {0};
-  struct bytes all = {0};
+  size_t capacity = 0;
   for (size_t i = 0; i < objects_n; i++) {
     struct json_cursor cursor = json_open(objects[i]);
     for (struct slice name, value; json_next_member(&cursor, &name, &value);) {
-      struct field field = {.quoted_name = name, .position = all.n};
-      const size_t at = fields.names.n;
+      struct field field = {.quoted_name = name, .position = fields.n};
+      const size_t name_offset = fields.names.n;
       json_decode(name, &fields.names);
-      field.name.n = fields.names.n - at;
+      field.name.n = fields.names.n - name_offset;
       field.values[i] = value;
-      bytes_append(&all, &field, sizeof field);
+      *ARRAY_APPEND(fields.all, fields.n, capacity) = field;
     }
   }
-  const size_t n = all.n / sizeof *fields.all;
-  if (n == 0) return fields;
-  fields.all = (void *)all.data;
+  /* The buffer of decoded names has moved while it grew, so the fields can point into it only now. */
   const char *name = bytes_text(&fields.names);
-  for (size_t i = 0; i < n; name += fields.all[i++].name.n) fields.all[i].name.at = name;
-
-  qsort(fields.all, n, sizeof *fields.all, compare_names);
-  for (size_t i = 0; i < n; i++) {
-    if (i == 0 || !slice_equal(fields.all[i].name, fields.all[fields.n - 1].name))
-      fields.all[fields.n++] = fields.all[i];
-    for (size_t k = 0; k < objects_n; k++)
-      if (fields.all[i].values[k].at != NULL) fields.all[fields.n - 1].values[k] = fields.all[i].values[k];
+  for (size_t i = 0; i < fields.n; i++) {
+    fields.all[i].name.at = name;
+    name += fields.all[i].name.n;
   }
+  return fields;
+}
+
+/* Returns one field for each name that any of the objects has, with its value in each object. The fields are
+ * in the order in which their names first occur. The caller closes the result. */
+static struct fields fields_join(const struct slice *objects, size_t objects_n) {
+  struct fields fields = list_fields(objects, objects_n);
+  if (fields.n == 0) return fields;
+  /* Sorting brings equal names together. A search for each would be too slow for 100,000 fields. */
+  qsort(fields.all, fields.n, sizeof *fields.all, compare_names);
+  /* The first field of each name stays, and collects the values of the others. */
+  size_t joined_n = 0;
+  for (size_t i = 0; i < fields.n; i++) {
+    const struct field *field = &fields.all[i];
+    if (joined_n == 0 || !slice_equal(field->name, fields.all[joined_n - 1].name))
+      fields.all[joined_n++] = *field;
+    for (size_t k = 0; k < objects_n; k++)
+      if (field->values[k].at != NULL) fields.all[joined_n - 1].values[k] = field->values[k];
+  }
+  fields.n = joined_n;
   qsort(fields.all, fields.n, sizeof *fields.all, compare_positions);
   return fields;
 }
@@ -72,17 +86,22 @@ static bool is_object(struct slice value) {
 
 /* The recursion in this file ends at JSON_DEPTH_MAX. */
 
+/* Returns true if two JSON values have the same meaning, however they are spelled. A missing value (at ==
+ * NULL) equals only another missing one. */
 static bool are_equal(struct slice a, struct slice b) {
+  /* This also decides null, true and false: each is a type of its own, and has one spelling. */
   if (slice_equal(a, b)) return true;
   if (a.at == NULL || b.at == NULL || json_type(a) != json_type(b)) return false;
   if (json_type(a) == JSON_NUMBER) return json_numbers_equal(a, b);
   if (json_type(a) == JSON_STRING) return json_strings_equal(a, b);
+  /* Arrays need equal elements in the same order. */
   if (json_type(a) == JSON_ARRAY) {
     struct json_cursor in_a = json_open(a), in_b = json_open(b);
     while (json_next_element(&in_a, &a))
       if (!json_next_element(&in_b, &b) || !are_equal(a, b)) return false;
     return !json_next_element(&in_b, &b);
   }
+  /* Objects need equal fields, in any order. */
   struct fields fields = fields_join((struct slice[]){a, b}, 2);
   bool is_equal = true;
   for (size_t i = 0; is_equal && i < fields.n; i++)
@@ -98,9 +117,12 @@ static void enter_field(struct bytes *path, size_t object_bytes, const struct fi
   bytes_append_slice(path, field->name.n > 0 ? field->name : field->quoted_name);
 }
 
+/* Tells the visitor each field in which two JSON values differ in meaning. `path` leads to these values, and
+ * is overwritten for their fields. */
 static void compare_values(struct slice from, struct slice to, struct bytes *path,
                            const struct field_visitor *visitor) {
   if (slice_equal(from, to)) return;
+  /* Only two objects are opened. All else is compared whole, also arrays and missing values. */
   if (!is_object(from) || !is_object(to)) {
     if (!are_equal(from, to)) visitor->field(visitor->argument, slice_of_bytes(path), from, to);
     return;
@@ -113,46 +135,72 @@ static void compare_values(struct slice from, struct slice to, struct bytes *pat
   fields_close(&fields);
 }
 
-/* Appends the merged value, which may be missing. Returns true if it differs from the new one. */
+static bool merge_values(const struct slice values[VERSIONS_MAX], struct bytes *path, struct bytes *out,
+                         const struct field_visitor *conflicts);
+
+/* Appends the three-way merge of the objects {wanted, old, new}, field by field. Returns true if the result
+ * differs from `new`. */
+static bool merge_objects(const struct slice objects[VERSIONS_MAX], struct bytes *path, struct bytes *out,
+                          const struct field_visitor *conflicts) {
+  struct fields fields = fields_join(objects, VERSIONS_MAX);
+  const size_t object_offset = out->n, path_bytes = path->n;
+  bool differs = false;
+  bytes_append_string(out, "{");
+  for (size_t i = 0; i < fields.n; i++) {
+    const size_t field_offset = out->n;
+    if (field_offset > object_offset + 1) bytes_append_string(out, ",");
+    bytes_append_slice(out, fields.all[i].quoted_name);
+    bytes_append_string(out, ":");
+    const size_t value_offset = out->n;
+    enter_field(path, path_bytes, &fields.all[i]);
+    differs |= merge_values(fields.all[i].values, path, out, conflicts);
+    /* If the merged value is missing, the field's name and comma go too. */
+    if (out->n == value_offset) out->n = field_offset;
+  }
+  bytes_append_string(out, "}");
+  fields_close(&fields);
+  if (differs) return true;
+  /* Nothing is taken back, so the new object keeps its own spelling. */
+  out->n = object_offset;
+  bytes_append_slice(out, objects[2]);
+  return false;
+}
+
+/* Merges three versions of one JSON value: the undo would turn `old` into `wanted`, and a later write has
+ * turned `old` into `new`. Appends the result, or nothing if that is a missing value. Returns true if it
+ * differs from `new`. */
 static bool merge_values(const struct slice values[VERSIONS_MAX], struct bytes *path, struct bytes *out,
                          const struct field_visitor *conflicts) {
   const struct slice wanted = values[0], old = values[1], new = values[2];
-  const size_t begin = out->n, path_bytes = path->n;
-  bool differs = false;
-  if (slice_equal(wanted, old) || slice_equal(wanted, new)) {
-    /* The new value stands. */
-  } else if (is_object(wanted) && is_object(old) && is_object(new)) {
-    struct fields fields = fields_join(values, VERSIONS_MAX);
-    bytes_append_string(out, "{");
-    for (size_t i = 0; i < fields.n; i++) {
-      const size_t field_at = out->n;
-      if (field_at > begin + 1) bytes_append_string(out, ",");
-      bytes_append_slice(out, fields.all[i].quoted_name);
-      bytes_append_string(out, ":");
-      const size_t value_at = out->n;
-      enter_field(path, path_bytes, &fields.all[i]);
-      differs |= merge_values(fields.all[i].values, path, out, conflicts);
-      if (out->n == value_at) out->n = field_at;
-    }
-    bytes_append_string(out, "}");
-    fields_close(&fields);
-  } else if (!are_equal(wanted, old) && !are_equal(wanted, new)) {
-    differs = are_equal(old, new);
-    if (differs)
-      bytes_append_slice(out, wanted);
-    else if (conflicts != NULL)
-      conflicts->field(conflicts->argument, slice_of_bytes(path), wanted, new);
+  /* Comparing the bytes first saves opening most objects. */
+  const bool has_same_bytes = slice_equal(wanted, old) || slice_equal(wanted, new);
+  if (!has_same_bytes && is_object(wanted) && is_object(old) && is_object(new))
+    return merge_objects(values, path, out, conflicts);
+
+  /* The undo changes nothing here, or the write has made the same change. */
+  if (has_same_bytes || are_equal(wanted, old) || are_equal(wanted, new)) {
+    bytes_append_slice(out, new);
+    return false;
   }
-  if (differs) return true;
-  out->n = begin;
+  /* Only the undo changes the value. */
+  if (are_equal(old, new)) {
+    bytes_append_slice(out, wanted);
+    return true;
+  }
+  /* Both change it, in different ways. The later write wins, since an undo must lose no good write. */
+  if (conflicts != NULL) conflicts->field(conflicts->argument, slice_of_bytes(path), wanted, new);
   bytes_append_slice(out, new);
   return false;
 }
 
+/* A write has turned the JSON value `old` into `new`. Tells the visitor each field that this write has set
+ * back: the field has the value that the undo wants in `new`, but not in `old`. */
 static void find_set_back(const struct slice values[VERSIONS_MAX], struct bytes *path,
                           const struct field_visitor *visitor) {
   const struct slice wanted = values[0], old = values[1], new = values[2];
+  /* There was nothing to set back, or the write has changed nothing here. */
   if (slice_equal(wanted, old) || slice_equal(old, new)) return;
+  /* Only three objects are opened. All else is compared whole, also arrays and missing values. */
   if (!is_object(wanted) || !is_object(old) || !is_object(new)) {
     if (are_equal(wanted, new) && !are_equal(wanted, old))
       visitor->field(visitor->argument, slice_of_bytes(path), old, new);
@@ -180,6 +228,7 @@ void fields_find_set_back(struct slice wanted, struct slice old, struct slice ne
 
 bool fields_may_accumulate(struct slice value) {
   if (value.at == NULL) return false;
+  /* A write may add to a number or append to an array, and so carry an earlier mistake along. */
   if (!is_object(value)) return json_type(value) == JSON_NUMBER || json_type(value) == JSON_ARRAY;
   struct json_cursor cursor = json_open(value);
   for (struct slice name, inner; json_next_member(&cursor, &name, &inner);)

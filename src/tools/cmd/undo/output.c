@@ -85,6 +85,7 @@ static void append_time_to_live(const struct undo *undo, uint64_t expires_ms, st
   bytes_printf(out, "%s%s", seconds > 0 ? GROUPED(seconds) : "(none)", seconds > 0 ? " s" : "");
 }
 
+/* For --diff: prints each planned write with its changes, as "value now -> value after the undo". */
 void undo_print_differences(const struct undo *undo) {
   struct bytes out = {0};
   struct difference_text text = {undo, &out};
@@ -95,11 +96,14 @@ void undo_print_differences(const struct undo *undo) {
     bytes_printf(&out, "%s ", ACTIONS[action].verb);
     append_name(undo, write->name, SIZE_MAX, &out);
     bytes_append_string(&out, "\n");
+    /* A reverted document shows only the fields that change. A restored, deleted or invalid one is shown
+     * whole. */
     if (action == UNDO_REVERT && undo_is_json(&undo->rules, now.body) &&
         undo_is_json(&undo->rules, wanted.body))
       fields_compare(now.body, wanted.body, &(struct field_visitor){append_difference, &text});
     else
       append_difference(&text, (struct slice){0}, now.body, wanted.body);
+    /* The time to live is no part of the body, so its change gets a line of its own. */
     if (action != UNDO_DELETE && !undo_has_deadline(wanted.expires_ms, now.expires_ms)) {
       bytes_append_string(&out, "  (time to live): ");
       append_time_to_live(undo, now.expires_ms, &out);
@@ -127,6 +131,8 @@ static size_t count_shown(const struct undo *undo, const struct undo_notes *note
   return undo->options->diff ? notes->n : smaller_of(notes->n, UNDO_FAILURES_MAX);
 }
 
+/* Appends each list of documents that the user should look at, with their reasons. Without --diff, a list
+ * shows only its first documents. */
 static void append_lists(const struct undo *undo, struct bytes *out) {
   for (size_t list = 0; list < UNDO_LISTS_N; list++) {
     const struct undo_notes *notes = &undo->plan.lists[list];
@@ -138,7 +144,8 @@ static void append_lists(const struct undo *undo, struct bytes *out) {
   }
 }
 
-/* Appends what the user should know beside the counts. */
+/* Appends the warnings below the plan's counts: each is a way in which the undo may do more or less than the
+ * user expects. */
 static void append_remarks(const struct undo *undo, struct bytes *out) {
   if (replaces_timestamps(undo))
     bytes_append_string(out, "This replaces the table's \"updated\" timestamps with the current time. "
@@ -158,6 +165,8 @@ static void append_remarks(const struct undo *undo, struct bytes *out) {
   if (may_miss_writes(undo))
     bytes_append_string(out, "This may be only a part of the mistake: some revisions are missing in this "
                              "node's history, or do not name their request. Another node may have more.\n");
+  /* `others_n` counts the chosen writes that are no part of a bulk change. Beside one, they may be good
+   * writes. */
   if (undo->range.others_n > 0 && undo->rules.only_bulk)
     bytes_printf(out, "Other writes in these revisions, which stay: %s.\n", GROUPED(undo->range.others_n));
   else if (undo->range.others_n > 0 && undo->range.bulk_n > 0)
@@ -172,11 +181,15 @@ static void append_remarks(const struct undo *undo, struct bytes *out) {
                  undo->from, undo->cluster_revision);
 }
 
+/* Appends the lines above the plan's counts, with which the user can check that the right writes were
+ * chosen. */
 static void append_heading(const struct undo *undo, struct bytes *out) {
   const struct command_origin *origin = &undo->request.origin;
   const char *part = "";
   if (undo->options->change != 0) part = "its writes in ";
   if (undo->rules.token != NULL) part = "that token's writes in ";
+
+  /* Say what the options were taken for: the revision of each time, and the request of --change. */
   if (undo->to_moment.is_time)
     bytes_printf(out, "%s is revision %" PRIu64 ".\n", TIME_TEXT(undo->to_moment.wall_ms), undo->to);
   if (undo->until_moment.is_time)
@@ -187,6 +200,8 @@ static void append_heading(const struct undo *undo, struct bytes *out) {
     terminal_show(past_token_of(origin), SIZE_MAX, out);
     bytes_append_string(out, ".\n");
   }
+
+  /* Name the documents and the revisions. `to` is the last one before the mistake, and `from` the newest. */
   if (undo->subject.collection.n == 0) bytes_append_string(out, "All collections");
   bytes_append_slice(out, undo->subject.collection);
   if (undo->subject.id.n > 0) bytes_append_string(out, "/");
@@ -200,11 +215,13 @@ static void append_heading(const struct undo *undo, struct bytes *out) {
                  undo->until);
 }
 
+/* Appends the plan as the user sees it before confirming: a heading, a table of counts, and the warnings. */
 void undo_append_plan(const struct undo *undo, struct bytes *out) {
   const bool is_range = keeps_other_writes(undo->options);
-  struct table table = {.columns = 4, .right = "0100"};
+  struct table table = {.columns = 4, .right = "0100"}; /* the counts are aligned to the right */
   struct bytes ids = {0};
   append_heading(undo, out);
+  /* Each action that occurs gets a row: its verb, its number of documents, the reason, and the first ids. */
   for (size_t action = 0; action < UNDO_ACTIONS_N; action++) {
     const uint64_t n = undo->plan.counts[action];
     if (n == 0) continue;
@@ -231,6 +248,7 @@ void undo_append_report(const struct undo *undo, struct bytes *out) {
   if (counts[UNDO_TOO_LATE] > 0)
     bytes_printf(out, "Expired meanwhile: %s.\n", GROUPED(counts[UNDO_TOO_LATE]));
   if (failures_n > 0) bytes_printf(out, "Left as they are: %s.\n", GROUPED(failures_n));
+  /* All failures are counted, but without --diff the report has kept the reasons of only the first. */
   for (size_t i = 0; i < report->failures_n; i++)
     append_reason(undo, report->failures[i].name, report->failures[i].reason, out);
   if (failures_n > report->failures_n)
@@ -285,6 +303,8 @@ static void append_json_changes(const struct undo *undo, struct bytes *out) {
   bytes_close(&change);
 }
 
+/* Prints one JSON object with the revisions, the counts of plan and result, the listed documents and the
+ * warnings. */
 void undo_print_json(const struct undo *undo) {
   struct bytes out = {0};
   bytes_append_string(&out, "{");
@@ -314,6 +334,8 @@ void undo_print_json(const struct undo *undo) {
   field_bool(&out, "replaces_timestamps", replaces_timestamps(undo));
   bytes_append_string(&out, "}");
 
+  /* Ids and reasons hold users' text, so the object is escaped for the terminal. The changes of --diff may be
+   * many: the object is opened again for them, and they are printed in pieces. */
   struct bytes shown = {0};
   terminal_show_json(slice_of_bytes(&out), &shown);
   shown.n--; /* the closing brace */

@@ -14,6 +14,7 @@ bool undo_is_json(const struct undo_rules *rules, struct slice text) {
   return json_check(text, rules->seed, &error);
 }
 
+/* Returns true if the filter of --where matches the document, or if there is no filter. */
 bool undo_selects(const struct undo_rules *rules, const struct store_record *record) {
   enum evaluation evaluation = EVALUATION_MORE;
   if (rules->where == NULL) return true;
@@ -21,6 +22,8 @@ bool undo_selects(const struct undo_rules *rules, const struct store_record *rec
   evaluator_begin(rules->where, store_record_body(record));
   while (evaluation == EVALUATION_MORE) evaluation = evaluator_step(rules->where, &(size_t){SIZE_MAX});
   if (evaluation != EVALUATION_HOLDS) return false;
+  /* A document may match by accident, as when a path lacks its star. The first such reason is kept, and later
+   * stops the undo before it writes. */
   if (rules->where->ambiguity != NULL && rules->ambiguity->n == 0)
     evaluator_explain_ambiguity(rules->where, rules->ambiguity);
   return true;
@@ -60,14 +63,18 @@ bool undo_adapt_write(const struct undo_write *write, struct store_record *store
   return undo_tables_adapt(rules->tables, stored, write->wanted.body, keeps_updated, out);
 }
 
+/* Decides what happens to one document, from the version that the undo wants and the one that exists now. */
 enum undo_action undo_choose_action(const struct undo_write *write, const struct undo_rules *rules,
                                     uint64_t clock_ms) {
+  /* A wanted version that is past its deadline counts as none: it would be gone without the mistake too. */
   const bool has_version = write->wanted.body.at != NULL && !undo_is_expired(write->wanted, clock_ms);
   const bool was_permanent = has_version && write->wanted.expires_ms == 0;
   if (undo_is_unchanged(write)) return UNDO_UNCHANGED;
   if (write->now == NULL) return has_version ? UNDO_RESTORE : UNDO_EXPIRED;
+  /* The document exists, and was changed or newly created. The user's options may keep it. */
   if (has_version && rules->keep_changed) return UNDO_KEEP_CHANGED;
   if (!has_version && !rules->delete_new) return UNDO_KEEP_NEW;
+  /* A document that expires may be a lock that somebody holds, unless it was permanent before. */
   if (write->now->expires && !was_permanent && !rules->include_expiring) return UNDO_KEEP_EXPIRING;
   return has_version ? UNDO_REVERT : UNDO_DELETE;
 }
@@ -77,38 +84,47 @@ void undo_plan_note(struct undo_plan *plan, enum undo_list list, struct undo_not
   *ARRAY_APPEND(notes->all, notes->n, notes->capacity) = note;
 }
 
+/* Counts a document under its action, and adds its write to the plan if the action is one that writes. */
 void undo_plan_add(struct undo_plan *plan, struct undo_write write, enum undo_action action) {
   const uint64_t number = plan->counts[action]++;
   if (number < UNDO_EXAMPLES_MAX) plan->examples[action][number] = write.name;
   if (action == UNDO_KEEP_EXPIRING)
     undo_plan_note(plan, UNDO_KEPT_EXPIRING, (struct undo_note){write.name, "it has a time to live"});
-  if (action > UNDO_DELETE) return;
+  if (!undo_action_writes(action)) return;
+  /* The wanted version of a deletion may be an expired one, which the writer must not store. */
   if (action == UNDO_DELETE) write.wanted = (struct undo_version){0};
   *ARRAY_APPEND(plan->writes, plan->writes_n, plan->writes_capacity) = write;
 }
 
-/* Orders the writes so that unique indexes seldom reject one. Each change could only take a value that was
- * free, so the newest change is taken back first. A change by filter writes in the order of ids, also within
- * one revision. Missing documents free no value, so they come last.
- *
- * Within a group they come first instead: a group that stops halfway must not have lost a moved document. */
+/* For qsort(): puts pointers to a plan's writes into the order in which the undo makes them. A mistaken
+ * change could only take a unique value that was free. So unique indexes seldom reject a write if the newest
+ * change is taken back first. */
 static int compare_writes(const void *one, const void *other) {
   const struct undo_write *a = *(struct undo_write *const *)one, *b = *(struct undo_write *const *)other;
+  /* The groups, which take back transactions, come first. Each stays together, and the newest leads. */
   if ((a->group == NULL) != (b->group == NULL)) return a->group != NULL ? -1 : 1;
   if (a->group != b->group) return a->group->revision > b->group->revision ? -1 : 1;
+
+  /* A group restores, then reverts, and then deletes. If it stops halfway, it has lost no moved document. */
   const int by_action = (int)undo_write_action(a) - (int)undo_write_action(b);
   if (a->group != NULL && by_action != 0) return by_action;
+
+  /* Otherwise the newest version comes first. Missing documents free no unique value, so they come last. */
   const uint64_t a_revision = a->now != NULL ? a->now->revision : 0;
   const uint64_t b_revision = b->now != NULL ? b->now->revision : 0;
-  const int by_id = (a > b) - (a < b);
   if (a_revision != b_revision) return a_revision > b_revision ? -1 : 1;
-  return a_revision != 0 ? -by_id : by_id;
+
+  /* The writes lie in one array that is sorted by name, so their addresses give that order. A bulk update
+   * writes in that order within one revision, and is taken back in reverse. */
+  const int by_name = (a > b) - (a < b);
+  return a_revision != 0 ? -by_name : by_name;
 }
 
 void undo_plan_order(struct undo_plan *plan) {
   plan->order = memory_alloc(plan->writes_n * sizeof(struct undo_write *));
   for (size_t i = 0; i < plan->writes_n; i++) plan->order[i] = &plan->writes[i];
   qsort(plan->order, plan->writes_n, sizeof(struct undo_write *), compare_writes);
+  /* The sort has put the groups first, each in one piece. Give each group its part of the order. */
   for (size_t i = 0; i < plan->writes_n && plan->order[i]->group != NULL; i++) {
     struct undo_group *group = plan->order[i]->group;
     if (group->n == 0) group->writes = &plan->order[i];
@@ -121,19 +137,23 @@ void undo_plan_order(struct undo_plan *plan) {
 /* Takes over the reference to a completed version, and holds it if a write needs it. */
 static void keep_version(struct undo_plan *plan, struct store_record *completed,
                          const struct store_record *stored, enum undo_action action) {
-  if (completed != stored && action <= UNDO_DELETE)
+  if (completed != stored && undo_action_writes(action))
     *ARRAY_PUSH(plan->versions) = completed;
   else
     store_record_unref(completed);
 }
 
-/* One of the two versions may be NULL. */
+/* Plans to put one document back from its version `now` to its version `then`. One of them may be NULL, if
+ * the document is missing at that moment. */
 static void plan_versions(struct undo_plan *plan, struct store_record *then, struct store_record *now,
                           const struct undo_rules *rules, uint64_t clock_ms) {
   const struct store_record *first = then != NULL ? then : now;
   assert(first != NULL);
   if (!undo_selects(rules, first)) return;
-  struct undo_tables *tables = then != now ? rules->tables : NULL; /* most documents were not written */
+
+  /* A table's fillings and timestamps must not count as changes, so both versions are completed. Most
+   * documents were not written, and need no such work. */
+  struct undo_tables *tables = then != now ? rules->tables : NULL;
   struct store_record *wanted = undo_tables_complete(tables, then);
   struct store_record *current = undo_tables_complete(tables, now);
   struct undo_write write = {.name = undo_name_of(first), .wanted = undo_version_of(wanted), .now = current};
@@ -156,11 +176,16 @@ static void plan_versions(struct undo_plan *plan, struct store_record *then, str
 void undo_plan_make(struct undo_plan *plan, const struct past_documents *then,
                     const struct past_documents *now, const struct undo_rules *rules, uint64_t clock_ms) {
   *plan = (struct undo_plan){0};
+  /* Both lists are sorted by id, so one pass pairs each document's versions. An id that only `then` has was
+   * deleted since, and one that only `now` has was created. */
   for (size_t i = 0, j = 0; i < then->n || j < now->n;) {
-    const int order =
-        i == then->n  ? 1
-        : j == now->n ? -1
-                      : slice_compare(store_record_id(then->records[i]), store_record_id(now->records[j]));
+    int order;
+    if (i == then->n)
+      order = 1;
+    else if (j == now->n)
+      order = -1;
+    else
+      order = slice_compare(store_record_id(then->records[i]), store_record_id(now->records[j]));
     struct store_record *older = order <= 0 ? then->records[i++] : NULL;
     struct store_record *newer = order >= 0 ? now->records[j++] : NULL;
     plan_versions(plan, older, newer, rules, clock_ms);

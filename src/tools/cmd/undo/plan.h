@@ -54,6 +54,10 @@ enum undo_action {
   UNDO_ACTIONS_N
 };
 
+static inline bool undo_action_writes(enum undo_action action) {
+  return action <= UNDO_DELETE;
+}
+
 enum undo_state { UNDO_PENDING, UNDO_BLOCKED, UNDO_FINISHED };
 
 struct undo_name {

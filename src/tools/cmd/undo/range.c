@@ -66,6 +66,7 @@ static int compare_pointers(const void *a, const void *b) {
 static uint64_t memory_of(const struct document *document) {
   enum { DOCUMENT_BYTES = 320 };
   assert(!document->is_current_copy || document->current != NULL);
+  /* The current version counts only if it is a copy, since the replay's store holds it otherwise. */
   return DOCUMENT_BYTES + document->name.id.n +
          (document->timeline != NULL ? sizeof *document->timeline + document->timeline->bytes : 0) +
          (document->base != document->current ? document->base->body_bytes : 0) +
@@ -84,7 +85,7 @@ static void set_current(struct document *document, struct store_record *complete
 }
 
 /* Makes a whole version the wanted one. */
-static void want(struct document *document, struct store_record *record) {
+static void set_wanted(struct document *document, struct store_record *record) {
   free(document->merged);
   document->merged = NULL;
   document->wanted = undo_version_of(record);
@@ -95,16 +96,18 @@ static void want(struct document *document, struct store_record *record) {
   document->name = undo_name_of(record);
 }
 
-static void want_text(struct document *document, struct slice body) {
+static void set_wanted_body(struct document *document, struct slice body) {
   free(document->merged);
   document->merged = memory_strndup(body.at, body.n);
   document->wanted.body = (struct slice){document->merged, body.n};
 }
 
-static void want_step(struct document *document, const struct undo_step *step) {
+/* Makes a step's version the wanted one. That differs from the step's record if undos have cancelled
+ * writes. */
+static void set_wanted_step(struct document *document, const struct undo_step *step) {
   const struct slice body = step->version.body;
-  want(document, body.at != NULL ? step->record : NULL);
-  if (body.at != NULL && !slice_equal(document->wanted.body, body)) want_text(document, body);
+  set_wanted(document, body.at != NULL ? step->record : NULL);
+  if (body.at != NULL && !slice_equal(document->wanted.body, body)) set_wanted_body(document, body);
   document->wanted.expires_ms = step->version.expires_ms;
 }
 
@@ -124,16 +127,20 @@ static void set_source(const struct undo_rules *rules, struct document *document
 
 /* ---- Later writes ---- */
 
+/* Adds a reason why a part of the mistake stays to the document's list for the user. The reason is `before`,
+ * a field's name (which may be empty) and `after`. */
 static void add_conflict(struct document *document, const char *before, struct slice name,
                          const char *after) {
   enum { NAME_BYTES_MAX = 200, TEXT_BYTES_MAX = 1000 };
   struct bytes text = {0};
   const char *earlier = document->conflict != NULL ? document->conflict : "";
   const size_t n = strlen(earlier);
+  /* A document may have thousands of conflicts. A full list ends with "...", and takes no more. */
   if (n > TEXT_BYTES_MAX) return;
   bytes_printf(&text, "%s%s%s", earlier, n > 0 ? "; " : "", before);
+  /* A long name is cut, but not inside a character of UTF-8. */
   size_t shown = smaller_of(name.n, NAME_BYTES_MAX);
-  while (shown < name.n && (name.at[shown] & 0xc0) == 0x80) shown--; /* a character stays whole */
+  while (shown < name.n && (name.at[shown] & 0xc0) == 0x80) shown--;
   bytes_printf(&text, "%.*s%s", (int)shown, shown > 0 ? name.at : "", after);
   if (text.n > TEXT_BYTES_MAX) bytes_append_string(&text, "; ...");
   free(document->conflict);
@@ -150,6 +157,8 @@ static void add_field_conflict(void *document, struct slice path, struct slice w
   add_conflict(document, "the field ", path, " was changed since");
 }
 
+/* Returns the wanted deadline after a later write. If that write has changed the deadline, it wins. That is a
+ * conflict if the undo wanted a third one. */
 static uint64_t merge_deadlines(struct document *document, uint64_t old_ms, uint64_t new_ms) {
   const uint64_t wanted_ms = document->wanted.expires_ms;
   if (old_ms == new_ms) return wanted_ms;
@@ -158,41 +167,59 @@ static uint64_t merge_deadlines(struct document *document, uint64_t old_ms, uint
   return new_ms;
 }
 
-/* Merges a write that is no part of the mistake into the wanted version. */
+/* Merges a deletion or expiry of the version `old`, which is no part of the mistake, into the wanted version.
+ */
+static void keep_deletion(struct document *document, struct undo_version old, bool is_expiry) {
+  const struct undo_version wanted = document->wanted;
+  const bool had_wanted_deadline = undo_has_deadline(wanted.expires_ms, old.expires_ms);
+  /* The document has expired by a deadline that the mistake has set, so the undo still brings it back. */
+  if (is_expiry && !had_wanted_deadline) return;
+  /* Otherwise it stays deleted. The user is told if a client has deleted a version with the mistake in it. */
+  const bool had_mistake = !slice_equal(wanted.body, old.body) || !had_wanted_deadline;
+  if (!is_expiry && wanted.body.at != NULL && had_mistake)
+    add_document_conflict(document, "it was deleted since");
+  set_wanted(document, NULL);
+}
+
+/* Merges a write that is no part of the mistake into the wanted version, which is the document as it would be
+ * without the mistake. The write has replaced `old`. Where both differ from `old`, the write wins, and the
+ * document gets a conflict. */
 static void keep_write(const struct undo_range *range, struct document *document, struct undo_version old,
                        const struct undo_step *step) {
   const struct undo_version wanted = document->wanted, new = step->version;
-  const bool is_expiry = step->author == BY_EXPIRY;
-  const bool has_wanted_deadline = undo_has_deadline(wanted.expires_ms, old.expires_ms);
-  const bool is_settled = slice_equal(wanted.body, old.body) || slice_equal(wanted.body, new.body);
-  struct bytes merged = {0};
-  bool is_merged = false;
   document->has_later_write = true;
-
   if (new.body.at == NULL) {
-    if (is_expiry && !has_wanted_deadline) return; /* the mistake has set that deadline */
-    if (!is_expiry && wanted.body.at != NULL && !(is_settled && has_wanted_deadline))
-      add_document_conflict(document, "it was deleted since");
-    want(document, NULL);
+    keep_deletion(document, old, step->author == BY_EXPIRY);
     return;
   }
+  /* If the body was the wanted one before the write, or is so after it, nothing in it is left to take back.
+   */
+  const bool has_mistake = !slice_equal(wanted.body, old.body) && !slice_equal(wanted.body, new.body);
+
+  /* The mistake has created the document, or this write does. There are no fields to merge, so it wins whole.
+   */
   if (wanted.body.at == NULL || old.body.at == NULL) {
-    if (!is_settled)
+    if (has_mistake)
       add_document_conflict(document, old.body.at == NULL ? "it was created again since"
                                                           : "it was written again since it was created");
-    want_step(document, step);
+    set_wanted_step(document, step);
     return;
   }
+
+  /* All three versions exist. The deadline and each field that the write has left alone keep their wanted
+   * values. */
   const uint64_t expires_ms = merge_deadlines(document, old.expires_ms, new.expires_ms);
-  if (!is_settled && undo_is_json(range->rules, wanted.body) && undo_is_json(range->rules, old.body) &&
+  struct bytes merged = {0};
+  bool differs_from_new = false;
+  if (has_mistake && undo_is_json(range->rules, wanted.body) && undo_is_json(range->rules, old.body) &&
       undo_is_json(range->rules, new.body))
-    is_merged = fields_merge(wanted.body, old.body, new.body, &merged,
-                             &(struct field_visitor){add_field_conflict, document});
-  else if (!is_settled)
+    differs_from_new = fields_merge(wanted.body, old.body, new.body, &merged,
+                                    &(struct field_visitor){add_field_conflict, document});
+  else if (has_mistake)
     add_document_conflict(document, "it was changed since, and a version of it is not valid JSON");
-  want_step(document, step);
+  set_wanted_step(document, step);
   document->wanted.expires_ms = expires_ms;
-  if (is_merged) want_text(document, slice_of_bytes(&merged));
+  if (differs_from_new) set_wanted_body(document, slice_of_bytes(&merged));
   bytes_close(&merged);
 }
 
@@ -206,23 +233,30 @@ static void find_set_back(const struct undo_range *range, const struct document 
   fields_find_set_back(document->wanted.body, old, new, visitor);
 }
 
-/* A counter may pass its old value by chance, and then still has the mistake in it. Likewise a later transfer
+/* Notes a conflict if a later write may only seem to have corrected a field, by giving it its old value.
+ *
+ * A counter may pass its old value by chance, and then still has the mistake in it. Likewise a later transfer
  * may bring an account to its old balance. Taking back only the other half of the mistake would change the
  * sum, so in a transaction any value counts. */
 static void add_set_back(void *argument, struct slice path, struct slice old, struct slice new) {
   struct document *document = argument;
-  const bool is_watched = document->transaction != 0;
+  const bool is_in_transaction = document->transaction != 0;
   (void)old;
-  if (!is_watched && !fields_may_accumulate(new)) return;
+  if (!is_in_transaction && !fields_may_accumulate(new)) return;
   if (path.n == 0)
     add_document_conflict(document, "another write has set it back since");
   else
     add_conflict(document, "another write has set the field ", path, " back since");
 }
 
+/* Updates the version that the undo wants with one write, which has replaced `old`. The mistake's own writes
+ * are skipped, and that takes them back. */
 static void merge_step(const struct undo_range *range, struct document *document, struct undo_version old,
                        const struct undo_step *step) {
   if (is_by_mistake(step->author)) return;
+  /* A write that computes from stored values may reach an old value by chance, which is a conflict. An expiry
+   * computes nothing. Neither does an import or restore, but it may have corrected only one part of a
+   * transaction. */
   if (step->author != BY_EXPIRY && (step->author != BY_LOAD || document->transaction != 0))
     find_set_back(range, document, old.body, step->version.body,
                   &(struct field_visitor){add_set_back, document});
@@ -244,6 +278,8 @@ static void keep_if_ambiguous(const struct undo_range *range, struct document *d
   bool is_after_undo = false, is_ambiguous = false;
   for (const struct undo_step *step = timeline->steps.at; step < timeline->steps.at + timeline->steps.n;
        step++) {
+    /* Has another write, after the mistaken undo, stored a value that the document now lacks and this undo
+     * wants? The record shows that even if the write was cancelled. */
     if (is_after_undo && !is_by_mistake(step->author))
       find_set_back(range, document, now, undo_version_of(step->record).body,
                     &(struct field_visitor){note_field, &is_ambiguous});
@@ -251,7 +287,7 @@ static void keep_if_ambiguous(const struct undo_range *range, struct document *d
   }
   if (!is_ambiguous) return;
   add_document_conflict(document, "another write has set it back since, and was undone too");
-  want(document, document->current);
+  set_wanted(document, document->current);
 }
 
 static void close_timeline(struct document *document) {
@@ -260,61 +296,83 @@ static void close_timeline(struct document *document) {
   document->timeline = NULL;
 }
 
+/* Computes the version that the undo wants from the writes that the document's timeline has collected, and
+ * frees the timeline. Writes that earlier undos have taken back do not count. */
 static void merge_timeline(const struct undo_range *range, struct document *document) {
   struct undo_timeline *timeline = document->timeline;
   if (timeline == NULL) return;
   undo_timeline_cancel(timeline, range->rules);
-  const struct undo_step *first = &timeline->steps.at[0];
-  /* An undo that goes back beyond an ordinary mistake includes it. If the mistake is an undo, it may instead
-   * have brought an older write back, which then conflicts like any later write. */
+
+  /* Start from the version before the mistake. An earlier undo that went back further has rewritten it, and
+   * so includes an ordinary mistake. If the mistake is itself an undo, the other may instead have brought an
+   * older write back, which then conflicts like any later write. */
+  const struct undo_step *steps = timeline->steps.at, *before_mistake = &steps[0], *mistake = &steps[1];
   if (document->first_author == BY_MISTAKEN_UNDO &&
-      !undo_is_same_version(range->rules, document->wanted, first->version))
-    keep_write(range, document, undo_version_of(first[1].record), first);
-  want_step(document, first);
+      !undo_is_same_version(range->rules, document->wanted, before_mistake->version))
+    keep_write(range, document, undo_version_of(mistake->record), before_mistake);
+  set_wanted_step(document, before_mistake);
+
   for (size_t i = 1; i < timeline->steps.n; i++) {
-    const struct undo_step *step = &timeline->steps.at[i];
-    const struct undo_version old = step[-1].version;
-    /* A cancelled step may still have spelled the document anew, or rounded its deadline up. */
-    if (!undo_timeline_is_cancelled(timeline, range->rules, i))
-      merge_step(range, document, old, step);
-    else if (undo_is_same_version(range->rules, document->wanted, old))
-      want_step(document, step);
+    const struct undo_version old = steps[i - 1].version;
+    if (!undo_timeline_is_cancelled(timeline, range->rules, i)) {
+      merge_step(range, document, old, &steps[i]);
+      continue;
+    }
+    /* A cancelled step may still have spelled the document anew, or rounded its deadline up. The wanted
+     * version follows, so that the undo does not write just for that. */
+    if (undo_is_same_version(range->rules, document->wanted, old))
+      set_wanted_step(document, &steps[i]);
     else if (undo_has_deadline(document->wanted.expires_ms, old.expires_ms))
-      document->wanted.expires_ms = step->version.expires_ms;
+      document->wanted.expires_ms = steps[i].version.expires_ms;
   }
   keep_if_ambiguous(range, document);
   close_timeline(document);
 }
 
-static bool may_be_undone(const struct undo_range *range, struct undo_name name, uint64_t revision) {
+/* Returns true if the history may have an undo that writes the document after that revision. */
+static bool may_have_undo_after(const struct undo_range *range, struct undo_name name, uint64_t revision) {
   return !range->knows_undos || revision < past_last_undo(&range->undos, name.collection, name.id);
 }
 
-/* `stored` is NULL for a deletion. */
+/* Begins the timeline with the version before the mistake, and the mistake's first write. */
+static void begin_timeline(struct document *document) {
+  document->timeline = memory_zalloc(sizeof *document->timeline);
+  undo_timeline_add(document->timeline, document->wanted.body.at != NULL ? document->base : NULL, BY_OTHER);
+  undo_timeline_add(document->timeline, document->current, document->first_author);
+}
+
+/* Takes the replay's next write of a document that the mistake has written. It becomes the current version,
+ * and is merged into the version that the undo wants. `stored` is NULL for a deletion. */
 static void follow_write(struct undo_range *range, struct document *document, struct store_record *stored,
                          enum undo_author author, uint64_t revision) {
-  struct store_record *record = undo_tables_complete(range->rules->tables, stored);
-  range->visitor.held_bytes -= memory_of(document);
-  /* Most documents are written once, and need no timeline. */
+  struct store_record *completed = undo_tables_complete(range->rules->tables, stored);
+  range->visitor.held_bytes -=
+      memory_of(document); /* it is counted anew at the end, for the replay's limit */
+
+  /* An undo in the history cancels writes before it. So while one may still come, the writes wait in a
+   * timeline. Most documents are written only once, so the timeline begins at the second write, which may be
+   * that undo. */
   if (document->writes_n == 0) document->first_author = author;
   if (document->writes_n == 1 && document->is_selected &&
-      may_be_undone(range, document->name, revision - 1)) {
-    document->timeline = memory_zalloc(sizeof *document->timeline);
-    undo_timeline_add(document->timeline, document->wanted.body.at != NULL ? document->base : NULL, BY_OTHER);
-    undo_timeline_add(document->timeline, document->current, document->first_author);
-  }
+      may_have_undo_after(range, document->name, revision - 1))
+    begin_timeline(document);
   if (document->writes_n < 2) document->writes_n++;
-  if (document->timeline != NULL)
-    undo_timeline_add(document->timeline, record, author);
-  else if (document->is_selected)
+
+  if (!document->is_selected)
+    set_wanted(document, completed); /* --where leaves the document out, so all its writes stay */
+  else if (document->timeline != NULL)
+    undo_timeline_add(document->timeline, completed, author);
+  else
     merge_step(range, document, undo_version_of(document->current),
-               &(struct undo_step){record, author, undo_version_of(record)});
-  set_current(document, record, stored);
-  if (stored != NULL && (author == BY_OTHER || author == BY_LOAD))
-    set_source(range->rules, document, stored, record);
+               &(struct undo_step){completed, author, undo_version_of(completed)});
+  set_current(document, completed, stored);
   document->revision = revision;
-  if (!document->is_selected) want(document, record);
-  if (document->timeline != NULL && !may_be_undone(range, document->name, revision))
+  /* The wanted version now builds on this good write, and takes its timestamp from it. */
+  if (stored != NULL && (author == BY_OTHER || author == BY_LOAD))
+    set_source(range->rules, document, stored, completed);
+
+  /* After the document's last undo, the waiting writes can be merged. */
+  if (document->timeline != NULL && !may_have_undo_after(range, document->name, revision))
     merge_timeline(range, document);
   range->visitor.held_bytes += memory_of(document);
 }
@@ -347,8 +405,10 @@ static bool is_missing_from(const struct document *document, struct slice collec
   return document->current == NULL && slice_equal(document->name.collection, collection);
 }
 
-/* A later drop would also have deleted the documents that the mistake has deleted before. */
-static void follow_drops(struct undo_range *range, struct document *document) {
+/* If the document is missing, counts each later drop of its collection as another client's deletion of it.
+ * Without the mistake, that drop would have deleted it, so the undo must not bring it back. A drop that was
+ * undone does not count. */
+static void apply_later_drops(struct undo_range *range, struct document *document) {
   for (size_t i = 0; i < range->drops.n && document->current == NULL; i++) {
     const struct drop *drop = queue_at(&range->drops, i);
     if (!drop->is_undone && drop->revision > document->revision &&
@@ -357,12 +417,20 @@ static void follow_drops(struct undo_range *range, struct document *document) {
   }
 }
 
+/* Returns true if a document of the mistake was already missing when its collection was dropped. */
+static bool drop_misses_document(const struct undo_range *range, const struct past_change *drop) {
+  for (size_t i = 0; i < count_documents(range); i++) {
+    const struct document *document = document_at(range, i);
+    if (is_missing_from(document, drop->collection) && document->revision != drop->revision) return true;
+  }
+  return false;
+}
+
+/* Remembers a drop that is no part of the mistake, if it would have deleted a document that the undo may
+ * restore. */
 static void add_drop(struct undo_range *range, const struct past_change *change) {
-  size_t i = 0;
-  while (i < count_documents(range) && (!is_missing_from(document_at(range, i), change->collection) ||
-                                        document_at(range, i)->revision == change->revision))
-    i++;
-  if (i == count_documents(range)) return;
+  if (!drop_misses_document(range, change)) return;
+  /* One of the dropped documents serves as a sample: if an undo brings it back, the drop counts as undone. */
   assert(range->last_deleted != NULL); /* a drop first reports the deletion of each document */
   struct drop *drop = queue_push(&range->drops);
   *drop = (struct drop){.revision = change->revision};
@@ -371,13 +439,17 @@ static void add_drop(struct undo_range *range, const struct past_change *change)
   drop->name = undo_name_of(drop->timeline.steps.at[0].record);
 }
 
-static void watch_drops(struct undo_range *range, const struct past_change *change) {
+/* Takes each write of the replay, to learn later whether a drop was undone. For that, each drop has the
+ * timeline of one document that it has deleted, as a sample. */
+static void follow_drop_samples(struct undo_range *range, const struct past_change *change) {
   const struct undo_name name = {change->collection, change->id};
+  /* A drop is reported after its deletions, so the last deleted document may become its sample. */
   if (change->kind == PAST_DELETED && change->previous != NULL) {
     store_record_unref(range->last_deleted);
     range->last_deleted = store_record_ref(change->previous);
   }
-  for (size_t i = 0; i < range->drops.n && may_be_undone(range, name, change->revision - 1); i++) {
+  /* A sample's writes matter only up to its last undo. */
+  for (size_t i = 0; i < range->drops.n && may_have_undo_after(range, name, change->revision - 1); i++) {
     struct drop *drop = queue_at(&range->drops, i);
     if (undo_compare_names(&drop->name, &name) == 0)
       add_drop_step(range, drop, change->record, undo_author_of(change));
@@ -390,104 +462,45 @@ static struct transaction *transaction_at(const struct undo_range *range, size_t
   return queue_at(&range->transactions, position - 1);
 }
 
-/* Returns the root of the document's transactions, or NULL if it has none. */
+/* Returns the transaction that stands for all those linked to the document, or NULL if none has written it.
+ * This is the find of a union-find structure; positions count from 1. */
 static struct transaction *find_root(const struct undo_range *range, const struct document *document) {
   for (size_t position = document->transaction; position != 0;) {
     struct transaction *transaction = transaction_at(range, position);
     if (transaction->parent == position) return transaction;
-    position = transaction->parent = transaction_at(range, transaction->parent)->parent;
+    /* Skipping the parent halves the path for later searches. */
+    transaction->parent = transaction_at(range, transaction->parent)->parent;
+    position = transaction->parent;
   }
   return NULL;
 }
 
+/* Notes that the mistake's transaction of that revision has written the document. */
 static void join_transaction(struct undo_range *range, struct document *document, uint64_t revision) {
+  /* Writes come in order, so the transaction is the newest one, or begins here as a set of its own. */
   size_t newest = range->transactions.n;
   if (newest == 0 || transaction_at(range, newest)->group.revision != revision) {
     *(struct transaction *)queue_push(&range->transactions) =
         (struct transaction){.group.revision = revision, .parent = ++newest};
     range->visitor.held_bytes += 2 * sizeof(struct transaction); /* the queue grows by doubling */
   }
+  /* The undo writes a document only once, so transactions that share one are taken back together. */
   struct transaction *earlier = find_root(range, document);
   if (earlier != NULL) earlier->parent = newest;
   document->transaction = newest;
 }
 
-/* ---- Which entries are the bulk change, for --only-bulk ---- */
-
-/* An entry may lack its origin, so a first replay looks for signs. */
-struct bulk_search {
-  struct undo_range *range;
-  bool has_bulk;
-  struct bulk_end {
-    uint64_t revision;
-    size_t score;
-  } best, newest; /* of the entries that may end the change; more writes of the newest may follow */
-};
-
-struct field_search {
-  struct undo_range *range;
-  bool adds, has_known, has_other;
-};
-
-static void visit_field(void *argument, struct slice path, struct slice from, struct slice to) {
-  struct field_search *search = argument;
-  size_t hash = 0;
-  (void)from, (void)to;
-  for (size_t i = 0; i < path.n; i++) hash = 31 * hash + (uint8_t)path.at[i];
-  bool *is_known = &search->range->patched_fields[hash % sizeof search->range->patched_fields];
-  if (search->adds) *is_known = search->range->has_patched_fields = true;
-  *(*is_known ? &search->has_known : &search->has_other) = true;
-}
-
-static struct field_search search_fields(struct undo_range *range, const struct past_change *change,
-                                         bool adds) {
-  struct field_search search = {.range = range, .adds = adds};
-  if (change->form != PAST_PATCH_BY_FILTER || change->previous == NULL || change->record == NULL)
-    return search;
-  const struct slice from = store_record_body(change->previous), to = store_record_body(change->record);
-  if (undo_is_json(range->rules, from) && undo_is_json(range->rules, to))
-    fields_compare(from, to, &(struct field_visitor){visit_field, &search});
-  return search;
-}
-
-/* One patch changes the same fields throughout, so a write that changes only others is no part of it. */
-static bool is_of_other_patch(struct undo_range *range, const struct past_change *change) {
-  if (!range->has_patched_fields) return false;
-  const struct field_search search = search_fields(range, change, false);
-  return search.has_other && !search.has_known;
-}
-
-static struct bulk_end best_end(const struct bulk_search *search) {
-  return search->newest.score > search->best.score ? search->newest : search->best;
-}
-
-static void search_bulk(void *argument, const struct past_change *change) {
-  struct bulk_search *search = argument;
-  struct undo_range *range = search->range;
-  if (change->origin.kind == ORIGIN_FILL) return;
-  if (change->is_bulk && !search->has_bulk) range->keeps_transactions = change->form != PAST_TRANSACTIONS;
-  if (change->form == PAST_TRANSACTIONS && range->keeps_transactions) return;
-  if (change->is_bulk) {
-    *search = (struct bulk_search){.range = range, .has_bulk = true};
-    search_fields(range, change, true);
-  }
-  if (change->end_score == 0) return;
-  if (change->revision != search->newest.revision) {
-    search->best = best_end(search);
-    search->newest = (struct bulk_end){change->revision, change->end_score};
-  }
-  if (is_of_other_patch(range, change)) search->newest.score = 0;
-}
-
 /* ---- The changes ---- */
 
+/* Begins to follow a document at the mistake's first write of it. The undo wants the version before that
+ * write. */
 static struct document *add_document(struct undo_range *range, const struct past_change *change) {
   struct store_record *first = change->previous != NULL ? change->previous : change->record;
   struct document *document = memory_alloc(sizeof *document);
   *document = (struct document){.is_selected = undo_selects(range->rules, first), .is_all_in_bulk = true};
-  want(document, first);
+  set_wanted(document, first); /* this gives it its name, even if it has no previous version */
   struct store_record *previous = undo_tables_complete(range->rules->tables, change->previous);
-  want(document, previous);
+  set_wanted(document, previous);
   set_source(range->rules, document, change->previous, previous);
   store_record_unref(previous);
   if (tsearch(document, &range->tree, compare_documents) == NULL) memory_exhausted();
@@ -508,41 +521,81 @@ static void count_unnamed(struct undo_range *range, const struct past_change *ch
   if (is_in_range(range, change) && change->origin.kind == ORIGIN_NONE) range->unnamed_n += change->documents;
 }
 
-static void visit_write(struct undo_range *range, const struct past_change *change) {
-  /* A small change by filter is known only by its place. */
-  const bool is_first = change->revision == range->to + 1 && change->form != PAST_ORDINARY;
-  const bool is_last = range->rules->only_bulk ? change->revision == range->bulk_end : change->end_score > 0;
-  const bool continues = change->continues_bulk && !is_of_other_patch(range, change);
-  const bool is_kept = change->form == PAST_TRANSACTIONS && range->keeps_transactions;
-  const bool is_bulk = !is_kept && (change->is_bulk || continues || is_first || is_last);
-  const bool is_chosen = is_in_range(range, change) && has_chosen_origin(range, &change->origin);
-  range->bulk_n += is_chosen && is_bulk;
-  range->others_n += is_chosen && !is_bulk;
-  /* A drop may not report all its deletions, so it counts as a whole. */
-  if (change->form != PAST_DROP) count_unnamed(range, change);
+/* Returns true for the small entry that ends a bulk change. Only --only-bulk has chosen among the candidates.
+ */
+static bool ends_bulk_change(const struct undo_range *range, const struct past_change *change) {
+  return range->rules->only_bulk ? change->revision == bulk_guess_end(&range->bulk) : change->end_score > 0;
+}
 
+/* Returns true if a write counts as part of the range's bulk change, such as an import or a bulk update. */
+static bool is_in_bulk_change(const struct undo_range *range, const struct past_change *change) {
+  /* Beside a bulk change of another form, large transactions are other clients' work. */
+  if (change->form == PAST_TRANSACTIONS && range->bulk.keeps_transactions) return false;
+  if (change->is_bulk) return true;
+  /* A small entry that does not name its request is known only by its place: it begins the user's range, or
+   * continues a bulk change without patching only other fields, or ends one. */
+  if (change->revision == range->to + 1 && change->form != PAST_ORDINARY) return true;
+  if (change->continues_bulk && !bulk_guess_is_other_patch(&range->bulk, change)) return true;
+  return ends_bulk_change(range, change);
+}
+
+static struct document *find_document(const struct undo_range *range, const struct past_change *change) {
   const struct document key = {.name = {change->collection, change->id}};
   struct document *const *found = tfind(&key, &range->tree, compare_documents);
-  if (change->origin.kind == ORIGIN_FILL) {
-    if (found != NULL) follow_filling(range, *found, change);
-    return;
-  }
-  const enum undo_author author = undo_author_of(change);
-  watch_drops(range, change);
-  if (found != NULL && !is_by_undo(author)) follow_drops(range, *found);
-  if (!is_chosen || (range->rules->only_bulk && !is_bulk)) {
-    if (found != NULL) follow_write(range, *found, change->record, author, change->revision);
-    return;
-  }
-  struct document *document = found != NULL ? *found : add_document(range, change);
+  return found != NULL ? *found : NULL;
+}
+
+/* Takes one write that the undo is to take back. */
+static void follow_mistake(struct undo_range *range, struct document *document,
+                           const struct past_change *change) {
   range->mistakes_n++;
-  if (!change->is_bulk && !change->continues_bulk && !is_last) document->is_all_in_bulk = false;
+  /* An ordinary write may have taken a lock, so the plan will leave the document alone if it expires. */
+  if (!change->is_bulk && !change->continues_bulk && !ends_bulk_change(range, change))
+    document->is_all_in_bulk = false;
+
+  /* A transaction is taken back whole, unless the user allows otherwise. If it also writes outside the chosen
+   * collection or document, the plan will warn of that. */
   if (change->is_partial) document->partial_revision = change->revision;
   if (past_is_atomic(change->origin.kind) && change->operations_n > 1 && !range->rules->split_transactions)
     join_transaction(range, document, change->revision);
-  range->takes_back_undo = range->takes_back_undo || is_by_undo(author);
-  follow_write(range, document, change->record, is_by_undo(author) ? BY_MISTAKEN_UNDO : BY_MISTAKE,
-               change->revision);
+
+  /* The mistake may itself be an undo. */
+  const bool is_undo = is_by_undo(undo_author_of(change));
+  if (is_undo) range->takes_back_undo = true;
+  follow_write(range, document, change->record, is_undo ? BY_MISTAKEN_UNDO : BY_MISTAKE, change->revision);
+}
+
+/* Takes each write of the replay, and decides whether it belongs to the mistake that the user wants undone. A
+ * document is followed from the mistake's first write of it on; writes of other documents are only counted.
+ */
+static void visit_write(struct undo_range *range, const struct past_change *change) {
+  /* The user chooses writes by their revisions, and by their request or token. The counts are for warnings.
+   */
+  const bool is_chosen = is_in_range(range, change) && has_chosen_origin(range, &change->origin);
+  const bool is_bulk = is_in_bulk_change(range, change);
+  if (is_chosen && is_bulk) range->bulk_n++;
+  if (is_chosen && !is_bulk) range->others_n++;
+  /* A drop may not report all its deletions, so it is counted later, as a whole. */
+  if (change->form != PAST_DROP) count_unnamed(range, change);
+
+  /* A table's filling of defaults is neither a mistake nor another client's write. */
+  struct document *followed = find_document(range, change);
+  if (change->origin.kind == ORIGIN_FILL) {
+    if (followed != NULL) follow_filling(range, followed, change);
+    return;
+  }
+
+  /* Drops that came while the document was missing take effect before this write. They do not before an undo,
+   * which may be bringing the document back. */
+  const enum undo_author author = undo_author_of(change);
+  follow_drop_samples(range, change);
+  if (followed != NULL && !is_by_undo(author)) apply_later_drops(range, followed);
+
+  const bool is_mistake = is_chosen && (is_bulk || !range->rules->only_bulk);
+  if (is_mistake)
+    follow_mistake(range, followed != NULL ? followed : add_document(range, change), change);
+  else if (followed != NULL)
+    follow_write(range, followed, change->record, author, change->revision);
 }
 
 /* After a gap in the history, all that has happened to a document in it counts as one write. */
@@ -550,8 +603,10 @@ static void bridge_gap(struct undo_range *range, const struct past_change *chang
   for (size_t i = 0; i < count_documents(range); i++) {
     struct document *document = document_at(range, i);
     struct store_record *record = store_get(change->store, document->name.collection, document->name.id);
-    if (record != NULL ? record->revision >= range->missing_revision : document->current != NULL)
-      follow_write(range, document, record, BY_OTHER, change->revision);
+    /* The store is the state behind the gap, which begins at `missing_revision`. */
+    const bool was_written = record != NULL && record->revision >= range->missing_revision;
+    const bool was_deleted = record == NULL && document->current != NULL;
+    if (was_written || was_deleted) follow_write(range, document, record, BY_OTHER, change->revision);
   }
   range->missing_revision = 0;
 }
@@ -564,27 +619,48 @@ static void add_schemas(struct undo_tables *tables, const struct store *store) {
     undo_tables_add_schema(tables, schema);
 }
 
+/* Takes each change of the history's replay, from just before the mistake up to the newest revision. */
 static void visit_change(void *argument, const struct past_change *change) {
   struct undo_range *range = argument;
-  range->has_subject = range->has_subject || change->documents > 0;
+  if (change->documents > 0) range->has_subject = true;
+  /* The cluster clock at the mistake's end helps to tell which old versions have expired by now. */
   if (change->store != NULL && change->revision <= range->until) {
     range->clock_revision = change->revision;
     range->clock_ms = store_clock_ms(change->store);
   }
-  if (change->kind == PAST_EXISTED && range->rules->tables != NULL)
-    add_schemas(range->rules->tables, change->store);
-  if (change->kind <= PAST_EXPIRED && !collection_is_hidden(change->collection)) visit_write(range, change);
-  if (change->kind == PAST_DROPPED) count_unnamed(range, change);
-  if (change->kind == PAST_DROPPED &&
-      !(is_in_range(range, change) && has_chosen_origin(range, &change->origin)))
-    add_drop(range, change);
-  if (change->kind == PAST_UNKNOWN && range->missing_revision == 0)
-    range->missing_revision = change->revision;
-  if (change->kind == PAST_EXISTED && range->missing_revision > range->until) bridge_gap(range, change);
+
+  switch (change->kind) {
+  case PAST_CREATED:
+  case PAST_REPLACED:
+  case PAST_DELETED:
+  case PAST_EXPIRED:
+    /* Hidden collections hold tokens and schemas, which an undo never changes. */
+    if (!collection_is_hidden(change->collection)) visit_write(range, change);
+    break;
+  case PAST_DROPPED:
+    /* Its deletions were reported before. A drop outside the mistake also covers documents that were missing.
+     */
+    count_unnamed(range, change);
+    if (!is_in_range(range, change) || !has_chosen_origin(range, &change->origin)) add_drop(range, change);
+    break;
+  case PAST_UNKNOWN:
+    /* A gap in the history begins. The undo fails unless it is bridged. */
+    if (range->missing_revision == 0) range->missing_revision = change->revision;
+    break;
+  case PAST_EXISTED:
+    /* This is the whole state, at the start or behind a gap. Only a gap after the mistake can be bridged. */
+    if (range->rules->tables != NULL) add_schemas(range->rules->tables, change->store);
+    if (range->missing_revision > range->until) bridge_gap(range, change);
+    break;
+  case PAST_SETTING:
+    break;
+  }
 }
 
 int undo_range_follow(struct undo_range *range, struct past *past, const struct past_subject *subject,
                       struct disk_fault *fault) {
+  /* Find the documents that the mistake writes, so that the replay need hold only those. If the history lacks
+   * a part of the mistake, the caller learns that from `missing_revision`. */
   range->selection = (struct past_selection){.subject = subject,
                                              .since = range->to,
                                              .until = range->until,
@@ -595,14 +671,20 @@ int undo_range_follow(struct undo_range *range, struct past *past, const struct 
     range->missing_revision = range->selection.read_until + 1;
     return 0;
   }
+
+  /* For --only-bulk, a first replay of the range finds out which entries are the bulk change. */
   if (range->rules->only_bulk) {
-    struct bulk_search search = {.range = range};
-    const struct past_visitor visitor = {
-        .change = search_bulk, .argument = &search, .wants_versions = true, .selection = &range->selection};
+    range->bulk.rules = range->rules;
+    const struct past_visitor visitor = {.change = bulk_guess_visit,
+                                         .argument = &range->bulk,
+                                         .wants_versions = true,
+                                         .selection = &range->selection};
     const int error = past_visit_changes(past, subject, range->to, range->until, &visitor, fault);
     if (error != 0) return error;
-    range->bulk_end = best_end(&search).revision;
   }
+
+  /* The main replay continues to the newest revision, since later writes must stay. Knowing the earlier undos
+   * beforehand saves memory: only their documents need timelines. */
   past_find_undos(past, range->to, &range->undos);
   range->knows_undos = true;
   return past_visit_changes(past, subject, range->to, past_newest(past), undo_range_visitor(range), fault);
@@ -635,31 +717,43 @@ static void adapt_wanted(const struct undo_range *range, struct document *docume
   const struct undo_write write = {.wanted = document->wanted, .now = document->current};
   struct bytes adapted = {0};
   if (undo_adapt_write(&write, document->source, range->rules, &adapted))
-    want_text(document, slice_of_bytes(&adapted));
+    set_wanted_body(document, slice_of_bytes(&adapted));
   bytes_close(&adapted);
   store_record_unref(document->source);
   document->source = NULL;
 }
 
+/* Decides what the undo would do with one document if no transaction tied it to others. */
 static struct verdict verdict_of(const struct undo_range *range, const struct document *document,
                                  uint64_t clock_ms) {
   const struct undo_write write = {
       .name = document->name, .wanted = document->wanted, .now = document->current};
+  /* Documents that expire are spared because they may be locks, but a bulk change takes no lock. */
   struct undo_rules rules = *range->rules;
   rules.include_expiring |= document->is_all_in_bulk;
   const enum undo_action action = undo_choose_action(&write, &rules, clock_ms);
+
+  /* Later writes have overtaken all that there was to take back. */
   if (action == UNDO_UNCHANGED && document->conflict != NULL)
     return (struct verdict){write, UNDO_KEEP_LATER, document->conflict};
+  /* The old deadline would delete the document, and with it another client's later write. */
   if (action != UNDO_UNCHANGED && document->has_later_write && write.now != NULL &&
       undo_is_expired(write.wanted, clock_ms))
     return (struct verdict){write, UNDO_KEEP_LATER, "it was written since, and its old deadline has passed"};
   return (struct verdict){write, action, document->conflict};
 }
 
-static void add_to_group(struct transaction *root, const struct document *document, struct verdict verdict) {
+/* Notes how one document's verdict affects its group of transactions, which is taken back whole or not at
+ * all. `root` stands for the group. */
+static void judge_for_group(struct transaction *root, const struct document *document,
+                            struct verdict verdict) {
   const enum undo_action action = verdict.action;
   const bool is_overtaken = verdict.conflict != NULL;
+  /* If the user's own options leave the document out, the rest is still taken back, with a warning. */
   if (!document->is_selected || action == UNDO_KEEP_CHANGED || action == UNDO_KEEP_NEW) root->is_split = true;
+
+  /* A conflict with a later write, or a possible lock, keeps the whole group as it is. The first such
+   * document is the reason that the user sees. */
   if (root->obstacle != NULL || (!is_overtaken && action != UNDO_KEEP_EXPIRING)) return;
   const struct undo_name name = document->name;
   struct bytes text = {0};
@@ -669,44 +763,58 @@ static void add_to_group(struct transaction *root, const struct document *docume
   bytes_close(&text);
 }
 
+/* Adds a document's verdict to the plan, with its notes for the user. `root` stands for the transactions with
+ * which it must be taken back together, or is NULL. */
 static void plan_document(struct undo_plan *plan, struct transaction *root, const struct document *document,
                           struct verdict verdict) {
   const struct undo_name name = document->name;
+  /* A conflict with a later write is listed and counted. The document's other fields are still reverted, so
+   * it counts a second time, unless nothing else is left or it belongs to a transaction. */
   if (verdict.conflict != NULL) {
     undo_plan_note(plan, UNDO_LATER_WRITES, (struct undo_note){name, verdict.conflict});
     undo_plan_add(plan, verdict.write, UNDO_KEEP_LATER);
     if (verdict.action == UNDO_KEEP_LATER || root != NULL) return;
   }
-  if (verdict.action <= UNDO_DELETE && root != NULL && root->obstacle != NULL) {
+
+  /* If another document of the transactions must stay, this one stays too. */
+  if (undo_action_writes(verdict.action) && root != NULL && root->obstacle != NULL) {
     undo_plan_note(plan, UNDO_KEPT_TRANSACTIONS, (struct undo_note){name, root->obstacle});
     verdict.action = UNDO_KEEP_TRANSACTION;
   }
   if (root != NULL) verdict.write.group = &root->group;
   undo_plan_add(plan, verdict.write, verdict.action);
-  if (verdict.action > UNDO_DELETE) return;
+  if (!undo_action_writes(verdict.action)) return;
 
+  /* The document will be written. Warn if a later write may have set the mistaken value on purpose, or if
+   * only a part of a transaction is taken back. */
   if (verdict.conflict == NULL && document->has_later_write && document->current != NULL)
     undo_plan_note(plan, UNDO_WRITTEN_AGAIN, (struct undo_note){name, "it was written again since"});
   if (root != NULL && root->is_split) plan->split_revision = root->group.revision;
   if (document->partial_revision != 0) plan->split_revision = document->partial_revision;
 }
 
+/* Turns the documents that the replay has followed into the undo's plan, in the order of their names. */
 void undo_range_plan(struct undo_range *range, struct undo_plan *plan, uint64_t clock_ms) {
   *plan = (struct undo_plan){0};
   if (range->documents.n > 0)
     qsort(range->documents.data, count_documents(range), sizeof(struct document *), compare_pointers);
+
+  /* A later drop was undone if its deletion of the sample document, which is step 1, is cancelled. */
   for (size_t i = 0; i < range->drops.n; i++) {
     struct drop *drop = queue_at(&range->drops, i);
     undo_timeline_cancel(&drop->timeline, range->rules);
     drop->is_undone = undo_timeline_is_cancelled(&drop->timeline, range->rules, 1);
   }
+
+  /* Finish each wanted version. One document can keep its whole transaction from being taken back, so all
+   * are judged before any is planned. */
   for (size_t i = 0; i < count_documents(range); i++) {
     struct document *document = document_at(range, i);
-    follow_drops(range, document);
+    apply_later_drops(range, document);
     merge_timeline(range, document);
     adapt_wanted(range, document);
     struct transaction *root = find_root(range, document);
-    if (root != NULL) add_to_group(root, document, verdict_of(range, document, clock_ms));
+    if (root != NULL) judge_for_group(root, document, verdict_of(range, document, clock_ms));
   }
   for (size_t i = 0; i < count_documents(range); i++) {
     const struct document *document = document_at(range, i);

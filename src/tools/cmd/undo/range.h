@@ -14,6 +14,7 @@
 #ifndef CORACLE_CMD_UNDO_RANGE_H
 #define CORACLE_CMD_UNDO_RANGE_H
 
+#include "cmd/undo/bulk_guess.h"
 #include "cmd/undo/timeline.h"
 
 /* The caller sets the first four fields. */
@@ -22,11 +23,7 @@ struct undo_range {
   const struct undo_rules *rules;
   const struct command_origin *change; /* if not NULL, only entries with its change id are the mistake */
 
-  uint64_t bulk_end;         /* the small entry that ends the range's last bulk change, or 0 */
-  bool keeps_transactions;   /* the range's first bulk change is of another form, so large ones are not it */
-  bool patched_fields[4096]; /* by the hash of its path: a patch by filter in the range has changed that field
-                              */
-  bool has_patched_fields;
+  struct bulk_guess bulk;
   struct past_visitor visitor;
   struct past_selection selection;   /* the documents whose versions the replay holds */
   void *tree;                        /* of the documents, for tsearch() */

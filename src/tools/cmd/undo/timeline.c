@@ -13,9 +13,11 @@ static bool has_mark(uint64_t change) {
 }
 
 void undo_make_change_id(bool is_marked, char text[RETRY_KEY_BYTES]) {
+  /* The mark is a property of the id's hash. So the first eight digits of a random id count up until the hash
+   * has the mark, or lacks it, as asked. */
   retry_make_key(text);
-  for (uint64_t i = 0; has_mark(write_hash_change_id(slice_of(text))) != is_marked; i++)
-    for (size_t digit = 0; digit < 8; digit++) text[digit] = "0123456789abcdef"[i >> (4 * digit) & 15];
+  for (uint64_t count = 0; has_mark(write_hash_change_id(slice_of(text))) != is_marked; count++)
+    for (size_t digit = 0; digit < 8; digit++) text[digit] = "0123456789abcdef"[count >> (4 * digit) & 15];
 }
 
 enum undo_author undo_author_of(const struct past_change *change) {
@@ -59,10 +61,13 @@ bool undo_is_same_version(const struct undo_rules *rules, struct undo_version ol
 static struct undo_version rewrite_before(struct undo_timeline *timeline, const struct undo_rules *rules,
                                           struct undo_version before, struct undo_version after,
                                           struct undo_version rewritten) {
+  /* A creation, a deletion or invalid JSON has no fields to tell apart, so it is cancelled whole. */
   if (!has_fields(rules, before) || !has_fields(rules, after) || !has_fields(rules, rewritten))
     return rewritten;
   struct bytes merged = {0};
+  /* The deadline counts as one more field: unless it was rewritten, `before` keeps its own. */
   if (undo_has_deadline(after.expires_ms, rewritten.expires_ms)) rewritten.expires_ms = before.expires_ms;
+  /* The timeline owns a merged body, since no record has it. */
   if (fields_merge(before.body, after.body, rewritten.body, &merged, NULL)) {
     char *text = memory_strndup(bytes_text(&merged), merged.n);
     *ARRAY_PUSH(timeline->texts) = text;
@@ -72,41 +77,58 @@ static struct undo_version rewrite_before(struct undo_timeline *timeline, const 
   return rewritten;
 }
 
-/* Rewrites the versions before an undo, from the newest on, until one needs no change. It ends at the step
- * `oldest` at the latest. */
-static void cancel(struct undo_timeline *timeline, const struct undo_rules *rules, size_t undo,
-                   size_t oldest) {
+/* The step `undo` of a document's timeline has given some fields their earlier values. This rewrites the
+ * versions before it as if the writes that it took back had never happened. Steps before `oldest` stay as
+ * they are. */
+static void cancel_undone_writes(struct undo_timeline *timeline, const struct undo_rules *rules, size_t undo,
+                                 size_t oldest) {
   struct undo_step *steps = timeline->steps.at;
+  /* Without those writes the undo would change nothing, so the step before it gets the undo's own version. */
   struct undo_version rewritten = steps[undo].version;
-  for (size_t i = undo; i-- > oldest && !undo_is_same_version(rules, steps[i].version, rewritten);) {
-    const struct undo_version after = steps[i].version;
+  for (size_t i = undo; i-- > oldest;) {
+    /* A version that needs no change is the one to which the undo went back. */
+    const struct undo_version original = steps[i].version;
+    if (undo_is_same_version(rules, original, rewritten)) break;
     steps[i].version = rewritten;
     if (i == 0) break;
-    /* A deletion and a later creation count as one replacement. Otherwise the new document's fields would
-     * pass for those of the deleted one. */
-    size_t before = i - 1;
-    while (after.body.at != NULL && before > 0 && steps[before].version.body.at == NULL) before--;
-    rewritten = rewrite_before(timeline, rules, steps[before].version, after, rewritten);
+
+    /* Carry the rewritten fields over to the previous version. A deletion and a later creation count as one
+     * replacement. Otherwise the new document's fields would pass for those of the deleted one. */
+    size_t previous = i - 1;
+    while (original.body.at != NULL && previous > 0 && steps[previous].version.body.at == NULL) previous--;
+    rewritten = rewrite_before(timeline, rules, steps[previous].version, original, rewritten);
   }
 }
 
+/* Rewrites a document's versions as if its earlier undos, and the writes that they took back, had not
+ * happened. */
 void undo_timeline_cancel(struct undo_timeline *timeline, const struct undo_rules *rules) {
   const struct undo_step *steps = timeline->steps.at;
-  /* The newest of these comes first: an undo that is cancelled cancels nothing. */
+  /* An undo without a mark may take back other undos. The newest comes first, since an undo that is cancelled
+   * cancels nothing. Step 0 is the version before the mistake, and no write. */
   for (size_t i = timeline->steps.n; i-- > 1;)
-    if (steps[i].author == BY_UNDO) cancel(timeline, rules, i, 0);
-  /* Each of these finds a past without undos. If the mistake is an undo, it is out of their reach. */
-  for (size_t i = 1, oldest = 0; i < timeline->steps.n; i++) {
-    if (steps[i].author == BY_MISTAKEN_UNDO || (steps[i].author == BY_MISTAKE && oldest > 0)) oldest = i + 1;
-    if (steps[i].author == BY_MARKED_UNDO) cancel(timeline, rules, i, oldest);
+    if (steps[i].author == BY_UNDO) cancel_undone_writes(timeline, rules, i, 0);
+
+  /* A marked undo takes back only ordinary writes. The oldest comes first, so each finds a past without
+   * undos. */
+  bool mistake_has_undo = false;
+  size_t oldest_in_reach = 0;
+  for (size_t i = 1; i < timeline->steps.n; i++) {
+    /* Once the mistake includes an undo, a marked one cannot have taken it back. So the mistake's writes so
+     * far, and all steps before them, are out of reach. */
+    if (steps[i].author == BY_MISTAKEN_UNDO) mistake_has_undo = true;
+    if (mistake_has_undo && is_by_mistake(steps[i].author)) oldest_in_reach = i + 1;
+    if (steps[i].author == BY_MARKED_UNDO) cancel_undone_writes(timeline, rules, i, oldest_in_reach);
   }
 }
 
 bool undo_timeline_is_cancelled(const struct undo_timeline *timeline, const struct undo_rules *rules,
                                 size_t step) {
   const struct undo_step *after = &timeline->steps.at[step], *before = after - 1;
+  /* The versions lack the cancelled writes, so any difference between them is still in effect. */
   if (!undo_is_same_version(rules, before->version, after->version)) return false;
-  /* An ordinary write that has changed nothing may have set the same values on purpose. */
+  /* The records are as they were written. If they are equal too, no undo was needed: an ordinary write may
+   * have set the same values on purpose, so it still counts. */
   return is_by_undo(after->author) ||
          !undo_is_same_version(rules, undo_version_of(before->record), undo_version_of(after->record));
 }

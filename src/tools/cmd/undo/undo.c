@@ -97,25 +97,34 @@ static const struct option OPTIONS[] = {
     TIMEOUT_OPTION(offsetof(struct undo_options, timeout_ms)),
 };
 
-/* The caller closes the query, also after an error. */
+/* Parses the value of --where into the query: a filter in JSON, or one condition FIELD:OPERATOR=VALUE.
+ * Returns false, and appends the reason, if it is neither. The caller closes the query, also after an error.
+ */
 static bool read_filter(const char *text, const struct undo_rules *rules, struct query *query,
                         struct bytes *why) {
-  const struct slice filter = json_trim(slice_of(text));
+  const struct slice trimmed = json_trim(slice_of(text));
   const char *equals = strchr(text, '=');
-  const size_t name_n = equals != NULL ? (size_t)(equals - text) : 0;
-  const bool is_json = filter.n > 0 && filter.at[0] == '{';
-  if (is_json ? !undo_is_json(rules, filter) : memchr(text, ':', name_n) == NULL) {
+  const struct slice name = {text, equals != NULL ? (size_t)(equals - text) : 0};
+  const bool looks_like_json = trimmed.n > 0 && trimmed.at[0] == '{';
+  const bool is_condition = !looks_like_json && equals != NULL && memchr(name.at, ':', name.n) != NULL;
+  if (is_condition) {
+    /* A second condition, as in a URL, would become part of the value, and select the wrong documents. */
+    const struct slice value = slice_of(equals + 1);
+    if (query_value_has_filter(value)) {
+      bytes_append_string(why,
+                          "& does not join filters here. Write several in JSON, as in {\"a\":1,\"b\":2}. "
+                          "If the & is a part of the value, put the value in double quotes");
+      return false;
+    }
+    if (!query_add_condition(query, name, value, why)) return false;
+  } else if (looks_like_json && undo_is_json(rules, trimmed)) {
+    if (!query_add_json(query, trimmed, why)) return false;
+  } else {
     bytes_append_string(why, "write FIELD:OPERATOR=VALUE, such as plan:eq=pro, or a filter in valid JSON");
     return false;
   }
-  if (!is_json && query_value_has_filter(slice_of(text + name_n + 1))) {
-    bytes_append_string(why, "& does not join filters here. Write several in JSON, as in {\"a\":1,\"b\":2}. "
-                             "If the & is a part of the value, put the value in double quotes");
-    return false;
-  }
-  if (is_json ? !query_add_json(query, filter, why)
-              : !query_add_condition(query, (struct slice){text, name_n}, slice_of(text + name_n + 1), why))
-    return false;
+  /* Like a bulk update, an undo guards against a filter that selects too much. A likely mistake in a value is
+   * refused now. A path into an array that lacks its star shows only when a document is tested. */
   query_finish(query, rules->seed);
   query_mark_missing_stars(query, (struct slice){0});
   return !query_has_mistaken_value(query, why);
@@ -124,20 +133,25 @@ static bool read_filter(const char *text, const struct undo_rules *rules, struct
 static void point_to_history(const struct option_arguments *arguments, struct bytes *why) {
   bytes_append_string(why, "--change or --to is missing. For --to, give " MOMENT_FORMS
                            ". To see the changes and their revisions, run: coracle history");
+  /* The advised command repeats COLLECTION and ID. After "--", one that begins with a hyphen is no option. */
   if (arguments->n > 0 && (arguments->at[0][0] == '-' || arguments->at[arguments->n - 1][0] == '-'))
     bytes_append_string(why, " --");
   for (size_t i = 0; i < arguments->n; i++) shell_argument_append(why, slice_of(arguments->at[i]));
 }
 
+/* Returns false, and appends the first reason, if the command's arguments and options do not fit together. */
 static bool check_options(const void *values, struct bytes *why) {
   const struct undo_options *options = values;
   struct past_subject subject;
   const bool has_range = options->to != NULL || options->until != NULL || options->rules.token != NULL;
+  /* --to without --token needs a collection, or it would take back everybody's writes everywhere. */
   const bool needs_subject = options->change == 0 && options->to != NULL && options->rules.token == NULL;
   if ((options->arguments.n > 0 || needs_subject) &&
       !local_node_read_subject(&options->arguments, &subject, why))
     return false;
-  const size_t empty_n = why->n;
+
+  /* The mistake is named either by --change alone, or by --to with the options that narrow it. */
+  const size_t length_before = why->n;
   if (options->change != 0 && (has_range || options->rules.only_bulk))
     bytes_append_string(
         why, "--change finds the writes by itself: leave out --to, --until, --token and --only-bulk");
@@ -147,7 +161,7 @@ static bool check_options(const void *values, struct bytes *why) {
     bytes_append_string(why, "--only-bulk needs --until: give the last revision of the bulk change");
   else if (options->keep_new && options->rules.delete_new)
     bytes_append_string(why, "--keep-new and --delete-new contradict each other");
-  return why->n == empty_n;
+  return why->n == length_before;
 }
 
 static const struct option_command COMMAND = {
@@ -190,10 +204,14 @@ static enum outcome read_cluster(struct undo *undo) {
   if (outcome == OUTCOME_DONE) outcome = get(undo, "/v1/cluster");
   if (outcome != OUTCOME_DONE) return outcome;
 
+  /* The cluster's id later selects the right data directory on this host. */
   if (undo->cluster_revision == 0 || cluster_view_parse(&view, slice_of_bytes(&reply->body)) != 0 ||
       sodium_hex2bin(undo->cluster, CLUSTER_ID_BYTES, view.cluster_id, strlen(view.cluster_id), NULL, NULL,
                      NULL) != 0)
     outcome = fail(undo, "the server does not respond like a Coracle node; check --node");
+
+  /* The writes must keep to the cluster's limits. A large transaction would raise an older protocol version,
+   * and so end the way back to the previous release. */
   undo->target.writes_max = COMMAND_SMALL_TRANSACTION_MAX;
   if (view.protocol.n >= PROTOCOL_LARGE_TRANSACTIONS) undo->target.writes_max = COMMAND_TRANSACTION_MAX;
   undo->target.clock_ms = view.clock_ms.n;
@@ -212,8 +230,10 @@ static enum outcome open_current_node(struct undo *undo, struct local_node *node
   struct disk_fault fault;
   while (local_node_open(node, &undo->options->local, undo->cluster, &fault) == 0) {
     const uint64_t newest = past_newest(node->past);
+    /* A directory counts as a copy if the user has named it, and no node runs in it. */
     const bool is_copy = !node->owner.in_use && undo->options->local.data_dir != NULL;
     if (newest >= undo->cluster_revision || (is_copy && newest >= copy_revision)) return OUTCOME_DONE;
+    /* Only opening it again shows newer revisions. The user sees this message if --timeout passes first. */
     client_fail(
         &undo->client,
         "the data directory %s ends at revision %" PRIu64 ", but the cluster is at %" PRIu64
@@ -227,7 +247,10 @@ static enum outcome open_current_node(struct undo *undo, struct local_node *node
   return fail(undo, fault.text);
 }
 
-/* A node that restarts continues from the last clock in the log, and the log has none while no document
+/* Moves the undo's cluster clock forward to `logged_ms`, the clock at that revision, plus the time since
+ * then.
+ *
+ * A node that restarts continues from the last clock in the log, and the log has none while no document
  * expires. The sessions of a dropped collection would then come back after their deadlines. */
 static void correct_cluster_clock(struct undo *undo, const struct past *past, uint64_t revision,
                                   uint64_t logged_ms) {
@@ -246,21 +269,28 @@ static enum outcome fail_for_subject(struct undo *undo) {
   return OUTCOME_MISSING;
 }
 
-static enum outcome compare_states(struct undo *undo, struct past *past) {
+/* Plans an undo with --to alone: it rebuilds the documents as they were then and as they are now, and takes
+ * back the differences. */
+static enum outcome plan_from_states(struct undo *undo, struct past *past) {
   struct disk_fault fault;
   if (past_compare(past, &undo->subject, undo->to, &undo->then, &undo->now, &fault) != 0)
     return fail(undo, fault.text);
+  /* No document at either moment suggests a misspelt name. With --delete-new, an earlier run may have deleted
+   * them all. */
   if (undo->then.n + undo->now.n == 0 && !undo->rules.delete_new) return fail_for_subject(undo);
   correct_cluster_clock(undo, past, undo->to, undo->then.clock_ms);
   undo_tables_add_schema(undo->rules.tables, undo->then.schema);
   undo_tables_add_schema(undo->rules.tables, undo->now.schema);
   undo_plan_make(&undo->plan, &undo->then, &undo->now, &undo->rules, undo_target_clock_ms(&undo->target));
+  /* The user is warned if a transaction has also written documents that this undo does not cover. */
   if (undo->plan.writes_n > 0)
     undo->plan.split_revision = past_find_split_transaction(past, &undo->subject, undo->to, undo->until);
   return OUTCOME_DONE;
 }
 
-static enum outcome follow_range(struct undo *undo, struct past *past) {
+/* Plans an undo with --change, --token or --until. It takes back the chosen writes after the revision `to`
+ * and up to `until`, and keeps all others. */
+static enum outcome plan_from_range(struct undo *undo, struct past *past) {
   struct undo_range *range = &undo->range;
   struct disk_fault fault;
   if (undo->options->until != NULL && undo->until <= undo->to) {
@@ -270,6 +300,8 @@ static enum outcome follow_range(struct undo *undo, struct past *past) {
                 undo->until, undo->to);
     return OUTCOME_INVALID;
   }
+
+  /* Replay the history. If the request has a change id, only the entries with that id are the mistake. */
   *range = (struct undo_range){.to = undo->to, .until = undo->until, .rules = &undo->rules};
   if (undo->request.origin.change != 0) range->change = &undo->request.origin;
   if (undo_range_follow(range, past, &undo->subject, &fault) != 0) return fail(undo, fault.text);
@@ -281,6 +313,8 @@ static enum outcome follow_range(struct undo *undo, struct past *past) {
                 range->missing_revision);
     return OUTCOME_FAILED;
   }
+
+  /* A name, request or token that matches nothing is likely a typo, so it is an error and no empty plan. */
   if (!range->has_subject && undo->subject.collection.n > 0) return fail_for_subject(undo);
   if (range->mistakes_n == 0 && (undo->options->change != 0 || undo->rules.token != NULL)) {
     /* The message does not repeat the name, since the user may have given the secret token instead. */
@@ -289,13 +323,17 @@ static enum outcome follow_range(struct undo *undo, struct past *past) {
                                           : "that request has changed none of these documents");
     return OUTCOME_MISSING;
   }
+
+  /* The clock decides which old versions have expired. Transactions that are too large for one request are
+   * counted now, so that the user knows of them before confirming. */
   correct_cluster_clock(undo, past, range->clock_revision, range->clock_ms);
   undo_range_plan(range, &undo->plan, undo_target_clock_ms(&undo->target));
   undo->in_parts_n = undo_mark_large_groups(&undo->target, &undo->plan);
   return OUTCOME_DONE;
 }
 
-/* Sets undo->to and undo->until. */
+/* Sets undo->to to the revision before the mistake, and undo->until to its last one. Without --change or
+ * --until, that is the newest revision. */
 static int find_revisions(struct undo *undo, struct past *past, struct disk_fault *fault) {
   if (undo->options->change != 0) {
     const int error = past_find_request(past, undo->options->change, &undo->request, fault);
@@ -309,21 +347,24 @@ static int find_revisions(struct undo *undo, struct past *past, struct disk_faul
   return local_node_find_revision(past, &undo->until_moment, &undo->subject, &undo->until, fault);
 }
 
-static enum outcome count_documents(struct undo *undo, uint64_t copy_revision) {
+/* Opens a data directory on this host, and makes the plan from its history. If the directory is a copy, it
+ * must reach `copy_revision`. */
+static enum outcome plan_from_history(struct undo *undo, uint64_t copy_revision) {
   struct local_node node;
   struct disk_fault fault;
   enum outcome outcome = open_current_node(undo, &node, copy_revision);
   if (outcome != OUTCOME_DONE) return outcome;
-  undo->client.error[0] = '\0';
+  undo->client.error[0] = '\0'; /* from waiting for the node to catch up */
   const int error = find_revisions(undo, node.past, &fault);
   undo->from = past_newest(node.past);
   if (error == 0) undo->rules.tables = undo_tables_new(node.past, undo->to, undo->rules.seed);
+  /* To keep other writes, the plan must follow each write. With --to alone, two states are enough. */
   if (error != 0)
     outcome = fail(undo, fault.text);
   else if (keeps_other_writes(undo->options))
-    outcome = follow_range(undo, node.past);
+    outcome = plan_from_range(undo, node.past);
   else
-    outcome = compare_states(undo, node.past);
+    outcome = plan_from_states(undo, node.past);
   local_node_close(&node);
   return outcome;
 }
@@ -357,36 +398,58 @@ static bool plan_touches_timestamps(const struct undo *undo) {
   return false;
 }
 
-static enum outcome make_plan(struct undo *undo) {
+static bool plan_has_deadlines(const struct undo_plan *plan) {
+  for (size_t i = 0; i < plan->writes_n; i++)
+    if (plan->writes[i].wanted.expires_ms != 0) return true;
+  return false;
+}
+
+/* Parses --to and --until. They were checked before, so this fails only if the host's clock was set since. */
+static bool read_moments(struct undo *undo) {
   const char *to = undo->options->to, *until = undo->options->until;
   const uint64_t now_ms = clock_wall_ms();
   struct disk_fault fault;
-  /* These fail if the clock was set since the options were checked. */
-  const bool has_to = to == NULL || moment_parse(to, now_ms, &undo->to_moment, &fault) == 0;
-  if (!has_to || (until != NULL && moment_parse(until, now_ms, &undo->until_moment, &fault) != 0)) {
-    client_fail(&undo->client, "%s %s", has_to ? "--until" : "--to", fault.text);
-    return OUTCOME_INVALID;
-  }
-  uint64_t copy_revision = undo->options->change;
-  if (to != NULL) copy_revision = until != NULL ? undo->until_moment.revision : undo->to_moment.revision + 1;
+  if (to != NULL && moment_parse(to, now_ms, &undo->to_moment, &fault) != 0)
+    return client_fail(&undo->client, "--to %s", fault.text);
+  if (until != NULL && moment_parse(until, now_ms, &undo->until_moment, &fault) != 0)
+    return client_fail(&undo->client, "--until %s", fault.text);
+  return true;
+}
+
+/* Returns the revision that a copy of a data directory must reach to have the mistake, as far as the options
+ * tell. */
+static uint64_t revision_needed_in_copy(const struct undo *undo) {
+  if (undo->options->to == NULL) return undo->options->change;
+  return undo->options->until != NULL ? undo->until_moment.revision : undo->to_moment.revision + 1;
+}
+
+/* Makes undo->plan from the cluster's state and a node's history, and checks that it can be written. Nothing
+ * is changed yet. */
+static enum outcome make_plan(struct undo *undo) {
+  if (!read_moments(undo)) return OUTCOME_INVALID;
   enum outcome outcome = read_cluster(undo);
-  if (outcome == OUTCOME_DONE) outcome = count_documents(undo, copy_revision);
+  if (outcome == OUTCOME_DONE) outcome = plan_from_history(undo, revision_needed_in_copy(undo));
+  /* With --to alone, an empty plan from a copy of the directory may only mean that the mistake is newer than
+   * the copy. So the second try accepts no directory that is behind the cluster. */
   if (outcome == OUTCOME_DONE && !keeps_other_writes(undo->options) && is_from_copy(undo) &&
       undo->plan.writes_n == 0) {
-    close_plan(undo); /* the mistake may be newer than the copy */
-    outcome = count_documents(undo, UINT64_MAX);
+    close_plan(undo);
+    outcome = plan_from_history(undo, UINT64_MAX);
   }
-  if (outcome == OUTCOME_DONE && undo->ambiguity.n > 0) return fail_for_ambiguity(undo);
+  if (outcome != OUTCOME_DONE) return outcome;
+
+  /* --where must have matched no document by accident. */
+  if (undo->ambiguity.n > 0) return fail_for_ambiguity(undo);
+  /* A deadline is written as the time that is left. That needs the cluster's clock, which old nodes do not
+   * tell. */
+  if (undo->target.clock_ms == 0 && plan_has_deadlines(&undo->plan)) {
+    client_fail_node_too_old(&undo->client, "an undo of documents that expire; give a newer one with --node");
+    return OUTCOME_FAILED;
+  }
   /* Older nodes refuse timestamps=keep, so it is sent only where it matters. */
   undo->touches_timestamps = plan_touches_timestamps(undo);
   undo->target.keeps_timestamps = undo->touches_timestamps && undo->rules.keep_timestamps;
-  for (size_t i = 0; i < undo->plan.writes_n && undo->target.clock_ms == 0; i++)
-    if (undo->plan.writes[i].wanted.expires_ms != 0) {
-      client_fail_node_too_old(&undo->client,
-                               "an undo of documents that expire; give a newer one with --node");
-      return OUTCOME_FAILED;
-    }
-  return outcome;
+  return OUTCOME_DONE;
 }
 
 /* ---- The command ---- */
@@ -398,38 +461,59 @@ static bool confirm(struct undo *undo, const char *text) {
                                     "pass --yes to write these documents");
 }
 
-static enum outcome confirm_and_write(struct undo *undo) {
+/* Prints the plan, unless the output is JSON. If the undo will write, this asks for confirmation, and returns
+ * false without it. */
+static bool show_and_confirm(struct undo *undo, bool will_write) {
   const bool is_text = undo->options->client.output == CLIENT_TEXT;
-  enum outcome outcome = OUTCOME_DONE;
-  struct bytes text = {0};
+  struct bytes plan = {0};
   if (is_text && undo->options->diff) undo_print_differences(undo);
-  undo_append_plan(undo, &text);
-  if (is_text) client_print(&text);
-  const bool writes = undo->plan.writes_n > 0 && !undo->options->dry_run;
-  if (writes && !confirm(undo, is_text && isatty(STDOUT_FILENO) ? "" : bytes_text(&text))) {
-    bytes_close(&text);
-    return OUTCOME_FAILED;
-  }
+  undo_append_plan(undo, &plan);
+  if (is_text) client_print(&plan);
+  /* The question includes the plan if the user has not just seen it. */
+  const bool was_seen = is_text && isatty(STDOUT_FILENO);
+  const bool may_continue = !will_write || confirm(undo, was_seen ? "" : bytes_text(&plan));
+  bytes_close(&plan);
+  return may_continue;
+}
 
-  text.n = 0;
-  if (writes) {
-    undo_make_change_id(keeps_other_writes(undo->options) && !undo->range.takes_back_undo,
-                        undo->target.change_id);
-    outcome = undo_write_plan(&undo->client, &undo->target, &undo->plan, &undo->report);
-    undo_append_report(undo, &text);
-  } else {
-    bytes_append_string(&text, undo->plan.writes_n > 0 ? "This is a dry run, so nothing was changed.\n"
-                                                       : "There is nothing to write.\n");
-  }
+/* Makes the plan's writes, and appends the report. If some are left, it also appends how to continue. */
+static enum outcome write_and_report(struct undo *undo, struct bytes *out) {
+  /* A mark in the change id tells later undos that this one takes back no other undo. */
+  const bool takes_back_only_ordinary_writes =
+      keeps_other_writes(undo->options) && !undo->range.takes_back_undo;
+  undo_make_change_id(takes_back_only_ordinary_writes, undo->target.change_id);
+  enum outcome outcome = undo_write_plan(&undo->client, &undo->target, &undo->plan, &undo->report);
+  undo_append_report(undo, out);
   if (outcome == OUTCOME_DONE && count_failures(&undo->report) > 0) outcome = OUTCOME_CONFLICT;
-  if (outcome != OUTCOME_DONE) undo_append_advice(undo, &text);
+  if (outcome != OUTCOME_DONE) undo_append_advice(undo, out);
+  return outcome;
+}
+
+static bool plan_leaves_part_of_mistake(const struct undo *undo) {
   const uint64_t *counts = undo->plan.counts;
   const uint64_t left_n =
       counts[UNDO_KEEP_LATER] + counts[UNDO_KEEP_TRANSACTION] + counts[UNDO_KEEP_EXPIRING];
-  if (outcome == OUTCOME_DONE && keeps_other_writes(undo->options) && !undo->options->dry_run &&
-      (left_n > 0 || may_miss_writes(undo)))
+  return keeps_other_writes(undo->options) && (left_n > 0 || may_miss_writes(undo));
+}
+
+/* Shows the plan, asks, writes, and prints the result. Returns the command's exit status. */
+static enum outcome confirm_and_write(struct undo *undo) {
+  const bool will_write = undo->plan.writes_n > 0 && !undo->options->dry_run;
+  if (!show_and_confirm(undo, will_write)) return OUTCOME_FAILED;
+
+  enum outcome outcome = OUTCOME_DONE;
+  struct bytes text = {0};
+  if (will_write)
+    outcome = write_and_report(undo, &text);
+  else if (undo->plan.writes_n > 0)
+    bytes_append_string(&text, "This is a dry run, so nothing was changed.\n");
+  else
+    bytes_append_string(&text, "There is nothing to write.\n");
+  /* A script must learn that a part of the mistake stays, even if all planned writes have succeeded. */
+  if (outcome == OUTCOME_DONE && !undo->options->dry_run && plan_leaves_part_of_mistake(undo))
     outcome = OUTCOME_CONFLICT;
-  if (is_text)
+
+  if (undo->options->client.output == CLIENT_TEXT)
     client_print(&text);
   else
     undo_print_json(undo);
@@ -442,11 +526,13 @@ static enum outcome read_rules(struct undo *undo, struct query *query, struct ev
   const struct undo_options *options = undo->options;
   struct bytes why = {0}, shown = {0};
   undo->rules = options->rules;
+  /* With --change, --token or --until, the new documents are the mistake's own, so they go by default. */
   if (keeps_other_writes(options)) undo->rules.delete_new = !options->keep_new;
   if (sodium_init() < 0) return fail(undo, "cannot initialize libsodium");
   randombytes_buf(undo->rules.seed, sizeof undo->rules.seed);
   if (options->where == NULL) return OUTCOME_DONE;
 
+  /* The reason for a refusal quotes the user's text, so it is escaped for the terminal. */
   const bool is_valid = read_filter(options->where, &undo->rules, query, &why);
   terminal_show(slice_of_bytes(&why), SIZE_MAX, &shown);
   if (!is_valid) client_fail(&undo->client, "--where is not a filter: %s", bytes_text(&shown));
@@ -469,6 +555,7 @@ int undo_command(int argc, char **argv) {
   undo.report.failures_max = options.diff ? SIZE_MAX : UNDO_FAILURES_MAX;
   client_open(&undo.client, COMMAND.name, &options.client);
 
+  /* Each step runs only if those before it have succeeded. The outcome is the exit status. */
   struct query query = {0};
   struct evaluator where = {.query = &query, .checks_ambiguities = true};
   enum outcome outcome = read_rules(&undo, &query, &where);

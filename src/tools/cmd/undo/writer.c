@@ -34,12 +34,12 @@ static atomic_bool is_interrupted;
 struct writer {
   const struct undo_target *target;
   const struct undo_plan *plan;
-  struct client *client;  /* the command's own, which gets the error */
-  bool is_ordered;        /* only one thread runs */
-  atomic_size_t next;     /* the first write of plan->order that no thread has taken */
-  atomic_size_t finished; /* number of writes that have their result */
-  atomic_bool is_stopped; /* an error has occurred, or the threads must end because the order matters */
-  atomic_bool has_waited; /* the user was told that the undo waits for space */
+  struct client *client;   /* the command's own, which gets the error */
+  bool is_single_threaded; /* only one thread runs */
+  atomic_size_t next;      /* the first write of plan->order that no thread has taken */
+  atomic_size_t finished;  /* number of writes that have their result */
+  atomic_bool is_stopped;  /* an error has occurred, or the threads must end because the order matters */
+  atomic_bool has_waited;  /* the user was told that the undo waits for space */
   struct progress progress;
 
   pthread_mutex_t mutex; /* guards the rest, and client->error */
@@ -91,7 +91,8 @@ static bool must_stop(const struct writer *writer) {
   return writer->is_stopped || is_interrupted;
 }
 
-/* `reason` is NULL unless the result is a failure. */
+/* Records a write's result in the report, which all threads share. `reason` is NULL unless the result is a
+ * failure. */
 static void finish(struct writer *writer, struct undo_write *write, enum undo_result result,
                    const char *reason) {
   struct undo_report *report = writer->report;
@@ -147,6 +148,7 @@ static bool is_same_unit(const struct undo_write *a, const struct undo_write *b)
   return a == b || (a->group != NULL && a->group == b->group && !a->group->is_in_parts);
 }
 
+/* Returns an upper bound. In a path, each byte of an id may take three. */
 static size_t request_bytes_of(struct unit unit) {
   size_t bytes = 0;
   for (size_t i = 0; i < unit.n; i++) {
@@ -161,6 +163,8 @@ size_t undo_mark_large_groups(const struct undo_target *target, const struct und
   const uint64_t bytes_max =
       target->request_bytes_max != UINT64_MAX ? target->request_bytes_max : DEFAULT_BYTES_MAX;
   size_t writes_n = 0;
+  /* A group takes back whole transactions, so it should be one request. It is written in parts if it has too
+   * many writes or bytes for that. A single write cannot be split. The groups begin the plan's order. */
   for (size_t i = 0; i < plan->grouped_n; i += plan->order[i]->group->n) {
     struct undo_group *group = plan->order[i]->group;
     group->is_in_parts =
@@ -173,19 +177,23 @@ size_t undo_mark_large_groups(const struct undo_target *target, const struct und
 
 /* ---- Requests ---- */
 
-/* Adds the unit of a write, without what is finished or has expired. Returns false if the batch has no space
- * for it. */
+/* Adds the unit of `member` to the batch of one request. A unit is written whole: it is the write's
+ * transaction, or the write alone. Returns false only if the batch has no space for it. */
 static bool batch_add(struct writer *writer, struct batch *batch, struct undo_write *member,
                       size_t writes_max, uint64_t bytes_max) {
   const struct unit unit = unit_of(&member);
+  /* There is nothing to add if the write has its result, or if its unit was just added for another member. */
   if (unit.n == 1 && member->state == UNDO_FINISHED) return true;
   if (batch->n > 0 && is_same_unit(batch->writes[batch->n - 1], member)) return true;
+
+  /* An empty batch takes a unit beyond these limits too, or that unit would never be sent. */
   const size_t bytes = request_bytes_of(unit), before_n = batch->n;
   if (batch->n > 0 && (batch->n + unit.n > writes_max || batch->bytes + bytes > bytes_max)) return false;
   assert(batch->n + unit.n <= writer->target->writes_max);
   for (size_t i = 0; i < unit.n; i++) {
     struct undo_write *write = unit.writes[i];
     if (write->state == UNDO_FINISHED) continue;
+    /* A version that has expired since the plan was made must not come back. */
     if (write->wanted.expires_ms != 0 && undo_is_expired(write->wanted, undo_target_clock_ms(writer->target)))
       finish(writer, write, UNDO_TOO_LATE, NULL);
     else
@@ -203,10 +211,13 @@ static void append_path(struct bytes *out, const struct undo_write *write) {
   percent_encode(out, write->name.id);
 }
 
+/* Appends a write as the JSON of a transaction's operation: a put of the wanted version, or a delete if there
+ * is none. */
 static void append_operation(struct bytes *out, const struct undo_write *write, uint64_t clock_ms) {
   bytes_append_string(out, write->wanted.body.at != NULL ? "{\"method\":\"put\"" : "{\"method\":\"delete\"");
   bytes_append_string(out, ",\"path\":\"");
   append_path(out, write);
+  /* The document must still be as the plan has seen it, so that no newer write is lost. */
   if (write->now != NULL)
     bytes_printf(out, "\",\"if_match\":\"%" PRIu64 "\"", write->now->revision);
   else
@@ -324,38 +335,51 @@ static bool batch_has(const struct batch *batch, const struct undo_write *write)
 
 enum batch_outcome { BATCH_WRITTEN, BATCH_REJECTED, BATCH_REPEAT, BATCH_FAILED };
 
+/* Reads the error response to a batch. Returns BATCH_REJECTED if the error concerns only these writes, and
+ * then *rejection says which one and why. BATCH_REPEAT asks for a new request, and BATCH_FAILED ends the
+ * undo. */
 static enum batch_outcome read_rejection(struct worker *worker, const struct batch *batch,
                                          struct rejection *rejection) {
-  const int status = worker->client.reply.status;
+  /* A transaction's error has the position of the failed operation, and that operation's own problem. Without
+   * those, the request as a whole has failed, and its units may still succeed in smaller batches. */
   json_t *root = parse_problem(&worker->client.reply.body);
-  const json_t *inner = json_object_get(root, "problem"), *problem = inner != NULL ? inner : root;
-  const char *code = string_field(problem, "code"), *other_id = string_field(problem, "other_id");
-  const size_t at = (size_t)json_integer_value(json_object_get(root, "operation"));
-  enum batch_outcome outcome = BATCH_REJECTED;
-  *rejection = (struct rejection){.result = UNDO_REJECTED};
-  rejection->write = batch->writes[at < batch->n ? at : 0];
-  rejection->is_of_batch = batch->units_n > 1 && inner == NULL;
+  const json_t *of_operation = json_object_get(root, "problem");
+  const size_t position = (size_t)json_integer_value(json_object_get(root, "operation"));
+  *rejection = (struct rejection){.write = batch->writes[position < batch->n ? position : 0],
+                                  .is_of_batch = batch->units_n > 1 && of_operation == NULL,
+                                  .result = UNDO_REJECTED};
 
+  const json_t *problem = of_operation != NULL ? of_operation : root;
+  const char *code = string_field(problem, "code");
+  const int status = worker->client.reply.status;
+  const struct slice collection = rejection->write->name.collection;
+  const bool violates_schema = strcmp(code, "schema_violated") == 0;
+  enum batch_outcome outcome = BATCH_REJECTED;
   if (strcmp(code, "precondition_failed") == 0 || strcmp(code, "document_not_found") == 0) {
+    /* Another client has written the document since the plan was made. */
     rejection->result = UNDO_CHANGED;
     snprintf(rejection->reason, sizeof rejection->reason, "%s", CHANGED_REASON);
   } else if (strcmp(code, "not_unique") == 0) {
-    const struct undo_name name = {rejection->write->name.collection, slice_of(other_id)};
-    struct undo_write *other = undo_plan_find(worker->writer->plan, name);
+    /* Another document holds a unique value. If the plan writes it outside this batch, that may free the
+     * value. */
+    const char *other_id = string_field(problem, "other_id");
+    struct undo_write *other =
+        undo_plan_find(worker->writer->plan, (struct undo_name){collection, slice_of(other_id)});
     rejection->result = UNDO_NOT_UNIQUE;
     rejection->blocker = batch_has(batch, other) ? NULL : other;
     snprintf(rejection->reason, sizeof rejection->reason,
              "the document %s has the same value in the unique index %s", other_id,
              string_field(problem, "index"));
     if (other_id[0] == '\0') outcome = BATCH_REPEAT; /* the response to a retry lacks the names */
-  } else if (status == 400 || status == 413 || strcmp(code, "too_many_values") == 0 ||
-             strcmp(code, "schema_violated") == 0) {
-    if (strcmp(code, "schema_violated") == 0 && !rejection->is_of_batch)
-      note_rejecting_schema(worker->writer, rejection->write->name.collection);
+  } else if (status == 400 || status == 413 || strcmp(code, "too_many_values") == 0 || violates_schema) {
+    /* Today's limits or schema do not allow the old version. For a schema, the user gets advice at the end.
+     */
     const char *detail = string_field(problem, "detail");
     snprintf(rejection->reason, sizeof rejection->reason, "%s",
              detail[0] != '\0' ? detail : worker->client.error);
+    if (violates_schema && !rejection->is_of_batch) note_rejecting_schema(worker->writer, collection);
   } else {
+    /* Any other error, such as a missing permission, would meet the remaining writes too. */
     outcome = BATCH_FAILED;
   }
   json_decref(root);
@@ -374,12 +398,15 @@ static bool stop_if_node_is_too_old(struct worker *worker) {
   return true;
 }
 
-/* Sends a batch. Returns false if the cluster has rejected it; an error stops the writer instead. */
+/* Sends a batch, and records its writes as done if that succeeds. Returns false only if the cluster has
+ * rejected these writes; the caller then acts on *rejection. After an interrupt or any other error it returns
+ * true too, and must_stop() ends the caller's loop. */
 static bool send_batch(struct worker *worker, const struct batch *batch, struct rejection *rejection) {
   struct writer *writer = worker->writer;
   enum batch_outcome result = BATCH_REPEAT;
   enum outcome outcome = OUTCOME_DONE;
   if (batch->n == 0) return true;
+  /* The request is made anew if its rejection does not say which document is in the way. */
   while (result == BATCH_REPEAT && !must_stop(writer)) {
     outcome = request_batch_waiting_for_space(worker, batch);
     if (stop_if_node_is_too_old(worker)) return true;
@@ -425,15 +452,19 @@ static size_t batch_from_stack(struct writer *writer, const struct queue *stack,
   }
 }
 
-/* Joins the top of the stack with all writes down to `blocker`: they exchange values in a circle. Returns
- * false if that circle does not fit into one transaction. */
+/* Each write on the stack waits for a unique value that the one above it holds. The top one now waits for
+ * `blocker` further down, so they swap values in a circle, which only one transaction can do. This joins them
+ * for that. Returns false if they do not fit into a transaction. */
 static bool join_circle(struct writer *writer, const struct queue *stack, const struct undo_write *blocker) {
   struct batch batch;
   size_t at = stack->n - 1;
-  while (!is_same_unit(blocked_at(stack, at)->write, blocker))
-    if (stack->n - at-- == writer->target->writes_max) return false;
+  while (!is_same_unit(blocked_at(stack, at)->write, blocker)) {
+    if (stack->n - at == writer->target->writes_max) return false;
+    at--;
+  }
+  /* This batch only tests the size, and is not sent. */
   if (batch_from_stack(writer, stack, at, &batch) == SIZE_MAX) return false;
-  while (++at < stack->n) blocked_at(stack, at)->joins_previous = true;
+  for (size_t i = at + 1; i < stack->n; i++) blocked_at(stack, i)->joins_previous = true;
   return true;
 }
 
@@ -447,24 +478,32 @@ static void write_blocked(struct worker *worker, struct undo_write *write, struc
   push_blocked(&stack, write);
   push_blocked(&stack, blocker);
   while (stack.n > 0 && !must_stop(writer)) {
+    /* Try the top write, with those that are joined to it. On success, the write below gets its next try. */
     const size_t lowest = batch_from_stack(writer, &stack, stack.n - 1, &batch);
     if (send_batch(worker, &batch, &rejection)) {
       while (stack.n > lowest) queue_pop_last(&stack);
       continue;
     }
     const enum undo_state state = rejection.blocker != NULL ? rejection.blocker->state : UNDO_FINISHED;
-    if (state == UNDO_PENDING)
+    /* A blocker that was not tried yet goes first. */
+    if (state == UNDO_PENDING) {
       push_blocked(&stack, rejection.blocker);
-    else if (state == UNDO_FINISHED || !join_circle(writer, &stack, rejection.blocker))
-      give_up(writer, rejection.write, rejection.result, rejection.reason);
+      continue;
+    }
+    /* A blocker that is on the stack closes a circle, whose writes are tried as one transaction. */
+    if (state == UNDO_BLOCKED && join_circle(writer, &stack, rejection.blocker)) continue;
+    /* No other write can help. The rejected one is left out of the next batch, and leaves the stack with it.
+     */
+    give_up(writer, rejection.write, rejection.result, rejection.reason);
   }
   queue_close(&stack);
 }
 
 /* ---- The workers ---- */
 
-/* The conditions of a request protect only one part of a large group. So all its documents are read first,
- * since the user may have taken long to confirm. */
+/* Gives up each group of writes that is too large for one request, if one of its documents has changed since
+ * the plan was made. The conditions of a request protect only one part of such a group, and the user may have
+ * taken long to confirm. So all its documents are read before any is written. */
 static void check_large_groups(struct worker *worker) {
   struct writer *writer = worker->writer;
   struct bytes path = {0};
@@ -477,8 +516,9 @@ static void check_large_groups(struct worker *worker) {
     const struct http_client_call call = {
         .method = "GET", .url = bytes_text(&path), .timeout_ms = RETRY_ATTEMPT_MS};
     const enum outcome outcome = retry_request(&worker->client, call, writer->target->timeout_ms);
+    /* The ETag is the revision in quotes, perhaps behind a proxy's W/. A missing document gives 0. */
     const char *etag = worker->client.reply.etag;
-    const uint64_t revision = strtoull(etag + strspn(etag, "W/\""), NULL, 10); /* 0 for a missing document */
+    const uint64_t revision = strtoull(etag + strspn(etag, "W/\""), NULL, 10);
     if (outcome != OUTCOME_DONE && outcome != OUTCOME_MISSING)
       stop_with_error(worker, outcome);
     else if (revision != (write->now != NULL ? write->now->revision : 0))
@@ -487,7 +527,23 @@ static void check_large_groups(struct worker *worker) {
   bytes_close(&path);
 }
 
-/* Finishes the writes from plan->order[at] up to plan->order[end]. */
+/* Deals with the write for which the cluster has rejected a batch. The batch's other writes stay pending. */
+static void handle_rejection(struct worker *worker, const struct rejection *rejection) {
+  struct writer *writer = worker->writer;
+  if (rejection->blocker != NULL && !writer->is_single_threaded) {
+    /* Another write of the plan must free a unique value first. The threads end, and one continues alone. */
+    writer->is_stopped = true;
+  } else if (rejection->blocker != NULL && rejection->blocker->state == UNDO_PENDING) {
+    write_blocked(worker, rejection->write, rejection->blocker);
+  } else if (!rejection->is_of_batch) {
+    /* The write itself is to blame. A batch that is only too large needs nothing, since the next is smaller.
+     */
+    give_up(writer, rejection->write, rejection->result, rejection->reason);
+  }
+}
+
+/* Sends the writes from plan->order[at] to just before plan->order[end] in batches, until each has a result
+ * or the writer must stop. */
 static void write_range(struct worker *worker, size_t at, size_t end) {
   struct writer *writer = worker->writer;
   struct undo_write *const *order = writer->plan->order;
@@ -497,18 +553,15 @@ static void write_range(struct worker *worker, size_t at, size_t end) {
     struct batch batch = {0};
     for (size_t i = at; i < end && batch.units_n < worker->batch_max; i++)
       if (!batch_add(writer, &batch, order[i], BATCH_WRITES, bytes_max)) break;
+    /* A rejected batch stores nothing, and its response names only one write. So large batches would be sent
+     * many times: their size is halved after a rejection, and doubled after a success. */
     if (send_batch(worker, &batch, &rejection)) {
       worker->batch_max = smaller_of(2 * worker->batch_max, BATCH_WRITES);
     } else {
-      /* A response names only one rejected write, so large batches would be sent many times. */
       worker->batch_max = (batch.units_n + 1) / 2;
-      if (rejection.blocker != NULL && !writer->is_ordered)
-        writer->is_stopped = true;
-      else if (rejection.blocker != NULL && rejection.blocker->state == UNDO_PENDING)
-        write_blocked(worker, rejection.write, rejection.blocker);
-      else if (!rejection.is_of_batch)
-        give_up(writer, rejection.write, rejection.result, rejection.reason);
+      handle_rejection(worker, &rejection);
     }
+    /* The next batch begins at the first write without a result. */
     while (at < end && order[at]->state == UNDO_FINISHED) at++;
   }
 }
@@ -537,17 +590,21 @@ enum outcome undo_write_plan(struct client *client, const struct undo_target *ta
   struct worker *workers = memory_zalloc(WORKERS_N * sizeof *workers);
   size_t started_n = 1;
   signals_catch_interrupt_once(on_interrupt);
+  /* Each worker has its own connection. The first runs in this thread. */
   for (size_t i = 0; i < WORKERS_N; i++) {
     workers[i] =
         (struct worker){.writer = &writer, .is_main = i == 0, .client = *client, .batch_max = BATCH_WRITES};
     workers[i].client.http = http_client_new(client->options->ca);
     workers[i].client.reply = (struct http_client_reply){0};
   }
-  writer.is_ordered = true;
+
+  /* One worker writes the groups, which take back transactions, since their order matters. */
+  writer.is_single_threaded = true;
   check_large_groups(&workers[0]);
   write_range(&workers[0], 0, plan->grouped_n);
 
-  writer.is_ordered = false;
+  /* All workers share the independent writes. If a thread cannot start, the others do its part. */
+  writer.is_single_threaded = false;
   writer.next = plan->grouped_n;
   while (started_n < WORKERS_N &&
          pthread_create(&workers[started_n].thread, NULL, run_worker, &workers[started_n]) == 0)
@@ -555,7 +612,9 @@ enum outcome undo_write_plan(struct client *client, const struct undo_target *ta
   run_worker(&workers[0]);
   for (size_t i = 1; i < started_n; i++) pthread_join(workers[i].thread, NULL);
 
-  writer.is_ordered = true;
+  /* The workers also stop if one write needs a unique value that another must free. Unless there was an
+   * error, one worker now writes the rest. */
+  writer.is_single_threaded = true;
   writer.is_stopped = writer.outcome != OUTCOME_DONE;
   write_range(&workers[0], plan->grouped_n, plan->writes_n);
 
@@ -565,6 +624,7 @@ enum outcome undo_write_plan(struct client *client, const struct undo_target *ta
     bytes_close(&workers[i].body);
   }
   free(workers);
+  /* Without an error, only a signal leaves writes unfinished. */
   if (writer.outcome != OUTCOME_DONE || writer.finished == plan->writes_n) return writer.outcome;
   client_fail(client, "interrupted");
   return OUTCOME_FAILED;
