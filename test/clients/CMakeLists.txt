@@ -55,6 +55,7 @@ coracle_suite(old_fbb55ec OLD fbb55ec
 coracle_suite(old_matches OLD fbb55ec COMMAND ${pytest} ${upgrade}/old_matches.py)
 coracle_suite(old_full_nodes OLD fbb55ec COMMAND ${pytest} ${upgrade}/old_full_nodes.py)
 coracle_suite(old_commits OLD fbb55ec COMMAND ${pytest} sdk/old_commits.py)
+coracle_suite(old_undo_timestamps OLD 9ceb40b COMMAND ${pytest} ${upgrade}/old_undo_timestamps.py)
 coracle_suite(old_table_commands OLD 3e7bfdd COMMAND ${pytest} ${upgrade}/old_table_commands.py)
 coracle_suite(old_bulk_commands OLD 3e7bfdd COMMAND ${pytest} ${upgrade}/old_bulk_commands.py)
 coracle_suite(old_bbb03b6 OLD bbb03b6 COMMAND ${pytest} ${way_back} ${upgrade}/old_protocol_12.py -k "not 0_4_0")
