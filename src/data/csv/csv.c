@@ -470,7 +470,7 @@ void csv_open(struct csv *csv, struct slice file, const struct csv_options *opti
   csv->check->next.line = 1;
   csv->check->given_options = *options;
   bytes_append_slice(&csv->zone_file, options->zone_file);
-  csv->options.zone_file = slice_of_bytes(&csv->zone_file);
+  csv->options.zone_file = csv->check->given_options.zone_file = slice_of_bytes(&csv->zone_file);
 }
 
 /* Runs the check until the budget is used up or `stage` is reached. */
