@@ -580,7 +580,7 @@ static bool next_value(struct import_source *source, struct import_document *doc
   /* The line number advances by the line breaks since the previous document. */
   for (; source->counted < (size_t)(value.at - text); source->counted++)
     source->line += text[source->counted] == '\n';
-  if (source->has_keys) value = with_key(source, key, value);
+  if (source->has_keys && key.at != NULL) value = with_key(source, key, value);
   *document = (struct import_document){source->line, value, value};
   return true;
 }
