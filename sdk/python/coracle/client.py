@@ -7,7 +7,7 @@ from collections.abc import AsyncIterator, Awaitable, Callable, Mapping
 from contextlib import AbstractAsyncContextManager, AbstractContextManager
 from typing import Any, Generic, TypeVar, overload
 
-from .arguments import Id, _function, _name, _positive, _seconds
+from .arguments import Fields, Id, _function, _name, _positive, _seconds
 from .calls import _R, _Awaiting, _block, _Blocking, _call
 from .cluster import _Cluster, _repeated_by_caller
 from .collection import AsyncCollection, Collection
@@ -152,13 +152,22 @@ class Coracle(_Client[Lock, Queue], _Blocking):
     def collection(self, name: Id, shape: type[_Shape]) -> Collection[_Shape]: ...
 
     @overload
-    def collection(self, name: Id, *, model: type[T]) -> Collection[T]: ...
+    def collection(
+        self, name: Id, *, model: type[T], derived: Fields = None, masked: Fields = None
+    ) -> Collection[T]: ...
 
-    def collection(self, name: Id, shape: object = None, *, model: type[Any] | None = None) -> Collection[Any]:
+    def collection(
+        self, name: Id, shape: object = None, *, model: type[Any] | None = None, derived: Fields = None,
+        masked: Fields = None,
+    ) -> Collection[Any]:
         """Like db[name]. With a TypedDict as `shape`, a type checker knows the documents' fields. With a dataclass or
-        a pydantic model as `model`, documents are returned as its instances."""
+        a pydantic model as `model`, documents are returned as its instances.
+
+        `derived` and `masked` name fields that the model's validators change, such as ["status", "lines.*.amount"].
+        A write of a whole document stores the validator's value of a derived field. It keeps the stored value of a
+        masked field, unless you have assigned another."""
         _warn_of_model_as_shape(shape, model)
-        return Collection(self, name, model)
+        return Collection(self, name, model, derived, masked)
 
     @overload
     def transaction(self, *, combine_writes: bool | None = None) -> AbstractContextManager[Transaction]: ...
@@ -208,13 +217,17 @@ class AsyncCoracle(_Client[AsyncLock, AsyncQueue], _Awaiting):
     def collection(self, name: Id, shape: type[_Shape]) -> AsyncCollection[_Shape]: ...
 
     @overload
-    def collection(self, name: Id, *, model: type[T]) -> AsyncCollection[T]: ...
+    def collection(
+        self, name: Id, *, model: type[T], derived: Fields = None, masked: Fields = None
+    ) -> AsyncCollection[T]: ...
 
-    def collection(self, name: Id, shape: object = None, *, model: type[Any] | None = None) -> AsyncCollection[Any]:
-        """Like db[name]. With a TypedDict as `shape`, a type checker knows the documents' fields. With a dataclass or
-        a pydantic model as `model`, documents are returned as its instances."""
+    def collection(
+        self, name: Id, shape: object = None, *, model: type[Any] | None = None, derived: Fields = None,
+        masked: Fields = None,
+    ) -> AsyncCollection[Any]:
+        """Like Coracle.collection()."""
         _warn_of_model_as_shape(shape, model)
-        return AsyncCollection(self, name, model)
+        return AsyncCollection(self, name, model, derived, masked)
 
     @overload
     def transaction(self, *, combine_writes: bool | None = None) -> AbstractAsyncContextManager[AsyncTransaction]: ...

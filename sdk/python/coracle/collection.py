@@ -20,8 +20,11 @@ from .calls import _Awaiting, _Blocking, _call, _loop
 from .clock import _backoff_seconds, _new_id
 from .cluster import _MINIMAL, _Cluster
 from .cursors import _paginate
-from .documents import _dump_in_patch, _load_written, _returned_document, _try_read, _updated
+from .documents import (
+    _dump_in_patch, _load_written, _returned_document, _try_read, _updated, _warn_of_outdated, _with_rules,
+)
 from .errors import Conflict, CoracleError, Document, Unavailable, _ignoring, _is_final, _unavailable
+from .field_rules import _NO_RULES, _FieldRules
 from .filters import Filter
 from .guards import _check_delete, _pass_on_warning
 from .hidden import _InstanceState
@@ -64,10 +67,12 @@ def _aliased_names(collection: object, changes: object) -> list[_UnstoredName]:
 class _Collection(_Named[T]):
     """Here `list` is a method, so the type is spelt `builtins.list`."""
 
-    def __init__(self, db: _Cluster, name: Id, model: type[T] | None = None) -> None:
+    def __init__(
+        self, db: _Cluster, name: Id, model: type[T] | None = None, derived: Fields = None, masked: Fields = None
+    ) -> None:
         if model is not None and not _is_model(model):
             raise _wrong("model", model, "a dataclass or a pydantic model. A TypedDict is the second argument")
-        self._db, self._model = db, model
+        self._db, self._model, self._rules = db, model, _FieldRules(model, derived, masked)
         self.name = _name(name)
         self._path = _collection_path(name)
 
@@ -116,7 +121,7 @@ class _Collection(_Named[T]):
     @_call
     async def add(self, document: T, *, expires_in: int | None = None) -> T:
         """Stores a new document, and returns it. The cluster makes an id if it has none."""
-        body = _returned_document(self._db, self._model, document)
+        body = self._body(document)
         await self._check_readable(document, body.get("id"))
         reply = await self._db._request("POST", self._path + _query(**_write_options(expires_in)), body)
         if not reply.body and body.get("id") is None:
@@ -124,11 +129,15 @@ class _Collection(_Named[T]):
         stored = reply.body or await _replayed_document(self._db, self.name, body["id"], body, reply)
         return cast(T, _load_written(self._db, self._model, stored, body))
 
+    def _body(self, document: object, id: Id | None = None, stored: Document | None = None) -> Mapping[str, Any]:
+        body = _returned_document(self._db, self._rules, document, id)
+        return _with_rules(self._db, self._rules, body, id, stored)
+
     async def _check_readable(self, document: object, id: Id | None) -> None:
         """In a table, raises the model's error before the write. _returned_document() checks only its own instances."""
         if self._model is None or type(document) is self._model or not await self._is_table():
             return
-        body = dict(_returned_document(self._db, None, document, id))
+        body = dict(_returned_document(self._db, _NO_RULES, document, id))
         if body.get("id") is None:
             body["id"] = _new_id() if id is None else _name(id)
         if isinstance(_try_read(self._db, self._model, body), Exception):  # The table may add what is missing.
@@ -143,11 +152,12 @@ class _Collection(_Named[T]):
         """Creates or replaces the document. Without `expires_in`, it becomes permanent."""
         options, conditions = _write_options(expires_in, renew), _conditions(if_revision, if_missing)
         await self._check_readable(document, id)
-        return await self._put(id, document, options, conditions)
+        old = await self._get(id) if self._rules.masked and not if_missing else None
+        return await self._put(id, self._body(document, id, old.body if old else None), options, conditions)
 
     async def _put(self, id: Id, document: object, options: Document, conditions: dict[str, str]) -> T:
         path = f"{self._path}/{_segment(id)}{_query(**options) if options else ''}"
-        body = _returned_document(self._db, self._model, document, id)
+        body = _returned_document(self._db, self._rules, document, id)
         reply = await self._db._request("PUT", path, body, headers=conditions)
         stored = reply.body or await _replayed_document(self._db, self.name, id, body, reply)
         return cast(T, _load_written(self._db, self._model, stored, body))
@@ -176,6 +186,7 @@ class _Collection(_Named[T]):
             await self._check_aliases(id, aliased)
         reply = await self._db._request("PATCH", path, patch.body, headers=conditions)
         if reply.body:
+            _warn_of_outdated(self._db, self._rules, reply.body)
             return self._load(reply.body)
         # The response is a replay. A later version would be wrong here, such as another client's number of a counter.
         with suppress(CoracleError):
@@ -211,9 +222,10 @@ class _Collection(_Named[T]):
         in each element that is the same object or an unambiguous, equal copy; a changed copy gets a warning. If a
         validator upgrades an old format, the old fields that would trigger it again are removed.
 
-        A value that a validator derives, such as a total, is recomputed if it was correct for the old document, and you
-        have not set a derived field yourself. If the model has an excluded field or an InitVar, the old value stays,
-        with a warning. A dataclass's field(init=False) is never recomputed, and gets no warning."""
+        The collection's options `derived` and `masked` say which of the validators' values to store. Without them, a
+        value such as a total is recomputed if it was correct for the old document, does not depend on its old value,
+        and you have not set a derived field yourself. If the model has an excluded field or an InitVar, the old value
+        stays, with a warning. Only `derived` recomputes a dataclass's field(init=False), which gets no warning."""
         options = _write_options(expires_in, renew)
         _function("The second argument of update()", change, self._db)
         key = _document_path(self, id)
@@ -242,7 +254,7 @@ class _Collection(_Named[T]):
         new = await self._db._runtime.resolve(change(old))
         if new is None:
             raise TypeError("The function of update() must return the new document.")
-        return _updated(self._db, self._model, stored, before, new) if before else new
+        return _updated(self._db, self._rules, stored, before, new) if before else new
 
     @_call
     async def delete(self, id: Id, *, if_revision: int | None = None) -> bool:
@@ -381,7 +393,7 @@ class _Collection(_Named[T]):
         if existing not in (None, "replace", "merge"):
             raise _wrong("existing", existing, '"replace" or "merge"')
         options = {"existing": existing, **_write_options(expires_in)}
-        return await _import(self._db, self.name, self._model, documents, options)
+        return await _import(self._db, self.name, self._rules, documents, options)
 
     @_call
     async def patch_all(
@@ -606,7 +618,7 @@ class Collection(_Collection[T], _Blocking):
       example, `item.left -= 1` may break the rule `ge=0`. `add_all` and a transaction store the document and warn once,
       since a program may use a model only to write. In a table, `add` and `put` also check a dict in this way.
     - If a validator or `__post_init__` would change a value on a read, the call stores the value that you gave, and
-      warns once.
+      warns once. The options `derived` and `masked` of db.collection() change that.
     - If the client's conversions would change a value, the call raises a `ValueError` and writes nothing. For example,
       a validator of pydantic may derive the local day from a time, which the client converts to UTC. Harmless changes
       pass, such as `19.9` for `Decimal("19.90")`. A dataclass whose `__post_init__` derives such a value only gets the

@@ -1,19 +1,87 @@
 """Finds the values that a model's validators derive, such as a total, and that a changed instance has not renewed.
 Reads would show the new value, but filters and sums would have the old one.
 
+Every write of a whole document renews the fields of the option `derived`. For other fields the client must guess.
 That a read gives another value does not make the given one stale: a validator may have hashed, masked or cleared what
-it was derived from. So only update(), which knows the stored document, renews values. Other writes warn.
+it was derived from. So only update(), which knows the stored document, renews those. Other writes warn.
 A value that depends on its own stored value, as under a mask or a cap, is not derived, and stays."""
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator
+import json
+from collections.abc import Callable, Iterable, Iterator
 from typing import Any
 
-from .errors import Document, _is_from_signal, _warn_once
+from .errors import Document, _given_warnings, _is_from_signal, _warn_once
+from .field_rules import _FieldRules, _rule_path
 from .layouts import _ABSENT, _Layout, _layout_of, _value_at, _with_values
 from .models import _is_model, _Path
 from .round_trips import _dump_and_misreads, _Facts, _facts_of, _Judge, _ThroughJson, _without_keys
+
+# ---- The option `derived`
+
+
+def _with_derived(
+    rules: _FieldRules, document: Document, read: Callable[[Document], object], through_json: _ThroughJson
+) -> Document:
+    """Returns the document with the validators' values in its derived fields. An unreadable one stays as it is."""
+    def renewed(layout: _Layout, old: Any, new: Any, path: _Path) -> Any:
+        if not rules.leads_to_derived(path):
+            return old
+        is_derived = rules.is_derived(path)
+        # Objects and arrays are renewed part by part where possible, so that the fields that the model lacks stay.
+        if isinstance(old, dict) and isinstance(new, dict) and (layout.own_fields or not is_derived):
+            values = {key: renewed(layout.child(key), old.get(key, _ABSENT), new[key], (*path, key)) for key in new}
+            return {**old, **{key: value for key, value in values.items() if value is not _ABSENT}}
+        if isinstance(old, list) and isinstance(new, list):
+            if not _is_rearranged(rules, through_json(old), through_json(new), path):
+                return [renewed(layout.child("*"), *pair, (*path, i)) for i, pair in enumerate(zip(old, new))]
+            if not is_derived:
+                array = ".".join(_rule_path(rules.model, path))
+                raise ValueError(
+                    f'{rules.model.__name__} sorts or filters "{array}", so the client cannot tell which element gets '
+                    f'which derived value. Nothing was written. Name the whole array: derived=["{array}"].'
+                )
+        return new if is_derived else old
+
+    if not rules.derived:
+        return document
+    root = _layout_of(rules.model)
+    try:
+        fresh = _dump_and_misreads(read(_only_arguments(rules, root, document, ())), through_json)[0]
+    except Exception as error:  # Each call has its own way to report an unreadable document.
+        if _is_from_signal(error):
+            raise
+        return document
+    return dict(renewed(root, document, fresh, ()))
+
+
+def _only_arguments(rules: _FieldRules, layout: _Layout, value: Any, path: _Path) -> Any:
+    """Leaves out each derived field(init=False), since a read would prefer its old value to the computed one."""
+    if all(field.is_argument for field in layout.deep_fields) or not isinstance(value, (dict, list)):
+        return value
+    if isinstance(value, list):
+        return [_only_arguments(rules, layout.child("*"), each, (*path, "*")) for each in value]
+    return {
+        name: _only_arguments(rules, layout.child(name), inner, (*path, name)) for name, inner in value.items()
+        if all(field.is_argument for field in layout.named(name)) or not rules.is_derived((*path, name))
+    }
+
+
+def _is_rearranged(rules: _FieldRules, old: list[Any], new: list[Any], path: _Path) -> bool:
+    """Tells whether a read has added, removed or moved elements. A move shows in a field that has the same values in
+    another order. A derived field of the elements proves nothing, since it may be their position."""
+    if len(old) != len(new):
+        return True
+    for name in {name for each in new if isinstance(each, dict) for name in each}:
+        if rules.is_derived(path) or not rules.is_derived((*path, "*", name)):
+            before, after = ([repr(_value_at(each, (name,))) for each in array] for array in (old, new))
+            if before != after and sorted(before) == sorted(after):
+                return True
+    return False
+
+
+# ---- Fields without a rule
 
 
 def _read_differently(given: _Facts, dump: Document, found: object, through_json: _ThroughJson) -> dict[_Path, Any]:
@@ -32,13 +100,14 @@ def _read_differently(given: _Facts, dump: Document, found: object, through_json
 
 
 def _derived_values(
-    given: _Facts, dump: Document, stored: Document, document: Document, found: object,
+    rules: _FieldRules, given: _Facts, dump: Document, stored: Document, document: Document, found: object,
     read: Callable[[Document], object], through_json: _ThroughJson,
 ) -> dict[_Path, Any]:
     """Returns the values to set in `document`, which replaces `stored` and reads as `found`. It renews none if the
     program has set one of them, since the others may be derived from that one."""
     values = _read_differently(given, dump, found, through_json)
     values = {path: value for path, value in values.items() if _value_at(document, path) not in (_ABSENT, value)}
+    values = {path: value for path, value in values.items() if not rules.has_rule(path)}
     renewed: dict[_Path, Any] = {}
     try:
         if values and "unstored input" not in _layout_of(type(found)).deep_traits:
@@ -52,7 +121,7 @@ def _derived_values(
     except Exception as error:  # A validator may refuse the stored document, or its own result.
         if _is_from_signal(error):
             raise
-    _warn_of_differences(type(found), {path: value for path, value in values.items() if path not in renewed})
+    _warn_of_differences(type(found), rules, [path for path in values if path not in renewed])
     return renewed
 
 
@@ -83,23 +152,32 @@ def _is_blank(value: object) -> bool:
     return not value and value is not False
 
 
-def _warn_of_differences(model: type, values: dict[_Path, Any]) -> None:
-    if values:
-        message = (
-            '%s reads another "%s" than it stores, since its validators run again on each read. If the '
-            "value is outdated, set it before the write. A validator that hashes must leave its own result unchanged."
-        )
-        _warn_once(message, model.__name__, ".".join(map(str, next(iter(values)))), key=model.__name__)
+def _warn_of_differences(model: type, rules: _FieldRules, paths: Iterable[_Path]) -> None:
+    """Names each field once."""
+    message = (
+        '%s reads another "%s" than it stores, since its validators run again on each read. Give the collection '
+        "derived=%s to store the validators' values, or masked=%s to keep the stored ones. A validator that hashes "
+        "needs neither: it must leave its own result unchanged."
+    )
+    examples: dict[str, _Path] = {}
+    for path in paths:
+        field = ".".join(_rule_path(model, path)).rstrip(".*")
+        if not rules.has_rule(path) and (message, (model.__name__, field)) not in _given_warnings:
+            examples.setdefault(field, path)
+    if examples:
+        (first, path), fields = next(iter(examples.items())), json.dumps(list(examples), ensure_ascii=False)
+        _warn_once(message, model.__name__, ".".join(map(str, path)), fields, fields, key=(model.__name__, first))
+        _given_warnings.update((message, (model.__name__, field)) for field in examples)
 
 
-def _warn_of_read(model: type, given: _Facts, found: _Facts) -> None:
+def _warn_of_read(model: type, rules: _FieldRules, given: _Facts, found: _Facts) -> None:
     """Compares only facts, and so runs none of the model's code. Another type is a conversion, such as to text."""
     if "validator" in _layout_of(model).deep_traits:
         pairs = {path: (given[path], new) for path, new in found.items() if path in given and path != ("id",)}
-        _warn_of_differences(model, {
-            path: new for path, (old, new) in pairs.items()
+        _warn_of_differences(model, rules, [
+            path for path, (old, new) in pairs.items()
             if old != new and not isinstance(new, type) and isinstance(old, str) == isinstance(new, str)
-        })
+        ])
 
 
 def _changed_values(document: Document, found: object, through_json: _ThroughJson) -> dict[_Path, Any]:

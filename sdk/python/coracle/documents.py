@@ -13,8 +13,11 @@ from typing import Any
 from .arguments import _name, _wrong
 from .clock import _new_id
 from .cluster import _Cluster
-from .derived import _derived_values, _read_differently, _warn_of_differences, _warn_of_read
+from .derived import (
+    _changed_paths, _derived_values, _read_differently, _warn_of_differences, _warn_of_read, _with_derived,
+)
 from .errors import Document, _is_from_signal, _warn_once
+from .field_rules import _NO_RULES, _FieldRules, _rule_path
 from .hidden import _HiddenValues, _InstanceState
 from .layouts import (
     _ABSENT, _NO_LAYOUT, _Field, _Layout, _layout_of, _unknown_paths, _value_at, _with_value, _with_values,
@@ -28,12 +31,13 @@ from .round_trips import (
 from .values import _THROUGH_JSON, _Change, _stringify
 
 
-def _document(db: _Cluster, model: Any, document: object, id: object = None) -> Mapping[str, Any]:
-    """Returns the body that stores a document in a collection with this model, or none. A new document has no `id`.
+def _document(db: _Cluster, rules: _FieldRules, document: object, id: object = None) -> Mapping[str, Any]:
+    """Returns the body that stores a document in a collection with these rules. A new document has no `id`.
 
     A program may use its model only to write. So an unreadable instance is stored, and no read is made just to warn."""
+    model = rules.model
     if type(document) is not model or isinstance(document, Mapping):
-        return _returned_document(db, None, document, id)
+        return _returned_document(db, _NO_RULES, document, id)
     if _is_simple(_layout_of(model)) and not dataclasses.is_dataclass(model):
         fields = _dump_document(db, document, id, False)[0]
         _drop_null_id(fields)
@@ -52,19 +56,19 @@ def _document(db: _Cluster, model: Any, document: object, id: object = None) -> 
         message = "%s cannot read one of its instances back. It is stored, but reads with this model may fail."
         _warn_once(message, model.__name__, key=model.__name__)
     for read in reads:
-        _warn_of_read(model, *read)
+        _warn_of_read(model, rules, *read)
     return fields
 
 
-def _returned_document(db: _Cluster, model: Any, document: object, id: object = None) -> Mapping[str, Any]:
+def _returned_document(db: _Cluster, rules: _FieldRules, document: object, id: object = None) -> Mapping[str, Any]:
     """Like _document(), for a call that returns an instance. It would fail after the write if it could not read it."""
     if isinstance(document, (dict, Mapping)):
         return document
     fields, misreads = _dump_document(db, document, id, False)
     _drop_null_id(fields)
-    _report(misreads, type(document) is model)
-    if type(document) is model:
-        _read_back(db, document, fields, id)
+    _report(misreads, type(document) is rules.model)
+    if type(document) is rules.model:
+        _read_back(db, rules, document, fields, id)
     return fields
 
 
@@ -116,7 +120,7 @@ def _try_read(db: _Cluster, model: Any, document: Mapping[str, Any]) -> Any:
         return error
 
 
-def _read_back(db: _Cluster, instance: object, fields: Document, id: object) -> None:
+def _read_back(db: _Cluster, rules: _FieldRules, instance: object, fields: Document, id: object) -> None:
     """Refuses an unreadable instance, and warns if it reads differently. Most instances need only one read."""
     model, through_json = type(instance), _THROUGH_JSON[db._time_format]
     layout, has_new_id = _layout_of(model), id is None and "id" not in fields
@@ -152,7 +156,7 @@ def _read_back(db: _Cluster, instance: object, fields: Document, id: object) -> 
     has_own_forms = bool(differences) and repr(through_json(fields)) != repr(fields)
     if has_own_forms or layout.is_ambiguous or "unstored input" in layout.deep_traits:
         _checked_dump(instance, through_json, True)  # The difference may come from the client's own forms.
-    _warn_of_differences(model, differences)
+    _warn_of_differences(model, rules, differences)
 
 
 def _load_written(db: _Cluster, model: Any, stored: Document, sent: Mapping[str, Any]) -> Any:
@@ -173,12 +177,50 @@ def _load_written(db: _Cluster, model: Any, stored: Document, sent: Mapping[str,
     return instance
 
 
+# ---- The options `derived` and `masked`
+
+
+def _with_rules(
+    db: _Cluster, rules: _FieldRules, body: Mapping[str, Any], id: object = None, stored: Document | None = None
+) -> Mapping[str, Any]:
+    """Returns the body of a whole document with the masked values of `stored`, and with renewed derived values."""
+    if not rules.derived and not rules.masked:
+        return body
+    through_json, document = _THROUGH_JSON[db._time_format], _dump_model(body)
+    if rules.derived and id is None and document.get("id") is None:
+        document["id"] = _new_id()  # The model may require an id, or derive a value from it.
+    known_id = {} if id is None else {"id": _name(id)}
+
+    def read(document: Document) -> Any:
+        return _load_document(rules.model, through_json({**known_id, **document}))
+
+    # No mask can have come from a document that the model cannot read.
+    if rules.masked and stored and not isinstance(old := _try_read(db, rules.model, stored), Exception):
+        before = _InstanceState(old, _dump_model(old))
+        document = _HiddenValues(rules, stored, before, document, document, read, through_json).restore_masked(document)
+    return _with_derived(rules, document, read, through_json)
+
+
+def _warn_of_outdated(db: _Cluster, rules: _FieldRules, stored: Document) -> None:
+    """Checks the result of a patch. The node has applied it, and cannot run validators."""
+    if not rules.derived:
+        return
+    try:
+        old, new = _THROUGH_JSON[db._time_format]([stored, _with_rules(db, rules, stored)])
+    except ValueError:  # The model sorts an array. The write has succeeded, so the call must not fail.
+        return
+    for path in _changed_paths(_layout_of(rules.model), old, new):
+        name, field = rules.model.__name__, ".".join(_rule_path(rules.model, path))
+        message = 'A patch has left the derived "%s" of %s outdated. Use update(), or set it in the patch.'
+        _warn_once(message, field, name, key=(name, field))
+
+
 # ---- update()
 
 
-def _updated(db: _Cluster, model: Any, stored: Document, before: _InstanceState, new: object) -> Document:
+def _updated(db: _Cluster, rules: _FieldRules, stored: Document, before: _InstanceState, new: object) -> Document:
     """Returns a document that reads as `new`, and keeps as much of the stored one as it can."""
-    through_json = _THROUGH_JSON[db._time_format]
+    model, through_json = rules.model, _THROUGH_JSON[db._time_format]
     after: Any = new
     misreads: list[_Misread] = []
     if not isinstance(new, Mapping):
@@ -189,7 +231,7 @@ def _updated(db: _Cluster, model: Any, stored: Document, before: _InstanceState,
         return _load_document(model, through_json({"id": stored["id"], **document}))
 
     try:
-        result = _edited(model, through_json, read, stored, before, _dump_model(after), new)
+        result = _edited(rules, through_json, read, stored, before, _dump_model(after), new)
     except (TypeError, ValueError):
         _report(misreads, type(new) is model)
         raise
@@ -202,20 +244,28 @@ def _updated(db: _Cluster, model: Any, stored: Document, before: _InstanceState,
 
 
 def _edited(
-    model: type, through_json: _ThroughJson, read: Callable[[Document], Any], stored: Document, before: _InstanceState,
-    after: Document, new: object,
+    rules: _FieldRules, through_json: _ThroughJson, read: Callable[[Document], Any], stored: Document,
+    before: _InstanceState, after: Document, new: object,
 ) -> Document:
+    def restored(document: Document) -> Document:
+        document = hidden.restore(document)
+        hidden.warn_of_kept(document)
+        document = _with_derived(rules, document, read, through_json)
+        if rules.derived and has_computed:
+            document = _with_computed(layout, document, [stored], _dump_with_computed(read(document)))
+        return document
+
     def renewed(document: Document) -> Document:
         found = read(document)  # An invalid result must fail before it is stored.
         if type(found) is not type(new):
             return document
-        derived = _derived_values(judge.given, after, stored, document, found, read, through_json)
+        derived = _derived_values(rules, judge.given, after, stored, document, found, read, through_json)
         document = _with_values(document, derived)
         if derived and has_computed:
             document = _with_computed(layout, document, [stored], _dump_with_computed(found))
         return document
 
-    layout, hidden = _layout_of(model), _HiddenValues(model, stored, before, new, after, read, through_json)
+    layout, hidden = _layout_of(rules.model), _HiddenValues(rules, stored, before, new, after, read, through_json)
     merged: Document = _merge_edits(layout, stored, before.dump, after)
     computed = {field.stored for field in layout.deep_fields if not field.inputs}
     has_computed = bool(computed) and not computed.isdisjoint(_names_within(stored))
@@ -224,16 +274,16 @@ def _edited(
         merged = _with_computed(layout, merged, [stored], full)
     judge = _Judge(new, through_json, lambda: read(kept))
     if judge.given and judge.facts(lambda: read(merged)) == judge.given:
-        return hidden.restore(merged)
+        return restored(merged)
     # The model may need a stored field that it does not write.
     kept: Document = after if judge.facts(lambda: read(after)) else {**merged, **after}
     if not judge.wrong_paths(lambda: read(merged)):
-        return renewed(hidden.restore(merged))
+        return renewed(restored(merged))
     # A validator converts old documents, and takes something that was kept for a sign of one.
     for path, value in _differences(after, merged):
         if not judge.wrong_paths(lambda: read(_with_value(kept, path, value))):
             kept = _with_value(kept, path, value)
-    return renewed(hidden.restore(kept))
+    return renewed(restored(kept))
 
 
 def _merge_edits(layout: _Layout, stored: Any, before: Any, after: Any) -> Any:

@@ -2,6 +2,7 @@
 
 A validator may mask, cap or round a value on each read. The function returns that output, although it has not touched
 the value. update() would store it within a changed array, and where the stored value would now read differently.
+The fields of the option `masked` always keep their values, also in other writes. For the others the client guesses.
 
 A model also hides the fields that it lacks. If a changed array lost them, a table would reset them to their defaults.
 """
@@ -11,12 +12,14 @@ from __future__ import annotations
 import functools
 import itertools
 import re
-from collections import defaultdict
+from collections import Counter, defaultdict
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from enum import Enum
 from typing import Any, NamedTuple
 
-from .derived import _is_blank
+from .derived import _changed_paths, _is_blank, _warn_of_differences
 from .errors import Document, _is_from_signal, _warn_once
+from .field_rules import _FieldRules, _rule_path
 from .layouts import _ABSENT, _Layout, _layout_of, _value_at, _with_value, _with_values
 from .models import _dump_model, _is_model, _key_text, _Path
 from .round_trips import _fields_of, _Judge, _ThroughJson, _without_keys
@@ -63,21 +66,96 @@ class _HiddenValue(NamedTuple):
 
 class _HiddenValues:
     def __init__(
-        self, model: type, stored: Document, before: _InstanceState, new: object, after: Document,
+        self, rules: _FieldRules, stored: Document, before: _InstanceState, new: object, after: Document,
         read: Callable[[Document], object], through_json: _ThroughJson,
     ) -> None:
-        self._model, self._stored, self._before, self._new, self._after = model, stored, before, new, after
+        self._rules, self._model = rules, rules.model
+        self._stored, self._before, self._new, self._after = stored, before, new, after
         self._read, self._through_json = read, through_json
         self._new_elements = _InstanceState(new, after, before.unknown).elements
 
     def restore(self, document: Document) -> Document:
-        return self._restore_unknown(self._restore_validated(document))
+        return self._restore_unknown(self.restore_masked(self._restore_validated(document)))
+
+    def restore_masked(self, document: Document) -> Document:
+        """Gives the fields of the option `masked` their stored values, unless the program has assigned others."""
+        if not self._rules.masked:
+            return document
+        stored, before, after = self._through_json([self._stored, self._before.dump, self._after])
+        new_path = self._path_follower(lambda _: None)  # _refuse_masks() judges the doubtful cases.
+        old_paths = {}
+        for old in _common_parts(stored, before, ()):
+            if self._rules.is_masked(old) and (path := new_path(old)) and _value_at(after, path) is not _ABSENT:
+                old_paths[path] = old
+        values = {path: _value_at(self._stored, old) for path, old in old_paths.items()}
+        # The program may have run the validator itself, as with dataclasses.replace(). That is no assignment.
+        shown = self._shown(_with_values(document, values))
+        for path, old in old_paths.items():
+            given, got = _value_at(after, path), _value_at(before, old)
+            if given in (got, _value_at(shown, path)):
+                document = _with_value(document, path, values[path])
+            elif given and isinstance(got, (list, dict)) and isinstance(values[path], (list, dict)):
+                if len(got) < len(values[path]) and not _is_model(type(self._before.elements.get(old))):
+                    raise self._mask_error(path)  # The change would drop the hidden elements.
+        self._refuse_masks(stored, before, self._through_json(document))
+        return document
+
+    def _refuse_masks(self, stored: Document, before: Document, document: Document) -> None:
+        """Raises if a stored value is gone and a mask has come, as in a changed copy of an array's element."""
+        def masked_values(holder: Document) -> Counter[tuple[_Path, str]]:
+            return Counter(
+                (_rule_path(self._model, path), repr(value)) for path, value in _leaves(holder, ())
+                if self._rules.is_masked(path)
+            )
+
+        old, shown, new = map(masked_values, (stored, before, document))
+        masks, lost = shown - old, old - new
+        for field, text in new - old:
+            is_mask = (field, text) in masks and any(each[0] == field for each in lost & (old - shown))
+            if is_mask or (_find_mask(text) and any(each[0] == field for each in lost)):
+                raise self._mask_error(field)
+
+    def _mask_error(self, path: _Path) -> ValueError:
+        return ValueError(
+            f'The write would replace a stored "{".".join(_rule_path(self._model, path))}" with its mask, so nothing '
+            "was written. Use patch(), or let update() change the elements of an array in place."
+        )
+
+    def warn_of_kept(self, document: Document) -> None:
+        """Warns of the stored values that stay although the function has returned others. They may be outdated."""
+        layout = _layout_of(self._model)
+        if "validator" not in layout.deep_traits:
+            return
+        kept, after = self._through_json([document, self._after])
+        paths = []
+        for path in _changed_paths(layout, kept, after):
+            given = _value_at(self._after, path)
+            is_converted = isinstance(_value_at(after, path), str) and not isinstance(given, (str, Enum))  # as a time
+            if path[:1] not in ((), ("id",), ("_id",)) and not is_converted and not _find_mask(str(given)):
+                paths.append(path)
+        _warn_of_differences(self._model, self._rules, paths)
 
     def _restore_unknown(self, document: Document) -> Document:
         """Gives each object that is still there its unknown fields back."""
         lost = [path for path in self._before.unknown if self._is_in_changed_array(path, document)]
         if not lost:
             return document
+        after, new_path = self._through_json(self._after), self._path_follower(self._warn_of_reset)
+        values = {}
+        for old in lost:
+            if (path := new_path(old[:-1])) and isinstance(_value_at(document, path), dict):
+                # Another member of a union has other fields.
+                if isinstance(self._new_elements.get(path), (dict, type(self._before.elements.get(old[:-1])))):
+                    if _value_at(after, (*path, old[-1])) is _ABSENT:
+                        values[(*path, old[-1])] = _value_at(self._stored, old)
+        restored = _with_values(document, values)
+        if self._reads_alike(restored, document, self._new):
+            return restored
+        self._warn_of_reset(lost[0][:-1])  # A validator takes such a field for a sign of an old format.
+        return document
+
+    def _path_follower(self, warn: Callable[[_Path], None]) -> Callable[[_Path], _Path | None]:
+        """Returns a function that tells where a stored value is now, or None. `warn` learns of the doubtful cases."""
         before, after = self._through_json([self._before.dump, self._after])
         new_paths = {id(each): path for path, each in self._new_elements.items()}
 
@@ -91,11 +169,14 @@ class _HiddenValues:
             arrays = _value_at(self._stored, array), _value_at(before, array), _value_at(after, path)
             if not isinstance(arrays[2], list):
                 return {}
-            return dict(self._kept_elements(*arrays, array, path, self._warn_of_reset))
+            return dict(self._kept_elements(*arrays, array, path, warn))
 
         def new_path(old: _Path) -> _Path | None:
             if not old:
                 return ()
+            if not all(keeps_order(old[:i]) for i, step in enumerate(old) if isinstance(step, int)):
+                warn(old)
+                return None
             if moved := new_paths.get(id(self._before.elements.get(old))):
                 return moved
             if (parent := new_path(old[:-1])) is None:
@@ -103,20 +184,7 @@ class _HiddenValues:
             step = new_positions(old[:-1], parent).get(old[-1]) if isinstance(old[-1], int) else old[-1]
             return None if step is None else (*parent, step)
 
-        values = {}
-        for old in lost:
-            if not all(keeps_order(old[:i]) for i, step in enumerate(old) if isinstance(step, int)):
-                self._warn_of_reset(old[:-1])
-            elif (path := new_path(old[:-1])) and isinstance(_value_at(document, path), dict):
-                # Another member of a union has other fields.
-                if isinstance(self._new_elements.get(path), (dict, type(self._before.elements.get(old[:-1])))):
-                    if _value_at(after, (*path, old[-1])) is _ABSENT:
-                        values[(*path, old[-1])] = _value_at(self._stored, old)
-        restored = _with_values(document, values)
-        if self._reads_alike(restored, document, self._new):
-            return restored
-        self._warn_of_reset(lost[0][:-1])  # A validator takes such a field for a sign of an old format.
-        return document
+        return new_path
 
     def _is_in_changed_array(self, path: _Path, document: Document) -> bool:
         array = tuple(itertools.takewhile(lambda step: isinstance(step, str), path))
@@ -141,6 +209,8 @@ class _HiddenValues:
             return document
         fields = defaultdict(list)  # All elements of an array share their reads.
         for value in self._find_all(layout, self._through_json(self._stored), before, after):
+            if self._rules.has_rule(value.path):
+                continue
             if not _is_blank(value.stored) and _value_at(document, value.path) not in (value.stored, _ABSENT):
                 fields[_without_keys(layout, value.path)].append(value)
         for values in fields.values():
@@ -269,13 +339,42 @@ class _HiddenValues:
         judge = _Judge(instance, self._through_json, lambda: self._read(other))
         return not judge.wrong_paths(lambda: self._read(document))
 
+    @functools.cached_property
+    def _has_rules_for_all(self) -> bool:
+        """Tells whether the options `derived` and `masked` name all that the validators have altered."""
+        stored, before = self._through_json([self._stored, self._before.dump])
+        altered = list(_changed_paths(_layout_of(self._model), stored, before))
+        return bool(altered) and all(map(self._rules.has_rule, altered))
+
     def _warn(self, path: _Path) -> None:
+        if self._has_rules_for_all:
+            return
         message = (
             'update() replaces the stored "%s" with what the validators of %s have made of it. To keep stored values '
-            "as they are, use patch()."
+            "as they are, name them in the collection's option masked, or use patch(). If they are meant to be "
+            "replaced, name them in derived."
         )
         name = self._model.__name__
         _warn_once(message, ".".join(_without_keys(_layout_of(self._model), path)), name, key=name)
+
+
+def _leaves(value: Any, path: _Path) -> Iterator[tuple[_Path, Any]]:
+    if value and isinstance(value, (dict, list)):
+        for step, inner in value.items() if isinstance(value, dict) else enumerate(value):
+            yield from _leaves(inner, (*path, step))
+    else:
+        yield path, value
+
+
+def _common_parts(stored: Any, shown: Any, path: _Path) -> Iterator[_Path]:
+    """Yields the paths that both values have, each before those within it."""
+    yield path
+    if isinstance(stored, dict) and isinstance(shown, dict):
+        for name in (name for name in stored if name in shown):
+            yield from _common_parts(stored[name], shown[name], (*path, name))
+    elif isinstance(stored, list) and isinstance(shown, list) and len(stored) == len(shown):
+        for index, pair in enumerate(zip(stored, shown)):
+            yield from _common_parts(*pair, (*path, index))
 
 
 def _is_altered(layout: _Layout, stored: Any, shown: Any) -> bool:

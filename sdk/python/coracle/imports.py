@@ -11,13 +11,14 @@ from .arguments import _name, _query, _segment, _wrong
 from .attempts import _new_attempt_id
 from .clock import _backoff_seconds, _new_id
 from .cluster import _MINIMAL, _Cluster
-from .documents import _document
+from .documents import _document, _with_rules
 from .errors import Conflict, CoracleError, Document, Unavailable, _ignoring, _unavailable
+from .field_rules import _FieldRules
 from .ids import _get_by_ids
 from .lists import _Pages
 from .matches import _collection_path
-from .merges import _Merge
-from .models import _is_model
+from .merges import _Merge, _with_result
+from .models import _dump_model, _is_model
 from .patches import _EncodedPatch, _has_change
 from .silence import _Silence
 from .timestamps import _without_unset_timestamps
@@ -35,21 +36,30 @@ class _Line(NamedTuple):
 
 
 async def _import(
-    db: _Cluster, collection: str, model: Any, documents: object, options: Document
+    db: _Cluster, collection: str, rules: _FieldRules, documents: object, options: Document
 ) -> list[str | int]:
     if not isinstance(documents, Iterable) or isinstance(documents, (str, bytes, Mapping, Awaitable)):
         raise _wrong("The argument of add_all()", documents, "a list or another iterable of documents")
     lines: list[_Line] = []
-    merging: list[tuple[_Line, _Merge]] = []
+    dependent: list[tuple[_Line, _Merge | Document]] = []  # These lines depend on their stored documents.
     for number, each in enumerate(documents):  # Each is encoded at once, since a generator may reuse its document.
-        body = _without_unset_timestamps(type(each), _document(db, model, each))
-        lines.append(line := _encode_line(db, number, body))
-        if options["existing"] == "merge" and _is_model(type(each)) and not line.has_new_id:
-            merging.append((line, _Merge(model, each, body, _THROUGH_JSON[db._time_format])))
-    found = await _get_by_ids(db, collection, [line.id for line, _ in merging], lambda query: _Pages(db, query).all())
+        body = _without_unset_timestamps(type(each), _document(db, rules, each))
+        existing = None if body.get("id") is None else options["existing"]
+        lines.append(line := _encode_line(db, number, body if existing == "merge" else _with_rules(db, rules, body)))
+        if existing == "merge" and _is_model(type(each)):
+            dependent.append((line, _Merge(rules.model, each, body, _THROUGH_JSON[db._time_format])))
+        elif existing == "replace" and rules.masked:
+            dependent.append((line, _dump_model(body)))
+    found = await _get_by_ids(db, collection, [line.id for line, _ in dependent], lambda query: _Pages(db, query).all())
     earlier: Document = {}  # A document may be merged into one that the same call stores.
-    for (line, merge), stored in zip(merging, found):
-        body, earlier[str(line.id)] = merge.into(earlier.get(str(line.id)) or stored or {})
+    for (line, given), stored in zip(dependent, found):
+        stored = earlier.get(str(line.id)) or stored or {}
+        if isinstance(given, _Merge):
+            patch, merged = given.into(stored)
+            earlier[str(line.id)] = _with_rules(db, rules, merged, stored=stored)
+            body = _with_result(patch, merged, earlier[str(line.id)])
+        else:
+            body = _with_rules(db, rules, given, stored=stored)
         if _has_change(body):
             text = _stringify(_EncodedPatch(body).body, db._time_format)
             lines[line.number] = line._replace(text=text, is_patch=True)

@@ -29,6 +29,8 @@ class _Field(NamedTuple):
     layout: _Layout
     defaults_to_none: bool = True
     tags: list[Any] | None = None  # the values of a Literal
+    is_excluded: bool = False
+    is_argument: bool = True  # A read sets a dataclass's field(init=False) after __post_init__().
 
     @property
     def is_renamed(self) -> bool:
@@ -194,7 +196,8 @@ def _layout_of_hint(hint: Any, known: dict[Any, _Layout]) -> _Layout:
         for name, field in cls.__fields__.items():
             inputs: list[_Path] = [(field.alias,), (name,)] if by_name else [(field.alias,)]
             is_none = not field.required and field.default is None and not field.default_factory
-            layout.fields.append(_Field(name, field.alias, inputs, _layout_of_old_field(field, known), is_none))
+            inner, is_excluded = _layout_of_old_field(field, known), getattr(field.field_info, "exclude", None) is True
+            layout.fields.append(_Field(name, field.alias, inputs, inner, is_none, is_excluded=is_excluded))
         layout.extra = cls.__config__.extra
         has_init = any("__init__" in vars(each) for each in cls.__mro__[:-1] if not _is_of_pydantic(each))
         if has_init or cls.__pre_root_validators__ or cls.__post_root_validators__:
@@ -205,8 +208,9 @@ def _layout_of_hint(hint: Any, known: dict[Any, _Layout]) -> _Layout:
         hints = {}
         with suppress(NameError):  # A class that is only written needs no hints.
             hints = get_type_hints(cls)
-        for name, is_none in ((field.name, field.default is None) for field in dataclasses.fields(cls)):
-            layout.fields.append(_Field(name, name, [(name,)], _layout_of_hint(hints.get(name), known), is_none))
+        for field in dataclasses.fields(cls):
+            name, inner = field.name, _layout_of_hint(hints.get(field.name), known)
+            layout.fields.append(_Field(name, name, [(name,)], inner, field.default is None, is_argument=field.init))
         layout.kind = "dataclass"
         is_validated = hasattr(cls, "__pydantic_validator__") or hasattr(cls, "__pydantic_model__")
         if is_validated or hasattr(cls, "__post_init__"):
@@ -294,7 +298,8 @@ class _CoreSchema:
         tags = [getattr(tag, "value", tag) for tag in schema["expected"]] if schema["type"] == "literal" else None
         stored = field.get("serialization_alias") or name
         is_none = field["schema"].get("default", _ABSENT) is None or field.get("required") is False
-        return _Field(name, stored, list(map(tuple, paths)), self.layout(field["schema"], config), is_none, tags)
+        layout, is_excluded = self.layout(field["schema"], config), bool(field.get("serialization_exclude"))
+        return _Field(name, stored, list(map(tuple, paths)), layout, is_none, tags, is_excluded)
 
 
 def _unknown_paths(layout: _Layout, value: Any, path: _Path = ()) -> Iterator[_Path]:

@@ -138,6 +138,13 @@ class _Merge:
         return self._judge.facts(lambda: self._read(document))
 
 
+def _with_result(patch: Document, merged: Document, wanted: Mapping[str, Any]) -> Document:
+    """Takes a patch that gives `merged`, and returns one that gives `wanted`."""
+    changed = {name: value for name, value in wanted.items() if repr(value) != repr(merged.get(name, _ABSENT))}
+    exact = {name: set_to(value) for name, value in changed.items() if value is None or isinstance(value, dict)}
+    return {**patch, **changed, **exact}
+
+
 def _without(holder: Any, path: _Path) -> Any:
     """Returns a copy that lacks the field at the path."""
     if path[0] not in holder:

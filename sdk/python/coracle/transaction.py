@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import builtins
+import copy
 import functools
 from collections.abc import Callable, Iterable
 from contextlib import suppress
@@ -19,8 +20,9 @@ from .clock import _new_id
 from .cluster import _Cluster
 from .collection import AsyncCollection, _aliased_names, _encode_patch
 from .commit import _send_commit
-from .documents import _document
+from .documents import _document, _with_rules
 from .errors import _MISMATCH, Conflict, CoracleError, Document, _is_from_signal
+from .field_rules import _rules_of
 from .filters import Filter
 from .guards import _check_delete
 from .ids import _get_by_ids
@@ -104,6 +106,7 @@ class _Transaction:
         self._is_combined = False
         self._targets: dict[str, dict[str, int]] = {}  # The index of each document's last write, by collection and id.
         self._is_partial: dict[tuple[str, str], bool] = {}  # Whether a document was read only with only_fields.
+        self._unmasked: dict[str, Document | None] = {}  # by path: the documents that were read with masked fields
         self._partial_elements = _PartialElements()
         self._unfinished_changes = 0
         self._change_mutex = db._runtime.new_mutex()
@@ -119,7 +122,14 @@ class _Transaction:
         """Returns the document, or None. Like every read, it shows the transaction's earlier writes. With only_fields,
         here and in the other reads, it has only these fields and its id, and a change of the others is no conflict."""
         part = _part_parameters(collection, only_fields)
-        return _load(collection, await self._get(_collection_name(collection), _name(id), part))
+        document = await self._get(_collection_name(collection), _name(id), part)
+        self._note_unmasked(collection, id, document)
+        return _load(collection, document)
+
+    def _note_unmasked(self, collection: _Source, id: Id, document: Document | None) -> None:
+        """put() needs the stored values of masked fields, and cannot wait for a read."""
+        if _rules_of(collection).masked:
+            self._unmasked[_document_path(collection, id)] = copy.deepcopy(document)
 
     async def _get(self, name: str, id: str, part: Document) -> Any:
         self._snapshot.require_open()
@@ -157,7 +167,7 @@ class _Transaction:
         self, collection: _Source, ids: Iterable[Id], *, only_fields: Fields = None
     ) -> builtins.list[Any]:
         part, written = _part_parameters(collection, only_fields), len(self._operations)
-        return await _get_by_ids(self._db, collection, ids, lambda query: self._list(query, part, written))
+        return await _get_by_ids(self._db, collection, ids, lambda query: self._list(collection, query, part, written))
 
     @_call
     async def first(
@@ -166,7 +176,8 @@ class _Transaction:
         search: Fields = None, only_fields: Fields = None,
     ) -> Any:
         query = _first_query(self._db, collection, filter, sort, collation, offset, fields, expand, q, search)
-        return next(iter((await self._list(query, _part_parameters(collection, only_fields, fields))).documents), None)
+        page = await self._list(collection, query, _part_parameters(collection, only_fields, fields))
+        return next(iter(page.documents), None)
 
     @_call
     async def list(
@@ -178,11 +189,13 @@ class _Transaction:
         query = _list_query(
             self._db, collection, filter, sort, collation, limit, offset, fields, expand, q, search, counts=False
         )
-        return (await self._list(query, _part_parameters(collection, only_fields, fields))).documents
+        return (await self._list(collection, query, _part_parameters(collection, only_fields, fields))).documents
 
-    async def _list(self, query: _Query, part: Document, written: int | None = None) -> Page[Any]:
+    async def _list(self, collection: _Source, query: _Query, part: Document, written: int | None = None) -> Page[Any]:
         def note(row: Document) -> Any:
-            self._note_read(query.collection, row["document"] if query.expanded else row, part, own)
+            document = row["document"] if query.expanded else row
+            self._note_read(query.collection, document, part, own)
+            self._note_unmasked(collection, document["id"], document)
             return query.load(row) if query.load else row
 
         own: dict[str, Document] = {}
@@ -241,7 +254,8 @@ class _Transaction:
 
     def add(self, collection: _Source, document: _Storable, *, expires_in: int | None = None) -> str | int:
         """Returns the document's id."""
-        document = _document(self._db, _model_of(collection), document)
+        rules = _rules_of(collection)
+        document = _with_rules(self._db, rules, _document(self._db, rules, document))
         given = document.get("id")
         id: str | int = _new_id() if given is None else given  # a replayed response would not tell the id
         body = {"id": id, **{field: value for field, value in document.items() if field != "id"}}
@@ -252,7 +266,10 @@ class _Transaction:
         self, collection: _Source, id: Id, document: _Storable, *, expires_in: Expiry = None,
         renew: bool | None = None, if_revision: int | None = None, if_missing: bool = False,
     ) -> None:
-        options, body = _write_options(expires_in, renew), _document(self._db, _model_of(collection), document, id)
+        options, rules, path = _write_options(expires_in, renew), _rules_of(collection), _document_path(collection, id)
+        if rules.masked and not if_missing and path not in self._unmasked:
+            raise TypeError(f'put() needs the stored "{id}" to keep its masked fields. Call tx.get() first.')
+        body = _with_rules(self._db, rules, _document(self._db, rules, document, id), id, self._unmasked.get(path))
         if self._is_partial.get((_collection_name(collection), _name(id))):
             raise TypeError(f'"{id}" was read with only_fields, so put() would remove its other fields. Use patch().')
         self._append("put", collection, id, if_revision, if_missing, body=body, **options)

@@ -1,0 +1,259 @@
+"""Goal: every write of a whole document stores the validators' values of derived fields, and keeps the stored values of
+masked ones. Each test changes an order through its model, and looks at the stored document."""
+
+import asyncio
+from collections.abc import Callable
+from dataclasses import dataclass, field, replace
+from datetime import datetime
+from typing import Any, Optional
+
+import pytest
+from pydantic import BaseModel, Field
+from test_model_faults import db, needs_exclude, of, plain
+from test_model_hidden_values import ALTERATIONS, CONTACTS, Contact, Team, altering, setting
+from test_model_validators import derives
+
+from coracle import AsyncCoracle
+
+# flake8 takes the imported fixtures for names that the tests redefine.
+# flake8: noqa: F401, F811
+
+
+@dataclass
+class Line:
+    n: int
+    amount: int = 0
+
+    def __post_init__(self) -> None:
+        self.amount = self.n * 10
+
+
+@dataclass
+class Order:
+    id: Optional[str]
+    lines: list[Line]
+    card: str
+    paid: int = 0
+    status: str = "open"
+
+    def __post_init__(self) -> None:
+        self.card = self.card[-2:]
+        if self.paid >= sum(line.amount for line in self.lines):
+            self.status = "paid"
+
+
+class ValidatedLine(BaseModel):
+    n: int
+    amount: int = 0
+    multiply = derives("amount", lambda line: line["n"] * 10)
+
+
+class ValidatedOrder(BaseModel):
+    id: Optional[str]
+    lines: list[ValidatedLine]
+    card: str
+    paid: int = 0
+    status: str = "open"
+    shorten = derives("card", lambda order: order["card"][-2:])
+    close = derives("status", lambda it: "paid" if it["paid"] >= sum(x.amount for x in it["lines"]) else it["status"])
+
+
+RULES = {"derived": ["status", "lines.*.amount"], "masked": ["card"]}
+OPEN = {"id": "a", "lines": [{"n": 1, "amount": 10}], "card": "4111", "paid": 0, "status": "open"}
+PAID = {**OPEN, "lines": [{"n": 2, "amount": 20}], "paid": 20, "status": "paid"}
+CHANGES = {
+    "update": lambda db, to, change: to.update("a", change),
+    "put": lambda db, to, change: to.put("a", change(to.get("a"))),
+    "replace": lambda db, to, change: to.add_all([change(to.get("a"))], existing="replace"),
+    "merge": lambda db, to, change: to.add_all([change(to.get("a"))], existing="merge"),
+    "tx.get": lambda db, to, change: db.transaction(lambda tx: tx.put(to, "a", change(tx.get(to, "a")))),
+    "tx.list": lambda db, to, change: db.transaction(lambda tx: tx.put(to, "a", change(tx.list(to)[0]))),
+}
+both_models = pytest.mark.parametrize("model", [Order, ValidatedOrder])
+
+
+def pay(order: Any) -> Any:
+    order.lines[0].n, order.paid = 2, 20
+    return order
+
+
+@both_models
+@pytest.mark.parametrize("write", CHANGES)
+def test_a_change_follows_the_rules(db: Any, plain: Any, model: type, write: str, caplog: Any) -> None:
+    orders = db.collection(plain.name, model=model, **RULES)
+    plain.put("a", OPEN)
+    CHANGES[write](db, orders, pay)
+    assert plain.get("a") == PAID
+    CHANGES[write](db, orders, setting(card="5511"))
+    assert plain.get("a") == {**PAID, "card": "5511"} and not caplog.messages
+
+
+@both_models
+def test_new_documents_follow_the_rules(db: Any, plain: Any, model: type, caplog: Any) -> None:
+    orders = db.collection(plain.name, model=model, **RULES)
+    new = setting(id=None, card="4111")(pay(orders.put("a", {**OPEN, "lines": [{"n": 2}], "paid": 20})))
+    new.status = "open"
+    orders.add(new)
+    orders.put("b", new)
+    orders.add_all([new], existing="merge")
+    db.transaction(lambda tx: (tx.add(orders, new), tx.put(orders, "c", new, if_missing=True)))
+    assert [{**each, "id": "a"} for each in plain.list()] == [PAID] * 6 and not caplog.messages
+
+
+def test_asyncio(cluster: Any, plain: Any) -> None:
+    async def main() -> None:
+        async with AsyncCoracle(cluster.leader.url) as db:
+            orders = db.collection(plain.name, model=Order, **RULES)
+            await orders.update("a", pay)
+            await orders.put("b", pay(await orders.get("b")))
+            async with db.transaction() as tx:
+                tx.put(orders, "c", pay(await tx.get(orders, "c")))
+
+    plain.add_all({**OPEN, "id": id} for id in "abc")
+    asyncio.run(main())
+    assert list(plain.list()) == [{**PAID, "id": id} for id in "abc"]
+
+
+@both_models
+def test_without_rules_each_field_gets_a_warning(of: Any, plain: Any, model: type, caplog: Any) -> None:
+    plain.put("a", {**OPEN, "card": ""})
+    assert of(model).update("a", setting(paid=10)).status == "paid" and plain.get("a")["status"] == "open"
+    assert 'derived=["status"]' in caplog.text and 'masked=["status"]' in caplog.text
+    plain.patch("a", {"lines": [{"n": 5, "amount": 10}]})
+    for _ in range(2):
+        of(model).update("a", lambda order: order.lines.append(type(order.lines[0])(n=1)) or order)
+    assert plain.get("a")["lines"][0] == {"n": 5, "amount": 10}
+    assert 'derived=["lines.*.amount"]' in caplog.text and len(caplog.messages) == 2
+
+
+def test_another_spelling_gets_no_warning(of: Any, plain: Any, caplog: Any) -> None:
+    class Dated(ValidatedLine):
+        at: datetime
+
+    plain.put("a", {"n": "1", "amount": 10.0, "at": "2026-01-01T12:00:00+01:00"})
+    of(Dated).update("a", lambda same: same)
+    assert not caplog.messages
+
+
+def test_a_patch_warns_and_an_update_repairs(db: Any, plain: Any, caplog: Any) -> None:
+    orders = db.collection(plain.name, model=Order, **RULES)
+    plain.put("a", {**OPEN, "note": "stays"})
+    orders.patch("a", {"paid": 5})
+    assert not caplog.messages
+    orders.patch("a", {"paid": 20, "lines": [{"n": 2, "amount": 10, "note": "stays"}]})
+    assert 'left the derived "status"' in caplog.text
+    orders.update("a", lambda same: same)
+    assert plain.get("a") == {**PAID, "note": "stays", "lines": [{"n": 2, "amount": 20, "note": "stays"}]}
+
+
+@pytest.mark.parametrize("write", ["update", "put"])
+@pytest.mark.parametrize("library", ["dataclass", "pydantic"])
+@pytest.mark.parametrize("kind", ALTERATIONS)
+def test_a_mask_comes_and_goes(db: Any, plain: Any, kind: str, library: str, write: str, caplog: Any) -> None:
+    value, alter = ALTERATIONS[kind]
+    model = altering(library, alter)
+    models = db.collection(plain.name, model=model, masked="value", derived="total")
+    plain.put("a", {"value": value, "private": False, "n": 1, "total": 10})
+    for change in (lambda old: model(**{**vars(old), "private": True}), setting(n=2), setting(private=False)):
+        CHANGES[write](db, models, change)
+    assert plain.get("a") == {"id": "a", "value": value, "private": False, "n": 2, "total": 20} and not caplog.messages
+
+
+@pytest.mark.parametrize("masked", ["contacts.*.phone", "contacts"])
+@pytest.mark.parametrize("write, change, phones", [
+    ("update", lambda old: [old[0], old[2], old[1]], "1 3 2"),
+    ("update", lambda old: [setting(name="Cy")(old[2]), setting(phone="4")(old[0])], "3 4"),
+    ("update", lambda old: [replace(old[0], name="Cy"), *old[1:]], None),
+    ("put", lambda old: [*old[1:], setting(phone="4")(Contact("Cy", ""))], "2 3 4"),
+    ("put", lambda old: [setting(name="Cy")(old[0]), *old[1:]], None),
+    ("put", lambda old: old[:2], None),
+])
+def test_an_element_keeps_its_value_or_the_write_fails(
+    db: Any, plain: Any, masked: str, write: str, change: Callable[[Any], Any], phones: Optional[str], caplog: Any
+) -> None:
+    teams = db.collection(plain.name, model=Team, masked=[masked])
+    plain.put("a", {"contacts": CONTACTS})
+    try:
+        CHANGES[write](db, teams, lambda team: Team(change(team.contacts)))
+    except ValueError as error:
+        assert phones is None and '"contacts.*.phone" with its mask' in str(error)
+    assert [each["phone"] for each in plain.get("a")["contacts"]] == (phones or "1 2 3").split()
+    assert not caplog.messages
+
+
+def test_hidden_elements_are_not_dropped(db: Any, plain: Any) -> None:
+    models = db.collection(plain.name, model=altering("dataclass", lambda numbers: numbers[:1]), masked=["value"])
+    plain.put("a", {"value": [1, 2], "private": True, "n": 1, "total": 10})
+    with pytest.raises(ValueError, match="with its mask"):
+        models.update("a", setting(value=[1, 3]))
+
+
+def test_a_transaction_must_read_what_it_keeps(db: Any, plain: Any) -> None:
+    orders = db.collection(plain.name, model=Order, **RULES)
+    order = orders.put("a", OPEN)
+    with pytest.raises(TypeError, match=r"tx.get\(\) first"):
+        db.transaction(lambda tx: tx.put(orders, "a", order))
+    assert plain.get("a") == OPEN
+
+
+@pytest.mark.parametrize("path", ["by_shop.*.net_amount", "byShop.*.netAmount", "/byShop/*/netAmount", "byShop"])
+@pytest.mark.parametrize("write", ["update", "put", "tx.get"])
+def test_aliases(db: Any, plain: Any, path: str, write: str, caplog: Any) -> None:
+    class Sale(BaseModel):
+        n: int
+        net_amount: int = Field(alias="netAmount")
+        multiply = derives("net_amount", lambda sale: sale["n"] * 10)
+
+    class Day(BaseModel):
+        by_shop: dict[str, Sale] = Field(alias="byShop")
+
+    plain.put("a", {"byShop": {"x": {"n": 1, "netAmount": 10}}})
+    days = db.collection(plain.name, model=Day, derived=[path])
+    CHANGES[write](db, days, lambda day: setting(n=2)(day.by_shop["x"]) and day)
+    assert plain.get("a")["byShop"] == {"x": {"n": 2, "netAmount": 20}} and not caplog.messages
+
+
+def test_a_sorted_array_and_a_field_without_an_argument(db: Any, plain: Any) -> None:
+    @dataclass
+    class Sorted:
+        lines: list[Line]
+        count: int = field(init=False)
+
+        def __post_init__(self) -> None:
+            self.lines, self.count = sorted(self.lines, key=lambda line: line.n), len(self.lines)
+
+    plain.put("a", Sorted([]))
+    change = setting(lines=[Line(2), Line(1)])
+    with pytest.raises(ValueError, match="Name the whole array"):
+        db.collection(plain.name, model=Sorted, derived=["lines.*.amount"]).update("a", change)
+    db.collection(plain.name, model=Sorted, derived=["lines", "count"]).update("a", change)
+    assert plain.get("a") == {"id": "a", "lines": [vars(Line(1)), vars(Line(2))], "count": 2}
+
+
+@both_models
+@pytest.mark.parametrize("options, message", [
+    ({"derived": ["staus"]}, 'Did you mean "status"'),
+    ({"masked": ["lines.*.price"]}, "Its fields are n, amount"),
+    ({"derived": ["lines.amount"]}, "Write * for its elements"),
+    ({"derived": ["lines.0.amount"]}, "Write * for its elements"),
+    ({"masked": ["card.number"]}, "End the path there"),
+    ({"masked": [""]}, 'no field ""'),
+    ({"derived": ["id"]}, "never changes"),
+    ({"derived": ["card"], "masked": ["card"]}, "only one option"),
+    ({"derived": ["lines.*.amount"], "masked": ["lines"]}, "only one option"),
+    ({"derived": True}, "a list of fields"),
+    ({"derived": ["status"], "model": None}, "needs the option model"),
+])
+def test_a_wrong_rule_is_refused(db: Any, model: type, options: dict[str, Any], message: str) -> None:
+    with pytest.raises((TypeError, ValueError)) as raised:
+        db.collection("orders", **{"model": model, **options})
+    assert message in str(raised.value)
+
+
+@needs_exclude
+def test_an_excluded_field_is_refused(db: Any) -> None:
+    class User(BaseModel):
+        password: str = Field("", exclude=True)
+
+    with pytest.raises(ValueError, match="not stored"):
+        db.collection("users", model=User, derived=["password"])
