@@ -1,11 +1,23 @@
 // The interface of Coracle's JavaScript client. docs/clients.md is its manual.
 
 import type {
-  Checked, CheckedGrouping, CollectionOf, Expands, Found, Grouping, HasModel, HasNoModel, Listing, Model, ModelField,
-  ModelFilter, ModelGroup, ModelTarget, RankedGrouping, Selected, Timestamp, Written,
+  Checked, CheckedGrouping, CollectionFor, Expands, Found, Grouping, HasModel, HasNoModel, Listing, Model, ModelField,
+  ModelFilter, ModelGroup, ModelTarget, OutputOf, RankedGrouping, Selected, Timestamp, Written,
 } from './models.js';
 
 export type { CollectionOf, DocumentOf, DraftOf, Model, ModelCollection, ModelField, ModelFilter } from './models.js';
+// tsc must name these when a program exports a model, a result or a method.
+export type {
+  Checked, CheckedGrouping, CollectionFor, Expands, Found, Grouping, HasModel, HasNoModel, Listing, ModelGroup,
+  ModelTarget, OutputOf, RankedGrouping, Selected, Timestamp, Written,
+} from './models.js';
+
+// A stub, subclass or wrapper that knows nothing of models must fit the methods that take them. Three things allow that:
+//  - Overloads have equal type parameters, even unused ones. Otherwise the parameters of a stub would get no types.
+//  - To compare a stub with overloads, TypeScript puts `any` for each type parameter. `IfAny` then admits its result.
+//  - An overload with `StubArguments` cannot be called. It lets a wrapper pass its arguments on to any other overload.
+type IfAny<V> = 0 extends 1 & V ? any : never;
+type StubArguments = [any, any, any, any, never];
 
 /** A client of one cluster. Make one, and share it. The package works with `import` and `require`, even if a bundler
  *  includes several copies of it.
@@ -21,12 +33,15 @@ export class Coracle {
    *  Groups, changes, live lists and expanded documents have Dates too. `z.bigint()` is read as a bigint, and
    *  `z.number()` as a number unless that would change its digits. A patch leaves defaults to the table, and so does a
    *  merging `addAll` for a document with an id. */
-  collection<M extends Model<object>>(name: string, options: { model: M }): CollectionOf<M>;
+  collection<M extends object = Untyped, Stub = never>(
+    name: string,
+    options: { model: M & Model<object> },
+  ): CollectionFor<M> | IfAny<Stub>;
   /** A field of the type `Date` is written as a Date or a string, and read as a string. */
-  collection<T extends object = Untyped>(name: IfDated<T, string>): DatedCollection<T>;
-  collection<T extends object = Untyped>(name: string): Collection<T>;
+  collection<T extends object = Untyped, Stub = never>(name: IfDated<T, string>): DatedCollection<T>;
+  collection<T extends object = Untyped, Stub = never>(name: string): Collection<T>;
   /** The model describes a job's data. `push` fills its defaults, and the worker gets its Dates. */
-  queue<M extends Model>(name: string, options: { model: M }): Queue<Written<M>, M['_zod']['output']>;
+  queue<M = any>(name: string, options: { model: M & Model }): Queue<Written<M>, OutputOf<M>>;
   queue<Data = any>(name: IfDated<Data, string>): Queue<Dates<Data, Date | string>, Dates<Data, string>>;
   queue<Data = any>(name: string): Queue<Data>;
   /** Makes the reads that `choose` returns in an array or an object, as of one moment. The results have that shape. */
@@ -351,6 +366,8 @@ export interface SchemaCheck {
   incomplete?: number;
   /** JSON pointers to the fields that they need. */
   filling?: string[];
+  /** In a dry run, why the cluster has no room for the filling now. */
+  no_room?: string;
   /** The number of documents that the call's last attempt has filled. */
   filled?: number;
   /** The number of existing documents that were checked. */
@@ -405,7 +422,10 @@ export function mergePatch<P extends object>(changes: P): P;
 export type Patch<T> = Readable<T> | readonly Operation[];
 export type Operation = { op: string; path: string; [field: string]: unknown };
 type AnyPatch<T> = Merge<T> | Patch<T>;
-type Merge<T> = { [K in keyof T]?: NewValue<NonNullable<T[K]>> | Change<{ to: T[K] }> | null | undefined };
+type Merge<T> = { [K in keyof T]?: Merged<T[K]> | null | undefined };
+type Merged<V> = NewValue<NonNullable<V>> | Change<{ to: V }> | ByPosition<V>;
+/** Changes single elements of an array. `length` keeps out a string, and an array of incomplete elements. */
+type ByPosition<V> = V extends readonly (infer Element)[] ? { [position: number]: Merged<Element>; length?: never } : never;
 /** Like `Merge`, but a program can use the values: the result of `setTo` has a type of its own only where it must. */
 type Readable<T> = { [K in keyof T]?: ReadableValue<NonNullable<T[K]>> | SetTo<T[K]> | null | undefined };
 type ReadableValue<V> = V extends Numeric | readonly unknown[] | Date ? NewValue<V> : V extends object ? Readable<V> : V;
@@ -567,7 +587,7 @@ export interface Row<D, E> {
 
 declare const unchecked: unique symbol;
 /** Only `any` fits this. Such options may ask for scores and for expansions. */
-type Unchecked = { [unchecked]: true };
+export type Unchecked = { [unchecked]: true };
 type Scoring<T, E> = { withScore: true; expand?: E & Record<Exclude<keyof E, Field<T>>, never> };
 /** A document with its score for `match`. A greater score is better. */
 export type Scored<D, E = never> = { score: number } & ([E] extends [never] ? { document: Stored<D> } : Row<D, E>);
@@ -663,6 +683,9 @@ type Target<T, Read = any> = string | (HasNoModel & Collection<T, Read>);
 /** `N` is what a collection with a model writes, and `never` for any other. */
 type Writes<T, N> = [N] extends [never] ? T : N;
 type Given<T> = [T][T extends unknown ? 0 : never]; // keeps a wrong document from changing what T is taken to be
+type GivenPatch<T> = [AnyPatch<T>][T extends unknown ? 0 : never]; // Given would let a member of this union through
+/** A model sets both `T` and `N`. So a write may take either type, and a stub that knows only `T` fits. */
+type WriteTarget<T, N> = Target<T> | HasModel<unknown, N> | HasModel<unknown, T | N>;
 /** The whole call has one signal. */
 type Inner<Options> = Given<Omit<Options, 'signal'>>;
 /** A transaction cannot check a ranked search. */
@@ -710,7 +733,12 @@ export interface View {
     filter?: Given<Filter<T>>,
     options?: Inner<ListOptions<T>>,
   ): Planned<Page<Stored<Read>>>;
-  count<D>(from: ModelTarget<D>, filter?: ModelFilter<Given<D>>, options?: Checked<RankedSearch<any>, D>): Planned<number>;
+  count<T = Untyped>(...stub: StubArguments): any;
+  count<D = Untyped>(
+    from: ModelTarget<D>,
+    filter?: ModelFilter<Given<D>>,
+    options?: Checked<RankedSearch<any>, D>,
+  ): Planned<number>;
   count<T = Untyped>(from: Target<T>, filter?: Given<Filter<T>>, options?: Given<RankedSearch<T>>): Planned<number>;
   groups<D, const G extends RankedGrouping<D>>(
     from: ModelTarget<D>,
@@ -778,7 +806,7 @@ export interface Transaction {
     from: ModelTarget<D>,
     filter: ModelFilter<Given<D>>,
     options?: Listing<Unranked<FirstOptions<any>>, D, F, E> & MayHaveOnly<O>,
-  ): Promise<Found<D, F | AndId<O>, E> | undefined>;
+  ): Promise<Found<D, F | AndId<O>, E> | undefined | IfAny<D>>;
   first<T = Untyped, Read = T, F extends Field<T> = Field<T>>(
     from: Target<T, Read>,
     filter: Given<Filter<T>>,
@@ -814,7 +842,12 @@ export interface Transaction {
     filter?: Given<Filter<T>>,
     options?: Unranked<ListOptions<T>>,
   ): Promise<Stored<Read>[]>;
-  count<D>(from: ModelTarget<D>, filter?: ModelFilter<Given<D>>, options?: Checked<Search<any>, D>): Promise<number>;
+  count<T = Untyped>(...stub: StubArguments): any;
+  count<D = Untyped>(
+    from: ModelTarget<D>,
+    filter?: ModelFilter<Given<D>>,
+    options?: Checked<Search<any>, D>,
+  ): Promise<number>;
   count<T = Untyped>(from: Target<T>, filter?: Given<Filter<T>>, options?: Given<Search<T>>): Promise<number>;
   groups<D, const G extends Grouping<D>>(
     from: ModelTarget<D>,
@@ -824,24 +857,25 @@ export interface Transaction {
   groups<T = Untyped>(from: Target<T>, filter: Given<Filter<T>>, options: Unranked<GroupOptions<T>>): Promise<Group[]>;
   /** Returns the document's id. */
   add<T = Untyped, N = never>(
-    to: Target<T> | HasModel<unknown, N>,
-    document: Given<Draft<Writes<T, N>>>,
+    to: WriteTarget<T, N>,
+    document: Given<Draft<T>> | Given<Draft<Writes<T, N>>>,
     options?: { expiresIn?: number },
-  ): Stored<Writes<T, N>>['id'];
+  ): Stored<T>['id'];
   put<T = Untyped, N = never>(
-    to: Target<T> | HasModel<unknown, N>,
+    to: WriteTarget<T, N>,
     id: Id,
-    document: Given<Draft<Writes<T, N>>>,
+    document: Given<Draft<T>> | Given<Draft<Writes<T, N>>>,
     options?: PutOptions,
   ): void;
   patch<T = Untyped, N = never>(
-    to: Target<T> | HasModel<unknown, N>,
+    to: WriteTarget<T, N>,
     id: Id,
-    changes: Given<AnyPatch<Writes<T, N>>>,
+    changes: GivenPatch<T> | GivenPatch<Writes<T, N>>,
     options?: PatchOptions,
   ): void;
   delete(from: Target<any> | HasModel, id: Id, options?: Pick<Conditions, 'ifRevision'>): void;
-  patchAll<D, N>(
+  patchAll<T = Untyped, N = never>(...stub: StubArguments): any;
+  patchAll<D = Untyped, N = never>(
     to: ModelTarget<D, N>,
     filter: ModelFilter<Given<D>>,
     changes: Given<AnyPatch<N>>,
@@ -849,13 +883,14 @@ export interface Transaction {
   ): Promise<number>;
   /** Lists the matches, patches each, and returns their number. If it fails, as with `transaction_too_large`
    *  beyond 1,000 writes, the whole transaction fails. */
-  patchAll<T = Untyped>(
+  patchAll<T = Untyped, N = never>(
     to: Target<T>,
     filter: Given<Filter<T>>,
-    changes: Given<AnyPatch<T>>,
+    changes: GivenPatch<T>,
     options?: Inner<Omit<PatchAllOptions<T>, 'timeoutSeconds'>>,
   ): Promise<number>;
-  deleteAll<D>(
+  deleteAll<T = Untyped>(...stub: StubArguments): any;
+  deleteAll<D = Untyped>(
     from: ModelTarget<D>,
     filter: ModelFilter<Given<D>>,
     options?: Checked<Inner<Omit<ChangeAllOptions<any>, 'timeoutSeconds'>>, D>,

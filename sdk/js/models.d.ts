@@ -22,6 +22,7 @@ type Fixed<V> = [V][V extends unknown ? 0 : never];
 export interface Model<Output = unknown> {
   readonly _zod: { readonly output: Output };
 }
+export type OutputOf<M> = (M & Model)['_zod']['output'];
 
 /** Marks a timestamp that the result of `parse()` may lack, but no stored document. It exists only as a type. */
 export interface Timestamp {
@@ -43,7 +44,8 @@ type WithRequired<V, Names> = [Names] extends [never] ? V
   : never;
 
 /** A document as it is read. */
-export type DocumentOf<M extends Model> = Stored<WithRequired<M['_zod']['output'], TimestampNames<M>>>;
+export type DocumentOf<M extends Model> = DocumentFor<M>;
+type DocumentFor<M> = Stored<WithRequired<OutputOf<M>, TimestampNames<M>>>;
 /** A document as it is written. It may lack its id, timestamps, nullable fields and fields with defaults. */
 export type DraftOf<M extends Model> = WithOptionalId<Written<M>>;
 type WithOptionalId<V> = V extends unknown ? Flat<Draft<V>> : never;
@@ -208,7 +210,9 @@ type SameCalls = 'getMany' | 'read' | 'timeLeft' | 'add' | 'addAll' | 'put' | 'p
   | 'getSearch' | 'removeSearch' | 'schema' | 'getSchema' | 'removeSchema';
 
 /** The type of `db.collection(name, { model })`. */
-export type CollectionOf<M extends Model> = ModelCollection<DocumentOf<M>, DraftOf<M>>;
+export type CollectionOf<M extends Model> = CollectionFor<M>;
+/** The same without a constraint, which the overloads of `collection` cannot have. */
+export type CollectionFor<M> = ModelCollection<DocumentFor<M>, WithOptionalId<Written<M>>>;
 
 /** It has the calls of `Collection`, which describes them. */
 export interface ModelCollection<D, N> extends HasModel<D, N>, Pick<Collection<N, D>, SameCalls> {

@@ -1,7 +1,11 @@
 // A program for tsc, which is never run. It has uses of the types that earlier releases have allowed.
 
 import type { JsonSchema as ValibotSchema } from '@valibot/to-json-schema';
-import { type Collection, type Coracle, type JsonSchema, type Patch, setTo } from '../../../sdk/js/coracle.js';
+import { z } from 'zod';
+import {
+  type Collection, type CollectionOf, type Coracle, type DocumentOf, type JsonSchema, type Model, type Patch,
+  type Transaction, setTo,
+} from '../../../sdk/js/coracle.js';
 
 interface User {
   name: string;
@@ -38,3 +42,33 @@ export const patch: Patch<User> = {
 // @ts-expect-error: the whole address has a city
 export const wrong: Patch<User> = { address: setTo({}) };
 export const patchAny = <T>(collection: Collection<T>, changes: Patch<T>) => collection.patch('a', changes);
+
+// ---- Since 0.7.0
+
+declare const tx: Transaction;
+const Seat = z.object({ id: z.int(), name: z.string(), taken: z.boolean().default(false) });
+const open = <M extends Model<object>>(model: M): CollectionOf<M> => db.collection('seats', { model });
+const seats = open(Seat);
+export const seatId: number = tx.add(seats, { id: 1, name: 'A' });
+// @ts-expect-error: the id is a number
+export const seatText: string = tx.add(seats, { id: 1, name: 'A' });
+// @ts-expect-error: a seat has no row
+tx.put(seats, 1, { name: 'A', row: 2 });
+// @ts-expect-error: nor can a patch give it one
+tx.patch(seats, 1, { row: 2 });
+// @ts-expect-error: this is no model
+db.collection('seats', { model: {} });
+export const rename = (either: typeof seats | typeof users | string) => tx.patch(either, 1, { name: 'B' });
+export const all = <M extends Model<object>>(model: M): Promise<DocumentOf<M>[]> => open(model).list().toArray();
+export const work = <M extends Model>(model: M, run: (data: M['_zod']['output']) => void) =>
+  db.queue('jobs', { model }).work(run);
+
+// ---- Since 0.8.0
+
+await users.patch('a', { tags: { 1: 'new' } });
+// @ts-expect-error: a string has positions too
+await users.patch('a', { tags: 'new' });
+// @ts-expect-error: a tag is a string
+await users.patch('a', { tags: { 1: 5 } });
+// @ts-expect-error: null removes no element
+await users.patch('a', { tags: { 1: null } });
