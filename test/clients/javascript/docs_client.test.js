@@ -3,23 +3,14 @@
 // A block marked `javascript` or `py` is a file with a test of its own.
 
 import assert from 'node:assert/strict';
-import { readFileSync } from 'node:fs';
 import { test } from 'node:test';
 import { ask } from '../lib/client.js';
 import { withCluster } from '../lib/cluster.js';
+import { PROGRAMS, programOf } from '../lib/manual.js';
 import { NO_ADAPTERS, newProject, runNode, runPython } from '../lib/project.js';
 
-const BLOCK = /^```(\w*)\n([^]*?)^```$/gm;
 const PRINTS = /^ *(?:console\.log|print)\(.*\);? +(?:\/\/|#) (.*)$/gm;
-const FIRST_PROGRAMS = { js: 'docs/clients.md', python: 'docs/python.md' };
 const cluster = withCluster();
-
-function blocksOf(page, language) {
-  const text = readFileSync(new URL(`../../../${page}`, import.meta.url), 'utf8');
-  const blocks = [...text.matchAll(BLOCK)].flatMap(([, kind, block]) => (kind === language ? [block] : []));
-  if (text.includes('continue the first program')) blocks.unshift(blocksOf(FIRST_PROGRAMS[language], language)[0]);
-  return blocks;
-}
 
 /** Declarations go too, so that a page's Python cannot rely on those that its JavaScript has declared. */
 async function emptyCluster() {
@@ -34,21 +25,13 @@ async function emptyCluster() {
   assert.deepEqual(await list('/v1/indexes'), []);
 }
 
-for (const [page, language, run, skip] of [
-  ['README.md', 'js', runNode],
-  ['docs/clients.md', 'js', runNode],
-  ['docs/transactions.md', 'js', runNode],
-  ['docs/transactions.md', 'python', runPython],
-  ['docs/python.md', 'python', runPython],
-  ['docs/recipes.md', 'js', runNode],
-  ['docs/recipes.md', 'python', runPython],
-  ['docs/reference/transactions.md', 'js', runNode],
-  ['docs/reference/python.md', 'python', runPython],
-  ['docs/reference/frameworks.md', 'js', runNode, NO_ADAPTERS],
+for (const [page, language, run] of [
+  ...PROGRAMS.js.map((page) => [page, 'js', runNode]),
+  ...PROGRAMS.python.map((page) => [page, 'python', runPython]),
 ]) {
+  const skip = page.endsWith('frameworks.md') && NO_ADAPTERS;
   test(`${language} in ${page}`, { timeout: 120000, skip }, async (t) => {
-    const source = blocksOf(page, language)
-      .join('')
+    const source = programOf(page, language)
       .replace(/127\.0\.0\.1:800([123])/g, (_, number) => cluster.nodes[number - 1].url);
     const expected = [...source.matchAll(PRINTS)].map(([, line]) => `${line}\n`).join('');
     assert.notEqual(expected, '');

@@ -158,6 +158,18 @@ for (const [name, [fields, advice]] of Object.entries(NAMED)) {
   });
 }
 
+test("drizzle-zod drops a column's default, and extend() repeats it, as the manual says", async () => {
+  const posts = pg.pgTable('posts', { likes: pg.integer().default(0) });
+  const models = [createInsertSchema(posts), createSelectSchema(posts), createSelectSchema(posts).extend({ likes: z.int().default(0) })];
+  const likes = [];
+  for (const [index, model] of models.entries()) {
+    const collection = open(`posts${index}`, model);
+    await collection.schema(model, { table: true });
+    likes.push((await collection.add({})).likes);
+  }
+  assert.deepEqual(likes, [undefined, null, 0]);
+});
+
 test("the model fills an enum's record and a tuple's end as zod does, though the table cannot", async () => {
   const [keys, count] = [z.enum(['a', 'b']), z.int().default(0)];
   const model = z.object({
