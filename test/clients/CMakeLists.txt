@@ -68,6 +68,8 @@ foreach(release bookworm trixie)
   coracle_suite(package_${release} OLD 229a7cd COMMAND ../debian/debian_package.sh ${PROJECT_BINARY_DIR} ${release})
   set_tests_properties(clients_package_${release} PROPERTIES RESOURCE_LOCK debian)
 endforeach()
+coracle_suite(released_typescript
+  COMMAND node ../released/typescript/check.mjs ${PROJECT_SOURCE_DIR} ${commit_3e7bfdd} ${commit_9ceb40b})
 
 # ---- Today's nodes ----
 
