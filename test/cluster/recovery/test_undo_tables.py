@@ -11,6 +11,7 @@ from typing import Any
 import pytest
 from client import wait_until
 from cluster import Cluster
+from lines import import_lines
 from node import Node
 from process import BINARY, clean_environment, run
 from test_history_command import changes, history
@@ -250,3 +251,10 @@ def test_keep_timestamps_with_other_writes(node: Node) -> None:
 
     assert undo(node, "--change", mistake, "--keep-timestamps")["written"] == 3
     assert stored(node) == {"deleted": before["deleted"] | {"n": 1}, "changed": before["changed"] | {"n": 2}}
+
+
+def test_keep_timestamps_holds_a_dropped_table_only_once(node: Node) -> None:
+    declare(node, **STAMPS)
+    import_lines(node, "items", (json.dumps({"note": "x" * 20_000}) + "\n").encode() * 300)  # 6 MB
+    drop = write(node, "DELETE", "")
+    assert undo(node, "--change", drop, "--keep-timestamps", "--dry-run", "--replay-mib=10") == {"restore": 300}

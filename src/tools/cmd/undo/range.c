@@ -37,8 +37,8 @@ struct document {
   bool is_all_in_bulk;  /* only bulk changes of the range have written it, and those take no lock */
 };
 
-/* A drop that is no part of the mistake. One of the documents that it has deleted shows whether it is undone.
- */
+/* A drop that is no part of the mistake. One of the documents that it has deleted shows whether it is
+ * undone. */
 struct drop {
   uint64_t revision;
   struct undo_name name;         /* of that document */
@@ -71,7 +71,7 @@ static uint64_t memory_of(const struct document *document) {
          (document->timeline != NULL ? sizeof *document->timeline + document->timeline->bytes : 0) +
          (document->base != document->current ? document->base->body_bytes : 0) +
          (document->is_current_copy ? document->current->body_bytes : 0) +
-         (document->source != NULL ? document->source->body_bytes : 0) +
+         (document->source != NULL && document->source != document->base ? document->source->body_bytes : 0) +
          (document->merged != NULL ? document->wanted.body.n : 0) +
          (document->conflict != NULL ? strlen(document->conflict) : 0);
 }
@@ -125,6 +125,15 @@ static void set_source(const struct undo_rules *rules, struct document *document
   bytes_close(&adapted);
 }
 
+/* A deleted document may hold only its stored version, in place of the wanted one. This completes it
+ * again. */
+static void complete_wanted(const struct undo_rules *rules, struct document *document) {
+  if (document->base != document->source) return;
+  struct store_record *completed = undo_tables_complete(rules->tables, document->source);
+  set_wanted(document, completed);
+  store_record_unref(completed);
+}
+
 /* ---- Later writes ---- */
 
 /* Adds a reason why a part of the mistake stays to the document's list for the user. The reason is `before`,
@@ -167,8 +176,8 @@ static uint64_t merge_deadlines(struct document *document, uint64_t old_ms, uint
   return new_ms;
 }
 
-/* Merges a deletion or expiry of the version `old`, which is no part of the mistake, into the wanted version.
- */
+/* Merges a deletion or expiry of the version `old`, which is no part of the mistake, into the wanted
+ * version. */
 static void keep_deletion(struct document *document, struct undo_version old, bool is_expiry) {
   const struct undo_version wanted = document->wanted;
   const bool had_wanted_deadline = undo_has_deadline(wanted.expires_ms, old.expires_ms);
@@ -192,12 +201,12 @@ static void keep_write(const struct undo_range *range, struct document *document
     keep_deletion(document, old, step->author == BY_EXPIRY);
     return;
   }
-  /* If the body was the wanted one before the write, or is so after it, nothing in it is left to take back.
-   */
+  /* If the body was the wanted one before the write, or is so after it, nothing in it is left to take
+   * back. */
   const bool has_mistake = !slice_equal(wanted.body, old.body) && !slice_equal(wanted.body, new.body);
 
-  /* The mistake has created the document, or this write does. There are no fields to merge, so it wins whole.
-   */
+  /* The mistake has created the document, or this write does. There are no fields to merge, so it wins
+   * whole. */
   if (wanted.body.at == NULL || old.body.at == NULL) {
     if (has_mistake)
       add_document_conflict(document, old.body.at == NULL ? "it was created again since"
@@ -348,6 +357,7 @@ static void follow_write(struct undo_range *range, struct document *document, st
   struct store_record *completed = undo_tables_complete(range->rules->tables, stored);
   range->visitor.held_bytes -=
       memory_of(document); /* it is counted anew at the end, for the replay's limit */
+  complete_wanted(range->rules, document);
 
   /* An undo in the history cancels writes before it. So while one may still come, the writes wait in a
    * timeline. Most documents are written only once, so the timeline begins at the second write, which may be
@@ -370,6 +380,10 @@ static void follow_write(struct undo_range *range, struct document *document, st
   /* The wanted version now builds on this good write, and takes its timestamp from it. */
   if (stored != NULL && (author == BY_OTHER || author == BY_LOAD))
     set_source(range->rules, document, stored, completed);
+  /* A dropped table must not be in memory twice. Until its next write, a document that the mistake has only
+   * deleted holds just its stored version, from which complete_wanted() makes the wanted one again. */
+  if (stored == NULL && document->writes_n == 1 && document->source != NULL)
+    set_wanted(document, document->source);
 
   /* After the document's last undo, the waiting writes can be merged. */
   if (document->timeline != NULL && !may_have_undo_after(range, document->name, revision))
@@ -521,8 +535,8 @@ static void count_unnamed(struct undo_range *range, const struct past_change *ch
   if (is_in_range(range, change) && change->origin.kind == ORIGIN_NONE) range->unnamed_n += change->documents;
 }
 
-/* Returns true for the small entry that ends a bulk change. Only --only-bulk has chosen among the candidates.
- */
+/* Returns true for the small entry that ends a bulk change. Only --only-bulk has chosen among the
+ * candidates. */
 static bool ends_bulk_change(const struct undo_range *range, const struct past_change *change) {
   return range->rules->only_bulk ? change->revision == bulk_guess_end(&range->bulk) : change->end_score > 0;
 }
@@ -566,11 +580,11 @@ static void follow_mistake(struct undo_range *range, struct document *document,
 }
 
 /* Takes each write of the replay, and decides whether it belongs to the mistake that the user wants undone. A
- * document is followed from the mistake's first write of it on; writes of other documents are only counted.
- */
+ * document is followed from the mistake's first write of it on; writes of other documents are only
+ * counted. */
 static void visit_write(struct undo_range *range, const struct past_change *change) {
-  /* The user chooses writes by their revisions, and by their request or token. The counts are for warnings.
-   */
+  /* The user chooses writes by their revisions, and by their request or token. The counts are for
+   * warnings. */
   const bool is_chosen = is_in_range(range, change) && has_chosen_origin(range, &change->origin);
   const bool is_bulk = is_in_bulk_change(range, change);
   if (is_chosen && is_bulk) range->bulk_n++;
@@ -638,8 +652,8 @@ static void visit_change(void *argument, const struct past_change *change) {
     if (!collection_is_hidden(change->collection)) visit_write(range, change);
     break;
   case PAST_DROPPED:
-    /* Its deletions were reported before. A drop outside the mistake also covers documents that were missing.
-     */
+    /* Its deletions were reported before. A drop outside the mistake also covers documents that were
+     * missing. */
     count_unnamed(range, change);
     if (!is_in_range(range, change) || !has_chosen_origin(range, &change->origin)) add_drop(range, change);
     break;
@@ -711,13 +725,18 @@ struct verdict {
   const char *conflict;    /* why a part of the mistake stays, or NULL */
 };
 
-/* Makes the wanted version the one to write: without outdated defaults, and perhaps with its old timestamp.
- */
+/* Makes the wanted version the one to write: without outdated defaults, and perhaps with its old time. */
 static void adapt_wanted(const struct undo_range *range, struct document *document) {
+  complete_wanted(range->rules, document);
   const struct undo_write write = {.wanted = document->wanted, .now = document->current};
   struct bytes adapted = {0};
-  if (undo_adapt_write(&write, document->source, range->rules, &adapted))
-    set_wanted_body(document, slice_of_bytes(&adapted));
+  if (undo_adapt_write(&write, document->source, range->rules, &adapted)) {
+    /* A new record replaces the completed one, so that the body is held only once. */
+    struct store_record *record = store_record_with_body(document->source, slice_of_bytes(&adapted));
+    set_wanted(document, record);
+    document->wanted.expires_ms = write.wanted.expires_ms;
+    store_record_unref(record);
+  }
   bytes_close(&adapted);
   store_record_unref(document->source);
   document->source = NULL;

@@ -56,8 +56,8 @@ bool undo_is_same_version(const struct undo_rules *rules, struct undo_version ol
 }
 
 /* A write has led from `before` to `after`, and `rewritten` replaces `after`. Returns what replaces `before`.
- * The write is cancelled in the fields that differ between `after` and `rewritten`, and stays in the others.
- */
+ * The write is cancelled in the fields that differ between `after` and `rewritten`, and stays in the
+ * others. */
 static struct undo_version rewrite_before(struct undo_timeline *timeline, const struct undo_rules *rules,
                                           struct undo_version before, struct undo_version after,
                                           struct undo_version rewritten) {

@@ -98,8 +98,8 @@ static const struct option OPTIONS[] = {
 };
 
 /* Parses the value of --where into the query: a filter in JSON, or one condition FIELD:OPERATOR=VALUE.
- * Returns false, and appends the reason, if it is neither. The caller closes the query, also after an error.
- */
+ * Returns false, and appends the reason, if it is neither. The caller closes the query, also after an
+ * error. */
 static bool read_filter(const char *text, const struct undo_rules *rules, struct query *query,
                         struct bytes *why) {
   const struct slice trimmed = json_trim(slice_of(text));

@@ -372,8 +372,8 @@ static enum batch_outcome read_rejection(struct worker *worker, const struct bat
              string_field(problem, "index"));
     if (other_id[0] == '\0') outcome = BATCH_REPEAT; /* the response to a retry lacks the names */
   } else if (status == 400 || status == 413 || strcmp(code, "too_many_values") == 0 || violates_schema) {
-    /* Today's limits or schema do not allow the old version. For a schema, the user gets advice at the end.
-     */
+    /* Today's limits or schema do not allow the old version. For a schema, the user gets advice at the
+     * end. */
     const char *detail = string_field(problem, "detail");
     snprintf(rejection->reason, sizeof rejection->reason, "%s",
              detail[0] != '\0' ? detail : worker->client.error);
@@ -492,8 +492,8 @@ static void write_blocked(struct worker *worker, struct undo_write *write, struc
     }
     /* A blocker that is on the stack closes a circle, whose writes are tried as one transaction. */
     if (state == UNDO_BLOCKED && join_circle(writer, &stack, rejection.blocker)) continue;
-    /* No other write can help. The rejected one is left out of the next batch, and leaves the stack with it.
-     */
+    /* No other write can help. The rejected one is left out of the next batch, and leaves the stack with
+     * it. */
     give_up(writer, rejection.write, rejection.result, rejection.reason);
   }
   queue_close(&stack);
@@ -536,8 +536,8 @@ static void handle_rejection(struct worker *worker, const struct rejection *reje
   } else if (rejection->blocker != NULL && rejection->blocker->state == UNDO_PENDING) {
     write_blocked(worker, rejection->write, rejection->blocker);
   } else if (!rejection->is_of_batch) {
-    /* The write itself is to blame. A batch that is only too large needs nothing, since the next is smaller.
-     */
+    /* The write itself is to blame. A batch that is only too large needs nothing, since the next is
+     * smaller. */
     give_up(writer, rejection->write, rejection->result, rejection->reason);
   }
 }
