@@ -109,7 +109,7 @@ static void put_back(struct sim *s) {
   s->puts_back = false;
 }
 
-/* The leader is lost that could have told it. */
+/* The leader that could have told it is lost, or has not reached it in time. */
 static void take_back(struct sim *s) {
   struct world *w = s->world;
   const int node = s->confined;
@@ -138,7 +138,7 @@ void copies_due(struct sim *s) {
     world_confine(s->world, s->confined, -1);
     s->confined = -1;
     if (happens(s, 60)) end_leader(s);
-  } else if (!still_leads(s)) {
+  } else if (!still_leads(s) || s->world->processes[s->confined].copy_would_fork) {
     take_back(s);
   }
 }

@@ -131,6 +131,19 @@ void copy_watch(struct world *w, int node) {
 
 /* ---- For the checks ---- */
 
+/* The node cannot tell this from an ordinary restart, and the guarantees exclude it
+ * (reference/consistency.md, "Copies of machines"). The workload "machines" lets such a second history go on.
+ */
+bool copy_forks_unknowingly(struct world *w, int node, const struct node_persist *persist) {
+  const struct process *p = &w->processes[node];
+  if (p->former == NULL || persist->raft == NULL) return false;
+  const struct coracle_raft *raft = replica_raft(node_replica(p->node));
+  const bool elects_itself = persist->raft->vote_changed && persist->raft->voted_for == p->disk.id &&
+                             coracle_raft_configuration_voters(coracle_raft_latest_configuration(raft)) == 1;
+  const bool has_heard_leader = world_has_event(w, node, EVENT_STEP_5);
+  return elects_itself && !has_heard_leader;
+}
+
 static struct process *process_of(struct world *w, uint64_t id) {
   for (int i = 0; i < w->options.nodes; i++)
     if (w->processes[i].disk.id == id) return &w->processes[i];

@@ -108,7 +108,10 @@ static void carry_out(struct world *w, int node, const struct node_effect *effec
     return;
   case NODE_PERSIST:
     WORLD_CHECK(w, w->options.durable);
-    world_disk_persist(w, node, effect->persist);
+    if (copy_forks_unknowingly(w, node, effect->persist))
+      p->exited = p->copy_would_fork = true;
+    else
+      world_disk_persist(w, node, effect->persist);
     return;
   case NODE_LOAD:
     WORLD_CHECK(w, w->options.durable);
@@ -260,7 +263,7 @@ static void finish_turn(struct world *w, int node) {
   if (w->holder == node) process_free_address(w);
   world_disk_crash(w, node, false);
   process_free(p);
-  if (p->restarts) world_start(w, node);
+  if (p->restarts && !p->copy_would_fork) world_start(w, node);
 }
 
 void process_turn(struct world *w, int node) {
@@ -364,6 +367,7 @@ static void reset(struct world *w, int node) {
   fill_random(w, p->token, sizeof p->token);
   p->paused = p->stopping = p->http_open = p->http_closed = p->turn_due = p->exited = p->powerless = false;
   p->wake_ms = UINT64_MAX;
+  p->copy_would_fork = false;
   p->memory_told = 0;
   p->handed_ms = p->memory.measured_ms = 0;
   p->bind_report = BIND_NOTHING;

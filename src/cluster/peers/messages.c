@@ -205,6 +205,10 @@ void peers_send_handshake(struct peers *p, const struct address *to, uint64_t to
   struct coracle_raft_status status;
   struct held_message held = {.after_sequence = storage_sequence_of(p->storage, 0), .to = *to};
   if (!identity_is_current(p)) return;
+  /* join/ wrote the message earlier in this turn. A leader that was deposed since then must not send it with
+   * the new term, which is its successor's. */
+  const bool speaks_as_leader = message->card.leader || message->type == JOIN_REMOVED;
+  if (speaks_as_leader && !peers_node_leads(p)) return;
   peers_status(p, &status);
   held.datagram = (struct datagram){.type = (uint8_t)message->type,
                                     .to = to_id,

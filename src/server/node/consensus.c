@@ -181,6 +181,11 @@ static void carry_out(struct node *node, const struct coracle_raft_effects *effe
 bool consensus_step(struct node *node, struct coracle_raft_event *event) {
   const struct coracle_raft_effects *effects;
   event->now_ms = node->outbox.now_ms;
+  const bool may_campaign = event->type == CORACLE_RAFT_TIMEOUT || event->type == CORACLE_RAFT_CAMPAIGN;
+  if (may_campaign && forks_delays_election(node)) {
+    node->raft_wakeup_ms = event->now_ms + node->options.settings.heartbeat_ms;
+    return false;
+  }
   const int error = replica_step(node->replica, event, &effects);
   if (error == CORACLE_RAFT_ENOMEM) memory_exhausted();
   if (error != 0) return false;

@@ -12,7 +12,8 @@
  *   - A sole voter falls silent while another leader of its cluster keeps calling it.
  *
  * A follower's refusal also ends when the leader restarts or leads a later term. A restarted sole voter
- * waits one election timeout to hear from its --peers.
+ * waits one election timeout to hear from its --peers. If it hears a leader of a later term, it waits for
+ * that leader's log, and so avoids the fork.
  *
  * To compare marks, the follower takes the one that covers its newest committed command, and looks for it
  * among the leader's. It does not judge a leader of an older term, which may rightly lack committed
@@ -44,7 +45,7 @@ enum {
   DIGESTED_BYTES_MAX = 64 * 1024, /* of an entry */
   DEPOSED_TIMEOUTS = 2,           /* a leader without a majority steps down after so many election timeouts */
   REFUSED_TIMEOUTS = 4,           /* for so long a leader warns after a follower's last refusal */
-  RIVAL_TIMEOUTS = 20, /* a sole voter stays silent for so long, to outlast the others' elections */
+  RIVAL_TIMEOUTS = 20,            /* a sole voter holds back for so long, to outlast the others' elections */
 };
 
 static uint64_t timeouts_ms(const struct node *node, uint64_t n) {
@@ -71,11 +72,26 @@ static void fall_silent(struct node *node) {
       node->name, node->name);
 }
 
-/* No election succeeds without a sole voter, so a leader of its term or a later one proves a fork. A leader
- * of an earlier term may only be slow to step down. */
+bool forks_delays_election(const struct node *node) {
+  return node->outbox.now_ms < node->forks.awaits_log_until_ms && !peers_node_leads(node->peers) &&
+         node_is_sole_voter(node);
+}
+
+/* Before protocol 15, a deposed leader's last CREDENTIALS may carry its successor's term. So with this node's
+ * own term, they prove only that the sender has led an earlier one. */
+static uint64_t term_proved_by_credentials(const struct node *node, uint64_t term) {
+  const bool may_be_older_node = replica_protocol_version(node->replica) <= PROTOCOL_TABLES;
+  return may_be_older_node && term > 0 && term == current_term(node) ? term - 1 : term;
+}
+
+/* No election succeeds without a sole voter, so a leader of its term or a later one proves that its disk is
+ * an old copy. That is a fork only once it leads too. A leader of an earlier term may only be slow to step
+ * down. */
 static void hear_leader(struct node *node, uint64_t term) {
   struct forks *f = &node->forks;
   const uint64_t now_ms = node->outbox.now_ms;
+  if (forks_delays_election(node) || (node_is_sole_voter(node) && term > current_term(node)))
+    f->awaits_log_until_ms = now_ms + timeouts_ms(node, RIVAL_TIMEOUTS);
   if (!forks_is_silent(node) && !(peers_node_leads(node->peers) && node_is_sole_voter(node))) return;
   if (now_ms - f->rival_heard_ms > timeouts_ms(node, 1)) f->rival_since_ms = now_ms;
   f->rival_heard_ms = now_ms;
@@ -361,7 +377,7 @@ bool forks_admit_handshake(struct node *node, const struct join_datagram *datagr
     return false;
   }
   if (is_of_leader && cluster_id_equal(datagram->cluster, join_cluster(node->join)))
-    hear_leader(node, datagram->term);
+    hear_leader(node, term_proved_by_credentials(node, datagram->term));
   /* A silent node neither admits new members nor tells the others that they were removed. */
   if (forks_is_silent(node)) return message->type == JOIN_PROBE;
   return !(is_of_leader || message->type == JOIN_REMOVED) || !join_refuses_leader(node->join, datagram->from);

@@ -222,6 +222,7 @@ struct forks {
   struct alarm rival;       /* another leader calls this sole voter */
   uint64_t commit_to_serve; /* a refusing node serves again from this commit index on, in a leader's term */
   uint64_t rival_since_ms, rival_heard_ms;
+  uint64_t awaits_log_until_ms;  /* this sole voter has heard a later leader, and starts no election */
   uint64_t commit_before_stream; /* the commit index when the leader's stream opened */
   uint64_t stream_term;          /* the leader's term at that time */
   bool leader_fits;              /* the marks of that stream cover all commands that were committed here */
@@ -499,6 +500,8 @@ bool forks_admit_message(struct node *, const struct coracle_raft_message *);
 bool forks_admit_handshake(struct node *, const struct join_datagram *);
 /* Returns true if this node must send no messages of Raft, and open no streams. */
 bool forks_is_silent(const struct node *);
+/* Returns true if this node would begin a second history by electing itself. */
+bool forks_delays_election(const struct node *);
 /* Call this before the core uses a new stream. Returns false if entries have to be loaded first. */
 bool forks_send_sample(struct node *, uint64_t follower);
 bool forks_is_refused_by(const struct node *, uint64_t member);
