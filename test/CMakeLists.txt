@@ -125,6 +125,11 @@ endif()
 
 coracle_pytest(paused jitter jitter/test_paused.py)
 
+# A program that links this directly checks Raft's rules after each step of the consensus core.
+add_library(coracle_invariants OBJECT invariants.c)
+target_link_libraries(coracle_invariants PRIVATE Coracle::raft)
+coracle_compile(coracle_invariants)
+
 add_subdirectory(sim)
 add_subdirectory(unit)
 add_subdirectory(scenario)

@@ -12,7 +12,7 @@ add_executable(coracle-scenario
   setting.c
   trace.c
   words.c)
-target_link_libraries(coracle-scenario PRIVATE raft_cluster)
+target_link_libraries(coracle-scenario PRIVATE raft_cluster coracle_invariants)
 coracle_compile(coracle-scenario)
 set_target_properties(coracle-scenario PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR})
 

@@ -13,6 +13,7 @@
  *   stall.c          a leader that gets nothing done steps down, and rests
  *   transfer.c       handing leadership over (sections 3.10, 4.2.2)
  *   membership.c     configurations, learners, changes one at a time (chapter 4)
+ *   invariants.c     the rules that all of these keep, which tests check after each step (Figure 3.2)
  *   log.c, entry.c, configuration.c   the data
  *
  * A function that handles an event changes the state and adds to raft->effects; everything that it may need
@@ -22,6 +23,7 @@
 
 #include "base/random.h"
 #include "coracle/raft.h"
+#include "raft/invariants.h"
 #include "raft/log.h"
 
 enum {
@@ -239,6 +241,7 @@ struct coracle_raft {
   struct raft_snapshot *retired_snapshots; /* to be released in the next step */
 
   struct coracle_raft_counters counters;
+  struct raft_summary before; /* the state before this step; kept only while invariants.c checks */
 };
 
 /* raft.c */

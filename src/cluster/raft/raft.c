@@ -133,6 +133,7 @@ static void forget_durable(struct coracle_raft *raft, uint64_t from_index) {
   for (size_t i = 0; i < raft->persisting_n; i++)
     if (raft->persisting[i].last_index >= from_index) raft->persisting[i].last_index = from_index - 1;
   if (raft->persisted_index >= from_index) raft->persisted_index = from_index - 1;
+  if (raft->agreed_index >= from_index) raft->agreed_index = from_index - 1;
 }
 
 void raft_persist_truncate(struct coracle_raft *raft, uint64_t from_index) {
@@ -388,6 +389,7 @@ int coracle_raft_step(struct coracle_raft *raft, const struct coracle_raft_event
   raft->effects.persist.acknowledged = raft->acknowledged;
   raft->effects.commit_index = raft->commit_index;
   raft->effects.wakeup_ms = next_wakeup(raft);
+  raft_check_invariants(raft, event);
   *effects = raft->effects;
   return 0;
 }

@@ -289,6 +289,9 @@ int raft_loaded(struct coracle_raft *raft, const struct coracle_raft_event *even
 bool raft_append_is_valid(const struct coracle_raft *raft, const struct coracle_raft_message *append) {
   uint64_t previous = append->append.previous_index, term = append->append.previous_term;
   if ((previous == 0) != (term == 0) || term > append->term) return false;
+  /* The entry before the log's first is committed, so no leader has another. */
+  if (previous + 1 == raft->log.first_index && raft->log.before_term != 0 && term != raft->log.before_term)
+    return false;
   for (size_t i = 0; i < append->append.entries_n; i++) {
     const struct coracle_raft_entry *entry = append->append.entries[i];
     const uint64_t own_term = raft_log_term(&raft->log, entry->index);

@@ -13,6 +13,8 @@
 
 enum { WINDOW_CHUNKS = 4 }; /* of full size: the base window for an image (window.c) */
 
+#define INDEX_MAX (UINT64_MAX / 2) /* no log gets there by appends; far beyond it, indexes would overflow */
+
 /* ---- Descriptions, counted by reference ---- */
 
 int raft_snapshot_reserve(struct coracle_raft *raft, const struct coracle_raft_event *event) {
@@ -269,6 +271,7 @@ static bool is_valid(const struct coracle_raft *raft, const struct coracle_raft_
   const struct coracle_raft_snapshot *snapshot = message->snapshot.snapshot;
   if (snapshot == NULL || snapshot->index == 0 || snapshot->term == 0 || snapshot->term > message->term)
     return false;
+  if (snapshot->index > INDEX_MAX) return false;
   if (snapshot->configuration_index == 0 || snapshot->configuration_index > snapshot->index ||
       !raft_configuration_is_valid(&snapshot->configuration))
     return false;
