@@ -29,7 +29,7 @@ for (const [page, language, run] of [
   ...PROGRAMS.js.map((page) => [page, 'js', runNode]),
   ...PROGRAMS.python.map((page) => [page, 'python', runPython]),
 ]) {
-  const skip = page.endsWith('frameworks.md') && NO_ADAPTERS;
+  const skip = page === 'docs/reference/frameworks.md' && NO_ADAPTERS;
   test(`${language} in ${page}`, { timeout: 120000, skip }, async (t) => {
     const source = programOf(page, language)
       .replace(/127\.0\.0\.1:800([123])/g, (_, number) => cluster.nodes[number - 1].url);

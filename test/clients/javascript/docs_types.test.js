@@ -24,10 +24,10 @@ test('the examples compile', (t) => {
   initProject(folder, fileURLToPath(new URL('../../../sdk/js', import.meta.url)));
   const sources = {};
   for (const page of PROGRAMS.js) {
-    sources[`${page.replaceAll('/', '_')}.ts`] = programOf(page, 'js').replaceAll('./coracle.mjs', 'coracle');
+    sources[`${page.replace(/\W/g, '_')}.ts`] = programOf(page, 'js').replaceAll('./coracle.mjs', 'coracle');
   }
   // An application also exports its model, its collections and their results.
-  sources['docs_clients.md.ts'] += `
+  sources['docs_clients_md.ts'] += `
     export { Item, items, oar, second };
     const orders = db.collection<{ lines: { sku: string; n: number }[]; acl: { readers: string[] } }>('orders');
     import { exclude } from 'coracle';
