@@ -43,6 +43,11 @@ struct history_measures {
   enum history_limit limit;
   /* The revision before a drop or bulk change, which the disk had no room to keep for --history; 0: none. */
   uint64_t lost_revision;
+
+  /* For the forecast of an undo. */
+  uint64_t capacity_bytes; /* the free space, and the node's log, snapshots and history; 0: not known */
+  uint64_t earlier_bytes;  /* of history that the undo of a new change would need */
+  uint64_t segment_bytes;  /* of one file of the log */
 };
 
 struct measures {
@@ -56,6 +61,7 @@ struct measures {
   /* Storage on disk only. */
   struct histogram disk_writes; /* of a batch, with its sync */
   uint64_t disk_bytes, disk_free_bytes;
+  uint64_t compact_bytes; /* --compact-bytes */
   struct history_measures history;
 
   uint64_t certificate_until_s; /* when the certificate of the HTTP port expires, since 1970 */

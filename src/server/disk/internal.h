@@ -414,7 +414,9 @@ struct history_keeper {
   struct queue garbage;         /* files that are to be deleted */
   uint64_t garbage_bytes;
   enum history_limit limit;
-  uint64_t free_bytes; /* of the disk, at the last disk_maintain_history(); UINT64_MAX: not known */
+  uint64_t free_bytes;     /* of the disk, at the last disk_maintain_history(); UINT64_MAX: not known */
+  uint64_t disk_bytes;     /* its size; 0: not known */
+  uint64_t capacity_bytes; /* as in struct history_measures */
 
   struct bulk_range unnoted_bulk; /* that no note includes yet */
   uint64_t lost_revision;         /* as in struct history_measures */

@@ -34,7 +34,7 @@ bool node_is_bulk_change(const struct node *node, const struct coracle_raft_entr
   /* A transaction of one write is an ordinary patch, whatever its size. */
   const bool is_full =
       entry->bytes >= BULK_BYTES && (command.type == COMMAND_BATCH || command.operations_n > 1);
-  const size_t enough = is_full ? 1 : BULK_DOCUMENTS_MIN;
+  const size_t enough = is_full || kind == ORIGIN_BATCH ? 1 : BULK_DOCUMENTS_MIN;
   size_t n = 0;
   if (command.operations_n < enough) return false;
   for (struct slice rest = command.encoded_operations; command_next(&rest, &write);) {

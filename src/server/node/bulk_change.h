@@ -1,7 +1,8 @@
 /* Recognises the log entries of drops and bulk changes, so that the history can keep the moment before them.
  *
  * The origin rules out single writes and expiry. Size counts too: applications make small changes by filter
- * all day long, and the history would never keep its bound. A large change begins with a full entry. */
+ * all day long, and the history would never keep its bound. A large change begins with a full entry. A batch
+ * counts at any size, because the commands and the console promise an undo for it. */
 #ifndef CORACLE_NODE_BULK_CHANGE_H
 #define CORACLE_NODE_BULK_CHANGE_H
 

@@ -22,6 +22,7 @@
  * than the previous base's, and one of these holds:
  *
  *   - The segments between the two bases are at least twice as large as the old snapshot.
+ *   - A bulk change follows it, and none follows the previous base. The undo then needs nothing older.
  *   - The previous base is older by at least a quarter of `--history`.
  *   - The previous base is the only one, and the limit `--history-bytes` is about to delete it.
  *
@@ -30,6 +31,7 @@
  * files that are at least as new as its own log and snapshot. Such files remain when `log/` and
  * `snapshot/` are restored from an old copy. The node ignores files with other names. If a write finds the
  * disk full, the node shrinks the history first. */
+#include "base/history_space.h"
 #include "disk/internal.h"
 
 #include <errno.h>
@@ -39,9 +41,8 @@
 
 enum { WARNINGS_APART_MS = 10 * 60 * 1000 };
 
-/* The default bound is a tenth of the disk, and so is the space that the history leaves free, up to these. */
+/* The default bound is a tenth of the disk, up to this. */
 #define DEFAULT_BYTES_MAX (UINT64_C(4) << 30)
-#define MARGIN_BYTES_MAX (UINT64_C(1) << 30)
 
 struct garbage {
   char name[FILES_NAME_BYTES_MAX];
@@ -114,12 +115,12 @@ void history_add_bulk(struct disk *disk, struct bulk_range range) {
   mark_bases(&disk->history, range);
 }
 
-/* Returns true if the oldest base stays although the history exceeds its bound. The operator has not planned
- * for the excess, so it may take only half of the space that would be free without it. */
+/* Returns true if the oldest base stays although the history exceeds its bound. Files that await their
+ * deletion count as free space. */
 static bool is_held_for_bulk(const struct history_keeper *h) {
-  const uint64_t excess_bytes = h->bytes - h->bytes_max;
+  const uint64_t margin_bytes = history_excess_margin_bytes(h->disk_bytes, h->bytes - h->bytes_max);
   return h->bases.n > 1 && base_at(h, 0)->bulk.first != 0 &&
-         excess_bytes - smaller_of(excess_bytes, h->garbage_bytes) <= h->free_bytes;
+         margin_bytes - smaller_of(margin_bytes, h->garbage_bytes) <= h->free_bytes;
 }
 
 /* ---- Discarding the oldest part ---- */
@@ -220,44 +221,7 @@ static void trim(struct disk *disk) {
     if (!history_shrink(disk, HISTORY_LIMITED_BY_BYTES)) break;
 }
 
-bool disk_maintain_history(struct disk *disk, const struct disk_sample *sample,
-                           struct history_measures *measures, struct disk_fault *warning) {
-  struct history_keeper *h = &disk->history;
-  const uint64_t passed_ms = h->sampled_ms > 0 ? sample->now_ms - h->sampled_ms : 0;
-  h->sampled_ms = sample->now_ms;
-  if (sample->bytes > 0) h->free_bytes = sample->free_bytes + disk->removed_bytes;
-  h->lost_for_ms -= smaller_of(h->lost_for_ms, passed_ms);
-  h->quiet_ms -= smaller_of(h->quiet_ms, passed_ms);
-  *measures = (struct history_measures){0};
-  /* With --history off there is no base. */
-  if (h->bases.n > 0) {
-    if (sample->lacks_notes) history_load(disk);
-    history_sync_notes_if_due(disk, passed_ms);
-    for (size_t i = 0; i < h->bases.n; i++) base_at(h, i)->age_ms += passed_ms;
-    if (disk->options.history_bytes == 0)
-      h->bytes_max = smaller_of(sample->bytes > 0 ? sample->bytes / 10 : UINT64_MAX, DEFAULT_BYTES_MAX);
-    trim(disk);
-    /* The history gives way until the margin is free. Files that await their deletion count as free space. */
-    const uint64_t margin = smaller_of(sample->bytes / 10, MARGIN_BYTES_MAX);
-    while (sample->free_bytes + disk->removed_bytes + h->garbage_bytes < margin)
-      if (!drop_base_early(disk, HISTORY_LIMITED_BY_DISK)) break;
-    if (base_at(h, 0)->age_ms >= disk->options.history_ms) h->limit = HISTORY_NOT_LIMITED;
-    const uint64_t since_ms = base_at(h, 0)->time_ms;
-    const bool is_past = since_ms > 0 && since_ms < sample->wall_ms;
-    *measures = (struct history_measures){.seconds = disk->options.history_ms / 1000,
-                                          .since_ms = since_ms,
-                                          .reach_s = is_past ? (sample->wall_ms - since_ms) / 1000 : 0,
-                                          .bytes = h->bytes + h->garbage_bytes,
-                                          .bytes_max = h->bytes_max,
-                                          .limit = h->limit,
-                                          .lost_revision = h->lost_for_ms > 0 ? h->lost_revision : 0};
-  }
-  *warning = h->warning;
-  h->warning.text[0] = '\0';
-  return h->garbage.n > 0;
-}
-
-/* ---- Adding files ---- */
+/* ---- Measuring ---- */
 
 /* Returns the bytes of the segments from `first` to before `end`, or UINT64_MAX if one of them is lost. */
 static uint64_t bytes_of_segments(const struct disk *disk, uint64_t first, uint64_t end) {
@@ -276,27 +240,102 @@ static uint64_t bytes_of_segments(const struct disk *disk, uint64_t first, uint6
   return next == end ? bytes : UINT64_MAX;
 }
 
+static uint64_t snapshot_bytes(const struct disk *disk, uint64_t index) {
+  char name[FILES_NAME_BYTES_MAX];
+  snapshot_name(index, name);
+  return index > 0 ? io_size_of(disk->files, name) : 0;
+}
+
+/* Returns the space that the node's files have and could take. Writes do not change it. */
+static uint64_t capacity_bytes(const struct disk *disk, const struct disk_space *space, uint64_t free_bytes) {
+  const uint64_t open_segments = space->has_spare ? 2 : 1;
+  return free_bytes + space->disposable_bytes + space->closed_bytes + open_segments * space->segment_bytes +
+         snapshot_bytes(disk, disk->snapshot);
+}
+
+/* Returns the bytes of the segments between the two newest bases, or UINT64_MAX if one of them is lost. */
+static uint64_t bytes_before_newest_base(const struct disk *disk) {
+  const struct history_keeper *h = &disk->history;
+  return bytes_of_segments(disk, first_segment(disk, base_at(h, h->bases.n - 2)),
+                           first_segment(disk, base_at(h, h->bases.n - 1)));
+}
+
 /* Tells whether the newest base stays when the snapshot of that index replaces it. It must if no replay leads
  * to it. Otherwise it only lets the history discard what came before. */
-static bool is_worth_keeping(const struct disk *disk, uint64_t index) {
+static bool is_worth_keeping(const struct disk *disk, uint64_t index, bool precedes_bulk) {
   const struct history_keeper *h = &disk->history;
   const struct history_base *base = base_at(h, h->bases.n - 1);
   if (h->bases.n == 1 || !base->follows_log) return true;
   const struct history_base *before = base_at(h, h->bases.n - 2);
-  const uint64_t log_bytes = bytes_of_segments(disk, first_segment(disk, before), first_segment(disk, base));
+  const uint64_t log_bytes = bytes_before_newest_base(disk);
   /* Segments are deleted whole, so a second base in one segment would never let the history shrink. */
   if (log_bytes == 0) return false;
   if (before->index > 0 && before->bytes == 0) return true; /* its file has not reached the history */
+  if (precedes_bulk && before->bulk.first == 0) return true;
   if (before->age_ms >= base->age_ms + disk->options.history_ms / 4) return true;
   /* If the bound is about to take the only other base, nothing would be left. */
   const uint64_t coming_bytes = log_needless(disk->log, index) * disk->log->options.segment_bytes;
   if (h->bases.n == 2 && before->bulk.first == 0 && h->bytes_max > 0 &&
       h->bytes + coming_bytes > h->bytes_max)
     return true;
-  char name[FILES_NAME_BYTES_MAX];
-  snapshot_name(base->index, name);
-  return log_bytes / 2 >= io_size_of(disk->files, name);
+  return log_bytes / 2 >= snapshot_bytes(disk, base->index);
 }
+
+/* If the node's own snapshot will not stay a base, the undo of a new bulk change begins at the base before
+ * it. Returns how many more bytes it needs then. */
+static uint64_t earlier_bytes(const struct disk *disk) {
+  const struct history_keeper *h = &disk->history;
+  if (is_worth_keeping(disk, disk->snapshot, true)) return 0;
+  const uint64_t bytes = base_at(h, h->bases.n - 2)->bytes + bytes_before_newest_base(disk);
+  return bytes - smaller_of(bytes, snapshot_bytes(disk, disk->snapshot));
+}
+
+bool disk_maintain_history(struct disk *disk, const struct disk_sample *sample,
+                           struct history_measures *measures, struct disk_fault *warning) {
+  struct history_keeper *h = &disk->history;
+  const uint64_t passed_ms = h->sampled_ms > 0 ? sample->now_ms - h->sampled_ms : 0;
+  h->sampled_ms = sample->now_ms;
+  const struct disk_space space = disk_get_space(disk);
+  if (sample->bytes > 0) {
+    h->disk_bytes = sample->bytes;
+    h->free_bytes = sample->free_bytes + disk->removed_bytes;
+    if (space.is_measured) h->capacity_bytes = capacity_bytes(disk, &space, sample->free_bytes);
+  }
+  h->lost_for_ms -= smaller_of(h->lost_for_ms, passed_ms);
+  h->quiet_ms -= smaller_of(h->quiet_ms, passed_ms);
+  *measures = (struct history_measures){0};
+  /* With --history off there is no base. */
+  if (h->bases.n > 0) {
+    if (sample->lacks_notes) history_load(disk);
+    history_sync_notes_if_due(disk, passed_ms);
+    for (size_t i = 0; i < h->bases.n; i++) base_at(h, i)->age_ms += passed_ms;
+    if (disk->options.history_bytes == 0)
+      h->bytes_max = smaller_of(sample->bytes > 0 ? sample->bytes / 10 : UINT64_MAX, DEFAULT_BYTES_MAX);
+    trim(disk);
+    /* The history gives way until the margin is free. Files that await their deletion count as free space. */
+    const uint64_t margin = history_margin_bytes(sample->bytes);
+    while (sample->free_bytes + disk->removed_bytes + h->garbage_bytes < margin)
+      if (!drop_base_early(disk, HISTORY_LIMITED_BY_DISK)) break;
+    if (base_at(h, 0)->age_ms >= disk->options.history_ms) h->limit = HISTORY_NOT_LIMITED;
+    const uint64_t since_ms = base_at(h, 0)->time_ms;
+    const bool is_past = since_ms > 0 && since_ms < sample->wall_ms;
+    *measures = (struct history_measures){.seconds = disk->options.history_ms / 1000,
+                                          .since_ms = since_ms,
+                                          .reach_s = is_past ? (sample->wall_ms - since_ms) / 1000 : 0,
+                                          .bytes = h->bytes + h->garbage_bytes,
+                                          .bytes_max = h->bytes_max,
+                                          .limit = h->limit,
+                                          .lost_revision = h->lost_for_ms > 0 ? h->lost_revision : 0,
+                                          .capacity_bytes = h->capacity_bytes,
+                                          .earlier_bytes = earlier_bytes(disk),
+                                          .segment_bytes = space.segment_bytes};
+  }
+  *warning = h->warning;
+  h->warning.text[0] = '\0';
+  return h->garbage.n > 0;
+}
+
+/* ---- Adding files ---- */
 
 void history_add_base(struct disk *disk, uint64_t index, bool follows_log) {
   struct history_keeper *h = &disk->history;
@@ -305,7 +344,7 @@ void history_add_base(struct disk *disk, uint64_t index, bool follows_log) {
   /* The log has gone on while the snapshot was written, so the bases share the marks anew. */
   const struct bulk_range bulk = base_at(h, n - 1)->bulk;
   base_at(h, n - 1)->bulk = (struct bulk_range){0};
-  if (!is_worth_keeping(disk, index)) queue_pop_last(&h->bases);
+  if (!is_worth_keeping(disk, index, bulk.first != 0 && bulk.first <= index)) queue_pop_last(&h->bases);
   *(struct history_base *)queue_push(&h->bases) = (struct history_base){
       .index = index, .time_ms = h->last.index >= index ? h->last.time_ms : 0, .follows_log = follows_log};
   mark_bases(h, bulk);

@@ -389,15 +389,28 @@ TEST_WITH(the_moment_before_a_bulk_change_stays_until_it_is_old, begin, end) {
 
 TEST_WITH(the_loss_of_that_moment_is_reported, begin, end) {
   exceed_the_bound_after_a_bulk_change();
-  const uint64_t excess = s.measures.bytes - s.measures.bytes_max;
+  const uint64_t tenth = (s.measures.bytes - s.measures.bytes_max) / 2; /* less than the excess */
   for (uint64_t lack = 0; lack <= 1; lack++) {
-    const struct disk_sample small_disk = {s.now_ms, s.wall_ms, excess, excess - lack, false};
+    const struct disk_sample small_disk = {s.now_ms, s.wall_ms, 10 * tenth, tenth - lack, false};
     disk_maintain_history(s.disk, &small_disk, &s.measures, &s.warning);
     assert_int_equal(tidy(), 0);
     assert_string_equal(ranges(), lack == 0 ? "12-36" : "24-36");
     assert_int_equal(s.measures.lost_revision, lack == 0 ? 0 : 12);
   }
   wait_for(HOUR_MS);
+  assert_int_equal(s.measures.lost_revision, 0);
+}
+
+TEST_WITH(the_undo_of_a_bulk_change_needs_only_the_snapshot_before_it, begin, end) {
+  s.image_bytes = LARGE_IMAGE_BYTES; /* such a snapshot is otherwise kept every third round */
+  wait_for(0);
+  rounds(1);
+  s.bulk = (struct bulk_range){8, 8};
+  rounds(2);
+  const struct disk_sample tight = {s.now_ms, s.wall_ms, DISK_BYTES, (UINT64_C(1) << 30) - 1, false};
+  disk_maintain_history(s.disk, &tight, &s.measures, &s.warning);
+  assert_int_equal(tidy(), 0);
+  assert_string_equal(ranges(), "6-18");
   assert_int_equal(s.measures.lost_revision, 0);
 }
 
