@@ -291,6 +291,7 @@ static int run(struct start *start, int listener) {
   shell->secret_file = start->secret_file;
   memcpy(shell->secrets, start->secret, NODE_SECRET_BYTES);
   memcpy(shell->secrets + NODE_SECRET_BYTES, start->other_secret, NODE_SECRET_BYTES);
+  shell->measures.compact_bytes = start->options->settings.compact_bytes;
   shell->node = make_node(start, shell);
   if (start->is_durable) {
     /* The node could be made of it. From now on the directory belongs to this start. */

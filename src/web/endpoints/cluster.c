@@ -12,6 +12,7 @@
 #include "base/commit.h"
 #include "coracle/version.h"
 #include "endpoints/endpoints.h"
+#include "endpoints/undo_forecast.h"
 #include "store/field_index.h"
 #include "store/search.h"
 
@@ -228,6 +229,7 @@ struct health_report_inputs health_gather_inputs(const struct exchange *x, bool 
       .data_bytes = sees_all ? store_bytes(store) : 0,
       .data_bytes_max = x->api->data_bytes_max,
       .key_bytes = store_idempotency_key_bytes(store),
+      .undo_lacks_bytes = sees_all ? undo_forecast_lacking_bytes(x) : 0,
       .token_expiry_s = next_token_expiry_s(x),
       .backup_age_s = backup_age_s(x, backup_time_ms(x)),
       .copy_age_s =

@@ -133,6 +133,7 @@ struct health_report_inputs {
   uint64_t data_bytes;        /* size of all documents; 0 if the client may not see all collections */
   uint64_t data_bytes_max;    /* this node's --max-data-bytes; 0 means no limit */
   uint64_t key_bytes;         /* memory of the idempotency keys */
+  uint64_t undo_lacks_bytes;  /* of disk space; 0 if the client may not see all collections */
   uint64_t token_expiry_s;    /* seconds until the next token expires; 0 if no token does */
   uint64_t backup_age_s;      /* of the last whole backup; 0 if none is known */
   uint64_t copy_age_s;        /* of the last backup that was copied to another host; likewise */

@@ -339,6 +339,11 @@ static void add_local_findings(struct finding_list *out, const struct api_view *
                 "Node %s had no disk space to keep revision %" PRIu64 " in its history, so it cannot undo "
                 "the drop or bulk change after it. Another node may. Free some disk space.",
                 view->name, view->measures->history.lost_revision);
+  if (facts->undo_lacks_bytes > 0)
+    add_finding(out, "history_at_risk", INFO, view->name,
+                "Node %s may be unable to undo a large change. Its history lacks about %" PRIu64
+                " MiB of disk space for a patch of all documents. Take a backup before such a change.",
+                view->name, (facts->undo_lacks_bytes >> 20) + 1);
   /* An import keeps a node busy too, so this is no warning. Only clients that manage may see tokens' names.
    */
   if (facts->is_busy)

@@ -5,6 +5,7 @@
 #include "api/parameters.h"
 #include "endpoints/bulk/bulk.h"
 #include "endpoints/endpoints.h"
+#include "endpoints/undo_forecast.h"
 #include "endpoints/write/conformance.h"
 
 #define PATH_COLLECTIONS "/v1/collections"
@@ -78,6 +79,8 @@ static const struct route routes[] = {
      .check = search_change_validate},
     {"/v1/searches", HTTP_GET_, BY_READER, NEED_READ, searches_get, TAKES(READ_PARAMETERS),
      .produces = MEDIA_JSON},
+    {PATH_COLLECTION "/undo/forecast", HTTP_GET_, BY_ANY, NEED_WRITE, undo_forecast_get,
+     TAKES(undo_forecast_parameters), .produces = MEDIA_JSON},
     {"/v1/changes", HTTP_GET_, BY_ANY, NEED_READ, changes_get,
      TAKES(wait_parameters, changes_parameters, filter_parameters),
      .produces = MEDIA_JSON | MEDIA_NDJSON | MEDIA_EVENTS, .flags = ROUTE_ENDLESS,

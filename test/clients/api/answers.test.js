@@ -190,6 +190,7 @@ const REQUESTS = [
   ['POST', '/v1/cluster/upgrade', {}, 200],
   ['POST', '/v1/cluster/backups?age_ms=5', {}, 204], ['POST', '/v1/cluster/forget', {}, 202], ['GET', '/v1/cluster', {}, 200],
   ['GET', '/v1/activity', {}, 200], ['GET', '/v1/activity?seconds=61', {}, 400],
+  ['GET', `${items}/undo/forecast`, {}, 200], ['GET', `${items}/undo/forecast?change=put`, {}, 400],
   ['GET', '/v1/cluster/events', {}, 200], ['GET', '/client.js', {}, 200], ['GET', '/client.py', {}, 200],
 
   ['DELETE', `${items}/a`, { headers: { 'if-match': '"1"' } }, 412], ['DELETE', `${items}/a`, { headers: key('six') }, 204],

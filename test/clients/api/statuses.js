@@ -39,7 +39,7 @@ const UNSEEN = {
 // Of a node that does not know yet who may ask it: a test may meet one that has just joined, or may not.
 const SELDOM = ['/', '/metrics', '/v1/cluster', '/v1/cluster/events', '/v1/activity', '/v1/changes'].flatMap((path) =>
   ['GET', 'HEAD'].map((method) => `${method} ${path} 503`),
-).concat('POST /v1/cluster/backups 503');
+).concat('POST /v1/cluster/backups 503', ...['GET', 'HEAD'].map((method) => `${method} /v1/collections/{collection}/undo/forecast 503`));
 // The leader would have to be lost between a declaration's read and its commit.
 SELDOM.push('PUT /v1/collections/{collection}/schema/current 504');
 

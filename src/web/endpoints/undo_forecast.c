@@ -1,0 +1,129 @@
+#include "endpoints/undo_forecast.h"
+
+#include "api/parameters.h"
+#include "base/history_space.h"
+#include "endpoints/endpoints.h"
+#include "store/image.h"
+#include "store/stored_schema.h"
+
+enum {
+  WRITE_LOG_BYTES = 96, /* a write of a bulk change logs about so much, beside its document */
+  LOG_MEMORY_PART = 4,  /* a log beyond this part of the free memory may cause an early snapshot */
+  PATCH_BYTES_MAX = 1 << 30,
+};
+
+const struct parameter undo_forecast_parameters[] = {
+    {"change", PARAMETER_CHOICE, .choices = "drop,delete,patch",
+     .allowed = "drop (the default), delete or patch"},
+    {"documents", PARAMETER_NUMBER, 0, UINT32_MAX, .allowed = "a number from 0 to 4294967295"},
+    {"patch_bytes", PARAMETER_NUMBER, 0, PATCH_BYTES_MAX, .allowed = "a number from 0 to 1073741824"},
+    {"batch", .kind = PARAMETER_BOOLEAN},
+    {0},
+};
+
+struct planned_change {
+  uint64_t log_bytes;      /* that it writes; 0 for a drop, which is one small entry */
+  uint64_t snapshot_bytes; /* of all data after it */
+  bool is_bulk;            /* the history may exceed --history-bytes for it (node/bulk_change.h) */
+};
+
+struct shortage {
+  uint64_t disk_bytes; /* that are lacking */
+  bool exceeds_bound;  /* of --history-bytes */
+};
+
+static uint64_t larger_of(uint64_t a, uint64_t b) {
+  return a > b ? a : b;
+}
+
+/* The measures are zero until the node has first looked at its disk. */
+static bool has_measured_history(const struct exchange *x) {
+  return x->view->measures != NULL && x->view->measures->history.capacity_bytes > 0;
+}
+
+static struct shortage find_shortage(const struct exchange *x, struct planned_change change) {
+  if (!has_measured_history(x)) return (struct shortage){0};
+  const struct measures *measures = x->view->measures;
+  const struct history_measures *history = &measures->history;
+  const struct coracle_raft *raft = replica_raft(x->replica);
+  struct coracle_raft_status status;
+  coracle_raft_status(raft, 0, &status);
+
+  /* A snapshot is due when the log outgrows both --compact-bytes and the data. If that happens during the
+   * change, the log grows for another interval, and two new snapshots exist for a moment. */
+  const uint64_t interval_bytes = larger_of(measures->compact_bytes, change.snapshot_bytes);
+  const uint64_t logged_bytes = status.log_bytes + change.log_bytes;
+  const bool is_due_midway = change.log_bytes > 0 && logged_bytes >= interval_bytes;
+  const bool is_memory_short =
+      measures->memory_max_bytes > 0 && logged_bytes > measures->memory_left_bytes / LOG_MEMORY_PART;
+  const uint64_t log_bytes =
+      is_due_midway ? logged_bytes + interval_bytes : larger_of(logged_bytes, interval_bytes);
+  uint64_t new_snapshots_bytes = change.snapshot_bytes;
+  if (is_due_midway || (is_memory_short && change.log_bytes > 0))
+    new_snapshots_bytes += larger_of(replica_image_bytes(x->replica), change.snapshot_bytes);
+
+  /* The log begins and ends within a segment, and the node keeps a spare one. */
+  const uint64_t kept_bytes =
+      history->earlier_bytes + coracle_raft_snapshot(raft)->bytes + log_bytes + 2 * history->segment_bytes;
+  const uint64_t excess_bytes = saturating_sub(kept_bytes, history->bytes_max);
+  const uint64_t margin_bytes = larger_of(history_margin_bytes(measures->disk_bytes),
+                                          history_excess_margin_bytes(measures->disk_bytes, excess_bytes));
+  const uint64_t needed_bytes = kept_bytes + new_snapshots_bytes + history->segment_bytes + margin_bytes;
+  return (struct shortage){.disk_bytes = saturating_sub(needed_bytes, history->capacity_bytes),
+                           .exceeds_bound = excess_bytes > 0 && !change.is_bulk};
+}
+
+uint64_t undo_forecast_lacking_bytes(const struct exchange *x) {
+  const struct store *store = replica_store(x->replica);
+  if (store_documents(store) == 0) return 0;
+  const struct planned_change patch = {.log_bytes =
+                                           store_bytes(store) + WRITE_LOG_BYTES * store_documents(store),
+                                       .snapshot_bytes = replica_image_bytes(x->replica),
+                                       .is_bulk = true};
+  return find_shortage(x, patch).disk_bytes;
+}
+
+static struct planned_change read_change(const struct exchange *x) {
+  const struct store *store = replica_store(x->replica);
+  const bool is_patch = parameter_equals(x, "change", "patch");
+  const bool is_drop = !is_patch && !parameter_equals(x, "change", "delete");
+  const uint64_t total_n = store_count(store, x->collection);
+  const uint64_t n = is_drop ? total_n : smaller_of(parameter_number(x, "documents", total_n), total_n);
+  const uint64_t documents_bytes = n > 0 ? store_collection_bytes(store, x->collection) / total_n * n : 0;
+  struct planned_change change = {.log_bytes = is_drop ? 0 : n * WRITE_LOG_BYTES,
+                                  .snapshot_bytes = replica_image_bytes(x->replica),
+                                  .is_bulk = is_drop || n >= BULK_DOCUMENTS_MIN ||
+                                             parameter_equals(x, "batch", "true")};
+  if (is_patch) {
+    const uint64_t growth_bytes = n * parameter_number(x, "patch_bytes", 0);
+    change.log_bytes += documents_bytes + growth_bytes;
+    change.snapshot_bytes += growth_bytes;
+  } else {
+    change.snapshot_bytes = saturating_sub(change.snapshot_bytes, documents_bytes + n * IMAGE_RECORD_BYTES);
+  }
+  return change;
+}
+
+/* The response has no amounts, which would tell a limited token the size of other collections. */
+enum api_action undo_forecast_get(struct exchange *x) {
+  static const char *const kinds[] = {
+      [SCHEMA_PLAIN] = "plain", [SCHEMA_STRICT] = "strict", [SCHEMA_TABLE] = "table"};
+  const struct shortage shortage = find_shortage(x, read_change(x));
+  const char *limit = NULL;
+  if (x->view->measures == NULL || x->view->measures->history.seconds == 0)
+    limit = "off";
+  else if (shortage.disk_bytes > 0 || x->view->storage == STORAGE_FULL)
+    limit = "disk";
+  else if (shortage.exceeds_bound)
+    limit = "bytes";
+
+  const struct store_record *schema =
+      store_get(replica_store(x->replica), slice_of(SCHEMAS_COLLECTION), x->collection);
+  struct bytes body = {0};
+  bytes_append_string(&body, "{");
+  field_text(&body, "limited_by", limit);
+  field_text(&body, "schema",
+             schema != NULL ? kinds[stored_schema_parse(store_record_body(schema)).kind] : NULL);
+  bytes_append_string(&body, "}");
+  return respond_json(&x->response, 200, &body);
+}
