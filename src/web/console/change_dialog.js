@@ -12,6 +12,7 @@ import { PatchForm } from './patch_form.js';
 import { leaderLink, mayHaveHappened, messageOf, newKey, Problem } from './request.js';
 import { hasMatch } from './search.js';
 import { lastRevision, revisionBefore, tellUndo } from './undo_line.js';
+import { UndoOutlook } from './undo_outlook.js';
 import { written } from './written.js';
 
 const NAMED_MAX = 8; // ids in a sentence
@@ -35,6 +36,7 @@ export class ChangeDialog {
     this.form = action === 'change' ? new PatchForm(fields) : undefined;
     this.verb = this.form ? 'Change' : 'Delete';
     this.done = this.form ? 'changed' : 'deleted';
+    this.outlook = new UndoOutlook(this.collection, this.form ? 'patch' : 'delete');
     /** The count that the user sees. */
     this.count = target.rows?.length;
     /** By requests by filter; after an interruption it is a lower bound. */
@@ -72,6 +74,7 @@ export class ChangeDialog {
     this.window.open(
       this.scope,
       chips.length > 0 && make('ul', { class: 'chips', 'aria-label': 'The filters' }, ...chips),
+      this.outlook.element,
       make('form', { onsubmit, oninput: () => this.preview() }, this.form?.element, this.state, footer),
       this.line.element,
     );
@@ -90,6 +93,11 @@ export class ChangeDialog {
   /** @returns {Edit} @throws {Error} if the form is incomplete */
   edit() {
     return this.form?.read() ?? { isRepeatable: true, words: '' };
+  }
+
+  /** Whether one request by filter makes the change, and not a series of transactions. */
+  isByFilter() {
+    return !this.target.rows && this.edit().isRepeatable && !hasMatch(this.filters);
   }
 
   /** Returns the revision at which the matches were counted. */
@@ -111,6 +119,12 @@ export class ChangeDialog {
     }
   }
 
+  /** @throws {Error} if the form is incomplete */
+  updateOutlook() {
+    if (!this.count || this.hasBegun) return;
+    this.outlook.update({ count: this.count, isBatch: !this.isByFilter(), patch: this.edit().json });
+  }
+
   show() {
     const { collection, count: n, target } = this;
     const number = make('b', {}, documents(n ?? 0));
@@ -124,6 +138,7 @@ export class ChangeDialog {
     if (this.form) this.form.element.disabled = this.isInterrupted;
     let line = '';
     try {
+      this.updateOutlook();
       if (target.rows) line = curlForRows(collection, target.rows, this.edit());
       else if (n && !hasMatch(this.filters)) line = curlByFilter(collection, this.filters, n, this.edit());
     } catch {
@@ -150,6 +165,7 @@ export class ChangeDialog {
     const edit = this.edit();
     this.submit.focus();
     if (this.form) this.form.element.inert = true;
+    await this.outlook.ready;
     if (this.transactions || this.target.rows) return this.runTransactions(edit, this.count ?? 0);
     const seen = this.count;
     const revision = await this.recount();
@@ -162,7 +178,7 @@ export class ChangeDialog {
     }
     this.excess = Math.max(0, this.count - seen);
     this.count = seen;
-    if (edit.isRepeatable && !hasMatch(this.filters)) return this.runByFilter(edit, seen, revision);
+    if (this.isByFilter()) return this.runByFilter(edit, seen, revision);
     return this.runTransactions(edit, seen);
   }
 
@@ -246,13 +262,13 @@ export class ChangeDialog {
 
   end() {
     if (!this.hasBegun) return;
-    const { collection, outcome, before, beforeOwn, target } = this;
+    const { collection, outcome, before, beforeOwn, last, target, outlook } = this;
     const job = target.rows && this.transactions;
     const expires = target.expires || this.form?.action.value === 'expire';
     const more = this.excess > 0 ? ` ${written(this.excess)} more had begun to match.` : '';
     const id = target.rows?.length === 1 ? target.rows[0].id : undefined;
     const isBulk = !this.transactions && !this.isInterrupted;
-    const change = { collection, id, before, beforeOwn, last: this.last, isBulk, onlyMissing: !this.form, expires };
+    const change = { collection, id, before, beforeOwn, last, isBulk, onlyMissing: !this.form, expires, outlook };
     if (outcome) tellUndo(outcome + more, change);
     // Rows that may be changed already do not stay chosen, so that nobody changes them twice.
     if (job?.isUnsure) this.listener.end([], []);

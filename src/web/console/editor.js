@@ -19,6 +19,7 @@ import { Saver } from './saving.js';
 import { remove, restore, revision, stored } from './stored.js';
 import { TheirVersion } from './their_version.js';
 import { tellUndo } from './undo_line.js';
+import { UndoOutlook } from './undo_outlook.js';
 
 const NEW = '{\n  \n}';
 const WAITING_MS = 1500; // without a word
@@ -358,6 +359,8 @@ export class Editor {
   async delete(isForced = false) {
     const { id = '', base, collection } = this;
     if (!base) return this.window.close();
+    const outlook = new UndoOutlook(collection, 'delete');
+    await outlook.update({ count: 1 });
     // The document's own revision may be older than the history.
     const before = (await count(collection, [], {})).revision;
     try {
@@ -371,12 +374,13 @@ export class Editor {
     }
     this.window.close();
     const back = () =>
-      restore(collection, id, base).then(
+      restore(collection, id, base, outlook.keepsTimestamps).then(
         () => tell(`Restored ${id}.`),
         (error) => tell(error.message),
       );
+    const change = { collection, id, before, onlyMissing: true, outlook };
     // The button could bring back only the version that was shown.
-    return tellUndo(`Deleted ${id}.`, { collection, id, before, onlyMissing: true }, isForced ? '' : 'Undo', back);
+    return tellUndo(`Deleted ${id}.`, change, isForced ? '' : 'Undo', back);
   }
 
   mayLeave() {

@@ -35,6 +35,10 @@ export const remove = (collection, id, seen) =>
   write('DELETE', pathOf(collection, id), { headers: seen && unchanged(seen) });
 
 /** Puts back what was deleted, unless somebody has made another one. @param {string} collection @param {string} id
- * @param {Stored} seen */
-export const restore = (collection, id, seen) =>
-  write('PUT', pathOf(collection, id) + lifetime(seen), { json: seen.text, headers: unchanged(undefined) });
+ * @param {Stored} seen @param {boolean} keepsTimestamps of a table */
+export function restore(collection, id, seen, keepsTimestamps) {
+  const query = new URLSearchParams(lifetime(seen));
+  if (keepsTimestamps) query.set('timestamps', 'keep');
+  const path = [pathOf(collection, id), String(query)].filter(Boolean).join('?');
+  return write('PUT', path, { json: seen.text, headers: unchanged(undefined) });
+}

@@ -12,6 +12,7 @@ import { ask, messageOf, pathOf, write } from './request.js';
 import { queryText, route, withValue } from './route.js';
 import { hasMatch } from './search.js';
 import { revisionBefore, tellUndo } from './undo_line.js';
+import { UndoOutlook } from './undo_outlook.js';
 import { sizeOf } from './written.js';
 
 export const NDJSON = 'application/x-ndjson';
@@ -113,20 +114,24 @@ export function save(blob, name) {
 /** @param {string} collection @param {number | undefined} count */
 export function openDrop(collection, count) {
   const name = make('input', { ...VERBATIM, required: true });
+  const outlook = new UndoOutlook(collection, 'drop');
+  outlook.update();
   new ActionDialog(`Drop ${collection}`, 'Drop collection', {
     isDanger: true,
     line: () => curl(here().url + pathOf(collection), { method: 'DELETE' }),
     act: async (dialog) => {
       if (name.value !== collection) throw new Error(`The name does not match. Type ${collection} to confirm.`);
+      await outlook.ready;
       const { headers } = await write('DELETE', pathOf(collection));
       dialog.close();
       const before = revisionBefore(headers);
-      const change = { collection, before, beforeOwn: before, last: before && before + 1, onlyMissing: true };
+      const change = { collection, before, beforeOwn: before, last: before && before + 1, onlyMissing: true, outlook };
       tellUndo(`Dropped ${collection}.`, change);
       await load();
     },
   }).open(
     make('p', {}, `${count === undefined ? 'All documents' : documents(count)} will be deleted.`),
+    outlook.element,
     make('label', {}, 'Type the collection name to confirm', name),
   );
 }

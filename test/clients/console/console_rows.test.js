@@ -87,6 +87,44 @@ for (const [name, handsOf] of Object.entries(HANDS)) {
   });
 }
 
+test("each undo of a deletion keeps a table's timestamps", OPTIONS, async (t) => {
+  const updated = { type: 'string', format: 'date-time', 'x-timestamp': 'updated' };
+  await send('PUT', 'timed/schema/current?table=true', { properties: { updated } });
+  await send('PUT', 'timed/a', {});
+  const before = await list('timed');
+  const page = await view(t, 'timed/a');
+  await see(page, /As of revision/);
+  await press(page, 'Delete');
+  await see(page, '--keep-timestamps');
+  await press(page, 'Undo');
+  await see(page, 'Restored a.');
+  assert.deepEqual(await list('timed'), before);
+  await pick(page, 'Drop');
+  await type(page, 'Type the collection name to confirm', 'timed');
+  await press(page, 'Drop collection');
+  await see(page, 'Dropped timed.');
+  await undo(page);
+  assert.deepEqual(await list('timed'), before);
+});
+
+test('the dialogs warn if the disks have no room for the undo', OPTIONS, async (t) => {
+  await tickets('tight', 6);
+  const page = await view(t, 'tight');
+  await page.route(/undo\/forecast/, async (route) =>
+    route.fulfill({ response: await route.fetch(), json: { limited_by: 'disk', schema: null } }),
+  );
+  const warning = 'An undo may be impossible, because the disk has no room';
+  await pick(page, 'Drop');
+  await dialog(page).getByText(warning).waitFor();
+  await press(page, 'Cancel');
+  await box(page, 2).click();
+  await press(page, 'Delete 1 chosen');
+  await dialog(page).getByText(warning).waitFor();
+  await examine(page, 'the warning about an undo');
+  await press(page, 'Delete 1 document');
+  await page.locator('.undo').getByText(warning).waitFor();
+});
+
 test('ids sort as numbers, and chosen rows stay chosen from page to page', OPTIONS, async (t) => {
   await fillWith(cluster.leader, 'strings', 160, (n) => ({ id: String(n) }));
   await tickets('numbers', 160);
