@@ -94,6 +94,7 @@ def all_runs(build: Path, scale: float, seed: int) -> dict[str, list[Step]]:
         "filling": [pytest("cluster/api/test_filling.py", "-s", FILLING_DOCUMENTS=1000 * scaled(1000))],
         "undo": [
             pytest("cluster/recovery/test_undo.py", "-k", "wrong_patch", UNDO_DOCUMENTS=undone_documents),
+            pytest("cluster/recovery/test_undo_room.py", UNDO_DISK_MIB=size("DISK_MIB", 256)),
             pytest("cluster/recovery/test_undo_model.py", UNDO_SEEDS=f"1..{scaled(500)}"),
             pytest("cluster/recovery/test_undo_change_model.py", CHANGE_SEEDS=f"1..{scaled(300)}"),
             pytest("cluster/recovery/test_undo_series_model.py", SERIES_SEEDS=f"1..{scaled(500)}"),

@@ -18,7 +18,7 @@
 #include "client/credentials.h"
 
 enum { SURVEY_NODES_MAX = 32 }; /* more are not asked */
-enum { SURVEY_PATH_BYTES = 64 };
+enum { SURVEY_PATH_BYTES = 512 };
 
 struct survey_address {
   char text[HTTP_NODE_MAX]; /* as --node takes it */

@@ -7,6 +7,7 @@
 #include "client/client.h"
 #include "cmd/commands.h"
 #include "cmd/local_node.h"
+#include "store/stored_schema.h"
 #include "terminal/clock.h"
 #include "terminal/terminal.h"
 
@@ -44,6 +45,7 @@ struct row {
   enum past_form form;      /* of one without */
   bool is_sum;              /* the row sums up several requests */
   bool has_operations;      /* its first entry is a batch or a transaction */
+  bool keeps_timestamps;    /* its undo needs --keep-timestamps */
   struct bytes body;        /* if it is a version of the one document that was asked for */
   bool expires;             /* that version has a time to live */
 };
@@ -222,8 +224,19 @@ static void note_newest(struct listing *listing, const struct row *row) {
   newest->first = row->first;
   newest->request = row->request;
   newest->has_operations = row->has_operations;
+  newest->keeps_timestamps = row->keeps_timestamps;
   newest->token.n = 0;
   bytes_append_slice(&newest->token, slice_of_bytes(&row->token));
+}
+
+/* A deletion from a table needs the option. Only the cluster's version shows that all nodes know it. */
+static bool needs_kept_timestamps(const struct past_change *change) {
+  enum { PROTOCOL_KEPT_TIMESTAMPS = 15 };
+  if (change->kind != PAST_DROPPED && change->kind != PAST_DELETED) return false;
+  if (store_protocol(change->store) < PROTOCOL_KEPT_TIMESTAMPS) return false;
+  const struct store_record *schema =
+      store_get(change->store, slice_of(SCHEMAS_COLLECTION), change->collection);
+  return schema != NULL && stored_schema_is_table(store_record_body(schema));
 }
 
 static void add_change(void *argument, const struct past_change *reported) {
@@ -264,6 +277,9 @@ static void add_change(void *argument, const struct past_change *reported) {
   row->last = change.revision;
   row->documents += change.documents;
   if (change.kind <= PAST_EXPIRED) row->counts[change.kind]++;
+  /* The undo of a patch is a new version, so a change that also replaces documents sets `updated`. */
+  row->keeps_timestamps =
+      row->counts[PAST_REPLACED] == 0 && (row->keeps_timestamps || needs_kept_timestamps(&change));
   if (may_be_mistake(row)) note_newest(listing, row);
 }
 
@@ -331,6 +347,7 @@ static void append_undo_command(const struct history_options *options, const str
   }
   bytes_printf(out, "coracle undo%s --change %" PRIu64, looks_like_option ? "" : bytes_text(&words),
                row->first);
+  if (row->keeps_timestamps) bytes_append_string(out, " --keep-timestamps");
   if (options->local.data_dir != NULL) {
     bytes_append_string(out, " --data-dir");
     shell_argument_append(out, slice_of(options->local.data_dir));

@@ -11,7 +11,7 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from client import DEADLINE_S
+from client import DEADLINE_S, wait_until
 from cluster import Cluster
 from commands.test_table_commands import CONFLICT, FAILED, ITEMS, UNAVAILABLE, USAGE, command, set_schema
 from fake_node import FakeNode
@@ -202,13 +202,71 @@ def test_a_malformed_patch_is_refused_before_the_question(node: Node) -> None:
     assert script(node, "patch", "items", *ALL, json.dumps(valid))["changed"] == 3
 
 
-def test_the_check_of_a_patch_writes_nothing(node: Node) -> None:
-    """The leader gets the patch beforehand, with filters on the prefixes of these ids."""
+def test_it_needs_no_forecast(node: Node, fake_node: MakeFake) -> None:
+    """An older node has no such route. It gets a patch instead, with filters on the prefixes of these ids."""
+
+    class WithoutForecast(Proxy):
+        def get(self, request: tuple[str, str], default: Any) -> tuple[int, str, dict[str, str]]:
+            return (404, "{}", {}) if "/undo/forecast" in request[1] else super().get(request, default)
+
+    set_schema(node, {"properties": {"n": {"type": "number"}}}, "--table")
     for name in ("a", "ab", "b", "ba"):
         node.put(name, '{"n":0}')
-    before = stored(node)
-    assert script(node, *CHANGES["patch"], "--dry-run")["matched"] == 4
-    assert stored(node) == before
+    before, revision = stored(node), node.view()["commit"]
+    proxy = WithoutForecast(fake_node("p"), node, lambda _: False)
+    assert script(node, *CHANGES["patch"], "--dry-run", "--node", proxy.address)["matched"] == 4
+    assert stored(node) == before and node.view()["commit"] == revision
+    assert "--keep-timestamps" not in script(node, "drop", "items", "--node", proxy.address)["undo"]
+
+
+@pytest.mark.parametrize("kind", ["--table", "--strict"])
+def test_an_unknown_field_is_refused_before_the_question(node: Node, kind: str) -> None:
+    place = {"type": "object", "properties": {"city": {"type": "string"}}}
+    fields = {"n": {"type": "number"}, "home": place, "stops": {"type": "array", "items": place}}
+    set_schema(node, {"properties": fields | {"labels": {"additionalProperties": {"type": "number"}}}}, kind)
+    fill(node, 3, home={"city": "Hull"}, stops=[], labels={})
+    for patch, reason in (
+        ({"hmoe": {}}, "did you mean home?"),
+        ({"home": {"town": "Rye"}}, "home.town"),
+        ([{"op": "copy", "from": "/n", "path": "/count"}], "field count"),
+        ([{"op": "add", "path": "/stops/-", "value": {"town": "Rye"}}], "town"),
+    ):
+        words = ("patch", "items", *ALL, json.dumps(patch))
+        assert reason in command(node, *words, "--dry-run", status=CONFLICT).stderr
+        assert script(node, *words, status=CONFLICT)["changed"] == 0
+        terminal = Terminal(node.folder, *words, "--node", node.address)
+        assert terminal.end(b"")[0] == CONFLICT and QUESTION not in terminal.text
+    assert "hmoe" in command(node, "patch", "items", *ALL, '{"hmoe":null}', "--dry-run", status=CONFLICT).stderr
+    for valid in (
+        {"home": {"city": "Rye"}, "labels": {"any": 1}},
+        [{"op": "add", "path": "/stops/-", "value": {"city": "Rye"}}],
+        [{"op": "replace", "path": "/stops/0/city", "value": "Hull"}],
+        [{"op": "move", "from": "/n", "path": "/spare"}, {"op": "move", "from": "/spare", "path": "/n"}],
+    ):
+        assert ask(node, "patch", "items", *ALL, json.dumps(valid)).end(b"y\n")[0] == 0
+
+
+def test_a_narrow_preview_shows_the_filtered_fields(node: Node) -> None:
+    others = {f"field{n}": "some long text" for n in range(20)}
+    fill(node, 3, **others, status="paid", address=others | {"city": "Hull"}, tags=["red"])
+    filters = ("--where=status:ne=payed", "--where=address.city:ne=Rye", "--where=tags.*:eq=red")
+    narrow = ("sh", "-c", 'stty cols 80 && exec "$@"', "sh")
+    terminal = Terminal(node.folder, "delete", "items", *filters, "--dry-run", "--node", node.address, wrapper=narrow)
+    assert terminal.end(b"")[0] == 0
+    assert re.search(r'd0002 +paid +Hull +\["red"\]', terminal.text) and "field9" not in terminal.text
+
+
+def test_the_undo_of_a_deletion_keeps_a_tables_timestamps(node: Node) -> None:
+    updated = {"type": "string", "format": "date-time", "x-timestamp": "updated"}
+    set_schema(node, {"properties": {"n": {"type": "number"}, "updated": updated}}, "--table")
+    before = fill(node, 30, updated="2020-01-01T00:00:00.000Z")
+    for change in ("drop", "delete"):
+        undo = script(node, *CHANGES[change])["undo"]
+        proposed = undo.split(" --node")[0]
+        wait_until("it is listed", lambda: proposed in run(node.folder, "history", "--data-dir", node.data_dir).stdout)
+        paste_undo(node, undo)
+        assert stored(node) == before
+    assert "--keep-timestamps" not in script(node, *CHANGES["patch"])["undo"]
 
 
 def test_misspelt_names(node: Node) -> None:
@@ -251,6 +309,8 @@ def test_transactions_shrink_to_fit(make_cluster: MakeCluster, limit: str, count
     assert script(node, *CHANGES["patch"])["changed"] == count
     assert stored(node) == incremented(before)
     assert script(node, "patch", "items", "--where=n:lt=3", json.dumps({"text": "y" * 980}))["changed"] == 2
+    too_large = json.dumps({"text": "z" * (1 << 20)})
+    command(node, "patch", "items", *ALL, "--dry-run", input=too_large, status=FAILED)
 
 
 def test_a_table_stops_the_patch_at_a_document(node: Node) -> None:

@@ -31,7 +31,7 @@ def node(make_cluster: Callable[..., Cluster]) -> Node:
     return node
 
 
-def command(node: Node, *words: Any, status: int = 0, **more: Any) -> CompletedProcess[str]:
+def command(node: Node, *words: Any, status: int | None = 0, **more: Any) -> CompletedProcess[str]:
     return run(node.folder, *words, status=status, CORACLE_NODE=node.address, **more)
 
 

@@ -2,18 +2,17 @@
 
 #include "base/protocol.h"
 #include "base/shell_word.h"
-#include "client/survey.h"
 #include "cmd/commands.h"
 #include "cmd/documents/batches.h"
 #include "cmd/documents/hints.h"
 #include "cmd/documents/output.h"
+#include "cmd/documents/patch_checks.h"
+#include "cmd/documents/undo_outlook.h"
 #include "store/command.h"
 #include "terminal/signals.h"
-#include "json/patch.h"
 
 #include <errno.h>
 #include <inttypes.h>
-#include <sodium.h>
 #include <stdio.h>
 #include <unistd.h>
 
@@ -26,9 +25,9 @@ struct bulk {
   const char *patch; /* NULL unless the change is a patch */
   bool is_drop;
   uint64_t matched_n, total_n; /* the selected documents, and all documents of the collection */
-  uint64_t protocol;           /* the cluster's version */
-  const char *no_undo;         /* why the change cannot be undone, or NULL */
-  bool has_full_disk;          /* of some node */
+  struct matches matches;      /* empty for a drop */
+  struct cluster_view cluster;
+  struct undo_outlook outlook;
   struct change_report report;
 };
 
@@ -38,45 +37,14 @@ static const char *documents_noun(uint64_t n) {
 
 /* ---- Before the question ---- */
 
-/* Tries an operation of a JSON patch on an empty document. Only an error that every document would have
- * counts. */
-static bool check_operation(struct client *client, struct slice operation) {
-  uint8_t seed[JSON_SEED_BYTES];
-  struct bytes text = {0};
-  randombytes_buf(seed, sizeof seed);
-  bytes_printf(&text, "[%.*s]", (int)operation.n, operation.at);
-  struct json_patch *patch = json_patch_new(JSON_PATCH, slice_of("{}"), slice_of_bytes(&text), text.n, seed);
-  json_patch_reject_mistakes(patch);
-  enum json_patch_progress progress = JSON_PATCH_MORE;
-  while (progress == JSON_PATCH_MORE) progress = json_patch_step(patch, &(size_t){SIZE_MAX});
-  bool is_valid = true;
-  if (progress == JSON_PATCH_FAILED) {
-    const struct json_patch_fault fault = json_patch_fault(patch);
-    is_valid = fault.kind != JSON_PATCH_INVALID || fault.is_valid_elsewhere;
-    if (!is_valid) client_fail(client, "%s", fault.detail);
-  }
-  json_patch_free(patch);
-  bytes_close(&text);
-  return is_valid;
-}
-
-/* A node reads an operation only when it applies it, which is too late for a dry run or the question. */
-static bool check_operations(struct client *client, struct slice patch) {
-  if (json_type(patch) != JSON_ARRAY) return true;
-  struct slice operation;
-  for (struct json_cursor operations = json_open(patch); json_next_element(&operations, &operation);)
-    if (!check_operation(client, operation)) return false;
-  return true;
-}
-
-/* Sends a patch whose filters contradict each other. It writes nothing, but the leader checks the token's
- * rights, and the form of a merge patch. So nobody is asked to confirm a change that cannot begin. */
-static enum outcome check_with_leader(const struct bulk *bulk) {
+/* A node before 0.8.0 checks the permission to write only for a write. So it gets a patch whose filters no
+ * document can match. */
+static enum outcome check_permission_by_write(const struct bulk *bulk) {
   struct bytes path = {0};
   bytes_printf(&path, "/v1/collections/%s?id:prefix=a&id:prefix=b&limit=1", bulk->collection);
   const struct http_client_call call = {.method = "PATCH",
                                         .url = bytes_text(&path),
-                                        .json = bulk->patch != NULL ? bulk->patch : "{}",
+                                        .json = "{}",
                                         .timeout_ms = scan_attempt_ms(bulk->options)};
   const enum outcome outcome = retry_request(bulk->client, call, bulk->options->timeout_ms);
   bytes_close(&path);
@@ -84,39 +52,14 @@ static enum outcome check_with_leader(const struct bulk *bulk) {
   return bulk->client->reply.status == 507 ? OUTCOME_DONE : outcome;
 }
 
-static bool some_node_keeps_history(const struct client *client) {
-  struct survey survey = {.credentials = &client->credentials, .ca = client->options->ca};
-  struct survey_address address;
-  bool has_history = false;
-  memcpy(address.text, client->current, sizeof address.text);
-  survey_take(&survey, &address, 1, -1);
-  for (size_t i = 0; i < survey.n; i++)
-    if (survey.nodes[i].view.history_reach_s.known) has_history = true;
-  survey_close(&survey);
-  return has_history;
-}
-
-/* Finds out whether `coracle undo` will be able to take the change back. */
 static enum outcome read_cluster(struct bulk *bulk) {
   struct client *client = bulk->client;
   const struct http_client_call call = {
       .method = "GET", .url = "/v1/cluster", .timeout_ms = RETRY_ATTEMPT_MS};
   const enum outcome outcome = retry_request(client, call, bulk->options->timeout_ms);
   if (outcome != OUTCOME_DONE) return outcome;
-  struct cluster_view view = {0};
-  if (cluster_view_parse(&view, slice_of_bytes(&client->reply.body)) != 0) {
-    cluster_view_close(&view);
+  if (cluster_view_parse(&bulk->cluster, slice_of_bytes(&client->reply.body)) != 0)
     return fail_on_response(client);
-  }
-  bulk->protocol = view.protocol.n;
-  if (view.has_history_off && !some_node_keeps_history(client))
-    bulk->no_undo = "no node that this host can reach keeps a history";
-  else if (bulk->protocol < PROTOCOL_ORIGINS && !bulk->is_drop)
-    bulk->no_undo = "the history cannot tell it from other writes until you upgrade the nodes and run "
-                    "'coracle upgrade --finish'";
-  for (size_t i = 0; i < view.members_n; i++)
-    if (strcmp(view.members[i].storage, "full") == 0) bulk->has_full_disk = true;
-  cluster_view_close(&view);
   return OUTCOME_DONE;
 }
 
@@ -126,11 +69,23 @@ static enum outcome count_collection(struct bulk *bulk) {
   return request_count(bulk->client, &unfiltered, &bulk->total_n);
 }
 
+/* Finds the outlook for an undo, and makes sure that nobody is asked to confirm a change that cannot begin.
+ */
 static enum outcome prepare(struct bulk *bulk) {
-  enum outcome outcome = check_with_leader(bulk);
-  if (outcome == OUTCOME_DONE) outcome = read_cluster(bulk);
-  if (outcome == OUTCOME_DONE) outcome = count_collection(bulk);
-  return outcome;
+  const struct document_options *options = bulk->options;
+  const struct bulk_plan plan = {bulk->collection, bulk->patch, bulk->is_drop, bulk->matched_n};
+  const enum outcome outcome = read_cluster(bulk);
+  if (outcome != OUTCOME_DONE) return outcome;
+  if (bulk->patch != NULL && !check_patch_size(bulk->client, &bulk->cluster, bulk->patch))
+    return OUTCOME_FAILED;
+  undo_outlook_find(bulk->client, &plan, &bulk->cluster, &bulk->outlook);
+  if (!bulk->outlook.has_forecast) return check_permission_by_write(bulk);
+
+  /* With --yes, the first write finds an unknown field as soon. */
+  const bool checks_fields = bulk->patch != NULL && bulk->outlook.is_strict && bulk->matched_n > 0 &&
+                             (options->dry_run || !options->yes);
+  return checks_fields && !check_patch_fields(bulk->client, options, bulk->patch) ? OUTCOME_CONFLICT
+                                                                                  : OUTCOME_DONE;
 }
 
 /* ---- The question ---- */
@@ -144,7 +99,7 @@ static void print_preview(const struct bulk *bulk) {
   bytes_close(&path);
   const struct slice page = json_trim(slice_of_bytes(&bulk->client->reply.body));
   if (outcome != OUTCOME_DONE || !output_is_json(page, JSON_ARRAY)) return;
-  output_table(page, PREVIEW_DOCUMENTS, OUTPUT_DOCUMENTS, NULL, NULL);
+  output_preview(page, PREVIEW_DOCUMENTS, &bulk->matches.query.paths);
   if (bulk->matched_n > PREVIEW_DOCUMENTS)
     printf("... and %s more\n", GROUPED(bulk->matched_n - PREVIEW_DOCUMENTS));
   putchar('\n');
@@ -163,7 +118,7 @@ static void print_count(const struct bulk *bulk, FILE *out) {
   fflush(out);
 }
 
-static void print_plan(const struct bulk *bulk, const char *warnings) {
+static void print_plan(struct bulk *bulk) {
   const struct document_options *options = bulk->options;
   if (!options->yes && is_text_at_terminal(options)) print_preview(bulk);
   /* The count belongs with the question, wherever the output goes. JSON output has the count as a field. */
@@ -171,16 +126,12 @@ static void print_plan(const struct bulk *bulk, const char *warnings) {
     print_count(bulk, stderr);
   else if (options->client.output == CLIENT_TEXT)
     print_count(bulk, stdout);
-  fputs(warnings, stderr);
-  if (bulk->no_undo != NULL)
-    fprintf(stderr, "warning: this change cannot be undone, because %s\n", bulk->no_undo);
-  else if (bulk->has_full_disk)
-    fputs("warning: an undo may be impossible, because a node with a full disk deletes its history\n",
-          stderr);
+  fputs(bytes_text(&bulk->matches.warnings), stderr);
+  fputs(bytes_text(&bulk->outlook.warning), stderr);
 }
 
-static enum outcome confirm(const struct bulk *bulk, const char *warnings) {
-  if (bulk->matched_n > 0) print_plan(bulk, warnings);
+static enum outcome confirm(struct bulk *bulk) {
+  if (bulk->matched_n > 0) print_plan(bulk);
   if (bulk->options->yes || bulk->options->dry_run) return OUTCOME_DONE;
   /* A script fails even without matches, or its mistake would show only on the day that there are some. */
   if (!isatty(STDIN_FILENO) || !isatty(STDERR_FILENO)) {
@@ -206,12 +157,13 @@ static void note_interrupt(int number) {
   if (number == SIGINT && write(STDERR_FILENO, notice, sizeof notice - 1) < 0) errno = error;
 }
 
-static enum outcome write_matches(struct bulk *bulk, struct matches *matches) {
+static enum outcome write_matches(struct bulk *bulk) {
+  struct matches *matches = &bulk->matches;
   struct batches batches = {.client = bulk->client,
                             .options = bulk->options,
                             .patch = bulk->patch,
                             .matches = matches,
-                            .writes_max = bulk->protocol >= PROTOCOL_LARGE_TRANSACTIONS
+                            .writes_max = bulk->cluster.protocol.n >= PROTOCOL_LARGE_TRANSACTIONS
                                               ? COMMAND_TRANSACTION_MAX
                                               : COMMAND_SMALL_TRANSACTION_MAX};
   struct progress progress = {0};
@@ -266,6 +218,7 @@ static void append_option(struct bytes *out, const char *name, const char *value
 static void append_undo(const struct bulk *bulk, struct bytes *out) {
   const struct client_options *connection = &bulk->options->client;
   bytes_printf(out, "coracle undo --change %" PRIu64, bulk->report.revision);
+  if (bulk->outlook.keeps_timestamps) bytes_append_string(out, " --keep-timestamps");
   append_option(out, "node", connection->node);
   append_option(out, "ca", connection->ca);
   append_option(out, "secret-file", connection->secret_file);
@@ -311,14 +264,14 @@ static void print_text(const struct bulk *bulk, struct slice undo) {
 /* Prints what was changed, also after an error. */
 static void finish(const struct bulk *bulk, enum outcome outcome) {
   struct bytes undo = {0};
-  if (bulk->no_undo == NULL && bulk->report.revision != 0) append_undo(bulk, &undo);
+  if (!bulk->outlook.is_impossible && bulk->report.revision != 0) append_undo(bulk, &undo);
   if (bulk->options->client.output == CLIENT_JSON)
     print_json(bulk, slice_of_bytes(&undo));
   else
     print_text(bulk, slice_of_bytes(&undo));
   fflush(stdout);
   const bool may_have_written = outcome == OUTCOME_UNAVAILABLE || bulk->report.changed_n > 0;
-  if (may_have_written && undo.n == 0 && bulk->no_undo == NULL)
+  if (may_have_written && undo.n == 0 && !bulk->outlook.is_impossible)
     fputs("On a node's host, 'coracle history' shows what was changed, and how to undo it.\n", stderr);
   bytes_close(&undo);
   if (bulk->matched_n == 0) hint_about_selection(bulk->client, bulk->options);
@@ -355,34 +308,39 @@ bool bulk_check(const struct document_options *options, bool takes_patch, struct
   return check_selection(&selection, why);
 }
 
+/* Asks for confirmation of the counted change, makes it, and prints the result. */
+static enum outcome run_change(struct bulk *bulk) {
+  enum outcome outcome = prepare(bulk);
+  if (outcome == OUTCOME_DONE) outcome = confirm(bulk);
+  if (outcome == OUTCOME_DONE) {
+    if (!bulk->options->dry_run && bulk->matched_n > 0)
+      outcome = bulk->is_drop ? write_drop(bulk) : write_matches(bulk);
+    finish(bulk, outcome);
+  }
+  cluster_view_close(&bulk->cluster);
+  bytes_close(&bulk->outlook.warning);
+  return outcome;
+}
+
 enum outcome bulk_change(struct client *client, const struct document_options *options, const char *patch) {
-  if (patch != NULL && !check_operations(client, json_trim(slice_of(patch)))) return OUTCOME_INVALID;
+  if (patch != NULL && !check_patch_form(client, patch)) return OUTCOME_INVALID;
   const struct document_options selection = selection_of(options);
   struct bulk bulk = {
       .client = client, .options = &selection, .collection = options->arguments.at[0], .patch = patch};
-  struct matches matches = {0};
-  enum outcome outcome = prepare(&bulk);
-  if (outcome == OUTCOME_DONE) outcome = matches_find(client, &selection, patch, &matches);
-  bulk.matched_n = matches.n;
-  if (outcome == OUTCOME_DONE) outcome = confirm(&bulk, bytes_text(&matches.warnings));
-  if (outcome == OUTCOME_DONE) {
-    if (!options->dry_run && bulk.matched_n > 0) outcome = write_matches(&bulk, &matches);
-    finish(&bulk, outcome);
-  }
-  matches_close(&matches);
+  enum outcome outcome = count_collection(&bulk);
+  if (outcome == OUTCOME_DONE) outcome = matches_find(client, &selection, patch, &bulk.matches);
+  bulk.matched_n = bulk.matches.n;
+  if (outcome == OUTCOME_DONE) outcome = run_change(&bulk);
+  matches_close(&bulk.matches);
   return outcome;
 }
 
 static enum outcome drop_collection(struct client *client, const struct document_options *options) {
   struct bulk bulk = {
       .client = client, .options = options, .collection = options->arguments.at[0], .is_drop = true};
-  enum outcome outcome = prepare(&bulk);
+  const enum outcome outcome = count_collection(&bulk);
   bulk.matched_n = bulk.total_n;
-  if (outcome == OUTCOME_DONE) outcome = confirm(&bulk, "");
-  if (outcome != OUTCOME_DONE) return outcome;
-  if (!options->dry_run && bulk.matched_n > 0) outcome = write_drop(&bulk);
-  finish(&bulk, outcome);
-  return outcome;
+  return outcome == OUTCOME_DONE ? run_change(&bulk) : outcome;
 }
 
 int drop_command(int argc, char **argv) {

@@ -132,19 +132,18 @@ static enum outcome read_pages(struct client *client, const struct document_opti
 
 enum outcome matches_find(struct client *client, const struct document_options *options, const char *patch,
                           struct matches *matches) {
-  struct query query = {0};
+  struct query *query = &matches->query;
   struct bytes why = {0};
   enum outcome outcome = OUTCOME_INVALID;
   /* The evaluator's query lacks --search, which would need all fields, and never matches by accident. */
-  if (check_reach(options, &why) && read_query(options, NULL, &query, &why)) {
-    query_mark_missing_stars(&query, patch != NULL ? json_trim(slice_of(patch)) : (struct slice){0});
-    outcome = read_pages(client, options, &query, matches);
+  if (check_reach(options, &why) && read_query(options, NULL, query, &why)) {
+    query_mark_missing_stars(query, patch != NULL ? json_trim(slice_of(patch)) : (struct slice){0});
+    outcome = read_pages(client, options, query, matches);
   } else {
     client_fail(client, "nothing was changed: %s", bytes_text(&why));
   }
   if (outcome == OUTCOME_DONE && matches->n > 0)
-    warn_of_absent_fields(client, options, &query, &matches->warnings);
-  query_close(&query);
+    warn_of_absent_fields(client, options, query, &matches->warnings);
   bytes_close(&why);
   return outcome;
 }
@@ -152,5 +151,6 @@ enum outcome matches_find(struct client *client, const struct document_options *
 void matches_close(struct matches *matches) {
   for (size_t i = 0; i < matches->n; i++) free(matches->at[i].id);
   free(matches->at);
+  query_close(&matches->query);
   bytes_close(&matches->warnings);
 }

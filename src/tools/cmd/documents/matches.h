@@ -6,6 +6,7 @@
 #define CORACLE_CMD_DOCUMENTS_MATCHES_H
 
 #include "cmd/documents/command.h"
+#include "filter/query.h"
 
 struct match {
   char *id;          /* in JSON, since it may be a string or a number; owned */
@@ -16,6 +17,7 @@ struct match {
 struct matches {
   struct match *at; /* owned */
   size_t n, capacity;
+  struct query query;    /* the filters, without --search */
   struct bytes warnings; /* a line for each field of the filters that no document has */
 };
 

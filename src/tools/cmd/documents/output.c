@@ -276,23 +276,29 @@ static void name_hidden_columns(const struct column *columns, size_t n, struct b
   bytes_close(&text);
 }
 
+/* Adds an empty column, unless it exists or there are too many. Returns its index, or TABLE_COLUMNS_MAX. */
+static size_t add_column(struct column *columns, size_t *n, const struct bytes *name) {
+  const size_t i = find_column(columns, *n, name);
+  if (i < *n || i == TABLE_COLUMNS_MAX) return i;
+  bytes_append_slice(&columns[i].name, slice_of_bytes(name));
+  columns[i].width = terminal_width(slice_of_bytes(name));
+  (*n)++;
+  return i;
+}
+
+/* `columns` has room for TABLE_COLUMNS_MAX, and begins with the `n` that come first. This releases them. */
 static bool print_table(struct slice array, uint64_t rows_max, enum output_rows kind,
-                        const struct json_paths *fields, struct bytes *hidden) {
-  struct column columns[TABLE_COLUMNS_MAX] = {0};
-  size_t n = 0;
+                        const struct json_paths *fields, struct column *columns, size_t n,
+                        struct bytes *hidden) {
   bool is_whole = true;
   struct slice row;
   struct json_cursor rows = json_open(array);
   for (uint64_t r = 0; r < rows_max && json_next_element(&rows, &row); r++) {
     for (struct cells cells = cells_open(row, kind, fields); cells_next(&cells);) {
-      const size_t i = find_column(columns, n, &cells.name);
+      const size_t i = add_column(columns, &n, &cells.name);
       if (i == TABLE_COLUMNS_MAX) {
         is_whole = false;
         continue;
-      }
-      if (i == n) {
-        bytes_append_slice(&columns[n++].name, slice_of_bytes(&cells.name));
-        columns[i].width = terminal_width(slice_of_bytes(&cells.name));
       }
       const size_t width = terminal_width(slice_of_bytes(&cells.text));
       if (width > columns[i].width) columns[i].width = width;
@@ -342,10 +348,41 @@ bool output_table(struct slice array, uint64_t rows_max, enum output_rows kind, 
   struct bytes fault = {0};
   if (fields != NULL)
     (void)query_set_fields(&query, slice_of(fields), &fault); /* the node has accepted them */
-  const bool is_whole = print_table(array, rows_max, kind, &query.fields, hidden);
+  struct column columns[TABLE_COLUMNS_MAX] = {0};
+  const bool is_whole = print_table(array, rows_max, kind, &query.fields, columns, 0, hidden);
   query_close(&query);
   bytes_close(&fault);
   return is_whole;
+}
+
+/* Returns true if the cell of that name holds the value at one of the paths, or an array around it. */
+static bool shows_path(struct slice name, const struct json_paths *paths) {
+  struct bytes prefix = {0};
+  bool is_found = false;
+  for (const struct json_path *path = paths->paths; path < paths->paths + paths->n; path++) {
+    prefix.n = 0;
+    for (size_t i = 0; i < path->n && !is_found; i++) {
+      if (i > 0) bytes_append_string(&prefix, ".");
+      bytes_append_slice(&prefix, path->steps[i].name);
+      is_found = slice_equal(slice_of_bytes(&prefix), name);
+    }
+  }
+  bytes_close(&prefix);
+  return is_found;
+}
+
+void output_preview(struct slice array, uint64_t rows_max, const struct json_paths *leading) {
+  struct column columns[TABLE_COLUMNS_MAX] = {0};
+  size_t n = 0;
+  struct slice row;
+  struct json_cursor rows = json_open(array);
+  for (uint64_t r = 0; r < rows_max && json_next_element(&rows, &row); r++) {
+    for (struct cells cells = cells_open(row, OUTPUT_DOCUMENTS, leading); cells_next(&cells);) {
+      const struct slice name = slice_of_bytes(&cells.name);
+      if (slice_is(name, "id") || shows_path(name, leading)) add_column(columns, &n, &cells.name);
+    }
+  }
+  print_table(array, rows_max, OUTPUT_DOCUMENTS, leading, columns, n, NULL);
 }
 
 /* ---- Changes ---- */

@@ -4,7 +4,7 @@
 #ifndef CORACLE_CMD_DOCUMENTS_OUTPUT_H
 #define CORACLE_CMD_DOCUMENTS_OUTPUT_H
 
-#include "json/text.h"
+#include "json/paths.h"
 
 /* Prepares the process. It ends quietly, by SIGPIPE, when the reader of its output has gone. */
 void output_open(void);
@@ -40,6 +40,9 @@ void output_fields(struct slice object, enum output_rows);
  */
 bool output_table(struct slice array, uint64_t rows_max, enum output_rows, const char *fields,
                   struct bytes *hidden);
+/* Prints documents as a table that begins with their ids and the `leading` fields. A narrow terminal hides
+ * the other fields first. */
+void output_preview(struct slice array, uint64_t rows_max, const struct json_paths *leading);
 /* Prints an event of GET /v1/changes as a line for people, unless it is a position. */
 void output_event(struct slice event);
 

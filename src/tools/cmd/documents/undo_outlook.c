@@ -1,0 +1,123 @@
+#include "cmd/documents/undo_outlook.h"
+
+#include "base/protocol.h"
+#include "client/survey.h"
+#include "cmd/documents/output.h"
+#include "terminal/clock.h"
+
+#include <inttypes.h>
+
+/* The answer of one node. All zero if it has given none. */
+struct forecast {
+  bool is_known;
+  bool has_room;
+  bool is_table, is_strict;
+};
+
+/* The answers of all nodes that this host can reach. */
+struct forecasts {
+  bool has_history;       /* some node keeps one */
+  bool has_old_node;      /* some node gives no forecast */
+  bool lacks_room;        /* some node keeps a history, but has no room for this undo */
+  struct bytes with_room; /* the names of the nodes that have room, with commas */
+};
+
+static struct forecast parse_forecast(struct slice body) {
+  struct slice limit, schema;
+  body = json_trim(body);
+  if (!output_is_json(body, JSON_OBJECT) || !find_field(body, "limited_by", &limit) ||
+      !find_field(body, "schema", &schema))
+    return (struct forecast){0};
+  const bool is_table = slice_is(schema, "\"table\"");
+  return (struct forecast){.is_known = true,
+                           .has_room = json_type(limit) == JSON_NULL,
+                           .is_table = is_table,
+                           .is_strict = is_table || slice_is(schema, "\"strict\"")};
+}
+
+static void append_path(const struct bulk_plan *plan, struct bytes *path) {
+  bytes_printf(path, "/v1/collections/%s/undo/forecast", plan->collection);
+  if (plan->is_drop) return;
+  bytes_printf(path, "?batch=true&documents=%" PRIu64, plan->documents_n);
+  if (plan->patch != NULL)
+    bytes_printf(path, "&change=patch&patch_bytes=%zu", strlen(plan->patch));
+  else
+    bytes_append_string(path, "&change=delete");
+}
+
+static struct forecast ask_own_node(struct client *client, const char *path) {
+  const struct http_client_call call = {
+      .method = "GET", .url = path, .timeout_ms = clock_stretch_ms(RETRY_ATTEMPT_MS)};
+  if (!client_send(client, call)) return (struct forecast){0};
+  return parse_forecast(slice_of_bytes(&client->reply.body));
+}
+
+static struct forecasts ask_all_nodes(const struct client *client, const char *path) {
+  struct survey survey = {.credentials = &client->credentials, .ca = client->options->ca, .path = path};
+  struct survey_address address;
+  struct forecasts all = {0};
+  memcpy(address.text, client->current, sizeof address.text);
+  survey_take(&survey, &address, 1, -1);
+  for (const struct survey_node *node = survey.nodes; node < survey.nodes + survey.n; node++) {
+    if (node->path_status == 404) all.has_old_node = true;
+    if (!node->view.history_reach_s.known) continue;
+    all.has_history = true;
+    if (node->path_status != 200) continue;
+    const struct cluster_member *member = cluster_view_member(&node->view, node->view.self);
+    if (!parse_forecast(slice_of(node->path_text)).has_room)
+      all.lacks_room = true;
+    else if (member != NULL)
+      bytes_printf(&all.with_room, "%s%s", all.with_room.n > 0 ? ", " : "", member->name);
+  }
+  survey_close(&survey);
+  return all;
+}
+
+static bool has_full_disk(const struct cluster_view *view) {
+  for (size_t i = 0; i < view->members_n; i++)
+    if (strcmp(view->members[i].storage, "full") == 0) return true;
+  return false;
+}
+
+static void rule_out_undo(struct undo_outlook *outlook, const char *reason) {
+  outlook->is_impossible = true;
+  bytes_printf(&outlook->warning, "warning: this change cannot be undone, because %s\n", reason);
+}
+
+void undo_outlook_find(struct client *client, const struct bulk_plan *plan, const struct cluster_view *view,
+                       struct undo_outlook *outlook) {
+  struct bytes path = {0};
+  append_path(plan, &path);
+  const struct forecast own = ask_own_node(client, bytes_text(&path));
+  const bool own_lacks_room = own.is_known && !own.has_room && !view->has_history_off;
+  const bool deletes_from_table = own.is_table && plan->patch == NULL;
+  struct forecasts all = {0};
+  if (plan->documents_n > 0 && (view->has_history_off || own_lacks_room || deletes_from_table))
+    all = ask_all_nodes(client, bytes_text(&path));
+  *outlook = (struct undo_outlook){.has_forecast = own.is_known,
+                                   .is_strict = own.is_strict,
+                                   .keeps_timestamps = deletes_from_table && !all.has_old_node};
+
+  if (view->has_history_off && !all.has_history)
+    rule_out_undo(outlook, "no node that this host can reach keeps a history");
+  else if (view->protocol.n < PROTOCOL_ORIGINS && !plan->is_drop)
+    rule_out_undo(outlook, "the history cannot tell it from other writes until you upgrade the nodes and run "
+                           "'coracle upgrade --finish'");
+  else if (has_full_disk(view))
+    bytes_append_string(
+        &outlook->warning,
+        "warning: an undo may be impossible, because a node with a full disk deletes its history\n");
+  else if (all.lacks_room && all.with_room.n > 0)
+    bytes_printf(
+        &outlook->warning,
+        "warning: an undo may be possible only on %s, because the other nodes lack the disk space to keep "
+        "their history\n",
+        bytes_text(&all.with_room));
+  else if (all.lacks_room || own_lacks_room)
+    bytes_append_string(
+        &outlook->warning,
+        "warning: an undo may be impossible, because the disk has no room to keep the history "
+        "beyond the next snapshot. Run 'coracle backup' first, or add disk space\n");
+  bytes_close(&all.with_room);
+  bytes_close(&path);
+}

@@ -1,0 +1,30 @@
+/* Finds out, before a drop or bulk change, whether `coracle undo` will be able to take it back.
+ *
+ * Each node predicts that for its own disk (endpoints/undo_forecast.h). One node with room is enough, and a
+ * dead host would delay the command, so the other nodes are asked only if their answers matter. */
+#ifndef CORACLE_CMD_DOCUMENTS_UNDO_OUTLOOK_H
+#define CORACLE_CMD_DOCUMENTS_UNDO_OUTLOOK_H
+
+#include "client/cluster_view.h"
+#include "cmd/documents/command.h"
+
+struct bulk_plan {
+  const char *collection;
+  const char *patch; /* NULL unless the change is a patch */
+  bool is_drop;
+  uint64_t documents_n;
+};
+
+struct undo_outlook {
+  bool has_forecast;     /* the node has given one, so the token may write the collection */
+  bool is_strict;        /* the forecast has named a strict schema or a table */
+  bool is_impossible;    /* there will be no undo */
+  bool keeps_timestamps; /* the undo needs --keep-timestamps, and all nodes that answer know it */
+  struct bytes warning;  /* a line for the user, or empty; the caller closes it */
+};
+
+/* A node before 0.8.0, or a proxy, may give no forecast. That is no error. */
+void undo_outlook_find(struct client *, const struct bulk_plan *, const struct cluster_view *,
+                       struct undo_outlook *);
+
+#endif
