@@ -829,6 +829,10 @@ struct schema *schema_retain(struct schema *s) {
   return s;
 }
 
+size_t schema_references(const struct schema *s) {
+  return s->references;
+}
+
 void schema_release(struct schema *s) {
   if (s == NULL || --s->references > 0) return;
   end_compiling(s);

@@ -60,6 +60,7 @@ struct schema *schema_new(struct slice text);
  */
 struct schema *schema_new_strict(struct slice text);
 struct schema *schema_retain(struct schema *);
+size_t schema_references(const struct schema *);
 void schema_release(struct schema *); /* accepts NULL */
 
 /* Any budget but 0 makes progress. Several callers may take turns. Once there is a result, each call returns

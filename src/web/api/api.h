@@ -162,6 +162,7 @@ struct api_call {
   bool ends_turn;        /* after this step of the job, the caller runs no job until the next turn */
   int blocks_others;     /* counts what the job holds and others wait for; the caller must not hold it back */
   size_t reserved_bytes; /* the working memory that the job has reserved (job_reserve()) */
+  size_t shared_bytes;   /* its part of what it holds together with other requests, such as a schema */
   size_t wanted_bytes;   /* a reservation that was not granted; the next step needs it */
   size_t units;          /* the caller charges this work, done outside api_step_job(), to the turn */
   size_t body_bytes_max; /* the caller fills `body` up to this size; 0 means the rest is not needed */

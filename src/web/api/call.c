@@ -77,7 +77,7 @@ struct slice api_call_explain_cost(const struct api_call *call) {
 }
 
 size_t api_call_bytes(const struct api_call *call) {
-  size_t bytes = call->body.capacity + (call->job != NULL ? call->job->bytes : 0);
+  size_t bytes = call->body.capacity + call->shared_bytes + (call->job != NULL ? call->job->bytes : 0);
   for (struct attachment *a = call->attachments; a != NULL; a = a->next) bytes += a->bytes;
   return bytes;
 }

@@ -168,7 +168,8 @@ size_t api_call_growth_bytes(const struct api_call *call) {
  * retries. */
 static bool require_job_fits(struct exchange *x) {
   const uint64_t most = job_bytes_max(x);
-  if (api_call_bytes(x->call) <= most || x->response.out->n > 0 || x->call->streams) return true;
+  const size_t own_bytes = api_call_bytes(x->call) - x->call->shared_bytes;
+  if (own_bytes <= most || x->response.out->n > 0 || x->call->streams) return true;
   if (!api_job_has_no_effect(x->call)) return true;
   enum problem problem = PROBLEM_INVALID_PARAMETER;
   const char *remedy = "Use filters with fewer values or matches, ask for fewer groups, totals or documents";

@@ -67,7 +67,7 @@ static void convert_times(struct binding *b, struct condition *c, const uint8_t 
   for (size_t i = 0; i < c->operands_n; i++) {
     char time[TIME_BYTES + 1];
     size_t n = convert(&c->operands[i], time);
-    if (n > TIME_BYTES && schema_is_table(b->strict.schema)) {
+    if (n > TIME_BYTES && schema_is_table(b->strict.held.schema)) {
       n = TIME_BYTES;
       b->has_cut_time = true;
     }
@@ -112,7 +112,7 @@ void binding_free(struct binding *b) {
 
 static void add_leaves(struct binding *b, const struct filter *filter, const struct field_type *scope,
                        size_t *budget) {
-  const struct path_check silent = {.schema = b->strict.schema};
+  const struct path_check silent = {.schema = b->strict.held.schema};
   for (; filter != NULL; filter = filter->next) {
     for (struct condition *c = filter->conditions; c != NULL; c = c->next) {
       const struct field_type *values = path_follow(&silent, scope, c->field, true);
@@ -218,7 +218,7 @@ static enum schema_result check_parts(struct list_parameters *listing, const str
                                       struct slice collection, const struct list_parts *refusable,
                                       size_t *budget, struct error *error) {
   struct binding *b = listing->binding;
-  const struct schema *schema = b->strict.schema;
+  const struct schema *schema = b->strict.held.schema;
   if (b->stage == BINDING_NEW)
     add_leaves(b, listing->selection.query.filter, schema_document_type(schema), budget);
   b->stage = BINDING_CHECKS;

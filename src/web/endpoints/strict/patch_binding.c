@@ -57,7 +57,7 @@ static void begin_completing(struct patch_binding *b, const struct api *api, con
                              struct slice value, enum completion_check check) {
   const struct completion completion = {
       .timestamps = TIMESTAMPS_KEEP, .bytes_max = api->document_bytes_max, .check = check};
-  schema_validator_begin_completing_value(take_validator(b, api), b->schema, type, value, &completion);
+  schema_validator_begin_completing_value(take_validator(b, api), b->held.schema, type, value, &completion);
 }
 
 static enum schema_result step_validator(struct patch_binding *b, size_t *budget) {
@@ -131,8 +131,9 @@ static bool begin_operation(struct patch_binding *b, const struct api *api, stru
   const struct patch_operation previous = b->current, *o = &b->current;
   b->current = read_operation(text);
   if (o->op.n == 0) return true;
-  const struct target target = target_of_string(b->schema, o->path);
-  const bool is_table = schema_is_table(b->schema), is_unknown = target.type->kinds == 0 && !target.is_mark;
+  const struct target target = target_of_string(b->held.schema, o->path);
+  const bool is_table = schema_is_table(b->held.schema),
+             is_unknown = target.type->kinds == 0 && !target.is_mark;
   if (is_unknown && is_op(o, "\"exclude\"")) return refuse_unknown(o->path, error);
 
   /* To store the null, the `add` is repeated in place of the `remove`. So later operations keep their index.
@@ -143,7 +144,7 @@ static bool begin_operation(struct patch_binding *b, const struct api *api, stru
     return true;
   }
   /* Without a table, an added time that ends up in a text field must keep its bytes. So we start again. */
-  if (!is_table && !b->keeps_added_values && changes_types(b->schema, o, target)) {
+  if (!is_table && !b->keeps_added_values && changes_types(b->held.schema, o, target)) {
     b->keeps_added_values = true;
     b->begun_n = 0;
     b->rewritten.n = 0;
@@ -155,7 +156,7 @@ static bool begin_operation(struct patch_binding *b, const struct api *api, stru
   if (o->value.n == 0 || json_type(o->value) < JSON_STRING || (b->keeps_added_values && !compares))
     return true;
   const struct field_type *type = target.type;
-  if (is_on_element(o)) type = field_type_of_element(b->schema, type, FIELD_TYPE_ANY_ELEMENT);
+  if (is_on_element(o)) type = field_type_of_element(b->held.schema, type, FIELD_TYPE_ANY_ELEMENT);
   if ((type->kinds & (KIND_TIME | KIND_DATE | KIND_ARRAY | KIND_OBJECT)) != 0)
     begin_completing(b, api, type, o->value, compares ? CHECK_FIELD_TYPES : CHECK_NOTHING);
   return true;
@@ -216,7 +217,7 @@ static enum schema_result check_removals(struct patch_binding *b, const struct a
                                          struct error *error) {
   if (!b->is_validating) {
     if (memmem(b->patch.at, b->patch.n, "null", strlen("null")) == NULL) return SCHEMA_VALID;
-    schema_validator_begin_removals(take_validator(b, api), b->schema, b->patch);
+    schema_validator_begin_removals(take_validator(b, api), b->held.schema, b->patch);
   }
   const enum schema_result result = step_validator(b, budget);
   if (result == SCHEMA_INVALID) {
@@ -230,7 +231,7 @@ static enum schema_result check_removals(struct patch_binding *b, const struct a
 static enum schema_result complete_document(struct patch_binding *b, const struct api *api, size_t *budget,
                                             struct error *error) {
   if (!b->is_validating)
-    begin_completing(b, api, schema_document_type(b->schema), b->document, CHECK_NOTHING);
+    begin_completing(b, api, schema_document_type(b->held.schema), b->document, CHECK_NOTHING);
   const enum schema_result result = step_validator(b, budget);
   if (result == SCHEMA_VALID && schema_validator_take_completed(b->validator, &b->completed))
     b->document = slice_of_bytes(&b->completed.text);
@@ -247,12 +248,12 @@ enum schema_result patch_binding_step(struct patch_binding *b, const struct exch
                                       struct slice collection, size_t *budget, struct error *error) {
   enum schema_result result = SCHEMA_VALID;
   if (b->stage == PATCH_LOADS_SCHEMA) {
-    result = newest_strict_schema_load(&b->schema, x, collection, budget, error);
+    result = newest_strict_schema_load(&b->held, x, collection, budget, error);
     if (result != SCHEMA_VALID) return result;
-    b->stage = b->schema != NULL ? PATCH_COMPLETES_DOCUMENT : PATCH_IS_BOUND;
+    b->stage = b->held.schema != NULL ? PATCH_COMPLETES_DOCUMENT : PATCH_IS_BOUND;
   }
   if (b->stage == PATCH_COMPLETES_DOCUMENT) {
-    if (schema_is_table(b->schema)) result = complete_document(b, x->api, budget, error);
+    if (schema_is_table(b->held.schema)) result = complete_document(b, x->api, budget, error);
     if (result != SCHEMA_VALID) return result;
     b->stage = PATCH_IS_READ;
   }
@@ -279,14 +280,14 @@ struct json_patch *patch_binding_start(const struct patch_binding *b, const stru
   assert(b->stage == PATCH_IS_BOUND);
   struct json_patch *patch =
       json_patch_new(b->kind, b->document, b->patch, api->document_bytes_max, api->secret);
-  if (b->schema != NULL && schema_is_table(b->schema))
-    json_patch_set_rules(patch, (struct json_patch_rules){b->schema, stores_null, append_new_object});
+  if (b->held.schema != NULL && schema_is_table(b->held.schema))
+    json_patch_set_rules(patch, (struct json_patch_rules){b->held.schema, stores_null, append_new_object});
   return patch;
 }
 
 void patch_binding_close(struct patch_binding *b) {
   schema_validator_free(b->validator);
-  schema_release(b->schema);
+  held_schema_release(&b->held);
   bytes_close(&b->completed.text);
   bytes_close(&b->rewritten);
 }

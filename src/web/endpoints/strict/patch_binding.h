@@ -28,7 +28,7 @@ struct patch_binding {
   struct slice document, patch; /* Binding may replace them with texts that it owns. */
 
   enum { PATCH_LOADS_SCHEMA, PATCH_COMPLETES_DOCUMENT, PATCH_IS_READ, PATCH_IS_BOUND } stage;
-  struct schema *schema;              /* a reference, or NULL */
+  struct held_schema held;
   struct schema_validator *validator; /* owned, or NULL */
   bool is_validating;
   struct completed_document completed;

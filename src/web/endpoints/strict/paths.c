@@ -134,7 +134,7 @@ enum schema_result paths_check_declared(struct strict_schema *strict, const stru
   size_t budget = NODE_TURN_UNITS;
   const enum schema_result loaded = strict_schema_load(strict, x, collection, &budget, error);
   x->call->units += NODE_TURN_UNITS - budget;
-  if (loaded != SCHEMA_VALID || strict->schema == NULL) return loaded;
-  return fit(&(struct path_check){strict->schema, collection, error}, declared) ? SCHEMA_VALID
-                                                                                : SCHEMA_INVALID;
+  if (loaded != SCHEMA_VALID || strict->held.schema == NULL) return loaded;
+  return fit(&(struct path_check){strict->held.schema, collection, error}, declared) ? SCHEMA_VALID
+                                                                                     : SCHEMA_INVALID;
 }

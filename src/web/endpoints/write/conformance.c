@@ -143,6 +143,21 @@ static struct schema *retain_schema(struct known_schema *known) {
   return schema_retain(known->schema);
 }
 
+/* The requests that hold one schema divide its memory among them. One reference is usually the cache's. */
+static void count_held_schema(struct held_schema *held, struct api_call *call) {
+  const size_t references = schema_references(held->schema);
+  call->shared_bytes -= held->counted_bytes;
+  held->call = call;
+  held->counted_bytes = schema_memory(held->schema) / (references > 1 ? references - 1 : 1);
+  call->shared_bytes += held->counted_bytes;
+}
+
+void held_schema_release(struct held_schema *held) {
+  if (held->call != NULL) held->call->shared_bytes -= held->counted_bytes;
+  schema_release(held->schema);
+  *held = (struct held_schema){0};
+}
+
 static enum schema_result compile(struct known_schemas *s, struct schema *schema, size_t *budget,
                                   struct error *error) {
   const size_t before = *budget;
@@ -151,7 +166,7 @@ static enum schema_result compile(struct known_schemas *s, struct schema *schema
     error_set(error, PROBLEM_CLUSTER_TOO_OLD,
               "A newer version of Coracle has declared the collection's schema, and this node cannot check "
               "it. Upgrade all nodes, or declare another schema.");
-  if (result == SCHEMA_VALID && *budget < before) trim(s);
+  if (*budget < before) trim(s); /* the schema has grown, even if it is unfinished */
   return result;
 }
 
@@ -168,7 +183,7 @@ uint64_t strict_schema_revision(const struct exchange *x, struct slice collectio
 }
 
 void strict_schema_close(struct strict_schema *strict) {
-  schema_release(strict->schema);
+  held_schema_release(&strict->held);
   *strict = (struct strict_schema){0};
 }
 
@@ -178,13 +193,15 @@ enum schema_result strict_schema_load(struct strict_schema *strict, const struct
   if (stored == NULL || stored->revision != strict->revision) strict_schema_close(strict);
   if (stored == NULL) return SCHEMA_VALID;
   struct known_schemas *s = schemas_of(x);
-  if (strict->schema == NULL) {
+  if (strict->held.schema == NULL) {
     const bool is_outgoing = replica_newest_schema(x->replica, collection).is_pending;
-    strict->schema =
+    strict->held.schema =
         retain_schema(use_schema(s, x, collection, document_version_of_record(stored), is_outgoing));
     strict->revision = stored->revision;
   }
-  return compile(s, strict->schema, budget, error);
+  const enum schema_result result = compile(s, strict->held.schema, budget, error);
+  count_held_schema(&strict->held, x->call);
+  return result;
 }
 
 static struct known_schema *newest_strict_schema(const struct exchange *x, struct slice collection) {
@@ -198,14 +215,16 @@ uint64_t newest_strict_schema_hash(const struct exchange *x, struct slice collec
   return known != NULL ? known->hash | STAMP_PRESENT : 0;
 }
 
-enum schema_result newest_strict_schema_load(struct schema **schema, const struct exchange *x,
+enum schema_result newest_strict_schema_load(struct held_schema *held, const struct exchange *x,
                                              struct slice collection, size_t *budget, struct error *error) {
-  if (*schema == NULL) {
+  if (held->schema == NULL) {
     struct known_schema *known = newest_strict_schema(x, collection);
     if (known == NULL) return SCHEMA_VALID;
-    *schema = retain_schema(known);
+    held->schema = retain_schema(known);
   }
-  return compile(schemas_of(x), *schema, budget, error);
+  const enum schema_result result = compile(schemas_of(x), held->schema, budget, error);
+  count_held_schema(held, x->call);
+  return result;
 }
 
 /* ---- Trials ---- */
@@ -345,10 +364,10 @@ enum timestamp_rule timestamp_rule_of_request(const struct exchange *x) {
 }
 
 void conformance_close(struct conformance *c) {
-  if (c->schema == NULL) return;
+  if (c->held.schema == NULL) return;
   job_unreserve(&c->memory);
   schema_validator_free(c->validator);
-  schema_release(c->schema);
+  held_schema_release(&c->held);
   *c = (struct conformance){0};
 }
 
@@ -381,8 +400,7 @@ static void begin_check(struct conformance *c, struct known_schemas *s, const st
   *c = (struct conformance){.text = text,
                             .stamp = d->stamp,
                             .is_in_trial = is_in_trial,
-
-                            .schema =
+                            .held.schema =
                                 is_in_trial ? schema_retain(d->trial->schema) : retain_schema(d->declared)};
 }
 
@@ -392,7 +410,7 @@ static void begin_validator(struct conformance *c, struct known_schemas *s, cons
   s->spare = NULL;
   if (c->is_in_trial) {
     assert(d->trial != NULL);
-    schema_trial_begin_check(c->validator, x, c->schema, d->trial->skips_rules, d->trial->changes,
+    schema_trial_begin_check(c->validator, x, c->held.schema, d->trial->skips_rules, d->trial->changes,
                              draft_document(draft));
     return;
   }
@@ -401,7 +419,7 @@ static void begin_validator(struct conformance *c, struct known_schemas *s, cons
                                         .wall_ms = x->view->wall_ms,
                                         .bytes_max = x->api->document_bytes_max,
                                         .check = CHECK_ALL_RULES};
-  schema_validator_begin_completing(c->validator, c->schema, draft->text, &completion);
+  schema_validator_begin_completing(c->validator, c->held.schema, draft->text, &completion);
 }
 
 static enum schema_result continue_check(struct conformance *c, struct known_schemas *s,
@@ -409,11 +427,11 @@ static enum schema_result continue_check(struct conformance *c, struct known_sch
                                          struct draft *draft, size_t *budget, struct error *error) {
   if (*budget == 0) return SCHEMA_MORE;
   if (c->validator == NULL) {
-    const enum schema_result compiled = compile(s, c->schema, budget, error);
+    const enum schema_result compiled = compile(s, c->held.schema, budget, error);
     if (compiled != SCHEMA_VALID) return compiled;
     /* `created` comes from the replaced version, and `updated` must not go back. */
     const bool sets_timestamps =
-        !c->is_in_trial && draft->timestamps != TIMESTAMPS_KEEP && schema_has_timestamps(c->schema);
+        !c->is_in_trial && draft->timestamps != TIMESTAMPS_KEEP && schema_has_timestamps(c->held.schema);
     draft->awaits_base = sets_timestamps && !draft->has_base;
     if (draft->awaits_base) return SCHEMA_MORE;
     if (!job_reserve(x, &c->memory, validator_bytes(x->view->measures, draft_document(draft)), budget))
@@ -468,7 +486,10 @@ enum schema_result conformance_step(struct conformance *c, const struct exchange
     begin_check(c, s, &d, draft->text, true);
     result = continue_check(c, s, &d, x, draft, budget, error);
   }
-  if (result == SCHEMA_MORE) return result;
+  if (result == SCHEMA_MORE) {
+    count_held_schema(&c->held, x->call);
+    return result;
+  }
   /* A document that fails only the trial is written, but marked for the declaration to look at. */
   const bool passes = result == SCHEMA_VALID || c->is_in_trial;
   if (passes) {

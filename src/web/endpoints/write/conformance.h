@@ -16,6 +16,16 @@
 #include "api/job.h"
 #include "schema/completion.h"
 
+/* A request's reference to a schema. The cache may drop that schema at any time, so it counts as memory of
+ * the request. An all-zero struct holds none. */
+struct held_schema {
+  struct schema *schema; /* a reference, or NULL */
+  struct api_call *call; /* has `counted_bytes` in its shared_bytes; not owned */
+  size_t counted_bytes;
+};
+
+void held_schema_release(struct held_schema *);
+
 /* A document on its way into the log. The caller sets the fields up to `base`, and zeroes the others. */
 struct draft {
   struct slice text; /* as it was sent, or as its patch has left it; not owned */
@@ -44,7 +54,7 @@ struct conformance {
   uint64_t stamp;    /* the stamp that the document gets if it passes */
   bool is_in_trial;  /* the document has passed the declared schema */
 
-  struct schema *schema;              /* a reference, or NULL */
+  struct held_schema held;
   struct schema_validator *validator; /* owned; NULL until the schema is compiled */
   struct reservation memory;          /* for the validator */
 };
@@ -77,7 +87,7 @@ struct schema *schema_of_stored(struct slice text);
 /* An all-zero struct has none. */
 struct strict_schema {
   uint64_t revision;
-  struct schema *schema; /* a reference */
+  struct held_schema held;
 };
 
 /* Returns 0 if the collection has no strict schema. No two schemas have the same revision. */
@@ -93,9 +103,9 @@ void strict_schema_close(struct strict_schema *);
 /* Returns 0 if the collection's newest schema is not strict, and otherwise a hash of it. The result of a
  * patch depends on that schema, so the patch must start again if this number changes before its proposal. */
 uint64_t newest_strict_schema_hash(const struct exchange *, struct slice collection);
-/* Takes a reference to that schema unless *schema has one, and continues to compile it. *schema stays NULL if
- * there is none. SCHEMA_INVALID sets *error. */
-enum schema_result newest_strict_schema_load(struct schema **schema, const struct exchange *,
+/* Takes that schema, if there is one and none is held yet, and continues to compile it. SCHEMA_INVALID sets
+ * *error. */
+enum schema_result newest_strict_schema_load(struct held_schema *, const struct exchange *,
                                              struct slice collection, size_t *budget, struct error *);
 
 /* ---- Trials ---- */

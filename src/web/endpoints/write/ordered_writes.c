@@ -157,11 +157,11 @@ static bool continue_writing(struct write_replay *r, const struct exchange *x, s
         "The transaction writes large documents too often: their versions have more than %s bytes. "
         "Join the patches of a document, or split the transaction.",
         GROUPED(REPLAYED_BYTES_MAX));
-  const enum schema_result loaded = newest_strict_schema_load(&r->schema, x, r->collection, budget, error);
+  const enum schema_result loaded = newest_strict_schema_load(&r->held, x, r->collection, budget, error);
   if (loaded != SCHEMA_VALID) return loaded == SCHEMA_MORE;
   const enum json_patch_progress progress = apply_write(r, x, budget, error);
   if (progress != JSON_PATCH_DONE) return progress == JSON_PATCH_MORE;
-  if (r->schema == NULL || r->write.method == ORDERED_DELETE) {
+  if (r->held.schema == NULL || r->write.method == ORDERED_DELETE) {
     end_write(r);
     return true;
   }
@@ -172,7 +172,7 @@ static bool continue_writing(struct write_replay *r, const struct exchange *x, s
                                         .bytes_max = x->api->document_bytes_max,
                                         .check = CHECK_NOTHING};
   if (r->validator == NULL) r->validator = schema_validator_new(x->api->secret);
-  schema_validator_begin_completing(r->validator, r->schema, slice_of_bytes(&r->next), &completion);
+  schema_validator_begin_completing(r->validator, r->held.schema, slice_of_bytes(&r->next), &completion);
   r->stage = REPLAY_COMPLETING;
   return true;
 }
@@ -215,8 +215,7 @@ void write_replay_begin_put(struct write_replay *r, struct slice collection, str
 
 static void end_document(struct write_replay *r) {
   patcher_close(&r->patcher);
-  schema_release(r->schema);
-  r->schema = NULL;
+  held_schema_release(&r->held);
   bytes_close(&r->last);
   bytes_close(&r->next);
   r->stage = REPLAY_CLOSED;

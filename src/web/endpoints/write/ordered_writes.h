@@ -44,7 +44,7 @@ struct write_replay {
   bool has_inserted_id;    /* no write has supplied the document's id */
   size_t replayed_bytes;   /* of all documents since the struct was all zero */
   struct patcher patcher;
-  struct schema *schema;              /* a reference, or NULL */
+  struct held_schema held;
   struct schema_validator *validator; /* owned, or NULL */
 };
 
