@@ -155,6 +155,22 @@ def test_a_function_that_has_missed_defaults_runs_again(connect: Any, cluster: A
     assert end(client, fail="its own")["message"] == "its own"
 
 
+def test_a_function_runs_again_if_a_default_that_it_has_read_changes(connect: Any, cluster: Any, name: str) -> None:
+    client = connect(combine_writes=True)
+    for method, options in (("put", {}), ("patch", {"create": True})):
+        table = f"{name}-{method}"
+        declare(cluster, table)
+        begin(client).tx(method, table, "a", {}, **options)
+        assert client.tx("get", table, "a")["n"] == 10
+        declare(cluster, table, {"n": {"default": 20}})
+        assert end(client) == {"run": 2}
+        client.tx(method, table, "a", {}, **options)
+        assert client.tx("get", table, "a")["n"] == 20
+        declare(cluster, table, {"n": {"default": 20}})  # This changes nothing.
+        assert client.tx("count", table, {"n": 20}) == 1
+        assert end(client) == DONE
+
+
 def test_a_folded_commit_takes_effect_once(connect: Any, cluster: Any, proxy: Any, name: str) -> None:
     client = connect([proxy], combine_writes=True)
     twice = [["patch", name, "a", {"n": increment(1)}, {"create": True}]] * 2

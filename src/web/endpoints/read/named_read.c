@@ -43,7 +43,7 @@ static const struct field {
     {"sum", FIELD_LIST, false},      {"min", FIELD_LIST, false},         {"max", FIELD_LIST, false},
     {"avg", FIELD_LIST, false},      {"explain", FIELD_SCALAR, false},   {"documents", FIELD_SCALAR, false},
     {"match", FIELD_SCALAR, false},  {"words", FIELD_SCALAR, false},     {"guard", FIELD_GUARD, false},
-    {"etag", FIELD_ETAG, true},      {"overlay", FIELD_OVERLAY, true},
+    {"etag", FIELD_ETAG, true},      {"overlay", FIELD_OVERLAY, true},   {"schema", FIELD_SCALAR, false},
 };
 enum { FIELDS_N = sizeof fields / sizeof *fields };
 
@@ -158,6 +158,11 @@ static bool take_own_parameters(struct named_read *read, struct parameters *p, u
       read->omits_documents = slice_is(field.value, "false");
       if (read->omits_documents || slice_is(field.value, "true")) continue;
       return error_set(error, PROBLEM_INVALID_READ, "The field documents of a read must be true or false.");
+    }
+    if (slice_is(field.name, "schema")) {
+      read->covers_schema = slice_is(field.value, "true");
+      if (read->covers_schema || slice_is(field.value, "false")) continue;
+      return error_set(error, PROBLEM_INVALID_READ, "The field schema of a read must be true or false.");
     }
     if (slice_is(field.name, "limit") && slice_to_u64(field.value, &number)) {
       read->only_counts = number == 0;

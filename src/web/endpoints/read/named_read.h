@@ -12,6 +12,8 @@
 
 enum { READ_LIMIT_MAX = 50000 }; /* above that of a GET, so that a transaction gets a list of one moment */
 
+enum { PROTOCOL_SCHEMA_CHECKS = 15 };
+
 struct named_read {
   struct bytes names;              /* the collection's name followed by the id; owned */
   struct slice collection, id;     /* they point into `names`; id.at is NULL for a list */
@@ -20,6 +22,7 @@ struct named_read {
   bool omits_documents;            /* "documents":false asks for the rest of the result, such as its etag */
   bool is_guarded;                 /* "guard" applies the guards of a change by filter */
   bool has_content_etag;           /* "etag":"content" asks for an etag of only what the read returns */
+  bool covers_schema;              /* "schema":true makes the etag change with the collection's schema */
   struct slice overlay;            /* the unparsed field (overlay.h); .at is NULL if there is none */
   struct slice *values;            /* with an overlay, the JSON of all fields; owned */
   size_t bytes;                    /* the memory that the read holds */

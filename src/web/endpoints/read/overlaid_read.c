@@ -2,6 +2,7 @@
  * its etag is the one that the leader will compute. The checks are these:
  *
  * - The stored versions of the own documents. They decide which matches are hidden.
+ * - The schemas that have completed the own documents. The checks of the stored versions cover them too.
  * - The documents that own documents expand.
  * - For a page: the stored matches from offset 0 to its end, and one more for each hidden match. They have
  *   their sort values, since an own document lies between them.
@@ -148,53 +149,83 @@ static void continue_at_next(struct overlaid_read *o, const char *name) {
   bytes_append_slice(&o->text, slice_of_bytes(&o->next));
 }
 
+/* The stored groups, in their plain order and from the first one on. */
+static void derive_check_of_groups(struct overlaid_read *o) {
+  begin_read_of_matches(o, must_exclude_hidden(o));
+  copy_fields(o, "group,buckets,sum,min,max");
+  continue_at_next(o, "offset");
+}
+
+/* Ends a check that lists the next unchecked matches. It depends on the fields that the client's read uses if
+ * `wants_content` is set and they fit, and otherwise on the revisions. */
+static void end_check_of_rows(struct overlaid_read *o, const struct exchange *x, bool is_counted,
+                              bool wants_content) {
+  const bool is_first = o->next.n == 0;
+  if (is_first)
+    copy_fields(o, "after");
+  else
+    continue_at_next(o, "after");
+  /* Every page has the same count, so only the first check needs it. */
+  if (!is_counted || !is_first) bytes_append_string(&o->text, ",\"count\":false");
+  const bool may_be_long = replica_protocol_version(x->replica) >= PROTOCOL_LONG_READS;
+  field_u64(&o->text, "limit", smaller_of(o->unchecked_n, may_be_long ? READ_LIMIT_MAX : LIST_LIMIT_MAX));
+  if (wants_content && ask_for_content(o)) return;
+  field_string(&o->text, "fields", slice_of("id"));
+}
+
+/* Derives the next check of the stored matches. While these checks hold and the own documents' stored
+ * versions stay, the client's result stays too. Each kind of result needs another check. */
 static void derive_check_of_matches(struct overlaid_read *o, const struct exchange *x) {
   const struct selection *s = selection_of(o);
-  /* An average does not tell how many numbers it has, so it needs a list of them. */
+  /* Counts, sums and extremes of groups follow from those of the stored groups. */
   if (s->grouping != NULL && !has_column(o, COLUMN_AVG)) {
-    begin_read_of_matches(o, must_exclude_hidden(o));
-    copy_fields(o, "group,buckets,sum,min,max");
-    continue_at_next(o, "offset");
+    derive_check_of_groups(o);
     return;
   }
   begin_read_of_matches(o, false);
-  if (s->grouping == NULL && o->read->only_counts) {
+  if (s->grouping != NULL) {
+    /* A stored average does not tell how many numbers it has, so the check lists them all, in any order. */
+    end_check_of_rows(o, x, /* is_counted */ false, /* wants_content */ true);
+  } else if (o->read->only_counts) {
+    /* A count follows from the stored count. */
     field_u64(&o->text, "limit", 0);
-    return;
+  } else {
+    /* A page follows from the stored rows up to its end, in its order. The check has no guard, which would
+     * also refuse hidden matches. So if a guard has looked at the rows, their revisions must stay. */
+    const bool needs_revisions = o->read->is_guarded && s->query.has_ambiguous_condition;
+    copy_fields(o, "sort,collation,expand");
+    end_check_of_rows(o, x, !s->is_uncounted, o->read->has_content_etag && !needs_revisions);
   }
-  if (s->grouping == NULL) copy_fields(o, "sort,collation,expand");
-  if (o->next.n == 0) copy_fields(o, "after");
-  continue_at_next(o, "after");
-  if (s->is_uncounted || s->grouping != NULL || o->next.n > 0)
-    bytes_append_string(&o->text, ",\"count\":false");
-  const bool may_be_long = replica_protocol_version(x->replica) >= PROTOCOL_LONG_READS;
-  field_u64(&o->text, "limit", smaller_of(o->unchecked_n, may_be_long ? READ_LIMIT_MAX : LIST_LIMIT_MAX));
-  /* The check has no guard, which would also refuse hidden matches. Revisions cover all that it has seen. */
-  const bool needs_revisions = o->read->is_guarded && s->query.has_ambiguous_condition;
-  const bool wants_content = (o->read->has_content_etag && !needs_revisions) || s->grouping != NULL;
-  bool checks_content = false;
-  if (wants_content) checks_content = ask_for_content(o);
-  if (!checks_content) field_string(&o->text, "fields", slice_of("id"));
 }
 
-/* Returns false if all entries of the overlay have their check. */
-static bool derive_check_of_documents(struct overlaid_read *o) {
-  struct slice collection = {0};
-  size_t ids_n = 0;
-  for (; o->entry < o->overlay.entries.n && ids_n < IDS_PER_CHECK; o->entry++) {
-    const struct overlay_entry *entry = &o->overlay.entries.at[o->entry];
-    if (entry->is_checked) continue;
-    if (ids_n == 0) {
-      collection = store_record_collection(entry->record);
-      begin_read(o, collection);
-      field_open_nested(&o->text, "filter", "{\"id\":{\"in\":[");
+static bool has_strict_schema(const struct reading *r, const struct exchange *x, struct slice collection) {
+  const struct store_record *schema = reading_schema(r, x, collection);
+  return schema != NULL && stored_schema_is_strict(store_record_body(schema));
+}
+
+/* Derives the check of the next entries of one collection. Returns false if all entries have their check. */
+static bool derive_check_of_documents(struct overlaid_read *o, const struct reading *r,
+                                      const struct exchange *x) {
+  /* The client may send the check to any member, so all must know the field schema. */
+  const bool covers_schema = replica_protocol_version(x->replica) >= PROTOCOL_SCHEMA_CHECKS;
+  while (o->entry < o->overlay.entries.n) {
+    const struct slice collection = store_record_collection(o->overlay.entries.at[o->entry].record);
+    size_t ids_n = 0;
+    begin_read(o, collection);
+    field_open_nested(&o->text, "filter", "{\"id\":{\"in\":[");
+    for (; o->entry < o->overlay.entries.n && ids_n < IDS_PER_CHECK; o->entry++) {
+      const struct overlay_entry *entry = &o->overlay.entries.at[o->entry];
+      if (!slice_equal(store_record_collection(entry->record), collection)) break;
+      if (entry->is_checked) continue;
+      append_id(&o->text, entry->record);
+      ids_n++;
     }
-    if (!slice_equal(store_record_collection(entry->record), collection)) break;
-    append_id(&o->text, entry->record);
-    ids_n++;
+    bytes_printf(&o->text, "]}},\"fields\":\"id\",\"limit\":%zu", ids_n);
+    if (covers_schema) bytes_append_string(&o->text, ",\"schema\":true");
+    /* The client's own checks do not cover the schema. A check without ids does only that. */
+    if (ids_n > 0 || (covers_schema && has_strict_schema(r, x, collection))) return true;
   }
-  if (ids_n > 0) bytes_printf(&o->text, "]}},\"fields\":\"id\",\"limit\":%zu", ids_n);
-  return ids_n > 0;
+  return false;
 }
 
 /* ---- Evaluating them ---- */
@@ -342,7 +373,7 @@ bool overlaid_read_step(struct overlaid_read *o, struct reading *r, const struct
     } else if (o->stage == CHECKS_MATCHES) {
       derive_check_of_matches(o, x);
       parse_derived_read(o, r, x, budget);
-    } else if (derive_check_of_documents(o)) {
+    } else if (derive_check_of_documents(o, r, x)) {
       parse_derived_read(o, r, x, budget);
     } else {
       bytes_append_string(&r->text, "]");

@@ -24,6 +24,11 @@ void reading_close(struct reading *r, struct replica *replica) {
   bytes_close(&r->text);
 }
 
+const struct store_record *reading_schema(const struct reading *r, const struct exchange *x,
+                                          struct slice collection) {
+  return store_view_get(r->view, replica_store(x->replica), slice_of(SCHEMAS_COLLECTION), collection);
+}
+
 bool reading_fail(struct reading *r, const char *detail, ...) {
   va_list arguments;
   r->has_failed = true;

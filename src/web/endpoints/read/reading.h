@@ -35,6 +35,10 @@ void reading_open(struct reading *, const struct exchange *);
 void reading_free_view(struct reading *, struct replica *);
 void reading_close(struct reading *, struct replica *);
 
+/* Returns the collection's schema in the view, or NULL. */
+const struct store_record *reading_schema(const struct reading *, const struct exchange *,
+                                          struct slice collection);
+
 /* Ends the reading with the problem invalid_parameter. Returns false. */
 __attribute__((format(printf, 2, 3))) bool reading_fail(struct reading *, const char *detail, ...);
 /* Returns true if the text is within its limit, and otherwise ends the reading. */

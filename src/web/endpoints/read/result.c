@@ -28,6 +28,7 @@ struct read_result {
   const struct named_read *read; /* not owned */
   enum { RESULT_DOCUMENT, RESULT_PAGE, RESULT_GROUPS } kind;
   bool has_begun;                  /* the beginning of the result is written */
+  uint64_t schema_revision;        /* if the etag covers the schema; 0 without one */
   size_t text_from;                /* the offset in the reading's text at which the result begins */
   struct guard *guard;             /* owned, or NULL */
   bool is_written;                 /* all is written, except a content etag and the closing brace */
@@ -87,6 +88,11 @@ static bool write_document(struct read_result *result, struct reading *r, const 
 
 /* ---- Lists ---- */
 
+static void begin_etag(const struct read_result *result, struct reading *r) {
+  reading_begin_etag(r);
+  if (result->read->covers_schema) reading_digest_number(r, result->schema_revision);
+}
+
 static void begin_list(struct read_result *result, struct reading *r) {
   if (result->has_begun) return;
   result->has_begun = true;
@@ -95,7 +101,7 @@ static void begin_list(struct read_result *result, struct reading *r) {
   result->compactor.at = r->text.n;
   bytes_append_string(&r->text, "{\"status\":200,\"documents\":");
   if (result->kind == RESULT_GROUPS) bytes_append_string(&r->text, "[");
-  if (!result->read->has_content_etag) reading_begin_etag(r);
+  if (!result->read->has_content_etag) begin_etag(result, r);
 }
 
 /* Writes the fields "count" and "etag", and the name of the field "next". */
@@ -220,7 +226,7 @@ static void omit_documents(const struct read_result *result, struct bytes *text)
 static bool write_content_etag(struct read_result *result, struct reading *r, size_t *budget) {
   enum { PIECE_BYTES = 4096 }; /* the digest depends on the pieces, so their size must never change */
   if (!json_compact_step(&result->compactor, &r->text, budget)) return false;
-  if (result->digested_to == result->text_from) reading_begin_etag(r);
+  if (result->digested_to == result->text_from) begin_etag(result, r);
   for (;;) {
     const size_t n = smaller_of(r->text.n - result->digested_to, PIECE_BYTES);
     reading_digest_text(r, (struct slice){(const char *)r->text.data + result->digested_to, n}, budget);
@@ -238,6 +244,8 @@ struct read_result *read_result_new(const struct named_read *read, struct readin
   struct read_result *result = memory_zalloc(sizeof *result);
   struct scan *scan = NULL;
   result->read = read;
+  const struct store_record *schema = read->covers_schema ? reading_schema(r, x, read->collection) : NULL;
+  if (schema != NULL) result->schema_revision = schema->revision;
   activity_name_collection(x->call, read->collection);
   if (read->id.at != NULL) {
     result->kind = RESULT_DOCUMENT;

@@ -99,6 +99,10 @@ static bool read_etag(struct check *check, struct slice text, struct error *erro
 static bool ask_for_first_match(struct check *check, struct error *error) {
   struct list_parameters *listing = check->read.listing;
   struct selection *s = &listing->selection;
+  if (check->read.covers_schema)
+    return error_set(error, PROBLEM_INVALID_TRANSACTION,
+                     "Only an etag can cover the schema. Leave the field schema out, or give the read's etag "
+                     "in if_match.");
   if (s->offset > 0 || s->after.n > 0 || s->grouping != NULL)
     return error_set(error, PROBLEM_INVALID_TRANSACTION,
                      "A check with \"*\" asks whether any document matches, so it takes no after, offset or "
@@ -213,6 +217,7 @@ static void add_to_footprint(struct footprint *f, struct check *check) {
   const struct expansions *expansions = expansions_of(check);
   for (size_t i = 0; expansions != NULL && i < expansions->n; i++)
     footprint_expect_documents(f, slice_of_bytes(&expansions->all[i].collection));
+  if (read->covers_schema) footprint_add_document(f, slice_of(SCHEMAS_COLLECTION), read->collection);
   if (is_list(check)) {
     const struct selection *s = &read->listing->selection;
     check->list = footprint_add_read(f, read);

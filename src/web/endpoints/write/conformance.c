@@ -132,6 +132,15 @@ static struct known_schema *newest_schema(struct known_schemas *s, const struct 
   return newest.revision != 0 ? use_schema(s, x, collection, newest, false) : NULL;
 }
 
+/* Likewise for the schema in this node's store. */
+static struct known_schema *applied_schema(struct known_schemas *s, const struct exchange *x,
+                                           struct slice collection) {
+  struct store_record *stored = store_schema(replica_store(x->replica), collection);
+  if (stored == NULL) return NULL;
+  const bool is_outgoing = replica_newest_schema(x->replica, collection).is_pending;
+  return use_schema(s, x, collection, document_version_of_record(stored), is_outgoing);
+}
+
 struct schema *schema_of_stored(struct slice text) {
   const struct stored_schema stored = stored_schema_parse(text);
   if (stored.kind == SCHEMA_TABLE) return schema_new_table(stored.json);
@@ -194,9 +203,7 @@ enum schema_result strict_schema_load(struct strict_schema *strict, const struct
   if (stored == NULL) return SCHEMA_VALID;
   struct known_schemas *s = schemas_of(x);
   if (strict->held.schema == NULL) {
-    const bool is_outgoing = replica_newest_schema(x->replica, collection).is_pending;
-    strict->held.schema =
-        retain_schema(use_schema(s, x, collection, document_version_of_record(stored), is_outgoing));
+    strict->held.schema = retain_schema(applied_schema(s, x, collection));
     strict->revision = stored->revision;
   }
   const enum schema_result result = compile(s, strict->held.schema, budget, error);
@@ -205,6 +212,9 @@ enum schema_result strict_schema_load(struct strict_schema *strict, const struct
 }
 
 static struct known_schema *newest_strict_schema(const struct exchange *x, struct slice collection) {
+  /* The overlay of a read must not show the defaults of a schema that may never be committed. */
+  if (x->route->responder == BY_READER)
+    return find_strict(x, collection) != NULL ? applied_schema(schemas_of(x), x, collection) : NULL;
   const struct document_version newest = replica_newest_schema(x->replica, collection);
   if (newest.revision == 0 || !stored_schema_is_strict(newest.body)) return NULL;
   return use_schema(schemas_of(x), x, collection, newest, false);

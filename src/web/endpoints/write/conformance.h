@@ -98,7 +98,8 @@ enum schema_result strict_schema_load(struct strict_schema *, const struct excha
                                       struct slice collection, size_t *budget, struct error *);
 void strict_schema_close(struct strict_schema *);
 
-/* ---- The strict schema that a new proposal would stand behind, for patches ---- */
+/* ---- The strict schema that a new proposal would stand behind, for patches; a read gets the stored one ----
+ */
 
 /* Returns 0 if the collection's newest schema is not strict, and otherwise a hash of it. The result of a
  * patch depends on that schema, so the patch must start again if this number changes before its proposal. */

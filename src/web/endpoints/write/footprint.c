@@ -358,6 +358,12 @@ static bool begin_entry(struct footprint *f, const struct exchange *x, bool is_c
   case COMMAND_DELETE:
   case COMMAND_DROP:
     return begin_write(f, x, is_complete, budget);
+  case COMMAND_DECLARE_SCHEMA:
+  case COMMAND_REMOVE_SCHEMA:
+    /* A schema is a document of a hidden collection. */
+    return flags_of(f, hash_of_document(f, hash_of_collection(f, slice_of(SCHEMAS_COLLECTION)),
+                                        f->write.collection)) &
+           MARK_READ;
   case COMMAND_TRANSACTION:
   case COMMAND_LARGE_TRANSACTION:
   case COMMAND_BATCH:
@@ -374,8 +380,6 @@ static bool begin_entry(struct footprint *f, const struct exchange *x, bool is_c
   case COMMAND_RAISE_PROTOCOL:
   case COMMAND_FORGET:
   case COMMAND_MARK:
-  case COMMAND_DECLARE_SCHEMA:
-  case COMMAND_REMOVE_SCHEMA:
   case COMMAND_MORE_INDEXES:
   case COMMAND_DECLARE_CASELESS_ORDER:
   case COMMAND_DECLARE_SEARCH:

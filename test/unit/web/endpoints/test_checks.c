@@ -728,3 +728,29 @@ TEST(a_committed_check_for_any_match_had_one_at_its_place) {
   }
   assert_in_range(passed_n, 1500, 1990);
 }
+
+TEST(a_pending_schema_holds_up_only_the_checks_that_cover_it) {
+  static const struct {
+    const char *read, *declared;
+    int status;
+  } cases[] = {
+      {ROOM_7 ",'schema':true", "stays", 409},
+      {ROOM_7 ",'schema':true,'etag':'content'", "stays", 409},
+      {ROOM_7 ",'schema':true", "guests", 200},
+      {ROOM_7, "stays", 200},
+  };
+  for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+    struct client c;
+    char condition[TEXT_BYTES];
+    open_hotel(&c);
+    read_condition(&c, cases[i].read, condition);
+    fake_replica_propose(c.replica, &(struct command){.type = COMMAND_DECLARE_SCHEMA,
+                                                      .collection = slice_of(cases[i].declared),
+                                                      .body = slice_of("{}")});
+    begin(&c, cases[i].read, condition);
+    assert_int_equal(proposes(&c), cases[i].status == 200);
+    finish(&c);
+    assert_int_equal(c.status, cases[i].status);
+    client_close(&c);
+  }
+}

@@ -55,3 +55,12 @@ TEST(a_check_needs_a_leader_that_knows_it) {
     client_close(&c);
   }
 }
+
+TEST(kept_timestamps_need_a_leader_that_knows_them) {
+  struct client c;
+  client_open(&c, FOLLOWER, API_FORWARD_WRITES);
+  c.members[1].level = PROTOCOL_TABLES;
+  ask(&c, "PATCH", ITEMS "/a?timestamps=keep", JSON, "{}");
+  assert_problem(&c, 409, "cluster_too_old");
+  client_close(&c);
+}
