@@ -138,3 +138,10 @@ struct field_summary schema_summarize_field(const struct schema *s, struct slice
   summary.is_nullable = (summary.kinds & KIND_NULL) != 0 && (schema_is_table(s) || !allows_all);
   return summary;
 }
+
+enum id_type schema_id_type(const struct schema *s, size_t *budget) {
+  if (!s->names_id) return ID_TYPE_STRING;
+  const unsigned kinds = schema_summarize_field(s, slice_of("id"), budget).kinds;
+  if ((kinds & KIND_NUMBER) == 0) return ID_TYPE_STRING;
+  return (kinds & KIND_STRING) == 0 ? ID_TYPE_INTEGER : ID_TYPE_EITHER;
+}

@@ -21,4 +21,14 @@ bool schema_has_field_types(const struct schema *);
 /* The schema has compiled as valid. The work is bounded, and is taken off the budget. */
 struct field_summary schema_summarize_field(const struct schema *, struct slice name, size_t *budget);
 
+/* A path does not say whether the id 7 is a string or an integer. The schema allows it as: */
+enum id_type {
+  ID_TYPE_STRING, /* also if the schema does not name the id */
+  ID_TYPE_INTEGER,
+  ID_TYPE_EITHER, /* which of them is valid may depend on the id, and on the rest of the document */
+};
+
+/* The schema and the budget are as for schema_summarize_field(). */
+enum id_type schema_id_type(const struct schema *, size_t *budget);
+
 #endif

@@ -59,11 +59,12 @@ static enum api_action propose_write(struct exchange *x, const struct command *c
 
 /* Most documents pass their schema in a moment. A long check needs a job, and so do a refusal and a
  * replacement in a table with timestamps. */
-static enum api_action propose_document(struct exchange *x, struct command *put) {
+static enum api_action propose_document(struct exchange *x, struct command *put, bool has_inserted_id) {
   enum { UNITS_MAX = 2 * BODY_SMALL_BYTES };
   struct conformance conformance = {0};
   struct draft draft = {
       .text = put->body, .timestamps = timestamp_rule_of_request(x), .has_base = write_only_creates(put)};
+  if (has_inserted_id) draft.inserted_id = put->id;
   struct error error;
   size_t budget = UNITS_MAX;
   const enum schema_result result = conformance_step(&conformance, x, &draft, put, &budget, &error);
@@ -96,7 +97,7 @@ static enum api_action store_document(struct exchange *x, struct slice id) {
       if (idempotency_has_key(x->request))
         x->call->schema_kind =
             stored_schema_parse(replica_newest_schema(x->replica, x->collection).body).kind;
-      action = propose_document(x, &command);
+      action = propose_document(x, &command, document.storage.n > 0);
     }
   }
   new_document_close(&document);

@@ -165,7 +165,10 @@ def test_an_inserted_id_is_an_integer_only_if_the_schema_needs_one(shared_trio):
     integer = {"type": "integer", "maximum": 9}
     union = {"anyOf": [having(integer), having(integer, required=["m"])]}
     strings = having({"type": "string", "minLength": 2})
+    by_value = having({"anyOf": [integer, {"type": "string", "pattern": "^[a-z]"}]})
+    by_document = {"if": {"required": ["m"]}, "then": strings, "else": having(integer)}
     for name, schema, kind in (("ints", having(integer), int), ("union", union, int),
+                               ("by-value", by_value, int), ("by-document", by_document, int),
                                ("either", having({"type": ["integer", "string"]}), str), ("strings", strings, str)):
         send("PUT", f"collections/{name}/schema/current", schema)
         results = send("POST", "transactions", {"operations": [
@@ -175,11 +178,17 @@ def test_an_inserted_id_is_an_integer_only_if_the_schema_needs_one(shared_trio):
         documents = [each["body"] for each in results]
         documents += [send("PUT", f"collections/{name}/-3", {})]
         documents += [send("PATCH", f"collections/{name}/-4?create=true", {})]
-        assert [each["id"] for each in documents] == [kind(id) for id in (-1, -2, -3, -4)]
+        overlay = [{"path": f"{name}/-5", "document": {}},
+                   {"path": f"{name}/-6", "writes": [{"method": "patch", "body": {}}]}]
+        reads = [{"path": entry["path"], "overlay": overlay} for entry in overlay]
+        documents += [each["document"] for each in send("POST", "reads", {"reads": reads})["results"]]
+        assert [each["id"] for each in documents] == [kind(id) for id in (-1, -2, -3, -4, -5, -6)]
+    assert send("PUT", "collections/by-document/-7", {"m": 1})["id"] == "-7"
 
     for path, body, expected in (
         ("ints/5", {"id": "5"}, "/id type"), ("ints/05", {}, "/id type"), ("ints/-0", {}, "/id type"),
         ("ints/10", {}, "/id maximum"), ("ints/5", {"n": ""}, "/n type"), ("strings/5", {}, "/id minLength"),
+        ("by-document/5", {"m": 1}, "/id minLength"),
     ):
         for method, query in (("PUT", ""), ("PATCH", "?create=true")):
             assert "{path} {rule}".format(**send(method, f"collections/{path}{query}", body)) == expected

@@ -42,5 +42,4 @@ def test_first_requests_to_many_large_tables(make_cluster: Callable[..., Cluster
                 connection.request(method, path.replace("TABLE", table), body.replace("TABLE", table), headers)
             node.resume()
             statuses = [connection.getresponse().status for connection in connections]
-        print(method, path, statuses.count(503), "were refused")
         assert set(statuses) <= {200, 201, 503} and min(statuses) < 300, path

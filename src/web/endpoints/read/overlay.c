@@ -159,11 +159,16 @@ static bool parse_entry(struct overlay *o, const struct named_read *read, struct
 /* Continues the replay, and adds its document. Returns false if it has failed. */
 static bool compute_entry(struct overlay *o, const struct exchange *x, size_t *budget, struct error *error) {
   struct write_replay *replay = &o->next.replay;
-  struct bytes document = {0};
-  const enum json_patch_progress progress = write_replay_step(replay, x, &document, budget, error);
-  if (progress != JSON_PATCH_DONE) return progress == JSON_PATCH_MORE;
-  add_own_entry(o, replay->collection, replay->id, slice_of_bytes(&document), budget);
-  bytes_close(&document);
+  struct bytes *document = &o->next.document;
+  if (replay->stage != REPLAY_CLOSED) {
+    const enum json_patch_progress progress = write_replay_step(replay, x, document, budget, error);
+    if (progress != JSON_PATCH_DONE) return progress == JSON_PATCH_MORE;
+  }
+  if (replay->has_inserted_id && document->n > 0 &&
+      !conformance_type_id(&o->next.conformance, x, replay->collection, replay->id, document, budget))
+    return true;
+  add_own_entry(o, replay->collection, replay->id, slice_of_bytes(document), budget);
+  bytes_close(document);
   if (o->records_bytes <= OVERLAY_BYTES_MAX) return true;
   return error_set(error, PROBLEM_TRANSACTION_TOO_LARGE,
                    "The overlay's documents have more than %s bytes, which no transaction can write; split "
@@ -183,7 +188,7 @@ static bool parse_entries(struct overlay *o, const struct named_read *read, stru
     o->has_begun = true;
   }
   while (is_fine && *budget > 0) {
-    if (o->next.replay.stage != REPLAY_CLOSED)
+    if (o->next.replay.stage != REPLAY_CLOSED || o->next.document.n > 0)
       is_fine = compute_entry(o, x, budget, &r->error);
     else if (json_next_element(&o->unparsed, &object))
       is_fine = parse_entry(o, read, r, x, object, budget);
@@ -244,7 +249,8 @@ bool overlay_step(struct overlay *o, const struct named_read *read, struct readi
 }
 
 size_t overlay_memory_bytes(const struct overlay *o) {
-  return write_replay_memory_bytes(&o->next.replay) + o->records_bytes + ARRAY_BYTES(o->entries) +
+  return write_replay_memory_bytes(&o->next.replay) + o->next.document.capacity +
+         conformance_memory_bytes(&o->next.conformance) + o->records_bytes + ARRAY_BYTES(o->entries) +
          ARRAY_BYTES(o->hidden) + o->rows.capacity * sizeof *o->rows.ranked + o->hashes.capacity;
 }
 
@@ -253,6 +259,8 @@ void overlay_close(struct overlay *o) {
   free(o->entries.at);
   free(o->hidden.at);
   write_replay_close(&o->next.replay);
+  conformance_close(&o->next.conformance);
+  bytes_close(&o->next.document);
   bytes_close(&o->next.names);
   bytes_close(&o->hashes);
   best_close(&o->rows);

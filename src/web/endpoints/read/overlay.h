@@ -53,9 +53,11 @@ struct overlay {
   struct {
     struct bytes names; /* owned */
     bool is_checked;
-    struct write_replay replay; /* closed between two entries */
-  } next;                       /* the entry whose document is being computed */
-  size_t versions_n;            /* that are evaluated; each entry has a stored and an own one */
+    struct write_replay replay;     /* closed between two entries */
+    struct bytes document;          /* the replay's result, until its id has its type; owned */
+    struct conformance conformance; /* finds that type */
+  } next;                           /* the entry whose document is being computed */
+  size_t versions_n;                /* that are evaluated; each entry has a stored and an own one */
   struct evaluator evaluator;
   bool is_within; /* the budget ran out in the middle of a version */
 };

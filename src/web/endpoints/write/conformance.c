@@ -4,6 +4,7 @@
 
 #include "api/proposals.h"
 #include "base/memory.h"
+#include "endpoints/write/document.h"
 #include "schema/field_types.h"
 
 enum {
@@ -377,13 +378,15 @@ void conformance_close(struct conformance *c) {
   if (c->held.schema == NULL) return;
   job_unreserve(&c->memory);
   schema_validator_free(c->validator);
+  if (c->retyped.data != NULL) bytes_close(&c->retyped);
+  free(c->string_error);
   held_schema_release(&c->held);
   *c = (struct conformance){0};
 }
 
 size_t conformance_memory_bytes(const struct conformance *c) {
   if (c->validator == NULL) return 0;
-  const size_t bytes = schema_validator_memory(c->validator);
+  const size_t bytes = schema_validator_memory(c->validator) + c->retyped.capacity;
   return bytes - smaller_of(bytes, c->memory.bytes);
 }
 
@@ -414,10 +417,8 @@ static void begin_check(struct conformance *c, struct known_schemas *s, const st
                                 is_in_trial ? schema_retain(d->trial->schema) : retain_schema(d->declared)};
 }
 
-static void begin_validator(struct conformance *c, struct known_schemas *s, const struct demands *d,
-                            const struct exchange *x, const struct draft *draft) {
-  c->validator = s->spare != NULL ? s->spare : schema_validator_new(x->api->secret);
-  s->spare = NULL;
+static void begin_validator(struct conformance *c, const struct demands *d, const struct exchange *x,
+                            const struct draft *draft) {
   if (c->is_in_trial) {
     assert(d->trial != NULL);
     schema_trial_begin_check(c->validator, x, c->held.schema, d->trial->skips_rules, d->trial->changes,
@@ -429,7 +430,33 @@ static void begin_validator(struct conformance *c, struct known_schemas *s, cons
                                         .wall_ms = x->view->wall_ms,
                                         .bytes_max = x->api->document_bytes_max,
                                         .check = CHECK_ALL_RULES};
-  schema_validator_begin_completing(c->validator, c->held.schema, draft->text, &completion);
+  struct slice text = draft->text;
+  if (c->id_type == ID_TYPE_INTEGER) {
+    document_append_with_integer_id(&c->retyped, text, draft->inserted_id);
+    text = slice_of_bytes(&c->retyped);
+  }
+  schema_validator_begin_completing(c->validator, c->held.schema, text, &completion);
+}
+
+/* If all alternatives of a schema fail, the violation names no field. */
+static bool may_blame_id(const struct schema_validator *validator) {
+  const struct slice path = schema_violation(validator).path;
+  return path.n == 0 || slice_is(path, "/id");
+}
+
+/* A schema that wants a string must report what is wrong with the string. */
+static void explain_violation(const struct conformance *c, const struct exchange *x, struct error *error) {
+  const struct schema_fault fault = schema_violation(c->validator);
+  if (c->string_error != NULL && slice_is(fault.path, "/id") && strcmp(fault.rule, "type") == 0)
+    *error = *c->string_error;
+  else
+    schema_violation_to_error(c->validator, x, error);
+}
+
+static void take_document(struct conformance *c, struct draft *draft) {
+  if (schema_validator_take_completed(c->validator, &draft->completed)) return;
+  draft->completed.text = c->retyped;
+  c->retyped = (struct bytes){0};
 }
 
 static enum schema_result continue_check(struct conformance *c, struct known_schemas *s,
@@ -446,14 +473,26 @@ static enum schema_result continue_check(struct conformance *c, struct known_sch
     if (draft->awaits_base) return SCHEMA_MORE;
     if (!job_reserve(x, &c->memory, validator_bytes(x->view->measures, draft_document(draft)), budget))
       return SCHEMA_MORE;
-    begin_validator(c, s, d, x, draft);
+    if (!c->is_in_trial && draft->inserted_id.n > 0 && document_id_spells_integer(draft->inserted_id))
+      c->id_type = schema_id_type(c->held.schema, budget);
+    if (c->wants_only_id && c->id_type != ID_TYPE_EITHER) return SCHEMA_VALID;
+    c->validator = s->spare != NULL ? s->spare : schema_validator_new(x->api->secret);
+    s->spare = NULL;
+    begin_validator(c, d, x, draft);
     budget_spend(budget, VALIDATION_START_UNITS);
     if (*budget == 0) return SCHEMA_MORE;
   }
   const enum schema_result result = schema_validator_step(c->validator, budget);
-  if (result == SCHEMA_INVALID) schema_violation_to_error(c->validator, x, error);
-  if (result == SCHEMA_VALID && !c->is_in_trial)
-    schema_validator_take_completed(c->validator, &draft->completed);
+  /* A schema that allows both types gets the string, unless it refuses that in this document. */
+  if (result == SCHEMA_INVALID && c->id_type == ID_TYPE_EITHER && may_blame_id(c->validator)) {
+    c->string_error = memory_alloc(sizeof *c->string_error);
+    schema_violation_to_error(c->validator, x, c->string_error);
+    c->id_type = ID_TYPE_INTEGER;
+    begin_validator(c, d, x, draft);
+    return continue_check(c, s, d, x, draft, budget, error);
+  }
+  if (result == SCHEMA_INVALID) explain_violation(c, x, error);
+  if (result == SCHEMA_VALID && !c->is_in_trial) take_document(c, draft);
   return result;
 }
 
@@ -509,4 +548,33 @@ enum schema_result conformance_step(struct conformance *c, const struct exchange
   }
   end_check(c, s);
   return passes ? SCHEMA_VALID : SCHEMA_INVALID;
+}
+
+bool conformance_type_id(struct conformance *c, const struct exchange *x, struct slice collection,
+                         struct slice id, struct bytes *document, size_t *budget) {
+  if (!document_id_spells_integer(id)) return true;
+  struct known_schemas *s = schemas_of(x);
+  const struct demands d = {.declared = applied_schema(s, x, collection)};
+  struct draft draft = {.text = slice_of_bytes(document), .inserted_id = id, .timestamps = TIMESTAMPS_KEEP};
+  struct error ignored;
+  if (c->held.schema == NULL) {
+    if (d.declared == NULL) return true;
+    begin_check(c, s, &d, draft.text, false);
+    c->wants_only_id = true;
+  }
+  const enum schema_result result = continue_check(c, s, &d, x, &draft, budget, &ignored);
+  if (result == SCHEMA_MORE) {
+    count_held_schema(&c->held, x->call);
+    return false;
+  }
+  /* A document that is valid with neither type says nothing against the string. */
+  if (result == SCHEMA_VALID && c->id_type == ID_TYPE_INTEGER) {
+    struct bytes retyped = {0};
+    document_append_with_integer_id(&retyped, draft.text, id);
+    bytes_close(document);
+    *document = retyped;
+  }
+  draft_close(&draft);
+  end_check(c, s);
+  return true;
 }

@@ -15,6 +15,7 @@
 
 #include "api/job.h"
 #include "schema/completion.h"
+#include "schema/field_summary.h"
 
 /* A request's reference to a schema. The cache may drop that schema at any time, so it counts as memory of
  * the request. An all-zero struct holds none. */
@@ -28,7 +29,8 @@ void held_schema_release(struct held_schema *);
 
 /* A document on its way into the log. The caller sets the fields up to `base`, and zeroes the others. */
 struct draft {
-  struct slice text; /* as it was sent, or as its patch has left it; not owned */
+  struct slice text;        /* as it was sent, or as its patch has left it; not owned */
+  struct slice inserted_id; /* the id, if the node has put it into the text; not owned */
   enum timestamp_rule timestamps;
   bool has_base;     /* the write is conditional on the version that it replaces, or on its absence */
   struct slice base; /* that version, or empty; not owned */
@@ -50,9 +52,13 @@ enum timestamp_rule timestamp_rule_of_request(const struct exchange *);
 
 /* The check of one document at a time. An all-zero struct has none under way. */
 struct conformance {
-  struct slice text; /* of the draft */
-  uint64_t stamp;    /* the stamp that the document gets if it passes */
-  bool is_in_trial;  /* the document has passed the declared schema */
+  struct slice text;          /* of the draft */
+  uint64_t stamp;             /* the stamp that the document gets if it passes */
+  bool is_in_trial;           /* the document has passed the declared schema */
+  bool wants_only_id;         /* the check ends once the type of the id is known */
+  enum id_type id_type;       /* of an inserted id, once the schema is compiled */
+  struct bytes retyped;       /* for ID_TYPE_INTEGER: the text with that id; owned */
+  struct error *string_error; /* why a schema of ID_TYPE_EITHER has refused the string; owned, or NULL */
 
   struct held_schema held;
   struct schema_validator *validator; /* owned; NULL until the schema is compiled */
@@ -66,6 +72,10 @@ struct conformance {
  * the draft's text in command->body. */
 enum schema_result conformance_step(struct conformance *, const struct exchange *, struct draft *,
                                     struct command *, size_t *budget, struct error *);
+/* Continues to give the inserted id of a completed document the type that its commit would store, under the
+ * stored schema. The document need not be valid. Returns false if the budget ran out. */
+bool conformance_type_id(struct conformance *, const struct exchange *, struct slice collection,
+                         struct slice id, struct bytes *document, size_t *budget);
 /* Abandons the check that is under way. The struct can be used again. */
 void conformance_close(struct conformance *);
 size_t conformance_memory_bytes(const struct conformance *); /* beyond the reservation */

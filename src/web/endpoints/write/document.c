@@ -107,40 +107,14 @@ bool document_id_spells_integer(struct slice id) {
   return id.at[first] != '0' || id.n == 1;
 }
 
-/* Returns false if the id has that type already. */
-static bool retype_id(struct bytes *text, struct command *put, enum json_type type) {
-  const struct slice old = document_find_id(put->body);
-  const size_t before = (size_t)(old.at - put->body.at);
-  struct bytes retyped = {0};
-  assert(old.at != NULL && put->body.at == (const char *)text->data);
-  if (json_type(old) == type) return false;
-  bytes_reserve(&retyped, text->n + sizeof "\"\"");
-  bytes_append(&retyped, text->data, before);
-  bytes_printf(&retyped, type == JSON_STRING ? "\"%.*s\"" : "%.*s", (int)put->id.n, put->id.at);
-  bytes_append(&retyped, old.at + old.n, text->n - before - old.n);
-  bytes_close(text);
-  *text = retyped;
-  put->body = slice_of_bytes(text);
-  put->stamp = 0;
-  return true;
-}
-
-bool document_try_other_id(enum id_choice *choice, struct bytes *text, struct command *put,
-                           const struct error *violation) {
-  if (*choice == ID_GIVEN || violation->rule == NULL || !document_id_spells_integer(put->id)) return false;
-  const bool is_at_id = slice_is((struct slice){violation->path, violation->path_bytes}, "/id");
-  const enum id_choice tried = *choice;
-  *choice = ID_INSERTED;
-  if (tried == ID_INSERTED) {
-    /* If all alternatives of a schema fail, the violation names no field. */
-    if ((is_at_id || violation->path_bytes == 0) && retype_id(text, put, JSON_NUMBER))
-      *choice = ID_TRYING_INTEGER;
-  } else if (tried == ID_TRYING_INTEGER) {
-    retype_id(text, put, JSON_STRING);
-    /* A schema that wants a string must report what is wrong with the string. */
-    if (is_at_id && strcmp(violation->rule, "type") == 0) *choice = ID_BACK_TO_STRING;
-  }
-  return *choice != ID_INSERTED;
+void document_append_with_integer_id(struct bytes *out, struct slice document, struct slice id) {
+  const struct slice old = document_find_id(document);
+  assert(old.at != NULL);
+  const size_t before = (size_t)(old.at - document.at);
+  bytes_reserve(out, document.n);
+  bytes_append(out, document.at, before);
+  bytes_append_slice(out, id);
+  bytes_append(out, old.at + old.n, document.n - before - old.n);
 }
 
 uint64_t patched_document_ttl(uint64_t lasts_ms, bool exists, bool expires) {

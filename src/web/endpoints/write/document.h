@@ -56,14 +56,7 @@ struct slice document_with_id(const struct parsed_document *, struct slice id, s
 
 /* Returns true if a document may have this valid id as a number. */
 bool document_id_spells_integer(struct slice id);
-
-/* A path does not say whether 5 is a string or an integer. An id that the node inserts is a string, unless
- * the collection's schema refuses that, and takes the integer. */
-enum id_choice { ID_GIVEN, ID_INSERTED, ID_TRYING_INTEGER, ID_BACK_TO_STRING };
-
-/* Call this when put->body, which is the content of `text`, has violated its schema. It may change all three
- * arguments. Returns true if the document must be checked again, and false if the violation stands. */
-bool document_try_other_id(enum id_choice *, struct bytes *text, struct command *put,
-                           const struct error *violation);
+/* Appends the document without the quotes around its id, which spells an integer. */
+void document_append_with_integer_id(struct bytes *out, struct slice document, struct slice id);
 
 #endif

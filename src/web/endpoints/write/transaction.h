@@ -21,7 +21,6 @@ struct operation {
   struct bytes names;           /* the collection name followed by the id; owned */
   struct new_document document; /* the document of a put or post */
   struct draft draft;
-  enum id_choice id_choice;
   uint16_t same_bucket; /* 1 + the index of the previous write in its bucket, or 0 */
 
   bool needs_base;           /* if so, the precondition in `command` is checked against `base` */

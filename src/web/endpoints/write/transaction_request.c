@@ -129,7 +129,7 @@ static bool read_operation_body(struct exchange *x, struct slice value, enum met
   op->command.id = op->document.id;
   op->command.body = op->document.text;
   op->draft.text = op->document.text;
-  if (op->document.storage.n > 0) op->id_choice = ID_INSERTED;
+  if (op->document.storage.n > 0) op->draft.inserted_id = op->command.id;
   return true;
 }
 

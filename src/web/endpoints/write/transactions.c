@@ -393,17 +393,6 @@ static enum api_action refuse_under_schema(struct exchange *x, struct transactio
   return schema.is_pending ? await_schema(x, t, &schema) : refuse_operation(x, t, op->position, error);
 }
 
-static enum api_action refuse_violation(struct exchange *x, struct transaction *t, struct operation *op,
-                                        struct error *error) {
-  struct bytes *text = t->is_transaction ? &op->document.storage : &t->text;
-  if (is_computed(op)) text = &op->patched;
-  const bool tries_other_id = document_try_other_id(&op->id_choice, text, &op->command, error);
-  op->draft.text = op->command.body;
-  if (tries_other_id) return API_WORKING;
-  if (op->patch.n > 0) patch_explain_violation(op->patch, error);
-  return refuse_under_schema(x, t, op, error);
-}
-
 /* The collection has turned out to be a table with timestamps. The job starts again, with a base for each put
  * that may replace one of its documents. */
 static enum api_action start_again_with_bases(struct transaction *t, struct slice collection) {
@@ -446,7 +435,10 @@ static enum api_action validate_and_propose(struct exchange *x, struct transacti
     const enum schema_result result = complete_and_validate(x, t, op, budget, &error);
     if (op->draft.awaits_base) return start_again_with_bases(t, op->command.collection);
     if (result == SCHEMA_MORE) return API_WORKING;
-    if (result == SCHEMA_INVALID) return refuse_violation(x, t, op, &error);
+    if (result == SCHEMA_INVALID) {
+      if (op->patch.n > 0) patch_explain_violation(op->patch, &error);
+      return refuse_under_schema(x, t, op, &error);
+    }
     if (t->completed_bytes > CORACLE_RAFT_ENTRY_BYTES_MAX) return refuse_too_large(x, t);
   }
   /* A schema may have changed since an earlier slice. Otherwise this pass only compares stamps. */
@@ -467,7 +459,7 @@ static enum json_patch_progress replay_writes(struct exchange *x, struct transac
   if (t->replay->stage == REPLAY_CLOSED)
     write_replay_begin(t->replay, op->command.collection, op->command.id, base_text(op), op->writes);
   const enum json_patch_progress progress = write_replay_step(t->replay, x, &op->patched, budget, error);
-  op->id_choice = t->replay->has_inserted_id ? ID_INSERTED : ID_GIVEN;
+  op->draft.inserted_id = t->replay->has_inserted_id ? op->command.id : (struct slice){0};
   if (progress != JSON_PATCH_DONE || op->patched.n <= x->api->document_bytes_max) return progress;
   error_set_too_large(error, x->api);
   return JSON_PATCH_FAILED;
@@ -484,7 +476,7 @@ static enum json_patch_progress compute_document(struct exchange *x, struct tran
                                     .id = op->command.id,
                                     .document = op->base.revision != 0 ? op->base.body : slice_of("{}")};
   const enum json_patch_progress progress = patcher_step(&t->patcher, x, &input, &op->patched, budget, error);
-  op->id_choice = t->patcher.has_inserted_id ? ID_INSERTED : ID_GIVEN;
+  op->draft.inserted_id = t->patcher.has_inserted_id ? op->command.id : (struct slice){0};
   return progress;
 }
 
@@ -770,7 +762,8 @@ enum api_action transaction_begin_put(struct exchange *x, const struct command *
   t->operations[0].draft.text = slice_of_bytes(&t->text);
   t->operations[0].needs_base = needs_base;
   t->makes_attempts = needs_base;
-  if (x->body_id.at == NULL || json_type(x->body_id) == JSON_NULL) t->operations[0].id_choice = ID_INSERTED;
+  if (x->body_id.at == NULL || json_type(x->body_id) == JSON_NULL)
+    t->operations[0].draft.inserted_id = t->operations[0].command.id;
   return job_begin(x, &t->job, &change_type);
 }
 
