@@ -268,7 +268,7 @@ static void add_origin(const struct exchange *x, struct command *command) {
 bool writes_try_propose(struct exchange *x, const struct command *command, uint64_t growth_bytes,
                         struct error *error) {
   if (!attempt_may_propose(x, error)) return false;
-  if (!require_disk(x, reserve_of_command(command), error)) return false;
+  if (x->view->disk_full != NULL && !require_disk(x, reserve_of_command(command), error)) return false;
   struct command whole = *command;
   idempotency_add_key_to_command(x, &whole);
   add_origin(x, &whole);
