@@ -374,6 +374,20 @@ static void print_summary(const json_t *answer) {
   bytes_close(&line);
 }
 
+static void warn_of_unfinished_tables(const json_t *tables) {
+  struct bytes name = {0};
+  fflush(stdout);
+  for (size_t i = 0; json_is_string(json_array_get(tables, i)); i++, name.n = 0) {
+    printable_append(&name, json_string_value(json_array_get(tables, i)));
+    const char *text = bytes_text(&name);
+    fprintf(stderr,
+            "coracle restore: warning: the table %s is unfinished, so queries on its new fields are refused; "
+            "run 'coracle schema --fill %s%s'\n",
+            text, text[0] == '-' ? "-- " : "", text);
+  }
+  bytes_close(&name);
+}
+
 /* Prints the node's response. Returns false if it has rejected lines. */
 static bool report(struct client *client, enum client_output output) {
   const struct slice body = slice_of_bytes(&client->reply.body);
@@ -383,6 +397,7 @@ static bool report(struct client *client, enum client_output output) {
     client_print_json(body);
   else
     print_summary(answer);
+  warn_of_unfinished_tables(json_object_get(answer, "unfinished_tables"));
   if (!is_complete) report_rejections(client, answer);
   json_decref(answer);
   return is_complete;

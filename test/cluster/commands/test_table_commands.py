@@ -166,12 +166,25 @@ def test_status_shows_an_unfinished_table_and_its_remedy(node: Node) -> None:
     assert "unfinished" not in command(node, "status").stdout and count_unpaid(node) == 2
 
 
+def test_a_filling_that_begins_between_two_reads_is_seen(node: Node, fake_node: Callable[..., FakeNode]) -> None:
+    """Method: a stand-in repeats the node's lists from before a filling, and its schema from during the filling."""
+    set_schema(node, OLD, "--table")
+    stand_in = fake_node("a")
+    for path in ("/v1/indexes", "/v1/cluster", "/v1/schemas", "/v1/searches"):
+        stand_in.replies["GET", path] = ok(node.get(path).json())
+    make_unfinished(node)
+    path = ITEMS + "/schema/current"
+    schema = node.get(path)
+    stand_in.replies["GET", path] = (200, schema.json(), {"Coracle-Table": schema.header("coracle-table")})
+    assert "items is unfinished" in command(node, "declarations", "dump", "--node", stand_in.address).stderr
+
+
 def test_declarations_finish_a_restored_table(node: Node, make_cluster: Callable[..., Cluster], tmp_path: Path) -> None:
     make_unfinished(node)
     command(node, "backup", tmp_path / "saved")
     command(node, "restore", "--check", tmp_path / "saved")
     other = make_cluster(1).start().wait_leader()
-    command(other, "restore", tmp_path / "saved")
+    assert "run 'coracle schema --fill items'" in command(other, "restore", tmp_path / "saved").stderr
     file = {"table": True, "schema": NEW}
     assert "items is unfinished" in command(other, "declarations", "dump").stderr
     shown = declarations(other, "diff", file, "--allow-extra", status=CONFLICT).stdout

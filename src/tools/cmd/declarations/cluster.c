@@ -149,6 +149,8 @@ static enum outcome read_schemas(struct index_list *list) {
     r->is_malformed |=
         !output_is_json(schema, JSON_OBJECT) && !slice_is(schema, "true") && !slice_is(schema, "false");
     bytes_append_slice(&item->json, schema);
+    /* Another deployment may have declared this text since the list was read. */
+    if (client->reply.is_unfinished_table) item->is_strict = item->is_table = item->is_unfinished = true;
     i++;
   }
   return outcome;

@@ -280,7 +280,7 @@ static bool take_result(struct exchange *x, struct restore *r, enum awaited awai
       return true;
     }
     if (awaited == AWAITS_SETTING) {
-      restored_settings_take_result(&r->settings, of->store.outcome);
+      restored_settings_take_result(&r->settings, x, of->store.outcome);
       return true;
     }
     audit_bulk_entry(x, (struct slice){0}, "by a restore", of->index, of->store.operations,

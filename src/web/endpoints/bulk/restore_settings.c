@@ -29,11 +29,13 @@ void restored_settings_close(struct restored_settings *s, struct replica *replic
   queue_close(&s->waiting);
   bytes_close(&s->schema_outcomes);
   bytes_close(&s->search_outcomes);
+  bytes_close(&s->unfinished_tables);
 }
 
 size_t restored_settings_memory_bytes(const struct restored_settings *s) {
   return s->text_bytes + s->schema_outcomes.capacity + s->search_outcomes.capacity +
-         inspection_memory_bytes(&s->inspection) + (s->compiling != NULL ? schema_memory(s->compiling) : 0);
+         s->unfinished_tables.capacity + inspection_memory_bytes(&s->inspection) +
+         (s->compiling != NULL ? schema_memory(s->compiling) : 0);
 }
 
 bool restored_settings_add(struct restored_settings *s, uint64_t line, bool is_search,
@@ -54,12 +56,17 @@ bool restored_settings_add(struct restored_settings *s, uint64_t line, bool is_s
   return true;
 }
 
-static void finish_first(struct restored_settings *s, const char *outcome) {
+static void finish_first(struct restored_settings *s, const struct exchange *x, const char *outcome) {
   const struct waiting_setting *first = queue_at(&s->waiting, 0);
   struct bytes *outcomes = first->is_search ? &s->search_outcomes : &s->schema_outcomes;
   if (outcomes->n > 0) bytes_append_string(outcomes, ",");
   json_append_string(outcomes, slice_of_bytes(&first->collection));
   bytes_printf(outcomes, ":\"%s\"", outcome);
+  const struct slice schema = replica_newest_schema(x->replica, slice_of_bytes(&first->collection)).body;
+  if (!first->is_search && stored_schema_parse(schema).filling.n > 0) {
+    if (s->unfinished_tables.n > 0) bytes_append_string(&s->unfinished_tables, ",");
+    json_append_string(&s->unfinished_tables, slice_of_bytes(&first->collection));
+  }
   drop_first(s);
 }
 
@@ -74,9 +81,9 @@ static bool declare_search(struct restored_settings *s, struct exchange *x, stru
   if (!search_normalize_text(slice_of_bytes(&first->text), &text, error)) return false;
   bool is_fine = true;
   if (declared != NULL && slice_equal(store_record_body(declared), slice_of_bytes(&text)))
-    finish_first(s, "unchanged");
+    finish_first(s, x, "unchanged");
   else if (declared != NULL && !replaces)
-    finish_first(s, "kept");
+    finish_first(s, x, "kept");
   else
     is_fine = search_propose(x, job, collection, slice_of_bytes(&text), error);
   bytes_close(&text);
@@ -117,7 +124,7 @@ static bool declare_schema(struct restored_settings *s, struct exchange *x, stru
   if (is_unchanged || (!replaces && replica_newest_schema(x->replica, collection).revision != 0)) {
     inspection_close(&s->inspection, x->replica);
     budget_spend(budget, IMPORT_LINE_UNITS + text.n);
-    finish_first(s, is_unchanged ? "unchanged" : "kept");
+    finish_first(s, x, is_unchanged ? "unchanged" : "kept");
     return true;
   }
   if (s->compiling == NULL) s->compiling = schema_of_stored(text);
@@ -163,8 +170,9 @@ bool restored_settings_step(struct restored_settings *s, struct exchange *x, str
   return true;
 }
 
-void restored_settings_take_result(struct restored_settings *s, enum store_outcome outcome) {
-  finish_first(s, outcome == STORE_CREATED ? "added" : "replaced");
+void restored_settings_take_result(struct restored_settings *s, const struct exchange *x,
+                                   enum store_outcome outcome) {
+  finish_first(s, x, outcome == STORE_CREATED ? "added" : "replaced");
 }
 
 static void append_outcomes(const char *name, const struct bytes *outcomes, struct bytes *out) {
@@ -177,4 +185,8 @@ static void append_outcomes(const char *name, const struct bytes *outcomes, stru
 void restored_settings_append_fields(const struct restored_settings *s, struct bytes *out) {
   append_outcomes("schema_outcomes", &s->schema_outcomes, out);
   append_outcomes("search_outcomes", &s->search_outcomes, out);
+  if (s->unfinished_tables.n == 0) return;
+  field_open_nested(out, "unfinished_tables", "[");
+  bytes_append_slice(out, slice_of_bytes(&s->unfinished_tables));
+  bytes_append_string(out, "]");
 }

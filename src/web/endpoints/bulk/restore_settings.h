@@ -15,6 +15,7 @@ struct restored_settings {
   struct schema *compiling;     /* the first of them, while it is compiled as a schema; owned */
   struct inspection inspection; /* for that schema, if it is strict */
   struct bytes schema_outcomes, search_outcomes; /* the fields of JSON objects; owned */
+  struct bytes unfinished_tables;                /* the items of a JSON array; owned */
 };
 
 void restored_settings_init(struct restored_settings *);
@@ -29,8 +30,8 @@ bool restored_settings_add(struct restored_settings *, uint64_t line, bool is_se
  * await a log entry. Returns false if the restore must end. */
 bool restored_settings_step(struct restored_settings *, struct exchange *, struct job *, bool replaces,
                             struct rejections *, size_t *budget, struct error *);
-void restored_settings_take_result(struct restored_settings *, enum store_outcome);
-/* Appends the fields "schema_outcomes" and "search_outcomes" of the response, if there are any. */
+void restored_settings_take_result(struct restored_settings *, const struct exchange *, enum store_outcome);
+/* Appends the fields "schema_outcomes", "search_outcomes" and "unfinished_tables", unless they are empty. */
 void restored_settings_append_fields(const struct restored_settings *, struct bytes *out);
 
 #endif
