@@ -91,7 +91,10 @@ def all_runs(build: Path, scale: float, seed: int) -> dict[str, list[Step]]:
                 REPLAY=f"{scaled(1000)} postgres", REPLAY_TABLE="cards",
             ),
         ],
-        "filling": [pytest("cluster/api/test_filling.py", "-s", FILLING_DOCUMENTS=1000 * scaled(1000))],
+        "filling": [
+            pytest("cluster/api/test_filling.py", "-s", FILLING_DOCUMENTS=1000 * scaled(1000)),
+            pytest("cluster/storage/test_filling_room.py", FILLING_SWEEP="all"),
+        ],
         "undo": [
             pytest("cluster/recovery/test_undo.py", "-k", "wrong_patch", UNDO_DOCUMENTS=undone_documents),
             pytest("cluster/recovery/test_undo_room.py", UNDO_DISK_MIB=size("DISK_MIB", 256)),

@@ -162,6 +162,13 @@ static unsigned size_class_of(size_t bytes, uint32_t *slot_bytes) {
   return (bit - 7) * CLASSES_PER_DOUBLING + step;
 }
 
+size_t slab_slot_bytes(size_t bytes) {
+  if (bytes > SLAB_SLOT_BYTES_MAX) return bytes;
+  uint32_t slot_bytes;
+  size_class_of(bytes, &slot_bytes);
+  return slot_bytes;
+}
+
 static void slab_list_push(struct slab **list, struct slab *slab) {
   slab->previous = NULL;
   slab->next = *list;

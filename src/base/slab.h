@@ -26,6 +26,8 @@ enum slab_pool { SLAB_DOCUMENTS, SLAB_LOG, SLAB_POOLS };
 /* Never returns NULL. The caller releases the object with slab_free(), passing the same pool and size. */
 __attribute__((malloc, returns_nonnull)) void *slab_alloc(enum slab_pool, size_t bytes);
 void slab_free(enum slab_pool, void *, size_t bytes);
+/* Returns the memory that an object of this size takes. */
+size_t slab_slot_bytes(size_t bytes);
 
 /* Releases a few empty slabs to the OS, and returns true if more remain. The event loop calls this in every
  * iteration. Releases between two calls are capped, because each takes about 50 microseconds and dropping a

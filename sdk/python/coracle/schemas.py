@@ -32,6 +32,7 @@ class _SchemaWarnings(TypedDict, total=False):
     incomplete: int  # the number of stored documents that the table would change
     filling: list[str]  # pointers to their fields
     filled: int  # the number of documents that the last attempt has filled
+    no_room: str  # in a dry run: why the filling would be refused now
     ignored: list[str]
     warnings: list[str]
 

@@ -531,3 +531,43 @@ uint64_t field_entries_estimate_bytes(struct field_span fields, const struct fie
   }
   return bytes;
 }
+
+/* The number of a document's keys in one tree, and their bytes from one part on. */
+struct key_sizes {
+  size_t n, bytes;
+};
+
+static struct key_sizes measure_keys(enum index_tree tree, struct field_span fields,
+                                     const struct field_values *values, size_t first_part) {
+  struct key_set keys;
+  find_keys(&keys, tree, fields, values, false);
+  struct key_sizes sizes = {.n = keys.n};
+  for (size_t i = 0; i < keys.n; i++) {
+    struct field_key key;
+    field_key_clear(&key);
+    for (size_t part = first_part; part < keys.parts_n; part++)
+      field_key_append(&key, key_part(&keys, i, part));
+    sizes.bytes += field_key_slice(&key).n;
+  }
+  bytes_close(&keys.elements);
+  return sizes;
+}
+
+/* A leaf stores equal keys once, and so the common beginning of its keys. */
+uint64_t field_entries_growth_bytes(const struct field_entries *entries, struct field_span fields,
+                                    const struct field_values *before, const struct field_values *after) {
+  enum { KEYLESS_ENTRY_BYTES = 7 }; /* a document's number, and its share of free space and inner nodes */
+  const struct field_tree *values = &entries->trees[TREE_VALUES];
+  const bool has_distinct_keys = values->bytes > values->entries * KEYLESS_ENTRY_BYTES;
+  size_t common_n = 0;
+  while (common_n < fields.n && before->found[fields.first + common_n].at == NULL) common_n++;
+
+  uint64_t bytes = 0;
+  for (enum index_tree tree = 0; tree < INDEX_TREES; tree++) {
+    const struct key_sizes old = measure_keys(tree, fields, before, common_n);
+    const struct key_sizes grown = measure_keys(tree, fields, after, common_n);
+    if (grown.n > old.n) bytes += (grown.n - old.n) * KEYLESS_ENTRY_BYTES;
+    if (has_distinct_keys && grown.bytes > old.bytes) bytes += grown.bytes - old.bytes;
+  }
+  return bytes;
+}

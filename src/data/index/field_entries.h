@@ -84,5 +84,8 @@ size_t field_entries_collect(struct field_entries *, struct field_sorter *const 
                              struct field_span, const struct field_values *);
 /* Estimates the bytes that a document's entries take, assuming that no other entry shares their keys. */
 uint64_t field_entries_estimate_bytes(struct field_span, const struct field_values *);
+/* Estimates the bytes that a new version adds, assuming that all documents get the same new values. */
+uint64_t field_entries_growth_bytes(const struct field_entries *, struct field_span,
+                                    const struct field_values *before, const struct field_values *after);
 
 #endif

@@ -52,6 +52,7 @@ enum {
 struct store_record *record_new(size_t collection_bytes, size_t id_bytes, size_t body_bytes, bool expires);
 /* The length of the data: collection + id + body, and the time if the document expires. */
 uint64_t record_bytes(const struct store_record *);
+uint64_t record_memory_bytes(const struct store_record *); /* of its whole slot */
 /* Returns an equal record with one reference, or NULL if the record need not move. */
 struct store_record *record_copy_to_move(const struct store_record *, struct slab_mover *);
 /* Writes the bytes that precede the data of a record in an image, and seed its hash: revision, length of the
@@ -352,6 +353,8 @@ bool unique_update_step(struct store *, struct unique_update *, size_t work_max)
 void unique_update_end(struct store *);
 /* Returns the memory that the update under way has released, and may take again for new values or an undo. */
 uint64_t unique_update_promised_bytes(const struct store *);
+/* Returns by how much the tables would grow if this became the version of its document. */
+uint64_t unique_indexes_growth_bytes(const struct store *, const struct store_record *);
 
 /* Points the claims of `old` to `record`, which is the same record or a copy of it. Moves the claims
  * themselves out of draining slabs. */
@@ -414,6 +417,9 @@ struct declared_searches {
 void searches_apply_write(struct store *, struct store_record *old, struct store_record *record);
 /* Discards the index of a dropped collection as a whole. */
 void searches_clear(struct store *, struct slice collection);
+/* Estimates by how much a search would grow if `record` replaced `old`. */
+uint64_t searches_growth_bytes(const struct store *, const struct store_record *old,
+                               const struct store_record *record);
 /* As record_tree_free_step(). */
 MUST_CHECK bool searches_free_step(struct store *, size_t records);
 MUST_CHECK bool search_pins_free_step(struct store_view *, size_t records);

@@ -212,6 +212,22 @@ uint64_t searches_claim_memory(struct store *store, uint64_t offered_bytes) {
   return 0;
 }
 
+/* As for a build, the index of a text is taken to have half its size. */
+uint64_t searches_growth_bytes(const struct store *store, const struct store_record *old,
+                               const struct store_record *record) {
+  const struct declared_search *search = find_search(store, store_record_collection(old));
+  if (search == NULL || search->queue == NULL) return 0;
+  const struct json_paths *paths = &search->queue->declaration.paths;
+  struct field_values before, after;
+  field_values_find(&before, paths, old);
+  field_values_find(&after, paths, record);
+  if (before.unknown != 0 || after.unknown != 0)
+    return saturating_sub(record->body_bytes, old->body_bytes) / 2;
+  uint64_t text_bytes = 0;
+  for (size_t i = 0; i < paths->n; i++) text_bytes += saturating_sub(after.found[i].n, before.found[i].n);
+  return text_bytes / 2;
+}
+
 /* ---- Writes ---- */
 
 void searches_apply_write(struct store *store, struct store_record *old, struct store_record *record) {

@@ -93,6 +93,10 @@ struct store_record *record_new(size_t collection_bytes, size_t id_bytes, size_t
   return r;
 }
 
+uint64_t record_memory_bytes(const struct store_record *r) {
+  return slab_slot_bytes(allocated_bytes(record_bytes(r)));
+}
+
 struct store_record *store_record_with_body(const struct store_record *r, struct slice body) {
   const size_t name_bytes = (size_t)r->collection_bytes + r->id_bytes;
   struct store_record *copy = record_new(r->collection_bytes, r->id_bytes, body.n, r->expires);

@@ -768,6 +768,18 @@ static uint64_t growth_of_write(const struct store *store, const struct command 
   return bytes;
 }
 
+uint64_t unique_indexes_growth_bytes(const struct store *store, const struct store_record *record) {
+  const struct unique_indexes *m = &store->unique;
+  const struct command put = {.type = COMMAND_PUT,
+                              .collection = store_record_collection(record),
+                              .id = store_record_id(record),
+                              .body = store_record_body(record)};
+  uint64_t bytes = 0;
+  for (size_t i = first_position(m, put.collection); is_on_collection(m, i, put.collection); i++)
+    bytes += saturating_sub(growth_of_put(store, &m->all[i], &put), JOURNAL_BYTES_PER_CLAIM);
+  return bytes;
+}
+
 uint64_t store_unique_growth_bytes(const struct store *store, const struct command *command,
                                    enum unique_estimate estimate) {
   if (command->type == COMMAND_CHECK_UNIQUE || command->type == COMMAND_DECLARE_UNIQUE)

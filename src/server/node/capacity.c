@@ -106,6 +106,48 @@ void capacity_fill_view(struct node *node, struct api_view *view) {
   view->pauses_unique_check = unique_steps_growth_bytes(node) > view->unique_free_bytes;
 }
 
+/* Returns by how much a limit must rise so that a node accepts writes after the growth. The log may cause a
+ * shortage on the way, which ends only above the threshold at which it began. A rest of the log is not worth
+ * a snapshot, and stays. So do the buffers of replication. */
+static uint64_t missing_limit_bytes(const struct node *node, uint64_t limit_bytes, uint64_t used_bytes,
+                                    const struct store_growth *growth) {
+  enum { LOG_REST_PARTS = 1, REPLICATION_BYTES = 2 * MIB };
+  const uint64_t margin_bytes = memory_parts(limit_bytes, HYSTERESIS_PARTS + LOG_REST_PARTS) +
+                                (node->view.members_n > 1 ? REPLICATION_BYTES : 0);
+  const uint64_t needed_bytes =
+      used_bytes + growth->memory_bytes + smaller_of(growth->log_bytes, margin_bytes);
+  if (needed_bytes <= memory_parts(limit_bytes, MEMORY_PARTS - SHORT_PARTS)) return 0;
+  return needed_bytes / (MEMORY_PARTS - ADVISED_PARTS) * MEMORY_PARTS - limit_bytes;
+}
+
+struct api_shortage capacity_shortage(struct node *node, const struct store_growth *growth,
+                                      uint64_t freed_bytes) {
+  const struct api_view *view = &node->view;
+  if (node->measured.max_bytes == 0 || growth->memory_bytes == 0) return (struct api_shortage){0};
+  const uint64_t used_bytes = saturating_sub(node->memory.used_bytes, freed_bytes);
+  const uint64_t own_bytes = missing_limit_bytes(node, node->measured.max_bytes, used_bytes, growth);
+  if (own_bytes > 0) return (struct api_shortage){own_bytes, node->name};
+
+  /* As for any write, a majority is enough. The voter that lacks least is named. */
+  const uint64_t stored_bytes =
+      replica_essential_bytes(node->replica) + store_rebuildable_bytes(replica_store(node->replica));
+  const uint64_t follower_bytes = smaller_of(used_bytes, stored_bytes) + PROCESS_BYTES;
+  struct api_shortage least = {0};
+  size_t voters = 0, roomy = 1;
+  for (const struct api_member *member = view->members; member < view->members + view->members_n; member++) {
+    if (member->voter) voters++;
+    if (!member->voter || member->self || !member->up) continue;
+    const uint64_t limit_bytes = peers_memory_limit_of(node->peers, member->id);
+    const bool is_smaller = limit_bytes > 0 && limit_bytes < node->measured.max_bytes;
+    const uint64_t bytes = is_smaller ? missing_limit_bytes(node, limit_bytes, follower_bytes, growth) : 0;
+    if (bytes == 0)
+      roomy++;
+    else if (least.bytes == 0 || bytes < least.bytes)
+      least = (struct api_shortage){bytes, member->name};
+  }
+  return roomy > voters / 2 ? (struct api_shortage){0} : least;
+}
+
 /* The advice leaves ADVISED_PARTS free. It does not count on indexes to shrink. A follower is assumed to use
  * as much as its leader. */
 const char *capacity_advise(struct node *node, const struct api_view *view) {

@@ -32,12 +32,13 @@ enum {
   MIB = 1024 * 1024,
   DELETES_LEAVE_PART = 4, /* of a segment */
   DROPS_LEAVE_PART = 16,
-  UNREPORTED_PART = 8,       /* a follower is assumed to have used this part when it reports a full disk */
-  OVERHEAD_PART = 256,       /* for a snapshot's header and checksums, and the blocks of the file system */
-  GROWTH_PART = 8,           /* the advice lets the documents grow by this part */
-  DELETE_LOG_BYTES = 96,     /* a delete by filter logs about so much for a document with long names */
-  KEPT_PART = 5,             /* at most this part of the volume is kept free for a snapshot */
-  KEPT_MARGIN_PART = 2,      /* of a segment; see decide_kept_space() */
+  UNREPORTED_PART = 8,   /* a follower is assumed to have used this part when it reports a full disk */
+  OVERHEAD_PART = 256,   /* for a snapshot's header and checksums, and the blocks of the file system */
+  FRAMING_PART = 16,     /* of batches: their frames, and the ends of segments that they do not fit into */
+  GROWTH_PART = 8,       /* the advice lets the documents grow by this part */
+  DELETE_LOG_BYTES = 96, /* a delete by filter logs about so much for a document with long names */
+  KEPT_PART = 5,         /* at most this part of the volume is kept free for a snapshot */
+  KEPT_MARGIN_PART = 2,  /* of a segment; see leaves_space_for_rest() */
   COLLECTIONS_PER_STEP = 32, /* of the search for the largest one */
 };
 
@@ -81,10 +82,9 @@ static bool make_forecast(const struct node *node, struct forecast *f) {
   return true;
 }
 
-static bool snapshot_helps(const struct node *node, struct forecast f) {
+static bool is_snapshot_worthwhile(const struct node *node, struct forecast f) {
   const struct disk_space *space = &node->disk_space;
-  if (space->is_blocked || f.needed_bytes > f.available_bytes) return false;
-  if (f.gained_bytes == 0 || replica_applied(node->replica) < space->closed_index) return false;
+  if (f.needed_bytes > f.available_bytes || f.gained_bytes == 0) return false;
   if (node->storage.full && f.available_bytes < space->segment_bytes)
     return f.available_bytes + f.gained_bytes >= space->segment_bytes;
   /* Even a small gain counts if it decides whether a snapshot fits after the next segment. */
@@ -94,6 +94,12 @@ static bool snapshot_helps(const struct node *node, struct forecast f) {
    * snapshot is written, so it gets as much space for that time as it has wasted before. */
   const uint64_t margin_bytes = 2 * space->segment_bytes + smaller_of(f.gained_bytes, f.needed_bytes / 2);
   return f.gained_bytes >= space->segment_bytes / 2 && (node->storage.full || slack_bytes < margin_bytes);
+}
+
+static bool snapshot_helps(const struct node *node, struct forecast f) {
+  const struct disk_space *space = &node->disk_space;
+  return !space->is_blocked && replica_applied(node->replica) >= space->closed_index &&
+         is_snapshot_worthwhile(node, f);
 }
 
 bool disk_space_wants_snapshot(const struct node *node) {
@@ -157,6 +163,16 @@ static bool is_worth_keeping(const struct disk_space *space, const struct settle
          snapshot_bytes + space->segment_bytes <= settled->replaced_bytes;
 }
 
+/* Other collections and idempotency keys grow too. The margin anticipates their growth in the segment's
+ * second half, so that the node stops while it has a reserve for deletes. A small rest gets a small margin.
+ */
+static bool leaves_space_for_rest(const struct disk_space *space, const struct settled_space *settled,
+                                  uint64_t rest_bytes) {
+  const uint64_t margin_bytes =
+      smaller_of(rest_bytes, smaller_of(settled->unwritten_bytes, space->segment_bytes / KEPT_MARGIN_PART));
+  return rest_bytes + margin_bytes + space->segment_bytes <= settled->usable_bytes;
+}
+
 static enum kept_space decide_kept_space(struct node *node, const struct forecast *f) {
   const struct disk_space *space = &node->disk_space;
   const uint64_t segment_bytes = space->segment_bytes;
@@ -176,12 +192,7 @@ static enum kept_space decide_kept_space(struct node *node, const struct forecas
       find_largest_collection(&node->largest_collection, replica_store(node->replica));
   assert(largest_bytes <= image_bytes);
   const uint64_t rest_bytes = snapshot_file_bytes(space, image_bytes - largest_bytes);
-  /* Other collections and idempotency keys grow too. The margin anticipates their growth in the segment's
-   * second half, so that the node stops while it has a reserve for deletes. A small rest gets a small margin.
-   */
-  const uint64_t margin_bytes =
-      smaller_of(rest_bytes, smaller_of(settled.unwritten_bytes, segment_bytes / KEPT_MARGIN_PART));
-  if (rest_bytes + margin_bytes + segment_bytes <= settled.usable_bytes) return KEPT_NOTHING;
+  if (leaves_space_for_rest(space, &settled, rest_bytes)) return KEPT_NOTHING;
 
   const bool can_log_drop = settled.unwritten_bytes > segment_bytes / DROPS_LEAVE_PART;
   if (can_log_drop && is_worth_keeping(space, &settled, rest_bytes)) return KEPT_FOR_DROP;
@@ -216,6 +227,63 @@ void disk_space_watch(struct node *node) {
   node->kept_space = kept;
   update_storage(node);
   handover_consider(node);
+}
+
+/* ---- Space for a long series of writes ---- */
+
+bool disk_space_is_tight(const struct node *node) {
+  const struct disk_space *space = &node->disk_space;
+  return space->is_measured &&
+         usable_bytes(space) < 2 * replica_image_bytes(node->replica) + 3 * space->segment_bytes;
+}
+
+/* Plays the writes through, a segment at a time, with the snapshots that the node would take. The documents
+ * are assumed to grow evenly. `largest_bytes` and `own_bytes` are the images of the largest collection and of
+ * the one that grows. */
+static bool has_space_for(const struct node *node, struct forecast f, const struct store_growth *growth,
+                          uint64_t largest_bytes, uint64_t own_bytes) {
+  const struct disk_space *space = &node->disk_space;
+  const uint64_t segment_bytes = space->segment_bytes, image_bytes = replica_image_bytes(node->replica);
+  const uint64_t log_bytes =
+      growth->log_bytes + growth->log_bytes / FRAMING_PART + node->storage.unstored_bytes;
+  for (uint64_t written = space->unwritten_bytes; written < log_bytes; written += segment_bytes) {
+    if (f.available_bytes < segment_bytes) return false;
+    const uint64_t grown_bytes = (uint64_t)((double)growth->data_bytes * (double)written / (double)log_bytes);
+    f.available_bytes -= segment_bytes;
+    f.replaced_bytes += segment_bytes;
+    f.needed_bytes = snapshot_file_bytes(space, image_bytes + grown_bytes);
+    f.gained_bytes = saturating_sub(f.replaced_bytes, f.needed_bytes);
+    if (is_snapshot_worthwhile(node, f)) {
+      f.available_bytes += f.gained_bytes;
+      f.replaced_bytes = f.needed_bytes;
+    }
+    if (f.needed_bytes <= f.available_bytes) continue;
+
+    /* No snapshot fits, so the node may keep space for the one after a drop. */
+    const uint64_t rest_bytes = snapshot_file_bytes(
+        space, smaller_of(image_bytes + grown_bytes - largest_bytes, image_bytes - own_bytes));
+    const struct settled_space settled = {f.available_bytes + segment_bytes, f.replaced_bytes, segment_bytes};
+    if (!leaves_space_for_rest(space, &settled, rest_bytes) && is_worth_keeping(space, &settled, rest_bytes))
+      return false;
+  }
+  return true;
+}
+
+struct api_shortage disk_space_shortage(struct node *node, const struct store_growth *growth,
+                                        struct slice collection) {
+  const struct disk_space *space = &node->disk_space;
+  const struct store *store = replica_store(node->replica);
+  struct forecast f;
+  if (!make_forecast(node, &f)) return (struct api_shortage){0};
+  const uint64_t largest_bytes = find_largest_collection(&node->largest_collection, store);
+  if (has_space_for(node, f, growth, largest_bytes, collection_image_bytes(store, collection)))
+    return (struct api_shortage){0};
+
+  /* With the advised amount, a snapshot fits beside the last one until all is written. */
+  const uint64_t snapshot_bytes = f.needed_bytes + snapshot_file_bytes(space, growth->data_bytes);
+  const uint64_t wanted_bytes = snapshot_bytes + saturating_sub(snapshot_bytes, f.replaced_bytes);
+  return (struct api_shortage){saturating_sub(wanted_bytes, f.available_bytes) + 2 * space->segment_bytes,
+                               node->name};
 }
 
 /* ---- The reserve ---- */

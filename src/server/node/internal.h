@@ -20,6 +20,7 @@
 #ifndef CORACLE_NODE_INTERNAL_H
 #define CORACLE_NODE_INTERNAL_H
 
+#include "api/room.h"
 #include "base/bytes.h"
 #include "base/log_limit.h"
 #include "base/random.h"
@@ -361,6 +362,10 @@ void disk_space_watch(struct node *);
 bool disk_space_wants_snapshot(const struct node *);
 /* Adds the reserve and the advice to a view that has its members and refusals. */
 void disk_space_fill_view(struct node *, const struct coracle_raft_status *, struct api_view *);
+/* See struct api_room. */
+struct api_shortage disk_space_shortage(struct node *, const struct store_growth *, struct slice collection);
+/* Returns true if the log must not grow much while a snapshot is written. */
+bool disk_space_is_tight(const struct node *);
 
 /* node.c */
 /* Lets the node end in order, as SIGTERM does. */
@@ -473,6 +478,8 @@ void capacity_update(struct node *, uint64_t former_max_bytes);
 void capacity_fill_view(struct node *, struct api_view *);
 /* Returns the `memory_advice` for a view that has its refusals. */
 const char *capacity_advise(struct node *, const struct api_view *);
+/* See struct api_room. node->view is filled. */
+struct api_shortage capacity_shortage(struct node *, const struct store_growth *, uint64_t freed_bytes);
 
 /* integrity.c */
 /* Sends new store hashes and returns whether it did. Ends the process if this node's hash was wrong. */

@@ -179,6 +179,13 @@ static enum storage_condition shortage_of_memory(struct node *node,
   return is_full ? STORAGE_MEMORY_FULL : STORAGE_MEMORY_SHORT;
 }
 
+static bool is_making_room(const struct node *node) {
+  if (!replica_is_storing_snapshot(node->replica) || node->disk_space.is_blocked) return false;
+  return node->memory.is_nearly_short || node->memory.condition != STORAGE_FINE || disk_space_is_tight(node);
+}
+
+static const struct api_room room = {capacity_shortage, disk_space_shortage, is_making_room};
+
 /* ---- The view ---- */
 
 /* Fills in the part that only a leader knows: why some writes, or all, are refused. */
@@ -188,6 +195,8 @@ static void fill_refusals(struct node *node, struct api_view *view, const struct
   view->writes_resume_soon = join_begins(node->join, situation);
   if (node->handover.stays[0] != '\0') view->report.handover_failure = node->handover.stays;
   capacity_fill_view(node, view);
+  view->room = &room;
+  view->node = node;
   if (view->is_transferring) return; /* writes wait: the next leader may have room */
   const enum storage_condition memory = shortage_of_memory(node, &situation->raft);
   view->disk_full = shortage_of_disks(node, &situation->raft);

@@ -179,6 +179,9 @@ struct api_view {
   bool pauses_unique_check;   /* memory is too low to check more documents for a new unique index */
   bool has_older_follower;    /* some follower runs an old version that forwards writes over plain HTTP */
 
+  const struct api_room *room; /* says whether many writes would fit (api/room.h); NULL except on a leader */
+  struct node *node;           /* only for the functions of `room` */
+
   /* These fields say how a follower can reach the leader. */
   bool leader_linked;           /* the leader's replication stream is open */
   bool leader_http_unreachable; /* the last attempt to reach the leader's HTTP port failed */

@@ -16,13 +16,13 @@
 #include "endpoints/endpoints.h"
 #include "endpoints/strict/paths.h"
 #include "endpoints/write/audit.h"
-#include "endpoints/write/filling.h"
-#include "endpoints/write/inspection.h"
+#include "endpoints/write/filling_room.h"
 #include "store/search.h"
 
 enum {
   SCHEMAS_RESERVED = 64,   /* schemas kept free for tokens with access to all collections */
   SCHEMA_FETCH_UNITS = 64, /* cost of fetching a stored schema, as bytes of JSON parsed */
+  PAUSE_MS = 10,           /* after so long, a filling that waits looks again, even without a new log entry */
 };
 
 const struct parameter schema_parameters[] = {
@@ -202,14 +202,18 @@ struct schema_change {
   struct bytes ignored, warnings; /* the items of these arrays of the response; owned */
   struct inspection inspection;
   struct filling filling;
-  int status;          /* of the response after the filling */
-  uint64_t give_up_ms; /* the filling waits for a busy leader until then; 0 while it makes progress */
+  struct filling_request request;
+  struct bytes refusal; /* of a dry run: why the filling has no room; owned */
+  int status;           /* of the response after the filling */
+  uint64_t give_up_ms;  /* the filling waits for a busy leader until then; 0 while it makes progress */
 };
 
 static void release(struct job *job) {
   struct schema_change *c = CONTAINER_OF(job, struct schema_change, job);
   inspection_close(&c->inspection, job->replica);
   filling_close(&c->filling);
+  filling_request_remove(&c->request);
+  bytes_close(&c->refusal);
   schema_release(c->schema);
   bytes_close(&c->names);
   bytes_close(&c->ignored);
@@ -280,6 +284,7 @@ static void append_report(const struct schema_change *c, struct bytes *body) {
   if (c->kind == SCHEMA_TABLE) field_u64(body, "incomplete", c->inspection.incomplete_n);
   if (c->inspection.incomplete_n > 0) append_filling(slice_of_bytes(&c->inspection.changes.text), body);
   if (c->fills && !c->is_dry_run) field_u64(body, "filled", c->filling.filled_n);
+  if (c->refusal.n > 0) field_string(body, "no_room", slice_of_bytes(&c->refusal));
   append_unless_empty(body, "ignored", &c->ignored);
   append_unless_empty(body, "warnings", &c->warnings);
 }
@@ -352,27 +357,39 @@ static enum api_action begin_filling(struct exchange *x, struct schema_change *c
   return API_WORKING;
 }
 
-/* Waits for a leader that is only busy. Any other error ends the request, and leaves the table unfinished. */
-static enum api_action stop_filling(struct exchange *x, struct schema_change *c, const struct error *cause) {
-  enum { ENTRY_WAIT_MS = 100 };
-  if (c->give_up_ms == 0) c->give_up_ms = x->view->now_ms + WAIT_DEFAULT_MS;
-  /* The memory of the replaced versions comes back only after a while. */
-  const bool lacks_memory = cause->problem == PROBLEM_STORE_FULL && x->view->memory_short != NULL;
-  if ((cause->problem == PROBLEM_BUSY || lacks_memory) && x->view->now_ms < c->give_up_ms)
-    return job_await_next_entry(x, &c->job, ENTRY_WAIT_MS);
+static bool is_lack_of_room(const struct error *error) {
+  return error->problem == PROBLEM_STORE_FULL || error->problem == PROBLEM_DISK_FULL;
+}
+
+static enum api_action respond_unfinished(const struct exchange *x, const struct schema_change *c,
+                                          const struct error *cause) {
+  static const char way_back[] = " To go back instead, DELETE the schema ('coracle schema --remove'), which "
+                                 "a full node accepts. All queries "
+                                 "then work again, and a bulk update can remove the new fields.";
   /* The errors of a node that does not lead would say that nothing has taken effect. */
   const bool has_lost_lead = cause->problem == PROBLEM_NOT_LEADER || cause->problem == PROBLEM_NO_LEADER;
   const enum problem problem = has_lost_lead ? PROBLEM_OUTCOME_UNKNOWN : cause->problem;
   struct bytes body = {0};
   problem_begin_body(&body, problem,
                      "The table is declared, but unfinished: the filling has stopped after %s documents. %s "
-                     "The same request finishes the table.",
-                     GROUPED(c->filling.filled_n), cause->detail);
+                     "The same request finishes the table.%s",
+                     GROUPED(c->filling.filled_n), cause->detail, is_lack_of_room(cause) ? way_back : "");
   error_append_violation(cause, &body);
   if (problem == PROBLEM_OUTCOME_UNKNOWN) field_text(&body, "outcome", "unknown");
   field_bool(&body, "unfinished", true);
   field_u64(&body, "filled", c->filling.filled_n);
   return respond_problem_body(&x->response, problem, &body);
+}
+
+/* Waits for a leader that is only busy. Any other error ends the request, and leaves the table unfinished. */
+static enum api_action stop_filling(struct exchange *x, struct schema_change *c, const struct error *cause) {
+  if (c->give_up_ms == 0) c->give_up_ms = x->view->now_ms + WAIT_DEFAULT_MS;
+  /* The room of the replaced versions comes back only with a snapshot, also on the followers. */
+  const bool may_get_room =
+      is_lack_of_room(cause) && (x->view->memory_short != NULL || x->view->disk_full != NULL);
+  if ((cause->problem == PROBLEM_BUSY || may_get_room) && x->view->now_ms < c->give_up_ms)
+    return job_await_next_entry(x, &c->job, PAUSE_MS);
+  return respond_unfinished(x, c, cause);
 }
 
 static enum api_action continue_filling(struct exchange *x, struct schema_change *c,
@@ -406,25 +423,45 @@ static enum api_action fill(struct exchange *x, struct schema_change *c, size_t 
     error_set(&error, PROBLEM_BUSY, "Another request is changing the schema.");
     return stop_filling(x, c, &error);
   }
+  if (filling_must_pause(x)) {
+    writer_restart(&c->filling.writer);
+    return job_await_next_entry(x, &c->job, PAUSE_MS);
+  }
+  const struct api_view view = filling_view(x, &c->inspection, c->filling.filled_n);
+  struct exchange judged = *x;
+  judged.view = &view;
   enum filling_progress progress = FILLING_MORE;
   while (progress == FILLING_MORE && *budget > 0 && !x->call->ends_turn)
-    progress = filling_step(&c->filling, x, budget, &error);
+    progress = filling_step(&c->filling, &judged, budget, &error);
   return continue_filling(x, c, progress, &error);
 }
 
-/* A table that cannot be finished would refuse queries for good, so the documents' growth must fit. */
-static bool has_room_for_filling(const struct exchange *x, uint64_t growth_bytes, struct error *error) {
-  enum { MIB = 1024 * 1024 };
-  if (!write_has_space(x, growth_bytes)) {
-    write_explain_no_space(x, growth_bytes, error);
-    return false;
-  }
-  if (x->view->unique_limited_by == NULL || growth_bytes <= x->view->unique_free_bytes) return true;
-  return error_set(error, PROBLEM_STORE_FULL,
-                   "The completed documents would need about %" PRIu64
-                   " MiB more memory, which %s does not have. Delete documents, use shorter defaults, or "
-                   "give the process more memory.",
-                   growth_bytes / MIB + 1, x->view->unique_limited_by);
+/* Returns true if this table is stored already, as unfinished. */
+static bool continues_filling(const struct exchange *x, const struct schema_change *c) {
+  const struct document_version newest = replica_newest_schema(x->replica, c->collection);
+  const struct stored_schema stored = stored_schema_parse(newest.body);
+  return !newest.is_pending && stored.filling.n > 0 && slice_equal(stored.json, stored_schema_json(c->text));
+}
+
+static bool has_room_for_filling(const struct exchange *x, const struct schema_change *c,
+                                 struct error *error) {
+  struct bytes text = {0};
+  inspection_append_schema(&c->inspection, &text);
+  const uint64_t schema_bytes = growth_bytes_of(x, c->collection, slice_of_bytes(&text));
+  bytes_close(&text);
+  return filling_has_room(x, &c->inspection, schema_bytes, continues_filling(x, c), error);
+}
+
+/* A dry run reports what would refuse the filling. It does not judge one that is under way already. */
+static void warn_of_no_room(const struct exchange *x, struct schema_change *c) {
+  struct error error;
+  if (c->inspection.incomplete_n == 0 || filling_is_requested(x, c->collection, c->text)) return;
+  if (has_room_for_filling(x, c, &error)) return;
+  struct bytes warning = {0};
+  bytes_printf(&warning, "The filling would be refused now. %s", error.detail);
+  append_item(&c->warnings, slice_of_bytes(&warning));
+  bytes_close(&warning);
+  if (is_lack_of_room(&error)) bytes_append_string(&c->refusal, error.detail);
 }
 
 /* ---- Declaring ---- */
@@ -452,12 +489,10 @@ static enum api_action propose(struct exchange *x, struct schema_change *c) {
                            "Another request has just changed whether this collection's schema is strict, or "
                            "a table; try again.");
   if (must_fill(c)) {
-    if (!has_room_for_filling(x, c->inspection.growth_bytes, &error))
-      return respond_error(&x->response, &error);
-    /* An interrupted filling is continued. A new entry would stop other requests that fill the same table. */
-    const struct stored_schema stored = stored_schema_parse(newest.body);
-    if (!newest.is_pending && stored.filling.n > 0 && slice_equal(stored.json, stored_schema_json(c->text)))
-      return begin_filling(x, c, newest.revision, 200);
+    const bool continues = continues_filling(x, c);
+    if (!has_room_for_filling(x, c, &error))
+      return continues ? respond_unfinished(x, c, &error) : respond_error(&x->response, &error);
+    if (continues) return begin_filling(x, c, newest.revision, 200);
     inspection_append_schema(&c->inspection, &unfinished);
   }
   const struct slice text = must_fill(c) ? slice_of_bytes(&unfinished) : c->text;
@@ -471,6 +506,10 @@ static enum api_action propose(struct exchange *x, struct schema_change *c) {
 static enum api_action start(struct exchange *x, struct schema_change *c) {
   const bool is_declared = schema_is_declared(x, c->collection, c->text);
   struct error error;
+  const bool may_fill = c->fills && !c->is_dry_run && !is_declared;
+  const bool awaits_equal = may_fill && filling_is_requested(x, c->collection, c->text);
+  const bool awaits_room = c->fills && !is_declared && filling_must_pause(x);
+  if (awaits_equal || awaits_room) return job_await_next_entry(x, &c->job, PAUSE_MS);
   /* A declaration that cannot be proposed is refused before it reads a document. */
   if (!c->is_dry_run && !is_declared && !may_declare(x, c->collection, c->text, &error))
     return respond_error(&x->response, &error);
@@ -483,6 +522,7 @@ static enum api_action start(struct exchange *x, struct schema_change *c) {
                                       .skips_rules = c->keeps_existing,
                                       .fills = c->fills,
                                       .is_dry_run = c->is_dry_run};
+  if (may_fill) filling_request_add(&c->request, x, &c->inspection, &c->filling);
   c->stage = STAGE_INSPECTING;
   return API_WORKING;
 }
@@ -495,12 +535,7 @@ static enum api_action inspect(struct exchange *x, struct schema_change *c, size
                                                : respond_error(&x->response, &error);
   if (progress != INSPECTION_DONE) return progress == INSPECTION_WAITS ? API_WAITING : API_WORKING;
   if (c->is_dry_run) {
-    if (c->inspection.incomplete_n > 0 && !has_room_for_filling(x, c->inspection.growth_bytes, &error)) {
-      struct bytes warning = {0};
-      bytes_printf(&warning, "The filling would be refused now. %s", error.detail);
-      append_item(&c->warnings, slice_of_bytes(&warning));
-      bytes_close(&warning);
-    }
+    warn_of_no_room(x, c);
     return respond_report(x, c, 200);
   }
   if (c->inspection.violations_n > 0) return respond_violated(x, c);

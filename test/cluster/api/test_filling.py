@@ -107,3 +107,22 @@ def test_a_field_is_added_through_a_killed_leader(trio, measured):
     assert set(expected.values()) <= {None}
     measured(f"{DOCUMENTS} documents in {seconds:.1f} s, of which the last request filled {report.json()['filled']}; "
              f"{len(written)} written meanwhile; the filter's statuses: {dict(outcomes)}")
+
+
+def test_equal_fillings_at_once_all_return_a_finished_table(trio):
+    """The documents are logged once, however many workers ask."""
+    leader, fields, workers = trio.wait_leader(), {}, 6
+    insist(trio, "POST", BILLS, "{}\n" * 600, {"Content-Type": NDJSON})
+
+    def start_worker(field):
+        time.sleep(random.random() * 0.004)
+        schema = json.dumps({"properties": fields})
+        report = leader.request("PUT", BILLS + "/schema/current?table=true&existing=fill", schema)
+        assert report.status in (200, 201), report
+        assert leader.get(f"{BILLS}?{field}:eq=1&limit=1").header("x-total-count") == "600"
+        return report.json()["filled"]
+
+    with ThreadPoolExecutor(workers) as pool:
+        for release in range(20):
+            fields[f"f{release}"] = {"default": 1}
+            assert sorted(pool.map(start_worker, [f"f{release}"] * workers)) == [0] * (workers - 1) + [600]

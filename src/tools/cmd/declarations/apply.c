@@ -52,6 +52,15 @@ static struct schema_request request_of(const struct document_options *options, 
   };
 }
 
+/* Appends the reason why a dry run has found no room for the filling. Returns false if it has room. */
+static bool append_lack_of_room(struct slice check, struct bytes *out) {
+  if (json_type(field_of(check, "no_room")) != JSON_STRING) return false;
+  struct bytes text = {0};
+  terminal_show(text_of(check, "no_room", &text), SIZE_MAX, out);
+  bytes_close(&text);
+  return true;
+}
+
 void step_describe_filling(struct client *client, const struct document_options *options,
                            const struct step *step, struct bytes *out) {
   if (step->phase != PHASE_STRICT || !will_be_table(step->wanted, step->present, options->prune)) return;
@@ -70,9 +79,21 @@ void step_describe_filling(struct client *client, const struct document_options 
     append_incomplete_documents(check, out);
     bytes_append_string(out, "; with --fill\n");
   }
+  struct bytes reason = {0};
+  if (append_lack_of_room(check, &reason))
+    bytes_printf(out, "    warning: the filling would be refused now. %s\n", bytes_text(&reason));
+  bytes_close(&reason);
   if (number_of(check, "violations") > 0)
     bytes_printf(out, "    warning: it rejects %s of %s documents\n", GROUPED(number_of(check, "violations")),
                  GROUPED(number_of(check, "checked")));
+}
+
+static enum outcome require_room(struct client *client, struct slice check) {
+  struct bytes reason = {0};
+  if (!append_lack_of_room(check, &reason)) return OUTCOME_DONE;
+  client_fail(client, "nothing was changed. %s", bytes_text(&reason));
+  bytes_close(&reason);
+  return OUTCOME_FAILED;
 }
 
 static enum outcome put_schema(struct applier *a, const struct step *step, bool is_dry_run) {
@@ -83,7 +104,8 @@ static enum outcome put_schema(struct applier *a, const struct step *step, bool 
       declare_schema(client, &request, slice_of_bytes(&step->wanted->json), a->options->timeout_ms);
   const struct slice check = response_of(client, JSON_OBJECT);
   if (outcome == OUTCOME_DONE && !is_dry_run) print_filling(&request, check);
-  if (number_of(check, "violations") == 0) return outcome;
+  if (number_of(check, "violations") == 0)
+    return outcome == OUTCOME_DONE ? require_room(client, check) : outcome;
   print_schema_violations(check);
   client_fail(client, "it rejects %s of %s documents; %s", GROUPED(number_of(check, "violations")),
               GROUPED(number_of(check, "checked")), advice_on_violations(check));

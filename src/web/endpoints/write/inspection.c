@@ -49,7 +49,7 @@ static void read_whole_collection(struct inspection *s) {
   s->document = NULL;
   s->checked_n = 0;
   s->incomplete_n = 0;
-  s->growth_bytes = 0;
+  s->growth = (struct store_growth){0};
   unique_forecast_clear(&s->forecast);
 }
 
@@ -160,7 +160,8 @@ static void end_document(const struct exchange *x, struct inspection *s, bool is
     count_violation(s, &error);
   } else if (is_incomplete) {
     s->incomplete_n++;
-    s->growth_bytes += completed.text.n - smaller_of(completed.text.n, s->document->body_bytes);
+    budget_spend(budget, store_growth_add(&s->growth, replica_store(x->replica), s->document,
+                                          slice_of_bytes(&completed.text)));
     check_unique_values(x, s, slice_of_bytes(&completed.text), budget);
   }
   if (ends_declaration) schema_trial_end(&s->trial);
@@ -199,7 +200,10 @@ enum inspection_progress inspection_step(struct inspection *s, struct exchange *
     else
       progress = read_document(x, s, budget, error);
   }
-  if (progress == INSPECTION_DONE) schema_trial_end(&s->trial);
+  if (progress == INSPECTION_DONE) {
+    schema_trial_end(&s->trial);
+    s->stage = INSPECTION_ENDED;
+  }
   return progress;
 }
 

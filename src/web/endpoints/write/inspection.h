@@ -12,6 +12,7 @@
 #define CORACLE_ENDPOINTS_WRITE_INSPECTION_H
 
 #include "endpoints/write/conformance.h"
+#include "store/growth.h"
 #include "store/unique.h"
 
 /* The caller sets the fields up to `is_dry_run`, and zeroes the others. */
@@ -22,7 +23,7 @@ struct inspection {
   bool fills;                    /* a table accepts incomplete documents */
   bool is_dry_run;               /* there is no trial, and only one round */
 
-  enum { INSPECTION_STARTING, INSPECTION_SETTLING, INSPECTION_READING } stage;
+  enum { INSPECTION_STARTING, INSPECTION_SETTLING, INSPECTION_READING, INSPECTION_ENDED } stage;
   uint64_t deadline_ms;               /* for the end of another trial */
   struct schema_validator *validator; /* owned */
   struct schema_trial trial;
@@ -40,10 +41,11 @@ struct inspection {
   const struct store_record *document; /* the last document that was begun, or NULL */
   bool is_within;                      /* its check is under way */
 
-  uint64_t checked_n, violations_n;    /* of the last round that read the whole collection */
-  struct bytes violations;             /* the beginning of a JSON array; owned */
-  uint64_t incomplete_n, growth_bytes; /* likewise: the incomplete documents, and how much they would grow */
-  struct changed_paths changes;        /* of those, and of the writes during the trial */
+  uint64_t checked_n, violations_n; /* of the last round that read the whole collection */
+  struct bytes violations;          /* the beginning of a JSON array; owned */
+  uint64_t incomplete_n;            /* likewise */
+  struct store_growth growth;       /* by the completion of those documents */
+  struct changed_paths changes;     /* of those, and of the writes during the trial */
   struct unique_forecast forecast;
 };
 
