@@ -246,9 +246,12 @@ static bool has_space_for(const struct node *node, struct forecast f, const stru
   const uint64_t segment_bytes = space->segment_bytes, image_bytes = replica_image_bytes(node->replica);
   const uint64_t log_bytes =
       growth->log_bytes + growth->log_bytes / FRAMING_PART + node->storage.unstored_bytes;
+  bool relies_on_snapshot = false;
   for (uint64_t written = space->unwritten_bytes; written < log_bytes; written += segment_bytes) {
     if (f.available_bytes < segment_bytes) return false;
-    const uint64_t grown_bytes = (uint64_t)((double)growth->data_bytes * (double)written / (double)log_bytes);
+    /* A snapshot may begin as late as the end of the new segment. */
+    const double share = (double)smaller_of(written + segment_bytes, log_bytes) / (double)log_bytes;
+    const uint64_t grown_bytes = (uint64_t)((double)growth->data_bytes * share);
     f.available_bytes -= segment_bytes;
     f.replaced_bytes += segment_bytes;
     f.needed_bytes = snapshot_file_bytes(space, image_bytes + grown_bytes);
@@ -256,8 +259,12 @@ static bool has_space_for(const struct node *node, struct forecast f, const stru
     if (is_snapshot_worthwhile(node, f)) {
       f.available_bytes += f.gained_bytes;
       f.replaced_bytes = f.needed_bytes;
+      relies_on_snapshot = true;
     }
     if (f.needed_bytes <= f.available_bytes) continue;
+
+    /* The last snapshot that fits may come a segment earlier than here, and then frees less. */
+    if (relies_on_snapshot && f.available_bytes < segment_bytes) return false;
 
     /* No snapshot fits, so the node may keep space for the one after a drop. */
     const uint64_t rest_bytes = snapshot_file_bytes(
