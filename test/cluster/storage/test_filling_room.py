@@ -150,6 +150,7 @@ def start_loaded(cluster: Cluster, disks: Any, limit: str, indexes: str, tenths:
     return leader, load(leader, is_enough)
 
 
+@pytest.mark.limit_s(3 * PATIENCE_S)
 @pytest.mark.parametrize(("limit", "nodes", "indexes", "tenths"), CASES)
 def test_a_filling_finishes_or_changes_nothing(
     disks: Any, make_cluster: MakeCluster, measured: Any, limit: str, nodes: int, indexes: str, tenths: int
