@@ -9,6 +9,7 @@
 enum {
   WRITE_LOG_BYTES = 96, /* a write of a bulk change logs about so much, beside its document */
   LOG_MEMORY_PART = 4,  /* a log beyond this part of the free memory may cause an early snapshot */
+  TIGHT_SEGMENTS = 4,   /* the current one, the spare one, and two that the node keeps room for */
   PATCH_BYTES_MAX = 1 << 30,
 };
 
@@ -49,22 +50,29 @@ static struct shortage find_shortage(const struct exchange *x, struct planned_ch
   struct coracle_raft_status status;
   coracle_raft_status(raft, 0, &status);
 
-  /* A snapshot is due when the log outgrows both --compact-bytes and the data. If that happens during the
-   * change, the log grows for another interval, and two new snapshots exist for a moment. */
+  /* A snapshot is due when the log outgrows both --compact-bytes and the data. It comes earlier if memory is
+   * short, or if the disk has little more room than the snapshot needs (node/disk_space.c). */
   const uint64_t interval_bytes = larger_of(measures->compact_bytes, change.snapshot_bytes);
   const uint64_t logged_bytes = status.log_bytes + change.log_bytes;
-  const bool is_due_midway = change.log_bytes > 0 && logged_bytes >= interval_bytes;
+  const uint64_t old_snapshot_bytes = coracle_raft_snapshot(raft)->bytes;
+  const uint64_t midway_bytes = larger_of(replica_image_bytes(x->replica), change.snapshot_bytes);
   const bool is_memory_short =
       measures->memory_max_bytes > 0 && logged_bytes > measures->memory_left_bytes / LOG_MEMORY_PART;
+  const uint64_t slack_bytes =
+      saturating_sub(history->capacity_bytes, old_snapshot_bytes + logged_bytes + midway_bytes);
+  const bool is_disk_tight = slack_bytes < TIGHT_SEGMENTS * history->segment_bytes + midway_bytes / 2;
+
+  /* After a snapshot in the middle of the change, the log grows for another interval, and then two new
+   * snapshots exist for a moment. */
+  const bool is_due_midway =
+      change.log_bytes > 0 && (logged_bytes >= interval_bytes || is_memory_short || is_disk_tight);
   const uint64_t log_bytes =
       is_due_midway ? logged_bytes + interval_bytes : larger_of(logged_bytes, interval_bytes);
-  uint64_t new_snapshots_bytes = change.snapshot_bytes;
-  if (is_due_midway || (is_memory_short && change.log_bytes > 0))
-    new_snapshots_bytes += larger_of(replica_image_bytes(x->replica), change.snapshot_bytes);
+  const uint64_t new_snapshots_bytes = change.snapshot_bytes + (is_due_midway ? midway_bytes : 0);
 
   /* The log begins and ends within a segment, and the node keeps a spare one. */
   const uint64_t kept_bytes =
-      history->earlier_bytes + coracle_raft_snapshot(raft)->bytes + log_bytes + 2 * history->segment_bytes;
+      history->earlier_bytes + old_snapshot_bytes + log_bytes + 2 * history->segment_bytes;
   const uint64_t excess_bytes = saturating_sub(kept_bytes, history->bytes_max);
   const uint64_t margin_bytes = larger_of(history_margin_bytes(measures->disk_bytes),
                                           history_excess_margin_bytes(measures->disk_bytes, excess_bytes));
