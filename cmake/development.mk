@@ -4,7 +4,7 @@
 # NAME is read from the command line only, since some systems have an environment variable of that name.
 NAME =
 
-TORTURES = processes once sale bookings unique schemas strict search limits fill locks desk holders calls late replay tables filling undo moments power sim
+TORTURES = processes once sale bookings unique schemas strict search limits fill locks desk holders calls late replay tables filling undo moments released power sim
 PYTHON_BENCHES = abuse change contention groups history_cost index_build lists overload postgres previous reads restart rolling sdk search small_host standby streams tls undo year
 BENCHES = $(sort backup busy checks compare distance export failover page schemas static strict tables turns unique validator $(PYTHON_BENCHES))
 
@@ -238,7 +238,7 @@ torture:
 
 # SCALE multiplies the length of every run. test/long_runs.py reads single sizes, such as KILLS, from the environment.
 SCALE = 1
-torture-desk torture-holders torture-calls torture-late: $(NODE_MODULES)
+torture-desk torture-holders torture-calls torture-late torture-released: $(NODE_MODULES)
 $(TORTURES:%=torture-%): torture-%: everything
 	JOBS=$(JOBS) $(TEST_PYTHON) -B test/long_runs.py $(BUILD)/release $* --scale $(SCALE) --seed $(SEED)
 

@@ -47,6 +47,7 @@ def all_runs(build: Path, scale: float, seed: int) -> dict[str, list[Step]]:
     undone_documents = size("DOCUMENTS", 2000 * scaled(500))
     faults = "cluster/clients/clients_under_faults.py"
     strict = [sys.executable, "-B", str(HERE / "bench/strict_queries.py"), str(build / "coracle"), "--seed", str(seed)]
+    comparison = [sys.executable, "-B", str(HERE / "released/compare.py"), "--build", str(build)]
     simulator = [str(build / "coracle-sim"), "--jobs", os.environ.get("JOBS", "2")]
     return {
         "processes": [
@@ -103,6 +104,10 @@ def all_runs(build: Path, scale: float, seed: int) -> dict[str, list[Step]]:
             pytest("cluster/recovery/test_undo_series_model.py", SERIES_SEEDS=f"1..{scaled(500)}"),
         ],
         "moments": [pytest("cluster/recovery/test_moments.py", MOMENTS=size("MOMENTS", scaled(200)))],
+        "released": [
+            Step([*comparison, "--seed", str(seed), "--scale", str(20 * scale)], {}),
+            Step(["ctest", "--test-dir", str(build), "-C", "clients", "-V", "-R", "released_typescript"], {}),
+        ],
         "power": [pytest("cluster/storage/test_power_cuts.py", POWER_CUTS=size("CUTS", rounds(50)))],
         "sim": [Step([*simulator, "--minutes", size("MINUTES", scaled(40))], {})],
     }

@@ -68,8 +68,21 @@ foreach(release bookworm trixie)
   coracle_suite(package_${release} OLD 229a7cd COMMAND ../debian/debian_package.sh ${PROJECT_BINARY_DIR} ${release})
   set_tests_properties(clients_package_${release} PROPERTIES RESOURCE_LOCK debian)
 endforeach()
-coracle_suite(released_typescript
-  COMMAND node ../released/typescript/check.mjs ${PROJECT_SOURCE_DIR} ${commit_3e7bfdd} ${commit_9ceb40b})
+
+# Generated programs, on each release of releases.txt and on this tree.
+set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ../released/releases.txt)
+file(STRINGS ../released/releases.txt commits REGEX "^[0-9a-f]")
+list(TRANSFORM commits REPLACE " .*" "")
+list(TRANSFORM commits REPLACE "^(.......).*" "\\1" OUTPUT_VARIABLE releases)
+foreach(kind requests commands files python javascript models zod)
+  coracle_suite(released_${kind} COMMAND ${CORACLE_PYTHON} ../released/compare.py --build ${PROJECT_BINARY_DIR} ${kind})
+  set_tests_properties(clients_released_${kind} PROPERTIES FIXTURES_REQUIRED "${releases}")
+endforeach()
+list(GET releases -1 last)
+set(last_folder ${PROJECT_BINARY_DIR}/old-${commit_${last}})
+coracle_suite(released_completeness OLD ${last}
+  COMMAND ${CORACLE_PYTHON} ../released/completeness.py ${last_folder}/source ${last_folder}/build/coracle)
+coracle_suite(released_typescript COMMAND node ../released/typescript/check.mjs ${PROJECT_SOURCE_DIR} ${commits})
 
 # ---- Today's nodes ----
 

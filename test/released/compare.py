@@ -1,0 +1,157 @@
+"""Runs generated programs on releases and on a newer tree, step by step, and reports where the tree differs.
+README.md has the rules."""
+
+import argparse
+import contextlib
+import math
+import re
+import subprocess
+import sys
+import tempfile
+import time
+from collections import Counter
+from pathlib import Path
+from textwrap import indent
+
+ROOT = Path(__file__).resolve().parents[2]
+sys.path.append(str(ROOT / "test/harness"))
+
+from allowed import Difference, parts_that_differ, reason_for  # noqa: E402
+from generators import KINDS, generate  # noqa: E402
+from outcomes import Outcome  # noqa: E402
+from programs import ACCESS, Program, Step  # noqa: E402
+from sides import Side  # noqa: E402
+from traffic import DATA_PATHS, START_PAGE  # noqa: E402
+
+STORIES_BETWEEN_RESETS = 12  # More would leave few documents and declarations.
+DIFFERENCES_SHOWN = 4  # of one step
+
+
+class Comparison:
+    def __init__(self, sides: list[Side], is_verbose: bool) -> None:
+        self.sides, self.is_verbose = sides, is_verbose
+        self.steps_n = self.failures_n = 0
+        self.reasons: Counter[str] = Counter()
+        # A release gets 403 for a hidden route, since 0.7.0 asks for half a minute if it gets a page.
+        sides[-1].proxy.other_response = START_PAGE
+
+    def run_program(self, program: Program) -> None:
+        with contextlib.ExitStack() as running:
+            for side in self.sides:
+                side.start(program)
+                running.callback(side.stop)
+            sides = [side for side in self.sides if side.set_up(program)]
+            assert self.sides[-1] in sides, f"the new tree refuses the set-up of {program.name}"
+            assert sides == self.sides or program.schema == "table", f"a release refuses the set-up of {program.name}"
+            if len(sides) == 1:
+                return
+            first_backup = sides[0].backup
+            for number, story in enumerate(program.stories):
+                for side in sides:
+                    if number % STORIES_BETWEEN_RESETS == 0:
+                        side.restore(first_backup)
+                    side.begin_story()
+                for step in story:
+                    if all(side.can_fill(step) for side in sides):
+                        try:
+                            self.run_step(program, story, step, sides)
+                        except (AssertionError, OSError, subprocess.TimeoutExpired) as error:
+                            self.report(program, story, step, [f"The program cannot continue: {error}"])
+                            return
+
+    def run_step(self, program: Program, story: list[Step], step: Step, sides: list[Side]) -> None:
+        self.steps_n += 1
+        time.sleep(0.001)  # Each step's timestamps differ from those before.
+        outcomes: list[Outcome] = []
+        for side in sides:
+            side.proxy.loses_response = program.access == "lossy"
+            side.proxy.passed_paths = None
+            if program.access == "narrow" and (worked := [each for each in outcomes if each.status == "ok"]):
+                side.proxy.passed_paths = DATA_PATHS | {route.split()[1] for route in worked[0].routes}
+            outcomes.append(side.run(step))
+        *olds, new = outcomes
+        if self.is_verbose:
+            print(f"{step}\n  => {new}\n")
+
+        complaints = []
+        for position, (side, old) in enumerate(zip(sides, olds)):
+            released = [part for later in olds[position + 1:] for part in parts_that_differ(step, old, later)]
+            parts = list(parts_that_differ(step, old, new))
+            differences = [Difference(program, step, old, new, *each, released) for each in parts]
+            reasons = [reason_for(each, side.name) for each in differences]
+            self.reasons.update({f"{side.name}: {reason}" for reason in reasons if reason})
+            for path, was, now in [part for part, reason in zip(parts, reasons) if not reason][:DIFFERENCES_SHOWN]:
+                complaints.append(f"{path}\n  {side.name}: {was!r:.500}\n  new:   {now!r:.500}")
+        if complaints:
+            messages = [f"{side.name} says: {each.message:.500}" for side, each in zip(sides, outcomes) if each.message]
+            self.report(program, story, step, complaints + messages)
+
+        # All sides continue with the same data, so that one difference causes no others. Generated ids are copied too,
+        # since they decide the order of lists. Every version can read the oldest one's backup.
+        if any(old.stored != new.stored for old in olds) or sides[0].has_new_ids:
+            backup = sides[0].backup
+            for side in sides:
+                side.restore(backup)
+
+    def report(self, program: Program, story: list[Step], step: Step, complaints: list[str]) -> None:
+        self.failures_n += 1
+        print(f"FAILED {program.name}, schema: {program.schema}, at {ACCESS[program.access]}")
+        shown = f"{step}" if step is story[0] else f"{story[0]}\n...\n{step}"
+        print(indent(shown, "  | "), indent("\n".join(complaints), "  "), "", sep="\n", flush=True)
+
+
+def names_of(kind: str, seed: int = 1, scale: float = 1) -> list[str]:
+    return [f"{kind}-{seed}-{number}" for number in range(math.ceil(KINDS[kind].programs_n * scale))]
+
+
+def built_releases(build: Path) -> list[tuple[Path, Path]]:
+    """Returns the source and the program of each release, which it builds once."""
+    trees = []
+    for commit in re.findall(r"^\w{40}", Path(__file__).with_name("releases.txt").read_text(), re.M):
+        script = ROOT / "test/cluster/upgrade/old_binary.sh"
+        binary = Path(subprocess.check_output([script, build, commit], text=True).strip())
+        trees.append((binary.parents[1] / "source", binary))
+    return trees
+
+
+def version_of(binary: Path) -> str:
+    return re.search(r"\d+\.\d+\.\d+", subprocess.check_output([binary, "version"], text=True))[0]
+
+
+def main() -> int:
+    parser = argparse.ArgumentParser(description=__doc__)
+    tree = {"nargs": 2, "metavar": ("SOURCE", "PROGRAM"), "type": lambda path: Path(path).resolve()}
+    parser.add_argument("names", nargs="*", metavar="NAME", help=f"a report's program, or a kind: {', '.join(KINDS)}")
+    parser.add_argument("--old", action="append", help="in place of releases.txt; repeat it, the oldest first", **tree)
+    parser.add_argument("--new", help="in place of this tree", **tree)
+    parser.add_argument("--build", type=Path, default=ROOT / "build/release", help="this tree's build folder")
+    parser.add_argument("--seed", type=int, default=1)
+    parser.add_argument("--scale", type=float, default=1, help="multiplies the number of programs")
+    parser.add_argument("--verbose", action="store_true", help="prints each step, and its outcome on the new tree")
+    options = parser.parse_args()
+    names = []
+    for name in options.names or KINDS:
+        if name in KINDS:
+            names += names_of(name, options.seed, options.scale)
+        elif re.fullmatch(rf"({'|'.join(KINDS)})-\d+-\d+", name):
+            names.append(name)
+        else:
+            parser.error(f"{name} is neither a kind nor a program such as python-1-7")
+
+    trees = [(version_of(binary), source, binary) for source, binary in options.old or built_releases(options.build)]
+    trees.append(("new", *(options.new or (ROOT, options.build.resolve() / "coracle"))))
+    with tempfile.TemporaryDirectory(prefix="coracle-released-") as folder:
+        sides = [Side(*each, Path(folder, str(number))) for number, each in enumerate(trees)]
+        comparison = Comparison(sides, options.verbose)
+        for name in names:
+            comparison.run_program(generate(name))
+        for side in sides:
+            side.close()
+    for reason, count in sorted(comparison.reasons.items()):
+        print(f"{count:5} allowed against {reason}")
+    print(f"{len(names)} programs, {comparison.steps_n} steps, {comparison.failures_n} failed")
+    return 1 if comparison.failures_n else 0
+
+
+if __name__ == "__main__":
+    sys.exit(main())

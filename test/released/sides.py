@@ -1,0 +1,226 @@
+"""A side is one version at work: its nodes, its commands and both its clients. It runs steps."""
+
+import json
+import os
+import re
+import select
+import shutil
+import subprocess
+import sys
+from dataclasses import replace
+from pathlib import Path
+from urllib.parse import quote, urlsplit
+
+from client import DEADLINE_S
+from cluster import Cluster
+from outcomes import GENERATED_ID, Outcome, mask, round_times_to_live, times_in
+from process import clean_environment, die_with_parent
+from programs import Program, Step, request
+from traffic import Connections, Message, Proxy
+
+HERE = Path(__file__).resolve().parent
+NDJSON = "application/x-ndjson"
+PERMITTED = ["items", "users", "orders", "many", "locks", "mail*"]
+TRANSPORT_HEADERS = {"date", "server", "connection", "content-length", "transfer-encoding"}
+LIST_HEADERS = {"access-control-expose-headers", "access-control-allow-headers", "allow", "vary"}
+REMEMBERED = {
+    "next": re.compile(r"<(/v1/[^>]*)>; rel"),
+    "etag": re.compile(r'"etag":"\\"(\w+)'),
+    "position": re.compile(r'"position":"([^"]+)'),
+    "token": re.compile(r"(cor_[\w-]+)"),
+    "undo": re.compile(r'"undo":"(coracle undo [^"]+)'),
+}
+PLACEHOLDER = re.compile(rf"@(start|{'|'.join(REMEMBERED)})\b")
+DOCUMENT_LINE = re.compile(r'\{"collection":"([^"]+)",.*?"(?:document|text)":.*?"id\\?": ?\\?"?([^",}\\]*)')
+
+
+class Side:
+    def __init__(self, name: str, source: Path, binary: Path, folder: Path) -> None:
+        self.name, self.source, self.binary, self.folder = name, source, binary, folder
+        self.proxy = Proxy()
+        self.drivers: dict[str, subprocess.Popen[str]] = {}
+        self.earlier_times: set[str] = set()
+        self.remembered: dict[str, str] = {}
+
+    # ---- A program's nodes
+
+    def start(self, program: Program) -> None:
+        """Each program gets new nodes, so that it can be repeated alone."""
+        self.admin_token = self.token = ""
+        (self.folder / "files").mkdir(parents=True)
+        (self.folder / "coracle").symlink_to(self.binary)
+        needs_history = any("$DATA" in step.text for story in program.stories for step in story)
+        options = ["--cors-origin=http://shop.test", "--storage=" + ("disk" if needs_history else "memory")]
+        self.cluster = Cluster(self.folder, 3 if program.access == "follower" else 1, options)
+        for node in self.cluster.nodes:
+            node.binary = str(self.binary)
+        self.cluster.nodes[0].start()
+
+    def set_up(self, program: Program) -> bool:
+        """Returns False if this version refuses the program's declarations."""
+        self.leader, *followers = self.cluster.nodes
+        self.leader.wait_ready()
+        for node in followers:
+            node.start().wait_ready()
+        if followers:
+            self.cluster.wait_formed()
+        self.node = self.cluster.nodes[-1]
+        self.proxy.node = self.to_node = Connections(self.node.port)
+        self.to_leader = Connections(self.leader.port)
+        if any(self.send(step).status >= 300 for step in program.setup):
+            return False
+        if program.access in ("token", "reader"):
+            rights = {"may": "write" if program.access == "token" else "read", "collections": PERMITTED}
+            self.admin_token, self.token = (
+                json.loads(self.manage(request("POST", "/v1/tokens", body=token)))["token"]
+                for token in ({"name": "admin", "may": "manage"}, {"name": "shop", **rights})
+            )
+            self.manage(request("PUT", "/v1/tokens/anyone", body={"may": "nothing"}))
+        self.read_state()
+        return True
+
+    def stop(self) -> None:
+        for node in self.cluster.nodes:
+            node.kill()
+        shutil.rmtree(self.folder)
+
+    def close(self) -> None:
+        for driver in self.drivers.values():
+            driver.kill()
+            driver.wait()
+
+    # ---- What is stored
+
+    def manage(self, step: Step) -> str:
+        response = self.send(step, self.admin_token)
+        assert response.status < 300, f"{self.name} refuses {step}: {response.body!r}"
+        return response.body.decode()
+
+    def read_state(self) -> None:
+        headers = {"Accept": NDJSON, "Prefer": "confirm-later"}
+        self.backup = self.manage(request("GET", "/v1/collections?tokens=true", headers=headers))
+        first, *lines, _ = round_times_to_live(self.backup).rstrip("\n").split("\n")
+        self.revision, self.lines = json.loads(first)["revision"], set(lines)
+
+    def restore(self, backup: str) -> None:
+        """Replaces all documents and declarations."""
+        for listing, path in [
+            ("schemas", "{collection}/schema/current"), ("searches", "{collection}/search/current"),
+            ("indexes", "{collection}/indexes/{member}"), ("collections", "{name}"),
+        ]:
+            for each in json.loads(self.manage(request("GET", f"/v1/{listing}"))):
+                self.manage(request("DELETE", path.format(**each)))
+        self.manage(request("POST", "/v1/collections", {"tokens": False}, backup.encode(), {"Content-Type": NDJSON}))
+        self.read_state()
+        self.remembered = {}
+
+    # ---- Steps
+
+    def begin_story(self) -> None:
+        self.remembered = {"start": str(self.revision)}
+        shutil.rmtree(self.folder / "files")
+        (self.folder / "files").mkdir()
+
+    def can_fill(self, step: Step) -> bool:
+        return set(PLACEHOLDER.findall(f"{step.text} {step.headers} {step.body!r}")) <= self.remembered.keys()
+
+    def fill(self, text: str) -> str:
+        def revision_of(match: re.Match[str]) -> str:
+            response = self.send(request("GET", f"/v1/collections/{quote(match[1])}"), self.admin_token)
+            return response.headers.get("etag", "1").strip('"')
+
+        text = re.sub(r"@revision\((.*?)\)", revision_of, text).replace("@latest", str(self.revision))
+        return PLACEHOLDER.sub(lambda match: self.remembered[match[1]], text)
+
+    def run(self, step: Step) -> Outcome:
+        headers = {name: self.fill(value) for name, value in step.headers.items()}
+        body = self.fill(step.body.decode(errors="surrogateescape")).encode(errors="surrogateescape")
+        step = replace(step, text=self.fill(step.text), headers=headers, body=body)
+        lines, revision = self.lines, self.revision
+        self.earlier_times |= times_in(self.backup.partition("\n")[2])
+        self.proxy.routes, self.proxy.has_written = set(), False
+        self.proxy.polled_paths = {"/livez", *step.polled_paths}  # A client probes a slow node.
+
+        outcome = {"http": self.run_request, "shell": self.run_command}.get(step.language, self.run_call)(step)
+
+        outcome.routes = set(self.proxy.routes)
+        if self.proxy.has_written or step.language in ("http", "shell") and not step.text.startswith("GET "):
+            self.read_state()
+        # A node also takes revisions by itself, when it logs its clock.
+        written = range(revision + 1, self.revision + 1) if lines != self.lines else range(0)
+        for part, text in outcome.returned.items():
+            self.remembered |= {name: found[1] for name, each in REMEMBERED.items() if (found := each.search(text))}
+            outcome.returned[part] = mask(text, self.earlier_times, written)
+        outcome.stored = {key_of(line): "<deleted>" for line in lines - self.lines}
+        self.has_new_ids = any(GENERATED_ID.search(key_of(line)) for line in self.lines - lines)
+        for number, line in enumerate(sorted(mask(each, self.earlier_times, written) for each in self.lines - lines)):
+            outcome.stored[key_of(line).replace("<id>", f"<id {number}>")] = line
+        return outcome
+
+    def send(self, step: Step, token: str = "") -> Message:
+        """Follows a redirect, as `curl -L` does."""
+        headers = ({"Authorization": f"Bearer {token}"} if token else {}) | step.headers
+        message = Message([*step.text.split(), "HTTP/1.1"], headers, step.body)
+        response = self.to_node.exchange(message)
+        if response.status == 307:
+            location = response.headers["location"]
+            assert urlsplit(location).port == self.leader.port, f"{self.name} redirects to {location}"
+            response = self.to_leader.exchange(message)
+            response.headers["redirected to"] = location.replace(message.words[1], "<target>")
+        return response
+
+    def run_request(self, step: Step) -> Outcome:
+        response = self.send(step, self.token)
+        body = response.body.decode(errors="replace")
+        headers = {name: value for name, value in sorted(response.headers.items()) if name not in TRANSPORT_HEADERS}
+        for name in headers.keys() & LIST_HEADERS:
+            headers[name] = dict.fromkeys(sorted(headers[name].lower().split(", ")), True)
+        code = re.search(r'"code":"(\w+)"|$', body)[1]
+        status = "ok" if response.status < 400 else f"{response.status} {code}"
+        return Outcome(status, {"status": str(response.status), "headers": json.dumps(headers), "body": body})
+
+    def run_command(self, step: Step) -> Outcome:
+        files = self.folder / "files"
+        for name, data in step.files.items():
+            (files / name).write_bytes(data)
+        variables = clean_environment(files) | {
+            "PATH": f"{self.folder}:{os.environ['PATH']}", "LANG": "C.UTF-8", "TZ": "UTC",
+            "CORACLE_NODE": self.proxy.address, "CORACLE_TOKEN": self.token,
+            "NODE": self.node.address, "DATA": str(self.node.data_dir),
+        }
+        done = subprocess.run(
+            ["sh", "-c", step.text], cwd=files, env=variables, input=step.body, capture_output=True, timeout=DEADLINE_S,
+        )
+        returned = {"stdout": done.stdout.decode(errors="replace").replace(str(self.folder), "<folder>")}
+        for file in files.iterdir():
+            if file.is_file() and file.read_bytes() != step.files.get(file.name):
+                returned[file.name] = file.read_bytes().decode(errors="replace")
+        status = f"exit {done.returncode}" if done.returncode else "ok"
+        return Outcome(status, returned, message=done.stderr.decode(errors="replace"))
+
+    def run_call(self, step: Step) -> Outcome:
+        if step.language not in self.drivers:
+            python = step.language == "python"
+            command = [sys.executable, "-B", HERE / "driver.py"] if python else ["node", HERE / "driver.mjs"]
+            variables = {"PYTHONPATH": str(self.source / "sdk/python"), "PYTHONHASHSEED": "0", "TZ": "EST5"}
+            self.drivers[step.language] = subprocess.Popen(
+                [*command, self.source], env=clean_environment(self.folder) | variables,
+                stdin=subprocess.PIPE, stdout=subprocess.PIPE, encoding="utf-8", preexec_fn=die_with_parent,
+            )
+        driver = self.drivers[step.language]
+        print(json.dumps([step.text, self.proxy.address, self.token or None]), file=driver.stdin, flush=True)
+        has_answer = select.select([driver.stdout], [], [], DEADLINE_S)[0]
+        if not has_answer or not (line := driver.stdout.readline()):
+            self.drivers.pop(step.language).kill()
+            raise TimeoutError(f"the client of {self.name} hangs or has exited")
+        status, result, message = json.loads(line)
+        return Outcome(status, {"result": result}, message=message)
+
+
+def key_of(line: str) -> str:
+    """Names what a line of a backup is about."""
+    if document := DOCUMENT_LINE.match(line):
+        return f"{document[1]}/{document[2]}"
+    fields = json.loads(line)
+    kind = next(name for name in ("token", "index", "schema", "search", *fields) if name in fields)
+    return f"{kind} {fields.get('collection') or fields[kind]} {fields.get('index', '')}".strip()
