@@ -12,7 +12,8 @@
 
 enum {
   MIB = 1024 * 1024,
-  PROCESS_BYTES = 4 * MIB, /* of a node without documents */
+  PROCESS_BYTES = 4 * MIB,      /* of a node without documents */
+  BUSY_PROCESS_BYTES = 6 * MIB, /* the same, once it has written large batches and a snapshot */
   WAITING_LOG_INTERVAL_MS = 60000,
 };
 
@@ -125,12 +126,16 @@ struct api_shortage capacity_shortage(struct node *node, const struct store_grow
   const struct api_view *view = &node->view;
   if (node->measured.max_bytes == 0 || growth->memory_bytes == 0) return (struct api_shortage){0};
   const uint64_t used_bytes = saturating_sub(node->memory.used_bytes, freed_bytes);
-  const uint64_t own_bytes = missing_limit_bytes(node, node->measured.max_bytes, used_bytes, growth);
+  const uint64_t stored_bytes =
+      replica_essential_bytes(node->replica) + store_rebuildable_bytes(replica_store(node->replica));
+  /* A node that has written little has yet to allocate its buffers for batches and snapshots. */
+  const uint64_t buffer_bytes = smaller_of(saturating_sub(stored_bytes + BUSY_PROCESS_BYTES, used_bytes),
+                                           smaller_of(growth->log_bytes, BUSY_PROCESS_BYTES));
+  const uint64_t own_bytes =
+      missing_limit_bytes(node, node->measured.max_bytes, used_bytes + buffer_bytes, growth);
   if (own_bytes > 0) return (struct api_shortage){own_bytes, node->name};
 
   /* As for any write, a majority is enough. The voter that lacks least is named. */
-  const uint64_t stored_bytes =
-      replica_essential_bytes(node->replica) + store_rebuildable_bytes(replica_store(node->replica));
   const uint64_t follower_bytes = smaller_of(used_bytes, stored_bytes) + PROCESS_BYTES;
   struct api_shortage least = {0};
   size_t voters = 0, roomy = 1;

@@ -26,7 +26,7 @@ MakeCluster = Callable[..., Cluster]
 EVENTS = "/v1/collections/events"
 SCHEMA = EVENTS + "/schema/current"
 SIZE_MIB = int(os.environ.get("CORACLE_FILLING_MIB", 48))
-BATCH, DOCUMENT_BYTES, LENGTH_MAX = 500, 400, 16_384
+BATCH, DOCUMENT_BYTES = 500, 400
 DRIFT_BYTES = SIZE_MIB * MIB // 24  # by which the measured room may change between two requests
 INDEXES = {
     "none": [],
@@ -83,11 +83,11 @@ def load(node: Node, is_enough: Callable[[int], bool], path: str = EVENTS) -> in
     return stored
 
 
-def longest_accepted(node: Node) -> int:
-    """Returns -1 if dry runs accept no default at all."""
-    accepted, refused = -1, LENGTH_MAX
-    while refused - accepted > 1 + accepted // 64:
-        length = min((accepted + refused) // 2, 4 * (accepted + 1))
+def longest_accepted(node: Node, refused: int, precision: int = 1) -> int:
+    """Searches below a length that cannot fit. Returns -1 if dry runs accept no default at all."""
+    accepted = -1
+    while refused - accepted > precision:
+        length = (accepted + refused) // 2 if accepted >= 0 else 0
         answer = declare(node, length, "&dry_run=true")
         assert answer.status in (200, 507), answer
         if answer.status == 200 and "warnings" not in answer.json():
@@ -156,7 +156,8 @@ def test_a_filling_finishes_or_changes_nothing(
     disks: Any, make_cluster: MakeCluster, measured: Any, limit: str, nodes: int, indexes: str, tenths: int
 ) -> None:
     leader, stored = start_loaded(make_cluster(nodes), disks, limit, indexes, tenths)
-    longest, drift = longest_accepted(leader), DRIFT_BYTES // stored + 1
+    drift = DRIFT_BYTES // stored + 1
+    longest = longest_accepted(leader, SIZE_MIB * MIB // stored, drift // 4)
     assert longest >= 0 or tenths > 3
     assert not finishes(leader, longest + drift)
     filled = next((length for length in (longest, longest - drift) if length >= 0 and finishes(leader, length)), None)
@@ -172,7 +173,7 @@ def limited(make_cluster: MakeCluster) -> Node:
 
 def test_the_limit_on_data_is_exact(limited: Node) -> None:
     load(limited, lambda stored: stored == 9000)
-    longest = longest_accepted(limited)
+    longest = longest_accepted(limited, 128)
     assert "--max-data-bytes" in declare(limited, longest + 1, "&dry_run=true").json()["no_room"]
     assert not finishes(limited, longest + 1) and finishes(limited, longest)
 
@@ -181,7 +182,7 @@ def test_two_fillings_cannot_take_the_same_room(limited: Node) -> None:
     paths = [EVENTS, EVENTS + "2"]
     for path in paths:
         load(limited, lambda stored: stored == 2000, path)
-    length = longest_accepted(limited)
+    length = longest_accepted(limited, 2048, 256)
     with ThreadPoolExecutor() as pool:
         statuses = pool.map(lambda path: declare(limited, length, path=path + "/schema/current").status, paths)
         assert sorted(statuses) == [201, 507]
