@@ -95,6 +95,10 @@ ALLOWED = [
         "returned/stdout/replaces_timestamps$", applies=is_addition,
     ),
     Allowed(
+        "0.6.0 0.7.0", "An overlay's checks missed a change of the schema. Programs pass them on unread.",
+        r"returned/body/results/\d+/checks/\d+/schema$", applies=is_addition,
+    ),
+    Allowed(
         "0.7.0", "A bulk command asks whether its undo has room and its patch fits, but works without an answer.",
         "routes", "^coracle (drop|delete|patch)", new_route(r"GET .*/(undo/forecast|schema/current).*"),
     ),

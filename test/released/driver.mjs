@@ -31,8 +31,9 @@ for await (const line of createInterface({ input: process.stdin })) {
   try {
     say('ok', await step(node, token), '');
   } catch (error) {
-    const { name, status, code, message, problem, violation, outcomeUnknown: unknown } = error;
-    if (error instanceof coracle.CoracleError) say(`${status} ${code} ${name}`, { problem, violation, unknown }, message);
+    const { name, status, code, message, problem, violation, revision, outcomeUnknown } = error;
+    const details = { problem, violation, revision, outcomeUnknown };
+    if (error instanceof coracle.CoracleError) say(`${status} ${code} ${name}`, details, message);
     else say(name, null, message);
   }
 }

@@ -78,6 +78,7 @@ def main() -> None:
         except coracle.CoracleError as error:
             status, message = f"{error.status} {error.code} {type(error).__name__}", str(error)
             result = {"problem": error.problem, "violation": error.violation, "unknown": error.outcome_unknown}
+            result["revision"] = getattr(error, "revision", None)
         except Exception as error:
             status, result, message = type(error).__name__, None, str(error)
         print(json.dumps([status, json.dumps(describe(result)), message]), flush=True)

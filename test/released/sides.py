@@ -26,7 +26,7 @@ LIST_HEADERS = {"access-control-expose-headers", "access-control-allow-headers",
 REMEMBERED = {
     "next": re.compile(r"<(/v1/[^>]*)>; rel"),
     "etag": re.compile(r'"etag":"\\"(\w+)'),
-    "position": re.compile(r'"position":"([^"]+)'),
+    "position": re.compile(r'"position": ?"([^"]+)'),
     "token": re.compile(r"(cor_[\w-]+)"),
     "undo": re.compile(r'"undo":"(coracle undo [^"]+)'),
 }

@@ -200,8 +200,12 @@ def declaration(shop: Shop, to: Writer) -> Story:
 
 def follow(shop: Shop, to: Writer) -> Story:
     chosen, options = shop.one({}, shop.filter()), shop.search() | shop.some(fields=[["id", "price"]])
-    if shop.chance(0.5):
-        return [to.step(to.first_of(to.call("items.changes", chosen, since=to.either("0", 0), **options)))]
+    if shop.access != "reader" and shop.chance(0.5):
+        return [
+            to.step(to.first_of(to.call("items.changes", chosen, since=to.either("0", 0), **options))),
+            request("PUT", "items/a", body={"name": f"n{shop.turn}"}), request("DELETE", "items/e"),
+            to.step(to.first_of(to.call("items.changes", {}, since="@position"))),
+        ]
     options |= shop.some(0.5, window=[{"sort": "-price", "limit": 3}])
     show = Code("(documents) => { result = documents; live.stop(); }")
     javascript = f"live = {to.call('items.live', chosen, show, **options)}; await live.done"
@@ -209,7 +213,7 @@ def follow(shop: Shop, to: Writer) -> Story:
 
 
 def lock(shop: Shop, to: Writer) -> Story:
-    options = {"seconds": LEASE_SECONDS, "wait_seconds": 0}
+    options = {"wait_seconds": 0} | shop.in_turn({"seconds": LEASE_SECONDS}, {})
     lines = [
         to.note(to.value({"revision": Code("lock.token"), "lock": to.awaited("db.collection('locks').get", "job")})),
         *shop.one([], [], [to.awaited("db.collection('locks').delete", "job")]),
@@ -227,7 +231,7 @@ def lock(shop: Shop, to: Writer) -> Story:
 
 def queue(shop: Shop, to: Writer) -> Story:
     """A worker takes one of the due jobs, and stops."""
-    limits = {"seconds": LEASE_SECONDS} | shop.some(0.5, tries=[1, 2])
+    limits = shop.some(0.5, seconds=[LEASE_SECONDS], tries=[1, 2])
     opening = "queue = " + to.call("db.queue", "mail", **to.either(limits, {}))
     later = {"delay_seconds": 172_800} | shop.some(0.7, id=["j1", "j2", "j3"])
     push = to.either(to.call("tx.push", "mail", [1], **later), to.call("tx.queue('mail').push", [1], **later))
@@ -238,7 +242,7 @@ def queue(shop: Shop, to: Writer) -> Story:
     )
     lines = [to.note("[job.id, job.data, job.tries]"), to.either("queue.stop()", "worker.stop()"), *ending]
     worker = to.call("worker = queue.work", Code("handle"), **limits, on_error=Code("() => {}"))
-    earlier = {"data": "earlier", "state": "ready", "due": 5, "tries": shop.one(0, 3, 4) if len(limits) == 1 else 0}
+    earlier = {"data": "earlier", "state": "ready", "due": 5, "tries": 0 if "tries" in limits else shop.one(3, 4)}
     return [
         *shop.one([], [request("PUT", "mail/j9", body=earlier)]),
         to.step(

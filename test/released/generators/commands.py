@@ -198,7 +198,8 @@ def about_node(shop: Shop) -> Story:
 
 def many(shop: Shop) -> Story:
     words = shop.in_turn(["list", "many"], ["export", "many"], ["delete", "many", "--where=n:gte=0", "--yes"])
-    return [*shop.many(), command(words), request("DELETE", "many")]
+    rows = {"many.csv": ("id,n\n" + "".join(f"{number},{number % 7}\n" for number in range(1100))).encode()}
+    return [command(["import", "many.csv", "--yes"], files=rows), command(words), request("DELETE", "many")]
 
 
 STORIES = {

@@ -101,7 +101,7 @@ def existing(shop: Shop) -> dict[str, Any]:
 
 
 def run_import(shop: Shop, ending: str, data: bytes, options: dict[str, Any]) -> Story:
-    options = options | existing(shop) | {"yes": True} | OUTPUT_JSON
+    options = options | existing(shop) | shop.some(0.9, yes=[True]) | shop.one({}, OUTPUT_JSON)
     name = shop.one(f"items.{ending}", f"items.{ending}", f"stock.{ending}", "-")
     if not name.startswith("items"):
         options["collection"] = "items"

@@ -37,6 +37,11 @@ class Language:
     def awaited(self, function: str, /, *values: Any, **options: Any) -> Code:
         return Code(self.wait + self.call(function, *values, **options))
 
+    def connect(self, client: str, **options: Any) -> Code:
+        nodes = Code(self.shop.one("node", "[node]", "'http://' + node + '/'"))
+        token = Code(self.shop.one("token", "token", self.either("lambda: token", "async () => token")))
+        return self.call(client, nodes, token=token, attempt_seconds=60, **options)
+
     def note(self, expression: str) -> str:
         return f"result.{self.either('append', 'push')}({expression})"
 
@@ -63,7 +68,7 @@ class Python(Language):
         """Each step has a new client, whose caches therefore cannot expire during a slow run."""
         options = self.shop.some(0.1, parse_float=[Code("Decimal")], time_format=["isoformat"], combine_writes=[True])
         client = "AsyncCoracle" if self.is_async else "Coracle"
-        connect = self.call(client, Code("node"), token=Code("token"), attempt_seconds=60, **options)
+        connect = self.connect(client, **options)
         return Step("python", self.block(f"with {connect} as db", ["items = db['items']", *lines]), **traits)
 
 
@@ -83,7 +88,7 @@ class JavaScript(Language):
 
     def step(self, *lines: str, **traits: Any) -> Step:
         options = self.shop.some(0.1, transport=["fetch"], combine_writes=[True])
-        connect = self.call("db = new Coracle", Code("node"), token=Code("token"), attempt_seconds=60, **options)
+        connect = self.connect("db = new Coracle", **options)
         return Step("javascript", ";\n".join([connect, "items = db.collection('items')", *lines]), **traits)
 
 
