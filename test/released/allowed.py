@@ -79,6 +79,10 @@ ALLOWED = [
         "status|returned|stored", IMPORT, concerns_refused_rows,
     ),
     Allowed(
+        "0.6.0", "The transaction or update was refused. Only the write that was to disturb it was stored.",
+        "status|returned|stored", r"increment\(20\)", lambda each: each.old.status != "ok" and is_released(each),
+    ),
+    Allowed(
         "0.6.0", "A dry run shows these conversions.",
         "returned/body", r"dry_run=true.*text/csv", lambda difference: difference.program.schema != "none",
     ),
