@@ -1,5 +1,5 @@
 /* A compiled schema. The schema's text is on a tape, and each subschema is a *node* with a list of rules. A
- * rule refers to the tape for its operands. compile.c makes all this, validate.c runs the rules, and
+ * rule refers to the tape for its operands. compile.c makes all this, rules.c runs the rules, and
  * violation.c puts a broken rule into words. */
 #ifndef CORACLE_SCHEMA_INTERNAL_H
 #define CORACLE_SCHEMA_INTERNAL_H
