@@ -409,53 +409,80 @@ size_t ranges_of_condition(const struct condition *c) {
   return 0;
 }
 
+/* Makes the range of all keys whose rank is between these two, both included. */
+static void range_of_ranks(enum key_rank first, enum key_rank last, struct key_range *range) {
+  assert(last != KEY_NUMBER && last != KEY_STRING); /* every other rank has only one key */
+  value_key_first(&range->from, first);
+  value_key_first(&range->to, last);
+}
+
+/* Makes the range of the strings that begin with `text`. If bit k of `capitals` is set, the text's k-th small
+ * letter is taken as a capital. */
+static void range_of_prefix(struct slice text, size_t capitals, struct key_range *range) {
+  key_of_text(&range->from, text);
+  for (size_t at = 1; at < range->from.n; at++) { /* the first byte of a key is its rank */
+    uint8_t *letter = &range->from.bytes[at];
+    if (*letter < 'a' || *letter > 'z') continue;
+    if (capitals & 1) *letter = (uint8_t)(*letter - 'a' + 'A');
+    capitals >>= 1;
+  }
+  range->to = range->from;
+  go_to_end(&range->to);
+}
+
+/* A comparison matches only values of its operand's type, so its range ends with the strings or the numbers.
+ * Even for < and >, the range includes the operand's key, since long values can differ and share a key. */
+static bool range_of_comparison(const struct condition *c, bool as_text, struct key_range *range) {
+  const struct operand *operand = &c->operands[0];
+  if (!as_text && operand->type != JSON_NUMBER) return false; /* true, false and null have no order */
+  value_key_first(&range->from, as_text ? KEY_STRING : KEY_NUMBER);
+  range->to = range->from;
+  go_to_end(&range->to);
+  const bool is_lower_bound = c->op == OPERATOR_GT || c->op == OPERATOR_GTE;
+  return key_of_operand(operand, as_text, is_lower_bound ? &range->from : &range->to);
+}
+
 bool range_of_condition(const struct condition *c, size_t i, struct key_range *range) {
-  const bool as_text = i % 2 == 0;
-  struct value_key *from = &range->from, *to = &range->to;
   assert(i < ranges_of_condition(c));
-  if (c->op == OPERATOR_EQ) {
-    if (!key_of_operand(&c->operands[i / 2], as_text, from)) return false;
-    *to = *from;
+  /* The 7 in a URL matches both "7" and 7. So an operand of an equality or a comparison has two ranges: the
+   * even one takes it as a text, and the odd one as any other value. */
+  const bool as_text = i % 2 == 0;
+  size_t letters;
+  switch (c->op) {
+  case OPERATOR_EQ:
+    if (!key_of_operand(&c->operands[i / 2], as_text, &range->from)) return false;
+    range->to = range->from;
     return true;
-  }
-  if (c->op == OPERATOR_EXISTS || c->op == OPERATOR_NOT_NULL || c->op == OPERATOR_EQ_CONTAINER) {
-    if (c->op == OPERATOR_EXISTS)
-      value_key_first(from, KEY_NULL);
-    else if (c->op == OPERATOR_NOT_NULL)
-      value_key_first(from, KEY_FALSE);
-    else
-      value_key_first(from, KEY_CONTAINER);
-    value_key_first(to, KEY_CONTAINER);
+  case OPERATOR_LT:
+  case OPERATOR_LTE:
+  case OPERATOR_GT:
+  case OPERATOR_GTE:
+    return range_of_comparison(c, as_text, range);
+  case OPERATOR_PREFIX:
+    range_of_prefix(slice_of_bytes(&c->operands[0].text), 0, range);
     return true;
-  }
-  if (c->op == OPERATOR_PREFIX) {
-    key_of_text(from, slice_of_bytes(&c->operands[0].text));
-    *to = *from;
-    go_to_end(to);
+  case OPERATOR_STARTS_WITH:
+  case OPERATOR_EQ_CASELESS:
+    /* These ignore case, but the keys do not. Each `i` is one way to capitalise the first few letters. */
+    range_of_prefix(beginning_of_condition(c, &letters), i, range);
     return true;
-  }
-  if (c->op == OPERATOR_STARTS_WITH || c->op == OPERATOR_EQ_CASELESS) {
-    /* Each letter has a bit of `i`, which makes it a capital. */
-    size_t letters;
-    key_of_text(from, beginning_of_condition(c, &letters));
-    for (size_t at = 1; at < from->n; at++) {
-      uint8_t *letter = &from->bytes[at];
-      if (*letter < 'a' || *letter > 'z') continue;
-      if (i & 1) *letter = (uint8_t)(*letter - 'a' + 'A');
-      i >>= 1;
-    }
-    *to = *from;
-    go_to_end(to);
+  /* The ranks ascend from null and false to the containers. All arrays and objects share one key. */
+  case OPERATOR_EXISTS:
+    range_of_ranks(KEY_NULL, KEY_CONTAINER, range);
     return true;
+  case OPERATOR_NOT_NULL:
+    range_of_ranks(KEY_FALSE, KEY_CONTAINER, range);
+    return true;
+  case OPERATOR_EQ_CONTAINER:
+    range_of_ranks(KEY_CONTAINER, KEY_CONTAINER, range);
+    return true;
+  case OPERATOR_CONTAINS:
+  case OPERATOR_ENDS_WITH:
+  case OPERATOR_ANY:
+  case OPERATOR_OR:
+    break; /* these have no ranges */
   }
-  const struct operand *o = &c->operands[0];
-  const bool is_least = c->op == OPERATOR_GT || c->op == OPERATOR_GTE;
-  assert(is_least || c->op == OPERATOR_LT || c->op == OPERATOR_LTE);
-  if (!as_text && o->type != JSON_NUMBER) return false; /* words have no order */
-  value_key_first(from, as_text ? KEY_STRING : KEY_NUMBER);
-  *to = *from;
-  if (is_least) go_to_end(to);
-  return key_of_operand(o, as_text, is_least ? from : to);
+  return false;
 }
 
 /* ---- Ranges of caseless keys ---- */

@@ -184,57 +184,79 @@ static struct slice value_of_field(struct group_walk *w, const struct run *run, 
   }
 }
 
-/* Narrows run->ranks to the first run in them, and fills in the rest. */
-static void find_run(struct group_walk *w, struct run *run, size_t *budget) {
-  const struct group_layout *l = w->layout;
-  const uint64_t key_end = field_cursor_run(&w->cursor, run->ranks.at, &run->key).end;
-  budget_spend(budget, RUN_UNITS + run->key.n);
+/* Shortens run->key to the leading parts in which a run's entries agree, and reads these parts. Returns their
+ * number. It is less than the layout's if a long value has ended the key early. */
+static size_t read_leading_parts(const struct group_layout *layout, struct run *run) {
   struct slice rest = field_key_slice(&run->key);
   size_t n = 0;
   run->has_container = false;
-  for (; n < l->parts_n; n++) {
+  for (; n < layout->parts_n; n++) {
     const char *at = rest.at;
     if (!field_key_take_part(&rest, &run->parts[n])) break;
-    run->spellings[n] = (struct slice){at, (size_t)(rest.at - at) - 1};
-    if (l->grouped >> n & 1 && run->parts[n].bytes[0] == KEY_CONTAINER) run->has_container = true;
+    run->spellings[n] = (struct slice){at, (size_t)(rest.at - at) - 1}; /* without the byte that ends it */
+    const bool is_grouped = layout->grouped >> n & 1;
+    if (is_grouped && run->parts[n].bytes[0] == KEY_CONTAINER) run->has_container = true;
   }
   /* Only the last part of a key can be inexact. */
   run->key.is_exact = rest.n > 0 || value_key_is_exact(value_key_slice(&run->parts[n - 1]));
   run->is_known = run->key.is_exact;
   run->key.n = (uint16_t)(run->key.n - rest.n);
-  bool is_whole_key = rest.n == 0;
+  return n;
+}
 
-  if (n > 0 && n == l->parts_n && !run->has_container) {
-    struct value_key *last = &run->parts[n - 1];
-    if (l->characters > 0 && cut_string(last, l->characters)) {
-      field_key_keep_parts(&run->key, n - 1);
-      field_key_append(&run->key, last);
-      run->key.n--; /* without the byte that ends the part, it is a prefix of longer strings too */
-      run->spellings[n - 1].n =
-          (size_t)((const char *)run->key.bytes + run->key.n - run->spellings[n - 1].at);
-      run->is_known = true;
-      is_whole_key = false;
+/* Cuts the run's last part, and its key with it, to the characters that are grouped. These tell the group
+ * even if the whole string was too long for the key. A shorter string, or another value, stays as it is. */
+static void keep_grouped_characters(const struct group_layout *layout, struct run *run) {
+  const size_t last = layout->parts_n - 1;
+  if (!cut_string(&run->parts[last], layout->characters)) return;
+  field_key_keep_parts(&run->key, last);
+  field_key_append(&run->key, &run->parts[last]);
+  run->key.n--; /* without the byte that ends the part, it is a prefix of longer strings too */
+  const char *key_end = (const char *)run->key.bytes + run->key.n;
+  run->spellings[last].n = (size_t)(key_end - run->spellings[last].at);
+  run->is_known = true;
+}
+
+/* Finds the run that begins at run->ranks.at: the neighbouring entries that can be handled together. Lowers
+ * run->ranks.end to its end, and fills in the run's other fields from its first key. */
+static void find_run(struct group_walk *w, struct run *run, size_t *budget) {
+  const struct group_layout *layout = w->layout;
+  const uint64_t equal_keys_end =
+      field_cursor_run(&w->cursor, run->ranks.at, &run->key).end; /* in its leaf */
+  const size_t whole_key_bytes = run->key.n;
+  budget_spend(budget, RUN_UNITS + whole_key_bytes);
+
+  /* The key is reduced to the prefix that names the group. */
+  const size_t parts_n = read_leading_parts(layout, run);
+  const bool has_plain_parts = parts_n > 0 && parts_n == layout->parts_n && !run->has_container;
+  if (has_plain_parts && layout->characters > 0) keep_grouped_characters(layout, run);
+
+  /* In two cases, a run spans several values of its last part. Both need a scalar there, and scalars sort
+   * before containers. */
+  if (has_plain_parts && run->is_known && run->parts[parts_n - 1].bytes[0] < KEY_CONTAINER) {
+    const size_t last = parts_n - 1;
+    /* The pass that looks for containers skips all scalars as one run. */
+    if (w->stage == WALK_CONTAINERS) {
+      run->ranks.end = rank_of_type(w, run, last, KEY_CONTAINER, budget);
+      return;
     }
-    if (run->is_known && last->bytes[0] < KEY_CONTAINER) {
-      /* Only the containers are wanted in that stage, so all other values of the last part are one run. */
-      if (w->stage == WALK_CONTAINERS) {
-        run->ranks.end = rank_of_type(w, run, n - 1, KEY_CONTAINER, budget);
-        return;
-      }
-      struct value_key end;
-      if (l->has_buckets &&
-          grouping_find_end_of_bucket(w->groups->grouping, value_key_slice(last), &end, budget)) {
-        run->ranks.end = rank_of_value(w, run, n - 1, &end, budget);
-        return;
-      }
+    /* All values of a bucket are one group. */
+    struct value_key bucket_end;
+    if (layout->has_buckets &&
+        grouping_find_end_of_bucket(w->groups->grouping, value_key_slice(&run->parts[last]), &bucket_end,
+                                    budget)) {
+      run->ranks.end = rank_of_value(w, run, last, &bucket_end, budget);
+      return;
     }
   }
-  /* The run has all keys that begin with run->key. A whole key that ends in this leaf needs no search. */
-  const bool ends_in_leaf = is_whole_key && key_end < w->cursor.first + w->cursor.n;
-  run->ranks.end =
-      smaller_of(run->ranks.end, ends_in_leaf ? key_end
-                                              : field_cursor_prefix_end(&w->cursor, run->ranks.at,
-                                                                        field_key_slice(&run->key)));
+
+  /* Any other run has all keys that begin with the prefix. If the prefix is the whole key, and another key
+   * follows in the same leaf, the cursor has already found the end. */
+  const uint64_t leaf_end = w->cursor.first + w->cursor.n;
+  uint64_t end = equal_keys_end;
+  if (run->key.n < whole_key_bytes || equal_keys_end >= leaf_end)
+    end = field_cursor_prefix_end(&w->cursor, run->ranks.at, field_key_slice(&run->key));
+  run->ranks.end = smaller_of(run->ranks.end, end);
 }
 
 /* ---- Adding runs ---- */
