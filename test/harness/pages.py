@@ -5,6 +5,8 @@ one are its output: all of it. Where it differs each time the page has "…", wh
 a line, and on a line of its own for any lines; an id that a POST has made stands for any other. A Terminal
 runs commands as they are, in one shell on a terminal, so that curl does what it does for a person."""
 
+import contextlib
+import fcntl
 import functools
 import os
 import pty
@@ -17,7 +19,7 @@ import time
 from pathlib import Path
 
 import pytest
-from client import DEADLINE_S, LOOPBACK
+from client import DEADLINE_S, LOOPBACK, wait_until
 from process import BINARY, clean_environment, die_with_parent
 
 PORTS = (8000, 8001, 8002, 8003)  # that the pages use
@@ -138,6 +140,9 @@ def own_network():
 def taken(port):
     for kind in (socket.SOCK_STREAM, socket.SOCK_DGRAM):
         with socket.socket(socket.AF_INET, kind) as probe:
+            if kind == socket.SOCK_STREAM:
+                # As for a node, the connections of an earlier test in TIME-WAIT must not count.
+                probe.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
             try:
                 probe.bind((LOOPBACK, port))
             except OSError:
@@ -145,14 +150,29 @@ def taken(port):
     return False
 
 
+@contextlib.contextmanager
+def ports_of_this_machine():
+    """Lets one test at a time use the pages' ports. It skips the test if another program has one of them."""
+    with open(__file__) as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        if used := [port for port in PORTS if taken(port)]:
+            pytest.skip(f"no network of our own here, and others use {used}")
+        try:
+            yield
+        finally:
+            # A killed node keeps its ports for a moment, and the next test would take it for another program.
+            wait_until("the ports are free", lambda: not any(taken(port) for port in PORTS))
+
+
+@contextlib.contextmanager
 def open_terminal(folder):
     """In a new folder, with the binary on its PATH and nobody else on the pages' ports: in a network of its
     own where that can be had; otherwise the test is skipped if others have them."""
     wrapper = own_network()
-    if wrapper is None and (used := [port for port in PORTS if taken(port)]):
-        pytest.skip(f"no network of our own here, and others use {used}")
     folder.mkdir(parents=True)
-    return Terminal(folder, Path(BINARY).parent, wrapper or ())
+    ports = contextlib.nullcontext() if wrapper else ports_of_this_machine()
+    with ports, Terminal(folder, Path(BINARY).parent, wrapper or ()) as terminal:
+        yield terminal
 
 
 @functools.cache

@@ -2,11 +2,13 @@
 three at the pages' ports, and prints what is shown."""
 
 import re
+import socket
 from pathlib import Path
 
 import pytest
-from client import wait_until
-from pages import ULID, commands_of, open_terminal, run_page
+from client import LOOPBACK, wait_until
+from pages import ULID, commands_of, open_terminal, run_page, taken
+from process import free_port
 
 ROOT = Path(__file__).resolve().parents[3]
 START = [
@@ -97,3 +99,12 @@ def test_the_background_between_two_commands(tmp_path):
         (tmp_path / "here/go").touch()
         wait_until("it is said", (tmp_path / "here/gone").exists)
         assert terminal.run("echo next; false") == ("next\n", 1)
+
+
+def test_a_closed_connection_does_not_take_a_port():
+    """Without network namespaces, each page follows the connections of the last one, which are still in TIME-WAIT."""
+    with socket.create_server((LOOPBACK, free_port())) as server, socket.create_connection(server.getsockname()):
+        port = server.getsockname()[1]
+        assert taken(port)
+        server.accept()[0].close()
+    assert not taken(port)
