@@ -132,6 +132,14 @@ def orders_with(*indexes: str) -> Data:
     return Data(load)
 
 
+def load_table(nodes: Nodes) -> None:
+    fields = {name: {"type": "string"} for name in ("id", "user", "status", "note")}
+    fields |= {name: {"type": "number"} for name in ("total", "created", "views")}
+    fields |= {"stage": {"type": "string", "default": "live"}, "tags": {"type": "array"}}
+    ask(nodes.leader, "PUT", f"{ORDERS}/schema/current?table=true", {"properties": fields})
+    nodes.load("orders", orders.write_orders, nodes.documents)
+
+
 def load_posts(nodes: Nodes) -> None:
     nodes.load("posts", write_posts, nodes.documents // 100)
     nodes.declare(POSTS, "likedBy")
@@ -320,6 +328,7 @@ PLAIN, INDEXED, THINNED = orders_with(), orders_with(*INDEXES), orders_with(*IND
 UNIQUE, QUEUE = orders_with("created?unique=true"), orders_with("status,created")
 LIKED, SEARCHED = Data(load_posts), Data(load_texts, since=(0, 4))
 SCANNED, WIDE = orders_with(), Data(lambda nodes: nodes.load("readings", write_readings, nodes.documents))
+TABLE = Data(load_table, since=(0, 7))
 
 ROWS = [
     Row("memory of documents", PLAIN),
@@ -343,6 +352,8 @@ ROWS = [
     Row("patch between scans", SCANNED, send(count_view), 500, between=scan_fields),
     Row("insert between scans", SCANNED, send(insert), 500, between=scan_fields),
     Row("scan of 50 fields in turn", WIDE, send(scan_sensor, at_once=1), SENSORS),
+    Row("write to a table", TABLE, send(put), 500),
+    Row("patch in a table", TABLE, send(count_view), 500),
     Row("memory with indexes", INDEXED),
     Row("page of a compound index", INDEXED, page(lambda n: f"user:eq=u{n % USERS}&sort=-created"), 500),
     Row("page of two indexes", INDEXED, page(lambda n: f"status:eq={orders.STATUSES[n % 7]}&sort=-created"), 300),

@@ -61,7 +61,8 @@ coracle_suite(old_bulk_commands OLD 3e7bfdd COMMAND ${pytest} ${upgrade}/old_bul
 coracle_suite(old_bbb03b6 OLD bbb03b6 COMMAND ${pytest} ${way_back} ${upgrade}/old_protocol_12.py -k "not 0_4_0")
 coracle_suite(old_3e7bfdd OLD 3e7bfdd COMMAND ${pytest} ${way_back} ${upgrade}/old_protocol_13.py)
 coracle_suite(old_ordered_writes OLD 3e7bfdd COMMAND ${pytest} sdk/old_ordered_writes.py)
-foreach(release 5e71778 507965b fbb55ec bbb03b6 3e7bfdd)
+coracle_suite(old_9ceb40b OLD 9ceb40b COMMAND ${pytest} ${way_back} ${upgrade}/old_protocol_14.py)
+foreach(release 5e71778 507965b fbb55ec bbb03b6 3e7bfdd 9ceb40b)
   coracle_suite(old_clients_${release} OLD ${release} COMMAND ${upgrade}/old_clients.sh ${commit_${release}})
 endforeach()
 foreach(release bookworm trixie)
@@ -119,4 +120,4 @@ set_tests_properties(clients_package_bookworm clients_package_trixie clients_py_
   clients_py_sdk_cases clients_old_clients_5e71778 clients_console_manage clients_console_rows PROPERTIES COST 100)
 # These run all files of sdk/ in a row, so they need a longer limit too.
 set_tests_properties(clients_old_clients_507965b clients_old_clients_fbb55ec clients_old_clients_bbb03b6
-  clients_old_clients_3e7bfdd PROPERTIES COST 200 TIMEOUT 2400)
+  clients_old_clients_3e7bfdd clients_old_clients_9ceb40b PROPERTIES COST 200 TIMEOUT 2400)

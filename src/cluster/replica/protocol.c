@@ -24,7 +24,7 @@
  *
  *   - If the leader has a stream to every expected voter, and no connected node is older than the version
  *     in the id, it chooses that version.
- *   - If the oldest of these nodes has version 12 or 13, and the id has a later one, the leader chooses
+ *   - If the oldest of these nodes has version 12 or more, and the id has a later one, the leader chooses
  *     that node's version.
  *   - Otherwise the leader chooses 10, as soon as all members have version 10 or later.
  *

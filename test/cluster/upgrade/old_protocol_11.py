@@ -94,12 +94,12 @@ def test_it_can_go_back_until_the_upgrade_is_finished(make_cluster):
     assert "standby s is out of contact" in command(leader, "upgrade", "--finish", status=1).stderr
     standby.resume()
     leader = restart([standby], BINARY)
-    for answer, status, expected in ((b"n\n", 1, 11), (b"y\n", 0, 14)):
+    for answer, status, expected in ((b"n\n", 1, 11), (b"y\n", 0, 15)):
         terminal = Terminal(leader.folder, "upgrade", "--finish", "--node", standby.address)
         terminal.wait("cannot be taken back.\r\nContinue? [y/N] ")
         assert (terminal.end(answer)[0], version(leader)) == (status, expected)
 
-    assert json.loads(command(leader, "upgrade", "--output=json").stdout) == {"protocol_version": 14, "finished": True}
+    assert json.loads(command(leader, "upgrade", "--output=json").stdout) == {"protocol_version": 15, "finished": True}
     assert HINT not in command(leader, "status").stdout
     write_in_every_way(leader)
     undo(leader, "items", "--to", before[0])
@@ -132,7 +132,7 @@ def test_neither_an_empty_nor_a_recovered_cluster_counts_as_new(make_cluster):
     command(node, "upgrade", "--finish", status=0)
     write_in_every_way(node)
     recover_and_write()
-    assert version(node) == 14
+    assert version(node) == 15
 
 
 def test_a_refused_ninth_index_stays_refused(make_cluster):

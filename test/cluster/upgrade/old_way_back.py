@@ -37,7 +37,7 @@ def test_each_version_leads_and_sends_its_snapshot(make_cluster, founder, other)
         for part, leader, emptied in (("first", a, c), ("second", c, a)):
             cluster.make_leader(leader)
             refusal = command(leader, "upgrade", "--finish", status=1).stderr
-            assert ("leader is too old for 14" if leader.binary == OLD_BINARY else "(older version)") in refusal
+            assert ("leader is too old for 15" if leader.binary == OLD_BINARY else "(older version)") in refusal
             parts.append(use_every_feature(leader, part, keyed))
             for node in cluster.nodes:
                 write_in_every_way(node)
@@ -121,7 +121,7 @@ def test_only_finishing_closes_the_way_back(make_cluster, tmp_path):
     upgrade --finish` that release refuses the directory without harming it, and cannot join."""
     source = make_cluster(1).start().wait_leader()
     parts = [use_every_feature(source, "first", [])]
-    assert version(source) == 14
+    assert version(source) == 15
     command(source, "backup", "--tokens", tmp_path / "backup", status=0)
 
     cluster = of_old_nodes(make_cluster(1)).start()
@@ -131,7 +131,7 @@ def test_only_finishing_closes_the_way_back(make_cluster, tmp_path):
         assert restore(node, (tmp_path / "backup").read_bytes(), "?existing=replace").status == 200
         assert version(node) == old_protocol()
     assert HINT in command(node, "status").stdout
-    assert "finished: the cluster has protocol version 14" in command(node, "upgrade", "--finish", status=0).stdout
+    assert "finished: the cluster has protocol version 15" in command(node, "upgrade", "--finish", status=0).stdout
 
     assert node.stop() == 0
     node.binary = OLD_BINARY
@@ -180,7 +180,7 @@ def test_elections_keep_the_way_back(make_cluster: Callable[..., Cluster]) -> No
         writer.wait_more()
         kill_leader_twice(cluster, writer)
     writer.check_kept(wait_same(cluster.nodes))
-    assert [version(node) for node in cluster.nodes] == [14] * 3
+    assert [version(node) for node in cluster.nodes] == [15] * 3
 
 
 def test_an_empty_and_a_recovered_cluster_go_back(make_cluster: Callable[..., Cluster]) -> None:

@@ -10,7 +10,8 @@ from client import LOOPBACK, document_path, wait_until
 from documents import documents, wait_same
 from lines import export_lines
 from node import Node
-from old_data.make import ARTICLES, BINS, MANAGER, SCHEMA, STRICT_SCHEMA, TOKEN, add_standby, matches, send
+from old_data.make import ARTICLES, BINS, MANAGER, SCHEMA, STRICT_SCHEMA, TABLE_SCHEMA, TOKEN
+from old_data.make import add_standby, matches, send
 from process import run
 from recovery.test_undo import undo
 
@@ -161,7 +162,7 @@ def undo_mistakes(node, parts):
         assert comparable(matches(node, part)) == comparable(noted["intact"])
 
 
-@pytest.mark.parametrize("name, protocol", [("search", 12), ("undos", 12), ("strict", 13)])
+@pytest.mark.parametrize("name, protocol", [("search", 12), ("undos", 12), ("strict", 13), ("tables", 14)])
 def test_a_directory_with_searches_and_origins(make_cluster, name, protocol):
     """Goal: searches find what they found then, and mistakes are undone from the history and from the log."""
     cluster = make_cluster(1, ["--history", "3650d"])
@@ -209,13 +210,40 @@ def test_a_directory_with_strict_schemas(make_cluster):
     check_strict_schemas(node)
 
 
+def check_tables(node: Node) -> None:
+    """Checks both collections of declare_table()."""
+    for name in ("tasks-first", "tasks-second"):
+        tasks = f"/v1/collections/{name}"
+        assert node.get(f"{tasks}/schema/current").json() == TABLE_SCHEMA
+        filled, written = node.get(tasks).json()
+        assert filled == {"id": 1, "status": "late", "due": "2026-03-01T11:00:00.000Z", "state": "open",
+                          "created": None, "updated": None}
+        assert node.get(f"{tasks}?state:ne=opne").code == "invalid_field"
+        assert node.request("POST", tasks, "{}").code == "schema_violated"
+        replaced = node.put("2", '{"status": "new"}', name).json()
+        assert replaced == written | {"status": "new", "state": "open", "updated": replaced["updated"]}
+        assert replaced["updated"] >= written["updated"] >= written["created"]
+
+
+def test_a_directory_with_tables(make_cluster):
+    """Goal: the tables of the snapshot and of the log keep their meaning, also when the upgrade is finished."""
+    cluster = make_cluster(1)
+    (node,) = cluster.nodes
+    unpack("tables", node.data_dir)
+    cluster.start().wait_formed()
+    check_tables(node)
+    run(node.folder, "upgrade", "--finish", "--node", node.address, status=0)
+    check_tables(node)
+
+
 @pytest.mark.parametrize("name, check", [
     ("history", check_unique_index),
     ("standby", check_schemas),
     ("search", lambda node: check_declarations(node, noted_of("search")["parts"])),
     ("undos", lambda node: check_declarations(node, noted_of("undos")["parts"])),
     ("strict", check_strict_schemas),
-], ids=["history", "standby", "search", "undos", "strict"])
+    ("tables", check_tables),
+], ids=["history", "standby", "search", "undos", "strict", "tables"])
 def test_a_backup(make_cluster, name, check):
     node, _ = make_cluster(1).start().wait_formed()
     run(node.folder, "restore", "--node", node.address, FOLDER / f"{name}.backup", status=0)

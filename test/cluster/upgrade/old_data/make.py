@@ -17,6 +17,8 @@ Writes to this folder, of a node that was alone:
                and once in the log. search.backup is a backup of it
     undos      of bbb03b63: like search, and its log ends with undos, whose change ids have a mark
     strict     of 3e7bfdd4: like search, with one strict schema in the snapshot, and one in the log
+    tables     of 9ceb40b8: like search, with one filled table in the snapshot, and one in the log. Both have the mark
+               of a term
 
 and of three nodes with certificates, each in a folder of its name:
 
@@ -52,8 +54,8 @@ from process import run  # noqa: E402
 SMALL_LOG = ["--compact-bytes", "16384"]
 OPTIONS: dict[str, list[str]] = {"log": [], "snapshot": SMALL_LOG, "indexes": SMALL_LOG, "expiring": SMALL_LOG}
 OPTIONS["tokens"] = OPTIONS["closed"] = OPTIONS["history"] = OPTIONS["standby"] = SMALL_LOG
-OPTIONS["search"] = OPTIONS["undos"] = OPTIONS["strict"] = SMALL_LOG
-WITH_EVERY_FEATURE = ("search", "undos", "strict")
+OPTIONS["search"] = OPTIONS["undos"] = OPTIONS["strict"] = OPTIONS["tables"] = SMALL_LOG
+WITH_EVERY_FEATURE = ("search", "undos", "strict", "tables")
 TOKEN = "made-elsewhere-for-a-test-of-old-data"
 MANAGER = "made-elsewhere-to-manage-the-old-data"
 TEN_YEARS_S = 315_360_000
@@ -74,6 +76,18 @@ BILLS = {
     "late": {"due": "2026-03-01T11:00:00.000Z", "lines": []},
     "never": {"due": None},
 }
+TABLE_SCHEMA = {
+    "properties": {
+        "id": {"type": "integer", "x-serial": True},
+        "state": {"enum": ["open", "done"], "default": "open", "x-renamed-from": "status"},
+        "status": {"type": "string"},
+        "due": {"type": ["string", "null"], "format": "date-time"},
+        "created": {"type": ["string", "null"], "format": "date-time", "x-timestamp": "created"},
+        "updated": {"type": ["string", "null"], "format": "date-time", "x-timestamp": "updated"},
+    },
+    "required": ["due", "created", "updated"],
+    "x-removed": ["status"],
+}  # 0.7.0 ignores every keyword with x- except x-timestamp, so the others must never act in its tables
 IDS: list[str | int] = [17, -4, 12345678901234567890, "0017", "a b/c%2F?#&+", "ä€😀", "..a", "x" * 512, '"\\']
 SEARCH = '{"fields": {"title": 3, "body": 1, "comments.*.text": 1}, "language": "english"}'
 # Text as people paste it: markup, stray spaces, ligatures, combining accents, several scripts, and fields of any type.
@@ -211,6 +225,15 @@ def declare_strict_schema(node: Node, part: str) -> None:
         assert node.put(name, json.dumps(bill), f"bills-{part}").status == 201
 
 
+def declare_table(node: Node, part: str) -> None:
+    """The declaration fills the first task, and the second is written afterwards."""
+    tasks = f"tasks-{part}"
+    assert node.put("1", '{"id": 1, "status": "late", "due": "2026-03-01T12:00:00+01:00"}', tasks).status == 201
+    path = f"/v1/collections/{tasks}/schema/current?table=true&existing=fill"
+    assert node.request("PUT", path, json.dumps(TABLE_SCHEMA)).json()["filled"] == 1
+    assert node.put("2", '{"state": "done"}', tasks).status == 201
+
+
 def use_every_feature(node: Node, part: str, keyed: list[dict[str, object]]) -> dict[str, object]:
     """Writes what fill() leaves out, up to protocol version 12, and ends with mistakes. `part` is first or second.
     Adds the writes with a key to `keyed`. Returns the revisions of the mistakes, and the matches before and after."""
@@ -304,6 +327,8 @@ def make(name: str, folder: Path) -> None:
         move_log_to_history(node)
     if name == "strict":
         declare_strict_schema(node, "first")
+    if name == "tables":
+        declare_table(node, "first")
     if name in WITH_EVERY_FEATURE:
         parts = [use_every_feature(node, "first", keyed)]
         move_log_to_history(node)
@@ -330,6 +355,8 @@ def make(name: str, folder: Path) -> None:
         parts.append(use_every_feature(node, "second", keyed))
     if name == "strict":
         declare_strict_schema(node, "second")
+    if name == "tables":
+        declare_table(node, "second")
     undone = make_and_undo_mistakes(node) if name == "undos" else []
     if name in ("history", "standby", *WITH_EVERY_FEATURE):
         run(folder, "backup", "--node", node.address, "--overwrite", HERE / f"{name}.backup", status=0)
