@@ -16,6 +16,9 @@ coracle_test(NAME structure_links_finds_violations LABEL structure
   COMMAND ${CORACLE_PYTHON} -B ${CMAKE_CURRENT_SOURCE_DIR}/test_links.py)
 coracle_test(NAME structure_pictures LABEL structure
   COMMAND ${CORACLE_PYTHON} -B ${CMAKE_CURRENT_SOURCE_DIR}/test_pictures.py)
+# The README names the functions of the election.
+coracle_test(NAME structure_readme LABEL structure
+  COMMAND ${CORACLE_PYTHON} -B ${CMAKE_CURRENT_SOURCE_DIR}/test_readme.py)
 # The clients, the console and the documentation list the node's filter operators.
 coracle_test(NAME structure_operators LABEL structure
   COMMAND ${CORACLE_PYTHON} -B ${CMAKE_CURRENT_SOURCE_DIR}/test_operators.py)

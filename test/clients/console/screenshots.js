@@ -2,7 +2,7 @@
 //
 //     SCREENSHOTS=FOLDER [ONLY='tokens-390'] [DATA=FOLDER] run.sh BUILD console/screenshots.js
 //
-// ONLY is a regular expression for the files' names. readme.png is the README's docs/console.png.
+// ONLY is a regular expression for the files' names. console.png and election.png are the pictures in docs/.
 // Each JSON or CSV file in DATA is imported as a collection, and gets pictures too.
 
 import { execFileSync } from 'node:child_process';
@@ -172,14 +172,21 @@ function photograph(views, verdict) {
 
 photograph(VIEWS, 'healthy');
 
-test('readme', { skip: !only.test('readme') }, async (t) => {
+test('console', { skip: !only.test('console') }, async (t) => {
   const viewport = { width: 1280, height: 685 };
   const page = await open(t, `${cluster.leader.url}/#/c/orders?total:gte=50&sort=-id`, { viewport });
   await Promise.all([/^healthy/, /\d of 4,000 documents/, 'Mast & More'].map((text) => see(page, text)));
-  await page.screenshot({ path: join(folder, 'readme.png') });
+  await page.screenshot({ path: join(folder, 'console.png') });
 });
 
 test('the leader dies', () => cluster.tell('kill', cluster.leader.name));
+
+test('election', { skip: !only.test('election') }, async (t) => {
+  const page = await open(t, cluster.leader.url, { viewport: { width: 1200, height: 900 } });
+  await page.getByTitle('Step 8').waitFor();
+  await page.locator('.election').screenshot({ path: join(folder, 'election.png') });
+});
+
 photograph({ failover: VIEWS.cluster, attention: VIEWS.health }, 'attention');
 
 test('the cluster is closed', async () => {
