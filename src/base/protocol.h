@@ -76,6 +76,9 @@ enum {
   PROTOCOL_TERM_MARKS = 14, /* commands, snapshots and the start of a stream hold the marks of terms */
   PROTOCOL_TABLES = 14,     /* commands and snapshots hold tables, and a node replays ordered writes */
 
+  PROTOCOL_KEPT_TIMESTAMPS = 15, /* a leader takes the parameter timestamps */
+  PROTOCOL_SCHEMA_CHECKS = 15,   /* a read or a check takes the field schema */
+
   PROTOCOL_VERSION = 15, /* the protocol version of this build */
   /* A new cluster starts at this version if one of its first voters is older than PROTOCOL_ORIGINS. */
   PROTOCOL_OF_NEW_CLUSTERS = 10,

@@ -231,7 +231,6 @@ static void note_newest(struct listing *listing, const struct row *row) {
 
 /* A deletion from a table needs the option. Only the cluster's version shows that all nodes know it. */
 static bool needs_kept_timestamps(const struct past_change *change) {
-  enum { PROTOCOL_KEPT_TIMESTAMPS = 15 };
   if (change->kind != PAST_DROPPED && change->kind != PAST_DELETED) return false;
   if (store_protocol(change->store) < PROTOCOL_KEPT_TIMESTAMPS) return false;
   const struct store_record *schema =

@@ -45,7 +45,6 @@ const struct parameter expiry_parameters[] = {
 };
 
 static bool read_timestamps(struct exchange *x, struct slice name, struct slice value) {
-  enum { PROTOCOL_KEPT_TIMESTAMPS = 15 };
   (void)name, (void)value;
   x->call->keeps_timestamps = true;
   return require_leader_version(x, PROTOCOL_KEPT_TIMESTAMPS, "timestamps=keep");

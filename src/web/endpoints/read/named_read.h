@@ -12,8 +12,6 @@
 
 enum { READ_LIMIT_MAX = 50000 }; /* above that of a GET, so that a transaction gets a list of one moment */
 
-enum { PROTOCOL_SCHEMA_CHECKS = 15 };
-
 struct named_read {
   struct bytes names;              /* the collection's name followed by the id; owned */
   struct slice collection, id;     /* they point into `names`; id.at is NULL for a list */
