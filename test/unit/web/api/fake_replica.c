@@ -319,6 +319,16 @@ const struct store *replica_store(const struct replica *replica) {
   return replica->emptied != NULL ? replica->emptied : replica->store;
 }
 
+uint64_t replica_image_bytes(const struct replica *replica) {
+  return store_bytes(replica_store(replica));
+}
+
+/* Only the forecast of an undo reads the core, and only on a node that has measured its disk. */
+struct coracle_raft *replica_raft(const struct replica *replica) {
+  (void)replica;
+  abort();
+}
+
 uint64_t replica_applied(const struct replica *replica) {
   return replica->applied;
 }
