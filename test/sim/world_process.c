@@ -3,6 +3,7 @@
 #include "base/memory.h"
 #include "node_look.h"
 #include "store/defragment.h"
+#include "store/search.h"
 #include "world_core.h"
 
 #include <inttypes.h>
@@ -206,7 +207,7 @@ static void feed_datagram(struct world *w, int node) {
 }
 
 /* One of the things that are ready for a process, drawn by lot; false when there is none. */
-static bool feed_one(struct world *w, int node) {
+static bool feed_one(struct world *w, int node, uint64_t *ticks_n) {
   struct process *p = &w->processes[node];
   enum { READY_MAX = 64 };
   struct end *ready[READY_MAX];
@@ -221,6 +222,7 @@ static bool feed_one(struct world *w, int node) {
     stream_feed(w, ready[drawn]);
   } else if (drawn == ends_n && is_due) {
     p->wake_ms = UINT64_MAX;
+    (*ticks_n)++;
     process_step(w, node, (struct node_event){.type = NODE_TICK});
   } else if (drawn < ends_n + is_due + is_durable) {
     world_disk_feed(w, node);
@@ -237,14 +239,18 @@ static void tell_bind(struct world *w, int node) {
   process_step(w, node, (struct node_event){.type = report == BIND_WON ? NODE_BOUND : NODE_TAKEN});
 }
 
-/* This exposes pointers to records that outlive a turn without a reference or a view. */
-static void move_records(const struct node *node) {
+/* This exposes pointers to records that outlive a turn without a reference or a view.
+ *
+ * A move adds to the queue of a busy search, and the node takes turns until that is empty. Unlike a node's
+ * own passes, these moves never end, so such turns must not cause more of them. */
+static void move_records(const struct node *node, bool had_only_ticks) {
   enum { OPERATIONS = 8 }; /* a whole pass in each turn would make the simulator much slower */
   struct store *store = (struct store *)(uintptr_t)replica_store(node_replica(node));
+  if (had_only_ticks && store_has_search_work(store)) return;
   store_defragment_step(store, &(struct slab_mover){.moves_all = true}, OPERATIONS, UINT32_MAX);
 }
 
-static void finish_turn(struct world *w, int node) {
+static void finish_turn(struct world *w, int node, bool had_only_ticks) {
   struct process *p = &w->processes[node];
   room_measure(w, node);
   carry_out_all(w, node);
@@ -252,7 +258,7 @@ static void finish_turn(struct world *w, int node) {
     tell_bind(w, node);
     carry_out_all(w, node);
   }
-  if (w->options.moves_records) move_records(p->node);
+  if (w->options.moves_records) move_records(p->node, had_only_ticks);
   check_process(w, node);
   if (!p->exited) {
     if (directory_note_commit(w, node) == DIRECTORY_FAILED) process_disk_failed(w, node);
@@ -269,12 +275,12 @@ static void finish_turn(struct world *w, int node) {
 void process_turn(struct world *w, int node) {
   struct process *p = &w->processes[node];
   const uint64_t wanted = 1 + world_dice(w, INPUTS_PER_TURN_MAX);
-  uint64_t fed = 0;
+  uint64_t fed = 0, ticks_n = 0;
   p->turn_due = false;
   if (p->paused) return;
-  while (fed < wanted && feed_one(w, node)) fed++;
+  while (fed < wanted && feed_one(w, node, &ticks_n)) fed++;
   if (fed > 0 && w->options.names) names_look_up(w, node);
-  if (fed > 0) finish_turn(w, node);
+  if (fed > 0) finish_turn(w, node, ticks_n == fed);
   if (fed == wanted) process_poke(w, node); /* there may be more */
 }
 
@@ -409,7 +415,7 @@ void world_start(struct world *w, int node) {
               options.restored != NULL ? ", and what was on its disk" : "");
   stream_process_is_back(w, node);
   process_step(w, node, (struct node_event){.type = NODE_START});
-  finish_turn(w, node);
+  finish_turn(w, node, false);
 }
 
 void world_start_all(struct world *w) {
@@ -506,7 +512,7 @@ void world_terminate(struct world *w, int node) {
   world_trace(w, node, "is told to stop");
   w->processes[node].stopping = true;
   process_step(w, node, (struct node_event){.type = NODE_STOP});
-  finish_turn(w, node);
+  finish_turn(w, node, false);
 }
 
 void world_pause(struct world *w, int node) {
@@ -533,7 +539,7 @@ bool world_remove(struct world *w, int leader, int node) {
   *member = next.members[--next.members_n];
   if (!node_step_core(leads, &event)) return false;
   world_trace(w, leader, "is to take %c out of the cluster", 'a' + node);
-  finish_turn(w, leader);
+  finish_turn(w, leader, false);
   return true;
 }
 
@@ -544,7 +550,7 @@ bool world_transfer(struct world *w, int from, int to) {
   struct coracle_raft_event event = {.type = CORACLE_RAFT_TRANSFER, .peer = world_id(w, to)};
   if (!node_is_member(node) || node_is_stopping(node) || !node_step_core(node, &event)) return false;
   world_trace(w, from, "is to hand leadership to %c", 'a' + to);
-  finish_turn(w, from);
+  finish_turn(w, from, false);
   return true;
 }
 
@@ -589,7 +595,7 @@ bool world_propose(struct world *w, int leader, const struct command *command) {
   command_encode(command, entry->data);
   world_trace(w, leader, "is to propose a command of type %d", (int)command->type);
   replica_propose(node_replica(w->processes[leader].node), entry, 0, NULL);
-  finish_turn(w, leader);
+  finish_turn(w, leader, false);
   return true;
 }
 
@@ -603,7 +609,7 @@ bool world_propose_again(struct world *w, int leader) {
   memcpy(copy->data, entry->data, entry->bytes);
   world_trace(w, leader, "is to propose entry %" PRIu64 " again", entry->index);
   replica_propose(node_replica(node), copy, 0, NULL);
-  finish_turn(w, leader);
+  finish_turn(w, leader, false);
   return true;
 }
 
