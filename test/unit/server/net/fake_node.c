@@ -549,3 +549,14 @@ void node_set_disk_space(struct node *node, const struct disk_space *space) {
   (void)node;
   (void)space;
 }
+
+const char *node_wanted_zone(struct node *node) {
+  (void)node;
+  return NULL;
+}
+
+void node_deliver_zone(struct node *node, const char *name, struct slice file) {
+  (void)node;
+  (void)name;
+  (void)file;
+}

@@ -79,7 +79,8 @@ TEST(every_route_that_writes_documents_has_a_probe) {
        route++) {
     const bool declares =
         strstr(route->pattern, "/current") != NULL || strstr(route->pattern, "/indexes/") != NULL;
-    if (route->need != NEED_WRITE || route->method == HTTP_DELETE_ || declares) continue;
+    const bool stores_nothing = route->method == HTTP_GET_ || route->method == HTTP_DELETE_;
+    if (route->need != NEED_WRITE || stores_nothing || declares) continue;
     const char *method = route_method_name(route, false);
     size_t i = 0;
     while (i < PROBES_N &&
