@@ -11,6 +11,7 @@ from __future__ import annotations
 
 import functools
 import itertools
+import json
 import re
 from collections import Counter, defaultdict
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
@@ -64,6 +65,24 @@ class _HiddenValue(NamedTuple):
         return bool(_find_mask(str(self.shown))) and not _find_mask(str(self.stored))
 
 
+class _EnclosingObjects:
+    """The nested models in a document's JSON. Their other fields tell equal masks apart."""
+
+    def __init__(self, model: Any, document: Document) -> None:
+        self._texts = {
+            path: _sorted_json(value) for path, value in _all_parts(document, ())
+            if path and isinstance(value, dict) and functools.reduce(_Layout.child, path, _layout_of(model)).own_fields
+        }
+
+    def is_model(self, path: _Path) -> bool:
+        return path in self._texts
+
+    def around(self, path: _Path) -> dict[_Path, tuple[str, _Path]]:
+        """Describes each model around the value, and the value's place in it. The innermost model is first."""
+        ends = [end for end in reversed(range(len(path))) if self.is_model(path[:end])]
+        return {path[:end]: (self._texts[path[:end]], path[end:]) for end in ends}
+
+
 class _HiddenValues:
     def __init__(
         self, rules: _FieldRules, stored: Document, before: _InstanceState, new: object, after: Document,
@@ -82,23 +101,117 @@ class _HiddenValues:
         if not self._rules.masked:
             return document
         stored, before, after = self._through_json([self._stored, self._before.dump, self._after])
-        new_path = self._path_follower(lambda _: None)  # _refuse_masks() judges the doubtful cases.
-        old_paths = {}
-        for old in _common_parts(stored, before, ()):
-            if self._rules.is_masked(old) and (path := new_path(old)) and _value_at(after, path) is not _ABSENT:
-                old_paths[path] = old
+        old_paths = self._masked_origins(stored, before, after)
         values = {path: _value_at(self._stored, old) for path, old in old_paths.items()}
         # The program may have run the validator itself, as with dataclasses.replace(). That is no assignment.
         shown = self._shown(_with_values(document, values))
+        kept = {}
         for path, old in old_paths.items():
             given, got = _value_at(after, path), _value_at(before, old)
             if given in (got, _value_at(shown, path)):
                 document = _with_value(document, path, values[path])
+                kept[path] = old
             elif given and isinstance(got, (list, dict)) and isinstance(values[path], (list, dict)):
                 if len(got) < len(values[path]) and not _is_model(type(self._before.elements.get(old))):
                     raise self._mask_error(path)  # The change would drop the hidden elements.
+        document = self._restore_copies(document, stored, before, after, kept)
         self._refuse_masks(stored, before, self._through_json(document))
         return document
+
+    def _masked_origins(self, stored: Document, before: Document, after: Document) -> dict[_Path, _Path]:
+        """Returns the old path of each masked value by its new path, each before those within it."""
+        new_path = self._path_follower(lambda _: None)  # _restore_copies() judges the doubtful cases.
+        followed = {old: new_path(old) for old in _common_parts(stored, before, ()) if self._rules.is_masked(old)}
+        origins = {path: old for old, path in followed.items() if path}
+        # An object brings its own values, also if it replaces another one or is now in several places.
+        for path, old in self._same_objects.items():
+            names = form if isinstance(form := _value_at(after, path), dict) else ()
+            for inner in [(), *((name,) for name in names)]:
+                origins.pop(path + inner, None)
+                if followed.get(old + inner):
+                    origins[path + inner] = old + inner
+        return {path: origins[path] for path, _ in _all_parts(after, ()) if path in origins}
+
+    @functools.cached_property
+    def _same_objects(self) -> dict[_Path, _Path]:
+        """The old path of each object or array that the function of update() has got and returned, by its new path."""
+        old_paths = {id(each): path for path, each in self._before.elements.items() if each != ()}  # () is shared.
+        return {path: old_paths[id(each)] for path, each in self._new_elements.items() if id(each) in old_paths}
+
+    def _restore_copies(
+        self, document: Document, stored: Document, before: Document, after: Document, kept: dict[_Path, _Path]
+    ) -> Document:
+        """Recognizes masks by their values, and raises if one may stand for several stored values. `kept` has the old
+        paths of the values that are restored already."""
+        sources, objects = self._mask_sources(stored, before), _EnclosingObjects(self._model, after)
+        staying, settled = set(kept.values()), set(kept)
+        for path, given in _all_parts(after, ()):
+            if not self._rules.is_masked(path) or (_sorted_json(given),) not in sources:
+                continue
+            around = objects.around(path)
+            key = (_sorted_json(given), *around.values())
+            while key not in sources:  # The sources with the most equal objects around them are the candidates.
+                key = key[:-1]
+            candidates = sources[key]
+            in_known_object = not around or next(iter(around)) in self._same_objects
+            in_copy = len(key) > 1 and not in_known_object
+            if path in kept:
+                if in_copy:  # Another object with the same mask may have taken this place.
+                    rivals = candidates.keys() - staying if kept[path] in candidates else candidates.keys()
+                    if any(candidates[old] != _value_at(stored, kept[path]) for old in rivals):
+                        raise self._mask_error(path)
+                continue
+            if any(path[:end] in settled for end in range(len(path))):
+                continue
+            if any(isinstance(step, int) for step in path) and not self._is_in_changed_array(path, document):
+                continue
+            if not in_copy:
+                candidates = sources[key[:1]]
+            hidden = [old for old, value in candidates.items() if value != given]
+            if not hidden:
+                continue
+            if _is_blank(given) and not in_copy and (in_known_object or staying.issuperset(hidden)):
+                continue  # The program has cleared the field, or has left it empty.
+            # A new object may have the mask of another by chance, and a number may be meant as it is.
+            is_copied = in_copy or (in_known_object and isinstance(given, str))
+            real = candidates[hidden[0]]
+            if not is_copied or real is _ABSENT or any(value != real for value in candidates.values()):
+                raise self._mask_error(path)
+            document = _with_value(document, path, _value_at(self._stored, hidden[0]))
+            settled.add(path)
+        return document
+
+    def _mask_sources(self, stored: Document, before: Document) -> dict[tuple[object, ...], dict[_Path, Any]]:
+        """Returns the stored values by how a read shows them: alone, and with each further object around them.
+        A value is _ABSENT if a validator sorts or filters its array, so that its place is unknown."""
+        sources: dict[tuple[object, ...], dict[_Path, Any]] = defaultdict(dict)
+        objects = _EnclosingObjects(self._model, before)
+        unaltered = {(_rule_path(self._model, path), repr(value)) for path, value in _leaves(stored, ())}
+        shown_twice = self._shown(before)  # A copy may have run the validator again, which changes a hash.
+
+        @functools.cache
+        def keeps_order(array: _Path) -> bool:
+            elements = _value_at(self._stored, array)
+            return not isinstance(elements, list) or self._keeps_order(elements, _value_at(before, array), array)
+
+        for path, shown in _all_parts(before, ()):
+            if not self._rules.is_masked(path):
+                continue
+            real, has_parts = _value_at(stored, path), isinstance(shown, (dict, list))
+            if not all(keeps_order(path[:i]) for i, step in enumerate(path) if isinstance(step, int)):
+                if has_parts or (_rule_path(self._model, path), repr(shown)) in unaltered:
+                    continue
+                real = _ABSENT
+            elif real is _ABSENT:
+                real = shown  # A default hides nothing.
+            if has_parts and type(real) is type(shown) and (len(real) == len(shown) or objects.is_model(path)):
+                continue  # Each of its parts is a source.
+            key = (_sorted_json(shown), *objects.around(path).values())
+            for end in range(len(key)):
+                sources[key[:end + 1]][path] = real
+            if real != shown and isinstance(again := _value_at(shown_twice, path), str):
+                sources[(_sorted_json(again),)][path] = real
+        return sources
 
     def _refuse_masks(self, stored: Document, before: Document, document: Document) -> None:
         """Raises if a stored value is gone and a mask has come, as in a changed copy of an array's element."""
@@ -118,7 +231,8 @@ class _HiddenValues:
     def _mask_error(self, path: _Path) -> ValueError:
         return ValueError(
             f'The write would replace a stored "{".".join(_rule_path(self._model, path))}" with its mask, so nothing '
-            "was written. Use patch(), or let update() change the elements of an array in place."
+            "was written. The client cannot tell which value the mask stands for. Assign the real value, use patch(), "
+            "or let update() change or move the objects that it has read, without copying them."
         )
 
     def warn_of_kept(self, document: Document) -> None:
@@ -358,12 +472,20 @@ class _HiddenValues:
         _warn_once(message, ".".join(_without_keys(_layout_of(self._model), path)), name, key=name)
 
 
-def _leaves(value: Any, path: _Path) -> Iterator[tuple[_Path, Any]]:
-    if value and isinstance(value, (dict, list)):
+def _sorted_json(value: Any) -> str:
+    return json.dumps(value, sort_keys=True, default=repr)
+
+
+def _all_parts(value: Any, path: _Path) -> Iterator[tuple[_Path, Any]]:
+    """Yields the value, and then all values within it."""
+    yield path, value
+    if isinstance(value, (dict, list)):
         for step, inner in value.items() if isinstance(value, dict) else enumerate(value):
-            yield from _leaves(inner, (*path, step))
-    else:
-        yield path, value
+            yield from _all_parts(inner, (*path, step))
+
+
+def _leaves(value: Any, path: _Path) -> Iterator[tuple[_Path, Any]]:
+    return ((at, part) for at, part in _all_parts(value, path) if not (part and isinstance(part, (dict, list))))
 
 
 def _common_parts(stored: Any, shown: Any, path: _Path) -> Iterator[_Path]:

@@ -2,13 +2,14 @@
 masked ones. Each test changes an order through its model, and looks at the stored document."""
 
 import asyncio
+import copy
 from collections.abc import Callable
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, field, make_dataclass, replace
 from datetime import datetime
 from typing import Any, Optional
 
 import pytest
-from pydantic import BaseModel, Field
+from pydantic import BaseModel, Field, create_model
 from test_model_faults import db, needs_exclude, of, plain
 from test_model_hidden_values import ALTERATIONS, CONTACTS, Contact, Team, altering, setting
 from test_model_validators import derives
@@ -179,6 +180,110 @@ def test_an_element_keeps_its_value_or_the_write_fails(
         assert phones is None and '"contacts.*.phone" with its mask' in str(error)
     assert [each["phone"] for each in plain.get("a")["contacts"]] == (phones or "1 2 3").split()
     assert not caplog.messages
+
+
+def wallets(db: Any, plain: Any, library: str, alter: Callable[[Any], Any]) -> Any:
+    model: Any = altering(library, alter)
+    hints = {"id": str, "main": Optional[model], "spare": list[model]}
+    if library == "dataclass":
+        wallet = make_dataclass("Wallet", hints.items())
+    else:
+        wallet = create_model("Wallet", **{name: (hint, ...) for name, hint in hints.items()})
+    return db.collection(plain.name, model=wallet, masked=["main.value", "spare.*.value"])
+
+
+def card(value: object, n: int = 1) -> dict[str, Any]:
+    return {"value": value, "private": True, "n": n, "total": n * 10}
+
+
+def moving(move: Callable[[Any, Any], dict[str, Any]]) -> Callable[[Any], Any]:
+    return lambda wallet: setting(**move(wallet.main, wallet.spare))(wallet)
+
+
+MOVES = {
+    "to_field": lambda main, spare: {"main": spare[0], "spare": []},
+    "to_array": lambda main, spare: {"main": None, "spare": [*spare, main]},
+    "swap": lambda main, spare: {"main": spare[0], "spare": [main]},
+    "share": lambda main, spare: {"main": spare[0], "spare": spare * 2},
+    "copy": lambda main, spare: {"main": main, "spare": [*spare, copy.copy(main)]},
+}
+both_libraries = pytest.mark.parametrize("library", ["dataclass", "pydantic"])
+
+
+@both_libraries
+@pytest.mark.parametrize("write", CHANGES)
+def test_a_moved_object_keeps_its_value(db: Any, plain: Any, library: str, write: str) -> None:
+    models = wallets(db, plain, library, lambda number: "xx" + number[-2:])
+    old = {"main": card("1111"), "spare": [card("2222")]}
+    for name, move in MOVES.items():
+        plain.put("a", old)
+        CHANGES[write](db, models, moving(move))
+        assert plain.get("a") == {"id": "a", **move(**old)}, name
+
+
+@pytest.mark.parametrize("write", ["update", "put"])
+@pytest.mark.parametrize("kind", ALTERATIONS)
+def test_every_kind_of_mask_is_copied(db: Any, plain: Any, kind: str, write: str) -> None:
+    value, alter = ALTERATIONS[kind]
+    plain.put("a", {"main": card(value), "spare": []})
+    models = wallets(db, plain, "dataclass", alter)
+    CHANGES[write](db, models, moving(MOVES["copy"]))
+    assert plain.get("a") == {"id": "a", "main": card(value), "spare": [card(value)]}
+
+
+@both_libraries
+@pytest.mark.parametrize("move, n", [("to_field", 1), ("to_field", 2), ("to_array", 1), ("swap", 2), ("share", 2)])
+def test_only_update_tells_equal_masks_apart(db: Any, plain: Any, library: str, move: str, n: int) -> None:
+    models = wallets(db, plain, library, lambda _: "hidden")
+    old = {"main": card("1111"), "spare": [card("2222", n)]}
+    plain.put("a", old)
+    for write in CHANGES.keys() - {"update"}:
+        with pytest.raises(ValueError, match="cannot tell which value"):
+            CHANGES[write](db, models, moving(MOVES[move]))
+    models.update("a", moving(MOVES[move]))
+    assert plain.get("a") == {"id": "a", **MOVES[move](**old)}
+
+
+@pytest.mark.parametrize("kind", ["constant", "cleared", "hash", "cap", "shortened"])
+def test_a_new_object_does_not_get_the_value_of_another(db: Any, plain: Any, kind: str) -> None:
+    value, alter = ALTERATIONS[kind]
+    old = plain.put("a", {"main": card(value), "spare": []})
+    change = moving(lambda main, _: {"main": None, "spare": [replace(main, n=2)]})
+    with pytest.raises(ValueError, match="cannot tell which value"):
+        wallets(db, plain, "dataclass", alter).update("a", change)
+    assert plain.get("a") == old
+
+
+@pytest.mark.parametrize("write", ["update", "put"])
+def test_a_text_moves_without_an_object(db: Any, plain: Any, write: str) -> None:
+    @dataclass
+    class Numbers:
+        main: str
+        spare: list[str]
+
+        def __post_init__(self) -> None:
+            self.main, self.spare = self.main[-2:], [each[-2:] for each in self.spare]
+
+    plain.put("a", {"main": "1111", "spare": ["2222"]})
+    CHANGES[write](db, db.collection(plain.name, model=Numbers, masked=["main", "spare"]), moving(MOVES["swap"]))
+    assert plain.get("a") == {"id": "a", "main": "2222", "spare": ["1111"]}
+
+
+def test_an_element_of_a_sorted_array_cannot_be_followed(db: Any, plain: Any) -> None:
+    @dataclass
+    class Sorted:
+        main: Optional[Contact]
+        spare: list[Contact]
+
+        def __post_init__(self) -> None:
+            self.spare.sort(key=lambda contact: contact.name)
+
+    old = plain.put("a", {"main": None, "spare": CONTACTS[:2]})
+    models = db.collection(plain.name, model=Sorted, masked=["main.phone", "spare.*.phone"])
+    models.update("a", lambda same: same)
+    with pytest.raises(ValueError, match="cannot tell which value"):
+        models.update("a", moving(MOVES["to_field"]))
+    assert plain.get("a") == old
 
 
 def test_hidden_elements_are_not_dropped(db: Any, plain: Any) -> None:
