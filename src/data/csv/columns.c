@@ -569,6 +569,29 @@ static enum csv_decimal decimal_of(const struct csv *csv, size_t i, bool is_sett
   return numbers[CSV_DECIMAL_COMMA] > numbers[CSV_DECIMAL_POINT] ? CSV_DECIMAL_COMMA : CSV_DECIMAL_POINT;
 }
 
+static enum csv_decimal other_decimal(enum csv_decimal decimal) {
+  return decimal == CSV_DECIMAL_COMMA ? CSV_DECIMAL_POINT : CSV_DECIMAL_COMMA;
+}
+
+/* True if the user chose a decimal separator, and a declared column has a number with the other one. */
+static bool contradicts_decimal(const struct csv *csv, size_t i) {
+  const enum csv_decimal decimal = csv->options.decimal;
+  return decimal != CSV_DECIMAL_AUTO && csv->columns.all[i].is_declared &&
+         csv->check->stats[i].proof[other_decimal(decimal)].line > 0;
+}
+
+/* True if a text column has a word such as NULL, which this reading drops and the fallback would store. */
+static bool fallback_keeps_null_word(const struct csv *csv) {
+  return csv->null_word != NULL && csv->check->doubts.null_word.line > 0 && !csv_is_for_table(csv);
+}
+
+/* No option converts 1,5 among numbers with a point, so the schema refuses its row, and nothing is asked. But
+ * if most cells fail, the chosen separator is probably wrong, and 1,250 would be misread. */
+static bool refuses_odd_cells(const struct csv *csv, size_t i) {
+  return contradicts_decimal(csv, i) && !fallback_keeps_null_word(csv) &&
+         csv->check->stats[i].numbers[csv->options.decimal] * 2 >= csv->columns.all[i].filled;
+}
+
 /* True if the word is one of the first in a column that has no numbers. */
 static bool is_among_text(const struct csv *csv, struct slice word, bool is_settled) {
   for (size_t i = 0; i < csv->columns.n; i++) {
@@ -596,7 +619,7 @@ static void ask_about_words(struct csv *csv, size_t first, bool is_settled) {
     stats->is_chosen = stats->needs_question && slice_equal(stats->no_number[decimal].text, example.text);
     if (!stats->is_chosen) continue;
     stats->needs_question = false;
-    const enum csv_decimal other = decimal == CSV_DECIMAL_COMMA ? CSV_DECIMAL_POINT : CSV_DECIMAL_COMMA;
+    const enum csv_decimal other = other_decimal(decimal);
     are_numbers = are_numbers && !column->has_numbers && !stats->has_other && stats->proof[other].line == 0;
     are_words = are_words && stats->distinct_n <= WORDS_MAX &&
                 stats->numbers[decimal] + stats->words == column->filled;
@@ -617,6 +640,13 @@ static void ask_about_words(struct csv *csv, size_t first, bool is_settled) {
   const char *null_word = csv->columns.all[first].null_word;
   if (null_word != NULL && slice_is(example.text, null_word)) {
     csv_offer(question, "null", CSV_SETS, example.text, "treat such cells as empty, in all columns");
+  } else if (contradicts_decimal(csv, first) && fallback_keeps_null_word(csv)) {
+    csv_offer(question, "null", CSV_SETS, slice_of(csv->null_word),
+              "treat %s as empty in all columns, and refuse such rows", csv->null_word);
+  } else if (contradicts_decimal(csv, first)) {
+    const enum csv_decimal other = other_decimal(csv->options.decimal);
+    if (all_stats[first].numbers[other] > all_stats[first].numbers[csv->options.decimal])
+      offer_decimal(csv, question, first, all_stats[first].proof[other].text, other);
   } else if (are_words && words_n > 0) {
     /* R writes NA in every column, and the option `missing` would leave it in those of text. */
     if (words_n == 1 && csv->options.null == NULL && !all_stats[first].has_quoted_cells &&
@@ -690,7 +720,8 @@ void csv_columns_decide(struct csv *csv) {
     const enum csv_decimal decimal = decimal_of(csv, i, is_settled);
     if (column->filled == 0) continue;
     filled_n++;
-    stats->needs_question = is_numeric(csv, i, decimal) && stats->no_number[decimal].line > 0;
+    stats->needs_question =
+        is_numeric(csv, i, decimal) && stats->no_number[decimal].line > 0 && !refuses_odd_cells(csv, i);
     if (column->is_declared) continue;
     /* A column stays text unless all its values have another type. */
     if (stats->booleans == column->filled) column->kind = CSV_BOOLEANS;

@@ -15,6 +15,7 @@ from concurrent.futures import ThreadPoolExecutor
 from datetime import datetime, timedelta, timezone
 from pathlib import Path
 from typing import Any
+from urllib.parse import urlencode
 
 import process
 import pytest
@@ -176,6 +177,37 @@ def test_a_spoilt_cell_costs_only_its_row(
     assert refusal["optional_questions"][0]["choices"][0]["parameter"] == parameter
     stored = {"id": "b", "note": note} | ({"v": right} if right else {})
     assert by_command.documents() == by_http.documents() == [stored]
+
+
+@pytest.mark.parametrize("kind", [TABLE, STRICT, PLAIN])
+@pytest.mark.parametrize("decimal, cells", [("point", ["1.125", "1,5", "2.125"]), ("comma", ["1,125", "1.5", "2,125"])])
+def test_the_other_decimal_separator_costs_only_its_row(
+    follower: Any, tmp_path: Path, kind: str, decimal: str, cells: list[str]
+) -> None:
+    by_command, by_http = (Collection(follower, {"v": NUMBER}, kind) for _ in range(2))
+    file = tmp_path / "odd.csv"
+    file.write_text(column(cells))
+    assert "1 refused" in by_command.run(file, f"--decimal={decimal}", status=1).stdout
+    by_http.post(column(cells), f"decimal={decimal}")
+    assert by_command.documents() == by_http.documents() == [{"id": "r0", "v": 1.125}, {"id": "r2", "v": 2.125}]
+
+
+@pytest.mark.parametrize("text, answer", [
+    (column(["1,5", "2,5", "1,250"]), {"decimal": "comma"}),
+    ("id;v;note\na;1.5;NULL\nb;2.5;x\nc;1,5;x\nd;NULL;x\n", {"null": "NULL"}),
+])
+def test_a_doubt_despite_the_decimal_option_has_an_answer(follower: Any, text: str, answer: Json) -> None:
+    sheet = Collection(follower, {"v": NUMBER, "note": TEXT}, STRICT)
+    [choice] = sheet.post(text, "decimal=point")[0]["questions"][0]["choices"]
+    assert {choice["parameter"]: choice["value"]} == answer and sheet.documents() == []
+    sheet.post(text, urlencode({"decimal": "point"} | answer))
+    assert len(sheet.documents()) == 3
+
+
+def test_an_odd_number_leaves_a_row_that_fits_as_it_is(follower: Any) -> None:
+    sheet = Collection(follower, {"v": NUMBER, "note": TEXT}, STRICT)
+    sheet.post("id;v;note\na;;NULL\nb;007;x\nc;1,5;x\nd;NULL;x\n", "decimal=point")
+    assert sheet.documents() == [{"id": "a", "note": "NULL"}]
 
 
 def test_the_named_option_imports_the_refused_row(follower: Any, tmp_path: Path) -> None:
