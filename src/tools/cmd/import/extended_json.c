@@ -49,9 +49,8 @@ static bool parse_time(const char *at, int64_t *ms) {
   struct tm time = {0}, offset = {0};
   if (!calendar_take(&at, "YYYY-%m-%dT%H:%M:%S", &time) && !calendar_take(&at, "YYYY-%m-%d %H:%M:%S", &time))
     return false;
-  const int day = time.tm_mday;
   *ms = calendar_seconds(&time) * 1000;
-  if (time.tm_mday != day) return false; /* the month has no such day */
+  if (calendar_fields(*ms / 1000).tm_mday != time.tm_mday) return false; /* the month has no such day */
   if (calendar_take(&at, ".", &time)) *ms += calendar_take_fraction_ms(&at);
   /* The text must end with Z or an offset. Subtracting the offset gives UTC. */
   if (*at != '+' && *at != '-') return strcmp(at, "Z") == 0;
