@@ -75,7 +75,7 @@ set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ../released/relea
 file(STRINGS ../released/releases.txt commits REGEX "^[0-9a-f]")
 list(TRANSFORM commits REPLACE " .*" "")
 list(TRANSFORM commits REPLACE "^(.......).*" "\\1" OUTPUT_VARIABLE releases)
-foreach(kind requests commands files python javascript models zod)
+foreach(kind requests commands files python javascript models zod catalogues)
   coracle_suite(released_${kind} COMMAND ${CORACLE_PYTHON} ../released/compare.py --build ${PROJECT_BINARY_DIR} ${kind})
   set_tests_properties(clients_released_${kind} PROPERTIES FIXTURES_REQUIRED "${releases}")
 endforeach()

@@ -17,6 +17,7 @@ ROOT = Path(__file__).resolve().parents[2]
 sys.path.append(str(ROOT / "test/harness"))
 
 from allowed import Difference, parts_that_differ, reason_for  # noqa: E402
+from catalogues import CATALOGUES, catalogue  # noqa: E402
 from generators import KINDS, generate  # noqa: E402
 from outcomes import Outcome  # noqa: E402
 from programs import ACCESS, Program, Step  # noqa: E402
@@ -29,20 +30,20 @@ DIFFERENCES_SHOWN = 4  # of one step
 
 class Comparison:
     def __init__(self, sides: list[Side], is_verbose: bool) -> None:
-        self.sides, self.is_verbose = sides, is_verbose
+        self.is_verbose = is_verbose
         self.steps_n = self.failures_n = 0
         self.reasons: Counter[str] = Counter()
         # A release gets 403 for a hidden route, since 0.7.0 asks for half a minute if it gets a page.
         sides[-1].proxy.other_response = START_PAGE
 
-    def run_program(self, program: Program) -> None:
+    def run_program(self, program: Program, wanted: list[Side]) -> None:
         with contextlib.ExitStack() as running:
-            for side in self.sides:
+            for side in wanted:
                 side.start(program)
                 running.callback(side.stop)
-            sides = [side for side in self.sides if side.set_up(program)]
-            assert self.sides[-1] in sides, f"the new tree refuses the set-up of {program.name}"
-            assert sides == self.sides or program.schema == "table", f"a release refuses the set-up of {program.name}"
+            sides = [side for side in wanted if side.set_up(program)]
+            assert wanted[-1] in sides, f"the new tree refuses the set-up of {program.name}"
+            assert sides == wanted or program.schema == "table", f"a release refuses the set-up of {program.name}"
             if len(sides) == 1:
                 return
             first_backup = sides[0].backup
@@ -51,13 +52,18 @@ class Comparison:
                     if number % STORIES_BETWEEN_RESETS == 0:
                         side.restore(first_backup)
                     side.begin_story()
+                last_reset = None
                 for step in story:
+                    if last_reset == (step, sides[0].lines):
+                        continue
                     if all(side.can_fill(step) for side in sides):
                         try:
                             self.run_step(program, story, step, sides)
                         except (AssertionError, OSError, subprocess.TimeoutExpired) as error:
                             self.report(program, story, step, [f"The program cannot continue: {error}"])
                             return
+                    if step.is_reset:
+                        last_reset = (step, sides[0].lines)
 
     def run_step(self, program: Program, story: list[Step], step: Step, sides: list[Side]) -> None:
         self.steps_n += 1
@@ -96,7 +102,8 @@ class Comparison:
     def report(self, program: Program, story: list[Step], step: Step, complaints: list[str]) -> None:
         self.failures_n += 1
         print(f"FAILED {program.name}, schema: {program.schema}, at {ACCESS[program.access]}")
-        shown = f"{step}" if step is story[0] else f"{story[0]}\n...\n{step}"
+        stands_alone = step is story[0] or program.name in CATALOGUES
+        shown = f"{step}" if stands_alone else f"{story[0]}\n...\n{step}"
         print(indent(shown, "  | "), indent("\n".join(complaints), "  "), "", sep="\n", flush=True)
 
 
@@ -121,7 +128,8 @@ def version_of(binary: Path) -> str:
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__)
     tree = {"nargs": 2, "metavar": ("SOURCE", "PROGRAM"), "type": lambda path: Path(path).resolve()}
-    parser.add_argument("names", nargs="*", metavar="NAME", help=f"a report's program, or a kind: {', '.join(KINDS)}")
+    kinds = [*KINDS, "catalogues"]
+    parser.add_argument("names", nargs="*", metavar="NAME", help=f"a report's program, or a kind: {', '.join(kinds)}")
     parser.add_argument("--old", action="append", help="in place of releases.txt; repeat it, the oldest first", **tree)
     parser.add_argument("--new", help="in place of this tree", **tree)
     parser.add_argument("--build", type=Path, default=ROOT / "build/release", help="this tree's build folder")
@@ -130,10 +138,12 @@ def main() -> int:
     parser.add_argument("--verbose", action="store_true", help="prints each step, and its outcome on the new tree")
     options = parser.parse_args()
     names = []
-    for name in options.names or KINDS:
+    for name in options.names or kinds:
         if name in KINDS:
             names += names_of(name, options.seed, options.scale)
-        elif re.fullmatch(rf"({'|'.join(KINDS)})-\d+-\d+", name):
+        elif name == "catalogues":
+            names += CATALOGUES
+        elif name in CATALOGUES or re.fullmatch(rf"({'|'.join(KINDS)})-\d+-\d+", name):
             names.append(name)
         else:
             parser.error(f"{name} is neither a kind nor a program such as python-1-7")
@@ -144,7 +154,10 @@ def main() -> int:
         sides = [Side(*each, Path(folder, str(number))) for number, each in enumerate(trees)]
         comparison = Comparison(sides, options.verbose)
         for name in names:
-            comparison.run_program(generate(name))
+            if name in CATALOGUES:
+                comparison.run_program(catalogue(name), sides[-2:])  # They follow the last release's manual.
+            else:
+                comparison.run_program(generate(name), sides)
         for side in sides:
             side.close()
     for reason, count in sorted(comparison.reasons.items()):

@@ -6,6 +6,7 @@ import time
 from collections.abc import Iterator
 from dataclasses import dataclass, field
 from datetime import datetime
+from functools import lru_cache
 from typing import Any
 
 ABSENT = "<absent>"
@@ -64,6 +65,11 @@ def mask(text: str, earlier_times: set[str], written: range) -> str:
 
     text = TIME.sub(of_time, REVISION.sub(of_revision, round_times_to_live(text)))
     text = MILLISECONDS.sub(lambda match: f'"<in {round((int(match[1]) / 1000 - time.time()) / DAY_S)} days>"', text)
+    return mask_random_values(text)
+
+
+@lru_cache(maxsize=1024)  # The sides mostly return the same text.
+def mask_random_values(text: str) -> str:
     for pattern, replacement in RANDOM:
         text = pattern.sub(replacement, text)
     return text

@@ -5,6 +5,7 @@ Values that differ from node to node are placeholders, which each side fills in 
 
     @revision(items/a)   the revision of that document
     @start, @latest      the node's revision when the story began, and now
+    @down                an address that refuses connections
     @next, @etag, ...    what an earlier step of the story has printed; see REMEMBERED in sides.py"""
 
 import json
@@ -25,6 +26,7 @@ class Step:
     # Of a node's own state, only the names of fields can be compared. Text for people may be reworded.
     compared: Literal["values", "fields", "status"] = "values"
     is_mistake: bool = False  # users rely on its refusal
+    is_reset: bool = False  # need not be repeated until another step has stored something
     polled_paths: tuple[str, ...] = ()  # It depends on timing whether the step reads these.
 
     def __str__(self) -> str:

@@ -5,13 +5,14 @@ import os
 import re
 import select
 import shutil
+import socket
 import subprocess
 import sys
 from dataclasses import replace
 from pathlib import Path
 from urllib.parse import quote, urlsplit
 
-from client import DEADLINE_S
+from client import DEADLINE_S, LOOPBACK
 from cluster import Cluster
 from outcomes import GENERATED_ID, Outcome, mask, round_times_to_live, times_in
 from process import clean_environment, die_with_parent
@@ -38,6 +39,8 @@ class Side:
     def __init__(self, name: str, source: Path, binary: Path, folder: Path) -> None:
         self.name, self.source, self.binary, self.folder = name, source, binary, folder
         self.proxy = Proxy()
+        self.down = socket.socket()  # holds a port, but never listens
+        self.down.bind((LOOPBACK, 0))
         self.drivers: dict[str, subprocess.Popen[str]] = {}
         self.earlier_times: set[str] = set()
         self.remembered: dict[str, str] = {}
@@ -85,6 +88,7 @@ class Side:
         shutil.rmtree(self.folder)
 
     def close(self) -> None:
+        self.down.close()
         for driver in self.drivers.values():
             driver.kill()
             driver.wait()
@@ -130,6 +134,7 @@ class Side:
             return response.headers.get("etag", "1").strip('"')
 
         text = re.sub(r"@revision\((.*?)\)", revision_of, text).replace("@latest", str(self.revision))
+        text = text.replace("@down", f"{LOOPBACK}:{self.down.getsockname()[1]}")
         return PLACEHOLDER.sub(lambda match: self.remembered[match[1]], text)
 
     def run(self, step: Step) -> Outcome:
