@@ -45,7 +45,7 @@ EXTENDED = cases("""
     {"$numberDouble":"-Infinity"}  {"$numberDecimal":"19.90"}  {"$numberDecimal":"1E-30"}  {"$timestamp":{"t":1,"i":2}}
     {"$minKey":1}  {"$regularExpression":{"pattern":"a","options":""}}  {"$oid":"a","b":1}  [{"a":[{"$oid":"b"}]}]
     1  "1"  1.5  true  null  ""  {"a":1}  "both","id":"other"
-""") + [to_json({"$date": each}) for each in TIMES if ":60" not in each]
+""") + [to_json({"$date": each}) for each in TIMES]
 
 
 def post(file: str | bytes, options: str = "") -> Step:
@@ -129,8 +129,6 @@ def json_files() -> Steps:
     for options in ["", "--existing=merge", "--existing=replace"]:
         yield store(['{"a":1,"b":2}', "1", "2"])
         yield shell(f"{run} {options}", '{"id":"d0","v":{"a":null,"c":3}}\n{"id":"d1","v":null}\n{"id":"d2","v":2}\n')
-    leap_second = '{"id":"leap","v":{"$date":"2016-12-31T23:59:60Z"}}\n'  # 0.7.0 refuses it, but promises nothing.
-    yield replace(shell(f"{run} --extended-json", leap_second), is_mistake=False)
 
 
 def exports() -> Steps:
