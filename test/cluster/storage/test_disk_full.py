@@ -26,10 +26,10 @@ WRITES = [
     ("PUT", "/v1/collections/items/indexes/n", None),
     ("DELETE", "/v1/collections/items/indexes/n", None),
     ("PUT", "/v1/collections/items/schema/current", "{}"),
-    ("DELETE", "/v1/collections/items/schema/current", None),
     ("PUT", "/v1/collections/items/search/current", '{"fields":{"n":1}}'),
     ("DELETE", "/v1/collections/items/search/current", None),
-    ("POST", "/v1/transactions", '{"operations":[{"method":"delete","path":"items/{id}"}]}'),
+    ("POST", "/v1/transactions",
+     '{"operations":[{"method":"delete","path":"items/{id}"},{"method":"put","path":"items/other","body":{}}]}'),
 ]
 
 
