@@ -59,6 +59,8 @@ def calls(step: Callable[[str], Step], native_values: list[str]) -> Steps:
     yield store(MIXED + NUMBERS)
     yield from (step("c.page()"), step('c.groups({"v": {"in": [0.3, 5.5]}}; sum="v", avg="v")'))
     yield from (step(f'c.count({{"v": {{"{each}": 5}}}})') for each in ("ne", "gte", "lt", "contains", "prefix"))
+    yield step('c.groups({}; by="id", offset=2, limit=3)')
+    yield step('e.index("mail"; unique="caseless")')
     for value in VALUES + native_values:
         yield from (step(use.replace("VALUE", value)) for use in USES)
     yield from (send("DELETE", "c"), send("DELETE", "e"))
