@@ -7,8 +7,8 @@ import pytest
 from client import wait_until
 from lines import NDJSON, export_lines
 from process import run
-from test_history_command import changes, history
-from test_undo import ITEMS, ask_at_terminal, fill, ok, set_numbers, undo, words
+from recovery.test_history_command import changes, history
+from recovery.test_undo import ITEMS, ask_at_terminal, fill, ok, set_numbers, undo, words
 
 
 @pytest.fixture

@@ -14,9 +14,9 @@ from cluster import Cluster
 from lines import import_lines
 from node import Node
 from process import BINARY, clean_environment, run
-from test_history_command import changes, history
-from test_undo import ITEMS, fill, ok, seconds_left, undo, words
-from test_undo_change import add_token
+from recovery.test_history_command import changes, history
+from recovery.test_undo import ITEMS, fill, ok, seconds_left, undo, words
+from recovery.test_undo_change import add_token
 
 TIME = {"type": ["string", "null"], "format": "date-time"}
 STAMPS = {"born": TIME | {"x-timestamp": "created"}, "seen": TIME | {"x-timestamp": "updated"}}
