@@ -67,11 +67,17 @@ def test_omitted_writes_are_seen(connect: Any, cluster: Any, name: str) -> None:
 
 
 def test_a_new_schema_changes_omitted_writes(connect: Any, cluster: Any, name: str) -> None:
-    client = begin(connect())
-    client.tx("add", name, {"id": "a", "at": SPELT})
-    look_up_and_add(client, name)
+    """The lookups before the schema saw own writes without its defaults, so they conflict. The next run sees them."""
+    def begin_with_writes() -> Any:
+        client = begin(connect())
+        client.tx("add", name, {"id": "a", "at": SPELT})
+        look_up_and_add(client, name)
+        return client
+
+    client = begin_with_writes()
     declare(cluster, name, {"mail": {"type": "string", "default": "none"}, "at": TIME})
-    assert client.tx("count", f"{name}-other", {}) == 0
+    assert client.begin("tx", "count", f"{name}-other", {}).error()["code"] == "transaction_conflict"
+    client = begin_with_writes()
     assert client.tx("first", name, {"mail": "none"})["id"] == "a"
     for at, count in (("2020-01-01T00:00Z", 0), ("2026-03-01T12:00+01:00", 1)):
         assert client.tx("count", name, {"at": at}) == count

@@ -40,6 +40,8 @@ status=0
 # One case of 0.5.0 expects a corrected fault: a claim was refused at an accidental match, though another document matched.
 case $commit in
 bbb03b63*) still_right='not test_a_change_stops_and_shows_both_paths' ;;
+# One of 0.7.0 expects no conflict when the schema changes after a transaction has read its own writes.
+9ceb40b8*) still_right='not test_a_new_schema_changes_omitted_writes' ;;
 *) still_right= ;;
 esac
 run_cases old-clients "$CORACLE_BIN" "$still_right" &
