@@ -5,7 +5,7 @@
 NAME =
 
 TORTURES = processes once sale bookings unique schemas strict search limits fill locks desk holders calls late replay tables filling undo moments released power sim
-PYTHON_BENCHES = abuse change contention groups history_cost index_build lists overload postgres previous reads restart rolling sdk search small_host standby streams tls undo year
+PYTHON_BENCHES = abuse change contention groups history_cost index_build joins lists overload postgres previous reads restart rolling sdk search small_host standby streams tls undo year
 BENCHES = $(sort backup busy checks compare distance export failover page schemas static strict tables turns unique validator $(PYTHON_BENCHES))
 
 # `-C all` adds the long tests.
@@ -259,7 +259,7 @@ bench-static:
 	@$(MAKE) --no-print-directory bench-compare CORACLE=$(STATIC)/coracle ARGS="--beside ordinary=$(CORACLE) \
 	  --without ceiling,redis,etcd --only writes,reads,lists,changes,import --connections 1,64 $(ARGS)"
 
-bench-postgres bench-sdk: $(NODE_MODULES)
+bench-joins bench-postgres bench-sdk: $(NODE_MODULES)
 bench-postgres: $(BENCH_DATA)
 $(PYTHON_BENCHES:%=bench-%): bench-%: build | setup-all
 	$(BENCH_PYTHON) test/bench/$*.py $(CORACLE) $(ARGS)
