@@ -78,6 +78,10 @@ enum {
 
   PROTOCOL_KEPT_TIMESTAMPS = 15, /* a leader takes the parameter timestamps */
   PROTOCOL_SCHEMA_CHECKS = 15,   /* a read or a check takes the field schema */
+  PROTOCOL_EXTENDED_TABLES = 15, /* commands and snapshots hold extended tables */
+  PROTOCOL_SERIAL_IDS = 15,      /* commands and snapshots hold the counters of serial ids */
+  PROTOCOL_REFERENCES = 15,      /* commands and snapshots hold references, and their large cascades */
+  PROTOCOL_JOINS = 15,           /* a read or a check takes join and $has */
 
   PROTOCOL_VERSION = 15, /* the protocol version of this build */
   /* A new cluster starts at this version if one of its first voters is older than PROTOCOL_ORIGINS. */

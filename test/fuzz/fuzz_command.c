@@ -131,7 +131,7 @@ static void put_command(struct bytes *b, struct fuzz_input *in) {
 
 static void check_encoded_again(struct command *command, const struct command_once *once,
                                 const struct bytes *bytes) {
-  struct command operations[COMMAND_TRANSACTION_MAX];
+  static struct command operations[COMMAND_CASCADE_MAX];
   struct slice left = command->encoded_operations;
   struct bytes again = {0};
   size_t n = 0;

@@ -4,6 +4,7 @@
 
 #include "base/codec.h"
 #include "base/memory.h"
+#include "store/counters.h"
 #include "store/partial.h"
 
 #include <assert.h>
@@ -163,7 +164,7 @@ bool outcome_is_failure(enum store_outcome outcome) {
 /* Evaluates all operations. Returns false if two of them name the same document. Their number is limited, so
  * the hash table needs no allocation. */
 static bool evaluate_all(const struct store *store, const struct command *transaction, struct step *steps) {
-  uint16_t seen[2 * COMMAND_TRANSACTION_MAX]; /* a hash table of 1 + the number of a step; 0 is free */
+  uint16_t seen[2 * COMMAND_CASCADE_MAX]; /* a hash table of 1 + the number of a step; 0 is free */
   const size_t places = 2 * transaction->operations_n;
   struct slice left = transaction->encoded_operations;
   memset(seen, 0, places * sizeof *seen);
@@ -184,8 +185,7 @@ static bool evaluate_all(const struct store *store, const struct command *transa
 /* Executes all evaluated steps, or none. With `stages`, steps whose conditions hold are only staged, and the
  * result is CORACLE_EBUSY. */
 static int execute_all(struct store *store, struct step *steps, size_t n, bool stages,
-                       struct store_result *result) {
-  struct unique_change changes[COMMAND_TRANSACTION_MAX];
+                       struct unique_change *changes, struct store_result *result) {
   /* A failed condition takes precedence over an outdated base revision, because recomputing the patch is
    * pointless if the transaction would fail anyway. */
   size_t failed = n;
@@ -233,14 +233,16 @@ static int execute_all(struct store *store, struct step *steps, size_t n, bool s
 static int apply_transaction(struct store *store, const struct command *transaction, bool stages,
                              struct store_result *result) {
   struct step *steps = memory_alloc(transaction->operations_n * sizeof *steps);
+  struct unique_change *changes = memory_alloc(transaction->operations_n * sizeof *changes);
   int error = CORACLE_EMALFORMED;
   if (evaluate_all(store, transaction, steps))
-    error = execute_all(store, steps, transaction->operations_n, stages, result);
+    error = execute_all(store, steps, transaction->operations_n, stages, changes, result);
+  free(changes);
   free(steps);
   return error;
 }
 
-/* Stores a schema or a search declaration in its hidden collection, or removes it. */
+/* Stores a schema, a search or references in their hidden collection, or removes them. */
 static enum store_outcome apply_setting(struct store *store, const struct command *command,
                                         const char *hidden_collection, uint64_t revision) {
   struct step step = {.command = {.type = command->body.n > 0 ? COMMAND_PUT : COMMAND_DELETE,
@@ -311,6 +313,15 @@ static int apply_command(struct store *store, const struct command *command, str
   case COMMAND_REMOVE_SEARCH:
     result->outcome = apply_setting(store, command, SEARCHES_COLLECTION, result->revision);
     return 0;
+  case COMMAND_DECLARE_REFERENCES:
+  case COMMAND_REMOVE_REFERENCES:
+    result->outcome = apply_setting(store, command, REFERENCES_COLLECTION, result->revision);
+    return 0;
+  case COMMAND_RAISE_COUNTER:
+    store_raise_protocol(store, PROTOCOL_SERIAL_IDS, result->revision);
+    counters_raise(store, command->collection, command->counter, result->revision);
+    result->outcome = STORE_DONE;
+    return 0;
   case COMMAND_RAISE_PROTOCOL:
     store_raise_protocol(store, command->protocol, result->revision);
     result->outcome = STORE_DONE;
@@ -339,6 +350,7 @@ static int apply_command(struct store *store, const struct command *command, str
   case COMMAND_ORIGIN:
   case COMMAND_MORE_INDEXES:
   case COMMAND_LARGE_TRANSACTION:
+  case COMMAND_HUGE_TRANSACTION:
     break;
   }
   abort(); /* command_decode() returns none of these types */
@@ -396,6 +408,7 @@ int store_apply_in_steps(struct store *store, uint64_t index, const void *comman
       store_set_clock(store, before_ms);
       return error;
     }
+    counters_follow_result(store, &r);
     if (c.clock_ms != 0) r.clock_ms = store_clock_ms(store);
     /* BASE_MOVED is not final: the leader recomputes the patch and proposes it with the same key. */
     if (has_once && r.outcome != STORE_BASE_MOVED) keys_remember_result(store, &once, &r);

@@ -32,6 +32,7 @@ enum layout {
   LAYOUT_INDEX,
   LAYOUT_UNIQUE,
   LAYOUT_SETTING,
+  LAYOUT_COUNTER,
   LAYOUT_PROTOCOL,
   LAYOUT_MARK,
   LAYOUT_BARE
@@ -70,7 +71,8 @@ static uint64_t at_least(uint64_t version, uint64_t minimum) {
 }
 
 static enum command_type type_in_log(const struct command *c) {
-  return command_is_large_transaction(c) ? COMMAND_LARGE_TRANSACTION : c->type;
+  if (!command_is_large_transaction(c)) return c->type;
+  return c->operations_n > COMMAND_TRANSACTION_MAX ? COMMAND_HUGE_TRANSACTION : COMMAND_LARGE_TRANSACTION;
 }
 
 uint64_t command_protocol(const struct command *c) {
@@ -121,12 +123,17 @@ static bool takes_high_limits(const struct command *c) {
 }
 
 static bool setting_command_is_valid(const struct command *c) {
-  const bool declares = c->type == COMMAND_DECLARE_SCHEMA || c->type == COMMAND_DECLARE_SEARCH;
+  const bool declares = c->type == COMMAND_DECLARE_SCHEMA || c->type == COMMAND_DECLARE_SEARCH ||
+                        c->type == COMMAND_DECLARE_REFERENCES;
   return collection_name_is_valid(c->collection) && (c->body.n > 0) == declares;
 }
 
+static bool counter_command_is_valid(const struct command *c) {
+  return collection_name_is_valid(c->collection) && c->counter <= COUNTER_MAX;
+}
+
 static bool count_is_valid(const struct command *c) {
-  const size_t max = c->type == COMMAND_TRANSACTION ? COMMAND_TRANSACTION_MAX : COMMAND_BATCH_MAX;
+  const size_t max = c->type == COMMAND_TRANSACTION ? COMMAND_CASCADE_MAX : COMMAND_BATCH_MAX;
   return c->operations_n >= 1 && c->operations_n <= max;
 }
 
@@ -172,6 +179,8 @@ size_t command_size(const struct command *c) {
     return size + 1 + 1 + 2 + 1 + c->collection.n + c->id.n;
   case LAYOUT_SETTING:
     return 1 + 1 + c->collection.n + c->body.n;
+  case LAYOUT_COUNTER:
+    return size + 1 + 8 + c->collection.n;
   case LAYOUT_PROTOCOL:
     return 1 + 8;
   case LAYOUT_MARK:
@@ -264,6 +273,11 @@ void command_encode(const struct command *c, uint8_t *out) {
     out = write_uint(write_uint(out, c->type, 1), c->collection.n, 1);
     out = write_slice(write_slice(out, c->collection), c->body);
     break;
+  case LAYOUT_COUNTER:
+    assert(counter_command_is_valid(c));
+    out = write_uint(write_uint(out, c->type, 1), c->counter, 8);
+    out = write_slice(out, c->collection);
+    break;
   case LAYOUT_PROTOCOL:
     assert(c->once == NULL && protocol_version_is_raise_target(c->protocol));
     out = write_uint(write_uint(out, c->type, 1), c->protocol, 8);
@@ -325,7 +339,7 @@ static bool read_operation(struct slice *encoded, struct command *operation) {
 /* Reads all that follows the type. *lasts becomes true if one of the documents expires. */
 static bool read_operations(struct reader *r, struct command *c, bool *lasts) {
   const enum command_type type = c->type;
-  if (type == COMMAND_LARGE_TRANSACTION) c->type = COMMAND_TRANSACTION;
+  if (type == COMMAND_LARGE_TRANSACTION || type == COMMAND_HUGE_TRANSACTION) c->type = COMMAND_TRANSACTION;
   c->operations_n = get_u16(r);
   c->encoded_operations = read_slice(r, reader_left(r));
   if (!reader_ok(r) || !count_is_valid(c) || type != type_in_log(c)) return false;
@@ -412,6 +426,11 @@ int command_decode(const void *data, size_t bytes, struct command *command, stru
     c.collection = get_string8(&r);
     c.body = read_slice(&r, reader_left(&r));
     is_valid = !is_once && !has_clock && setting_command_is_valid(&c);
+    break;
+  case LAYOUT_COUNTER:
+    c.counter = get_u64(&r);
+    c.collection = read_slice(&r, reader_left(&r));
+    is_valid = !has_clock && counter_command_is_valid(&c);
     break;
   case LAYOUT_PROTOCOL:
     c.protocol = get_u64(&r);

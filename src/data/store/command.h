@@ -17,13 +17,14 @@
  * LAYOUT_OPERATIONS, for several documents, atomically (COMMAND_TRANSACTION) or one by one (COMMAND_BATCH):
  *
  *   0       1      enum command_type
- *   1       2      k = operations, 1 to COMMAND_TRANSACTION_MAX or COMMAND_BATCH_MAX
+ *   1       2      k = operations, 1 to COMMAND_CASCADE_MAX or COMMAND_BATCH_MAX
  *   3              k operations:
  *           4      b = bytes of the operation
  *           b      a PUT or a DELETE as above
  *
  * A transaction of more than COMMAND_SMALL_TRANSACTION_MAX operations has the type COMMAND_LARGE_TRANSACTION
- * in the log. In a struct command it is a COMMAND_TRANSACTION like any other.
+ * in the log, and one of more than COMMAND_TRANSACTION_MAX has COMMAND_HUGE_TRANSACTION. In a struct command
+ * each is a COMMAND_TRANSACTION like any other.
  *
  * The collection may be TOKENS_COLLECTION, from PROTOCOL_TOKENS on.
  *
@@ -46,12 +47,18 @@
  *   2       2      the work of this step, in documents and values
  *   4       rest   the collection and the field, as in LAYOUT_INDEX
  *
- * LAYOUT_SETTING, for the schema or the search declaration of a collection; it never has a prefix:
+ * LAYOUT_SETTING, for the schema, the search or the references of a collection; it never has a prefix:
  *
  *   0       1      enum command_type
  *   1       1      n = length of the collection's name, 1 to 128
  *   2       n      collection
  *   2+n     rest   its text, at least one byte; nothing if the command removes it
+ *
+ * LAYOUT_COUNTER, for the counter of a collection's serial ids (store/counters.h):
+ *
+ *   0       1      enum command_type
+ *   1       8      the value, 0 to COUNTER_MAX
+ *   9       rest   the collection's name
  *
  * LAYOUT_PROTOCOL, for the cluster's protocol version:
  *
@@ -79,8 +86,8 @@
  *   1       8      the proposer's count, at least 1
  *   9       rest   a LASTING, or a TRANSACTION or BATCH with one; or nothing
  *
- * A command that takes effect once, however often it is proposed (COMMAND_ONCE); only for documents and
- * collections:
+ * A command that takes effect once, however often it is proposed (COMMAND_ONCE); only for documents,
+ * collections and counters:
  *
  *   0       1      enum command_type
  *   1       16     digest of the client's idempotency key
@@ -117,10 +124,14 @@ enum { COLLECTION_BYTES_MAX = 128, DOCUMENT_ID_BYTES_MAX = 512, MEMBER_BYTES_MAX
 
 enum {
   COMMAND_TRANSACTION_MAX = 1000,      /* operations; no two of them on one document */
+  COMMAND_CASCADE_MAX = 10000,         /* operations of a transaction with the actions of references */
   COMMAND_SMALL_TRANSACTION_MAX = 128, /* more operations need PROTOCOL_LARGE_TRANSACTIONS */
   COMMAND_BATCH_MAX = 256,             /* operations, in order; a document may come in several */
   COMMAND_DIGEST_BYTES = 16,
 };
+
+/* JavaScript cannot tell greater integers apart. */
+#define COUNTER_MAX ((UINT64_C(1) << 53) - 1)
 
 /* All types of commands: the name, the number in the log, the layout, the protocol version that a node needs
  * to read it, and the name that 'coracle inspect' prints. A new command needs a row here and a case in
@@ -149,7 +160,11 @@ enum {
   X(DECLARE_SEARCH, 21, LAYOUT_SETTING, PROTOCOL_SEARCH, "declare-search")                                   \
   X(REMOVE_SEARCH, 22, LAYOUT_SETTING, PROTOCOL_SEARCH, "remove-search")                                   \
   X(LARGE_TRANSACTION, 23, LAYOUT_OPERATIONS, PROTOCOL_LARGE_TRANSACTIONS, "large-transaction")              \
-  X(MARK, 24, LAYOUT_MARK, PROTOCOL_TERM_MARKS, "mark")
+  X(MARK, 24, LAYOUT_MARK, PROTOCOL_TERM_MARKS, "mark")                                                      \
+  X(RAISE_COUNTER, 25, LAYOUT_COUNTER, PROTOCOL_SERIAL_IDS, "raise-counter")                                 \
+  X(DECLARE_REFERENCES, 26, LAYOUT_SETTING, PROTOCOL_REFERENCES, "declare-references")                       \
+  X(REMOVE_REFERENCES, 27, LAYOUT_SETTING, PROTOCOL_REFERENCES, "remove-references")                         \
+  X(HUGE_TRANSACTION, 28, LAYOUT_OPERATIONS, PROTOCOL_REFERENCES, "huge-transaction")
 
 enum command_type {
 #define X(type, number, layout, protocol, name) COMMAND_##type = (number),
@@ -243,7 +258,7 @@ struct command {
   uint64_t revision;                /* COMMAND_IF_REVISION, COMMAND_IF_BASE */
   struct slice collection;          /* not owned; not TRANSACTION, BATCH */
   struct slice id;                  /* not owned; PUT, DELETE; for an index: its name */
-  struct slice body;                /* not owned; PUT, DECLARE_SCHEMA, DECLARE_SEARCH */
+  struct slice body;                /* not owned; PUT, DECLARE_SCHEMA, DECLARE_SEARCH, DECLARE_REFERENCES */
   /* PUT: the document expires after so many milliseconds; 0: it does not. See also COMMAND_LASTS_IF_NEW. */
   uint64_t lasts_ms;
   /* To encode: the count of milliseconds (replica_clock_ms()) when it is proposed, at least 1. It is written
@@ -259,6 +274,7 @@ struct command {
    * owned. Otherwise NULL. */
   const uint8_t *shared_key;
   uint64_t protocol; /* RAISE_PROTOCOL: the cluster's new protocol version */
+  uint64_t counter;  /* RAISE_COUNTER: the least value that the counter has afterwards */
   struct {
     uint64_t term, id;
   } mark;                 /* MARK */
@@ -267,6 +283,7 @@ struct command {
   bool has_high_limits;   /* DECLARE_INDEX, DECLARE_UNIQUE: it has the prefix MORE_INDEXES */
   /* PUT: the leader's note of the schemas that the body was checked against. It is not encoded. */
   uint64_t stamp;
+  uint64_t references_stamp;    /* PUT, DELETE, DROP: likewise, of the references */
   struct command_origin origin; /* only if command_takes_origin(), and not in operations */
 };
 
@@ -300,10 +317,12 @@ bool command_next(struct slice *encoded, struct command *operation);
 /* A collection's name is 1 to 128 bytes of letters, digits, '-', '_' and '.', and not "." or "..". An id is 1
  * to 512 bytes of UTF-8 without control characters (below 0x20, 0x7f), and not "." or "..". */
 bool collection_name_is_valid(struct slice);
-/* Schemas, search declarations and tokens are documents too, in hidden collections that no client can name.
+/* Counters, declarations and tokens are documents too, in hidden collections that no client can name.
  * These come after all others. Functions that go over documents or collections end before them; store_get(),
- * store_after() and store_count() find what is in them. The id of a schema or of a search declaration is the
+ * store_after() and store_count() find what is in them. The id of a counter or of a declaration is the
  * name of its collection. */
+#define COUNTERS_COLLECTION "~counters"
+#define REFERENCES_COLLECTION "~references"
 #define SCHEMAS_COLLECTION "~schemas"
 #define SEARCHES_COLLECTION "~searches"
 #define TOKENS_COLLECTION "~tokens"

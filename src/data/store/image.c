@@ -53,7 +53,21 @@ static void go_to(struct image_encoder *e, struct record_place place) {
   e->records_n = record_tree_run_after(&e->view->index, &key, &e->records); /* with the tokens */
 }
 
+static bool has_extended_table(const struct store_view *view) {
+  struct command declaration = {.type = COMMAND_DECLARE_SCHEMA};
+  const struct store_record *schema;
+  while ((schema = store_view_after(view, slice_of(SCHEMAS_COLLECTION), declaration.collection)) != NULL) {
+    declaration.collection = store_record_id(schema);
+    declaration.body = store_record_body(schema);
+    if (command_protocol(&declaration) >= PROTOCOL_EXTENDED_TABLES) return true;
+  }
+  return false;
+}
+
 static uint32_t version_for(const struct store_view *view) {
+  if (store_view_count(view, slice_of(COUNTERS_COLLECTION)) > 0 ||
+      store_view_count(view, slice_of(REFERENCES_COLLECTION)) > 0 || has_extended_table(view))
+    return IMAGE_VERSION_RELATIONS;
   if (view->marks.n > 0) return IMAGE_VERSION_MARKS;
   if (view->protocol.version >= PROTOCOL_MORE_INDEXES) return IMAGE_VERSION_MORE_INDEXES;
   assert(view->indexes.n <= STORE_OLD_INDEXES_MAX);
@@ -253,7 +267,7 @@ static int read_header(struct image_decoder *d) {
   d->keys = get_u32(&r);
   d->rest_bytes = get_u32(&r);
   /* Each version has the features of those before it. An unknown version has none. */
-  d->has_unique = version >= IMAGE_VERSION_UNIQUE && version <= IMAGE_VERSION_MARKS;
+  d->has_unique = version >= IMAGE_VERSION_UNIQUE && version <= IMAGE_VERSION_RELATIONS;
   d->has_protocol = version == IMAGE_VERSION_PROTOCOL || d->has_unique;
   d->has_tokens = version == IMAGE_VERSION_TOKENS || d->has_protocol;
   d->has_clock = version == IMAGE_VERSION_EXPIRY || d->has_tokens;
@@ -270,7 +284,7 @@ static int read_header(struct image_decoder *d) {
   /* The rest is allocated at once, so its length needs a bound. The counts of indexes and of marks take up to
    * 2 bytes each. */
   const size_t unique_bytes_max = d->has_unique ? 2 + UNIQUE_INDEXES_MAX * UNIQUE_INDEX_BYTES_MAX : 0;
-  const size_t marks_bytes_max = version == IMAGE_VERSION_MARKS ? 2 + TERM_MARKS_MAX * TERM_MARK_BYTES : 0;
+  const size_t marks_bytes_max = version >= IMAGE_VERSION_MARKS ? 2 + TERM_MARKS_MAX * TERM_MARK_BYTES : 0;
   if (d->rest_bytes < fixed_bytes ||
       d->rest_bytes > fixed_bytes + unique_bytes_max + marks_bytes_max + INDEXES_BYTES_MAX)
     return CORACLE_EMALFORMED;
@@ -323,8 +337,10 @@ static int end_record(struct image_decoder *d) {
   const bool is_token = d->has_tokens && collection_is_tokens(collection);
   const bool is_setting =
       (d->has_protocol && slice_is(collection, SCHEMAS_COLLECTION)) ||
-      (d->version >= IMAGE_VERSION_MORE_INDEXES && slice_is(collection, SEARCHES_COLLECTION));
-  /* The id of a schema or of a search's declaration is the name of its collection. */
+      (d->version >= IMAGE_VERSION_MORE_INDEXES && slice_is(collection, SEARCHES_COLLECTION)) ||
+      (d->version >= IMAGE_VERSION_RELATIONS &&
+       (slice_is(collection, COUNTERS_COLLECTION) || slice_is(collection, REFERENCES_COLLECTION)));
+  /* The id of a declaration or of a counter is the name of its collection. */
   if ((!is_token && !collection_name_is_valid(is_setting ? id : collection)) || !document_id_is_valid(id))
     return CORACLE_EMALFORMED;
   if (d->record->expires && store_record_expires_ms(d->record) == 0) return CORACLE_EMALFORMED;
@@ -417,7 +433,8 @@ static int read_clock_and_indexes(struct image_decoder *d) {
     if (forget_revision > (is_raised ? d->store->revision : 0)) return CORACLE_EMALFORMED;
     store_set_forget_revision(d->store, forget_revision);
   }
-  if (d->version >= IMAGE_VERSION_MARKS && !store_read_marks(d->store, &r)) return CORACLE_EMALFORMED;
+  if (d->version >= IMAGE_VERSION_MARKS && !store_read_marks(d->store, &r, d->version > IMAGE_VERSION_MARKS))
+    return CORACLE_EMALFORMED;
   return read_indexes(d->store, d->version, &r) ? 0 : CORACLE_EMALFORMED;
 }
 

@@ -7,7 +7,8 @@
  *
  *   offset  bytes
  *   0       4      "CRCI"
- *   4       4      version of the format: 9 with marks; else 8 from protocol version 12 on; else 7 with
+ *   4       4      version of the format: 10 with a counter, a reference or an extended table; else
+ *                  9 with marks; else 8 from protocol version 12 on; else 7 with
  *                  unique indexes; else 6 with a raised protocol version; else 5 with tokens; else 4 with a
  *                  clock; else 3 with indexes; else 2
  *   8       8      revision: log index of the last command that was applied; 0: none was
@@ -37,7 +38,7 @@
  *             8      the cluster's protocol version, at least 10; only from version 6 on
  *             8      revision of the command that first raised it; only from version 6 on
  *             8      revision of the last forget; 0 if there was none; only from version 6 on
- *             2      t = the number of marks, at least 1; only in version 9
+ *             2      t = the number of marks, at least 1 in version 9; only from version 9 on
  *             32*t   the marks (store/marks.h)
  *             2      the number of indexes; only from version 7 on, where it has 1 byte
  *                  and of each index, in the order of (collection, member):
@@ -58,7 +59,8 @@
  *
  * Schemas, search declarations and tokens are documents (store/command.h). An image with a schema has a
  * protocol version of at least PROTOCOL_SCHEMAS. Search declarations, and the higher limits on indexes, need
- * version 8. A node refuses a version, of the format or of the protocol, that it does not know.
+ * version 8. Counters and references are documents too, and need version 10.
+ * A node refuses a version, of the format or of the protocol, that it does not know.
  *
  * There is no checksum at the end. The state hash is the sum of the hashes of exactly these parts, so it
  * covers their bytes, and it is known before the first of them is written. So no part of an image depends on
@@ -77,6 +79,7 @@ enum {
   IMAGE_VERSION_UNIQUE = 7,
   IMAGE_VERSION_MORE_INDEXES = 8,
   IMAGE_VERSION_MARKS = 9,
+  IMAGE_VERSION_RELATIONS = 10,
   IMAGE_HEADER_BYTES = 64,
   IMAGE_KEY_BYTES = 60,
   IMAGE_RECORD_BYTES = 15,                /* of a document, beside its collection, id and body */

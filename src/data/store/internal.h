@@ -5,6 +5,7 @@
  *   keys.c          idempotency keys, and the outcomes of their commands
  *   deletions.c     recent deletions, for clients that follow changes
  *   marks.c         the marks of terms, which tell two histories apart
+ *   counters.c      the counters of serial ids
  *   store.c         the documents: records, changes, reading, dropping
  *   table.c         the hash table that finds a record
  *   record_tree.c   the tree in which records lie in order
@@ -551,7 +552,7 @@ void store_set_forget_revision(struct store *, uint64_t revision);
 /* Applies a COMMAND_MARK. The store's revision must still be that of the command before. */
 void store_add_mark(struct store *, const struct command *, uint64_t revision);
 /* Reads the marks of an image into a new store. Returns false if they are malformed. */
-bool store_read_marks(struct store *, struct reader *);
+bool store_read_marks(struct store *, struct reader *, bool may_be_empty);
 
 struct store {
   struct table table;
@@ -577,6 +578,7 @@ struct store {
   struct state_hash state_hash;  /* of everything that an image holds */
   struct state_hash tokens_hash; /* the part of the tokens in it */
   bool has_had_schema;           /* without one, a write need not look for its schema */
+  bool has_counters;             /* likewise for its counter */
   struct deletions deletions;    /* this node's own */
   struct partial *partial;       /* borrowed; NULL in a node, which holds everything */
   struct defragment_cursor defragmented;

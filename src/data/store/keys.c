@@ -20,7 +20,7 @@ bool key_decode(const uint8_t bytes[KEY_BYTES], struct store_key *key) {
   key->failed_outcome = get_u8(&r);
   key->failed = get_u16(&r);
   if (key->outcome == STORE_REFUSED)
-    return outcome_is_failure(key->failed_outcome) && key->failed < COMMAND_TRANSACTION_MAX;
+    return outcome_is_failure(key->failed_outcome) && key->failed < COMMAND_CASCADE_MAX;
   if (key->failed != 0 || (int)key->failed_outcome != 0) return false;
   return outcome_is_violation(key->outcome) ||
          (key->outcome < STORE_REFUSED && key->outcome != STORE_BASE_MOVED);

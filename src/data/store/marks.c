@@ -92,12 +92,12 @@ void store_add_mark(struct store *store, const struct command *command, uint64_t
   state_hash_add(&store->state_hash, list_state_hash(&store->marks));
 }
 
-bool store_read_marks(struct store *store, struct reader *r) {
+bool store_read_marks(struct store *store, struct reader *r, bool may_be_empty) {
   assert(store->marks.n == 0);
   const size_t bytes = (size_t)get_u16(r) * TERM_MARK_BYTES;
   const struct marks marks = {{(const char *)get_raw(r, bytes), bytes}, store->revision};
-  if (!reader_ok(r) || bytes == 0 || store_protocol(store) < PROTOCOL_TERM_MARKS || !marks_are_valid(marks))
-    return false;
+  if (bytes == 0 && !may_be_empty) return false;
+  if (!reader_ok(r) || store_protocol(store) < PROTOCOL_TERM_MARKS || !marks_are_valid(marks)) return false;
   bytes_append_slice(&store->marks, marks.list);
   state_hash_add(&store->state_hash, list_state_hash(&store->marks));
   return true;

@@ -215,6 +215,7 @@ void store_make_partial(struct store *store, struct partial *p) {
 /* ---- Omitting ---- */
 
 static enum partial_hold wanted_of(const struct partial *p, const struct store_record *r) {
+  if (slice_is(store_record_collection(r), COUNTERS_COLLECTION)) return HOLD_BODY; /* writes read it */
   return p->options.wants(p->options.argument, store_record_collection(r), store_record_id(r), r->revision);
 }
 

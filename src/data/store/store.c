@@ -259,6 +259,7 @@ static void count_change(struct store *store, const struct store_record *old, st
   state_hash_add(&store->state_hash, change.hash);
   if (collection_is_tokens(collection)) state_hash_add(&store->tokens_hash, change.hash);
   if (slice_is(collection, SCHEMAS_COLLECTION)) store->has_had_schema = true;
+  if (slice_is(collection, COUNTERS_COLLECTION)) store->has_counters = true;
   store->bytes += change.bytes;
   store->expiring.n += change.expiring;
 
@@ -413,7 +414,7 @@ uint64_t store_documents(const struct store *store) {
 }
 
 uint64_t visible_documents(const struct record_tree *tree) {
-  return record_tree_rank(tree, &(struct record_key){.collection = slice_of(SCHEMAS_COLLECTION)});
+  return record_tree_rank(tree, &(struct record_key){.collection = slice_of("~")});
 }
 
 uint64_t store_client_documents(const struct store *store) {

@@ -60,7 +60,10 @@ static void append_command(const struct command *command, const struct store_res
                                       [COMMAND_REMOVE_SCHEMA] = "removed the schema of",
                                       [COMMAND_DECLARE_CASELESS_ORDER] = "declared a caseless index of",
                                       [COMMAND_DECLARE_SEARCH] = "set the search fields of",
-                                      [COMMAND_REMOVE_SEARCH] = "removed the search fields of"};
+                                      [COMMAND_REMOVE_SEARCH] = "removed the search fields of",
+                                      [COMMAND_RAISE_COUNTER] = "raised the counter of",
+                                      [COMMAND_DECLARE_REFERENCES] = "set the references of",
+                                      [COMMAND_REMOVE_REFERENCES] = "removed the references of"};
   const struct slice collection = without_token(command->collection);
   if (command->type == COMMAND_PUT || command->type == COMMAND_DELETE)
     append_write(command, result->outcome, line);

@@ -302,6 +302,7 @@ static void print_command(const struct log_record *record, FILE *out) {
             record->index, record->index - 1);
   if (command.unique == UNIQUE_CASELESS) fputs(", caseless", out);
   if (command.protocol != 0) fprintf(out, "to version %" PRIu64, command.protocol);
+  if (command.type == COMMAND_RAISE_COUNTER) fprintf(out, " to %" PRIu64, command.counter);
   if (command.type == COMMAND_MARK) fprintf(out, "%016" PRIx64, command.mark.id);
   if (command.type == COMMAND_CLOCK)
     fprintf(out, "%" PRIu64 " ms", command.clock_ms);

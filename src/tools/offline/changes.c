@@ -70,6 +70,10 @@ static const char *describe_setting(const struct store *store, const struct comm
     return "declared the search fields";
   case COMMAND_REMOVE_SEARCH:
     return "removed the search fields";
+  case COMMAND_DECLARE_REFERENCES:
+    return "set the references";
+  case COMMAND_REMOVE_REFERENCES:
+    return "removed the references";
   default:
     return NULL;
   }
@@ -96,8 +100,8 @@ int changes_apply(struct change_reporter *reporter, struct store *store, const s
   if (reports && command->type == COMMAND_DROP && subject_is_target(subject, command))
     return apply_drop(reporter, store, entry, change, fault);
 
-  _Static_assert(COMMAND_TRANSACTION_MAX >= COMMAND_BATCH_MAX, "no entry has more writes");
-  struct store_record *previous[COMMAND_TRANSACTION_MAX];
+  _Static_assert(COMMAND_CASCADE_MAX >= COMMAND_BATCH_MAX, "no entry has more writes");
+  struct store_record *previous[COMMAND_CASCADE_MAX];
   struct entry_writes writes = all;
   struct command write;
   struct store_result result;

@@ -69,6 +69,17 @@ struct store_record;
   X(TOO_MANY_SCHEMAS, 409, "too_many_schemas", "The maximum number of schemas is reached")                   \
   X(TOO_MANY_SEARCHES, 409, "too_many_searches", "The maximum number of searches is reached")                \
   X(NEEDS_ORDERED_WRITES, 409, "needs_ordered_writes", "The client has folded writes to a table")            \
+  X(NOT_SERIAL, 409, "not_serial", "The collection has no serial ids")                                       \
+  X(IDS_EXHAUSTED, 409, "ids_exhausted", "The table has no serial ids left")                                 \
+  X(FIELD_IN_USE, 409, "field_in_use", "A declaration uses the removed field")                               \
+  X(REFERENCE_NOT_FOUND, 404, "reference_not_found", "There is no such reference")                           \
+  X(INVALID_REFERENCE, 422, "invalid_reference", "The reference is invalid")                                 \
+  X(DOCUMENTS_VIOLATE_REFERENCE, 409, "documents_violate_reference", "Stored documents lack their parent")   \
+  X(REFERENCE_CONFLICT, 409, "reference_conflict", "The request conflicts with a reference")                 \
+  X(REFERENCE_MISSING, 409, "reference_missing", "The document refers to a missing document")                \
+  X(STILL_REFERENCED, 409, "still_referenced", "Another document refers to this one")                        \
+  X(PARENT_CANNOT_EXPIRE, 409, "parent_cannot_expire", "Referenced documents cannot expire")                 \
+  X(CASCADE_TOO_LARGE, 413, "cascade_too_large", "The delete would change too many documents")               \
   X(SCHEMA_REPLACED, 409, "schema_replaced", "Another request has changed the schema")                       \
   X(DOCUMENTS_NEED_FILLING, 409, "documents_need_filling", "The table would change stored documents")        \
   X(FIELD_BEING_FILLED, 409, "field_being_filled", "Old documents still lack the field's value")             \
@@ -153,6 +164,9 @@ struct error {
   bool has_equal, is_equal; /* of an import's line: the document that exists is the same */
   bool has_write, has_overlay_entry;
   size_t write, overlay_entry; /* the index among ordered writes, and of their entry in an overlay */
+  struct {
+    char collection[COLLECTION_BYTES_MAX + 1], field[MEMBER_BYTES_MAX + 1], to[COLLECTION_BYTES_MAX + 1];
+  } reference; /* the reference that refuses the write, or empty */
 };
 
 /* Fills in the error. Always returns false, so that a failing function can return the result. */

@@ -48,7 +48,8 @@ enum {
   BACKUP_VERSION_MORE_INDEXES = 7, /* more indexes than the old limits allow, a caseless order, or a search */
   BACKUP_VERSION_STRICT = 8,
   BACKUP_VERSION_TABLES = 9,
-  BACKUP_VERSION = BACKUP_VERSION_TABLES,
+  BACKUP_VERSION_RELATIONS = 10, /* a counter, a reference or an extended table */
+  BACKUP_VERSION = BACKUP_VERSION_RELATIONS,
   BACKUP_FRAME_BYTES_MAX = 256, /* of the line of a document, beside the document */
 };
 

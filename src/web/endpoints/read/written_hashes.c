@@ -94,6 +94,7 @@ static void begin_entry(struct written_hashes *w, const struct reading *r, const
   switch (command.type) {
   case COMMAND_TRANSACTION:
   case COMMAND_LARGE_TRANSACTION:
+  case COMMAND_HUGE_TRANSACTION:
   case COMMAND_BATCH:
     w->operations = command.encoded_operations;
     budget_spend(budget, command.operations_n * DECODING_UNITS);
@@ -106,6 +107,7 @@ static void begin_entry(struct written_hashes *w, const struct reading *r, const
     begin_write(w, &command, r, x, budget);
     break;
   case COMMAND_CLOCK:
+  case COMMAND_RAISE_COUNTER:
     break;
   default: /* The others are rare. After a forget, not even hashes may tell of deleted documents. */
     w->is_unknown = true;

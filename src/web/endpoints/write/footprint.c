@@ -366,6 +366,7 @@ static bool begin_entry(struct footprint *f, const struct exchange *x, bool is_c
            MARK_READ;
   case COMMAND_TRANSACTION:
   case COMMAND_LARGE_TRANSACTION:
+  case COMMAND_HUGE_TRANSACTION:
   case COMMAND_BATCH:
   /* The others change no document. They are named so that the compiler asks about a new type. */
   case COMMAND_ONCE:
@@ -384,6 +385,9 @@ static bool begin_entry(struct footprint *f, const struct exchange *x, bool is_c
   case COMMAND_DECLARE_CASELESS_ORDER:
   case COMMAND_DECLARE_SEARCH:
   case COMMAND_REMOVE_SEARCH:
+  case COMMAND_DECLARE_REFERENCES:
+  case COMMAND_REMOVE_REFERENCES:
+  case COMMAND_RAISE_COUNTER:
     break;
   }
   return false;

@@ -131,13 +131,17 @@ static struct command random_command(struct run *run, uint64_t revision) {
     return c;
   case COMMAND_DECLARE_SCHEMA:
   case COMMAND_DECLARE_SEARCH:
+  case COMMAND_DECLARE_REFERENCES:
     return (struct command){
         .type = c.type, .collection = c.collection, .body = slice_of("{\"fields\":{\"v\":1}}")};
   case COMMAND_REMOVE_SCHEMA:
   case COMMAND_REMOVE_SEARCH:
+  case COMMAND_REMOVE_REFERENCES:
     return (struct command){.type = c.type, .collection = c.collection};
   case COMMAND_RAISE_PROTOCOL:
     return (struct command){.type = c.type, .protocol = PROTOCOL_MORE_INDEXES};
+  case COMMAND_RAISE_COUNTER:
+    return (struct command){.type = c.type, .collection = c.collection, .counter = draw(run, 10)};
   case COMMAND_MARK:
     return (struct command){.type = c.type, .mark = {.term = revision, .id = revision}};
   case COMMAND_FORGET:
@@ -147,6 +151,7 @@ static struct command random_command(struct run *run, uint64_t revision) {
   case COMMAND_DELETE:
   case COMMAND_TRANSACTION:
   case COMMAND_LARGE_TRANSACTION:
+  case COMMAND_HUGE_TRANSACTION:
   case COMMAND_BATCH:
   case COMMAND_DROP:
   case COMMAND_ONCE:
