@@ -852,6 +852,7 @@ void schema_release(struct schema *s) {
   bytes_close(&s->defaults);
   if (s->timestamps != NULL) json_paths_close(s->timestamps);
   free(s->timestamps);
+  free(s->old_fields.at);
   trail_close(&s->refused);
   bytes_close(&s->refusal);
   if (s->translation != NULL) {
@@ -877,7 +878,7 @@ size_t schema_memory(const struct schema *s) {
                  ARRAY_BYTES(s->rules) + patterns_memory(&s->patterns) + trail_memory(&s->refused) +
                  s->refusal.capacity + ARRAY_BYTES(s->field_types) + ARRAY_BYTES(s->edges) +
                  s->lost_time.capacity + ARRAY_BYTES(s->automatic) + ARRAY_BYTES(s->field_subschemas) +
-                 ARRAY_BYTES(s->constants) + s->defaults.capacity;
+                 ARRAY_BYTES(s->constants) + s->defaults.capacity + ARRAY_BYTES(s->old_fields);
   if (s->timestamps != NULL) bytes += sizeof *s->timestamps;
   if (s->slots != NULL)
     bytes += (s->slot_mask + 1) * sizeof *s->slots + s->tape.tokens.n * sizeof *s->meanings;

@@ -96,6 +96,13 @@ enum time_source { FROM_DOCUMENT, FROM_BASE, FROM_CLOCK };
 static enum time_source choose_timestamp(struct completer *c, const struct automatic_field *field,
                                          enum own_value own, char time[TIME_BYTES + 1]) {
   enum timestamp_rule rule = c->options.timestamps;
+  if (field->timestamp == TIMESTAMP_DEFAULT) {
+    /* A stored version that is filled, restored or brought back gets no invented time. */
+    if (rule == TIMESTAMPS_KEEP || rule == TIMESTAMPS_SET_UPDATED || rule == TIMESTAMPS_UPDATED_OF_BASE)
+      return FROM_DOCUMENT;
+    memcpy(time, clock_time(c), TIME_BYTES);
+    return FROM_CLOCK;
+  }
   if (rule == TIMESTAMPS_UPDATED_OF_BASE)
     rule = field->timestamp == TIMESTAMP_CREATED ? TIMESTAMPS_KEEP : TIMESTAMPS_OF_BASE;
   if (rule == TIMESTAMPS_OF_BASE && c->options.base.n == 0) rule = TIMESTAMPS_SET_MISSING;
@@ -124,7 +131,7 @@ static void note_clock(struct completer *c, const char *place) {
 /* Returns false if the current value stays the document's own. */
 static bool overwrite_timestamp(struct completer *c, const struct automatic_field *field) {
   const enum json_type type = tape_type(c->tape, c->walk->token);
-  if (type != JSON_STRING && type != JSON_NULL) return false;
+  if (field->timestamp == TIMESTAMP_DEFAULT || (type != JSON_STRING && type != JSON_NULL)) return false;
   enum own_value own = OWN_STRING;
   if (type == JSON_NULL) own = (c->walk->field_type->kinds & KIND_NULL) != 0 ? OWN_ALLOWED_NULL : OWN_NOTHING;
   char time[TIME_BYTES + 1];

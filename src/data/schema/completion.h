@@ -10,6 +10,7 @@
 #define CORACLE_SCHEMA_COMPLETION_H
 
 #include "schema/changed_paths.h"
+#include "schema/extensions.h"
 #include "schema/field_types.h"
 
 enum { SCHEMA_TIMESTAMPS_MAX = 8 }; /* fields of one table with "x-timestamp" */

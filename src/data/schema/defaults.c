@@ -11,7 +11,9 @@ enum { DEFAULTS_BYTES_MAX = 1024 * 1024, UNITS_MAX = 64 * 1024 * 1024, STEP_UNIT
 
 struct defaults_builder {
   struct schema *schema;
-  uint32_t token;       /* The keywords before it have been searched for timestamps. */
+  uint32_t token; /* The keywords before it have been searched for timestamps. */
+  uint32_t extension_steps_n;
+  bool has_checked_extensions;
   uint32_t fields_left; /* Inner fields come last, so from the end few defaults have to wait. */
   uint32_t depth, stack[JSON_DEPTH_MAX]; /* of automatic fields */
   /* These belong to the field on top of the stack. */
@@ -45,8 +47,14 @@ static void check_unknown_keyword(struct schema *s, uint32_t name) {
   if (!schema_string_is(s, name, TIMESTAMP_KEYWORD)) {
     if (names_timestamp && resembles_timestamp_keyword(tape_text(&s->tape, name)))
       schema_refuse(s, TIMESTAMP_KEYWORD, name, "The keyword", "is unknown. Write \"" TIMESTAMP_KEYWORD "\"");
+    else
+      extensions_check_keyword(s, name);
+  } else if (!names_timestamp && schema_string_is(s, value, "default")) {
+    schema_refuse(s, TIMESTAMP_KEYWORD, value, "The value",
+                  "needs an extended table. Declare the schema with extended=true or --extended");
   } else if (!names_timestamp) {
-    schema_refuse(s, TIMESTAMP_KEYWORD, value, "The value", "must be \"created\" or \"updated\"");
+    schema_refuse(s, TIMESTAMP_KEYWORD, value, "The value",
+                  "must be \"created\" or \"updated\", or else \"default\"");
   } else if (!s->meanings[value].is_placed) {
     refuse_misplaced_timestamp(s, value);
   }
@@ -203,6 +211,8 @@ bool defaults_builder_step(struct defaults_builder *b, uint64_t *work) {
   if (b->total_work > UNITS_MAX)
     schema_refuse(s, "limit", 0, "The schema",
                   "needs too much work to check its defaults. Make them smaller");
+  else if (s->is_extended && !b->has_checked_extensions)
+    b->has_checked_extensions = extensions_check_step(s, b->extension_steps_n++, work);
   else if (b->depth > 0)
     step_default(b, work);
   else if (b->fields_left > 0)

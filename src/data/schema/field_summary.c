@@ -116,7 +116,7 @@ bool schema_has_field_types(const struct schema *s) {
 }
 
 struct field_summary schema_summarize_field(const struct schema *s, struct slice name, size_t *budget) {
-  assert(s->result == SCHEMA_VALID);
+  assert(s->result != SCHEMA_INVALID); /* a table also asks at the end of its compilation */
   struct field_search search = {.schema = s, .name = name};
   const bool is_ignored = slice_is(name, "id") && !s->names_id;
   const struct field_facts facts = is_ignored ? NO_FACTS : facts_of_subschema(&search, 0, THE_DOCUMENT);

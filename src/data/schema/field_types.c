@@ -39,7 +39,12 @@ bool field_type_lists_field(const struct schema *s, const struct field_type *of,
 static struct type_edge find_edge(const struct schema *s, const struct field_type *of, struct slice name) {
   if (of == &s->field_types.at[FIELD_TYPE_DOCUMENT] && slice_is(name, "id"))
     return (struct type_edge){.field_type = FIELD_TYPE_ID};
-  return s->edges.at[of->first_edge + edge_of_field(s, of, name)];
+  const uint32_t edge = edge_of_field(s, of, name);
+  /* Even a table that allows other fields refuses its old names. */
+  if (edge >= of->n_fields && of == &s->field_types.at[FIELD_TYPE_DOCUMENT] &&
+      schema_find_old_name(s, name, &(struct old_name){0}))
+    return (struct type_edge){.field_type = FIELD_TYPE_NOTHING};
+  return s->edges.at[of->first_edge + edge];
 }
 
 bool field_type_has_nullable(const struct schema *s, const struct field_type *of, struct slice name) {

@@ -127,7 +127,7 @@ struct meaning {
   uint16_t node;          /* A subschema or its anchor has 1 + the index of the node. */
   uint16_t pattern;       /* A pattern has its index in schema.patterns. */
   bool is_required;       /* This name in `properties` is also in `required`. */
-  bool is_placed;         /* This value of "x-timestamp" belongs to an automatic field. */
+  bool is_placed;         /* This value of a table's "x-" keyword is where it can act. */
   bool is_forbidden_null; /* This default is null, and breaks a rule. */
   enum __attribute__((packed)) ignored {
     IGNORED_NOT,
@@ -148,7 +148,12 @@ struct type_edge {
 };
 
 #define TIMESTAMP_KEYWORD "x-timestamp"
-enum __attribute__((packed)) timestamp { TIMESTAMP_NONE, TIMESTAMP_CREATED, TIMESTAMP_UPDATED };
+enum __attribute__((packed)) timestamp {
+  TIMESTAMP_NONE,
+  TIMESTAMP_CREATED,
+  TIMESTAMP_UPDATED,
+  TIMESTAMP_DEFAULT
+};
 
 /* An *automatic field* is one that a table adds if it is missing: with a time, its default, or null. */
 struct automatic_field {
@@ -162,6 +167,11 @@ struct automatic_field {
   uint8_t timestamp_path;             /* in schema.timestamps */
   uint8_t levels;                     /* of arrays and objects in the value */
   uint32_t value_offset, value_bytes; /* in schema.defaults; the value may be empty */
+};
+
+struct old_field {
+  struct slice text;
+  uint32_t name, new_name; /* tokens; the second is 0 if the field is removed */
 };
 
 struct warning {
@@ -205,6 +215,10 @@ struct schema {
   ARRAY_OF(uint16_t) constants;  /* tokens; those of a field type are in the order of constant_compare() */
   struct bytes defaults;         /* the completed values of the automatic fields */
   struct json_paths *timestamps; /* owned; NULL if there are none */
+
+  bool is_extended;
+  uint32_t serial;                       /* the value of "x-serial", or 0 */
+  ARRAY_OF(struct old_field) old_fields; /* sorted by their texts */
 
   struct trail refused;
   const char *refused_rule;

@@ -28,6 +28,7 @@ uint32_t certain_map_value(const struct schema *s, const struct rule *rule) {
 
 enum timestamp timestamp_named(const struct schema *s, uint32_t value) {
   if (schema_string_is(s, value, "created")) return TIMESTAMP_CREATED;
+  if (s->is_extended && schema_string_is(s, value, "default")) return TIMESTAMP_DEFAULT;
   return schema_string_is(s, value, "updated") ? TIMESTAMP_UPDATED : TIMESTAMP_NONE;
 }
 
@@ -133,6 +134,7 @@ void placement_record(struct placement *p, struct field_type *object, uint32_t e
   const unsigned kinds = s->field_types.at[s->edges.at[edge].field_type].kinds;
   /* The edge is nullable already if one subschema lists it so, but another may forbid that null. */
   if ((kinds & KIND_NULL) == 0) s->edges.at[edge].is_nullable = false;
+  if (s->is_extended && is_top && p->property != 0) extensions_place_field(p);
   if (p->property == 0 || (is_top && schema_string_is(s, p->property, "id"))) return;
   const bool is_nullable = kinds_are_nullable(kinds);
   if (is_nullable) s->edges.at[edge].is_nullable = true;

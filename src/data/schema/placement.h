@@ -46,4 +46,14 @@ uint32_t certain_map_value(const struct schema *, const struct rule *);
 /* Reads a value of "x-timestamp". Returns TIMESTAMP_NONE for any other token. */
 enum timestamp timestamp_named(const struct schema *, uint32_t value);
 
+/* ---- The keywords of an extended table: extensions.c ---- */
+
+/* These record the keywords in the certain subschemas of the document, and of a listed top-level field. */
+void extensions_place_document(struct placement *);
+void extensions_place_field(struct placement *);
+/* Checks an unknown keyword of any table, once all are placed. It may refuse the schema. */
+void extensions_check_keyword(struct schema *, uint32_t name);
+/* Then checks what the keywords say, in steps that count from 0. Returns true after the last step. */
+bool extensions_check_step(struct schema *, uint32_t step, uint64_t *work);
+
 #endif

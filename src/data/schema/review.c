@@ -42,7 +42,8 @@ static const struct {
     [FINDING_ID_DEFAULT] = {"The default of ",
                             " is ignored, since each document needs its own id. Remove the default."},
     [FINDING_INTEGER_ID] = {"The field ", " must be an integer, but generated ids are strings. Give each new "
-                                          "document its id, or declare the id as a string."},
+                                          "document its id, or declare the id as a string. A table with "
+                                          "\"x-serial\":true on its id numbers the documents."},
     [FINDING_UUID_ID] = {"The field ", " is a UUID, but generated ids are not. Give each new document its "
                                        "id, or declare the id as a plain string."},
     [FINDING_TIME_PATTERN] = {"The pattern of ",
@@ -181,6 +182,18 @@ static void review_required(struct review *r, uint32_t names, const struct field
   }
 }
 
+static void refuse_nested_timestamp(const struct review *r, uint32_t value) {
+  struct bytes path = {0};
+  append_path(r, &path);
+  schema_refuse(
+      r->schema, TIMESTAMP_KEYWORD, value, "The timestamp",
+      "also applies to the nested field %s, through a \"$ref\", and is misplaced there. Only top-level "
+      "fields get timestamps. Give the nested objects a definition of their own, without \"" TIMESTAMP_KEYWORD
+      "\"",
+      bytes_text(&path));
+  bytes_close(&path);
+}
+
 /* Looks at the keywords that have no rule. */
 static void review_annotations(struct review *r, uint32_t subschema, struct position at) {
   struct schema *s = r->schema;
@@ -194,6 +207,8 @@ static void review_annotations(struct review *r, uint32_t subschema, struct posi
   /* A table's timestamp has a right place by now, but a $ref may also lead to it from a wrong one. */
   if (!s->is_table)
     report(r, FINDING_UNSET_TIMESTAMP);
+  else if (at.place == PLACE_INNER_FIELD)
+    refuse_nested_timestamp(r, timestamp);
   else if (at.place != PLACE_TOP_FIELD || (at.type->kinds & KIND_TIME) == 0)
     refuse_misplaced_timestamp(s, timestamp);
 }
@@ -315,7 +330,8 @@ static void visit(struct review *r, uint32_t subschema, struct position at) {
   if (r->depth == DEPTH_MAX || (last->type == at.type && (last->places >> at.place & 1) != 0)) return;
   if (last->type != at.type) *last = (struct last_visit){.type = at.type};
   last->places |= 1U << at.place;
-  if (is_id(r, at) && at.place == PLACE_TOP_FIELD && (node->kinds & ~KIND_NULL) == KIND_NUMBER)
+  if (is_id(r, at) && at.place == PLACE_TOP_FIELD && (node->kinds & ~KIND_NULL) == KIND_NUMBER &&
+      !schema_is_serial(s))
     report(r, FINDING_INTEGER_ID);
   review_annotations(r, subschema, at);
   r->depth++;

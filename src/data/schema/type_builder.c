@@ -639,6 +639,7 @@ enum schema_result type_builder_step(struct type_builder *b, uint64_t *work) {
     add_part(b, TERM_ALL, term_of_kinds(b, KIND_OBJECT));
     placement_begin(&b->placement);
     if (s->is_table) placement_add(&b->placement, 0);
+    if (s->is_extended) extensions_place_document(&b->placement);
     add_field_type(b, key_of(b, join(b, TERM_ALL, 0)));
   } else if (b->edge == s->edges.n) {
     add_edges(b);

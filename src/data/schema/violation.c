@@ -188,12 +188,27 @@ static void append_rule(struct bytes *out, const struct violation *v, const stru
   }
 }
 
-/* Returns the name of the rule. */
+/* This function and the next return the name of the rule. */
+static const char *append_old_name(struct bytes *out, struct old_name old) {
+  if (!old.is_renamed) {
+    bytes_append_string(out, "was removed from the table. Leave it out.");
+    return REMOVED_KEYWORD;
+  }
+  bytes_append_string(out, "was renamed to ");
+  append_quoted(out, old.new_name);
+  bytes_append_string(out, ". Use the new name.");
+  return RENAMED_KEYWORD;
+}
+
 static const char *append_invalid_value(struct bytes *out, const struct violation *v,
                                         const struct schema *schema, const struct tape *document) {
   const struct field_type *field_type = &schema->field_types.at[v->numbers[0]];
   const unsigned kinds = field_type->kinds;
   const enum json_type type = tape_type(document, v->value);
+  struct old_name old;
+  if (kinds == 0 && v->numbers[1] == FIELD_TYPE_DOCUMENT &&
+      schema_find_old_name(schema, tape_text(document, v->value - 1), &old))
+    return append_old_name(out, old);
   if (kinds == 0) {
     bytes_append_string(out, "is not in the strict schema.");
     if (v->numbers[1] == FIELD_TYPE_NOTHING)

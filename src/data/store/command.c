@@ -87,6 +87,8 @@ uint64_t command_protocol(const struct command *c) {
     version = at_least(version, PROTOCOL_STRICT_SCHEMAS);
   if (c->type == COMMAND_DECLARE_SCHEMA && stored_schema_is_table(c->body))
     version = at_least(version, PROTOCOL_TABLES);
+  if (c->type == COMMAND_DECLARE_SCHEMA && stored_schema_parse(c->body).is_extended)
+    version = at_least(version, PROTOCOL_EXTENDED_TABLES);
   if (c->origin.kind == ORIGIN_FILL) version = at_least(version, PROTOCOL_TABLES);
   if (c->has_high_limits) version = at_least(version, PROTOCOL_MORE_INDEXES);
   for (size_t i = 0; i < c->operations_n; i++)

@@ -13,19 +13,27 @@ static bool take_mark(struct slice *text, const char *mark) {
 struct stored_schema stored_schema_parse(struct slice text) {
   struct slice rest = text;
   if (take_mark(&rest, STRICT_MARK)) return (struct stored_schema){.kind = SCHEMA_STRICT, .json = rest};
-  if (take_mark(&rest, TABLE_MARK)) return (struct stored_schema){.kind = SCHEMA_TABLE, .json = rest};
+  struct stored_schema table = {.kind = SCHEMA_TABLE, .is_serial = take_mark(&rest, SERIAL_MARK)};
+  table.is_extended = table.is_serial || take_mark(&rest, EXTENDED_MARK);
+  if (take_mark(&rest, TABLE_MARK)) {
+    table.json = rest;
+    return table;
+  }
   if (take_mark(&rest, FILLING_MARK)) {
     const char *line_end = memchr(rest.at, '\n', rest.n);
     if (line_end != NULL) {
       const size_t n = (size_t)(line_end - rest.at);
-      return (struct stored_schema){
-          .kind = SCHEMA_TABLE, .filling = {rest.at, n}, .json = {line_end + 1, rest.n - n - 1}};
+      table.filling = (struct slice){rest.at, n};
+      table.json = (struct slice){line_end + 1, rest.n - n - 1};
+      return table;
     }
   }
   return (struct stored_schema){.kind = SCHEMA_PLAIN, .json = text};
 }
 
 void stored_schema_append(const struct stored_schema *schema, struct bytes *out) {
+  assert(schema->is_extended ? schema->kind == SCHEMA_TABLE : !schema->is_serial);
+  if (schema->is_extended) bytes_append_string(out, schema->is_serial ? SERIAL_MARK : EXTENDED_MARK);
   if (schema->filling.n > 0) {
     assert(schema->kind == SCHEMA_TABLE && memchr(schema->filling.at, '\n', schema->filling.n) == NULL);
     bytes_append_string(out, FILLING_MARK);

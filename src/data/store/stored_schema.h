@@ -5,7 +5,8 @@
  *     table {...}
  *     filling ["/paid"] LF {...}   an unfinished table: old documents may still change at these paths
  *
- * The store itself only keeps the text. */
+ * The mark of an extended table (schema/extensions.h) begins with one more word: `serial` if its ids are
+ * serial, and otherwise `extended`. So the store never reads the JSON. */
 #ifndef CORACLE_STORE_STORED_SCHEMA_H
 #define CORACLE_STORE_STORED_SCHEMA_H
 
@@ -14,12 +15,16 @@
 #define STRICT_MARK "strict "
 #define TABLE_MARK "table "
 #define FILLING_MARK "filling "
+#define EXTENDED_MARK "extended "
+#define SERIAL_MARK "serial "
 
 /* Each kind does all that the kinds before it do. */
 enum schema_kind { SCHEMA_PLAIN, SCHEMA_STRICT, SCHEMA_TABLE };
 
 struct stored_schema {
   enum schema_kind kind;
+  bool is_extended;     /* only a table can be */
+  bool is_serial;       /* only an extended table can be */
   struct slice filling; /* of an unfinished table: the text of schema/changed_paths.h; otherwise empty */
   struct slice json;
 };

@@ -29,11 +29,65 @@ const struct parameter schema_parameters[] = {
     {"existing", PARAMETER_CHOICE, .choices = "check,keep,fill",
      .allowed = "check (the default), keep or fill"},
     {"dry_run", .kind = PARAMETER_BOOLEAN},
+    {"extended", PARAMETER_CHOICE, .choices = "auto,true,false",
+     .allowed = "auto (the default), true or false"},
     {"nullable", .kind = PARAMETER_BOOLEAN},
     {"strict", .kind = PARAMETER_BOOLEAN},
     {"table", .kind = PARAMETER_BOOLEAN},
     {0},
 };
+
+/* ---- The kind of a new schema ---- */
+
+enum flag { FLAG_MISSING, FLAG_FALSE, FLAG_TRUE };
+
+struct kind_parameters {
+  enum flag strict, table, extended;
+};
+
+static enum flag flag_of(const struct exchange *x, const char *parameter) {
+  if (parameter_equals(x, parameter, "true")) return FLAG_TRUE;
+  return parameter_equals(x, parameter, "false") ? FLAG_FALSE : FLAG_MISSING;
+}
+
+static struct kind_parameters kind_parameters_of(const struct exchange *x) {
+  return (struct kind_parameters){flag_of(x, "strict"), flag_of(x, "table"), flag_of(x, "extended")};
+}
+
+/* A parameter that the request leaves out keeps what the collection has now. */
+static enum schema_kind wanted_kind(const struct exchange *x, struct slice collection,
+                                    struct kind_parameters given) {
+  const enum schema_kind now = stored_schema_parse(replica_newest_schema(x->replica, collection).body).kind;
+  if (given.strict == FLAG_FALSE) return SCHEMA_PLAIN;
+  if (given.table == FLAG_TRUE || (given.table == FLAG_MISSING && now == SCHEMA_TABLE)) return SCHEMA_TABLE;
+  return given.strict == FLAG_TRUE || now >= SCHEMA_STRICT ? SCHEMA_STRICT : SCHEMA_PLAIN;
+}
+
+/* Returns true if the keywords of extended tables would act. A table that has them only as notes keeps that
+ * meaning, since its program may declare it at every start. */
+static bool wants_extensions(const struct exchange *x, struct slice collection,
+                             struct kind_parameters given) {
+  if (wanted_kind(x, collection, given) != SCHEMA_TABLE) return false;
+  if (given.extended != FLAG_MISSING) return given.extended == FLAG_TRUE;
+  const struct stored_schema now = stored_schema_parse(replica_newest_schema(x->replica, collection).body);
+  if (now.kind != SCHEMA_TABLE || now.is_extended) return true;
+  x->call->units += now.json.n;
+  return !schema_text_has_extensions(now.json);
+}
+
+/* An older leader would store the keywords, and ignore them. */
+static bool check_leader_knows_extensions(struct exchange *x) {
+  struct json_error syntax;
+  if (x->route->method != HTTP_PUT_ || leader_may_have_version(x->view, PROTOCOL_EXTENDED_TABLES))
+    return true;
+  if (!parameter_is_given(x, "extended")) {
+    if (!wants_extensions(x, x->collection, kind_parameters_of(x))) return true;
+    x->call->units += x->body.n;
+    if (!json_check(x->body, x->api->secret, &syntax) || !schema_text_has_extensions(x->body)) return true;
+  }
+  return require_leader_version(x, PROTOCOL_EXTENDED_TABLES,
+                                "serial ids, the default of now, or removed and renamed fields");
+}
 
 bool schema_change_validate(struct exchange *x) {
   /* Other forwarded writes must not wait while the documents are read. */
@@ -46,6 +100,7 @@ bool schema_change_validate(struct exchange *x) {
          (!parameter_is_given(x, "nullable") || require_leader_version(x, PROTOCOL_NULLABLE, "nullable")) &&
          (!parameter_is_given(x, "strict") ||
           require_leader_version(x, PROTOCOL_STRICT_SCHEMAS, "strict schemas")) &&
+         check_leader_knows_extensions(x) &&
          preconditions_require_none(x, "A schema has no ETag; leave If-Match and If-None-Match out.");
 }
 
@@ -65,6 +120,8 @@ enum api_action schema_get(struct exchange *x) {
   response_begin(r, 200, CACHE_NO_STORE);
   if (stored.kind == SCHEMA_TABLE)
     http_response_header(r->out, "Coracle-Table", slice_of(stored.filling.n > 0 ? "unfinished" : "finished"));
+  if (stored.is_extended)
+    http_response_header(r->out, "Coracle-Extended", slice_of(stored.is_serial ? "serial" : "true"));
   http_response_end(r->out, "application/json", stored.json, r->keep_alive, r->head_only);
   return API_RESPONDED;
 }
@@ -79,9 +136,11 @@ static const struct store_record *next_schema(const struct exchange *x, const st
   return after;
 }
 
-static void append_kind(enum schema_kind kind, struct bytes *body) {
-  if (kind >= SCHEMA_STRICT) field_bool(body, "strict", true);
-  if (kind == SCHEMA_TABLE) field_bool(body, "table", true);
+static void append_kind(struct stored_schema stored, struct bytes *body) {
+  if (stored.kind >= SCHEMA_STRICT) field_bool(body, "strict", true);
+  if (stored.kind == SCHEMA_TABLE) field_bool(body, "table", true);
+  if (stored.is_extended) field_bool(body, "extended", true);
+  if (stored.is_serial) field_bool(body, "serial", true);
 }
 
 static void append_filling(struct slice paths, struct bytes *body) {
@@ -99,7 +158,7 @@ enum api_action schemas_get(struct exchange *x) {
     field_string(&body, "collection", store_record_id(schema));
     field_u64(&body, "revision", schema->revision);
     field_u64(&body, "bytes", stored.json.n);
-    append_kind(stored.kind, &body);
+    append_kind(stored, &body);
     if (stored.filling.n > 0) field_bool(&body, "unfinished", true);
     append_filling(stored.filling, &body);
     bytes_append_string(&body, "}");
@@ -188,14 +247,12 @@ enum stage {
   STAGE_FINISHING,      /* has proposed the finished table */
 };
 
-enum flag { FLAG_MISSING, FLAG_FALSE, FLAG_TRUE };
-
 struct schema_change {
   struct job job;
   struct bytes names;            /* the collection's name followed by the schema; owned */
   struct slice collection, text; /* point into `names` */
   bool keeps_existing, fills, is_dry_run;
-  enum flag strict, table; /* the parameters */
+  struct kind_parameters given;
   enum schema_kind kind;
   enum stage stage;
   struct schema *schema;          /* a reference */
@@ -274,7 +331,7 @@ static void append_unless_empty(struct bytes *body, const char *name, const stru
 /* The right to declare a schema includes the right to read the collection, so the report holds no secret. */
 static void append_report(const struct schema_change *c, struct bytes *body) {
   field_string(body, "collection", c->collection);
-  append_kind(c->kind, body);
+  append_kind(stored_schema_parse(c->text), body);
   field_u64(body, "checked", c->inspection.checked_n);
   field_u64(body, "violations", c->inspection.violations_n);
   field_name(body, "documents");
@@ -466,15 +523,6 @@ static void warn_of_no_room(const struct exchange *x, struct schema_change *c) {
 
 /* ---- Declaring ---- */
 
-/* A parameter that the request leaves out keeps what the collection has now. */
-static enum schema_kind wanted_kind(const struct exchange *x, const struct schema_change *c) {
-  const enum schema_kind now =
-      stored_schema_parse(replica_newest_schema(x->replica, c->collection).body).kind;
-  if (c->strict == FLAG_FALSE) return SCHEMA_PLAIN;
-  if (c->table == FLAG_TRUE || (c->table == FLAG_MISSING && now == SCHEMA_TABLE)) return SCHEMA_TABLE;
-  return c->strict == FLAG_TRUE || now >= SCHEMA_STRICT ? SCHEMA_STRICT : SCHEMA_PLAIN;
-}
-
 static bool must_fill(const struct schema_change *c) {
   return c->fills && c->inspection.changes.text.n > 0;
 }
@@ -484,7 +532,7 @@ static enum api_action propose(struct exchange *x, struct schema_change *c) {
   struct bytes unfinished = {0};
   struct error error;
   if (c->is_dry_run || schema_is_declared(x, c->collection, c->text)) return respond_report(x, c, 200);
-  if (c->kind != wanted_kind(x, c))
+  if (c->kind != wanted_kind(x, c->collection, c->given))
     return respond_problem(&x->response, PROBLEM_WRITE_CONFLICT,
                            "Another request has just changed whether this collection's schema is strict, or "
                            "a table; try again.");
@@ -543,8 +591,26 @@ static enum api_action inspect(struct exchange *x, struct schema_change *c, size
   return propose(x, c);
 }
 
+static void set_stored_text(struct schema_change *c, const struct stored_schema *stored) {
+  struct bytes text = {0};
+  stored_schema_append(stored, &text);
+  set_text(c, slice_of_bytes(&text));
+  bytes_close(&text);
+}
+
+static void warn_of_ignored_extensions(struct schema_change *c) {
+  static const char outside_table[] =
+      "Serial ids, the default of now, and removed or renamed fields are ignored outside tables. Declare the "
+      "schema with table=true or --table.";
+  static const char in_older_table[] =
+      "This table has \"x-serial\", \"x-removed\" and \"x-renamed-from\" only as notes, as in Coracle 0.7.0. "
+      "To make them act, declare it once with extended=true or --extended.";
+  if (c->given.extended != FLAG_FALSE)
+    append_item(&c->warnings, slice_of(c->kind == SCHEMA_TABLE ? in_older_table : outside_table));
+}
+
 /* The text is compiled a second time, exactly as any later leader will compile it. */
-static void end_translation(struct schema_change *c, size_t *budget) {
+static void end_translation(const struct exchange *x, struct schema_change *c, size_t *budget) {
   struct slice path, detail;
   for (size_t i = 0; schema_warning(c->schema, i, &path, &detail); i++) {
     if (path.n > 0) append_item(&c->ignored, path);
@@ -552,12 +618,14 @@ static void end_translation(struct schema_change *c, size_t *budget) {
     if (path.n > 0 || c->kind == SCHEMA_PLAIN) append_item(&c->warnings, detail);
   }
   budget_spend(budget, c->ignored.n + c->warnings.n);
-  struct bytes stored = {0};
   const struct slice translation = schema_translation(c->schema);
-  stored_schema_append(
-      &(struct stored_schema){.kind = c->kind, .json = translation.n > 0 ? translation : c->text}, &stored);
-  set_text(c, slice_of_bytes(&stored));
-  bytes_close(&stored);
+  struct stored_schema stored = {.kind = c->kind, .json = translation.n > 0 ? translation : c->text};
+  budget_spend(budget, stored.json.n);
+  if (schema_text_has_extensions(stored.json)) {
+    stored.is_extended = c->kind == SCHEMA_TABLE && wants_extensions(x, c->collection, c->given);
+    if (!stored.is_extended) warn_of_ignored_extensions(c);
+  }
+  set_stored_text(c, &stored);
   schema_release(c->schema);
   c->schema = schema_of_stored(c->text);
   c->stage = STAGE_COMPILING;
@@ -568,8 +636,13 @@ static enum api_action compile(struct exchange *x, struct schema_change *c, size
   const enum schema_result result = schema_declaration_compile(c->schema, budget, &error);
   if (result == SCHEMA_MORE) return API_WORKING;
   if (result == SCHEMA_INVALID) return respond_error(&x->response, &error);
-  if (c->stage == STAGE_COMPILING) return job_await_linearizable_read(x, &c->job);
-  end_translation(c, budget);
+  if (c->stage == STAGE_COMPILING) {
+    struct stored_schema stored = stored_schema_parse(c->text);
+    stored.is_serial = schema_is_serial(c->schema);
+    if (stored.is_serial) set_stored_text(c, &stored);
+    return job_await_linearizable_read(x, &c->job);
+  }
+  end_translation(x, c, budget);
   return API_WORKING;
 }
 
@@ -617,11 +690,6 @@ static enum api_action declaration_result(struct exchange *x, struct job *job, s
   return API_WORKING;
 }
 
-static enum flag flag_of(const struct exchange *x, const char *parameter) {
-  if (!parameter_is_given(x, parameter)) return FLAG_MISSING;
-  return parameter_equals(x, parameter, "true") ? FLAG_TRUE : FLAG_FALSE;
-}
-
 enum api_action schema_put(struct exchange *x) {
   static const struct job_type type = {declaration_step, declaration_result, release};
   if (!body_require_json(x)) return API_RESPONDED;
@@ -629,9 +697,8 @@ enum api_action schema_put(struct exchange *x) {
   c->keeps_existing = parameter_equals(x, "existing", "keep");
   c->is_dry_run = parameter_equals(x, "dry_run", "true");
   c->fills = parameter_equals(x, "existing", "fill");
-  c->strict = flag_of(x, "strict");
-  c->table = flag_of(x, "table");
-  c->kind = wanted_kind(x, c);
+  c->given = kind_parameters_of(x);
+  c->kind = wanted_kind(x, c->collection, c->given);
   if (c->fills && c->kind != SCHEMA_TABLE) {
     release(&c->job);
     return respond_problem(&x->response, PROBLEM_INVALID_PARAMETER,

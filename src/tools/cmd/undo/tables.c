@@ -60,7 +60,9 @@ static void add_version(void *argument, struct slice collection, uint64_t revisi
   bytes_append_slice(&version.collection, collection);
   if (text.n > 0 && json_check(stored.json, tables->seed, &error)) {
     version.kind = stored.kind;
-    if (stored.kind == SCHEMA_TABLE)
+    if (stored.is_extended)
+      version.schema = schema_new_extended_table(stored.json);
+    else if (stored.kind == SCHEMA_TABLE)
       version.schema = schema_new_table(stored.json);
     else if (stored.kind == SCHEMA_STRICT)
       version.schema = schema_new_strict(stored.json);

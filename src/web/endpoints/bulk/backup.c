@@ -44,7 +44,12 @@ static bool read_schema_kind(struct slice *rest, struct backup_schema *schema) {
   if (!take(rest, ":")) return false;
   schema->is_unfinished = take(rest, "\"unfinished\"");
   if (!schema->is_unfinished && !take(rest, "true")) return false;
-  return take(rest, ",");
+  if (!take(rest, ",")) return false;
+  schema->is_extended = take(rest, "\"extended\"");
+  if (!schema->is_extended) return true;
+  if (!take(rest, ":")) return false;
+  schema->is_serial = take(rest, "\"serial\"");
+  return (schema->is_serial || take(rest, "true")) && take(rest, ",");
 }
 
 /* Reads the line of a document, index, schema or search. Its value is all before the last brace, unchecked.

@@ -53,10 +53,11 @@ enum {
   BACKUP_FRAME_BYTES_MAX = 256, /* of the line of a document, beside the document */
 };
 
-/* A table has "table":true or "table":"unfinished" behind "strict":true. */
+/* A table has "table":true or "table":"unfinished" behind "strict":true. An extended table then has
+ * "extended":true, or "extended":"serial" if its ids are serial. */
 struct backup_schema {
   enum schema_kind kind;
-  bool is_unfinished;
+  bool is_unfinished, is_extended, is_serial;
 };
 
 enum backup_kind {

@@ -166,6 +166,10 @@ static const struct store_record *append_setting(const struct export *e, const c
     field_text(out, "table", "unfinished");
   else if (stored.kind == SCHEMA_TABLE)
     field_bool(out, "table", true);
+  if (stored.is_serial)
+    field_text(out, "extended", "serial");
+  else if (stored.is_extended)
+    field_bool(out, "extended", true);
   bytes_printf(out, ",\"%s\":\"", kind);
   append_escaped(out, stored.json.at, stored.json.n);
   bytes_append_string(out, "\"}\n");
@@ -405,7 +409,9 @@ enum api_action backup_get(struct exchange *x) {
   if (e->schema != NULL) raise_version(e, BACKUP_VERSION_SCHEMAS);
   for (const struct store_record *schema = e->schema; schema != NULL;
        schema = next_setting(e, slice_of(SCHEMAS_COLLECTION), store_record_id(schema)))
-    if (stored_schema_is_table(store_record_body(schema)))
+    if (stored_schema_parse(store_record_body(schema)).is_extended)
+      raise_version(e, BACKUP_VERSION_RELATIONS);
+    else if (stored_schema_is_table(store_record_body(schema)))
       raise_version(e, BACKUP_VERSION_TABLES);
     else if (stored_schema_is_strict(store_record_body(schema)))
       raise_version(e, BACKUP_VERSION_STRICT);

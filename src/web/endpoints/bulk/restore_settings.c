@@ -51,7 +51,11 @@ bool restored_settings_add(struct restored_settings *s, uint64_t line, bool is_s
   setting->is_search = is_search;
   setting->is_unfinished = schema.is_unfinished;
   bytes_append_slice(&setting->collection, collection);
-  stored_schema_append(&(struct stored_schema){.kind = schema.kind, .json = text}, &setting->text);
+  stored_schema_append(&(struct stored_schema){.kind = schema.kind,
+                                               .is_extended = schema.is_extended,
+                                               .is_serial = schema.is_serial,
+                                               .json = text},
+                       &setting->text);
   s->text_bytes += setting->text.capacity;
   return true;
 }
@@ -130,6 +134,10 @@ static bool declare_schema(struct restored_settings *s, struct exchange *x, stru
   if (s->compiling == NULL) s->compiling = schema_of_stored(text);
   const enum schema_result compiled = schema_declaration_compile(s->compiling, budget, error);
   if (compiled != SCHEMA_VALID) return compiled == SCHEMA_MORE;
+  if (schema_is_serial(s->compiling) != stored_schema_parse(text).is_serial)
+    return error_set(
+        error, PROBLEM_INVALID_SCHEMA,
+        "The line must have \"extended\":\"serial\" if, and only if, its table has \"x-serial\".");
   if (!stored_schema_is_strict(text)) return schema_declaration_propose(x, job, collection, text, error);
 
   /* The stored documents are checked only against a strict schema's names, types and times. */

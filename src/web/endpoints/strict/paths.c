@@ -68,7 +68,15 @@ static void refuse_unknown(const struct path_check *p, const struct field_type *
   char corrected[PATH_TEXT_BYTES];
   struct bytes names = {0};
   field_type_append_fields(p->schema, last, &names);
-  if (correct(p->schema, from, path, takes_stars, corrected)) {
+  struct old_name old;
+  if (last == schema_document_type(p->schema) &&
+      schema_find_old_name(p->schema, path.steps[known_n].name, &old)) {
+    if (old.is_renamed)
+      path_refuse(p, path, 0, "The field was renamed to \"%.*s\". Use the new name.", (int)old.new_name.n,
+                  old.new_name.at);
+    else
+      path_refuse(p, path, 0, "The field was removed from the table.");
+  } else if (correct(p->schema, from, path, takes_stars, corrected)) {
     if ((last->kinds & KIND_OBJECT) != 0)
       path_refuse(p, path, 0, "Did you mean \"%s\"?", corrected);
     else

@@ -99,3 +99,23 @@ bool list_check_filling(const struct list_parameters *listing, const struct exch
   free(f.steps.at);
   return passes;
 }
+
+bool unfinished_allows_field(const struct exchange *x, struct slice collection, struct slice field,
+                             struct error *error) {
+  const struct store_record *stored = store_schema(replica_store(x->replica), collection);
+  struct filling_check f = {.x = x, .collection = collection, .error = error};
+  /* A write stands behind the newest schema in the log, but reads the applied documents. */
+  const struct slice schemas[] = {stored != NULL ? store_record_body(stored) : (struct slice){0},
+                                  x->route->responder != BY_READER
+                                      ? replica_newest_schema(x->replica, collection).body
+                                      : (struct slice){0}};
+  bool passes = true;
+  for (size_t i = 0; i < sizeof schemas / sizeof *schemas && passes; i++) {
+    f.filling = stored_schema_parse(schemas[i]).filling;
+    if (f.filling.n == 0) continue;
+    struct json_paths paths = {0};
+    passes = json_paths_add(&paths, field) != NULL || check_path(&f, paths.paths[0]);
+    json_paths_close(&paths);
+  }
+  return passes;
+}

@@ -13,4 +13,9 @@
 bool list_check_filling(const struct list_parameters *, const struct exchange *, struct slice collection,
                         struct error *);
 
+/* Likewise for one field, which is a path as in an index or a reference. While a field is being renamed, this
+ * refuses both of its names. */
+bool unfinished_allows_field(const struct exchange *, struct slice collection, struct slice field,
+                             struct error *);
+
 #endif
