@@ -255,7 +255,7 @@ static bool open_cluster(struct demo_cluster *cluster, size_t nodes_n, struct na
     struct demo_node *node = &cluster->nodes[i];
     node->port = ports[i];
     node->name[0] = (char)('a' + i);
-    snprintf(node->data_dir, sizeof node->data_dir, "%s/%s", path, node->name);
+    snprintf(node->data_dir, sizeof node->data_dir, "%s/%c", path, node->name[0]);
     if (!demo_cluster_start(cluster, node)) return false;
   }
   return true;
