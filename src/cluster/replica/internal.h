@@ -10,6 +10,7 @@
  *   expiry.c    the count of milliseconds by which documents expire, and their deletion
  *   protocol.c  the cluster's protocol version
  *   term_marks.c the marks that give each history an identity
+ *   references.c the newest references in the log
  *   schemas.c   changes of schemas that are not applied yet */
 #ifndef CORACLE_REPLICA_INTERNAL_H
 #define CORACLE_REPLICA_INTERNAL_H
@@ -277,6 +278,13 @@ void schemas_drop_entries(struct queue *, uint64_t last_index);
 /* To be called after the log was truncated, or the store was replaced. */
 void schemas_rescan_log(struct replica *);
 
+/* ---- The newest references (references.c) ---- */
+
+/* To be called for each entry that is queued, appended or refused. */
+void newest_references_note_entry(struct replica *, const struct coracle_raft_entry *);
+/* To be called after the log was truncated, or the store was replaced. */
+void newest_references_drop(struct replica *);
+
 /* ---- States, compared (replica.c) ---- */
 
 /* Notes the state of the store at exactly that index, which is greater than any before. */
@@ -372,6 +380,8 @@ struct replica {
   struct cluster_protocol protocol;
   struct term_marks marks;
   struct schema_changes schemas;
+  struct reference_set *newest_references; /* owned; NULL until they are asked for */
+
   uint64_t now_ms;         /* of the last event */
   uint64_t restored_index; /* the node had applied at least this before its restart */
   bool restored_to_end;    /* that is only the end of its log, for want of a better number */

@@ -65,6 +65,7 @@ void replica_free(struct replica *r) {
   pending_clear(&r->pending);
   schemas_drop_entries(&r->schemas.logged, UINT64_MAX);
   schemas_drop_entries(&r->schemas.queued, UINT64_MAX);
+  newest_references_drop(r);
   coracle_raft_free(r->raft);
   snapshots_close(r);
   evicted_close(r);
@@ -110,6 +111,7 @@ static void refuse_queued(struct replica *r, enum replica_verdict verdict) {
   r->marks.is_queued = false;
   schemas_drop_entries(&r->schemas.queued, UINT64_MAX);
   for (struct waiter *waiter; (waiter = queue_at(&r->queued, 0)) != NULL;) {
+    newest_references_note_entry(r, waiter->entry);
     coracle_raft_entry_unref(waiter->entry);
     answer(r, &r->queued, &(struct replica_result){.verdict = verdict});
   }
@@ -147,6 +149,7 @@ static void enqueue(struct replica *r, struct coracle_raft_entry *entry, uint64_
   r->queued_bytes += entry->bytes;
   r->pending_bytes += growth_bytes;
   schemas_note_entry(&r->schemas.queued, entry);
+  newest_references_note_entry(r, entry);
   pending_growth_note_proposal(r, entry);
 }
 
@@ -418,6 +421,8 @@ void replica_carry_out(struct replica *r) {
   else
     for (size_t i = 0; i < persist->entries_n; i++)
       schemas_note_entry(&r->schemas.logged, persist->entries[i]);
+  if (persist->truncate_from != 0) newest_references_drop(r);
+  for (size_t i = 0; i < persist->entries_n; i++) newest_references_note_entry(r, persist->entries[i]);
   r->committed = effects->commit_index;
   if (effects->role_changed) {
     struct coracle_raft_status status;
@@ -485,6 +490,7 @@ int replica_restore(struct replica *r, const struct coracle_raft_restored *resto
   note_established(r, 0, entries, n);
   if (restored->snapshot == NULL) protocol_rescan_log(r); /* otherwise replace_store() has done it */
   if (restored->snapshot == NULL) schemas_rescan_log(r);
+  newest_references_drop(r);
 
   const uint64_t last = n > 0 ? entries[n - 1]->index : r->applied;
   r->restored_to_end = restored->commit_index == 0 && last > r->applied;

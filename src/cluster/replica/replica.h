@@ -290,6 +290,12 @@ static inline bool replica_has_pending_write(struct replica *r, struct slice col
 struct document_version replica_newest_schema(const struct replica *, struct slice collection);
 /* Returns the number of changes of schemas that are not applied yet. */
 size_t replica_pending_schemas(const struct replica *);
+/* Returns the references (store/references.h) that a new proposal would stand behind; never NULL. They are
+ * borrowed until the replica's next step or proposal. A set that the caller retains is current as long as
+ * this function returns it. */
+struct reference_set *replica_newest_references(struct replica *);
+/* Returns true if a change of the collection's references is not applied yet. */
+bool replica_has_pending_references(const struct replica *, struct slice collection);
 /* Returns the index that the newest proposal has or will get, or else that of the leader's last entry. */
 uint64_t replica_last_proposal(const struct replica *);
 /* Returns the entry of the log, or the queued proposal, with that index; NULL if it is not in memory. It is

@@ -45,6 +45,7 @@ void snapshots_replace_store(struct replica *r, struct store *store) {
   store_set_account(store, account);
   *(struct store **)queue_push(&r->snapshots.retired_stores) = r->store;
   r->store = store;
+  newest_references_drop(r);
 }
 
 static bool has_retired(const struct snapshots *s) {

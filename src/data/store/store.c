@@ -314,6 +314,11 @@ uint64_t store_collection_bytes(const struct store *store, struct slice collecti
   return entry != NULL ? totals_of(entry).bytes : 0;
 }
 
+uint64_t store_collection_expiring(const struct store *store, struct slice collection) {
+  const struct store_record *entry = record_tree_find(&store->collections, collection, (struct slice){0});
+  return entry != NULL ? totals_of(entry).expiring : 0;
+}
+
 /* ---- Dropping a collection ---- */
 
 bool store_drop(struct store *store, struct slice collection) {

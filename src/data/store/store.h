@@ -250,6 +250,7 @@ size_t store_take_index_work_count(struct store *);
 /* The highest count of milliseconds that the log has brought. 0: none, and older nodes may be members. */
 uint64_t store_clock_ms(const struct store *);
 uint64_t store_expiring(const struct store *); /* number of documents that expire, with the tokens */
+uint64_t store_collection_expiring(const struct store *, struct slice collection);
 /* The number of tokens that do. This looks at each token. */
 uint64_t store_expiring_tokens(const struct store *);
 /* The count at which the next document expires; UINT64_MAX: none does. A busy store may name that of a

@@ -73,7 +73,7 @@ struct store_record;
   X(IDS_EXHAUSTED, 409, "ids_exhausted", "The table has no serial ids left")                                 \
   X(FIELD_IN_USE, 409, "field_in_use", "A declaration uses the removed field")                               \
   X(REFERENCE_NOT_FOUND, 404, "reference_not_found", "There is no such reference")                           \
-  X(INVALID_REFERENCE, 422, "invalid_reference", "The reference is invalid")                                 \
+  X(TOO_MANY_REFERENCES, 409, "too_many_references", "The maximum number of references is reached")          \
   X(DOCUMENTS_VIOLATE_REFERENCE, 409, "documents_violate_reference", "Stored documents lack their parent")   \
   X(REFERENCE_CONFLICT, 409, "reference_conflict", "The request conflicts with a reference")                 \
   X(REFERENCE_MISSING, 409, "reference_missing", "The document refers to a missing document")                \

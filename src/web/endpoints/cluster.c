@@ -14,6 +14,7 @@
 #include "endpoints/endpoints.h"
 #include "endpoints/undo_forecast.h"
 #include "store/field_index.h"
+#include "store/references.h"
 #include "store/search.h"
 
 enum api_action root_get(struct exchange *x) {
@@ -213,6 +214,16 @@ static void find_unfinished_tables(const struct exchange *x, bool hides, struct 
   }
 }
 
+static void find_unverified_references(const struct exchange *x, bool hides,
+                                       struct health_report_inputs *facts) {
+  const struct reference_list all = references_all(replica_newest_references(x->replica));
+  for (size_t i = 0; i < all.n; i++) {
+    if (!all.at[i]->is_unverified || (hides && !access_sees(x, all.at[i]->collection))) continue;
+    if (facts->unverified_references_n == 0) facts->unverified_reference = all.at[i];
+    facts->unverified_references_n++;
+  }
+}
+
 /* Returns the first collection whose search lacks memory, or an empty name. */
 static struct slice find_search_without_memory(const struct store *store) {
   struct search_status search;
@@ -243,6 +254,7 @@ struct health_report_inputs health_gather_inputs(const struct exchange *x, bool 
       .is_reachable = !x->api->loopback};
   find_indexes_without_memory(x, hides, &facts);
   find_unfinished_tables(x, hides, &facts);
+  find_unverified_references(x, hides, &facts);
   return facts;
 }
 

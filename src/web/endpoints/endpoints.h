@@ -53,6 +53,11 @@ bool schema_change_validate(struct exchange *);
 endpoint search_put, search_get, search_delete, searches_get;
 bool search_change_validate(struct exchange *);
 
+/* References: references.c */
+endpoint reference_put, reference_get, reference_delete, references_get;
+extern const struct parameter reference_parameters[];
+bool reference_validate(struct exchange *);
+
 /* The change feed: changes.c */
 endpoint changes_get;
 extern const struct parameter changes_parameters[];
@@ -148,6 +153,8 @@ struct health_report_inputs {
   struct store_index index_without_memory; /* the first of them */
   size_t unfinished_tables_n;              /* in the collections that the client may see */
   struct slice unfinished_table;           /* the first of them */
+  size_t unverified_references_n;          /* likewise */
+  const struct reference *unverified_reference;
 };
 
 /* Gathers the inputs. With `hides`, it leaves out what the client's token may not see. They may point into

@@ -16,6 +16,8 @@
 
 #include "base/array.h"
 #include "base/memory.h"
+#include "base/shell_word.h"
+#include "store/references.h"
 
 #define INFO "info"         /* severity: worth knowing, but the cluster is healthy */
 #define WARNING "warning"   /* severity: the cluster needs attention */
@@ -400,6 +402,30 @@ static void add_table_finding(struct finding_list *out, const struct health_repo
   bytes_close(&which);
 }
 
+static void add_reference_finding(struct finding_list *out, const struct health_report_inputs *facts) {
+  const struct reference *r = facts->unverified_reference;
+  if (r == NULL) return;
+  struct bytes which = {0}, arguments = {0};
+  if (facts->sees_names) {
+    bytes_printf(&which, "The reference %.*s of %.*s", (int)r->field.n, r->field.at, (int)r->collection.n,
+                 r->collection.at);
+    if (r->collection.at[0] == '-' || r->field.at[0] == '-') bytes_append_string(&arguments, " --");
+    shell_argument_append(&arguments, r->collection);
+    shell_argument_append(&arguments, r->field);
+  } else {
+    bytes_append_string(&which, "A reference");
+    bytes_append_string(&arguments, " COLLECTION FIELD");
+  }
+  if (facts->unverified_references_n > 1)
+    bytes_printf(&which, ", like %zu more,", facts->unverified_references_n - 1);
+  add_finding(out, "reference_unverified", WARNING, NULL,
+              "%s is unverified, so stored documents may lack their parents. Unless its declaration or a "
+              "restore is still running, run 'coracle reference --verify%s'.",
+              bytes_text(&which), bytes_text(&arguments));
+  bytes_close(&which);
+  bytes_close(&arguments);
+}
+
 void health_list_findings(const struct api_view *view, const struct health_report_inputs *facts,
                           struct finding_list *out) {
   *out = (struct finding_list){0};
@@ -416,6 +442,7 @@ void health_list_findings(const struct api_view *view, const struct health_repor
   add_local_findings(out, view, facts);
   add_backup_finding(out, facts);
   add_table_finding(out, facts);
+  add_reference_finding(out, facts);
   const uint64_t days = (facts->token_expiry_s + SECONDS_PER_DAY - 1) / SECONDS_PER_DAY;
   if (days > 0 && days <= TOKEN_NOTICE_DAYS)
     add_finding(out, "token_expires", INFO, NULL,

@@ -13,6 +13,7 @@
 #include "base/memory.h"
 #include "endpoints/endpoints.h"
 #include "endpoints/missing_stars.h"
+#include "endpoints/reference/requirements.h"
 #include "endpoints/strict/paths.h"
 #include "endpoints/write/audit.h"
 #include "endpoints/write/index.h"
@@ -268,7 +269,9 @@ static enum api_action removal_result(struct exchange *x, struct job *job, struc
   if (of->verdict != REPLICA_READABLE) return respond_write_unconfirmed(&x->response, of->verdict);
   if (!store_find_index(replica_store(x->replica), d->collection, d->name, &index))
     return respond_not_found(x);
-  if (!leader_can_write(x->view, &error)) return respond_error(&x->response, &error);
+  if (!leader_can_write(x->view, &error) ||
+      !references_allow_index_removal(x, d->collection, d->name, &error))
+    return respond_error(&x->response, &error);
   c->was_unique = store_find_unique(replica_store(x->replica), d->collection, d->name).enforced;
   return job_propose(x, job, &command, 0);
 }

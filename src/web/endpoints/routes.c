@@ -16,6 +16,7 @@
 #define PATH_INDEX PATH_COLLECTION "/indexes/{member}"
 #define PATH_SCHEMA PATH_COLLECTION "/schema/current"
 #define PATH_SEARCH PATH_COLLECTION "/search/current"
+#define PATH_REFERENCE PATH_COLLECTION "/references/{field}"
 
 #define TAKES(...) .parameters = ((const struct parameter *const[]){__VA_ARGS__, NULL})
 #define READ_PARAMETERS staleness_parameters, revision_parameters, wait_parameters
@@ -78,6 +79,14 @@ static const struct route routes[] = {
     {PATH_SEARCH, HTTP_DELETE_, BY_WRITER, NEED_WRITE, search_delete, TAKES(wait_parameters),
      .check = search_change_validate},
     {"/v1/searches", HTTP_GET_, BY_READER, NEED_READ, searches_get, TAKES(READ_PARAMETERS),
+     .produces = MEDIA_JSON},
+    {PATH_REFERENCE, HTTP_GET_, BY_READER, NEED_READ, reference_get, TAKES(READ_PARAMETERS),
+     .produces = MEDIA_JSON, .flags = ROUTE_ANY_ID, .check = reference_validate},
+    {PATH_REFERENCE, HTTP_PUT_, BY_WRITER, NEED_WRITE, reference_put,
+     TAKES(wait_parameters, reference_parameters), .flags = ROUTE_ANY_ID, .check = reference_validate},
+    {PATH_REFERENCE, HTTP_DELETE_, BY_WRITER, NEED_WRITE, reference_delete, TAKES(wait_parameters),
+     .flags = ROUTE_ANY_ID, .check = reference_validate},
+    {"/v1/references", HTTP_GET_, BY_READER, NEED_READ, references_get, TAKES(READ_PARAMETERS),
      .produces = MEDIA_JSON},
     {PATH_COLLECTION "/undo/forecast", HTTP_GET_, BY_ANY, NEED_WRITE, undo_forecast_get,
      TAKES(undo_forecast_parameters), .produces = MEDIA_JSON},

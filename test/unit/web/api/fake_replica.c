@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "base/memory.h"
+#include "store/references.h"
 #include "store/search.h"
 #include "store/unique.h"
 
@@ -22,6 +23,7 @@ struct replica {
   size_t proposals_n;
   uint64_t pending_bytes; /* of all that were proposed since nothing waited */
   struct pending pending;
+  struct reference_set *references; /* the last result of replica_newest_references(); owned */
   const struct command *overtaker;
   unsigned overtakes_n;
   size_t pauses;
@@ -85,6 +87,7 @@ void fake_replica_free(struct replica *replica) {
   if (replica->emptied != NULL) store_free(replica->emptied);
   fake_replica_compact(replica);
   free(replica->log);
+  reference_set_release(replica->references);
   pending_clear(&replica->pending);
   for (size_t i = 0; i < replica->proposals_n; i++) coracle_raft_entry_unref(replica->proposals[i].entry);
   store_free(replica->store);
@@ -263,6 +266,44 @@ size_t replica_pending_schemas(const struct replica *replica) {
   for (size_t i = 0; i < replica->proposals_n; i++)
     n += command_changes_schema(replica->proposals[i].entry->data[0]);
   return n;
+}
+
+static bool changes_references(const struct coracle_raft_entry *entry, struct command *change) {
+  struct command_once once;
+  bool has_once;
+  return (entry->data[0] == COMMAND_DECLARE_REFERENCES || entry->data[0] == COMMAND_REMOVE_REFERENCES) &&
+         command_decode(entry->data, entry->bytes, change, &once, &has_once) == 0;
+}
+
+static bool are_same_references(struct reference_list a, struct reference_list b) {
+  if (a.n != b.n) return false;
+  for (size_t i = 0; i < a.n; i++) {
+    const struct reference *x = a.at[i], *y = b.at[i];
+    if (!slice_equal(x->collection, y->collection) || !slice_equal(x->field, y->field) ||
+        !slice_equal(x->to, y->to) || x->on_delete != y->on_delete || x->is_unverified != y->is_unverified)
+      return false;
+  }
+  return true;
+}
+
+struct reference_set *replica_newest_references(struct replica *replica) {
+  struct reference_set *old = replica->references, *newest = reference_set_of_store(replica->store);
+  struct command change;
+  for (size_t i = 0; i < replica->proposals_n; i++)
+    if (changes_references(replica->proposals[i].entry, &change))
+      reference_set_read(newest, change.collection, change.body);
+  const bool is_same = old != NULL && are_same_references(references_all(old), references_all(newest));
+  replica->references = is_same ? old : newest;
+  reference_set_release(is_same ? newest : old);
+  return replica->references;
+}
+
+bool replica_has_pending_references(const struct replica *replica, struct slice collection) {
+  struct command change;
+  for (size_t i = 0; i < replica->proposals_n; i++)
+    if (changes_references(replica->proposals[i].entry, &change) && slice_equal(change.collection, collection))
+      return true;
+  return false;
 }
 
 bool replica_awaits_unique_index(const struct replica *replica) {

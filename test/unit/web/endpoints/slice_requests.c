@@ -250,6 +250,14 @@ static const struct slice_request indexes[] = {
     GET(200, ITEMS "?match=oar&sort=-n&limit=2&fields=n&with=revision,expires_in,score"),
     {204, "DELETE", ITEMS "/search/current?wait_ms=5", NULL, NULL},
     {204, "DELETE", ITEMS "/indexes/n?wait_ms=5", NULL, NULL},
+    {409, "PUT", ITEMS "/references/title?to=items&on_delete=refuse&dry_run=true", NULL, NULL},
+    {201, "PUT", ITEMS "/references/parent?to=items&on_delete=null&wait_ms=5", NULL, NULL},
+    {200, "PUT", ITEMS "/references/parent?to=items&on_delete=cascade", NULL, NULL},
+    GET(200, ITEMS "/references/parent?" READ),
+    GET(200, ITEMS "/references/parent?" STALE),
+    GET(200, "/v1/references?" READ),
+    GET(200, "/v1/references?" STALE),
+    {204, "DELETE", ITEMS "/references/parent?wait_ms=5", NULL, NULL},
     {0},
 };
 
