@@ -28,6 +28,7 @@ add_library(coracle_world STATIC
   world_net.c
   world_process.c
   world_record.c
+  world_references.c
   world_room.c
   world_stream.c
   world_trial.c

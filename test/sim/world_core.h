@@ -233,6 +233,7 @@ struct process {
   struct address resolved[WORLD_NODES_MAX]; /* where the others' names led when it last looked */
 };
 
+struct model;
 struct model_change;
 
 struct world {
@@ -270,6 +271,7 @@ struct world {
   struct ledger reads;      /* of cluster, revision and target: the answer */
   /* Is called for each committed change of a document, in the order of the log; may be NULL. */
   void (*observe)(void *observer, const struct model_change *);
+  void (*observe_entry)(void *observer, const struct model *); /* after each command; may be NULL */
   void *observer;
   struct bytes trace;
   uint64_t trace_hash;

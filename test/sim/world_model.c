@@ -8,6 +8,7 @@
  * first.
  *   - A document that expires stays until its time is up, counted in the world's time from when a client
  * asked for it; one that does not expire stays.
+ *   - A counter of serial ids only rises: by a command, or to the id of a new document.
  *   - Where the test says that its clients never write a value twice, none takes effect twice: whatever was
  * sent again, forwarded, proposed twice or replayed. */
 #include "world_model.h"
@@ -17,6 +18,7 @@
 #include "world_core.h"
 
 #include <inttypes.h>
+#include <stdio.h>
 #include <stdlib.h>
 
 /* What a document was from that index on. */
@@ -38,6 +40,7 @@ void model_init(struct model *m) {
   *m = (struct model){.documents = QUEUE_OF(struct model_document),
                       .keys = QUEUE_OF(struct store_key),
                       .touched = QUEUE_OF(size_t),
+                      .references = QUEUE_OF(size_t),
                       .expiring = QUEUE_OF(struct model_expiring)};
 }
 
@@ -55,6 +58,7 @@ void model_close(struct model *m) {
   queue_close(&m->documents);
   queue_close(&m->keys);
   queue_close(&m->touched);
+  queue_close(&m->references);
   queue_close(&m->expiring);
   ledger_close(&m->places);
   ledger_close(&m->key_places);
@@ -83,9 +87,16 @@ static struct model_document *find_or_make(struct model *m, const struct command
     bytes_append(&made->collection, c->collection.at, c->collection.n);
     bytes_append(&made->id, c->id.at, c->id.n);
     made->versions = QUEUE_OF(struct version);
+    if (slice_is(c->collection, REFERENCES_COLLECTION))
+      *(size_t *)queue_push(&m->references) = m->documents.n - 1;
   }
   *at = (size_t)*place - 1;
   return queue_at(&m->documents, *at);
+}
+
+struct slice model_body(const struct model *m, struct slice collection, struct slice id) {
+  const struct model_document *document = find(m, &(struct command){.collection = collection, .id = id});
+  return document != NULL ? slice_of_bytes(&document->body) : (struct slice){0};
 }
 
 /* Of a body as the simulator's clients write it; 0: it has none. */
@@ -130,6 +141,7 @@ static void touch(struct world *w, struct model *m, size_t at, uint64_t index) {
   struct model_change change;
   model_last_change(m, at, &change);
   change.is_in_batch = m->applying == COMMAND_BATCH;
+  change.origin = m->origin;
   if (w->observe != NULL) w->observe(w->observer, &change);
 }
 
@@ -228,7 +240,7 @@ static void check_expired(struct world *w, struct model *m, uint64_t index, cons
 
 /* ---- Carrying out ---- */
 
-static void carry_out(struct world *w, struct model *m, uint64_t index, const struct command *c) {
+static void change_document(struct world *w, struct model *m, uint64_t index, const struct command *c) {
   size_t at;
   struct model_document *document = find_or_make(m, c, &at);
   m->documents_n += !exists(document);
@@ -244,6 +256,42 @@ static void carry_out(struct world *w, struct model *m, uint64_t index, const st
     m->documents_n--;
   }
   touch(w, m, at, index);
+}
+
+/* Returns 0 unless the text is the shortest spelling of a number from 1 to 2^53 - 1. */
+static uint64_t serial_of(struct slice text) {
+  uint64_t number = 0;
+  for (size_t i = 0; i < text.n; i++) {
+    if (text.at[i] < '0' || text.at[i] > '9') return 0;
+    number = 10 * number + (uint64_t)(text.at[i] - '0');
+    if (number == 0 || number >= UINT64_C(1) << 53) return 0;
+  }
+  return number;
+}
+
+static bool has_counter(const struct model *m, struct slice collection) {
+  return model_body(m, slice_of(COUNTERS_COLLECTION), collection).n > 0;
+}
+
+uint64_t model_counter(const struct model *m, struct slice collection) {
+  return serial_of(model_body(m, slice_of(COUNTERS_COLLECTION), collection));
+}
+
+static void raise_counter(struct world *w, struct model *m, struct slice collection, uint64_t value) {
+  char digits[24];
+  if (has_counter(m, collection) && value <= model_counter(m, collection)) return;
+  snprintf(digits, sizeof digits, "%" PRIu64, value);
+  change_document(w, m, m->applied,
+                  &(struct command){.type = COMMAND_PUT,
+                                    .collection = slice_of(COUNTERS_COLLECTION),
+                                    .id = collection,
+                                    .body = slice_of(digits)});
+}
+
+static void carry_out(struct world *w, struct model *m, uint64_t index, const struct command *c) {
+  const bool is_new = !exists(find(m, c));
+  change_document(w, m, index, c);
+  if (is_new && has_counter(m, c->collection)) raise_counter(w, m, c->collection, serial_of(c->id));
 }
 
 /* ---- Commands ---- */
@@ -271,7 +319,7 @@ static enum store_outcome apply_batch(struct world *w, struct model *m, uint64_t
 static enum store_outcome apply_transaction(struct world *w, struct model *m, uint64_t index,
                                             const struct command *c, struct store_key *key) {
   struct slice left = c->encoded_operations;
-  struct command operations[COMMAND_TRANSACTION_MAX];
+  static struct command operations[COMMAND_CASCADE_MAX]; /* too large for the stack */
   const size_t n = c->operations_n;
   bool moved = false;
   for (uint16_t i = 0; i < n && command_next(&left, &operations[i]); i++) {
@@ -307,6 +355,15 @@ static enum store_outcome apply_drop(struct world *w, struct model *m, uint64_t 
   return STORE_DROPPED;
 }
 
+static enum store_outcome apply_setting(struct world *w, struct model *m, uint64_t index,
+                                        const struct command *c, const char *hidden_collection) {
+  return apply_one(w, m, index,
+                   &(struct command){.type = c->body.n > 0 ? COMMAND_PUT : COMMAND_DELETE,
+                                     .collection = slice_of(hidden_collection),
+                                     .id = c->collection,
+                                     .body = c->body});
+}
+
 static enum store_outcome apply(struct world *w, struct model *m, uint64_t index, const struct command *c,
                                 struct store_key *key) {
   switch (c->type) {
@@ -321,15 +378,16 @@ static enum store_outcome apply(struct world *w, struct model *m, uint64_t index
     return apply_drop(w, m, index, c);
   case COMMAND_DECLARE_SCHEMA:
   case COMMAND_REMOVE_SCHEMA:
+    return apply_setting(w, m, index, c, SCHEMAS_COLLECTION);
   case COMMAND_DECLARE_SEARCH:
   case COMMAND_REMOVE_SEARCH:
-    return apply_one(
-        w, m, index,
-        &(struct command){.type = c->body.n > 0 ? COMMAND_PUT : COMMAND_DELETE,
-                          .collection = slice_of(command_changes_schema(c->type) ? SCHEMAS_COLLECTION
-                                                                                 : SEARCHES_COLLECTION),
-                          .id = c->collection,
-                          .body = c->body});
+    return apply_setting(w, m, index, c, SEARCHES_COLLECTION);
+  case COMMAND_DECLARE_REFERENCES:
+  case COMMAND_REMOVE_REFERENCES:
+    return apply_setting(w, m, index, c, REFERENCES_COLLECTION);
+  case COMMAND_RAISE_COUNTER:
+    raise_counter(w, m, c->collection, c->counter);
+    return STORE_DONE;
   case COMMAND_DECLARE_UNIQUE:
   case COMMAND_CHECK_UNIQUE:
   case COMMAND_REMOVE_INDEX:
@@ -370,8 +428,12 @@ void model_apply(struct world *w, struct model *m, const struct coracle_raft_ent
   const struct store_key *first = place != NULL ? queue_at(&m->keys, (size_t)*place - 1) : NULL;
   if (first != NULL && memcmp(first->once.request, key.once.request, COMMAND_DIGEST_BYTES) == 0) return;
   m->applying = command.type;
+  m->origin = command.origin.kind;
+  m->touched_before_n = m->touched.n;
   key.outcome = apply(w, m, entry->index, &command, &key);
   if (has_key && key.outcome != STORE_BASE_MOVED) remember(w, m, &key);
+  model_references_check(w, m);
+  if (w->observe_entry != NULL) w->observe_entry(w->observer, m);
 }
 
 bool model_took_effect(const struct model *m, uint64_t index) {

@@ -23,6 +23,7 @@ struct model_change {
   struct slice body; /* empty: it was deleted */
   bool expires;
   bool is_in_batch;
+  enum origin_kind origin;
 };
 
 /* The unique index, as in store/unique.h. */
@@ -38,6 +39,7 @@ struct model_unique {
 struct model {
   uint64_t applied;         /* index of the last entry that it has */
   enum command_type applying; /* the type of its command */
+  enum origin_kind origin;    /* of that command */
   struct queue documents;   /* of struct model_document, in the order of their first being */
   struct ledger places;     /* of a document's name: where it stands in that queue, from 1 */
   uint64_t documents_n;     /* those that exist */
@@ -53,6 +55,8 @@ struct model {
   struct queue expiring; /* of struct model_expiring: all that were written, until the reader takes them */
   struct queue
       touched; /* of size_t: documents that changed since a store was last compared, by their places */
+  size_t touched_before_n; /* of those, before the last entry */
+  struct queue references; /* of size_t: the places of the documents that declare references */
 };
 
 void model_init(struct model *);
@@ -67,6 +71,14 @@ bool model_took_effect(const struct model *, uint64_t index);
 /* Gets the last change of the document with that number, from 0 on. Returns false if there are not that many.
  */
 bool model_last_change(const struct model *, size_t number, struct model_change *);
+
+/* Returns an empty slice if the document does not exist. */
+struct slice model_body(const struct model *, struct slice collection, struct slice id);
+/* Returns the counter of a collection's serial ids, or 0 if it has none. */
+uint64_t model_counter(const struct model *, struct slice collection);
+
+/* world_references.c: fails if the last entry has left an orphan under a verified reference */
+void model_references_check(struct world *, const struct model *);
 
 /* world_unique.c */
 /* Returns true if write `i` of n that take effect together would repeat a value. */
