@@ -6,6 +6,7 @@
 #include "api/leader.h"
 #include "api/parameters.h"
 #include "api/preconditions.h"
+#include "base/codec.h"
 #include "base/ulid.h"
 
 #define KEY_HEADER "Idempotency-Key"
@@ -162,6 +163,35 @@ void idempotency_set_location(struct exchange *x, struct slice id, bool is_gener
   if (idempotency_get_key_and_hash(call) == NULL) return;
   response_append_document_path(&x->response, x->collection, id, &call->location);
   if (is_generated) ulid_pack(id.at, call->once.note);
+}
+
+/* These bytes tell the note of a serial id from other notes. */
+static const uint8_t number_prefix[] = {0, 's', 'e', 'r', 'i', 'a', 'l', 0};
+
+void idempotency_note_number(struct exchange *x, uint64_t number) {
+  memcpy(x->call->once.note, number_prefix, sizeof number_prefix);
+  write_uint(x->call->once.note + sizeof number_prefix, number, sizeof number);
+}
+
+uint64_t idempotency_noted_number(const uint8_t note[COMMAND_DIGEST_BYTES]) {
+  struct reader number = reader_of(note + sizeof number_prefix, sizeof(uint64_t));
+  return memcmp(note, number_prefix, sizeof number_prefix) == 0 ? get_u64(&number) : 0;
+}
+
+void idempotency_append_location(const struct api_call *call, const uint8_t note[COMMAND_DIGEST_BYTES],
+                                 struct bytes *out) {
+  static const uint8_t none[COMMAND_DIGEST_BYTES];
+  char ulid[ULID_CHARACTERS];
+  bytes_append_slice(out, slice_of_bytes(&call->location));
+  if (memcmp(note, none, sizeof none) == 0) return;
+  /* The path ends with an id that was generated for this retry. */
+  while (out->data[out->n - 1] != '/') out->n--;
+  if (idempotency_noted_number(note) != 0) {
+    bytes_append_u64(out, idempotency_noted_number(note));
+  } else {
+    ulid_unpack(note, ulid);
+    bytes_append(out, ulid, sizeof ulid);
+  }
 }
 
 /* This changes the request's idempotency key, but not its bucket in api->in_flight. A concurrent retry

@@ -14,6 +14,13 @@ bool idempotency_claim_key(struct exchange *, const char *variant);
 /* Saves the new document's path, for the Location header in case this request turns out to be a retry. A
  * generated id is also stored with the idempotency key, because each retry generates a different id. */
 void idempotency_set_location(struct exchange *, struct slice id, bool is_generated);
+/* Stores a serial id with the idempotency key, in place of a generated ULID. */
+void idempotency_note_number(struct exchange *, uint64_t number);
+/* Returns that number, or 0 if the note has none. */
+uint64_t idempotency_noted_number(const uint8_t note[COMMAND_DIGEST_BYTES]);
+/* Appends the Location of the original request, whose key has this note. */
+void idempotency_append_location(const struct api_call *, const uint8_t note[COMMAND_DIGEST_BYTES],
+                                 struct bytes *out);
 /* Call this before each attempt of a patch that may create its document. If another write created it first,
  * the store has recorded that failure under the idempotency key; `is_conflict` recognises it. This then
  * switches the request to a new key, a hash of the old one, so that every retry arrives at the same new key.

@@ -6,7 +6,6 @@
 #include "api/idempotency.h"
 #include "api/leader.h"
 #include "api/refusal.h"
-#include "base/ulid.h"
 
 /* ---- Outcomes ---- */
 
@@ -157,7 +156,6 @@ enum api_action respond_to_write_result(struct exchange *x, const struct replica
 static void replay_success_response(const struct response *a, const struct api_call *call,
                                     const struct store_result *first) {
   const int status = outcome_http_status(first->outcome);
-  static const uint8_t none[COMMAND_DIGEST_BYTES];
   response_begin(a, status_for_prefer_header(call, status), CACHE_NO_STORE);
   http_response_header(a->out, "Idempotency-Replayed", slice_of("true"));
   if (first->outcome == STORE_DROPPED)
@@ -168,13 +166,7 @@ static void replay_success_response(const struct response *a, const struct api_c
   if (call->schema_kind != SCHEMA_PLAIN) http_response_header(a->out, "Coracle-Strict", slice_of(call->schema_kind == SCHEMA_TABLE ? "table" : "true"));
   if (status == 201 && call->location.n > 0) {
     struct bytes location = {0};
-    char made[ULID_CHARACTERS];
-    bytes_append_slice(&location, slice_of_bytes(&call->location));
-    /* `location` ends with an id generated for this retry. Restore the original id from first->note. */
-    if (memcmp(first->note, none, sizeof none) != 0) {
-      ulid_unpack(first->note, made);
-      memcpy(&location.data[location.n - sizeof made], made, sizeof made);
-    }
+    idempotency_append_location(call, first->note, &location);
     http_response_header(a->out, "Location", slice_of_bytes(&location));
     bytes_close(&location);
   }

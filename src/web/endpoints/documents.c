@@ -14,6 +14,7 @@
 #include "endpoints/write/conformance.h"
 #include "endpoints/write/document.h"
 #include "endpoints/write/patch.h"
+#include "endpoints/write/serial_ids.h"
 
 enum api_action document_get(struct exchange *x) {
   const struct response *a = &x->response;
@@ -76,6 +77,23 @@ static enum api_action propose_document(struct exchange *x, struct command *put,
   return action;
 }
 
+/* A job takes over if the log is too long to read at once, or no number is left. It takes its own number. */
+static enum api_action propose_with_serial_id(struct exchange *x, struct command *put,
+                                              struct new_document *document) {
+  enum { UNITS_MAX = BODY_SMALL_BYTES };
+  struct error error;
+  uint64_t number;
+  size_t budget = UNITS_MAX;
+  const enum serial_result found = serial_ids_find(x, put->collection, 0, 1, &number, &budget, &error);
+  x->call->units += UNITS_MAX - budget;
+  if (found != SERIAL_FOUND) return transaction_begin_put(x, put, false);
+  new_document_set_number(document, number);
+  idempotency_note_number(x, number);
+  put->id = document->id;
+  put->body = document->text;
+  return propose_document(x, put, false);
+}
+
 /* Stores the request's body under `id`. For a POST, id.at is NULL. */
 static enum api_action store_document(struct exchange *x, struct slice id) {
   const bool is_post = id.at == NULL;
@@ -97,7 +115,10 @@ static enum api_action store_document(struct exchange *x, struct slice id) {
       if (idempotency_has_key(x->request))
         x->call->schema_kind =
             stored_schema_parse(replica_newest_schema(x->replica, x->collection).body).kind;
-      action = propose_document(x, &command, document.storage.n > 0);
+      if (document.has_generated_id && serial_ids_are_declared(x, x->collection))
+        action = propose_with_serial_id(x, &command, &document);
+      else
+        action = propose_document(x, &command, document.storage.n > 0);
     }
   }
   new_document_close(&document);

@@ -4,6 +4,7 @@
 
 #include "api/parameters.h"
 #include "endpoints/bulk/bulk.h"
+#include "endpoints/counters.h"
 #include "endpoints/endpoints.h"
 #include "endpoints/undo_forecast.h"
 #include "endpoints/write/conformance.h"
@@ -55,6 +56,8 @@ static const struct route routes[] = {
 
     {"/v1/reads", HTTP_POST_, BY_READER, NEED_READ, reads_post, TAKES(READ_PARAMETERS),
      .produces = MEDIA_JSON, .body_types = TYPE_JSON, .check = reads_keep_body},
+    {PATH_COLLECTION "/ids/next", HTTP_POST_, BY_WRITER, NEED_WRITE, next_ids_post,
+     TAKES(wait_parameters, next_ids_parameters), .check = next_ids_validate},
 
     {PATH_INDEX, HTTP_GET_, BY_READER, NEED_READ, index_get, TAKES(READ_PARAMETERS), .produces = MEDIA_JSON,
      .flags = ROUTE_ANY_ID, .check = index_path_validate},

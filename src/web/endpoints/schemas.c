@@ -13,6 +13,7 @@
 #include "api/preconditions.h"
 #include "api/proposals.h"
 #include "base/memory.h"
+#include "endpoints/counters.h"
 #include "endpoints/endpoints.h"
 #include "endpoints/strict/paths.h"
 #include "endpoints/write/audit.h"
@@ -222,12 +223,13 @@ static bool may_declare(const struct exchange *x, struct slice collection, struc
 }
 
 bool schema_declaration_propose(struct exchange *x, struct job *job, struct slice collection,
-                                struct slice text, struct error *error) {
+                                struct slice text, uint64_t greatest_id, struct error *error) {
   const struct command command = {.type = COMMAND_DECLARE_SCHEMA, .collection = collection, .body = text};
   const bool is_new = replica_newest_schema(x->replica, collection).revision == 0;
-  if (!may_declare(x, collection, text, error) ||
-      !job_try_propose(x, job, &command, growth_bytes_of(x, collection, text), error))
+  if (!may_declare(x, collection, text, error)) return false;
+  if (stored_schema_parse(text).is_serial && !serial_table_prepare(x, collection, greatest_id, error))
     return false;
+  if (!job_try_propose(x, job, &command, growth_bytes_of(x, collection, text), error)) return false;
   /* This is logged at the proposal, since a client that disconnects gets no result. */
   audit_change(x, 0, "%s the schema of %.*s", is_new ? "declares" : "replaces", (int)collection.n,
                collection.at);
@@ -544,7 +546,8 @@ static enum api_action propose(struct exchange *x, struct schema_change *c) {
     inspection_append_schema(&c->inspection, &unfinished);
   }
   const struct slice text = must_fill(c) ? slice_of_bytes(&unfinished) : c->text;
-  const bool is_proposed = schema_declaration_propose(x, &c->job, c->collection, text, &error);
+  const bool is_proposed =
+      schema_declaration_propose(x, &c->job, c->collection, text, c->inspection.greatest_id, &error);
   bytes_close(&unfinished);
   if (!is_proposed) return respond_error(&x->response, &error);
   c->stage = STAGE_PROPOSED;

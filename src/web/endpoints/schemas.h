@@ -12,8 +12,9 @@ enum schema_result schema_declaration_compile(struct schema *, size_t *budget, s
 /* Returns true if the store has this very text as the collection's schema, and no change is under way. */
 bool schema_is_declared(const struct exchange *, struct slice collection, struct slice text);
 /* Proposes a schema that has compiled, and reads no document. The job's result is STORE_CREATED or
- * STORE_REPLACED. The caller has checked the client's rights. */
+ * STORE_REPLACED. The caller has checked the client's rights. A serial table continues after `greatest_id`.
+ */
 bool schema_declaration_propose(struct exchange *, struct job *, struct slice collection, struct slice text,
-                                struct error *);
+                                uint64_t greatest_id, struct error *);
 
 #endif

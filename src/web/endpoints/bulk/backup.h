@@ -12,6 +12,7 @@
  *     {"collection":"users","schema":"{\"required\":[\"email\"]}"}
  *     {"collection":"notes","strict":true,"schema":"{\"properties\":{\"text\":true}}"}
  *     {"collection":"items","search":"{\"fields\":{\"name\":1},\"language\":\"none\"}"}
+ *     {"collection":"notes","counter":17}
  *     {"token":"shop","expires_in":7776000,"expires_at_ms":1806000000000,"record":"AQQAAB..."}
  *     {"end":true,"documents":2,"checksum":"5d1c0b7e42a6f39e"}
  *
@@ -67,6 +68,7 @@ enum backup_kind {
   BACKUP_INDEX,
   BACKUP_SCHEMA,
   BACKUP_SEARCH,
+  BACKUP_COUNTER, /* of serial ids; its value is a number */
   BACKUP_TOKEN,
   BACKUP_LAST,
   BACKUP_UNKNOWN,

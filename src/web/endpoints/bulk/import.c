@@ -27,6 +27,7 @@
 #include "base/memory.h"
 #include "endpoints/bulk/backup.h"
 #include "endpoints/bulk/bulk.h"
+#include "endpoints/bulk/import_numbers.h"
 #include "endpoints/write/audit.h"
 
 enum { BODY_AHEAD_BYTES = 64 * 1024 }; /* that may wait behind a line of the greatest length */
@@ -63,6 +64,7 @@ struct import {
   struct import_csv *csv; /* is read instead of `reader`; owned; NULL: the body is JSON */
   uint64_t number;        /* of the line that is dealt with */
   struct bulk_writer writer;
+  struct import_numbers ids;
   /* Lines that have failed before the log wait for the batch, so that results come in the order of the lines.
    */
   struct queue failures; /* of struct failure, sorted by line */
@@ -117,6 +119,12 @@ static void add_failure(struct import *i, uint64_t line, struct slice id, const 
   i->failed++;
 }
 
+/* The number of a failed line may go to another document, so the result does not name it. */
+static void fail_write(struct import *i, const struct write *write, const struct error *error) {
+  const bool hides_id = write->serial_id.number != 0 || error->problem == PROBLEM_IDS_EXHAUSTED;
+  add_failure(i, write->line, hides_id ? (struct slice){0} : write->id, error);
+}
+
 /* The line that was just read has failed, and its id is unknown. */
 static void fail(struct import *i, const struct error *error) {
   add_failure(i, i->number, (struct slice){0}, error);
@@ -148,6 +156,12 @@ static void append_outcome(struct import *i, const struct write *write,
     bytes_append_string(out, "}\n");
     return;
   case STORE_EXISTS:
+    if (import_numbers_contain(&i->ids, write->id)) {
+      error_set(&error, PROBLEM_DOCUMENT_EXISTS,
+                "An earlier line without an id has got this number, so this line was not stored. Put the "
+                "lines with ids first, or use 'coracle import', which numbers above the greatest id.");
+      break;
+    }
     error_set(&error, outcome_to_problem(operation->outcome),
               "A document with this id exists and was not changed; import with existing=replace to replace "
               "it, or with existing=merge to update only the fields in this line.");
@@ -159,7 +173,7 @@ static void append_outcome(struct import *i, const struct write *write,
   default:
     outcome_to_error(operation->outcome, operation->record, &error);
   }
-  add_failure(i, write->line, write->id, &error);
+  fail_write(i, write, &error);
 }
 
 static void begin_response(struct exchange *x, struct import *i) {
@@ -186,7 +200,7 @@ static void respond_batch(struct exchange *x, struct import *i, const struct sto
     if (is_applied)
       append_outcome(i, write, &result->operations[n], x->call->minimal, &text);
     else
-      add_failure(i, write->line, write->id, rest);
+      fail_write(i, write, rest);
     writer_finish(w, write);
   }
   take_failures_before(i, w->ready_n < w->n ? writer_next(w)->line : UINT64_MAX, &text);
@@ -221,7 +235,8 @@ static void take_document(struct exchange *x, struct import *i, struct slice tex
     return;
   }
   if (new_document_prepare(x, json_trim(json), own_id, collection, (struct slice){0}, &document, &error)) {
-    const bool is_new = i->kind == WRITE_PATCH && document.has_generated_id;
+    const bool is_new =
+        (i->kind == WRITE_PATCH && document.has_generated_id) || import_numbers_contain(&i->ids, document.id);
     const enum timestamp_rule timestamps = i->kind == WRITE_PATCH ? TIMESTAMPS_SET : TIMESTAMPS_SET_MISSING;
     writer_add_copy(&i->writer, &(struct write){.kind = is_new ? WRITE_CREATE : i->kind,
                                                 .collection = collection,
@@ -229,6 +244,7 @@ static void take_document(struct exchange *x, struct import *i, struct slice tex
                                                 .text = document.text,
                                                 .lasts_ms = i->lasts_ms,
                                                 .line = i->number,
+                                                .has_generated_id = document.has_generated_id,
                                                 .draft.timestamps = timestamps});
   } else {
     add_failure(i, i->number, document.id, &error);
@@ -278,6 +294,10 @@ static void take_line(struct exchange *x, struct import *i, enum import_found fo
 static enum api_action propose(struct exchange *x, struct import *i, size_t *budget) {
   struct error error;
   if (i->writer.ready_n > 0 && may_continue(x, i, &error)) {
+    if (!import_numbers_are_usable(&i->writer, x)) {
+      writer_restart(&i->writer);
+      return API_WORKING;
+    }
     const enum writer_status status = writer_propose(&i->writer, x, COMMAND_BATCH, &error);
     if (status == WRITER_READY) return API_WAITING;
     if (status == WRITER_MORE) return API_WORKING;
@@ -427,7 +447,10 @@ static bool begin_merge(struct exchange *x, struct bulk_writer *w, size_t *budge
 static enum api_action write_lines(struct exchange *x, struct import *i, size_t *budget) {
   struct bulk_writer *w = &i->writer;
   struct error error;
-  const enum writer_status status = writer_prepare(w, x, budget, &error);
+  const enum serial_result numbered = import_numbers_give_next(&i->ids, w, x, budget, &error);
+  if (numbered == SERIAL_MORE) return API_WORKING;
+  const enum writer_status status =
+      numbered == SERIAL_FOUND ? writer_prepare(w, x, budget, &error) : WRITER_REFUSED;
   if (status == WRITER_MORE) return API_WORKING;
   if (status == WRITER_READY) return read_line(x, i, budget);
   if (status == WRITER_FULL) return propose(x, i, budget);
@@ -448,7 +471,7 @@ static enum api_action write_lines(struct exchange *x, struct import *i, size_t 
     }
     if (begin_merge(x, w, budget, &error)) return API_WORKING;
   }
-  add_failure(i, next->line, next->id, &error);
+  fail_write(i, next, &error);
   writer_drop_next(w);
   return API_WORKING;
 }
@@ -465,6 +488,7 @@ static enum api_action step(struct exchange *x, struct job *job, size_t *budget)
   }
   if (i->csv == NULL) import_reader_make_room(&i->reader, x->call, action == API_NEEDS_BODY);
   job->bytes = writer_memory_bytes(&i->writer) + i->failures_bytes + i->large.capacity;
+  job->bytes += ARRAY_BYTES(i->ids.given);
   if (i->csv != NULL) job->bytes += import_csv_memory_bytes(i->csv);
   return action;
 }
@@ -475,6 +499,7 @@ static void release(struct job *job) {
   for (size_t n = 0; n < i->failures.n; n++)
     bytes_close(&((struct failure *)queue_at(&i->failures, n))->result);
   queue_close(&i->failures);
+  ARRAY_CLOSE(i->ids.given);
   import_csv_free(i->csv);
   json_checker_free(i->checker);
   bytes_close(&i->collection);

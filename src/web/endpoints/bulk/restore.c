@@ -34,6 +34,7 @@
 #include "base/memory.h"
 #include "endpoints/bulk/bulk.h"
 #include "endpoints/bulk/restore_internal.h"
+#include "endpoints/counters.h"
 #include "endpoints/write/audit.h"
 
 enum {
@@ -106,6 +107,15 @@ static enum api_action wait_or_stop(struct exchange *x, struct restore *r, uint6
   r->attempts++;
   r->awaited = AWAITS_ROOM;
   return job_await_next_entry(x, &r->job, BUSY_MS);
+}
+
+static enum api_action raise_counter(struct exchange *x, struct restore *r) {
+  struct error error;
+  if (r->job.proposals_n > 0) return API_WAITING;
+  if (!counter_propose(x, &r->job, slice_of_bytes(&r->counter.collection), r->counter.value, &error))
+    return wait_or_stop(x, r, r->reader.number, &error);
+  r->awaited = AWAITS_COUNTER;
+  return API_WAITING;
 }
 
 /* Continues to check the batch's next document. A violation of the schema rejects only its line. Sets
@@ -279,6 +289,10 @@ static bool take_result(struct exchange *x, struct restore *r, enum awaited awai
       if (!r->is_at_tokens) restore_note_closed(x, r, of->index);
       return true;
     }
+    if (awaited == AWAITS_COUNTER) {
+      r->counter.collection.n = 0;
+      return true;
+    }
     if (awaited == AWAITS_SETTING) {
       restored_settings_take_result(&r->settings, x, of->store.outcome);
       return true;
@@ -384,6 +398,7 @@ static enum api_action take_lines(struct exchange *x, struct restore *r, size_t 
     struct bulk_writer *batch = &r->batches[r->filled];
     const struct postponed_document *due = rejections_peek_due(&r->rejections);
     bool is_fine = true;
+    if (r->counter.collection.n > 0) return raise_counter(x, r);
     if (r->declaration.name.n > 0) return r->job.proposals_n > 0 ? API_WAITING : declare(x, r, NULL);
     if (batch->ready_n < batch->n) {
       bool is_full;
@@ -440,6 +455,7 @@ static enum api_action step(struct exchange *x, struct job *job, size_t *budget)
 
 static void release(struct job *job) {
   struct restore *r = CONTAINER_OF(job, struct restore, job);
+  bytes_close(&r->counter.collection);
   bytes_close(&r->document.collection);
   bytes_close(&r->document.text);
   json_checker_free(r->document.checker);

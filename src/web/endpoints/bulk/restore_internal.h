@@ -20,6 +20,7 @@ enum awaited {
   AWAITS_ROOM,    /* the end of a pause, after refused proposals or for a strict schema's check */
   AWAITS_INDEX,   /* a step of `declaration` */
   AWAITS_SETTING, /* the proposal of a schema or search */
+  AWAITS_COUNTER, /* the proposal of `counter` */
   AWAITS_TOKENS,  /* the proposal of tokens */
 };
 
@@ -85,6 +86,12 @@ struct restore {
   } * indexes; /* owned */
   size_t indexes_n, indexes_capacity, declared_n;
   struct index_declaration declaration; /* the one that is under way; all zero: none is */
+
+  /* A counter is raised at its line, before the documents, so that no other client gets one of their ids. */
+  struct {
+    struct bytes collection; /* owned; empty if no counter waits */
+    uint64_t value;
+  } counter;
 
   struct restored_settings settings;
 

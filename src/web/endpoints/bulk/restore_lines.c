@@ -126,6 +126,17 @@ static bool add_index(const struct exchange *x, struct restore *r, const struct 
   return true;
 }
 
+static bool take_counter(const struct exchange *x, struct restore *r, const struct backup_line *line,
+                         struct error *error) {
+  if (!collection_name_is_valid(line->collection))
+    return error_set(error, PROBLEM_INVALID_COLLECTION, "%s", invalid_collection_detail);
+  if (!access_check(x, NEED_WRITE, line->collection, error)) return false;
+  if (!slice_to_u64(line->value, &r->counter.value) || r->counter.value > COUNTER_MAX)
+    return restore_reject(error, "\"counter\" must be a whole number from 0 to 2^53 - 1.");
+  bytes_append_slice(&r->counter.collection, line->collection);
+  return true;
+}
+
 bool restore_take_line(const struct exchange *x, struct restore *r, struct slice text, struct error *error) {
   struct backup_line line;
   backup_line_read(text, x->api->secret, &line);
@@ -143,6 +154,8 @@ bool restore_take_line(const struct exchange *x, struct restore *r, struct slice
     return take_document(x, r, &line, error);
   case BACKUP_INDEX:
     return add_index(x, r, &line, error);
+  case BACKUP_COUNTER:
+    return take_counter(x, r, &line, error);
   case BACKUP_TOKEN:
     if (r->skips_tokens) return true;
     return restore_add_token(x, r, &line, error);

@@ -113,8 +113,8 @@ static bool propose_inspected_schema(const struct inspection *inspection, struct
         GROUPED(inspection->incomplete_n));
   struct bytes text = {0};
   inspection_append_schema(inspection, &text);
-  const bool is_proposed =
-      schema_declaration_propose(x, job, inspection->collection, slice_of_bytes(&text), error);
+  const bool is_proposed = schema_declaration_propose(x, job, inspection->collection, slice_of_bytes(&text),
+                                                      inspection->greatest_id, error);
   bytes_close(&text);
   return is_proposed;
 }
@@ -138,7 +138,7 @@ static bool declare_schema(struct restored_settings *s, struct exchange *x, stru
     return error_set(
         error, PROBLEM_INVALID_SCHEMA,
         "The line must have \"extended\":\"serial\" if, and only if, its table has \"x-serial\".");
-  if (!stored_schema_is_strict(text)) return schema_declaration_propose(x, job, collection, text, error);
+  if (!stored_schema_is_strict(text)) return schema_declaration_propose(x, job, collection, text, 0, error);
 
   /* The stored documents are checked only against a strict schema's names, types and times. */
   if (s->inspection.schema == NULL)
@@ -160,7 +160,7 @@ static bool concerns_one_line(enum problem problem) {
   return problem == PROBLEM_INVALID_SCHEMA || problem == PROBLEM_TOO_MANY_SCHEMAS ||
          problem == PROBLEM_DOCUMENTS_VIOLATE_SCHEMA || problem == PROBLEM_WRITE_CONFLICT ||
          problem == PROBLEM_DOCUMENTS_NEED_FILLING || problem == PROBLEM_INVALID_SEARCH ||
-         problem == PROBLEM_TOO_MANY_SEARCHES;
+         problem == PROBLEM_TOO_MANY_SEARCHES || problem == PROBLEM_TOO_MANY_INDEXES;
 }
 
 bool restored_settings_step(struct restored_settings *s, struct exchange *x, struct job *job, bool replaces,

@@ -14,6 +14,7 @@
 #include "endpoints/read/explain.h"
 #include "endpoints/read/page.h"
 #include "endpoints/read/search_wait.h"
+#include "endpoints/read/serial_order.h"
 #include "endpoints/shapes.h"
 #include "endpoints/strict/binding.h"
 
@@ -65,7 +66,17 @@ static enum api_action begin_selection(struct exchange *x, const struct list_par
   return x->media == MEDIA_NDJSON ? export_selection_as_ndjson(x, s) : begin_selection_page(x, listing);
 }
 
+static enum api_action begin_serial_page(struct exchange *x) {
+  const bool is_parsed = list_parameters_of(x) != NULL;
+  struct list_parameters *listing = ensure_list_parameters(x);
+  struct error error;
+  if (!is_parsed && !list_parse_parameters(x)) return API_RESPONDED;
+  if (!serial_order_set(&listing->selection, &error)) return respond_error(&x->response, &error);
+  return begin_selection(x, listing);
+}
+
 enum api_action collection_get(struct exchange *x) {
+  if (!(x->media & MEDIA_EXPORTS) && serial_order_applies(x, x->collection)) return begin_serial_page(x);
   const struct list_parameters *listing = list_parameters_of(x);
   if (listing != NULL) return begin_selection(x, listing);
   const uint64_t limit = list_max_documents(x);

@@ -9,6 +9,7 @@
 #include "base/protocol.h"
 #include "endpoints/body_path.h"
 #include "endpoints/read/expansion.h"
+#include "endpoints/read/serial_order.h"
 #include "filter/overreach.h"
 #include "filter/stars.h"
 
@@ -310,6 +311,8 @@ bool named_read_parse(struct named_read *read, const struct exchange *x, struct 
   if (is_valid && needs_listing) {
     is_valid = parse_as_get(read, x, &p, budget, error);
     if (is_valid) is_valid = expansions_check_access(read->listing->expansions, x, error);
+    if (is_valid && read->id.at == NULL && serial_order_applies(x, read->collection))
+      is_valid = serial_order_set(&read->listing->selection, error);
     if (is_valid && read->has_content_etag) is_valid = check_content_read(read, error);
   }
   bytes_close(&p.text);

@@ -6,6 +6,7 @@
 #include "base/memory.h"
 #include "endpoints/write/document.h"
 #include "schema/field_types.h"
+#include "store/counters.h"
 
 enum {
   COMPILED_BYTES_MAX = 8 * 1024 * 1024, /* of the schemas that a node keeps compiled */
@@ -338,6 +339,8 @@ bool conformance_admit(const struct exchange *x, const struct command *c, struct
   if (!meets(&d, c->stamp))
     return error_set(error, PROBLEM_BUSY, "The schema of %.*s has changed during the request; try again.",
                      (int)c->collection.n, c->collection.at);
+  if (d.trial != NULL && serial_number(c->id) > *d.trial->greatest_id)
+    *d.trial->greatest_id = serial_number(c->id);
   if (d.trial != NULL && (c->stamp & STAMP_SUSPECT)) add_suspect(&d.trial->suspects, c->id);
   return true;
 }
@@ -445,6 +448,31 @@ static bool may_blame_id(const struct schema_validator *validator) {
   return path.n == 0 || slice_is(path, "/id");
 }
 
+static void refuse_id(const char *rule, const char *detail, struct error *error) {
+  const struct schema_fault fault = {.path = slice_of("/id"), .rule = rule, .detail = slice_of(detail)};
+  schema_fault_to_error(fault, PROBLEM_SCHEMA_VIOLATED, error);
+}
+
+/* A document without an id has got a ULID, from this node or from its client. */
+static void explain_missing_id(const struct schema *schema, struct slice id, struct error *error) {
+  size_t budget = SIZE_MAX;
+  uint64_t ms;
+  if (error->problem != PROBLEM_SCHEMA_VIOLATED || document_id_spells_integer(id)) return;
+  if (schema_is_serial(schema))
+    refuse_id("x-serial",
+              "This table has serial ids, so an id must be an integer. POST the document without an id, or "
+              "reserve numbers with POST /v1/collections/NAME/ids/next. In a client's transaction, use "
+              "tx.insert.",
+              error);
+  else if (slice_is((struct slice){error->path, error->path_bytes}, "/id") &&
+           ulid_read_ms(id.at, id.n, &ms) && schema_id_type(schema, &budget) == ID_TYPE_INTEGER)
+    refuse_id(error->rule,
+              "The document needs an integer as its \"id\", but generated ids are strings. Give it an id, or "
+              "let a table number its documents: add \"x-serial\": true to the id's schema. That is serial() "
+              "in JavaScript, and Serial in Python.",
+              error);
+}
+
 /* A schema that wants a string must report what is wrong with the string. */
 static void explain_violation(const struct conformance *c, const struct exchange *x, struct error *error) {
   const struct schema_fault fault = schema_violation(c->validator);
@@ -546,6 +574,8 @@ enum schema_result conformance_step(struct conformance *c, const struct exchange
     command->body = draft_document(draft);
     command->stamp = d.stamp;
     if (c->is_in_trial && is_suspect(c, d.trial, result)) command->stamp |= STAMP_SUSPECT;
+  } else {
+    explain_missing_id(c->held.schema, command->id, error);
   }
   end_check(c, s);
   return passes ? SCHEMA_VALID : SCHEMA_INVALID;

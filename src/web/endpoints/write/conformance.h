@@ -131,15 +131,16 @@ struct schema_trial {
   /* If a table is declared with existing=fill, a document that it would change is no suspect, but adds its
    * paths here. Otherwise NULL. Not owned. */
   struct changed_paths *changes;
-  uint64_t hash;   /* of the schema's text */
-  uint64_t number; /* differs for each trial of a table; otherwise 0 */
+  uint64_t *greatest_id; /* each proposed id raises it; not owned */
+  uint64_t hash;         /* of the schema's text */
+  uint64_t number;       /* differs for each trial of a table; otherwise 0 */
   /* The ids of proposed documents that violate the schema, each with a NUL behind it; owned. Their writes may
    * yet fail. Once this has TRIAL_SUSPECTS_BYTES_MAX, further ids are left out. */
   struct bytes suspects;
 };
 
-/* Begins the trial in a struct that is all zero, except for `skips_rules` and `changes`. Returns false if the
- * collection has another one. */
+/* Begins the trial in a struct that is all zero, except for `skips_rules`, `changes` and `greatest_id`.
+ * Returns false if the collection has another one. */
 bool schema_trial_begin(struct schema_trial *, const struct exchange *, struct slice collection,
                         struct schema *, struct slice text);
 /* Begins to check a document as it would be under a schema that is not declared yet. Only a table completes

@@ -95,6 +95,18 @@ bool new_document_prepare(struct exchange *x, struct slice value, struct slice r
   return d->text.n <= x->api->document_bytes_max || error_set_too_large(error, x->api);
 }
 
+void new_document_set_number(struct new_document *d, uint64_t number) {
+  struct bytes numbered = {0};
+  assert(d->has_generated_id);
+  d->own_id.n = 0;
+  bytes_append_u64(&d->own_id, number);
+  d->id = slice_of_bytes(&d->own_id);
+  document_append_with_integer_id(&numbered, d->text, d->id);
+  bytes_close(&d->storage);
+  d->storage = numbered;
+  d->text = slice_of_bytes(&d->storage);
+}
+
 void new_document_close(struct new_document *d) {
   bytes_close(&d->own_id);
   bytes_close(&d->storage);

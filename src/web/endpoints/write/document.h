@@ -22,6 +22,8 @@ struct new_document {
  * one. Call new_document_close() even if this fails. */
 bool new_document_prepare(struct exchange *, struct slice value, struct slice raw_id, struct slice collection,
                           struct slice id, struct new_document *, struct error *);
+/* Replaces the generated id by a serial one. The old id and text become invalid. */
+void new_document_set_number(struct new_document *, uint64_t number);
 void new_document_close(struct new_document *);
 
 /* Returns the `lasts_ms` with which to store a patched document. `lasts_ms` is what the request asks for;
@@ -56,7 +58,7 @@ struct slice document_with_id(const struct parsed_document *, struct slice id, s
 
 /* Returns true if a document may have this valid id as a number. */
 bool document_id_spells_integer(struct slice id);
-/* Appends the document without the quotes around its id, which spells an integer. */
+/* Appends the document with this integer in place of its id. */
 void document_append_with_integer_id(struct bytes *out, struct slice document, struct slice id);
 
 #endif

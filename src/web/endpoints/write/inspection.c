@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "api/outcomes.h"
+#include "store/counters.h"
 
 enum {
   VIOLATIONS_LISTED_MAX = 10,
@@ -55,6 +56,7 @@ static void read_whole_collection(struct inspection *s) {
 
 static enum inspection_progress start(struct exchange *x, struct inspection *s, struct error *error) {
   if (s->deadline_ms == 0) s->deadline_ms = x->view->now_ms + OTHER_TRIAL_WAIT_MS;
+  s->trial.greatest_id = &s->greatest_id;
   s->trial.skips_rules = s->skips_rules;
   s->trial.changes = s->fills ? &s->changes : NULL;
   if (!s->is_dry_run && !schema_trial_begin(&s->trial, x, s->collection, s->schema, s->text)) {
@@ -119,6 +121,8 @@ static bool take_document(const struct exchange *x, struct inspection *s) {
   s->document = *s->records++;
   s->records_n--;
   s->checked_n++;
+  const uint64_t number = serial_number(store_record_id(s->document));
+  if (number > s->greatest_id) s->greatest_id = number;
   return true;
 }
 

@@ -46,6 +46,7 @@ struct inspection {
   uint64_t incomplete_n;            /* likewise */
   struct store_growth growth;       /* by the completion of those documents */
   struct changed_paths changes;     /* of those, and of the writes during the trial */
+  uint64_t greatest_id;             /* as a serial number, of all documents and those writes */
   struct unique_forecast forecast;
 };
 

@@ -1,5 +1,5 @@
-/* The state of a transaction, which three files share: transaction_request.c parses the operations,
- * transactions.c runs them, and transaction_response.c answers. */
+/* The state of a transaction, which these files share: transaction_request.c parses the operations,
+ * transaction_ids.c numbers them, transactions.c runs them, and transaction_response.c answers. */
 #ifndef CORACLE_ENDPOINTS_WRITE_TRANSACTION_H
 #define CORACLE_ENDPOINTS_WRITE_TRANSACTION_H
 
@@ -10,6 +10,7 @@
 #include "endpoints/write/document.h"
 #include "endpoints/write/latches.h"
 #include "endpoints/write/ordered_writes.h"
+#include "endpoints/write/serial_ids.h"
 
 enum { TRANSACTION_BUCKETS = 256 }; /* of the hash table that finds two writes to one document */
 
@@ -20,6 +21,7 @@ struct operation {
   struct command command;       /* points into the request text, `names`, `document`, `patched` and `draft` */
   struct bytes names;           /* the collection name followed by the id; owned */
   struct new_document document; /* the document of a put or post */
+  struct serial_id serial_id;   /* of a post without an id */
   struct draft draft;
   uint16_t same_bucket; /* 1 + the index of the previous write in its bucket, or 0 */
 
@@ -88,6 +90,12 @@ bool transaction_read_operation(struct exchange *, struct transaction *, struct 
                                 struct error *);
 /* Adds an all-zero write. Earlier writes may move. */
 struct operation *transaction_add_write(struct transaction *);
+
+/* ---- transaction_ids.c ---- */
+
+/* Numbers the posts that have no usable serial id. SERIAL_EXHAUSTED sets the operation's *position. */
+enum serial_result transaction_number_posts(struct exchange *, struct transaction *, size_t *position,
+                                            size_t *budget, struct error *);
 
 /* ---- transaction_response.c ---- */
 

@@ -429,6 +429,10 @@ static enum api_action validate_and_propose(struct exchange *x, struct transacti
                                             size_t *budget) {
   const bool is_resumed = t->validated_n > 0;
   struct error error;
+  size_t position;
+  const enum serial_result numbered = transaction_number_posts(x, t, &position, budget, &error);
+  if (numbered == SERIAL_MORE) return API_WORKING;
+  if (numbered == SERIAL_EXHAUSTED) return refuse_operation(x, t, position, &error);
   for (; t->validated_n < t->operations_n; t->validated_n++) {
     struct operation *op = &t->operations[t->validated_n];
     if (has_outdated_schema(x, op)) return start_again(x, t);
@@ -717,6 +721,7 @@ static void release(struct job *job) {
   end_attempt(t);
   for (size_t i = 0; i < t->operations_n; i++) {
     bytes_close(&t->operations[i].names);
+    serial_id_release(&t->operations[i].serial_id);
     new_document_close(&t->operations[i].document);
     draft_close(&t->operations[i].draft);
   }
@@ -762,8 +767,11 @@ enum api_action transaction_begin_put(struct exchange *x, const struct command *
   t->operations[0].draft.text = slice_of_bytes(&t->text);
   t->operations[0].needs_base = needs_base;
   t->makes_attempts = needs_base;
-  if (x->body_id.at == NULL || json_type(x->body_id) == JSON_NULL)
+  if (x->body_id.at == NULL || json_type(x->body_id) == JSON_NULL) {
     t->operations[0].draft.inserted_id = t->operations[0].command.id;
+    t->operations[0].document.text = slice_of_bytes(&t->text);
+    t->operations[0].document.has_generated_id = x->id.at == NULL;
+  }
   return job_begin(x, &t->job, &change_type);
 }
 

@@ -327,6 +327,7 @@ bool write_count_lost_race(struct write *write, enum store_outcome outcome) {
 void writer_finish(struct bulk_writer *w, struct write *write) {
   if (write == w->writes) latches_release(&w->latches);
   store_record_unref(write->base);
+  serial_id_release(&write->serial_id);
   if (write->copy.data != NULL) bytes_close(&write->copy);
   if (write->patched.data != NULL) bytes_close(&write->patched);
   draft_close(&write->draft);

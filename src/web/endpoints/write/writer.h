@@ -20,6 +20,7 @@
 #include "endpoints/write/conformance.h"
 #include "endpoints/write/latches.h"
 #include "endpoints/write/patch.h"
+#include "endpoints/write/serial_ids.h"
 
 enum { WRITER_BATCH_BYTES = 256 * 1024 }; /* a larger document gets a batch of its own */
 enum { WRITER_ENTRIES_MAX = 16 };         /* of a batch */
@@ -40,6 +41,8 @@ struct write {
   struct slice collection, id, text; /* `text` is the document or the patch */
   uint64_t lasts_ms;                 /* the time to live that the request asks for */
   uint64_t line;                     /* the number of the line in the request's body */
+  bool has_generated_id;             /* the line of an import has no id */
+  struct serial_id serial_id;        /* its number in a serial table; the writer releases it */
   struct store_record *base;         /* a reference to the version that is changed; NULL: none */
   struct bytes copy, patched;        /* see writer_add_copy(); the result of the patch; both owned */
   size_t copied_bytes;               /* in `copy`, or in the writer's `small_copies` */

@@ -1,0 +1,128 @@
+#include "endpoints/write/serial_ids.h"
+
+#include "base/hash_table.h"
+
+enum { LOGGED_WRITE_UNITS = 16 }; /* the cost of decoding one write of the log */
+
+/* What the leader knows of a table's numbers beyond the store's counter. */
+struct sequence {
+  uint64_t order;      /* replica_proposal_order() for the next two fields */
+  uint64_t read_index; /* the log and the queue are read up to this entry */
+  uint64_t logged;     /* the greatest number in those entries */
+  uint64_t held;       /* no job holds a greater number */
+  size_t holders_n;
+  char collection[]; /* with a NUL */
+};
+
+static void close_sequences(void *state) {
+  struct hash_table *sequences = state;
+  for (size_t i = 0; i < sequences->capacity; i++) {
+    const struct hash_link *link = hash_table_at(sequences, i, HASH_LAYOUT(struct hash_link));
+    if (link != NULL) free(link->item);
+  }
+  hash_table_close(sequences);
+}
+
+/* Like its counter, a sequence is never removed. */
+static struct sequence *sequence_of(const struct exchange *x, struct slice collection) {
+  static const struct endpoint_state_type type = {sizeof(struct hash_table), NULL, close_sequences};
+  struct hash_table *sequences = api_endpoint_state(x->api, &type);
+  const uint64_t hash = api_keyed_hash(x->api, collection.at, collection.n);
+  HASH_FOR_EACH (struct hash_link, link, sequences, hash)
+    if (slice_is(collection, ((struct sequence *)link->item)->collection)) return link->item;
+  struct sequence *sequence = memory_zalloc(sizeof *sequence + collection.n + 1);
+  memcpy(sequence->collection, collection.at, collection.n);
+  hash_table_link(sequences, hash, sequence);
+  return sequence;
+}
+
+bool serial_ids_are_declared(const struct exchange *x, struct slice collection) {
+  return stored_schema_parse(replica_newest_schema(x->replica, collection).body).is_serial;
+}
+
+/* ---- Finding unused numbers ---- */
+
+static void note_command(struct sequence *s, const struct command *c) {
+  if (!slice_is(c->collection, s->collection)) return;
+  const bool may_create = c->type == COMMAND_PUT && store_condition_holds(c, NULL);
+  const uint64_t number = may_create ? serial_number(c->id) : c->counter;
+  if (number > s->logged) s->logged = number;
+}
+
+/* Reads the entries that are not applied yet, also those of earlier leaders. Each is read once. Returns false
+ * if the budget ran out. */
+static bool read_log(struct sequence *s, const struct replica *replica, size_t *budget) {
+  if (s->order != replica_proposal_order(replica) || s->read_index <= replica_applied(replica)) {
+    s->order = replica_proposal_order(replica);
+    s->read_index = replica_applied(replica);
+    s->logged = 0;
+  }
+  while (s->read_index < replica_last_proposal(replica)) {
+    if (*budget == 0) return false;
+    s->read_index++;
+    const struct coracle_raft_entry *entry = replica_entry_or_proposal(replica, s->read_index);
+    struct command command, write;
+    struct command_once once;
+    bool has_once;
+    if (entry == NULL || entry->type != CORACLE_RAFT_COMMAND ||
+        command_decode(entry->data, entry->bytes, &command, &once, &has_once) != 0)
+      continue;
+    note_command(s, &command);
+    while (command_next(&command.encoded_operations, &write)) note_command(s, &write);
+    budget_spend(budget, (1 + command.operations_n) * LOGGED_WRITE_UNITS);
+  }
+  return true;
+}
+
+enum serial_result serial_ids_find(const struct exchange *x, struct slice collection, uint64_t after,
+                                   uint64_t count, uint64_t *first, size_t *budget, struct error *error) {
+  struct sequence *s = sequence_of(x, collection);
+  if (!read_log(s, x->replica, budget)) return SERIAL_MORE;
+  uint64_t last = store_counter(replica_store(x->replica), collection);
+  if (s->logged > last) last = s->logged;
+  if (s->held > last) last = s->held;
+  if (after > last) last = after;
+  *first = last + 1;
+  if (count <= COUNTER_MAX - last) return SERIAL_FOUND;
+  error_set(error, PROBLEM_IDS_EXHAUSTED,
+            "The table %.*s has too few serial ids left: they end at %s (2^53 - 1), and those up to %s are "
+            "taken. Give new documents ids of your own, or use a new table.",
+            (int)collection.n, collection.at, GROUPED(COUNTER_MAX), GROUPED(last));
+  return SERIAL_EXHAUSTED;
+}
+
+/* ---- Holding a number ---- */
+
+bool serial_id_is_needed(const struct serial_id *id, const struct exchange *x, struct slice collection) {
+  char digits[U64_DIGITS_MAX];
+  if (!serial_ids_are_declared(x, collection)) return false;
+  if (id->number == 0 || id->order != replica_proposal_order(x->replica)) return true;
+  const struct document_version other =
+      replica_newest_version(x->replica, collection, slice_of_u64(id->number, digits));
+  return other.revision != 0 || other.is_pending;
+}
+
+enum serial_result serial_id_take(struct serial_id *id, const struct exchange *x, struct slice collection,
+                                  uint64_t after, size_t *budget, struct error *error) {
+  uint64_t number;
+  serial_id_release(id);
+  const enum serial_result result = serial_ids_find(x, collection, after, 1, &number, budget, error);
+  if (result != SERIAL_FOUND) return result;
+  struct sequence *s = sequence_of(x, collection);
+  s->held = number;
+  s->holders_n++;
+  *id = (struct serial_id){.sequence = s, .number = number, .order = s->order};
+  return SERIAL_FOUND;
+}
+
+/* A proposed number is in the log by now. Any other may be used again, which avoids most gaps. */
+void serial_id_release(struct serial_id *id) {
+  struct sequence *s = id->sequence;
+  if (s == NULL) return;
+  s->holders_n--;
+  if (s->holders_n == 0)
+    s->held = 0;
+  else if (s->held == id->number)
+    s->held--;
+  *id = (struct serial_id){0};
+}
