@@ -101,6 +101,7 @@ NEEDS = {
     "POST /v1/cluster/forget": ("manage", "", None, None),
     "POST /v1/cluster/upgrade": ("manage", "", None, None),
     "GET /v1/collections/{collection}/undo/forecast": ("write", "", None, None),
+    "POST /v1/collections/{collection}/ids/next": ("write", "", None, None),
     "GET /v1/activity": ("manage", "", None, None),
     "GET /v1/tokens": ("manage", "", None, None),
     "POST /v1/tokens": ("manage", "", "{}", JSON),

@@ -45,6 +45,8 @@ static bool take_first_line(const struct exchange *x, struct restore *r, struct 
     return false;
   if (line->version >= BACKUP_VERSION_TABLES && !require_protocol_version(x, PROTOCOL_TABLES, error))
     return false;
+  if (line->version >= BACKUP_VERSION_RELATIONS && !require_protocol_version(x, PROTOCOL_SERIAL_IDS, error))
+    return false;
   if (line->time.n > 0 && !backup_time_read(line->time, &r->time_ms))
     return restore_reject(error, "The backup's \"time\" must have the form \"2027-01-15T03:00:07.123Z\".");
   r->has_begun = true;
