@@ -74,9 +74,9 @@ struct feed {
   uint32_t scope;          /* of what the tail has told; 0: rights leave nothing out */
   uint64_t grant_revision; /* of the grant that has this scope */
 
-  bool is_checking;    /* strict schemas may still refuse the request, so the response has not begun */
-  bool is_current;     /* a linearizable read has completed */
-  bool converts_times; /* the filter has times that a strict schema would convert */
+  bool is_checking;     /* strict schemas may still refuse the request, so the response has not begun */
+  bool is_current;      /* a linearizable read has completed */
+  bool converts_values; /* the filter has times or ids that a strict schema would convert */
   struct feed_schemas schemas;
   uint32_t meaning; /* of the filter, in what the tail has told */
 
@@ -306,7 +306,7 @@ static void skip_to_match(struct exchange *x, struct feed *f, size_t *budget) {
  * false if the budget runs out. */
 static bool follow_schemas(struct exchange *x, struct feed *f, size_t *budget) {
   const struct slice followed = slice_of_bytes(&f->followed);
-  if (!f->converts_times) return true;
+  if (!f->converts_values) return true;
   if (!feed_schemas_are_current(&f->schemas, x, followed)) {
     close_shortlist(x->replica, f);
     if (!feed_schemas_update(&f->schemas, x, followed, budget)) return false;
@@ -318,7 +318,7 @@ static bool follow_schemas(struct exchange *x, struct feed *f, size_t *budget) {
 
 static void bind_filter(struct exchange *x, struct feed *f, size_t *budget) {
   const struct slice collection = store_record_collection(f->record);
-  if (f->converts_times && !list_is_bound(list_parameters_of(x), x, collection)) {
+  if (f->converts_values && !list_is_bound(list_parameters_of(x), x, collection)) {
     close_shortlist(x->replica, f);
     if (!list_bind_leniently(ensure_list_parameters(x), x, collection, budget)) return;
   }
@@ -650,7 +650,7 @@ enum api_action changes_get(struct exchange *x) {
   f->told_ms = x->view->now_ms;
   f->until_ms = f->is_stream ? UINT64_MAX : x->view->now_ms + x->consistency.wait_ms;
   f->followed = followed;
-  f->converts_times = f->selection != NULL && filter_has_convertible_time(f->selection->query.filter);
+  f->converts_values = f->selection != NULL && filter_has_convertible_value(f->selection->query.filter);
   f->is_checking = f->selection != NULL && feed_may_be_refused(x, slice_of_bytes(&followed));
   if (f->is_checking) return job_begin(x, &f->job, &type);
   if (begin_watching(x, f) == API_WORKING) return job_begin(x, &f->job, &type);

@@ -19,6 +19,7 @@ SIZE, MEMBERS = "/v1/cluster/size", "/v1/cluster/members/"
 INDEX, INDEXES = COLLECTION + "/indexes/n", "/v1/indexes"
 SCHEMA, SCHEMAS = COLLECTION + "/schema/current", "/v1/schemas"
 SEARCH, FIELDS = COLLECTION + "/search/current", '{"fields":{"n":1}}'
+NEXT_IDS = "/v1/collections/numbered/ids/next"
 TOKENS, TOKEN = "/v1/tokens", "/v1/tokens/t"
 OF_THE_NODE = ["/", "/livez", "/readyz", "/openapi.json", "/metrics", "/v1/changes"]
 OF_THE_NODE += ["/v1/cluster", "/v1/cluster/events", "/v1/activity", COLLECTION + "/undo/forecast"]
@@ -318,6 +319,17 @@ def test_a_forget_and_an_upgrade_are_for_the_leader(shared_trio):
         assert leader.request("POST", path).status == status
 
 
+def test_what_a_reservation_refuses(shared_trio):
+    leader, followers = shared_trio.wait_formed()
+    assert leader.request("POST", NEXT_IDS).code == "not_serial"
+    table = '{"properties":{"id":{"type":"integer","x-serial":true}}}'
+    assert leader.request("PUT", "/v1/collections/numbered/schema/current?table=true", table).status == 201
+    assert leader.request("POST", NEXT_IDS, headers={"Origin": "https://example.org"}).status == 403
+    assert followers[0].request("POST", NEXT_IDS).status == 307
+    key = {"Idempotency-Key": "numbers"}
+    assert [leader.request("POST", f"{NEXT_IDS}?count={n}", None, key).status for n in range(3)] == [400, 200, 422]
+
+
 def test_a_follower_records_a_backup_but_not_for_a_foreign_page(shared_trio):
     _, (follower, _) = shared_trio.wait_formed()
     assert follower.request("OPTIONS", BACKUPS, headers={"Host": "example.org"}).status == 403
@@ -352,7 +364,7 @@ def test_members_and_tokens_without_others(make_cluster):
     leader, (follower, other) = cluster.wait_formed()
     changes = [("PUT", SIZE, '{"size":3}'), ("DELETE", MEMBERS + other.name, None), ("POST", FORGET, None)]
     changes += [change[:3] for change in CHANGES_OF_TOKENS] + [("DELETE", SCHEMA, None), ("POST", UPGRADE, None)]
-    changes += [("PUT", SEARCH, FIELDS), ("DELETE", SEARCH, None)]
+    changes += [("PUT", SEARCH, FIELDS), ("DELETE", SEARCH, None), ("POST", NEXT_IDS, None)]
     assert follower.put("first", "{}").status == 201  # else some would wait for a connection, and never be sent
     leader.pause()
     with contextlib.ExitStack() as stack:

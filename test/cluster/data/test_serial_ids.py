@@ -185,7 +185,7 @@ def test_a_refusal_names_the_remedy(table: Table) -> None:
 
 
 def test_a_restore_raises_the_counter_first_and_never_lowers_it(make_cluster: Maker) -> None:
-    source, target = (Table(make_cluster(1, ["--cluster-size=1"]).start().wait_leader(), "items") for _ in range(2))
+    source, target = (Table(make_cluster(1).start().wait_leader(), "items") for _ in range(2))
     source.declare(FIELDS)
     source.post()
     source.reserve("count=19")

@@ -22,6 +22,7 @@ DOCUMENTS_MAX = 2 * MEGABYTES * 10  # more than fit
 WRITES = [
     ("PUT", "/v1/collections/items/{id}", "{}"),
     ("POST", "/v1/collections/items", "{}"),
+    ("POST", "/v1/collections/items/ids/next", None),
     ("PATCH", "/v1/collections/items/{id}", "{}"),
     ("PUT", "/v1/collections/items/indexes/n", None),
     ("DELETE", "/v1/collections/items/indexes/n", None),

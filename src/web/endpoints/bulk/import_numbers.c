@@ -45,7 +45,7 @@ static void write_number(struct write *write) {
 }
 
 enum serial_result import_numbers_give_next(struct import_numbers *ids, struct bulk_writer *w,
-                                          const struct exchange *x, size_t *budget, struct error *error) {
+                                            const struct exchange *x, size_t *budget, struct error *error) {
   if (w->ready_n == w->n || !needs_number(writer_next(w), x)) return SERIAL_FOUND;
   struct write *write = writer_next(w);
   const enum serial_result result =

@@ -18,8 +18,8 @@ struct import_numbers {
 };
 
 /* Numbers the writer's next write, if there is one that needs it. Call it before writer_prepare(). */
-enum serial_result import_numbers_give_next(struct import_numbers *, struct bulk_writer *, const struct exchange *,
-                                          size_t *budget, struct error *);
+enum serial_result import_numbers_give_next(struct import_numbers *, struct bulk_writer *,
+                                            const struct exchange *, size_t *budget, struct error *);
 /* Returns false if a write of the batch has lost its number, so that the writer must restart. */
 bool import_numbers_are_usable(const struct bulk_writer *, const struct exchange *);
 /* Returns true if a line without an id has got this one. */

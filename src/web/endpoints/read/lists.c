@@ -66,11 +66,28 @@ static enum api_action begin_selection(struct exchange *x, const struct list_par
   return x->media == MEDIA_NDJSON ? export_selection_as_ndjson(x, s) : begin_selection_page(x, listing);
 }
 
+/* Turns a plain page into a selection. A request that has waited has its parameters, but no longer its URL.
+ */
+static bool select_plain_page(struct exchange *x) {
+  struct bytes *link = &ensure_list_parameters(x)->link;
+  if (!list_parse_parameters(x)) return false;
+  link->n = 0;
+  bytes_printf(link, "%.*s?", (int)x->request->path.n, x->request->path.at);
+  for (size_t i = 0; i < x->request->parameters_n; i++) {
+    const struct http_field parameter = x->request->parameters[i];
+    if (slice_is(parameter.name, "limit") || slice_is(parameter.name, "after")) continue;
+    percent_encode(link, parameter.name);
+    bytes_append_string(link, "=");
+    percent_encode(link, parameter.value);
+    bytes_append_string(link, "&");
+  }
+  return true;
+}
+
 static enum api_action begin_serial_page(struct exchange *x) {
-  const bool is_parsed = list_parameters_of(x) != NULL;
+  if (list_parameters_of(x) == NULL && !select_plain_page(x)) return API_RESPONDED;
   struct list_parameters *listing = ensure_list_parameters(x);
   struct error error;
-  if (!is_parsed && !list_parse_parameters(x)) return API_RESPONDED;
   if (!serial_order_set(&listing->selection, &error)) return respond_error(&x->response, &error);
   return begin_selection(x, listing);
 }
@@ -230,6 +247,8 @@ static enum api_action begin_selection_page(struct exchange *x, const struct lis
   struct response head = x->response;
   head.out = &p->head;
   response_begin(&head, 200, CACHE_NO_STORE);
+  if (serial_order_applies(x, x->collection))
+    http_response_header(head.out, "Coracle-Extended", slice_of("serial"));
   return job_begin(x, &p->job, &type);
 }
 

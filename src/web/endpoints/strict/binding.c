@@ -7,6 +7,7 @@
 #include "endpoints/index_advice.h"
 #include "endpoints/read/expansion.h"
 #include "endpoints/strict/conditions.h"
+#include "endpoints/strict/id_operands.h"
 #include "endpoints/strict/unfinished.h"
 #include "schema/completion.h"
 
@@ -19,11 +20,11 @@ enum {
   FIRST_UNITS = 16 * 1024
 };
 
-/* A time of the filter as the client wrote it. */
+/* A time or an id of the filter as the client wrote it. */
 struct original {
   struct condition *condition;
   size_t operand;
-  struct bytes text; /* owned */
+  struct bytes text; /* owned; empty for an id, which keeps its text */
 };
 
 struct binding {
@@ -42,7 +43,7 @@ static void add_part(struct list_parts *parts, size_t part) {
   parts->bits[part / 64] |= UINT64_C(1) << part % 64;
 }
 
-/* ---- Converting times ---- */
+/* ---- Converting times and ids ---- */
 
 /* Returns the length of the converted value, or 0 if it stays. */
 static size_t convert(const struct operand *o, char time[TIME_BYTES + 1]) {
@@ -50,13 +51,16 @@ static size_t convert(const struct operand *o, char time[TIME_BYTES + 1]) {
   return o->is_text && !time_is_stored(text) ? time_convert(text, time) : 0;
 }
 
-bool filter_has_convertible_time(const struct filter *filter) {
+bool filter_has_convertible_value(const struct filter *filter) {
   char time[TIME_BYTES + 1];
   for (; filter != NULL; filter = filter->next) {
     for (const struct condition *c = filter->conditions; c != NULL; c = c->next) {
-      if (filter_has_convertible_time(c->filters)) return true;
-      for (size_t i = 0; i < c->operands_n; i++)
+      if (filter_has_convertible_value(c->filters)) return true;
+      for (size_t i = 0; i < c->operands_n; i++) {
         if (convert(&c->operands[i], time) > 0) return true;
+        if (!condition_is_on_id(c)) continue;
+        if (id_operand_lacks_type(c, i, JSON_NUMBER) || id_operand_lacks_type(c, i, JSON_STRING)) return true;
+      }
     }
   }
   return false;
@@ -81,14 +85,40 @@ static void convert_times(struct binding *b, struct condition *c, const uint8_t 
   budget_spend(budget, c->operands_n * CONVERSION_UNITS);
 }
 
+static void convert_ids(struct binding *b, struct condition *c, const uint8_t *seed, size_t *budget) {
+  const enum json_type type = id_operands_wanted_type(b->strict.held.schema, budget);
+  const size_t before = b->originals.n;
+  if (type == JSON_NULL) return;
+  budget_spend(budget, c->operands_n * CONVERSION_UNITS);
+  for (size_t i = 0; i < c->operands_n; i++)
+    if (id_operand_lacks_type(c, i, type))
+      *ARRAY_PUSH(b->originals) = (struct original){.condition = c, .operand = i};
+  if (b->originals.n == before) return;
+  for (size_t i = before; i < b->originals.n; i++) id_operand_convert(c, b->originals.at[i].operand);
+  condition_refresh(c, seed);
+  add_part(&b->converted, b->at);
+}
+
+static void convert_leaf(struct binding *b, const struct leaf *leaf, const uint8_t *seed, size_t *budget) {
+  const struct schema *schema = b->strict.held.schema;
+  if (leaf_compares_times(schema, leaf))
+    convert_times(b, leaf->condition, seed, budget);
+  else if (leaf->scope == schema_document_type(schema) && condition_is_on_id(leaf->condition))
+    convert_ids(b, leaf->condition, seed, budget);
+}
+
 static void unbind(struct binding *b, const uint8_t *seed, size_t *budget) {
   budget_spend(budget, (size_t)b->originals.n * CONVERSION_UNITS);
   while (b->originals.n > 0) {
     struct original *o = &b->originals.at[--b->originals.n];
-    struct bytes converted = condition_replace_string(o->condition, o->operand, slice_of_bytes(&o->text));
-    bytes_close(&converted);
-    bytes_close(&o->text);
-    /* The times of one condition lie together, so it is refreshed once, after all are restored. */
+    if (o->text.n == 0) {
+      id_operand_restore(o->condition, o->operand);
+    } else {
+      struct bytes converted = condition_replace_string(o->condition, o->operand, slice_of_bytes(&o->text));
+      bytes_close(&converted);
+      bytes_close(&o->text);
+    }
+    /* The values of one condition lie together, so it is refreshed once, after all are restored. */
     if (b->originals.n == 0 || o[-1].condition != o->condition) condition_refresh(o->condition, seed);
   }
   b->stage = BINDING_NEW;
@@ -235,8 +265,7 @@ static enum schema_result check_parts(struct list_parameters *listing, const str
     budget_spend(budget, PART_UNITS);
     /* An invalid part that may not be refused stays in use, so its times are converted too. */
     if (!fits) add_part(&b->invalid_parts, b->at);
-    if (b->at < b->leaves.n && leaf_compares_times(schema, &b->leaves.at[b->at]))
-      convert_times(b, b->leaves.at[b->at].condition, x->api->secret, budget);
+    if (b->at < b->leaves.n) convert_leaf(b, &b->leaves.at[b->at], x->api->secret, budget);
   }
   return SCHEMA_MORE;
 }

@@ -1,5 +1,6 @@
 /* Binds a list's parameters to the strict schema of its collection: checks every path in them, and converts
- * the times of the filter to the stored form. A field that is being filled is refused too (unfinished.h).
+ * the times and ids of the filter to the stored form. A field that is being filled is refused too
+ * (unfinished.h).
  *
  * Bind in the step that takes the view, after the rights, the read's wait and the replay of a key. So the
  * schema is that of the documents which are read. A request that starts again binds again, which costs one
@@ -31,7 +32,7 @@ bool list_bind_leniently(struct list_parameters *, const struct exchange *, stru
                          size_t *budget);
 /* Returns true if that would change nothing. */
 bool list_is_bound(const struct list_parameters *, const struct exchange *, struct slice collection);
-/* These return the parts of a bound list that do not fit, and those whose times were converted. */
+/* These return the parts of a bound list that do not fit, and those whose values were converted. */
 struct list_parts list_invalid_parts(const struct list_parameters *);
 struct list_parts list_converted_parts(const struct list_parameters *);
 /* Returns true if a table has cut digits off one of those times. */
@@ -40,7 +41,7 @@ bool list_has_cut_time(const struct list_parameters *);
 enum schema_result list_bind_parts(struct list_parameters *, const struct exchange *, struct slice collection,
                                    const struct list_parts *, size_t *budget, struct error *);
 /* Returns true if a strict schema could change what an unbound filter means. Accepts NULL. */
-bool filter_has_convertible_time(const struct filter *);
+bool filter_has_convertible_value(const struct filter *);
 
 void binding_free(struct binding *); /* accepts NULL */
 

@@ -349,6 +349,21 @@ static const struct slice_request schemas[] = {
     {0},
 };
 
+#define TICKETS "/v1/collections/tickets"
+
+static const struct slice_request serial_ids[] = {
+    {201, "PUT", TICKETS "/schema/current?table=true", JSON,
+     "{\"properties\":{\"id\":{\"type\":\"integer\",\"x-serial\":true},\"a\":true,\"b\":true}}"},
+    {200, "POST", TICKETS "/ids/next?count=2&after=5&wait_ms=5", KEY("a"), NULL},
+    {201, "POST", TICKETS, JSON KEY("b"), "{" LARGE "}"},
+    {200, "POST", "/v1/transactions", JSON,
+     "{\"operations\":[{\"method\":\"post\",\"path\":\"tickets\",\"body\":{" LARGE "}},"
+     "{\"method\":\"post\",\"path\":\"tickets\",\"body\":{}}]}"},
+    {200, "POST", TICKETS, NDJSON, "{" LARGE "}\n{\"id\":20}\n{}\n"},
+    GET(200, TICKETS "?limit=2&after=8"),
+    {0},
+};
+
 const struct slice_series slice_series[] = {
     {.requests = node},
     {.requests = lists, .only_reads = true},
@@ -357,6 +372,7 @@ const struct slice_series slice_series[] = {
     {.requests = tokens},
     {.requests = changes_by_filter},
     {.requests = indexes, .is_batched = true},
+    {.requests = serial_ids, .is_batched = true},
     {.requests = imports, .is_batched = true},
     {.requests = schemas, .is_batched = true},
     {0},
