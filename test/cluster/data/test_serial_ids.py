@@ -11,7 +11,7 @@ from client import Answer, wait_until
 from cluster import Cluster, Maker
 from lines import NDJSON
 from node import Node
-from test_tables import LONG_AGO, TIME, Collection, backup, restore
+from test_tables import LONG_AGO, PUT_EMPTY, TIME, Collection, backup, restore
 
 FIELDS = {"id": {"type": "integer", "x-serial": True}, "name": {"type": "string"}}
 LAST_ID = 2**53 - 1
@@ -168,7 +168,7 @@ def test_pages_are_in_numeric_order_and_exports_are_not(table: Table) -> None:
     link = table.send("GET", "?limit=9").header("link")
     assert table.ids(link[link.index("?"):link.index(">")]) == table.ids("?after=9") == [10, 11, 12]
     assert table.send("GET", "?after=x").code == "invalid_parameter"
-    read = {"path": table.name, "limit": 3, "overlay": [{"path": f"{table.name}/2", "body": {"name": "own"}}]}
+    read = {"path": table.name, "limit": 3, "overlay": [{"path": f"{table.name}/2", "writes": [PUT_EMPTY]}]}
     results = table.node.request("POST", "/v1/reads", json.dumps({"reads": [read]})).json()["results"]
     assert [document["id"] for document in results[0]["body"]] == [1, 2, 3]
 
