@@ -1,12 +1,17 @@
 // The interface of Coracle's JavaScript client. docs/clients.md is its manual.
 
+import type { AnyCollection, DocumentIn, Joined, JoiningOnly, Joins, Relation, Relations } from './joins.js';
 import type {
   Checked, CheckedGrouping, CollectionFor, Expands, Found, Grouping, HasModel, HasNoModel, Listing, Model, ModelField,
   ModelFilter, ModelGroup, ModelTarget, OutputOf, RankedGrouping, Selected, Timestamp, Written,
 } from './models.js';
 
+export type { Join, Joins, Relation } from './joins.js';
 export type { CollectionOf, DocumentOf, DraftOf, Model, ModelCollection, ModelField, ModelFilter } from './models.js';
 // tsc must name these when a program exports a model, a result or a method.
+export type {
+  AnyCollection, DocumentIn, IfJoined, Joined, Joining, JoiningOnly, Relations, WithJoins,
+} from './joins.js';
 export type {
   Checked, CheckedGrouping, CollectionFor, Expands, Found, Grouping, HasModel, HasNoModel, Listing, ModelGroup,
   ModelTarget, OutputOf, RankedGrouping, Selected, Timestamp, Written,
@@ -30,7 +35,7 @@ export class Coracle {
   constructor(nodes: string | readonly string[], options?: ClientOptions);
   token: ClientOptions['token'];
   /** Takes the types from a zod model. `add`, `addAll` and `put` fill its defaults, and `z.date()` is read as a Date.
-   *  Groups, changes, live lists and expanded documents have Dates too. `z.bigint()` is read as a bigint, and
+   *  Groups, changes, live lists and joined documents have Dates too. `z.bigint()` is read as a bigint, and
    *  `z.number()` as a number unless that would change its digits. A patch leaves defaults to the table, and so does a
    *  merging `addAll` for a document with an id. */
   collection<M extends object = Untyped, Stub = never>(
@@ -77,7 +82,7 @@ export interface ClientOptions {
   combineWrites?: boolean | undefined;
 }
 
-export interface TransactionOptions extends Abortable {
+export interface TransactionOptions extends Abortable, Timestamps {
   /** Allows several writes to one document, which take effect in their order. Patches usually become one patch, which
    *  needs no read. For other writes the client may read the document, which can cause a conflict. Each write keeps its
    *  conditions and expiry, and `ifRevision` means the revision before the transaction. Schemas and unique indexes
@@ -178,6 +183,11 @@ export interface Expiry {
   renew?: boolean | undefined;
 }
 
+export interface Timestamps {
+  /** For migrations: a table leaves its `updated` timestamp as it is, and a new document keeps the one that it brings. */
+  timestamps?: 'keep' | undefined;
+}
+
 export interface PutOptions extends Conditions, Expiry {}
 
 export interface PatchOptions extends PutOptions {
@@ -194,6 +204,11 @@ export interface AddAllOptions extends Abortable {
 /** Documents are written as `T`, and read as `Read`. */
 export interface Collection<T, Read = T> {
   readonly name: string;
+  /** With `join`, the document has its related documents inside it. `first`, `list`, `page` and `paginate` take it too. */
+  get<const J>(
+    id: Id,
+    options: JoiningOnly<Stored<Read>, J> & Abortable,
+  ): Promise<Joined<Stored<Read>, J> | IfAny<J> | undefined>;
   get<E extends Expand>(id: Id, options: Expanding<T, E> & Abortable): Promise<Row<Read, E> | undefined>;
   get(id: Id, options?: Abortable): Promise<Stored<Read> | undefined>;
   /** The document of each id, or `undefined` in its place. It takes any number of ids. It reads 1,000 at a time. */
@@ -209,20 +224,24 @@ export interface Collection<T, Read = T> {
    *  A failure has `index`, `id`, `code` and `detail`. `Unavailable` has both fields too, with `null` for a document
    *  that is not known to be stored. */
   addAll(documents: Iterable<Draft<T>>, options?: AddAllOptions): Promise<Stored<Read>['id'][]>;
-  put(id: Id, document: Draft<T>, options?: PutOptions & Abortable): Promise<Stored<Read>>;
+  put(id: Id, document: Draft<T>, options?: PutOptions & Timestamps & Abortable): Promise<Stored<Read>>;
   /** Returns the patched document. It is `undefined` if the response was lost and that version is gone already. */
-  patch(id: Id, changes: AnyPatch<T>, options?: PatchOptions & Abortable): Promise<Stored<Read> | undefined>;
+  patch(id: Id, changes: AnyPatch<T>, options?: PatchOptions & Timestamps & Abortable): Promise<Stored<Read> | undefined>;
   /** Replaces the document by the result of `change`, which runs again if another write came in between. The
    *  document keeps its time to live, unless you give `expiresIn`. */
   update(
     id: Id,
     change: (old: Stored<Read>) => Draft<T> | Promise<Draft<T>>,
-    options?: Expiry & Abortable,
+    options?: Expiry & Timestamps & Abortable,
   ): Promise<Stored<Read>>;
   /** Returns whether the document existed. */
   delete(id: Id, options?: Pick<Conditions, 'ifRevision'> & Abortable): Promise<boolean>;
 
   /** The first match, in the order of `sort`. */
+  first<const J>(
+    filter: Filter<T>,
+    options: FirstOptions<T> & JoiningOnly<Stored<Read>, J>,
+  ): Promise<Joined<Stored<Read>, J> | IfAny<J> | undefined>;
   first<E extends Expand>(
     filter: Filter<T>,
     options: FirstOptions<T> & Expanding<T, E>,
@@ -230,11 +249,19 @@ export interface Collection<T, Read = T> {
   first(filter: Filter<T>, options?: FirstOptions<T>): Promise<Stored<Read> | undefined>;
   /** All matching documents, each once. Pages are fetched as they are needed. */
   list(filter: Filter<T>, options: Unchecked): List<Scored<Read, Expand>>;
+  list<const J, S extends boolean = false>(
+    filter: Filter<T>,
+    options: ListOptions<T> & JoiningOnly<Stored<Read>, J> & { withScore?: S },
+  ): List<Joined<Stored<Read>, J, never, S> | IfAny<J>>;
   list<E extends Expand = never>(filter: Filter<T>, options: ListOptions<T> & Scoring<T, E>): List<Scored<Read, E>>;
   list<E extends Expand>(filter: Filter<T>, options: ListOptions<T> & Expanding<T, E>): List<Row<Read, E>>;
   list(filter?: Filter<T>, options?: ListOptions<T>): List<Stored<Read>>;
   /** One page of the matches, 100 by default, and the number of all matches. */
   page(filter: Filter<T>, options: Unchecked): Promise<Page<Scored<Read, Expand>>>;
+  page<const J, S extends boolean = false>(
+    filter: Filter<T>,
+    options: ListOptions<T> & JoiningOnly<Stored<Read>, J> & { withScore?: S },
+  ): Promise<Page<Joined<Stored<Read>, J, never, S> | IfAny<J>>>;
   page<E extends Expand = never>(
     filter: Filter<T>,
     options: ListOptions<T> & Scoring<T, E>,
@@ -242,6 +269,10 @@ export interface Collection<T, Read = T> {
   page<E extends Expand>(filter: Filter<T>, options: ListOptions<T> & Expanding<T, E>): Promise<Page<Row<Read, E>>>;
   page(filter?: Filter<T>, options?: ListOptions<T>): Promise<Page<Stored<Read>>>;
   /** One page of the matches, 100 by default, and the cursor of the next page. */
+  paginate<const J>(
+    filter: Filter<T>,
+    options: PaginateOptions<T> & JoiningOnly<Stored<Read>, J>,
+  ): Promise<CursorPage<Joined<Stored<Read>, J> | IfAny<J>>>;
   paginate<E extends Expand>(
     filter: Filter<T>,
     options: PaginateOptions<T> & Expanding<T, E>,
@@ -251,7 +282,10 @@ export interface Collection<T, Read = T> {
   groups(filter: Filter<T>, options: GroupOptions<T>): Promise<Group[]>;
   /** Runs `page` or `groups` with these arguments, and tells how the node has found the documents. With
    *  `count: false` it runs the first page of `list`, and with `limit: 0` it runs `count`. */
-  explain(filter?: Filter<T>, options?: (ListOptions<T> & { count?: unknown }) | GroupOptions<T>): Promise<QueryPlan>;
+  explain(
+    filter?: Filter<T>,
+    options?: (ListOptions<T> & { count?: unknown; join?: Joins }) | GroupOptions<T>,
+  ): Promise<QueryPlan>;
   /** The changes of matching documents, without end. The first batch comes at once, even if it has only a position. */
   changes(filter?: Filter<T>, options?: ChangesOptions<T>): AsyncGenerator<Changes<Stored<Read>>, void>;
   /** Calls `show` with all matching documents in the order of their ids, or with a window, now and after each change. A
@@ -265,20 +299,27 @@ export interface Collection<T, Read = T> {
   /** Returns the number of changed documents. This is no transaction. Unlike other writes, it is not repeated if a node
    *  fails meanwhile: it throws `outcome_unknown`. Like `claim`, it refuses a filter that selects too much, and warns
    *  of a suspicious condition such as `notIn: null`. */
-  patchAll(filter: Filter<T>, changes: AnyPatch<T>, options?: PatchAllOptions<T>): Promise<number>;
+  patchAll(filter: Filter<T>, changes: AnyPatch<T>, options?: PatchAllOptions<T> & Timestamps): Promise<number>;
   /** Like `patchAll`. An empty filter is an error. */
-  deleteAll(filter: Filter<T>, options?: ChangeAllOptions<T>): Promise<number>;
+  deleteAll(filter: Filter<T>, options?: DeleteAllOptions<T>): Promise<number>;
   /** Patches the first match, and returns it like `read`. Concurrent claims get different documents, provided that the
    *  patch makes a document stop matching. */
   claim(
     filter: Filter<T>,
     changes: AnyPatch<T>,
-    options?: ClaimOptions<T>,
+    options?: ClaimOptions<T> & Timestamps,
   ): Promise<{ document: Stored<Read>; revision: number } | undefined>;
   /** Deletes all documents. */
   drop(options?: Abortable): Promise<void>;
   /** Declares an index, unless it exists. `'*'` is the index of words. */
   index(fields: Some<Field<T> | '*'>, options?: IndexOptions): Promise<void>;
+  /** Declares that the field is missing, `null`, or the id of a document in `to`, and gives it an index. Other writes
+   *  then throw `reference_missing`. If stored documents have no parent, this throws `documents_violate_reference`. */
+  reference(field: Field<T>, to: AnyCollection, options?: ReferenceOptions): Promise<void>;
+  /** The references from this collection. */
+  getReferences(options?: Abortable): Promise<Reference[]>;
+  /** Returns whether the field had a reference. Its index stays. */
+  removeReference(field: string, options?: Abortable): Promise<boolean>;
   /** Declares the fields that `match` searches, each with its weight, in place of any others. */
   declareSearch(fields: { [F in Field<T>]?: number }, options?: SearchOptions): Promise<void>;
   getSearch(options?: Abortable): Promise<SearchDeclaration | undefined>;
@@ -302,6 +343,23 @@ export interface IndexOptions extends Abortable {
   unique?: boolean | 'caseless';
   /** The index also serves lists with this collation. */
   collation?: 'caseless';
+}
+
+export interface ReferenceOptions extends Abortable {
+  /** What the delete of a parent does: throw `still_referenced` (the default), delete its children, or set their field
+   *  to `null`. */
+  onDelete?: Reference['on_delete'] | undefined;
+  /** How long to wait for the check of the stored documents. The default is 300. */
+  timeoutSeconds?: number | undefined;
+}
+
+export interface Reference {
+  collection: string;
+  field: string;
+  to: string;
+  on_delete: 'refuse' | 'cascade' | 'null';
+  /** New writes obey it, but stored documents may have no parent. Declare it again to verify it. */
+  unverified?: true;
 }
 
 export interface SearchOptions extends Abortable {
@@ -339,6 +397,15 @@ type TimestampOf<M extends TimeModel> =
 export function createdAt<M extends TimeModel>(time: M): TimestampOf<M>;
 /** Like `createdAt`, for the time of the last write. */
 export function updatedAt<M extends TimeModel>(time: M): TimestampOf<M>;
+/** Like `createdAt`, for a time that a table sets whenever a write leaves it out, as SQL's `DEFAULT now()` does. */
+export function defaultNow<M extends TimeModel>(time: M): TimestampOf<M>;
+/** With `id: serial(z.int())`, a table numbers its documents 1, 2, 3. In a transaction, add them with `tx.insert`. */
+export function serial<M extends Model<number> & { optional(): unknown }>(integer: M): ReturnType<M['optional']> & Timestamp;
+/** Marks a top-level field that had other names. `schema()` with `existing: 'fill'` moves the stored values. */
+export function renamedFrom<M extends Model>(oldNames: string | readonly string[], field: M): M;
+/** Names the top-level fields that a table no longer has. `schema()` with `existing: 'fill'` deletes their values, which
+ *  has no undo. Call it last, since `extend`, `omit` and `pick` return a model without the names. */
+export function withRemoved<M extends Model<object>>(oldNames: string | readonly string[], model: M): M;
 
 export interface SchemaOptions extends Abortable {
   /** Declare a table: a strict schema that also sets defaults and timestamps. It stays one, until `false`. */
@@ -362,6 +429,14 @@ export interface SchemaCheck {
   /** Present if the schema is strict. */
   strict?: true;
   table?: true;
+  /** The table has serial ids, a default of now, or removed or renamed fields. */
+  extended?: true;
+  serial?: true;
+  /** For each old name, the number of stored values that filling deletes, or moves to the new name. */
+  removed_values?: Record<string, number>;
+  moved_values?: Record<string, number>;
+  /** In a dry run, which index, search or reference still uses a removed field. */
+  in_use?: string;
   /** In a table, the number of existing documents that need filling. */
   incomplete?: number;
   /** JSON pointers to the fields that they need. */
@@ -491,8 +566,10 @@ type Condition<V> = Operand<V> | Partial<Required<Operators<V>>>;
 type ByField<T> = { [K in keyof T]?: Condition<T[K]> } & { [P in Path<T>]?: Condition<unknown> };
 type Nested<F> = F & { $and?: readonly Nested<F>[]; $or?: readonly Nested<F>[]; $not?: Nested<F> };
 type Conditional<T> = string extends keyof T ? Record<string, unknown> : Nested<ByField<T>>;
-/** All entries must hold. A value that is `undefined` throws a TypeError. */
-export type Filter<T> = string extends keyof T ? Record<string, unknown> : Nested<ByField<Stored<T>>>;
+/** All entries must hold. A value that is `undefined` throws a TypeError. Changes by filter, `changes` and `live`
+ *  take no `$has`. */
+export type Filter<T> = string extends keyof T ? Record<string, unknown>
+  : Nested<ByField<Stored<T>> & { $has?: Relation }>;
 
 export interface Search<T> {
   /** Words that must all occur. A blank text matches all documents, here and in `match`. */
@@ -564,6 +641,11 @@ export interface QueryPlan {
   returned: number;
   /** The request that declares the index that would help. */
   advice: string | null;
+  /** One for each join and each `$has`. */
+  parts?: {
+    name: string; kind: string; collection: string; by: string; method: string; index: string | null; lookups: number;
+    examined: number; collected?: boolean; advice: string | null;
+  }[];
   /** Names a path that leads through an array without a `*`. */
   warning?: string;
 }
@@ -637,6 +719,11 @@ export interface ChangeAllOptions<T> extends Pick<ListOptions<T>, 'q' | 'search'
   timeoutSeconds?: number;
 }
 
+export interface DeleteAllOptions<T> extends ChangeAllOptions<T> {
+  /** With `false`, a cascade that would throw `cascade_too_large` is deleted in parts, children first. */
+  atomic?: boolean | undefined;
+}
+
 export interface PatchAllOptions<T> extends ChangeAllOptions<T>, Expiry {}
 export interface ClaimOptions<T> extends Omit<PatchAllOptions<T>, 'limit' | 'timeoutSeconds'> {}
 
@@ -690,6 +777,10 @@ type WriteTarget<T, N> = Target<T> | HasModel<unknown, N> | HasModel<unknown, T 
 type Inner<Options> = Given<Omit<Options, 'signal'>>;
 /** A transaction cannot check a ranked search. */
 type Unranked<Options> = Given<Omit<Options, 'signal' | 'match' | 'words'>>;
+/** `F`, if it names fields of the collection `C`. A constraint would bind the type arguments of the other overloads too. */
+type FieldIn<C, F> = F extends ModelField<DocumentIn<C>> ? F : ModelField<DocumentIn<Given<C>>>;
+type JoinedListing<Options, C, J, F> = Checked<Options, DocumentIn<Given<C>>, FieldIn<C, F>> &
+  JoiningOnly<DocumentIn<Given<C>>, J>;
 
 declare const result: unique symbol;
 /** A read that `db.read()` is going to make. */
@@ -701,6 +792,11 @@ type Results<P> = { -readonly [K in keyof P]: P[K] extends Planned<infer R> ? R 
 
 /** Describes reads, like the calls of a collection. A page has at most 1,000 documents and 2 MiB. */
 export interface View {
+  get<const J, C>(
+    from: C & AnyCollection,
+    id: Id,
+    options: JoiningOnly<DocumentIn<Given<C>>, J>,
+  ): Planned<Joined<DocumentIn<C>, J> | IfAny<J> | undefined>;
   get<D, E extends Expand = never>(from: ModelTarget<D>, id: Id, options?: Expands<D, E>): Planned<Found<D, never, E> | undefined>;
   get<E extends Expand, T = Untyped, Read = T>(
     from: Target<T, Read>,
@@ -708,6 +804,11 @@ export interface View {
     options: Expanding<Given<T>, E>,
   ): Planned<Row<Read, E> | undefined>;
   get<T = Untyped, Read = T>(from: Target<T, Read>, id: Id): Planned<Stored<Read> | undefined>;
+  page<const J, C, const F = never, const S = false, const H = Relation>(
+    from: C & AnyCollection,
+    filter: ModelFilter<DocumentIn<Given<C>>> & Relations<DocumentIn<Given<C>>, H>,
+    options: JoinedListing<Inner<ListOptions<any>>, C, J, F> & { withScore?: S & boolean },
+  ): Planned<Page<Joined<DocumentIn<C>, J, F, S> | IfAny<J>>>;
   page<D, F extends ModelField<D> = never, E extends Expand = never, S extends boolean = false>(
     from: ModelTarget<D>,
     filter?: ModelFilter<Given<D>>,
@@ -780,6 +881,12 @@ type AndId<O> = [O] extends [never] ? never : O | 'id';
  *  - If two calls match one document, they need `combineWrites`, and the later call chooses its matches again after the
  *    earlier one's writes. JavaScript keeps the order of the calls; Python orders them by when their matches arrive. */
 export interface Transaction {
+  /** A read with `join` or `$has` must come before the transaction's writes to any of its collections. */
+  get<const J, C, const O = never>(
+    from: C & AnyCollection,
+    id: Id,
+    options: JoiningOnly<DocumentIn<Given<C>>, J> & MayHaveOnly<FieldIn<C, O>>,
+  ): Promise<Joined<DocumentIn<C>, J, AndId<O>> | IfAny<J> | undefined>;
   get<D, O extends ModelField<D> = never>(
     from: ModelTarget<D>,
     id: Id,
@@ -802,6 +909,11 @@ export interface Transaction {
     options: OnlyFields<F>,
   ): Promise<(WithFields<Read, F> | undefined)[]>;
   getMany<T = Untyped, Read = T>(from: Target<T, Read>, ids: Ids): Promise<(Stored<Read> | undefined)[]>;
+  first<const J, C, const F = never, const O = never, const H = Relation>(
+    from: C & AnyCollection,
+    filter: ModelFilter<DocumentIn<Given<C>>> & Relations<DocumentIn<Given<C>>, H>,
+    options: JoinedListing<Unranked<FirstOptions<any>>, C, J, F> & MayHaveOnly<FieldIn<C, O>>,
+  ): Promise<Joined<DocumentIn<C>, J, F | AndId<O>> | IfAny<J> | undefined>;
   first<D, F extends ModelField<D> = never, O extends ModelField<D> = never, E extends Expand = never>(
     from: ModelTarget<D>,
     filter: ModelFilter<Given<D>>,
@@ -817,6 +929,11 @@ export interface Transaction {
     filter: Given<Filter<T>>,
     options?: Unranked<FirstOptions<T>>,
   ): Promise<Stored<Read> | undefined>;
+  list<const J, C, const F = never, const O = never, const H = Relation>(
+    from: C & AnyCollection,
+    filter: ModelFilter<DocumentIn<Given<C>>> & Relations<DocumentIn<Given<C>>, H>,
+    options: JoinedListing<Unranked<ListOptions<any>>, C, J, F> & MayHaveOnly<FieldIn<C, O>>,
+  ): Promise<(Joined<DocumentIn<C>, J, F | AndId<O>> | IfAny<J>)[]>;
   list<D, F extends ModelField<D> = never, O extends ModelField<D> = never, E extends Expand = never>(
     from: ModelTarget<D>,
     filter?: ModelFilter<Given<D>>,
@@ -855,12 +972,20 @@ export interface Transaction {
     options: CheckedGrouping<G>,
   ): Promise<ModelGroup<D, G>[]>;
   groups<T = Untyped>(from: Target<T>, filter: Given<Filter<T>>, options: Unranked<GroupOptions<T>>): Promise<Group[]>;
-  /** Returns the document's id. */
+  /** Returns the document's id. A table with serial ids needs `insert`, unless the document has its id. */
   add<T = Untyped, N = never>(
     to: WriteTarget<T, N>,
     document: Given<Draft<T>> | Given<Draft<Writes<T, N>>>,
     options?: { expiresIn?: number },
   ): Stored<T>['id'];
+  /** Like `add`, but also gets a serial id, and returns the document with its defaults. Each run of the transaction
+   *  takes new numbers, and the commit sets the timestamps anew. If it fails, the whole transaction fails. */
+  insert<D, N>(to: ModelTarget<D, N>, document: Given<N>, options?: { expiresIn?: number }): Promise<D>;
+  insert<T = Untyped, Read = T>(
+    to: Target<T, Read>,
+    document: Given<Draft<T>>,
+    options?: { expiresIn?: number },
+  ): Promise<Stored<Read>>;
   put<T = Untyped, N = never>(
     to: WriteTarget<T, N>,
     id: Id,

@@ -11,4 +11,4 @@ export { jsonSchema } from './src/convert.js';
 export { exclude, include, increment, mergePatch, setTo } from './src/encode.js';
 export { Conflict, CoracleError, Unavailable } from './src/errors.js';
 export { ExactNumber } from './src/json.js';
-export { createdAt, updatedAt } from './src/model.js';
+export { createdAt, defaultNow, renamedFrom, serial, updatedAt, withRemoved } from './src/model.js';

@@ -5,10 +5,12 @@
 // overload matches this call", and point at the collection.
 
 import type {
-  Abortable, ChangeAllOptions, Changes, ChangesOptions, ClaimOptions, Collection, CursorPage, Draft,
+  Abortable, Changes, ChangesOptions, ClaimOptions, Collection, CursorPage, DeleteAllOptions, Draft,
   Expand, FirstOptions, GroupOptions, Id, IndexOptions, List, ListOptions, LiveOptions, Numeric, Operators, Page,
-  PaginateOptions, PatchAllOptions, QueryPlan, RankedSearch, Row, SearchOptions, Stored, Task,
+  PaginateOptions, PatchAllOptions, QueryPlan, RankedSearch, ReferenceOptions, Row, SearchOptions, Stored, Task,
+  Timestamps,
 } from './coracle.js';
+import type { AnyCollection, IfJoined, Joined, Joining, Joins, Relation, Relations } from './joins.js';
 
 type Some<V> = V | readonly V[];
 type Leaf = string | Numeric | boolean | Date | null | undefined;
@@ -24,7 +26,8 @@ export interface Model<Output = unknown> {
 }
 export type OutputOf<M> = (M & Model)['_zod']['output'];
 
-/** Marks a timestamp that the result of `parse()` may lack, but no stored document. It exists only as a type. */
+/** Marks a timestamp or a serial id, which the result of `parse()` may lack, but no stored document.
+ *  It exists only as a type. */
 export interface Timestamp {
   readonly '~timestamp': true;
 }
@@ -134,7 +137,7 @@ interface ModelOperators<V>
 }
 type Condition<V> = unknown extends V ? unknown : Equal<V> | ModelOperators<V>;
 type Junctions<F> = F & { $and?: readonly Junctions<F>[]; $or?: readonly Junctions<F>[]; $not?: Junctions<F> };
-export type ModelFilter<D> = Junctions<{ [P in ModelField<D>]?: Condition<ValueAt<D, P>> }>;
+export type ModelFilter<D> = Junctions<{ [P in ModelField<D>]?: Condition<ValueAt<D, P>> } & { $has?: Relation }>;
 
 // ---- Options and results ----
 
@@ -207,7 +210,7 @@ export type ModelTarget<D, N = unknown> = HasModel<D, N> & (unknown extends D ? 
 
 type ModelPatch<N> = Parameters<Collection<N>['patch']>[1];
 type SameCalls = 'getMany' | 'read' | 'timeLeft' | 'add' | 'addAll' | 'put' | 'patch' | 'update' | 'delete' | 'drop'
-  | 'getSearch' | 'removeSearch' | 'schema' | 'getSchema' | 'removeSchema';
+  | 'getSearch' | 'removeSearch' | 'schema' | 'getSchema' | 'removeSchema' | 'getReferences' | 'removeReference';
 
 /** The type of `db.collection(name, { model })`. */
 export type CollectionOf<M extends Model> = CollectionFor<M>;
@@ -216,31 +219,50 @@ export type CollectionFor<M> = ModelCollection<DocumentFor<M>, WithOptionalId<Wr
 
 /** It has the calls of `Collection`, which describes them. */
 export interface ModelCollection<D, N> extends HasModel<D, N>, Pick<Collection<N, D>, SameCalls> {
-  get<E extends Expand = never>(id: Id, options?: Expands<D, E> & Abortable): Promise<Found<D, never, E> | undefined>;
-  first<F extends ModelField<D> = never, E extends Expand = never>(
-    filter: ModelFilter<D>,
-    options?: Listing<FirstOptions<any>, D, F, E>,
-  ): Promise<Found<D, F, E> | undefined>;
-  list<F extends ModelField<D> = never, E extends Expand = never, S extends boolean = false>(
-    filter?: ModelFilter<D>,
-    options?: Listing<ListOptions<any>, D, F, E, S>,
-  ): List<Found<D, F, E, S>>;
-  page<F extends ModelField<D> = never, E extends Expand = never, S extends boolean = false>(
-    filter?: ModelFilter<D>,
-    options?: Listing<ListOptions<any>, D, F, E, S>,
-  ): Promise<Page<Found<D, F, E, S>>>;
-  paginate<F extends ModelField<D> = never, E extends Expand = never>(
-    filter?: ModelFilter<D>,
-    options?: Listing<PaginateOptions<any>, D, F, E>,
-  ): Promise<CursorPage<Found<D, F, E>>>;
-  count(filter?: ModelFilter<D>, options?: Checked<RankedSearch<any> & Abortable, D>): Promise<number>;
-  groups<const G extends RankedGrouping<D> & Abortable>(
-    filter: ModelFilter<D>,
+  get<E extends Expand = never, const J extends Joins = Joins>(
+    id: Id,
+    options?: Expands<D, E> & Joining<D, J> & Abortable,
+  ): Promise<IfJoined<J, Joined<D, J>, Found<D, never, E>> | undefined>;
+  first<
+    F extends ModelField<D> = never, E extends Expand = never,
+    const J extends Joins = Joins, const H = Relation,
+  >(
+    filter: ModelFilter<D> & Relations<D, H>,
+    options?: Listing<FirstOptions<any>, D, F, E> & Joining<D, J>,
+  ): Promise<IfJoined<J, Joined<D, J, F>, Found<D, F, E>> | undefined>;
+  list<
+    F extends ModelField<D> = never, E extends Expand = never, S extends boolean = false,
+    const J extends Joins = Joins, const H = Relation,
+  >(
+    filter?: ModelFilter<D> & Relations<D, H>,
+    options?: Listing<ListOptions<any>, D, F, E, S> & Joining<D, J>,
+  ): List<IfJoined<J, Joined<D, J, F, S>, Found<D, F, E, S>>>;
+  page<
+    F extends ModelField<D> = never, E extends Expand = never, S extends boolean = false,
+    const J extends Joins = Joins, const H = Relation,
+  >(
+    filter?: ModelFilter<D> & Relations<D, H>,
+    options?: Listing<ListOptions<any>, D, F, E, S> & Joining<D, J>,
+  ): Promise<Page<IfJoined<J, Joined<D, J, F, S>, Found<D, F, E, S>>>>;
+  paginate<
+    F extends ModelField<D> = never, E extends Expand = never,
+    const J extends Joins = Joins, const H = Relation,
+  >(
+    filter?: ModelFilter<D> & Relations<D, H>,
+    options?: Listing<PaginateOptions<any>, D, F, E> & Joining<D, J>,
+  ): Promise<CursorPage<IfJoined<J, Joined<D, J, F>, Found<D, F, E>>>>;
+  count<const H = Relation>(
+    filter?: ModelFilter<D> & Relations<D, H>,
+    options?: Checked<RankedSearch<any> & Abortable, D>,
+  ): Promise<number>;
+  groups<const G extends RankedGrouping<D> & Abortable, const H = Relation>(
+    filter: ModelFilter<D> & Relations<D, H>,
     options: CheckedGrouping<G>,
   ): Promise<ModelGroup<D, G>[]>;
   explain(
     filter?: ModelFilter<D>,
-    options?: Checked<ListOptions<any> & { count?: unknown }, D, ModelField<D>> | (RankedGrouping<D> & Abortable),
+    options?: Checked<ListOptions<any> & { count?: unknown; join?: Joins }, D, ModelField<D>>
+      | (RankedGrouping<D> & Abortable),
   ): Promise<QueryPlan>;
   changes<F extends ModelField<D> = never>(
     filter?: ModelFilter<D>,
@@ -251,14 +273,19 @@ export interface ModelCollection<D, N> extends HasModel<D, N>, Pick<Collection<N
     show: (documents: Selected<D, Fixed<F>>[], revisions: Map<string, number>) => void,
     options?: Checked<LiveOptions<any>, D, F>,
   ): Task;
-  patchAll(filter: ModelFilter<D>, changes: ModelPatch<N>, options?: Checked<PatchAllOptions<any>, D>): Promise<number>;
-  deleteAll(filter: ModelFilter<D>, options?: Checked<ChangeAllOptions<any>, D>): Promise<number>;
+  patchAll(
+    filter: ModelFilter<D>,
+    changes: ModelPatch<N>,
+    options?: Checked<PatchAllOptions<any> & Timestamps, D>,
+  ): Promise<number>;
+  deleteAll(filter: ModelFilter<D>, options?: Checked<DeleteAllOptions<any>, D>): Promise<number>;
   claim(
     filter: ModelFilter<D>,
     changes: ModelPatch<N>,
-    options?: Checked<ClaimOptions<any>, D>,
+    options?: Checked<ClaimOptions<any> & Timestamps, D>,
   ): Promise<{ document: D; revision: number } | undefined>;
   index(fields: Some<ModelField<D> | '*'>, options?: IndexOptions): Promise<void>;
+  reference(field: ModelField<D>, to: AnyCollection, options?: ReferenceOptions): Promise<void>;
   declareSearch(fields: { [F in ModelField<D>]?: number }, options?: SearchOptions): Promise<void>;
 }
 

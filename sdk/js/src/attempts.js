@@ -5,8 +5,8 @@ import { newId } from './time.js';
 
 /** @import { Prepared } from './request.js' */
 
-// Documents, collections and transactions. Requests for other paths ignore a key.
-const KEYED_PATH = /^\/v1\/(?:collections\/[^/?]+(?:\/[^/?]+)?|transactions)(?:\?|$)/;
+// Documents, collections, reservations of ids and transactions. Requests for other paths ignore a key.
+const KEYED_PATH = /^\/v1\/(?:collections\/[^/?]+(?:\/[^/?]+|\/ids\/next)?|transactions)(?:\?|$)/;
 const ATTEMPT = /(\battempt=[^.,\s]+)[^,\s]*/;
 
 /** Returns a preference for requests that are sent one after the other. Each ends the attempts before it. */

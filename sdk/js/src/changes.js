@@ -5,7 +5,7 @@ import { searchParameters } from './encode.js';
 import { encodeFilter } from './filter.js';
 import { changesOf } from './matches.js';
 import { reviveChanges } from './model.js';
-import { FIELDS, NO_EXPAND, SEARCH, checkOptions, optionsOf, orNull } from './options.js';
+import { FIELDS, NO_JOINS, SEARCH, checkOptions, optionsOf, orNull } from './options.js';
 import { stopAtClose } from './task.js';
 import { forwardAbort } from './time.js';
 
@@ -15,7 +15,7 @@ import { forwardAbort } from './time.js';
 const CHANGES_WAIT_SECONDS = 5;
 const CHANGES = optionsOf('changes()', {
   ...SEARCH,
-  ...NO_EXPAND,
+  ...NO_JOINS,
   fields: FIELDS,
   since: orNull({ takes: 'a position, or 0', test: (value) => value === 0 || typeof value === 'string' }),
 });

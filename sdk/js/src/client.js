@@ -2,10 +2,13 @@
 
 import { Cluster } from './cluster.js';
 import { Collection } from './collection.js';
+import { timestampsOf } from './encode.js';
 import { warnOnce } from './errors.js';
 import { withLock } from './lock.js';
 import { MODEL, withModels } from './model.js';
-import { ANY, FLAG, FUNCTION, check, checkOptions, isOn, isPlainObject, optionsOf, refused } from './options.js';
+import {
+  ANY, FLAG, FUNCTION, TIMESTAMPS, check, checkOptions, isOn, isPlainObject, optionsOf, refused,
+} from './options.js';
 import { Queue } from './queue.js';
 import { readTogether } from './reads.js';
 import { runTransaction } from './transaction.js';
@@ -30,7 +33,7 @@ const IN_WORK = refused('Pass it to work()');
 const QUEUE = optionsOf('queue()', { tries: IN_WORK, seconds: IN_WORK, concurrency: IN_WORK, model: MODEL });
 const COLLECTION = optionsOf('collection()', { model: MODEL });
 const READ = optionsOf('read()', {});
-const TRANSACTION = optionsOf('transaction()', { combineWrites: FLAG });
+const TRANSACTION = optionsOf('transaction()', { combineWrites: FLAG, ...TIMESTAMPS });
 
 export class Coracle extends Cluster {
   /** @param {string | readonly string[]} nodes @param {api.ClientOptions} [options] */
@@ -68,9 +71,10 @@ export class Coracle extends Cluster {
 
   /** @template R @param {(tx: Transaction) => R} build @param {api.TransactionOptions} [options] */
   async transaction(build, options) {
-    const { signal, combineWrites } = checkOptions(TRANSACTION, options);
+    const checked = checkOptions(TRANSACTION, options);
+    const [{ signal, combineWrites }, timestamps] = [checked, timestampsOf(checked)];
     check('The first argument of transaction()', FUNCTION, build);
-    return runTransaction(this, (tx) => build(withModels(tx)), { signal, combineWrites, work: build });
+    return runTransaction(this, (tx) => build(withModels(tx)), { signal, combineWrites, timestamps, work: build });
   }
 
   /** @template R @param {string} name @param {api.LockOptions} options @param {(lock: Lock) => R} work */

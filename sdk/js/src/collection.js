@@ -4,24 +4,27 @@ import { followChanges } from './changes.js';
 import { paginate } from './cursor.js';
 import { hasDottedName, rejectPathsInDocument } from './dotted.js';
 import {
-  conditionHeaders, copyAsJson, documentOf, encodePatch, newDocumentOf, query, segment, writeParameters,
+  conditionHeaders, copyAsJson, documentOf, encodePatch, newDocumentOf, query, segment, timestampsOf, writeParameters,
 } from './encode.js';
 import { hasCode, revisionOf, warnOnce } from './errors.js';
 import { claimMatch, deleteMatches, patchMatches } from './filtered.js';
 import { getByIds } from './ids.js';
 import { importDocuments } from './import.js';
 import { live } from './live.js';
-import { fetchPage, tooOld } from './matches.js';
+import { fetchPage } from './matches.js';
 import { MODEL_KEY, fillForAdd, fillForPut, reviveDocument, warnOfLostField } from './model.js';
 import {
-  EXPIRY, FIELD_NAMES, FLAG, FUNCTION, NO_EXPAND, SORTING, WRITE, check, checkOptions, isOn, optionsOf, orWord, refused,
+  EXPIRY, FIELD_NAMES, FLAG, FUNCTION, NO_JOINS, SORTING, TIMESTAMPS, WRITE, check, checkOptions, isOn, optionsOf,
+  orWord, refused,
 } from './options.js';
 import { READ_CALLS, allPages, countQuery, groupsQuery, listQuery, pagesOf } from './queries.js';
 import { explainRead, readTogether } from './reads.js';
+import { declareReference, deleteReference, readReferences } from './references.js';
 import { documentOfReplay } from './replayed.js';
 import { declareSchema, deleteSchema, readSchema } from './schema.js';
 import { declareSearch, deleteSearch, readSearch } from './search.js';
 import { Turn } from './turns.js';
+import { blameOldNode, tooOld } from './versions.js';
 
 /** @import * as api from '../coracle.js' */
 /** @import { Coracle } from './client.js' */
@@ -30,13 +33,17 @@ import { Turn } from './turns.js';
 /** @typedef {api.Collection<any>} Methods */
 
 const CALLS = {
-  read: optionsOf('read()', NO_EXPAND),
+  read: optionsOf('read()', NO_JOINS),
   timeLeft: optionsOf('timeLeft()', {}),
   add: optionsOf('add()', WRITE),
-  put: optionsOf('put()', WRITE),
-  patch: optionsOf('patch()', WRITE),
+  put: optionsOf('put()', { ...WRITE, ...TIMESTAMPS }),
+  patch: optionsOf('patch()', { ...WRITE, ...TIMESTAMPS }),
   delete: optionsOf('delete()', WRITE),
-  update: optionsOf('update()', { ...EXPIRY, ifRevision: refused('Use put() to write only over one revision') }),
+  update: optionsOf('update()', {
+    ...EXPIRY,
+    ...TIMESTAMPS,
+    ifRevision: refused('Use put() to write only over one revision'),
+  }),
   drop: optionsOf('drop()', {}, 'It deletes all documents, and takes no filter. Use deleteAll() to delete some.'),
   index: optionsOf('index()', { unique: orWord(FLAG, 'caseless'), collation: SORTING.collation }),
 };
@@ -62,10 +69,10 @@ export class Collection {
     if (model) Object.defineProperty(this, MODEL_KEY, { value: model });
   }
 
-  /** @param {api.Id} id @param {api.Abortable & {expand?: any}} [given] */
+  /** @param {api.Id} id @param {api.Abortable & {expand?: any, join?: any}} [given] */
   async get(id, given, next = undefined) {
     const options = checkOptions(READ_CALLS.get, unlessMapped(given, next));
-    if (options.expand) {
+    if (options.expand || options.join) {
       return (await readTogether(this.#db, (view) => [view.get(this, id, options)], options.signal))[0];
     }
     try {
@@ -137,7 +144,7 @@ export class Collection {
 
   /** @type {Methods['update']} */
   async update(id, change, options) {
-    const { expiresIn = 'keep', renew, signal } = checkOptions(CALLS.update, options);
+    const { expiresIn = 'keep', renew, timestamps, signal } = checkOptions(CALLS.update, options);
     check('The second argument of update()', FUNCTION, change);
     const expiry = expiresIn === 'keep' ? { expiresIn } : { expiresIn, renew };
     const [key, turn] = [`${segment(this.name)}/${segment(id)}`, new Turn(this.#db, signal, change)];
@@ -150,7 +157,7 @@ export class Collection {
         warnOfLostField(this, reply.body, document);
         if (await turn.giveWay([key])) continue;
         try {
-          const stored = await this.put(id, document, { ifRevision: revisionOf(reply), ...expiry, signal });
+          const stored = await this.put(id, document, { ifRevision: revisionOf(reply), ...expiry, timestamps, signal });
           turn.succeed();
           return stored;
         } catch (error) {
@@ -172,10 +179,15 @@ export class Collection {
   }
 
   /** @param {string} method @param {string} path @param {unknown} body
-   *  @param {api.PatchOptions & api.Abortable} options */
+   *  @param {api.PatchOptions & api.Timestamps & api.Abortable} options */
   #write(method, path, body, options) {
     const request = { body, headers: conditionHeaders(options), signal: options.signal };
-    return this.#db.request(method, path + query(writeParameters(options)), request);
+    const parameters = writeParameters(options);
+    const timestamps = (method === 'PUT' || method === 'PATCH') && timestampsOf(options);
+    if (!timestamps) return this.#db.request(method, path + query(parameters), request);
+    return this.#db.request(method, path + query({ ...parameters, timestamps }), request).catch(async (error) => {
+      throw await blameOldNode(this.#db, 'The option timestamps', error, options.signal);
+    });
   }
 
   /** @param {unknown} filter @param {api.ListOptions<any>} [options] */
@@ -258,6 +270,21 @@ export class Collection {
       const isUnknown = hasCode(error, 'invalid_parameter') && error.message.startsWith('collation is not a parameter');
       throw isUnknown ? tooOld('An index with a collation', error, '0.4.0') : error;
     }
+  }
+
+  /** @type {Methods['reference']} */
+  reference(field, to, options) {
+    return declareReference(this.#db, this, field, to, options);
+  }
+
+  /** @type {Methods['getReferences']} */
+  getReferences(options) {
+    return readReferences(this.#db, this, options);
+  }
+
+  /** @type {Methods['removeReference']} */
+  removeReference(field, options) {
+    return deleteReference(this.#db, this, field, options);
   }
 
   /** @type {Methods['declareSearch']} */

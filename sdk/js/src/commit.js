@@ -5,9 +5,11 @@
 // attempt, since a follower resends requests by itself. See docs/internals/http.md.
 
 import { MINIMAL } from './cluster.js';
+import { query } from './encode.js';
 import { Unavailable, hasCode } from './errors.js';
 import { newKey } from './request.js';
 import { backoffMs, now, pause } from './time.js';
+import { blameOldNode } from './versions.js';
 
 /** @import { Coracle } from './client.js' */
 /** @import { CoracleError } from './errors.js' */
@@ -36,18 +38,21 @@ function closingOperations(write) {
 
 /** Returns the leader's refusal if it needs another form, and no copy of the request can ever take effect.
  *  @param {Coracle} db @param {Step[]} operations of which the first is a write @param {boolean} isFolded
- *  @param {Options} options */
-export async function sendCommit(db, operations, isFolded, options) {
+ *  @param {Options} options @param {'keep'} [timestamps] */
+export async function sendCommit(db, operations, isFolded, options, timestamps) {
   const { signal } = options;
   const headers = { 'Idempotency-Key': newKey(), ...(isFolded ? FOLDED_COMMIT : MINIMAL) };
+  const path = `/v1/transactions${query({ timestamps })}`;
   const send = (/** @type {Step[]} */ some) =>
-    db.request('POST', '/v1/transactions', { body: { operations: some }, headers, ...options });
+    db.request('POST', path, { body: { operations: some }, headers, ...options });
   let refusal;
   try {
     await send(operations);
     return undefined;
   } catch (error) {
-    if (!refusesForm(error, operations)) throw error;
+    if (!refusesForm(error, operations)) {
+      throw timestamps ? await blameOldNode(db, 'The option timestamps', error, signal) : error;
+    }
     refusal = error;
   }
 

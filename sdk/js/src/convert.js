@@ -36,6 +36,12 @@ const REMEDIES_FOR_TYPES = {
   function: 'Leave it out with .omit()',
 };
 
+const EXTENDED_KEYWORDS = ['x-serial', 'x-removed', 'x-renamed-from'];
+const KEYWORDS_WITH_VALUES = ['const', 'default', 'enum', 'example', 'examples', 'dependentRequired'];
+const KEYWORDS_WITH_NAMES = [
+  'properties', 'patternProperties', '$defs', 'definitions', 'dependencies', 'dependentSchemas',
+];
+
 export const DECLARE_CONSTANT = 'If it is a constant, add .meta({ default: VALUE }).';
 
 /** Returns the steps in a document, with * for any key. @param {(string | number)[]} path in a JSON Schema */
@@ -121,13 +127,14 @@ function findWithheldDefaults({ _zod: { def } }, path, findings) {
   }
 }
 
-/** createdAt() and updatedAt() add one optional() for parse(). Only a second one is the program's own.
+/** serial() and the timestamps add one optional() for parse(). Only a second one is the program's own.
  *  @param {Zod} model @param {any} json */
-function requireTimestamps(model, json) {
+function requireGeneratedFields(model, json) {
   if (!json.properties) return;
   for (const [name, field] of Object.entries(model._zod.def.shape ?? {})) {
     const optionals = layersOf(field).filter((layer) => layer._zod.def.type === 'optional');
-    if (optionals.length === 1 && optionals[0].meta?.()?.['x-timestamp']) {
+    const meta = optionals.length === 1 ? optionals[0].meta?.() : undefined;
+    if (meta?.['x-timestamp'] || meta?.['x-serial']) {
       json.required = [...new Set([...(json.required ?? []), name])];
     }
   }
@@ -157,7 +164,7 @@ const correctZod = (isTable, findings) => (subschema) => {
   correctZodPatterns(findings.warnings)(subschema);
   correctType(model, json, field);
   correctTime(model, json, field, isTable, findings);
-  requireTimestamps(model, json);
+  requireGeneratedFields(model, json);
   if (isTable) {
     if (hasDefault(model)) json.default = defaultForTable(model, field).value;
     findWithheldDefaults(model, subschema.path, findings);
@@ -191,6 +198,18 @@ export function convertModel(call, given, isTable) {
     }
   }
   return { schema: check(`The first argument of ${call}`, SCHEMA, schema), ...findings };
+}
+
+/** Tells whether a JSON Schema has a keyword of tables that a node of version 0.7.0 would ignore.
+ *  @param {any} schema @returns {boolean} */
+export function hasExtendedKeyword(schema) {
+  if (typeof schema !== 'object' || schema === null) return false;
+  return Object.entries(schema).some(([keyword, value]) => {
+    if (keyword === 'x-timestamp') return value === 'default';
+    if (EXTENDED_KEYWORDS.includes(keyword)) return value !== undefined && value !== false;
+    if (KEYWORDS_WITH_VALUES.includes(keyword)) return false;
+    return hasExtendedKeyword(KEYWORDS_WITH_NAMES.includes(keyword) ? Object.values(value ?? {}) : value);
+  });
 }
 
 /** @param {unknown} model @param {{table?: boolean}} [options] */

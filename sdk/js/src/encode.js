@@ -78,6 +78,12 @@ export const writeParameters = ({ expiresIn, renew, create }) => ({
   create: isOn(create) || undefined,
 });
 
+/** Returns the parameter `timestamps`, which belongs to a whole request. @param {api.Timestamps} options */
+export function timestampsOf({ timestamps }) {
+  if (/** @type {unknown} */ (timestamps) === false) warnOnce("timestamps: false is ignored. Write 'keep'.");
+  return timestamps === 'keep' ? timestamps : undefined;
+}
+
 /** @param {api.Conditions} options @returns {Record<string, string> | undefined} */
 export function conditionHeaders({ ifRevision, ifMissing }) {
   const headers = ifRevision === undefined ? undefined : { 'If-Match': `"${ifRevision}"` };

@@ -12,9 +12,9 @@
 // A node of 0.2.0 treats null and "null" as equal in ne, notIn, $or and a path with `*`. It also accepts a change by
 // filter whose only condition is an empty notIn.
 
-import { copyAsJson } from './encode.js';
+import { copyAsJson, nameOf } from './encode.js';
 import { ExactNumber, stringify } from './json.js';
-import { describeValue, isPlainObject } from './options.js';
+import { TEXT, check, describeValue, isPlainObject } from './options.js';
 import { isDate, isSet } from './realms.js';
 
 /** `conditions` and `rest` together are the filter, and so is `whole` alone.
@@ -24,8 +24,8 @@ import { isDate, isSet } from './realms.js';
  *  @property {object} whole
  *  @property {string[] | undefined} released the query parameters for a node of 0.2.0, if it can take the filter */
 
-/** One condition, or one of $and, $or and $not. `url` is missing if a URL cannot hold it, and may differ in corner
- *  cases unless `isExact`.
+/** One condition, or one of $and, $or, $not and $has. `url` is missing if a URL cannot hold it, and may differ in
+ *  corner cases unless `isExact`.
  *  @typedef {{entry: [string, unknown], url?: string[], isExact?: boolean}} Part */
 
 /** Where a filter stands. An `alternative` is directly in the outermost $or, and an `element` anywhere in an `any`.
@@ -60,6 +60,9 @@ export function encodeFilter(filter) {
     released: parts.every(({ url }) => url) ? released : undefined,
   };
 }
+
+/** Returns the JSON of the filter of a join or a $has. @param {unknown} filter */
+export const encodeInnerFilter = (filter) => joinParts(partsOf(filter, 'nested'));
 
 /** @param {Selection} a @param {Selection} b which has only `conditions` @returns {Selection} */
 export const bothFilters = (a, b) => ({
@@ -99,6 +102,7 @@ function partsOf(filter, place) {
 /** @param {string} key @param {any} value @param {Place} place @returns {Part[]} */
 function partsOfEntry(key, value, place) {
   if (isJunction(key, value, place)) return [junctionPart(key, value, place)];
+  if (isRelation(key, value)) return [relationPart(value, place)];
   const testsElement = place === 'element' && OPERATORS.includes(key) && !isPlainObject(value);
   if (testsElement) return [conditionPart(undefined, key, value, place)];
   if (Array.isArray(value)) throw new TypeError(`The filter on "${key}" is an array. Write { in: … } or { eq: … }.`);
@@ -134,6 +138,20 @@ function junctionPart(key, value, place) {
   if (inner !== 'alternative' || !filters.every((parts) => parts.length === 1 && parts[0].url)) return { entry };
   const url = filters.length > 0 ? filters.flatMap(([part]) => part.url ?? []) : ['id:exists=false'];
   return { entry, url, isExact: filters.every(([part]) => part.isExact) };
+}
+
+/** Without `one` or `many`, $has is a field. @param {string} key @param {any} value */
+export const isRelation = (key, value) => key === '$has' && isPlainObject(value) && ('one' in value || 'many' in value);
+
+/** @param {Record<string, unknown>} relation @param {Place} place @returns {Part} */
+function relationPart(relation, place) {
+  if (place === 'element') throw new TypeError('any does not take $has. Put a * into its field by, as in "tagIds.*".');
+  const kind = 'one' in relation ? 'one' : 'many';
+  const unknown = entriesOf(relation).find(([name]) => ![kind, 'by', 'filter'].includes(name));
+  if (unknown) throw new TypeError(`$has with ${kind} takes only by and filter, but has "${unknown[0]}".`);
+  const by = check('The field by of $has', TEXT, relation.by);
+  const filter = 'filter' in relation ? encodeInnerFilter(relation.filter) : undefined;
+  return { entry: ['$has', { [kind]: nameOf(relation[kind]), by, filter }] };
 }
 
 /** @param {string | undefined} field none if the operator tests an element itself

@@ -7,13 +7,15 @@ import { encodePatch, writeParameters } from './encode.js';
 import { revisionOf } from './errors.js';
 import { encodeFilter } from './filter.js';
 import { guardChange } from './guards.js';
+import { relatedCollections } from './joins.js';
 import { stringify } from './json.js';
 import { sendChange } from './matches.js';
 import { reviveDocument } from './model.js';
 import {
-  COUNT, EXPIRY, FIELDS, FUNCTION, SEARCH, SORTING, TIMEOUT, checkOptions, optionsOf, orNull, orWord,
+  COUNT, EXPIRY, FIELDS, FLAG, FUNCTION, KEEP, SEARCH, SORTING, TIMEOUT, checkOptions, isOn, optionsOf, orNull, orWord,
 } from './options.js';
 import { newId } from './time.js';
+import { blameOldNode } from './versions.js';
 
 /** @import * as api from '../coracle.js' */
 /** @import { Coracle } from './client.js' */
@@ -33,9 +35,9 @@ const CHANGE_ALL = {
   onError: FUNCTION,
 };
 const STRICT = 'Leave it out: a change by filter ignores no option. Conditions belong in the filter.';
-const DELETE_ALL = optionsOf('deleteAll()', CHANGE_ALL, STRICT);
-const PATCH_ALL = optionsOf('patchAll()', { ...CHANGE_ALL, ...EXPIRY }, STRICT);
-const CLAIM = optionsOf('claim()', { ...SELECTION, ...EXPIRY }, STRICT);
+const DELETE_ALL = optionsOf('deleteAll()', { ...CHANGE_ALL, atomic: FLAG }, STRICT);
+const PATCH_ALL = optionsOf('patchAll()', { ...CHANGE_ALL, ...EXPIRY, timestamps: KEEP }, STRICT);
+const CLAIM = optionsOf('claim()', { ...SELECTION, ...EXPIRY, timestamps: KEEP }, STRICT);
 const TX_CHANGE_ALL = { ...SELECTION, limit: orWord(COUNT, 'all') };
 export const TX_CHANGES = {
   deleteAll: optionsOf('tx.deleteAll()', TX_CHANGE_ALL, STRICT),
@@ -50,12 +52,15 @@ export function matchesOf(call, { name }, filter, options) {
     throw new TypeError('The option q has no words, so it selects everything. Add words, or leave out q and search.');
   }
   const selection = encodeFilter(filter);
+  if (relatedCollections({ filter: selection.rest }).length > 0) {
+    throw new TypeError(`${call}() takes no $has. List the matches in a transaction, and change them by their ids.`);
+  }
   guardChange(call, name, filter);
   return { name, selection, parameters: { ...(q && { q: q.trim(), search }), sort, collation } };
 }
 
 /** @param {Coracle} db @param {Collection} collection @param {unknown} filter
- *  @param {api.ChangeAllOptions<any>} [given] */
+ *  @param {api.DeleteAllOptions<any>} [given] */
 export async function deleteMatches(db, collection, filter, given) {
   const options = checkOptions(DELETE_ALL, given);
   return changeMatches(db, matchesOf('deleteAll', collection, filter, options), undefined, options);
@@ -75,32 +80,39 @@ export async function patchMatches(db, collection, filter, changes, given) {
 
 /** A change by filter takes no idempotency key, so it is not repeated once it may have begun.
  *  @param {Coracle} db @param {Matches} matches @param {any} patch none to delete
- *  @param {api.PatchAllOptions<any>} options @returns {Promise<number>} */
+ *  @param {api.PatchAllOptions<any> & api.DeleteAllOptions<any> & api.Timestamps} options
+ *  @returns {Promise<number>} */
 async function changeMatches(db, matches, patch, options) {
-  const { limit = 'all', timeoutSeconds = 300, signal } = options;
+  const { limit = 'all', timeoutSeconds = 300, timestamps, signal } = options;
+  const atomic = isOn(options.atomic ?? true) ? undefined : false;
   // The limit is always sent, since a DELETE without any parameter would drop the collection. The node refuses null.
-  const parameters = { limit: String(limit), ...writeParameters(options) };
+  const parameters = { limit: String(limit), ...writeParameters(options), timestamps, atomic };
   const [method, body] = patch ? ['PATCH', stringify(patch)] : ['DELETE'];
   const request = { headers: MINIMAL, attemptSeconds: +timeoutSeconds, signal };
   await findCurrentNode(db, matches.name, { signal });
   const reply = await sendChange(matches, parameters, body, (path, encoded) =>
     db.request(method, path, { ...request, encoded, retry: 'never' }),
-  );
+  ).catch(async (error) => {
+    if (!timestamps && atomic === undefined) throw error;
+    throw await blameOldNode(db, `The option ${timestamps ? 'timestamps' : 'atomic'}`, error, signal);
+  });
   return reply.body.changed;
 }
 
 /** @param {Coracle} db @param {Collection} collection @param {unknown} filter @param {unknown} changes
- *  @param {api.ClaimOptions<any>} [given] */
+ *  @param {api.ClaimOptions<any> & api.Timestamps} [given] */
 export async function claimMatch(db, collection, filter, changes, given) {
   const options = checkOptions(CLAIM, given);
-  const { signal } = options;
+  const { timestamps, signal } = options;
   const [matches, patch] = [matchesOf('claim', collection, filter, options), encodePatch(changes)];
   const body = stringify(patch);
   if (hasDottedName(changes, patch)) await rejectPathsInMatches(db, matches, patch, { signal });
-  const parameters = { limit: 1, ...writeParameters(options) };
+  const parameters = { limit: 1, ...writeParameters(options), timestamps };
   const { reply, isRepeat } = await sendChange(matches, parameters, body, (path, encoded) =>
     sendNotingDoubt(db, 'PATCH', path, { encoded, headers: { 'Idempotency-Key': newId() }, signal }),
-  );
+  ).catch(async (error) => {
+    throw timestamps ? await blameOldNode(db, 'The option timestamps', error, signal) : error;
+  });
   if (reply.body.changed > 0) {
     return { document: reviveDocument(collection, reply.body.documents[0]), revision: revisionOf(reply) };
   }

@@ -2,14 +2,17 @@
 //
 // An import takes no idempotency key. So every document has its id before it is sent, and a repeated line cannot store
 // a second copy. The attempts are numbered, so that an abandoned one cannot undo later writes.
+//
+// A new id is a ULID, or a reserved number if the model or the node's refusal says that the ids are serial.
 
 import { newAttemptId } from './attempts.js';
 import { sendNotingDoubt, unknownOutcome } from './doubt.js';
 import { newDocumentOf, query } from './encode.js';
 import { Conflict, CoracleError, Unavailable } from './errors.js';
 import { parse, stringify } from './json.js';
-import { fillForAdd, fillForMerge } from './model.js';
+import { fillForAdd, fillForMerge, hasSerialModel } from './model.js';
 import { COUNT, ID, check, checkOptions, describeValue, optionsOf } from './options.js';
+import { reserveIds } from './serial.js';
 import { backoffMs, newId, now, pause } from './time.js';
 
 /** @import * as api from '../coracle.js' */
@@ -103,6 +106,72 @@ async function storeBatch(db, collection, target, batch, signal) {
   }
 }
 
+const lacksSerialId = (/** @type {ImportLine} */ { hasNewId, result }) => hasNewId && result?.rule === 'x-serial';
+
+/** Puts reserved numbers in place of the ULIDs that were refused, or are not sent yet.
+ *  @param {Coracle} db @param {Collection} collection @param {ImportLine[]} lines @param {AbortSignal} [signal] */
+async function numberLines(db, { name }, lines, signal) {
+  const unnumbered = lines.filter((line) => lacksSerialId(line) || (line.hasNewId && !line.result));
+  if (unnumbered.length === 0) return;
+  const first = await reserveIds(db, name, unnumbered.length, lines.map(({ id }) => id), signal);
+  if (first === undefined) return;
+  for (const [i, line] of unnumbered.entries()) {
+    const text = line.text.replace(`"id":"${line.id}"`, `"id":${first + i}`);
+    // Unlike a ULID, a number may be another client's given id, so only an equal document counts as the line's own.
+    Object.assign(line, { id: first + i, text, hasNewId: false, isInDoubt: false, result: undefined });
+  }
+}
+
+/** Returns the lines that were refused because their parent is another line, which is stored by now or comes before
+ *  them in the result. @param {ImportLine[]} lines */
+function waitingChildren(lines) {
+  const lacksParent = (/** @type {ImportLine} */ { result }) =>
+    result?.code === 'reference_missing' && result.reference.to === result.reference.collection;
+  if (!lines.some(lacksParent)) return [];
+  const stored = new Set();
+  const lastOfId = new Map(lines.map((line) => [String(line.id), line]));
+  /** @type {Map<string, ImportLine[]>} */
+  const childrenOf = new Map();
+  for (const line of lines) {
+    if (isStored(line)) stored.add(String(line.id));
+    // A line must not overwrite a later one with its id.
+    if (!lacksParent(line) || lastOfId.get(String(line.id)) !== line) continue;
+    const parent = String(line.result.other_id);
+    if (!childrenOf.has(parent)) childrenOf.set(parent, []);
+    childrenOf.get(parent)?.push(line);
+  }
+  const children = [];
+  // The loop also visits the ids that it adds.
+  for (const id of stored) {
+    for (const child of childrenOf.get(id) ?? []) {
+      children.push(child);
+      stored.add(String(child.id));
+    }
+  }
+  return children;
+}
+
+/** @param {Coracle} db @param {Collection} collection @param {Import} target @param {ImportLine[]} lines
+ *  @param {AbortSignal} [signal] */
+async function storeLines(db, collection, target, lines, signal) {
+  const store = (/** @type {ImportLine[]} */ batch) => storeBatch(db, collection, target, batch, signal);
+  if (hasSerialModel(collection)) await numberLines(db, collection, lines, signal);
+  for (const batch of batchesOf(lines)) {
+    await store(batch);
+    const refused = batch.filter(lacksSerialId);
+    if (refused.length === 0) continue;
+    await numberLines(db, collection, lines, signal);
+    await store(refused);
+  }
+  // A node finds a later parent only within one request. A line may have several parents, and so need several rounds.
+  for (let hasProgress = true; hasProgress; ) {
+    const children = waitingChildren(lines);
+    const missed = children.map(({ result }) => result.other_id);
+    for (const batch of batchesOf(children)) await store(batch);
+    hasProgress = children.some((line, i) => isStored(line) || line.result.other_id !== missed[i]);
+  }
+}
+
 /** Adds to an error which documents are stored, and which were refused.
  *  @param {CoracleError} cause @param {ImportLine[]} lines */
 function withProgress(cause, lines) {
@@ -127,7 +196,7 @@ export async function importDocuments(db, collection, documents, options) {
   const prefer = `change=${newId()}, ${newAttemptId()}`;
   const target = { path: collection.path + query({ expires_in: expiresIn, existing }), prefer };
   try {
-    for (const batch of batchesOf(lines)) await storeBatch(db, collection, target, batch, signal);
+    await storeLines(db, collection, target, lines, signal);
   } catch (error) {
     throw error instanceof CoracleError ? withProgress(error, lines) : error;
   }

@@ -3,11 +3,14 @@
 // The client remembers no version, since the next request may go to another node.
 
 import { isGiven, query, segment } from './encode.js';
-import { CoracleError, hasCode } from './errors.js';
+import { hasCode } from './errors.js';
+import { relatedCollections } from './joins.js';
 import { parse, stringify } from './json.js';
+import { blameOldNode, tooOld } from './versions.js';
 
 /** @import * as api from '../coracle.js' */
 /** @import { Coracle } from './client.js' */
+/** @import { CoracleError } from './errors.js' */
 /** @import { Selection } from './filter.js' */
 /** @import { Options } from './request.js' */
 
@@ -21,6 +24,7 @@ import { parse, stringify } from './json.js';
 export const PAGE_MAX = 1000; // of a GET, and of any read before version 0.4.0
 export const LONG_PAGE_MAX = 50_000;
 const ONLY_COUNT = { Prefer: 'documents=none' };
+const JSON_PARAMETERS = ['guard', 'join'];
 const URL_BYTES_MAX = 8192;
 const SHORT_URL_BYTES_MAX = 7000; // leaves room for the cursor in Link
 const WHERE_BYTES_MAX = 4096; // a read has 8 KiB for all but its `filter`
@@ -29,12 +33,6 @@ const QUICK_IDS_BYTES_MAX = 256;
 const OLD_REFUSAL = /^((filter|collation|expand) is not a parameter|DELETE does not accept a body)/;
 // How a node before version 0.4.0 refuses the options of that version, in a URL and in a read.
 const OPTION_REFUSAL = /^(?:A read has the unknown field ")?(match|buckets)(?:"| is not a parameter)/;
-
-/** @param {string} what @param {unknown} cause */
-export function tooOld(what, cause, version = '0.3.0') {
-  const detail = `${what} needs nodes of version ${version} or later. Upgrade all nodes.`;
-  return new CoracleError({ code: 'cluster_too_old', detail }, { cause });
-}
 
 /** Returns the error, or a clearer one if the node does not know an option. @param {any} error */
 function clarifyRefusal(error) {
@@ -47,6 +45,10 @@ function clarifyRefusal(error) {
 const isTooOld = (error) =>
   !error?.outcomeUnknown &&
   (hasCode(error, 'cluster_too_old') || (error?.status === 400 && OLD_REFUSAL.test(error.message)));
+
+/** Returns the collections of the joins and of $has. @param {Matches} matches */
+export const relatedTo = ({ selection, parameters }) =>
+  relatedCollections({ filter: selection.rest, join: parameters.join });
 
 /** @param {string} path @param {Matches} matches */
 const urlOf = (path, { selection: { conditions, rest }, parameters }) =>
@@ -83,7 +85,7 @@ export function readOf({ name, selection: { conditions, rest, whole }, parameter
   read.filter = hasWhere ? rest : whole;
   for (const parameter in parameters) {
     const value = parameters[parameter];
-    if (isGiven(parameter, value)) read[parameter] = parameter === 'guard' ? value : String(value);
+    if (isGiven(parameter, value)) read[parameter] = JSON_PARAMETERS.includes(parameter) ? value : String(value);
   }
   if (parameters.buckets) read.buckets = parse(parameters.buckets); // a read takes more edges in an array
   return read;
@@ -111,12 +113,14 @@ export const sendReads = async (db, reads, options) => (await fetchReads(db, rea
  *  @param {Coracle} db @param {{path: string}[]} reads @param {Options} options
  *  @returns {Promise<{results: any[], revision: number, tables?: string[], written?: string[]}>} */
 export async function fetchReads(db, reads, options) {
-  const lane = reads.every(isQuickRead) ? 'read' : 'slow';
+  const hasRelations = reads.some((read) => relatedCollections(read).length > 0);
+  const lane = !hasRelations && reads.every(isQuickRead) ? 'read' : 'slow';
   const shape = lane === 'slow' ? reads.map(shapeOfRead).join() : undefined;
   try {
     return (await db.request('POST', '/v1/reads', { body: { reads }, lane, shape, ...options })).body;
   } catch (error) {
-    throw hasCode(error, 'not_found') ? tooOld('This kind of read', error) : clarifyRefusal(error);
+    if (hasCode(error, 'not_found')) throw tooOld('This kind of read', error);
+    throw hasRelations ? await blameOldNode(db, 'A join or $has', error, options.signal) : clarifyRefusal(error);
   }
 }
 
@@ -138,6 +142,7 @@ export async function fetchPage(db, matches) {
     return { documents: body, count: Number(headers.get('X-Total-Count')), next, examined };
   };
   const post = async (/** @type {Matches} */ page) => (await sendReads(db, [readOf(page)], options))[0];
+  if (relatedTo(matches).length > 0) return post(matches);
   const isLong = !isGrouped && parameters.limit > PAGE_MAX;
   if (isLong) {
     try {
@@ -167,6 +172,9 @@ export function sendChange(matches, more, patch, send) {
 /** Returns a function that asks for the changes of the matches. @param {Coracle} db @param {Matches} matches
  *  @returns {(position: object, options: Options) => Promise<api.Changes<any>>} */
 export function changesOf(db, matches) {
+  if (relatedTo(matches).length > 0) {
+    throw new TypeError('changes() and live() follow one collection, so they take no $has. Filter by the related ids.');
+  }
   const at = (/** @type {object} */ position) => ({
     ...matches,
     parameters: { collection: matches.name, ...matches.parameters, ...position },

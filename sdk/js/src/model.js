@@ -3,8 +3,8 @@
 
 import { documentOf, newDocumentOf, stepsOfPath } from './encode.js';
 import { warnOnce } from './errors.js';
-import { check } from './options.js';
-import { findLostField, hasDefault, revive, reviveAt, rulesOf, unwrapped, withDefaults } from './zod.js';
+import { FIELD_NAMES, check } from './options.js';
+import { findLostField, hasDefault, metaOf, revive, reviveAt, rulesOf, unwrapped, withDefaults } from './zod.js';
 
 /** @import { Kind } from './options.js' */
 /** @import { Transaction } from './transaction.js' */
@@ -15,11 +15,19 @@ export const MODEL_KEY = Symbol.for('coracle.model');
 
 /** @type {Kind} */
 export const MODEL = { takes: 'a schema of zod 4.2 or later', test: (value) => Boolean(value?._zod?.def) };
+/** The schemas of zod/mini lack this method. @param {any} value */
+const hasMeta = (value) => MODEL.test(value) && Boolean(value.meta);
+/** @type {Kind} */
+const INTEGER_MODEL = {
+  takes: 'an integer without a default, as in id: serial(z.int())',
+  test: (value) =>
+    hasMeta(value) && value._zod.def.type === 'number' && rulesOf(value).some(({ format }) => format?.includes('int')),
+};
 /** @type {Kind} */
 const TIME_MODEL = {
   takes: 'z.date() or z.iso.datetime(), which may be nullable() or optional(), but has no default',
   test(value) {
-    if (!MODEL.test(value) || !value.meta || hasDefault(value)) return false;
+    if (!hasMeta(value) || hasDefault(value)) return false;
     const time = unwrapped(value);
     return time._zod.def.type === 'date' || rulesOf(time).some(({ format }) => format === 'datetime');
   },
@@ -32,16 +40,41 @@ export const modelOf = (collection) => collection?.[MODEL_KEY];
 export const jobModel = (data) => ({ _zod: { def: { type: 'object', shape: { data } } } });
 
 /** The field is optional for parse(), since a write would store any time that parse() made up.
- *  @param {'created' | 'updated'} kind @param {Zod} time */
-function timestampModel(kind, time) {
-  check(`The argument of ${kind}At()`, TIME_MODEL, time);
+ *  @param {string} call @param {'created' | 'updated' | 'default'} kind @param {Zod} time */
+function timestampModel(call, kind, time) {
+  check(`The argument of ${call}`, TIME_MODEL, time);
   return time.optional().meta({ 'x-timestamp': kind });
 }
 
 /** @param {Zod} time */
-export const createdAt = (time) => timestampModel('created', time);
+export const createdAt = (time) => timestampModel('createdAt()', 'created', time);
 /** @param {Zod} time */
-export const updatedAt = (time) => timestampModel('updated', time);
+export const updatedAt = (time) => timestampModel('updatedAt()', 'updated', time);
+/** @param {Zod} time */
+export const defaultNow = (time) => timestampModel('defaultNow()', 'default', time);
+
+/** @param {Zod} integer */
+export const serial = (integer) =>
+  check('The argument of serial()', INTEGER_MODEL, integer).optional().meta({ 'x-serial': true });
+
+/** Adds the names to those that the keyword has already.
+ *  @param {string} call @param {string} keyword @param {unknown} names @param {Zod} model */
+function withOldNames(call, keyword, names, model) {
+  check(`The first argument of ${call}`, FIELD_NAMES, names);
+  check(`The second argument of ${call}`, { ...MODEL, test: hasMeta }, model);
+  return model.meta({ [keyword]: [metaOf(model, keyword) ?? [], names].flat().map(String) });
+}
+
+/** @param {unknown} names @param {Zod} field */
+export const renamedFrom = (names, field) => withOldNames('renamedFrom()', 'x-renamed-from', names, field);
+/** @param {unknown} names @param {Zod} model */
+export const withRemoved = (names, model) => withOldNames('withRemoved()', 'x-removed', names, model);
+
+/** @param {unknown} collection */
+export function hasSerialModel(collection) {
+  const model = modelOf(collection);
+  return Boolean(model && metaOf(unwrapped(model)._zod.def.shape?.id, 'x-serial'));
+}
 
 // ---- Writing
 
@@ -85,22 +118,8 @@ export function reviveChanges(collection, changes) {
   for (const { document } of changes) reviveDocument(collection, document);
 }
 
-/** Returns a function that revives a result of a list in place, unless no model takes part.
- *  @param {unknown} collection @param {Record<string, unknown> | undefined} expand
- *  @returns {((row: any) => void) | undefined} */
-export function rowReviver(collection, expand, hasScores = false) {
-  const targets = Object.entries(expand ?? {}).filter(([, target]) => modelOf(target));
-  if (!modelOf(collection) && targets.length === 0) return undefined;
-  return (row) => {
-    reviveDocument(collection, expand || hasScores ? row.document : row);
-    for (const [field, target] of targets) {
-      // Each * in the field's path makes an array.
-      for (const document of [row.expanded[field]].flat(Infinity)) reviveDocument(target, document);
-    }
-  };
-}
-
-/** Like rowReviver(), for groups. @param {unknown} collection @returns {((row: any) => void) | undefined} */
+/** Returns a function that revives a group in place, if the collection has a model.
+ *  @param {unknown} collection @returns {((row: any) => void) | undefined} */
 export function groupReviver(collection) {
   const model = modelOf(collection);
   if (!model) return undefined;

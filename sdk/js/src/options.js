@@ -81,13 +81,22 @@ export const RANKED_SEARCH = { ...SEARCH, match: orNull(TEXT) };
 export const MATCHING = {
   words: orNull({ takes: "'all', 'any' or 'typing'", test: (value) => ['all', 'any', 'typing'].includes(value) }),
 };
-export const NO_EXPAND = { expand: refused('Only documents from get(), list() and page() can be expanded') };
+export const NO_JOINS = {
+  expand: refused('Only documents from get(), list() and page() can be expanded'),
+  join: refused('Only get(), first(), list(), page() and paginate() take joins'),
+};
 
 /** @param {unknown} flag */
 export const isOn = (flag) => flag === true || flag === 1 || flag === 'true';
 export const FLAG = orNull({ takes: 'true or false', test: (v) => isOn(v) || v === false || v === 0 || v === 'false' });
 export const EXPIRY = { expiresIn: orWord(COUNT, 'keep'), renew: FLAG };
 export const WRITE = { ...EXPIRY, ifRevision: COUNT, ifMissing: FLAG, create: FLAG };
+/** @type {Kind} */
+export const KEEP = { takes: "'keep'", test: (value) => value === 'keep' };
+/** Shared options may have the `timestamps` of another library, which is no string, and means nothing here. */
+export const TIMESTAMPS = {
+  timestamps: { ...KEEP, test: (/** @type {unknown} */ value) => typeof value !== 'string' || KEEP.test(value) },
+};
 const SIGNAL = orNull({ takes: 'an AbortSignal', test: (value) => typeof value?.addEventListener === 'function' });
 
 /** Names a value in an error. Of an object it tells only the class, since its fields may be secret.
@@ -129,6 +138,8 @@ const OTHER_NAMES = {
   attemptSeconds: /^attemptms$/,
   fields: /^(select|projection)$/,
   expand: /^(populate|embed)$/,
+  join: /^(include|with|relations)$/,
+  timestamps: /^keeptimestamps$/,
   by: /^group(by)?$/,
   avg: /^average$/,
   min: /^minimum$/,
@@ -145,11 +156,12 @@ const OTHER_NAMES = {
 
 /** These came after programs had options of their own, such as `math` and `bucket`. A similar name gets a warning. */
 const LATER_OPTIONS = [
-  'match', 'buckets', 'withScore', 'window', 'ca', 'shape', 'onlyFields', 'combineWrites', 'model',
+  'match', 'buckets', 'withScore', 'window', 'ca', 'shape', 'onlyFields', 'combineWrites', 'model', 'join',
+  'timestamps',
 ];
 
 const LISTS = /^(list|page|paginate|first|count|groups|live|changes)\(/;
-const WRITES = /^(tx\.)?(add|addAll|put|patch|update|delete|push)\(/;
+const WRITES = /^(tx\.)?(add|addAll|insert|put|patch|update|delete|push)\(/;
 /** Options that a call lacks, and whose absence changes its result. Each row has the names, the calls and the remedy.
  *  An object may serve several calls, so these get only a warning. @type {[RegExp, RegExp, string][]} */
 const IGNORED_OPTIONS = [
@@ -163,6 +175,8 @@ const IGNORED_OPTIONS = [
   [/^(start(After|At)|end(Before|At)|cursor)$/, LISTS, 'Use paginate() with its cursor, or a filter with gt or lt.'],
   [/^distinct$/, LISTS, 'Use groups() with by.'],
   [/^(transaction|tx)$/, WRITES, 'In db.transaction(), use the calls of tx, such as tx.put().'],
+  [/^timestamps$/, /^add\(/, 'Use put() or addAll() to store a document with its timestamps.'],
+  [/^(cascade|onDelete)$/, /^(tx\.)?delete\(/, 'Declare that with reference().'],
   [/^dryRun$/, WRITES, 'It writes. Only schema() has a dry run.'],
 ];
 
@@ -179,9 +193,9 @@ export function optionsOf(call, kinds, advice) {
   return { call, kinds: new Map(Object.entries({ ...kinds, signal: SIGNAL })), advice };
 }
 
-/** A list takes a `match` of null as none, so calls that share its options do too.
+/** A list takes a `match` or a `join` of null as none, so calls that share its options do too.
  *  @param {string} name @param {unknown} value */
-const isLeftOut = (name, value) => value === undefined || (value === null && name === 'match');
+const isLeftOut = (name, value) => value === undefined || (value === null && (name === 'match' || name === 'join'));
 
 /** Returns the options, unless one has a wrong value or seems to be misspelt.
  *  @template {object} O @param {Signature} signature @param {O | undefined} options @returns {Partial<O>} */

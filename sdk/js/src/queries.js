@@ -6,10 +6,11 @@
 import { BUCKETS, encodeBuckets, withPeriodName } from './buckets.js';
 import { isGiven, nameOf, searchParameters } from './encode.js';
 import { encodeFilter } from './filter.js';
+import { JOINS, encodeJoins, rowReviver } from './joins.js';
 import { LONG_PAGE_MAX, PAGE_MAX } from './matches.js';
-import { groupReviver, rowReviver } from './model.js';
+import { groupReviver } from './model.js';
 import {
-  ANY, COUNT, FIELDS, FLAG, MATCHING, NO_EXPAND, POSITIVE, RANKED_SEARCH, SORTING, checkOptions, isOn, isPlainObject,
+  ANY, COUNT, FIELDS, FLAG, MATCHING, NO_JOINS, POSITIVE, RANKED_SEARCH, SORTING, checkOptions, isOn, isPlainObject,
   optionsOf, orNull, refused,
 } from './options.js';
 
@@ -36,12 +37,12 @@ const EXPAND = orNull({
   test: (value) => isPlainObject(value) && Object.keys(value).length > 0,
 });
 const TOTALS = { sum: FIELDS, min: FIELDS, max: FIELDS, avg: FIELDS };
-const LISTING = { ...RANGE, fields: FIELDS, expand: EXPAND, withScore: FLAG };
+const LISTING = { ...RANGE, fields: FIELDS, expand: EXPAND, join: JOINS, withScore: FLAG };
 const NO_SCORES = { withScore: refused('Only list() and page() return scores') };
 const DEFAULT_LIMITS = { list: Infinity, page: 100, paginate: 100, first: 1 };
 const WITH_MATCH = optionsOf('a search with match', MATCHING);
 export const READ_CALLS = {
-  get: optionsOf('get()', { expand: EXPAND }),
+  get: optionsOf('get()', { expand: EXPAND, join: JOINS }),
   getMany: optionsOf('getMany()', {}, 'It returns whole documents. list({ id: { in: ids } }) takes more options.'),
   first: optionsOf('first()', { ...LISTING, ...NO_SCORES, limit: refused('Use list() for several documents') }),
   list: optionsOf('list()', LISTING),
@@ -54,7 +55,7 @@ export const READ_CALLS = {
     cursor: ANY,
   }),
   count: optionsOf('count()', RANKED_SEARCH),
-  groups: optionsOf('groups()', { ...RANGE, ...TOTALS, ...NO_EXPAND, by: FIELDS, buckets: BUCKETS }),
+  groups: optionsOf('groups()', { ...RANGE, ...TOTALS, ...NO_JOINS, by: FIELDS, buckets: BUCKETS }),
 };
 
 /** @param {Record<string, unknown> | undefined} expand */
@@ -78,13 +79,13 @@ function textParameters(options) {
 }
 
 /** @param {keyof typeof DEFAULT_LIMITS} call @param {unknown} collection @param {unknown} filter
- *  @param {api.ListOptions<any> & {expand?: any, withScore?: boolean}} [given] @returns {Query} */
+ *  @param {api.ListOptions<any> & {expand?: any, join?: any, withScore?: boolean}} [given] @returns {Query} */
 export function listQuery(call, collection, filter, given) {
   const options = checkOptions(READ_CALLS[call], given);
-  const { sort, collation, limit, offset, fields, expand, match, signal } = options;
+  const { sort, collation, limit, offset, fields, expand, join, match, signal } = options;
   const hasScores = isOn(options.withScore);
   const count = call === 'page' ? undefined : false;
-  const parameters = { sort, collation, offset, fields, expand: encodeExpand(expand), count };
+  const parameters = { sort, collation, offset, fields, expand: encodeExpand(expand), join: encodeJoins(join), count };
   const scores = { with: hasScores && match?.trim() ? 'score' : undefined };
   return {
     name: nameOf(collection),
@@ -93,7 +94,7 @@ export function listQuery(call, collection, filter, given) {
     limit: Number(limit ?? DEFAULT_LIMITS[call]),
     expanded: expand ? Object.values(expand).map(nameOf) : [],
     hasScores,
-    reviveRow: rowReviver(collection, expand, hasScores),
+    reviveRow: rowReviver(collection, options, hasScores),
     signal,
   };
 }

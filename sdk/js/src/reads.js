@@ -2,8 +2,8 @@
 
 import { nameOf, segment } from './encode.js';
 import { CoracleError } from './errors.js';
+import { encodeJoins, rowReviver } from './joins.js';
 import { readOf, sendReads } from './matches.js';
-import { rowReviver } from './model.js';
 import { checkOptions, describeValue, isPlainObject } from './options.js';
 import { READ_CALLS, countQuery, encodeExpand, finishPage, groupsQuery, listQuery, pageRequest } from './queries.js';
 
@@ -13,7 +13,7 @@ import { READ_CALLS, countQuery, encodeExpand, finishPage, groupsQuery, listQuer
 /** @import { Query } from './queries.js' */
 
 class PlannedRead {
-  /** @param {{path: string, expand?: string}} read @param {(result: any) => unknown} finish */
+  /** @param {{path: string, expand?: string, join?: object}} read @param {(result: any) => unknown} finish */
   constructor(read, finish) {
     this.read = read;
     this.finish = finish;
@@ -33,12 +33,13 @@ function planPage(wanted, finish) {
 }
 
 const VIEW = Object.freeze({
-  /** @param {unknown} collection @param {api.Id} id @param {{expand?: any}} [options] */
-  get(collection, id, options) {
-    const expand = encodeExpand(checkOptions(READ_CALLS.get, options).expand);
-    const reviveRow = rowReviver(collection, options?.expand);
+  /** @param {unknown} collection @param {api.Id} id @param {{expand?: any, join?: any}} [given] */
+  get(collection, id, given) {
+    const options = checkOptions(READ_CALLS.get, given);
+    const [expand, join] = [encodeExpand(options.expand), encodeJoins(options.join)];
+    const reviveRow = rowReviver(collection, options);
     const path = `${segment(nameOf(collection))}/${segment(id)}`;
-    return new PlannedRead({ path, expand }, ({ document, expanded }) => {
+    return new PlannedRead({ path, expand, join }, ({ document, expanded }) => {
       if (!document) return undefined;
       const row = expand ? { document, expanded } : document;
       reviveRow?.(row);

@@ -1,24 +1,25 @@
 // The calls for a collection's schema.
 
 import { findCurrentNode } from './cluster.js';
-import { DECLARE_CONSTANT, convertModel, isModel } from './convert.js';
+import { DECLARE_CONSTANT, convertModel, hasExtendedKeyword, isModel } from './convert.js';
 import { unknownOutcome } from './doubt.js';
 import { query, stepsOfPath } from './encode.js';
 import { Conflict, Unavailable, hasCode } from './errors.js';
-import { tooOld } from './matches.js';
 import { modelOf } from './model.js';
 import { FLAG, TIMEOUT, checkOptions, isOn, optionsOf } from './options.js';
 import { schemaKindsOf } from './schema_kinds.js';
 import { now } from './time.js';
+import { blameOldNode, tooOld } from './versions.js';
 
 /** @import * as api from '../coracle.js' */
 /** @import { Coracle } from './client.js' */
 /** @import { Collection } from './collection.js' */
 /** @import { Options } from './request.js' */
 
-const CHECK_SECONDS = 300;
+export const CHECK_SECONDS = 300;
 const FILL_ATTEMPT_SECONDS = 3600;
 const FILL_ROUNDS_MAX = 10;
+const EXTENDED_TABLE = 'A table with serial ids, a default of now, or removed or renamed fields';
 // How a node before version 0.7.0 refuses a table.
 const NO_TABLES = /^table is not a parameter/;
 
@@ -108,23 +109,32 @@ function printWarnings(collection, { warnings, ifStrict, withheld }, report) {
   return distinct;
 }
 
+/** A table stays one without the option, and must not get computed defaults then either.
+ *  @param {Coracle} db @param {Collection} collection @param {unknown} schema
+ *  @param {{table?: boolean, strict?: boolean}} level @param {AbortSignal} [signal] */
+async function convertFor(db, collection, schema, { table, strict }, signal) {
+  const converted = convertModel('schema()', schema, Boolean(table));
+  const mustAsk = table === undefined && strict !== false && (isModel(schema) || hasExtendedKeyword(schema));
+  const current = mustAsk ? await requestSchema(db, collection, 'GET', { signal }) : undefined;
+  if (!current?.headers.get('Coracle-Table')) return { converted, isTable: Boolean(table) };
+  return { converted: convertModel('schema()', schema, true), isTable: true };
+}
+
 /** @param {Coracle} db @param {Collection} collection @param {unknown} schema @param {api.SchemaOptions} [options]
  *  @returns {Promise<api.SchemaCheck>} */
 export async function declareSchema(db, collection, schema, options) {
   const { table, strict, existing, dryRun, nullable, timeoutSeconds, signal } = checkOptions(DECLARE, options);
+  const level = { table: optionalFlag(table), strict: optionalFlag(strict) };
+  const { converted, isTable } = await convertFor(db, collection, schema, level, signal);
   const parameters = {
-    table: optionalFlag(table),
+    table: level.table,
     existing,
-    strict: optionalFlag(strict),
+    strict: level.strict,
     dry_run: isOn(dryRun) || undefined,
     nullable: isOn(nullable) || undefined,
+    // An older node would ignore the keywords, but it refuses this parameter.
+    extended: isTable && hasExtendedKeyword(converted.schema) ? 'auto' : undefined,
   };
-  let converted = convertModel('schema()', schema, isOn(table));
-  // A table stays one without the option, and must not get computed defaults then either.
-  if (isModel(schema) && parameters.table === undefined && parameters.strict !== false) {
-    const current = await requestSchema(db, collection, 'GET', { signal });
-    if (current?.headers.get('Coracle-Table')) converted = convertModel('schema()', schema, true);
-  }
   await findCurrentNode(db, collection.name, { signal }); // A node that hangs must not get the long attempt.
   const request = { body: converted.schema, attemptSeconds: timeoutSeconds ?? CHECK_SECONDS, signal };
   let reply;
@@ -133,7 +143,9 @@ export async function declareSchema(db, collection, schema, options) {
     else reply = await requestSchema(db, collection, 'PUT', request, parameters);
   } catch (/** @type {any} */ error) {
     printWarnings(collection, converted, error?.problem); // An ignored "nullable" may be why documents are invalid.
-    if (!hasCode(error, 'documents_violate_schema')) throw error;
+    if (!hasCode(error, 'documents_violate_schema')) {
+      throw parameters.extended ? await blameOldNode(db, EXTENDED_TABLE, error, signal) : error;
+    }
     const explanations = explainMissingFields(converted.withheld, { documents: error.problem.documents });
     if (explanations.length === 0) throw error;
     throw new Conflict({ ...error.problem, detail: `The schema was not declared. ${explanations.join(' ')}` });

@@ -16,7 +16,8 @@ const NEEDED_NAMES_MAX = 1000; // Further names cause no request of their own.
 const SCHEMA_LIST_TRIES = 3;
 
 /** Returns undefined for anything but a node's list, such as a site's start page.
- *  @param {string} text @returns {{collection: string, strict?: true, table?: true}[] | undefined} */
+ *  @param {string} text
+ *  @returns {{collection: string, strict?: true, table?: true, serial?: true}[] | undefined} */
 function parseSchemaList(text) {
   try {
     const rows = JSON.parse(text);
@@ -50,6 +51,8 @@ export class SchemaKinds {
   #db;
   /** @type {Map<string, 'table' | 'strict'>} */
   #kinds = new Map();
+  /** The collections that have any schema, and whether their ids are serial. @type {Map<string, boolean>} */
+  #isSerial = new Map();
   /** The collections that transactions have asked for. @type {Set<string>} */
   #needed = new Set();
   #expires = -Infinity;
@@ -64,6 +67,16 @@ export class SchemaKinds {
   /** @param {string} collection */
   of(collection) {
     return this.#kinds.get(collection);
+  }
+
+  /** @param {string} collection */
+  hasSchema(collection) {
+    return this.#isSerial.has(collection);
+  }
+
+  /** @param {string} collection */
+  hasSerialIds(collection) {
+    return this.#isSerial.get(collection) === true;
   }
 
   /** Asks a node if one of the collections is new here, or if the last answer is old.
@@ -103,6 +116,7 @@ export class SchemaKinds {
     const schemas = await listSchemas(this.#db, needed, signal);
     if (!schemas) return;
     this.#kinds.clear();
+    this.#isSerial = new Map(schemas.map((row) => [segment(row.collection), Boolean(row.serial)]));
     for (const { collection, strict, table } of schemas) {
       if (strict) this.#kinds.set(segment(collection), table ? 'table' : 'strict');
     }

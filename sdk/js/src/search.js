@@ -1,8 +1,8 @@
 // The calls that declare which fields of a collection `match` searches.
 
 import { hasCode, warnOnce } from './errors.js';
-import { tooOld } from './matches.js';
 import { TEXT, check, checkOptions, isPlainObject, optionsOf } from './options.js';
+import { tooOld } from './versions.js';
 
 /** @import * as api from '../coracle.js' */
 /** @import { Coracle } from './client.js' */

@@ -12,16 +12,19 @@ import { collectionOfPath } from './combine.js';
 import { OverlayDependencies, ReadDependencies } from './dependencies.js';
 import { copyAsJson } from './encode.js';
 import { Conflict, CoracleError, Unavailable } from './errors.js';
+import { idValue } from './ids.js';
 import { stringify } from './json.js';
 import { LONG_PAGE_MAX, PAGE_MAX, fetchReads, readOf } from './matches.js';
 import { schemaKindsOf } from './schema_kinds.js';
 import { nextTask, now } from './time.js';
 
 /** @import { Coracle } from './client.js' */
+/** @import { Joins } from './joins.js' */
 /** @import { Matches, Page } from './matches.js' */
 /** @import { Overlay } from './writes.js' */
 
 /** @typedef {{path: string, limit?: string, count?: unknown, guard?: unknown, fields?: string, etag?: string,
+ *             join?: Joins,
  *             overlay?: {path: string, document?: unknown, writes?: object[], checked?: boolean}[]}} Read */
 
 const READS_MAX = 1000;
@@ -38,7 +41,7 @@ const isLongRead = (read) => 'count' in read && Number(read.limit) > PAGE_MAX;
 const isDocumentRead = (read) => read.path.includes('/');
 
 /** Only a whole document has its path as its key, since any write to it changes that read. @param {Read} read */
-const keyOfRead = (read) => (isDocumentRead(read) && !read.etag ? read.path : stringify(read));
+const keyOfRead = (read) => (isDocumentRead(read) && !read.etag && !read.join ? read.path : stringify(read));
 
 /** @param {number} count of different reads */
 function requireFewReads(count) {
@@ -241,6 +244,19 @@ export class Snapshot {
     }
   }
 
+  /** Returns the id that a node gives a document that is written without one. A schema may make it a number.
+   *  @param {string} path @param {{id: string}} written with the id of its path */
+  async storedId(path, { id, ...document }) {
+    if (idValue(id) === id || !this.kinds.hasSchema(collectionOfPath(path))) return id;
+    const read = { path, fields: 'id', overlay: [{ path, document }] };
+    try {
+      return (await fetchReads(this.#db, [read], { signal: this.#signal })).results[0].document.id;
+    } catch (error) {
+      if (!(error instanceof CoracleError) || error instanceof Unavailable) throw error;
+      return id; // The node is too old for an overlay, or the commit will refuse the document.
+    }
+  }
+
   /** Notes a conflict if the function has seen folded writes of a table. */
   checkFolded() {
     const table = [...this.folded].find((collection) => this.kinds.of(collection) === 'table');
@@ -286,7 +302,8 @@ export class Snapshot {
     this.#nextOptions = await this.beforeReads?.(wanted);
     const added = [...wanted].filter(([key]) => !this.seen.has(key));
     requireFewReads(this.seen.size + added.length);
-    const triesAlone = this.seen.size > REPEATED_READS_MAX && reads.every(isDocumentRead);
+    // A document's revision says nothing about those that are joined to it.
+    const triesAlone = this.seen.size > REPEATED_READS_MAX && reads.every((read) => isDocumentRead(read) && !read.join);
     const resultOf = (triesAlone && (await this.#fetchUnchanged(wanted))) || (await this.#fetchAll(wanted, added));
     const given = new Set();
     return keys.map((key, i) => {
@@ -419,7 +436,7 @@ export class Snapshot {
     const brief = all.map(([key, given]) => {
       const read = given.etag && !this.#hasContentEtags ? { ...given, etag: undefined } : given;
       if (wanted.has(key)) return read.guard && this.#hasOldGuard ? { ...read, guard: true } : read;
-      if (isDocumentRead(read)) return read.etag ? read : { ...read, fields: 'id' };
+      if (isDocumentRead(read)) return read.etag || read.join ? read : { ...read, fields: 'id' };
       return { ...read, guard: undefined, documents: this.#hasOldNode ? undefined : false };
     });
     const headers = since === undefined ? undefined : { Prefer: `written-since=${since}` };

@@ -1,6 +1,6 @@
 // Writes that take effect together or not at all, and only if all that the transaction has read is still so.
 
-import { collectionOfPath } from './combine.js';
+import { collectionOfPath, idOfPath } from './combine.js';
 import { sendCommit } from './commit.js';
 import { fieldsForPaths, hasDottedName, rejectPaths, rejectPathsInDocument } from './dotted.js';
 import { copyAsJson, documentOf, encodePatch, nameOf, segment, writeParameters } from './encode.js';
@@ -8,20 +8,25 @@ import { Conflict, CoracleError, Unavailable, hasCode, isMismatch } from './erro
 import { TX_CHANGES, matchesOf } from './filtered.js';
 import { getByIds, idValue } from './ids.js';
 import { jobLost, newJob } from './job.js';
-import { tooOld } from './matches.js';
+import { JOINS, documentReviver, encodeJoins, relatedCollections } from './joins.js';
+import { relatedTo } from './matches.js';
+import { fillForAdd, hasSerialModel } from './model.js';
 import {
-  FIELD_NAMES, ID, NO_EXPAND, NO_MATCH, WRITE, check, checkOptions, isOn, optionsOf, orNull,
+  FIELD_NAMES, ID, NO_JOINS, NO_MATCH, WRITE, check, checkOptions, isOn, optionsOf, orNull,
 } from './options.js';
 import { PartialElements } from './partial.js';
 import { allPages, countQuery, groupsQuery, listQuery, pagesOf } from './queries.js';
+import { NewIds, reserveIds } from './serial.js';
 import { Snapshot } from './snapshot.js';
 import { newId, nextTask } from './time.js';
 import { Turn } from './turns.js';
+import { tooOld } from './versions.js';
 import { Writes } from './writes.js';
 
 /** @import * as api from '../coracle.js' */
 /** @import { Coracle } from './client.js' */
 /** @import { Write, WriteStep } from './combine.js' */
+/** @import { Joins } from './joins.js' */
 /** @import { Lock } from './lock.js' */
 /** @import { Kind } from './options.js' */
 /** @import { Query } from './queries.js' */
@@ -40,9 +45,10 @@ const OPERATIONS = {
   patch: optionsOf('tx.patch()', WRITE),
   delete: optionsOf('tx.delete()', WRITE),
 };
+const INSERT = optionsOf('tx.insert()', WRITE);
 const ONLY_FIELDS = { onlyFields: orNull(FIELD_NAMES) };
 const TX_READS = {
-  get: optionsOf('tx.get()', { ...NO_EXPAND, ...ONLY_FIELDS }),
+  get: optionsOf('tx.get()', { expand: NO_JOINS.expand, join: JOINS, ...ONLY_FIELDS }),
   getMany: optionsOf('tx.getMany()', ONLY_FIELDS, 'tx.list({ id: { in: ids } }) takes more options.'),
   first: optionsOf('tx.first()', ONLY_FIELDS),
   list: optionsOf('tx.list()', ONLY_FIELDS),
@@ -72,6 +78,9 @@ const conditionsOfWrite = ({ ifRevision, ifMissing }) => ({
 /** @param {Write} write */
 const documentPathOf = ({ method, path, body }) => (method === 'post' ? `${path}/${segment(body.id)}` : path);
 
+/** @param {Write} write */
+const mayCreate = ({ method, create }) => method === 'post' || method === 'put' || create;
+
 /** Tells whether a write names one of these fields. It misses paths and quoted names, which costs only time.
  *  @param {Write} write @param {string} [fields] */
 function changesFields({ method, body }, fields) {
@@ -81,17 +90,27 @@ function changesFields({ method, body }, fields) {
   return fields.split(',').some(isChanged);
 }
 
+/** A node cannot show a transaction's writes in a join or $has. @param {WriteStep[]} steps to the read's collections */
+function requireNoWrites([step]) {
+  if (!step) return;
+  throw new TypeError(
+    `A read with join or $has would not show the transaction's write to "${step.path}". ` +
+      'Read before that write, or read each collection by itself.',
+  );
+}
+
 /** Runs `build` and commits, again and again while its reads are outdated.
  *  @template R @param {Coracle} db @param {(tx: Transaction) => R} build
  *  @param {api.TransactionOptions & {work?: Function}} options `work` is the program's function, which `build` calls.
  *  @param {(tx: Transaction) => Promise<unknown>} [commit] @returns {Promise<Awaited<R>>} */
-export async function runTransaction(db, build, { signal, combineWrites, work = build }, commit = (tx) => tx.commit()) {
+export async function runTransaction(db, build, options, commit = (tx) => tx.commit()) {
+  const { signal, work = build } = options;
   const turn = new Turn(db, signal, work);
   try {
     for (;;) {
       const snapshot = new Snapshot(db, signal);
       snapshot.beforeReads = (reads) => turn.beforeReads(reads, { takesLane: true });
-      const tx = new Transaction(db, snapshot, turn, isOn(combineWrites ?? db.combineWrites), signal);
+      const tx = new Transaction(db, snapshot, turn, options);
       let isCommitting = false;
       try {
         const result = await build(tx);
@@ -126,6 +145,9 @@ export class Transaction {
   #signal;
   #writes;
   #combines;
+  #timestamps;
+  /** By the names of their collections. @type {Map<string, NewIds> | undefined} */
+  #newIds;
   /** The number of writes to documents that already had one. */
   #repeats = 0;
   #calls = 0;
@@ -142,21 +164,35 @@ export class Transaction {
   #partialElements = new PartialElements();
   #isSent = false;
 
-  /** @param {Coracle} db @param {Snapshot} snapshot @param {Turn} turn @param {boolean} combines
-   *  @param {AbortSignal} [signal] */
-  constructor(db, snapshot, turn, combines, signal) {
+  /** @param {Coracle} db @param {Snapshot} snapshot @param {Turn} turn @param {api.TransactionOptions} options */
+  constructor(db, snapshot, turn, { combineWrites, timestamps, signal }) {
     this.#db = db;
     this.#snapshot = snapshot;
     this.#turn = turn;
     this.#writes = new Writes(snapshot);
-    this.#combines = combines;
+    this.#combines = isOn(combineWrites ?? db.combineWrites);
+    this.#timestamps = timestamps;
     this.#signal = signal;
   }
 
-  /** @param {unknown} collection @param {api.Id} id @param {object} [options] */
+  /** @param {unknown} collection @param {api.Id} id @param {{join?: Joins}} [options] */
   get(collection, id, options) {
     const [part, name] = [partParameters('get', options), nameOf(collection)];
-    return this.#snapshot.track(this.#get(name, `${segment(name)}/${segment(id)}`, String(id), part));
+    const [path, join] = [`${segment(name)}/${segment(id)}`, encodeJoins(options?.join)];
+    if (!join) return this.#snapshot.track(this.#get(name, path, String(id), part));
+    const reviveAll = documentReviver(collection, options?.join);
+    return this.#snapshot.track(this.#getJoined(name, { path, join }, part, reviveAll));
+  }
+
+  /** @param {string} name @param {{path: string, join: Joins}} read @param {object} [part]
+   *  @param {(document: unknown) => void} [reviveAll] */
+  async #getJoined(name, read, part, reviveAll) {
+    requireNoWrites(await this.#stepsBefore(this.#now(), [name, ...relatedCollections(read)]));
+    const { document } = await this.#snapshot.read({ ...read, ...part });
+    if (!document) return undefined;
+    reviveAll?.(document);
+    this.#noteRead(name, document, part);
+    return document;
   }
 
   /** @param {string} name @param {string} path @param {string} id @param {object} [part] @returns {Promise<any>} */
@@ -255,7 +291,7 @@ export class Transaction {
     if ('match' in wanted.parameters) throw new TypeError(`${NO_MATCH}.`);
     // No write can change this result.
     if (wanted.limit === 0 && wanted.parameters.count === false) return Promise.resolve({ documents: [], total: 0 });
-    const names = [wanted.name, ...(wanted.expanded ?? [])];
+    const names = [wanted.name, ...(wanted.expanded ?? []), ...relatedTo(wanted)];
     if (names.some((name) => this.#written.has(segment(name)))) return this.#readOverlaid(wanted, moment, names);
     const all = allPages(pagesOf(wanted, this.#snapshot.pageReader(wanted.limit)));
     if (moment.changes.length === 0) return all;
@@ -267,6 +303,7 @@ export class Transaction {
   /** @param {Query} wanted @param {Moment} moment @param {string[]} names of the collections that it reads */
   async #readOverlaid(wanted, moment, names) {
     const steps = await this.#stepsBefore(moment, names);
+    if (relatedTo(wanted).length > 0) requireNoWrites(steps);
     return this.#writes.readOverlaid(steps, async (overlay) => {
       const all = await allPages(pagesOf(wanted, this.#snapshot.pageReader(wanted.limit, overlay)));
       return { ...all, overlay };
@@ -292,10 +329,41 @@ export class Transaction {
   /** @type {api.Transaction['add']} */
   add(collection, document, options) {
     const body = copyAsJson(documentOf(document));
+    const given = body.id ?? /** @type {any} */ (document).id ?? undefined;
+    if (given === undefined && hasSerialModel(collection)) {
+      const remedy = 'Use await tx.insert(collection, document).';
+      throw new TypeError(`tx.add() returns at once, so it cannot get a serial id of "${nameOf(collection)}". ${remedy}`);
+    }
     // A replayed response would not tell the id.
-    const id = (body.id = check('The id', ID, body.id ?? /** @type {any} */ (document).id ?? newId()));
+    const id = (body.id = check('The id', ID, given ?? newId()));
     this.#append('post', collection, '', body, options);
     return id;
+  }
+
+  /** @param {unknown} collection @param {unknown} document @param {api.PatchOptions} [options] */
+  insert(collection, document, options) {
+    const filled = fillForAdd(collection, document);
+    const [name, body] = [nameOf(collection), copyAsJson(documentOf(filled))];
+    const checked = { ...checkOptions(INSERT, options) };
+    const addAndRead = async () => {
+      body.id = check('The id', ID, body.id ?? filled.id ?? (await this.#newIdsOf(name).next()));
+      this.#append('post', name, '', body, checked);
+      return this.get(collection, body.id);
+    };
+    return this.#snapshot.dependOn(addAndRead());
+  }
+
+  /** The reservations are no reads, so transactions that insert do not conflict. @param {string} name */
+  #newIdsOf(name) {
+    const reserve = (/** @type {number} */ count) => {
+      const own = this.#writes.steps.filter(({ path }) => collectionOfPath(path) === segment(name));
+      const givenIds = own.filter(({ write }) => mayCreate(write)).map(({ path }) => idOfPath(path));
+      return reserveIds(this.#db, name, count, givenIds, this.#signal);
+    };
+    this.#newIds ??= new Map();
+    const ids = this.#newIds.get(name) ?? new NewIds(reserve);
+    this.#newIds.set(name, ids);
+    return ids;
   }
 
   /** @type {api.Transaction['put']} */
@@ -416,10 +484,14 @@ export class Transaction {
   }
 
   /** @param {keyof typeof OPERATIONS} method @param {string | {name: string}} collection @param {string} idPath
-   *  @param {unknown} body a copy, since the caller may reuse its object @param {api.PatchOptions} [given] */
+   *  @param {unknown} body a copy, since the caller may reuse its object
+   *  @param {api.PatchOptions & api.Timestamps} [given] */
   #append(method, collection, idPath, body, given) {
     if (this.#isSent) throw new TypeError('The transaction was sent already. Await all work inside its function.');
     const options = checkOptions(OPERATIONS[method], given);
+    if (options.timestamps === 'keep' && !this.#timestamps) {
+      throw new TypeError('The option timestamps holds for a whole transaction. Pass it to db.transaction().');
+    }
     const name = segment(nameOf(collection));
     /** @type {Write} */
     const operation = { method, path: name + idPath, body };
@@ -450,6 +522,7 @@ export class Transaction {
     for (const [key, { read }] of this.#snapshot.seen) {
       const write = this.#written.get(read.path)?.write;
       if (write) (read.path.includes('/') && changesFields(write, read.fields) ? sure : possible).push(key);
+      else if (relatedCollections(read).some((name) => this.#written.has(segment(name)))) possible.push(key);
       else if (this.#writes.steps.length > 0) checked.push(key);
     }
     // Lists with different filters meet in the lines of the documents that they have read and change.
@@ -491,7 +564,7 @@ export class Transaction {
     const options = { signal: this.#signal, ...this.#turn.commitOptions() };
     try {
       // The checks come last, so that an error's `operation` counts the program's own writes.
-      return await sendCommit(this.#db, [...writes, ...this.#snapshot.checks()], isFolded, options);
+      return await sendCommit(this.#db, [...writes, ...this.#snapshot.checks()], isFolded, options, this.#timestamps);
     } catch (error) {
       if (!(error instanceof CoracleError)) throw error;
       const { operation, problem, detail } = error.problem;

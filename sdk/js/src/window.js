@@ -8,9 +8,10 @@
 // caseless order, less exactly than a node. So a moved document may be out of order until the list's next result.
 
 import { findCurrentNode } from './cluster.js';
-import { stepsOfPath } from './encode.js';
+import { segment, stepsOfPath } from './encode.js';
 import { LONG_PAGE_MAX, changesOf, fetchPage } from './matches.js';
 import { pageRequest } from './queries.js';
+import { schemaKindsOf } from './schema_kinds.js';
 
 /** @import { Coracle } from './client.js' */
 /** @import { Query } from './queries.js' */
@@ -29,12 +30,22 @@ export async function readWindow(db, wanted, options) {
     const page = await fetchPage(db, { ...pageRequest(wanted, wanted.limit, {}, LONG_PAGE_MAX), ...options });
     if (page.next === null || page.documents.length === wanted.limit) return page.documents;
     try {
-      return await readLongWindow(db, wanted, options);
+      const hasNumbers = typeof page.documents[0]?.document.id === 'number';
+      return await readLongWindow(db, hasNumbers ? await withTableOrder(db, wanted, options) : wanted, options);
     } catch (error) {
       // The last document of a page had very long sort values, and has changed.
       if (!String(error).includes('The list cannot continue')) throw error;
     }
   }
+}
+
+/** Without `sort`, the pages of a table with serial ids are in numeric order, and all others in the order of text.
+ *  @param {Coracle} db @param {Query} wanted @param {Options} options @returns {Promise<Query>} */
+async function withTableOrder(db, wanted, { signal }) {
+  if (wanted.parameters.sort) return wanted;
+  const [kinds, name] = [schemaKindsOf(db), segment(wanted.name)];
+  await kinds.load([name], signal);
+  return kinds.hasSerialIds(name) ? { ...wanted, parameters: { ...wanted.parameters, sort: 'id' } } : wanted;
 }
 
 /** @param {Coracle} db @param {Query} wanted @param {Options} options */

@@ -169,7 +169,11 @@ export class Writes {
       }
       this.#snapshot.folded.add(collectionOfPath(path));
       const [id, body] = [idOfPath(path), copyAsJson(write.body)];
-      return write.method === 'patch' ? applyPatch(stored ?? { id }, body) : { id, ...body };
+      const document = write.method === 'patch' ? applyPatch(stored ?? { id }, body) : { id, ...body };
+      if (!stored && body.id === undefined && document.id === id) {
+        document.id = await this.#snapshot.storedId(path, document);
+      }
+      return document;
     });
   }
 

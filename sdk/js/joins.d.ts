@@ -1,0 +1,129 @@
+// The types of `join` and `$has`. They take each level's fields from the collection that it names. A collection that is
+// given by its name has any fields.
+//
+// A call infers the program's own literal `J`, and compares it with `ValidJoins`, which has the same keys but only right
+// values. `D` is the document that a join starts from.
+
+import type { Collection, Stored } from './coracle.js';
+import type { HasModel, ModelField, ModelFilter, Selected } from './models.js';
+
+type Some<V> = V | readonly V[];
+type Fixed<V> = [V][V extends unknown ? 0 : never];
+
+/** A collection, or its name. */
+export type AnyCollection = string | { readonly name: string };
+/** The documents of a collection, as they are read. */
+export type DocumentIn<C> = C extends HasModel<infer D> ? D
+  : C extends Pick<Collection<any, any>, 'getMany'> ? NonNullable<Awaited<ReturnType<C['getMany']>>[number]>
+  : Stored<Record<string, any>>;
+
+// ---- What a program writes ----
+
+interface Link {
+  /** The field that holds the id: of this document for `one`, and otherwise of the other one. With `*`, as in
+   *  `'tagIds.*'`, it names an array of ids. */
+  by: string;
+  filter?: object;
+}
+
+/** The value of `$has`. A document matches if its parent (`one`), or any of its children (`many`), matches `filter`. */
+export type Relation = Link & ({ one: AnyCollection } | { many: AnyCollection });
+
+interface JoinOptions extends Link {
+  fields?: Some<string> | undefined;
+  sort?: Some<string> | undefined;
+  /** For each parent. The default is all. */
+  limit?: number | undefined;
+  join?: Joins | undefined;
+}
+
+/** `one` gives the parent or `null`, `many` all children, `first` the first child or `null`, and `count` their number.
+ *  Write `as const` after a join that you keep in a variable, so that its fields are checked. */
+export type Join = JoinOptions &
+  ({ one: AnyCollection } | { many: AnyCollection } | { first: AnyCollection } | { count: AnyCollection });
+/** The results stand in the document, under these names. */
+export type Joins = { readonly [name: string]: Join | false | undefined };
+
+// ---- Checking ----
+
+type Kind = 'one' | 'many' | 'first' | 'count';
+type Related<P> = DocumentIn<NonNullable<P[Kind & keyof P]>>;
+/** A name that is only known to be a string passes. */
+type Names<Given, Valid> = string extends (Given extends readonly (infer Name)[] ? Name : Given) ? Given : Valid;
+type OptionOf<P> = 'by' | 'filter' | (
+  P extends { count: AnyCollection } ? 'count'
+    : P extends { one: AnyCollection } ? 'one' | 'fields' | 'limit' | 'join'
+    : P extends { first: AnyCollection } ? 'first' | 'fields' | 'sort' | 'join'
+    : 'many' | 'fields' | 'sort' | 'limit' | 'join'
+);
+
+type ValidPart<D, P, Option = OptionOf<P>> = {
+  [K in keyof P]: K extends Option
+    ? K extends 'by' ? Names<P[K], ModelField<P extends { one: AnyCollection } ? D : Related<P>>>
+      : K extends 'fields' ? Names<P[K], Some<ModelField<Related<P>>> | undefined>
+      : K extends 'sort' ? Names<P[K], Some<`${'' | '-'}${ModelField<Related<P>>}`> | undefined>
+      : K extends 'filter' ? ValidFilter<Related<P>, P[K]>
+      : K extends 'join' ? ValidJoins<Related<P>, P[K]>
+      : P[K]
+    : undefined;
+};
+type ValidRelation<D, H> = ValidPart<D, H, 'one' | 'many' | 'by' | 'filter'>;
+type ValidFilters<D, List> = { [I in keyof List]: ValidFilter<D, List[I]> };
+type ValidFilter<D, W> = string extends keyof W ? W : {
+  [K in keyof W]: K extends '$has' ? Relation & ValidRelation<D, W[K]>
+    : K extends '$not' ? ValidFilter<D, W[K]>
+    : K extends '$and' | '$or' ? ValidFilters<D, W[K]>
+    : K extends keyof ModelFilter<D> ? ModelFilter<D>[K]
+    : never;
+};
+type ValidJoins<D, J> = string extends keyof J ? J : { [K in keyof J]: K extends 'id' ? never : ValidPart<D, J[K]> };
+
+/** The option `join`. A wrong one is compared with its valid form, so that the error points at the mistake. */
+export type Joining<D, J> = {
+  join?: (string extends keyof J ? J : J extends ValidJoins<D, J> ? J : Fixed<ValidJoins<D, J>>) | undefined;
+};
+/** The option of an overload that is only for joins. Options of the type `any` do not fit. */
+export type JoiningOnly<D, J> = { join: Joins } & Joining<D, J> & (unknown extends J ? never : unknown);
+
+/** The places of a filter from which a call infers `H`. */
+interface WithRelations<H> {
+  [field: string]: unknown;
+  $has?: H;
+  $and?: readonly WithRelations<H>[];
+  $or?: readonly WithRelations<H>[];
+  $not?: WithRelations<H>;
+}
+type Corrected<D, H> = H extends ValidRelation<D, H> ? H : Fixed<ValidRelation<D, H>>;
+/** Adds nothing to a filter's type, unless a `$has` in it is wrong. Of several that are variables, it sees only one. */
+export type Relations<D, H> = [Relation] extends [H] ? {}
+  : [H] extends [Corrected<D, H>] ? {}
+  : WithRelations<Corrected<D, H>>;
+
+// ---- Results ----
+
+type Chosen<D, F> = string extends F ? Partial<D> : Selected<D, F>;
+type FieldsOf<P> = P extends { fields: infer F } ? NonNullable<F extends readonly (infer Name)[] ? Name : F> : never;
+type JoinedDocument<P> = WithJoins<Chosen<Related<P>, FieldsOf<P>>, P extends { join: infer J } ? J : {}>;
+type ResultOf<P> = P extends false | undefined ? undefined
+  : P extends { count: AnyCollection } ? number
+  : P extends { many: AnyCollection } | { one: AnyCollection; by: `${string}*${string}` } ? JoinedDocument<P>[]
+  : JoinedDocument<P> | null;
+type Flat<V> = { [K in keyof V]: V[K] } & {};
+/** A join replaces a stored field of its name. */
+export type WithJoins<D, J> = D extends unknown
+  ? Flat<{ [K in keyof D as Exclude<K, keyof J>]: D[K] } & { -readonly [K in keyof J]: ResultOf<J[K]> }>
+  : never;
+/** A result of a list with joins, and with the options `fields` and `withScore`. */
+export type Joined<D, J, F = never, S = false> = S extends true
+  ? { document: WithJoins<Selected<D, F>, J>; score: number }
+  : WithJoins<Selected<D, F>, J>;
+
+/** `Then` if a call has joins, and otherwise `Else`. For a type parameter, TypeScript looks the key up by its constraint
+ *  `Joins`, and takes `Else`. So a stub that knows no joins fits, which it would not with a conditional type. */
+type ByJoins<J extends Joins, Then, Else> = { joined: Then; plain: Else }[
+  J extends unknown ? (string extends keyof J ? 'plain' : 'joined') : never
+];
+/** `Else` stands outside the lookup, so that a call can infer its type arguments from the expected result. */
+export type IfJoined<J extends Joins, Then, Else> = ByJoins<J, Then, never> | (Else & ByJoins<J, never, unknown>);
+
+export {};
