@@ -8,12 +8,15 @@ AsyncCoracle has the same calls for asyncio. docs/python.md is the manual. Every
 """
 
 from .arguments import Expiry as Expiry, Fields as Fields, Id as Id, Number as Number  # noqa: F401
+from .arguments import Timestamps as Timestamps  # noqa: F401
 from .buckets import Buckets as Buckets, Periods as Periods  # noqa: F401
 from .client import AsyncCoracle, Coracle
 from .collection import AsyncCollection, Collection
 from .errors import Conflict, CoracleError, Document as Document, Unavailable, Violation as Violation  # noqa: F401
 from .filters import Filter as Filter  # noqa: F401
 from .jobs import AsyncJob, AsyncQueue, Job, Queue
+from .joins import Join as Join  # noqa: F401
+from .keywords import Serial as Serial, removed_fields as removed_fields, renamed_from as renamed_from  # noqa: F401
 from .lists import Changes
 from .live import Window as Window  # noqa: F401
 from .lock import AsyncLock, Lock
@@ -23,8 +26,10 @@ from .patches import Patch as Patch, exclude, include, increment, merge_patch, s
 from .queries import Collation as Collation, Expand as Expand, Page, Row as Row, T as T  # noqa: F401
 from .queries import CursorPage as CursorPage, Scored as Scored, Words as Words  # noqa: F401
 from .reads import Read as Read, View as View  # noqa: F401
+from .references import OnDelete as OnDelete, Reference as Reference  # noqa: F401
 from .schemas import SchemaCheck as SchemaCheck  # noqa: F401
-from .timestamps import CreatedAt as CreatedAt, UpdatedAt as UpdatedAt  # noqa: F401
+from .sql_declarations import declarations as declarations  # noqa: F401
+from .timestamps import CreatedAt as CreatedAt, DefaultNow as DefaultNow, UpdatedAt as UpdatedAt  # noqa: F401
 from .transaction import AsyncTransaction, Transaction
 
 __version__ = "0.8.0"

@@ -16,7 +16,7 @@ from typing import TYPE_CHECKING, Any, Literal, Union
 from urllib.parse import quote
 
 from .calls import _Blocking
-from .values import _describe, _is_uuid, _stringify
+from .values import _describe, _is_uuid, _kind_of, _stringify
 
 if TYPE_CHECKING:
     from uuid import UUID
@@ -25,6 +25,7 @@ Id = Union[str, int, "UUID", Enum]
 Number = Union[int, float, Decimal]
 Fields = Union[str, Sequence[str], None]
 Expiry = Union[int, Literal["keep"], None]
+Timestamps = Union[Literal["keep"], None]
 
 _is_plain_segment = re.compile(r"[-\w][-.\w]*", re.ASCII).fullmatch
 
@@ -45,6 +46,10 @@ def _name(name: object, what: str = "A name or an id") -> str:
     if _is_uuid(value):
         return str(value)
     raise _wrong(what, name, 'an integer, or a string other than "", "." and ".."')
+
+
+def _collection_name(collection: Any) -> str:
+    return _name(collection.name if _kind_of(collection) == "collection" else collection, "The name of a collection")
 
 
 def _segment(name: object) -> str:
@@ -123,6 +128,12 @@ def _write_options(expires_in: object, renew: object = None, create: object = No
     if create is not None and create is not False and _flag("create", create):
         options["create"] = True
     return options
+
+
+def _timestamps_option(timestamps: object) -> dict[str, Any]:
+    if timestamps not in (None, "keep"):
+        raise _wrong("timestamps", timestamps, '"keep" or None')
+    return {"timestamps": timestamps} if timestamps else {}
 
 
 def _conditions(if_revision: object, if_missing: object = False) -> dict[str, str]:

@@ -7,7 +7,7 @@ from collections.abc import AsyncIterator, Awaitable, Callable, Mapping
 from contextlib import AbstractAsyncContextManager, AbstractContextManager
 from typing import Any, Generic, TypeVar, overload
 
-from .arguments import Fields, Id, _function, _name, _positive, _seconds
+from .arguments import Fields, Id, Timestamps, _function, _name, _positive, _seconds
 from .calls import _R, _Awaiting, _block, _Blocking, _call
 from .cluster import _Cluster, _repeated_by_caller
 from .collection import AsyncCollection, Collection
@@ -63,12 +63,14 @@ class _Client(_Cluster, Generic[_L, _Q]):
         return await _read_together(self, choose)
 
     @_call
-    async def _transact(self, function: Callable[[Any], object], combine_writes: bool | None) -> Any:
-        return await _run_transaction(self, lambda: self._transaction_class(self, combine_writes), function)
+    async def _transact(
+        self, function: Callable[[Any], object], combine_writes: bool | None, timestamps: Timestamps
+    ) -> Any:
+        return await _run_transaction(self, lambda: self._transaction_class(self, combine_writes, timestamps), function)
 
     @_block
-    async def _transaction_block(self, combine_writes: bool | None) -> AsyncIterator[Any]:
-        tx = self._transaction_class(self, combine_writes)
+    async def _transaction_block(self, combine_writes: bool | None, timestamps: Timestamps) -> AsyncIterator[Any]:
+        tx = self._transaction_class(self, combine_writes, timestamps)
         try:
             try:
                 yield tx
@@ -153,35 +155,46 @@ class Coracle(_Client[Lock, Queue], _Blocking):
 
     @overload
     def collection(
-        self, name: Id, *, model: type[T], derived: Fields = None, masked: Fields = None
+        self, name: Id, *, model: type[T], derived: Fields = None, masked: Fields = None, store_excluded: bool = False
     ) -> Collection[T]: ...
 
     def collection(
         self, name: Id, shape: object = None, *, model: type[Any] | None = None, derived: Fields = None,
-        masked: Fields = None,
+        masked: Fields = None, store_excluded: bool = False,
     ) -> Collection[Any]:
         """Like db[name]. With a TypedDict as `shape`, a type checker knows the documents' fields. With a dataclass or
         a pydantic model as `model`, documents are returned as its instances.
 
         `derived` and `masked` name fields that the model's validators change, such as ["status", "lines.*.amount"].
         A write of a whole document stores the validator's value of a derived field. It keeps the stored value of a
-        masked field, unless you have assigned another."""
+        masked field, unless you have assigned another.
+
+        With `store_excluded`, a table of SQLModel stores its columns with exclude=True too, as SQL does."""
         _warn_of_model_as_shape(shape, model)
-        return Collection(self, name, model, derived, masked)
+        return Collection(self, name, model, derived, masked, store_excluded)
 
     @overload
-    def transaction(self, *, combine_writes: bool | None = None) -> AbstractContextManager[Transaction]: ...
+    def transaction(
+        self, *, combine_writes: bool | None = None, timestamps: Timestamps = None
+    ) -> AbstractContextManager[Transaction]: ...
 
     @overload
-    def transaction(self, function: Callable[[Transaction], _R], *, combine_writes: bool | None = None) -> _R: ...
+    def transaction(
+        self, function: Callable[[Transaction], _R], *, combine_writes: bool | None = None,
+        timestamps: Timestamps = None,
+    ) -> _R: ...
 
     def transaction(
-        self, function: Callable[[Transaction], object] | None = None, *, combine_writes: bool | None = None
+        self, function: Callable[[Transaction], object] | None = None, *, combine_writes: bool | None = None,
+        timestamps: Timestamps = None,
     ) -> Any:
         """Runs the function and sends its writes, all or none. If something that it has read has changed, it runs
         again. Without a function this is a with block, which raises that Conflict. An exception sends no writes.
-        combine_writes allows several writes to one document; its default is the client's option."""
-        return self._transaction_block(combine_writes) if function is None else self._transact(function, combine_writes)
+        combine_writes allows several writes to one document; its default is the client's option.
+        timestamps="keep" leaves the `updated` of tables alone at the commit."""
+        if function is None:
+            return self._transaction_block(combine_writes, timestamps)
+        return self._transact(function, combine_writes, timestamps)
 
 
 _OWN_REQUEST = Coracle.request
@@ -218,32 +231,39 @@ class AsyncCoracle(_Client[AsyncLock, AsyncQueue], _Awaiting):
 
     @overload
     def collection(
-        self, name: Id, *, model: type[T], derived: Fields = None, masked: Fields = None
+        self, name: Id, *, model: type[T], derived: Fields = None, masked: Fields = None, store_excluded: bool = False
     ) -> AsyncCollection[T]: ...
 
     def collection(
         self, name: Id, shape: object = None, *, model: type[Any] | None = None, derived: Fields = None,
-        masked: Fields = None,
+        masked: Fields = None, store_excluded: bool = False,
     ) -> AsyncCollection[Any]:
         """Like Coracle.collection()."""
         _warn_of_model_as_shape(shape, model)
-        return AsyncCollection(self, name, model, derived, masked)
-
-    @overload
-    def transaction(self, *, combine_writes: bool | None = None) -> AbstractAsyncContextManager[AsyncTransaction]: ...
+        return AsyncCollection(self, name, model, derived, masked, store_excluded)
 
     @overload
     def transaction(
-        self, function: Callable[[AsyncTransaction], Awaitable[_R]], *, combine_writes: bool | None = None
+        self, *, combine_writes: bool | None = None, timestamps: Timestamps = None
+    ) -> AbstractAsyncContextManager[AsyncTransaction]: ...
+
+    @overload
+    def transaction(
+        self, function: Callable[[AsyncTransaction], Awaitable[_R]], *, combine_writes: bool | None = None,
+        timestamps: Timestamps = None,
     ) -> _Later[_R]: ...
 
     @overload
     def transaction(
-        self, function: Callable[[AsyncTransaction], _R], *, combine_writes: bool | None = None
+        self, function: Callable[[AsyncTransaction], _R], *, combine_writes: bool | None = None,
+        timestamps: Timestamps = None,
     ) -> _Later[_R]: ...
 
     def transaction(
-        self, function: Callable[[AsyncTransaction], object] | None = None, *, combine_writes: bool | None = None
+        self, function: Callable[[AsyncTransaction], object] | None = None, *, combine_writes: bool | None = None,
+        timestamps: Timestamps = None,
     ) -> Any:
         """Like Coracle.transaction(): await it with a function, or use it without one in `async with`."""
-        return self._transaction_block(combine_writes) if function is None else self._transact(function, combine_writes)
+        if function is None:
+            return self._transaction_block(combine_writes, timestamps)
+        return self._transact(function, combine_writes, timestamps)

@@ -12,13 +12,14 @@ from contextlib import suppress
 from typing import Any, Literal, cast
 
 from .arguments import (
-    Expiry, Fields, Id, _conditions, _count, _fields, _flag, _function, _name, _positive, _query, _segment,
-    _timeout, _write_options, _wrong,
+    Expiry, Fields, Id, Timestamps, _collection_name, _conditions, _count, _fields, _flag, _function, _name, _positive,
+    _query, _segment, _timeout, _timestamps_option, _write_options, _wrong,
 )
 from .buckets import Buckets
 from .calls import _Awaiting, _Blocking, _call, _loop
 from .clock import _backoff_seconds, _new_id
 from .cluster import _MINIMAL, _Cluster
+from .commit import _operation
 from .cursors import _paginate
 from .documents import (
     _dump_in_patch, _load_written, _returned_document, _try_read, _updated, _warn_of_outdated, _with_rules,
@@ -30,6 +31,7 @@ from .guards import _check_delete, _pass_on_warning
 from .hidden import _InstanceState
 from .ids import _get_by_ids
 from .imports import _import
+from .joins import Join
 from .layouts import _layout_of, _unknown_paths
 from .lists import Changes, _check_unstored, _DistinctPages, _find_current_node, _follow, _Pages
 from .live import Window, _live, _live_window, _window_query
@@ -37,19 +39,23 @@ from .loading import _has_id_alias, _load_document
 from .matches import _changes_query, _collection_path, _send_change, _too_old
 from .messages import Reply
 from .model_schemas import Schema
-from .models import _dump_model, _is_model
+from .models import _dump_model, _is_model, _with_own_forms
 from .names import _filter_paths, _listed_paths, _patch_paths, _UnstoredName, _unstored_names, _warn_of_hidden_changes
+from .patch_values import _refuse_unreadable, _unfit_field, _warn_of_unfit, _with_stored_forms
 from .patches import Patch, _EncodedPatch, _may_remove_fields, _pointer
 from .queries import (
-    Collation, CursorPage, Expand, Page, Row, Scored, T, Words, _collection_name, _count_query, _document_path,
-    _first_query, _groups_query, _list_query, _loader, _matches, _matches_to_change, _model_of, _Named, _order, _Query,
-    _ranked, _with_unstored,
+    Collation, CursorPage, Expand, Page, Row, Scored, T, Words, _count_query, _document_path, _first_query,
+    _groups_query, _list_query, _loader, _matches, _matches_to_change, _model_of, _Named, _order, _Query, _ranked,
+    _Source, _with_unstored,
 )
 from .reads import _explain, _read_together
+from .references import OnDelete, Reference, _declare_reference, _reference_path, _request_references
 from .replays import _completed_document, _replayed_document
 from .schemas import SchemaCheck, _declare_schema, _request_schema
+from .serial_ids import _is_serial_id, _provisional_id, _reserve_ids
 from .signatures import _First, _Get, _Later, _List, _Paginate, _Stream
 from .silence import _Silence
+from .sqlmodels import _excluded_columns
 from .turns import _Turn
 
 
@@ -57,7 +63,16 @@ def _encode_patch(db: _Cluster, collection: object, changes: object) -> _Encoded
     is_table = db._schema_kinds.of(_collection_name(collection)) == "table"
     if model := _model_of(collection):
         _warn_of_hidden_changes(model, changes, is_table)
+        changes = _with_stored_forms(model, changes, is_table)[0]
     return _EncodedPatch(_dump_in_patch(db, model, changes, is_table))
+
+
+async def _prepare_patch(db: _Cluster, collection: object, changes: object) -> _EncodedPatch:
+    """With a model, a table needs fewer removals, no warning of them, and numbers for Decimals."""
+    model = _model_of(collection)
+    if model and (_may_remove_fields(changes) or _with_stored_forms(model, changes, False)[1]):
+        await db._schema_kinds.load(db, {_collection_name(collection)})
+    return _encode_patch(db, collection, changes)
 
 
 def _aliased_names(collection: object, changes: object) -> list[_UnstoredName]:
@@ -68,11 +83,12 @@ class _Collection(_Named[T]):
     """Here `list` is a method, so the type is spelt `builtins.list`."""
 
     def __init__(
-        self, db: _Cluster, name: Id, model: type[T] | None = None, derived: Fields = None, masked: Fields = None
+        self, db: _Cluster, name: Id, model: type[T] | None = None, derived: Fields = None, masked: Fields = None,
+        store_excluded: bool = False,
     ) -> None:
         if model is not None and not _is_model(model):
             raise _wrong("model", model, "a dataclass or a pydantic model. A TypedDict is the second argument")
-        self._db, self._model, self._rules = db, model, _FieldRules(model, derived, masked)
+        self._db, self._model, self._rules = db, model, _FieldRules(model, derived, masked, store_excluded)
         self.name = _name(name)
         self._path = _collection_path(name)
 
@@ -86,10 +102,17 @@ class _Collection(_Named[T]):
     # ---- One document
 
     @_call
-    async def get(self, id: Id, *, expand: Expand | None = None) -> Any:
-        """Returns the document, or None. `expand` maps fields to the collections of their ids, and gives a Row."""
-        if expand is not None:
-            return (await _read_together(self._db, lambda view: [view.get(self, id, expand=expand)]))[0]
+    async def get(
+        self, id: Id, *, expand: Expand | None = None, join: Join | None = None, into: type[Any] | None = None
+    ) -> Any:
+        """Returns the document, or None. `expand` maps fields to the collections of their ids, and gives a Row.
+
+        `join` adds related documents, here and in lists: {"owner": {"one": "users", "by": "owner_id"}}. In place of
+        "one", a part has "many" for all children, "first" for the first, or "count". It takes "filter", "fields",
+        "sort", "limit" and "join". The results are dicts, or instances of the model `into`. A table of SQLModel also
+        takes a list of its relationships, such as ["team.heroes"], and then gives its own instances."""
+        if expand is not None or join is not None or into is not None:
+            return (await _read_together(self._db, lambda view: [view._document(self, id, expand, join, into)]))[0]
         reply = await self._get(id)
         return None if reply is None else self._load(reply.body)
 
@@ -121,15 +144,21 @@ class _Collection(_Named[T]):
     @_call
     async def add(self, document: T, *, expires_in: int | None = None) -> T:
         """Stores a new document, and returns it. The cluster makes an id if it has none."""
-        body = self._body(document)
-        await self._check_readable(document, body.get("id"))
+        number = await _provisional_id(self._db, self.name, self._rules, document) if self._model else None
+        body = _returned_document(self._db, self._rules, document, number)
+        if number and self._rules.derived:  # A value may be derived from the id.
+            body = {**body, "id": await _reserve_ids(self._db, self.name, 1)}
+        body = _with_rules(self._db, self._rules, body)
+        id: Any = body.get("id")
+        await self._check_readable(document, number if id is None else id)
         reply = await self._db._request("POST", self._path + _query(**_write_options(expires_in)), body)
-        if not reply.body and body.get("id") is None:
-            body = {**body, "id": reply.headers.get("Location", "").rpartition("/")[2]}
-        stored = reply.body or await _replayed_document(self._db, self.name, body["id"], body, reply)
+        if not reply.body and id is None:
+            id = reply.headers.get("Location", "").rpartition("/")[2]
+            body = {**body, "id": int(id) if _is_serial_id(id) else id}
+        stored = reply.body or await _replayed_document(self._db, self.name, id, body, reply)
         return cast(T, _load_written(self._db, self._model, stored, body))
 
-    def _body(self, document: object, id: Id | None = None, stored: Document | None = None) -> Mapping[str, Any]:
+    def _body(self, document: object, id: Id, stored: Document | None) -> Mapping[str, Any]:
         body = _returned_document(self._db, self._rules, document, id)
         return _with_rules(self._db, self._rules, body, id, stored)
 
@@ -147,10 +176,12 @@ class _Collection(_Named[T]):
     @_call
     async def put(
         self, id: Id, document: T, *, expires_in: Expiry = None, renew: bool | None = None,
-        if_revision: int | None = None, if_missing: bool = False,
+        if_revision: int | None = None, if_missing: bool = False, timestamps: Timestamps = None,
     ) -> T:
-        """Creates or replaces the document. Without `expires_in`, it becomes permanent."""
-        options, conditions = _write_options(expires_in, renew), _conditions(if_revision, if_missing)
+        """Creates or replaces the document. Without `expires_in`, it becomes permanent. With timestamps="keep", here
+        and in the other writes, a table leaves its `updated` alone."""
+        options = _write_options(expires_in, renew) | _timestamps_option(timestamps)
+        conditions = _conditions(if_revision, if_missing)
         await self._check_readable(document, id)
         old = await self._get(id) if self._rules.masked and not if_missing else None
         return await self._put(id, self._body(document, id, old.body if old else None), options, conditions)
@@ -165,7 +196,7 @@ class _Collection(_Named[T]):
     @_call
     async def patch(
         self, id: Id, changes: Patch, *, create: bool = False, expires_in: Expiry = None, renew: bool | None = None,
-        if_revision: int | None = None,
+        if_revision: int | None = None, timestamps: Timestamps = None,
     ) -> T | None:
         """Sets fields; None removes one, unless a table allows null there. Returns the patched document, or None if
         the response was lost and that version is gone already.
@@ -178,12 +209,16 @@ class _Collection(_Named[T]):
         If a class writes a field under one name and reads it under another, a patch with its instance removes the other
         name. A strict schema refuses that, and so may a table within a transaction. Pass such an instance in
         `set_to`."""
-        path = f"{self._path}/{_segment(id)}{_query(**_write_options(expires_in, renew, create))}"
-        patch, conditions = await self._prepare_patch(changes), _conditions(if_revision)
+        options = _write_options(expires_in, renew, create)
+        path = f"{self._path}/{_segment(id)}{_query(**options, **_timestamps_option(timestamps))}"
+        patch, conditions = await _prepare_patch(self._db, self, changes), _conditions(if_revision)
         if patch.dotted:
             await self._check_names(id, patch)
         if aliased := _aliased_names(self, changes):
             await self._check_aliases(id, aliased)
+        if _unfit_field(self._db, self._model, changes):
+            operation = _operation("patch", self.name, id, if_revision, body=patch.body, **options)
+            await _refuse_unreadable(self._db, self._model, self.name, operation)
         reply = await self._db._request("PATCH", path, patch.body, headers=conditions)
         if reply.body:
             _warn_of_outdated(self._db, self._rules, reply.body)
@@ -193,12 +228,6 @@ class _Collection(_Named[T]):
             if (current := await self._get(id)) and current.revision == reply.revision:
                 return self._load(current.body)
         return None
-
-    async def _prepare_patch(self, changes: object) -> _EncodedPatch:
-        """With a model, a table needs fewer removals, and no warning of them."""
-        if self._model and _may_remove_fields(changes):
-            await self._db._schema_kinds.load(self._db, {self.name})
-        return _encode_patch(self._db, self, changes)
 
     async def _check_names(self, id: Id, patch: _EncodedPatch) -> None:
         if stored := await self._get(id):
@@ -213,7 +242,7 @@ class _Collection(_Named[T]):
     @_call
     async def update(
         self, id: Id, change: Callable[[T], T | Awaitable[T]], *, expires_in: Expiry = "keep",
-        renew: bool | None = None,
+        renew: bool | None = None, timestamps: Timestamps = None,
     ) -> T:
         """Replaces the document by the result of `change`, which runs again if another write came in between. The
         document keeps its time to live, unless you give `expires_in`.
@@ -226,7 +255,7 @@ class _Collection(_Named[T]):
         value such as a total is recomputed if it was correct for the old document, does not depend on its old value,
         and you have not set a derived field yourself. If the model has an excluded field or an InitVar, the old value
         stays, with a warning. Only `derived` recomputes a dataclass's field(init=False), which gets no warning."""
-        options = _write_options(expires_in, renew)
+        options = _write_options(expires_in, renew) | _timestamps_option(timestamps)
         _function("The second argument of update()", change, self._db)
         key = _document_path(self, id)
         with _Turn(self._db, change) as turn:
@@ -250,7 +279,10 @@ class _Collection(_Named[T]):
         before = None
         if self._model:
             in_arrays = [path for path in _unknown_paths(_layout_of(self._model), stored) if int in map(type, path)]
-            before = _InstanceState(old, _dump_model(old), in_arrays if in_arrays and await self._is_table() else ())
+            dump = _dump_model(old)
+            if self._rules.stores_excluded:
+                dump |= _with_own_forms(*_excluded_columns(old))
+            before = _InstanceState(old, dump, in_arrays if in_arrays and await self._is_table() else ())
         new = await self._db._runtime.resolve(change(old))
         if new is None:
             raise TypeError("The function of update() must return the new document.")
@@ -271,12 +303,12 @@ class _Collection(_Named[T]):
         self, filter: Filter | None = None, *, sort: Fields = None, collation: Collation = None,
         limit: int | None = None, offset: int | None = None, fields: Fields = None, expand: Expand | None = None,
         q: str | None = None, search: Fields = None, match: str | None = None, words: Words = None,
-        with_score: bool = False,
+        with_score: bool = False, join: Join | None = None, into: type[Any] | None = None,
     ) -> AsyncIterator[Any]:
         """Yields all matching documents, with `expand` a Row for each, and with `with_score` a Scored. Pages are
         fetched as they are needed. `match` searches the fields of declare_search(), best matches first."""
         query = _list_query(
-            self._db, self, filter, sort, collation, limit, offset, fields, expand, q, search, counts=False
+            self._db, self, filter, sort, collation, limit, offset, fields, expand, q, search, join, into, counts=False
         )
         return _DistinctPages(self._db, _ranked(query, match, words, with_score)).each()
 
@@ -285,11 +317,12 @@ class _Collection(_Named[T]):
         self, filter: Filter | None = None, *, sort: Fields = None, collation: Collation = None, limit: int = 100,
         offset: int | None = None, fields: Fields = None, expand: Expand | None = None, q: str | None = None,
         search: Fields = None, match: str | None = None, words: Words = None, with_score: bool = False,
+        join: Join | None = None, into: type[Any] | None = None,
     ) -> Page[Any]:
         """Returns up to `limit` matching documents or rows, and the number of all matches."""
         limit = _count("limit", limit)
         query = _list_query(
-            self._db, self, filter, sort, collation, limit, offset, fields, expand, q, search, counts=True
+            self._db, self, filter, sort, collation, limit, offset, fields, expand, q, search, join, into, counts=True
         )
         return await _DistinctPages(self._db, _ranked(query, match, words, with_score)).all()
 
@@ -297,12 +330,13 @@ class _Collection(_Named[T]):
     async def paginate(
         self, filter: Filter | None = None, *, sort: Fields = None, collation: Collation = None, limit: int = 100,
         cursor: str | None = None, fields: Fields = None, expand: Expand | None = None, q: str | None = None,
-        search: Fields = None, match: str | None = None, words: Words = None,
+        search: Fields = None, match: str | None = None, words: Words = None, join: Join | None = None,
+        into: type[Any] | None = None,
     ) -> CursorPage[Any]:
         """Returns a page, and the cursor of the next. `cursor` may come from a user: a bad one is invalid_cursor."""
         limit = _positive("limit", limit)
         query = _list_query(
-            self._db, self, filter, sort, collation, limit, None, fields, expand, q, search, counts=False
+            self._db, self, filter, sort, collation, limit, None, fields, expand, q, search, join, into, counts=False
         )
         return await _paginate(self._db, _ranked(query, match, words), cursor)
 
@@ -310,10 +344,10 @@ class _Collection(_Named[T]):
     async def first(
         self, filter: Filter, *, sort: Fields = None, collation: Collation = None, offset: int | None = None,
         fields: Fields = None, expand: Expand | None = None, q: str | None = None, search: Fields = None,
-        match: str | None = None, words: Words = None,
+        match: str | None = None, words: Words = None, join: Join | None = None, into: type[Any] | None = None,
     ) -> Any:
         """Returns the first match in the order of `sort`, or None."""
-        query = _first_query(self._db, self, filter, sort, collation, offset, fields, expand, q, search)
+        query = _first_query(self._db, self, filter, sort, collation, offset, fields, expand, q, search, join, into)
         return next(iter((await _Pages(self._db, _ranked(query, match, words)).all()).documents), None)
 
     @_call
@@ -379,7 +413,7 @@ class _Collection(_Named[T]):
         existing: Literal["replace", "merge"] | None = None,
     ) -> builtins.list[str | int]:
         """Stores the documents, and returns their ids. This is no transaction: if some are refused, the others are
-        stored, and the error import_incomplete lists both.
+        stored, and the error import_incomplete lists both. A document may refer to a later one.
 
         With existing="merge", an instance's None works as in patch(), but a None inside a dict removes its key. Each
         document that gets a new null needs a separate request. A merge writes all fields of a dataclass. With pydantic,
@@ -399,22 +433,26 @@ class _Collection(_Named[T]):
     async def patch_all(
         self, filter: Filter, changes: Patch, *, sort: Fields = None, collation: Collation = None,
         limit: int | Literal["all"] = "all", q: str | None = None, search: Fields = None, expires_in: Expiry = None,
-        renew: bool | None = None, timeout_seconds: float = 300,
+        renew: bool | None = None, timestamps: Timestamps = None, timeout_seconds: float = 300,
     ) -> int:
         """Returns the number of changed documents. This is no transaction. Unlike other writes, it is not repeated if
         a node fails meanwhile: it raises outcome_unknown."""
         query = _matches_to_change(self._db, self, filter, q, search, sort, collation, changes)
-        query = query.with_parameters(**_write_options(expires_in, renew))
-        return await self._change_all(query, await self._prepare_patch(changes), limit, timeout_seconds)
+        query = query.with_parameters(**_write_options(expires_in, renew), **_timestamps_option(timestamps))
+        _warn_of_unfit(self._db, self._model, changes)
+        return await self._change_all(query, await _prepare_patch(self._db, self, changes), limit, timeout_seconds)
 
     @_call
     async def delete_all(
         self, filter: Filter, *, sort: Fields = None, collation: Collation = None, limit: int | Literal["all"] = "all",
-        q: str | None = None, search: Fields = None, timeout_seconds: float = 300,
+        q: str | None = None, search: Fields = None, atomic: bool = True, timeout_seconds: float = 300,
     ) -> int:
-        """Like patch_all(). An empty filter is an error."""
+        """Like patch_all(). An empty filter is an error. Each match is deleted together with all that its references
+        cascade to. If that is too much for one write, atomic=False deletes in steps, children first."""
         query = _matches_to_change(self._db, self, filter, q, search, sort, collation)
         _check_delete(query.selection.whole)
+        if _flag("atomic", atomic) is False:
+            query = query.with_parameters(atomic=False)
         return await self._change_all(query, None, limit, timeout_seconds)
 
     async def _change_all(self, query: _Query, patch: _EncodedPatch | None, limit: object, seconds: float) -> int:
@@ -455,15 +493,21 @@ class _Collection(_Named[T]):
     @_call
     async def claim(
         self, filter: Filter, changes: Patch, *, sort: Fields = None, collation: Collation = None, q: str | None = None,
-        search: Fields = None, expires_in: Expiry = None, renew: bool | None = None,
+        search: Fields = None, expires_in: Expiry = None, renew: bool | None = None, timestamps: Timestamps = None,
     ) -> tuple[T, int] | None:
         """Patches the first matching document that no other client is about to change. Returns it with its revision,
         or None if nothing matches."""
         query = _matches_to_change(self._db, self, filter, q, search, sort, collation, changes)
-        query = query.with_parameters(limit=1, **_write_options(expires_in, renew))
-        patch = await self._prepare_patch(changes)
+        options = _write_options(expires_in, renew) | _timestamps_option(timestamps)
+        patch = await _prepare_patch(self._db, self, changes)
         await self._check_filter(query)
-        return await _send_change(query, await self._checked_body(query, patch), self._send_claim)
+        body = await self._checked_body(query, patch)
+        if _unfit_field(self._db, self._model, changes):
+            first = query.with_parameters(fields="id", count=False)._replace(limit=1)
+            for match in (await _Pages(self._db, first).all()).documents:
+                operation = _operation("patch", self.name, match["id"], body=body)
+                await _refuse_unreadable(self._db, self._model, self.name, operation)
+        return await _send_change(query.with_parameters(limit=1, **options), body, self._send_claim)
 
     async def _send_claim(self, path: str, body: object) -> tuple[T, int] | None:
         key = {"Idempotency-Key": os.urandom(16).hex()}
@@ -514,6 +558,34 @@ class _Collection(_Named[T]):
             if str(error).startswith("collation is not a parameter"):
                 raise _too_old("An index with a collation", "0.4.0") from error
             raise
+
+    @_call
+    async def reference(
+        self, field: str, to: _Source, *, on_delete: OnDelete = "refuse", dry_run: bool = False,
+        timeout_seconds: float = 300,
+    ) -> Reference:
+        """Declares that the field is missing, None, or the id of a document in `to`. Other writes then raise
+        reference_missing. If stored documents have no such parent, this raises documents_violate_reference.
+
+        `on_delete` says what the delete of a parent does: "refuse" raises still_referenced, "cascade" deletes its
+        children too, and "null" sets their field to None. The reference brings its index."""
+        _unstored_names(self._model, _listed_paths(_name(field, "The field of a reference")))  # It warns of an alias.
+        seconds = _timeout("timeout_seconds", timeout_seconds)
+        return await _declare_reference(self._db, self.name, field, to, on_delete, dry_run, seconds)
+
+    @_call
+    async def get_references(self) -> builtins.list[Reference]:
+        """Returns the references that this collection's fields have."""
+        references = await _request_references(self._db, "GET", "/v1/references")
+        return [each for each in references if each["collection"] == self.name]
+
+    @_call
+    async def remove_reference(self, field: str) -> bool:
+        """Returns whether the field had a reference. Its index stays."""
+        with _ignoring("reference_not_found"):
+            await _request_references(self._db, "DELETE", _reference_path(self.name, field))
+            return True
+        return False
 
     @_call
     async def declare_search(self, fields: Mapping[str, float], *, language: str = "none") -> None:
@@ -573,7 +645,8 @@ class _Collection(_Named[T]):
             "nullable": _flag("nullable", nullable) or None,
         }
         seconds = None if timeout_seconds is None else _timeout("timeout_seconds", timeout_seconds)
-        return cast(SchemaCheck, await _declare_schema(self._db, self.name, schema, options, seconds))
+        check = await _declare_schema(self._db, self.name, schema, options, seconds, self._rules.stores_excluded)
+        return cast(SchemaCheck, check)
 
     @_call
     async def get_schema(self) -> Document | bool | None:
@@ -596,7 +669,8 @@ class Collection(_Collection[T], _Blocking):
     -------
     A field with the alias _id counts as the id. `fields` and `only_fields` are refused, since the model would fill in
     defaults; use db[name] to read some fields. A document that does not fit the model raises a ValueError or TypeError.
-    If patch() or claim() raises it for the result, the write has taken effect. A table keeps most such documents out.
+    patch() and claim() raise it before they write if a value does not fit its field's type; other patches only warn.
+    If the result is unreadable for another reason, the write has taken effect. A table keeps most such documents out.
     If a table has a field that the model forbids, only add() and put() work, with a warning.
 
     The client builds a dataclass from its type hints. It understands nested and generic classes, containers, unions,
@@ -637,18 +711,22 @@ class Collection(_Collection[T], _Blocking):
     selected document has only paidAt. A filter or patch with both names is not checked, so that you can migrate. To
     remove a stray field, call patch_all({"paid_at": {"exists": True}}, {"paid_at": None})."""
 
-    get: _Get[T | None, Row[T] | None]  # type: ignore[assignment]
-    list: _List[Iterator[T], Iterator[Row[T]], Iterator[Scored[T]]]  # type: ignore[assignment]
-    page: _List[Page[T], Page[Row[T]], Page[Scored[T]]]  # type: ignore[assignment]
-    paginate: _Paginate[CursorPage[T], CursorPage[Row[T]]]  # type: ignore[assignment]
-    first: _First[T | None, Row[T] | None]  # type: ignore[assignment]
+    get: _Get[T | None, Row[T] | None, Any]  # type: ignore[assignment]
+    list: _List[Iterator[T], Iterator[Row[T]], Iterator[Scored[T]], Iterator[Any]]  # type: ignore[assignment]
+    page: _List[Page[T], Page[Row[T]], Page[Scored[T]], Page[Any]]  # type: ignore[assignment]
+    paginate: _Paginate[CursorPage[T], CursorPage[Row[T]], CursorPage[Any]]  # type: ignore[assignment]
+    first: _First[T | None, Row[T] | None, Any]  # type: ignore[assignment]
 
 
 class AsyncCollection(_Collection[T], _Awaiting):
     """A Collection whose calls are awaited, and whose lists are read with `async for`."""
 
-    get: _Get[_Later[T | None], _Later[Row[T] | None]]  # type: ignore[assignment]
-    list: _List[_Stream[T], _Stream[Row[T]], _Stream[Scored[T]]]  # type: ignore[assignment]
-    page: _List[_Later[Page[T]], _Later[Page[Row[T]]], _Later[Page[Scored[T]]]]  # type: ignore[assignment]
-    paginate: _Paginate[_Later[CursorPage[T]], _Later[CursorPage[Row[T]]]]  # type: ignore[assignment]
-    first: _First[_Later[T | None], _Later[Row[T] | None]]  # type: ignore[assignment]
+    get: _Get[_Later[T | None], _Later[Row[T] | None], _Later[Any]]  # type: ignore[assignment]
+    list: _List[_Stream[T], _Stream[Row[T]], _Stream[Scored[T]], _Stream[Any]]  # type: ignore[assignment]
+    page: _List[  # type: ignore[assignment]
+        _Later[Page[T]], _Later[Page[Row[T]]], _Later[Page[Scored[T]]], _Later[Page[Any]]
+    ]
+    paginate: _Paginate[  # type: ignore[assignment]
+        _Later[CursorPage[T]], _Later[CursorPage[Row[T]]], _Later[CursorPage[Any]]
+    ]
+    first: _First[_Later[T | None], _Later[Row[T] | None], _Later[Any]]  # type: ignore[assignment]

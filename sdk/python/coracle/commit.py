@@ -8,11 +8,23 @@ from __future__ import annotations
 
 import os
 import time
+from typing import Any
 
+from .arguments import _conditions, _query, _segment
 from .clock import _backoff_seconds
 from .cluster import _MINIMAL, _Cluster
 from .errors import CoracleError, Document, Unavailable
+from .queries import _document_path
 from .values import _Encoded, _parse_exactly, _stringify
+
+
+def _operation(
+    method: str, collection: str, id: object, if_revision: object = None, if_missing: object = False, /, **fields: Any
+) -> Document:
+    for header, value in _conditions(if_revision, if_missing).items():
+        fields[header.lower().replace("-", "_")] = value
+    path = _segment(collection) if method == "post" else _document_path(collection, id)
+    return {"method": method, "path": path, **fields}
 
 
 def _closing_operations(path: str) -> list[Document]:
@@ -22,7 +34,7 @@ def _closing_operations(path: str) -> list[Document]:
 
 
 async def _send_commit(
-    db: _Cluster, writes: list[str], checks: list[Document], writable_path: str, is_folded: bool
+    db: _Cluster, writes: list[str], checks: list[Document], writable_path: str, is_folded: bool, options: Document
 ) -> CoracleError | None:
     """Returns the leader's refusal if it needs another form, and no copy of the request can ever take effect."""
     headers = {**_MINIMAL, "Idempotency-Key": os.urandom(16).hex()}
@@ -34,7 +46,7 @@ async def _send_commit(
 
     async def error_of(body: object) -> CoracleError | None:
         try:
-            await db._request("POST", "/v1/transactions", body, headers=headers)
+            await db._request("POST", "/v1/transactions" + _query(**options), body, headers=headers)
         except CoracleError as error:
             return error
         return None

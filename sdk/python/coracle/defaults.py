@@ -16,10 +16,11 @@ from enum import Enum
 from typing import Any, NamedTuple, get_origin
 
 from .errors import Document, _is_from_signal
+from .keywords import _field_keywords
 from .layouts import _ABSENT, _layout_of
 from .loading import _has_id_alias
 from .models import _is_model, _pydantic_dumps, _with_own_forms
-from .sqlmodels import _is_filled_by_sql
+from .sqlmodels import _excluded_columns, _excluded_warnings, _is_filled_by_sql, _is_sql_table
 from .timestamps import _field_hint_parts, _timestamp_event
 from .values import _through_json
 
@@ -44,17 +45,18 @@ class _DeclaredField(NamedTuple):
 
 
 class _TableRules:
-    def __init__(self, model: object) -> None:
-        self._model = model
-        self.warnings: list[str] = []
+    def __init__(self, model: object, stores_excluded: bool) -> None:
+        self._model, self._stores_excluded = model, stores_excluded and _is_sql_table(model)
+        self.warnings = [] if stores_excluded else _excluded_warnings(model)
 
     def apply(self, field: _DeclaredField, holder: Document) -> None:
         """Changes `holder`, the schema of the field's object, which lacks the defaults that pydantic would write."""
         schema = holder["properties"][field.stored]
         required = holder.setdefault("required", [])
-        if field.is_excluded:  # The client never stores it.
+        if field.is_excluded and not (self._stores_excluded and field.owner is self._model):
             holder["required"] = [name for name in required if name != field.stored]
             return
+        schema.update(_field_keywords(field.owner, field.name))
         if field.owner is self._model and self._apply_to_id(field, schema):
             return
 
@@ -93,6 +95,8 @@ class _TableRules:
             return True
         if field.stored != "id":
             return False
+        if schema.get("x-serial"):
+            _forbid_null(schema)
         if _find_random_uuid(str(field.default)):
             self._warn(field, "has one UUID as the default of all instances. Write Field(default_factory=uuid4).")
         for option in schema.get("anyOf", [schema]):
@@ -153,6 +157,15 @@ def _names_null(schema: Document) -> bool:
     return is_null or any(map(_names_null, schema.get("anyOf", ())))
 
 
+def _forbid_null(schema: Document) -> None:
+    others = [option for option in schema.get("anyOf", ()) if option != {"type": "null"}]
+    if len(others) == 1:
+        del schema["anyOf"]
+        schema.update(others[0])
+    elif others:
+        schema["anyOf"] = others
+
+
 def _raw_validators(model: Any) -> list[Any]:
     """Returns the functions that get a whole object before its defaults, and so can tell that a field is missing."""
     library = str(getattr(model.__init__, "__module__", "")).partition(".")[0]
@@ -199,7 +212,8 @@ def _stored_result(field: _DeclaredField, make_value: Any) -> Any:
             instance = _instance_with_only(field.owner, field.name, value)
         else:  # Only pydantic 2 has no model for a dataclass.
             instance = sys.modules["pydantic"].RootModel({field.stored: value})
-        dumped, native = (each[field.stored] for each in _pydantic_dumps(instance))
+        dumps = _excluded_columns(instance) if field.is_excluded else _pydantic_dumps(instance)
+        dumped, native = (each[field.stored] for each in dumps)
         return _with_sorted_sets(_through_json("javascript", _with_own_forms(dumped, native)), native)
     except Exception as error:  # A validator or a serializer may raise anything.
         if _is_from_signal(error):
@@ -273,7 +287,8 @@ def _problems_of_field(field: _DeclaredField, is_timestamp: bool) -> Iterator[st
         if _stored_result(field, lambda: secret("example")) is _ABSENT:
             yield "is a secret, which pydantic would store as asterisks. Give the field a serializer."
     if not is_timestamp and _is_filled_by_sql(field.owner, field.name):
-        yield "is set by SQL, which Coracle does not run. Give the field a default, or the type CreatedAt or UpdatedAt."
+        advice = "Give the field a default, or the type CreatedAt or UpdatedAt. DefaultNow is SQL's DEFAULT now()."
+        yield f"is set by SQL, which Coracle does not run. {advice}"
 
 
 def _gives_time_without_zone(factory: Any) -> bool:

@@ -28,6 +28,8 @@ from .patches import _REMOVAL, _has_change
 from .round_trips import (
     _checked_dump, _dump_and_misreads, _Facts, _fields_of, _Judge, _Misread, _OnRead, _report, _ThroughJson,
 )
+from .sqlmodels import _excluded_warnings
+from .timestamps import _fields_with_default_now
 from .values import _THROUGH_JSON, _Change, _stringify
 
 
@@ -39,13 +41,13 @@ def _document(db: _Cluster, rules: _FieldRules, document: object, id: object = N
     if type(document) is not model or isinstance(document, Mapping):
         return _returned_document(db, _NO_RULES, document, id)
     if _is_simple(_layout_of(model)) and not dataclasses.is_dataclass(model):
-        fields = _dump_document(db, document, id, False)[0]
+        fields = _dump_document(db, rules, document, id, False)[0]
         _drop_null_id(fields)
         with suppress(TypeError, ValueError):
             _load_document(model, _with_id(fields, id))
             return fields
     reads: list[tuple[_Facts, _Facts]] = []
-    fields, misreads = _dump_document(db, document, id, True, lambda given, found: reads.append((given, found)))
+    fields, misreads = _dump_document(db, rules, document, id, True, lambda given, found: reads.append((given, found)))
     is_readable = all(found for _, found in reads)
     if _drop_null_id(fields):
         found = _try_read(db, model, _with_id(fields, id))
@@ -64,7 +66,7 @@ def _returned_document(db: _Cluster, rules: _FieldRules, document: object, id: o
     """Like _document(), for a call that returns an instance. It would fail after the write if it could not read it."""
     if isinstance(document, (dict, Mapping)):
         return document
-    fields, misreads = _dump_document(db, document, id, False)
+    fields, misreads = _dump_document(db, rules, document, id, False)
     _drop_null_id(fields)
     _report(misreads, type(document) is rules.model)
     if type(document) is rules.model:
@@ -73,13 +75,21 @@ def _returned_document(db: _Cluster, rules: _FieldRules, document: object, id: o
 
 
 def _dump_document(
-    db: _Cluster, document: object, id: object, checks: bool, on_read: _OnRead | None = None
+    db: _Cluster, rules: _FieldRules, document: object, id: object, checks: bool, on_read: _OnRead | None = None
 ) -> tuple[Document, list[_Misread]]:
     cls, through_json = type(document), _THROUGH_JSON[db._time_format]
-    fields, misreads = _dump_and_misreads(document, through_json, checks, on_read) if _is_model(cls) else (None, [])
+    fields: object = None
+    misreads: list[_Misread] = []
+    if _is_model(cls):
+        fields, misreads = _dump_and_misreads(document, through_json, checks, on_read, rules.stores_excluded)
+        for sentence in () if rules.stores_excluded else _excluded_warnings(cls):
+            _warn_once("%s", sentence, key=sentence)
     if not isinstance(fields, dict):
         advice = ". add_all() stores several" if cls is list else ""
         raise _wrong("The document", document, f"a dict, or an instance of a dataclass or a pydantic model{advice}")
+    for name in _fields_with_default_now(cls):  # A table would store their null.
+        if fields.get(name, _ABSENT) is None:
+            del fields[name]
     if id is None and "_id" in fields and _has_id_alias(cls):
         with suppress(TypeError):
             _name(fields.get("_id"))
@@ -106,7 +116,10 @@ def _check_id(db: _Cluster, model: Any, fields: Document, id: object, found: obj
     """Refuses an id that is the only reason why a read has given the error `found`."""
     if isinstance(found, (TypeError, ValueError)) and isinstance(_try_read(db, model, fields), model):
         which = "A generated id is a string, which" if id is None else f'The id "{_name(id)}"'
-        raise ValueError(f"{which} does not fit {model.__name__}. Nothing was written. Give another id.") from found
+        message = f"{which} does not fit {model.__name__}. Nothing was written. Give another id."
+        if id is None:
+            message += " For the ids 1, 2, 3, declare a table with `id: Serial = None`, and use add() or tx.insert()."
+        raise ValueError(message) from found
 
 
 def _try_read(db: _Cluster, model: Any, document: Mapping[str, Any]) -> Any:
@@ -136,7 +149,8 @@ def _read_back(db: _Cluster, rules: _FieldRules, instance: object, fields: Docum
             return
     found = read(with_id)
     if isinstance(found, Exception):
-        _checked_dump(instance, through_json, True)  # It explains an error that the client's own forms have caused.
+        # This explains an error that the client's own forms have caused.
+        _checked_dump(instance, through_json, True, rules.stores_excluded)
         if "id" not in fields:
             _check_id(db, model, fields, id, found)
         # The document would make every list of the collection fail. The error stays the model's own, since programs
@@ -155,7 +169,8 @@ def _read_back(db: _Cluster, rules: _FieldRules, instance: object, fields: Docum
     differences = _read_differently(judge.given, fields, found, through_json)
     has_own_forms = bool(differences) and repr(through_json(fields)) != repr(fields)
     if has_own_forms or layout.is_ambiguous or "unstored input" in layout.deep_traits:
-        _checked_dump(instance, through_json, True)  # The difference may come from the client's own forms.
+        # The difference may come from the client's own forms.
+        _checked_dump(instance, through_json, True, rules.stores_excluded)
     _warn_of_differences(model, rules, differences)
 
 
@@ -224,8 +239,10 @@ def _updated(db: _Cluster, rules: _FieldRules, stored: Document, before: _Instan
     after: Any = new
     misreads: list[_Misread] = []
     if not isinstance(new, Mapping):
-        after, misreads = _dump_document(db, new, stored["id"], True)
+        after, misreads = _dump_document(db, rules, new, stored["id"], True)
         _drop_null_id(after)
+        for name in _fields_with_default_now(type(new)):  # As in SQL, an update gives no default.
+            after.setdefault(name, None)
 
     def read(document: Document) -> Any:
         return _load_document(model, through_json({"id": stored["id"], **document}))
@@ -352,6 +369,8 @@ def _stored_fields(layout: _Layout, instance: Any, form: Document) -> Iterator[t
     """Yields each field of the instance that its dump has, its value, and whether a merge would lose that value: None
     removes a field, which is then read as its default."""
     values, cls = _fields_of(instance), type(instance)
+    if layout.sql_table:
+        values = vars(instance) | values  # The dump may have the excluded columns too.
     if dataclasses.is_dataclass(cls):
         defaults = {field.name: field.default for field in dataclasses.fields(cls)}
     else:

@@ -1,4 +1,4 @@
-"""A collection's options `derived` and `masked`.
+"""A collection's options `derived`, `masked` and `store_excluded`.
 
 A validator that sets a status looks like one that hides a phone number. Only the program knows which value to store.
 derived.py and hidden.py apply these rules, and guess for the fields that have none."""
@@ -10,18 +10,23 @@ import itertools
 from collections.abc import Iterable, Mapping
 from typing import Any
 
-from .arguments import Fields, _wrong
+from .arguments import Fields, _flag, _wrong
 from .layouts import _Layout, _layout_of
 from .models import _Path
 from .names import _steps
+from .sqlmodels import _is_sql_table
 
 
 class _FieldRules:
     """A collection's model, or None, and its rules. A rule is a path of stored names, with "*" for the elements of an
     array or a dict. It also covers the values within that field."""
 
-    def __init__(self, model: Any = None, derived: Fields = None, masked: Fields = None) -> None:
-        self.model = model
+    def __init__(
+        self, model: Any = None, derived: Fields = None, masked: Fields = None, store_excluded: bool = False
+    ) -> None:
+        self.model, self.stores_excluded = model, bool(_flag("store_excluded", store_excluded))
+        if self.stores_excluded and not _is_sql_table(model):
+            raise TypeError("store_excluded needs a model of SQLModel with table=True. In others, remove exclude=True.")
         self.derived, self.masked = self._parse("derived", derived), self._parse("masked", masked)
         for one, other in itertools.product(self.derived, self.masked):
             if one[:len(other)] == other[:len(one)]:

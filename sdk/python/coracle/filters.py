@@ -7,14 +7,14 @@ condition, since that could widen a delete."""
 from __future__ import annotations
 
 import json
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from datetime import date
 from decimal import Decimal
 from enum import Enum
 from typing import Any, Literal, NamedTuple
 from urllib.parse import quote
 
-from .arguments import _wrong
+from .arguments import _collection_name, _wrong
 from .errors import Document
 from .values import _encode_other, _is_uuid, _stringify, _TimeFormat
 
@@ -84,6 +84,10 @@ def _parts(conditions: object, place: _Place, time_format: _TimeFormat) -> list[
         key = str.__str__(key)
         if key in ("$and", "$or", "$not") and _is_junction(key, value, place):
             parts.append(_junction(key, value, place, time_format))
+        elif _is_has(key, value):
+            if place == "element":
+                raise TypeError('$has does not work within "any". Give its "by" a path such as "lines.*.item_id".')
+            parts.append(_Part(key, _encode_relation("$has", value, ("one", "many"), time_format)[1]))
         elif isinstance(value, Mapping):
             if not value:
                 raise TypeError(f'The filter on "{key}" has no operator.')
@@ -95,6 +99,40 @@ def _parts(conditions: object, place: _Place, time_format: _TimeFormat) -> list[
         else:
             parts.append(_condition(key, "eq", value, place, time_format))
     return parts
+
+
+def _is_has(key: str, value: object) -> bool:
+    """Without "one" or "many", $has is a field."""
+    return key == "$has" and isinstance(value, Mapping) and ("one" in value or "many" in value)
+
+
+def _encode_relation(what: str, given: Any, kinds: Sequence[str], time_format: _TimeFormat) -> tuple[str, Document]:
+    """Takes $has or a part of a join. Returns its kind, and a copy with the collection's name and the filter's JSON."""
+    found = [kind for kind in kinds if kind in given] if isinstance(given, Mapping) else []
+    if len(found) != 1:
+        raise TypeError(f"{what} must be a dict that has a collection under one of the keys {', '.join(kinds)}.")
+    if not isinstance(given.get("by"), str):
+        raise TypeError(f'{what} needs "by": the name of the field that holds the id.')
+    relation: Document = {**given, found[0]: _collection_name(given[found[0]])}
+    if "filter" in given:  # None is refused, since an unset variable must not widen a check of permissions.
+        relation["filter"] = _join(_parts(given["filter"], "top", time_format))
+    return found[0], relation
+
+
+def _filtered_collections(encoded: Document) -> Iterator[str]:
+    """Yields the collection of each $has."""
+    for key, value in encoded.items():
+        if _is_has(key, value):
+            yield value["one" if "one" in value else "many"]
+            yield from _filtered_collections(value.get("filter", {}))
+        elif key in ("$and", "$or", "$not"):
+            for inner in value if isinstance(value, list) else [value]:
+                yield from _filtered_collections(inner)
+
+
+def _refuse_has(encoded: Document, message: str) -> None:
+    if any(_filtered_collections(encoded)):
+        raise TypeError(message)
 
 
 def _is_junction(key: str, value: object, place: _Place) -> bool:

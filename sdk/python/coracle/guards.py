@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from typing import Any
 
 from .errors import Document, _warn_once
-from .filters import _is_junction
+from .filters import _is_junction, _refuse_has
 
 _OPPOSITES = {"eq": "ne", "ne": "eq", "in": "notIn", "notIn": "in"}
 _ID_FIELDS = ("id", "/id")
@@ -34,6 +34,7 @@ def _comparisons(encoded: Document, is_negated: bool = False) -> Iterator[tuple[
 
 
 def _check_change(collection: str, encoded: Document) -> None:
+    _refuse_has(encoded, "A change by filter cannot use $has. List the matches in a transaction, and change each.")
     for field, operator, operand in _comparisons(encoded):
         if operator == "ne" and isinstance(operand, (list, dict)):
             if field in _ID_FIELDS:  # A node of 0.3.0 would change every document.

@@ -20,9 +20,10 @@ from .matches import _collection_path
 from .merges import _Merge, _with_result
 from .models import _dump_model, _is_model
 from .patches import _EncodedPatch, _has_change
+from .serial_ids import _provisional_id, _reserve_ids
 from .silence import _Silence
 from .timestamps import _without_unset_timestamps
-from .values import _THROUGH_JSON, _Encoded, _stringify
+from .values import _THROUGH_JSON, _Encoded, _parse_exactly, _stringify
 
 _BATCH_LINES_MAX, _BATCH_CHARACTERS_MAX = 1000, 512 * 1024
 
@@ -33,6 +34,7 @@ class _Line(NamedTuple):
     text: str
     has_new_id: bool  # The client has made the id, so no other document can have it.
     is_patch: bool = False  # The text is a JSON patch, since a merging import cannot store null.
+    is_given_id: bool = True
 
 
 async def _import(
@@ -43,9 +45,11 @@ async def _import(
     lines: list[_Line] = []
     dependent: list[tuple[_Line, _Merge | Document]] = []  # These lines depend on their stored documents.
     for number, each in enumerate(documents):  # Each is encoded at once, since a generator may reuse its document.
-        body = _without_unset_timestamps(type(each), _document(db, rules, each))
+        provisional = await _provisional_id(db, collection, rules, each) if rules.model else None
+        body = _without_unset_timestamps(type(each), _document(db, rules, each, provisional))
         existing = None if body.get("id") is None else options["existing"]
-        lines.append(line := _encode_line(db, number, body if existing == "merge" else _with_rules(db, rules, body)))
+        line = _encode_line(db, number, body if existing == "merge" or provisional else _with_rules(db, rules, body))
+        lines.append(line._replace(is_given_id=False) if body.get("id") is None else line)
         if existing == "merge" and _is_model(type(each)):
             dependent.append((line, _Merge(rules.model, each, body, _THROUGH_JSON[db._time_format])))
         elif existing == "replace" and rules.masked:
@@ -65,24 +69,31 @@ async def _import(
             lines[line.number] = line._replace(text=text, is_patch=True)
         else:
             lines[line.number] = _encode_line(db, line.number, body)
-    return await _Import(db, _collection_path(collection), options, lines).run()
+    return await _Import(db, collection, rules, options, lines).run()
 
 
 class _Import:
-    def __init__(self, db: _Cluster, path: str, options: Document, lines: list[_Line]) -> None:
-        self._db, self._path, self._url = db, path, path + _query(**options)
+    def __init__(
+        self, db: _Cluster, collection: str, rules: _FieldRules, options: Document, lines: list[_Line]
+    ) -> None:
+        self._db, self._collection, self._rules = db, collection, rules
+        self._path = _collection_path(collection)
+        self._url = self._path + _query(**options)
         self._patch_query = _query(**{**options, "existing": None, "create": True})
         self._lines = lines
         self._ids: list[str | int | None] = [None] * len(self._lines)  # The ids of the documents that are stored.
         self._failures: list[Document] = []
+        self._missing_parents: dict[int, str] = {}  # Each of these lines refers to a missing id of this collection.
         self._in_doubt: set[int] = set()  # An attempt may have stored these lines.
         self._change = f"change={_new_id()}"  # With this id, an undo takes all batches back together.
         self._headers = {"Prefer": f"{self._change}, {_new_attempt_id()}"}
 
     async def run(self) -> list[str | int]:
         try:
-            for batch in self._batches():
-                await (self._patch(batch[0]) if batch[0].is_patch else self._store(batch))
+            if self._collection in self._db._schema_kinds.serial:
+                await self._give_numbers()
+            await self._send(range(len(self._lines)))
+            await self._repeat_orphans()
         except CoracleError as error:
             error.problem.update(ids=self._ids, failures=self._failures)
             raise
@@ -97,10 +108,59 @@ class _Import:
             raise (Conflict if first["status"] == 409 else CoracleError)({**problem, "problem": first})
         return [line.id for line in self._lines]
 
-    def _batches(self) -> Iterator[list[_Line]]:
+    async def _give_numbers(self, taken: Iterable[_Line] = ()) -> bool:
+        """Reserves serial ids in place of the generated strings, and of the `taken` numbers. Returns False if the
+        collection has no serial ids."""
+        open_lines = (line for line in self._lines if not line.is_given_id and self._ids[line.number] is None)
+        lines = sorted({*taken, *(line for line in open_lines if isinstance(line.id, str))})
+        if not lines:
+            return True
+        first = await _reserve_ids(self._db, self._collection, len(lines), (line.id for line in self._lines))
+        if first is None:
+            return False
+        for id, line in enumerate(lines, first):
+            body = _with_rules(self._db, self._rules, {**_parse_exactly(line.text.encode()), "id": id})
+            self._lines[line.number] = _encode_line(self._db, line.number, body)._replace(is_given_id=False)
+            self._in_doubt.discard(line.number)
+        return True
+
+    def _needs_number(self, line: _Line, result: Document) -> bool:
+        """Another client may have given its document an id that was reserved here."""
+        if line.is_given_id:
+            return False
+        if isinstance(line.id, str):
+            return result.get("rule") == "x-serial"
+        return result["code"] == "document_exists" and line.number not in self._in_doubt
+
+    async def _repeat_orphans(self) -> None:
+        """A line may refer to one in a later batch. So the lines without a parent are sent again while that helps. A
+        line must not overwrite a later one of the same id."""
+        while self._missing_parents:
+            parents = self._missing_parents
+            last_stored = {str(id): number for number, id in enumerate(self._ids) if id is not None}
+            children: dict[str, list[int]] = {}
+            for number in sorted(parents):
+                if last_stored.get(str(self._lines[number].id), -1) < number:
+                    children.setdefault(parents[number], []).append(number)
+            ready = sorted(number for parent in children.keys() & last_stored.keys() for number in children.pop(parent))
+            for number in ready:  # The list grows, so that each line follows its parent.
+                ready += children.pop(str(self._lines[number].id), [])
+            repeated = set(ready)
+            self._failures = [each for each in self._failures if each["index"] not in repeated]
+            self._missing_parents = {number: id for number, id in parents.items() if number not in repeated}
+            await self._send(ready)
+            # A line with several references may have found one parent, and now miss another.
+            if self._missing_parents == parents:
+                return
+
+    async def _send(self, numbers: Iterable[int]) -> None:
+        for batch in self._batches(numbers):
+            await (self._patch(batch[0]) if batch[0].is_patch else self._store(batch))
+
+    def _batches(self, numbers: Iterable[int]) -> Iterator[list[_Line]]:
         batch: list[_Line] = []
         size = 0
-        for line in self._lines:
+        for line in (self._lines[number] for number in numbers):
             if line.is_patch and batch:
                 yield batch
                 batch = []
@@ -125,7 +185,9 @@ class _Import:
 
     def _note_failure(self, line: _Line, result: Document) -> None:
         problem = {name: result.get(name) for name in ("status", "code", "detail")}
-        problem.update({name: result[name] for name in ("path", "rule") if name in result})
+        problem.update({name: result[name] for name in ("path", "rule", "reference") if name in result})
+        if result.get("reference", {}).get("to") == self._collection and "other_id" in result:
+            self._missing_parents[line.number] = str(result["other_id"])
         self._failures.append({"index": line.number, "id": line.id, **problem})
 
     async def _store(self, batch: list[_Line]) -> None:
@@ -148,7 +210,7 @@ class _Import:
                 results, cause = {}, error.__cause__ if isinstance(error.__cause__, Exception) else error
                 if isinstance(cause, _Silence):
                     deadline = extended
-            again = []
+            again, unnumbered = [], {}
             for number, line in enumerate(batch, 1):
                 result = results.get(number)
                 if result is None or result["status"] == 504:
@@ -160,8 +222,15 @@ class _Import:
                     cause = CoracleError({"detail": "A document was not stored.", **result})
                 elif result["status"] < 300 or await self._was_stored_before(line, result):
                     self._ids[line.number] = line.id
+                elif self._needs_number(line, result):
+                    unnumbered[line] = result
                 else:
                     self._note_failure(line, result)
+            if unnumbered and await self._give_numbers(unnumbered):
+                batch = [self._lines[line.number] for line in sorted([*again, *unnumbered])]
+                continue
+            for line, refusal in unnumbered.items():
+                self._note_failure(line, refusal)
             if not (batch := again):
                 return
             if time.monotonic() >= deadline:

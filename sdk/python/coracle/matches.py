@@ -13,6 +13,7 @@ from .arguments import _query, _segment
 from .calls import _R
 from .cluster import _Cluster
 from .errors import CoracleError, Document
+from .filters import _refuse_has
 from .queries import _Query
 from .values import _Encoded, _stringify
 
@@ -23,8 +24,11 @@ _SHORT_URL_BYTES_MAX = 7000  # This leaves room for the cursor in Link.
 
 # A node of 0.2.0 refuses the newer forms with these words.
 _is_old_refusal = re.compile("(filter|collation|expand) is not a parameter|DELETE does not accept a body").match
-# A node before 0.4.0 refuses the options of that version with these, in a URL and in a read.
-_find_unknown_option = re.compile('(?:A read has the unknown field ")?(match|buckets)(?:"| is not a parameter)').match
+# An older node refuses the options of these versions with these words, in a URL and in a read.
+_OPTION_VERSIONS = {"match": "0.4.0", "buckets": "0.4.0", "join": "0.8.0", "atomic": "0.8.0", "timestamps": "0.8.0"}
+_find_unknown_option = re.compile(
+    f'(?:A read has the unknown field ")?({"|".join(_OPTION_VERSIONS)})(?:"| is not a parameter)'
+).match
 _find_cursor = re.compile(r'[?&]after=([^&>]*)[^>]*>; rel="next"').search
 _find_examined = re.compile(r"examined;desc=(\d+)").search
 
@@ -42,7 +46,7 @@ def _too_old(what: str, version: str = "0.3.0") -> CoracleError:
 
 def _raise_if_option_is_unknown(error: CoracleError) -> None:
     if option := _find_unknown_option(str(error)):
-        raise _too_old(f"The option {option[1]}", "0.4.0") from error
+        raise _too_old(f"The option {option[1]}", _OPTION_VERSIONS[option[1]]) from error
 
 
 def _collection_path(name: object) -> str:
@@ -59,7 +63,7 @@ async def _send_in_any_form(
     except CoracleError as error:
         _raise_if_option_is_unknown(error)
         is_unknown = error.status == 400 and _is_old_refusal(str(error))
-        has_no_old_form = query.parameters.get("match") or query.parameters.get("buckets")
+        has_no_old_form = any(query.parameters.get(name) is not None for name in _OPTION_VERSIONS)
         if error.outcome_unknown or has_no_old_form or not (is_unknown or error.code == "cluster_too_old"):
             raise
         refusal = error
@@ -75,6 +79,10 @@ async def _send_in_any_form(
     raise _too_old(f"The option {option}" if option else "A filter of this length") from refusal
 
 
+def _is_of_one_document(read: Document) -> bool:
+    return "/" in read["path"] and "join" not in read
+
+
 def _shape_of_read(read: Document) -> object:
     return read["path"].partition("/")[0], [condition.partition("=")[0] for condition in read.get("where", ())], *read
 
@@ -87,7 +95,7 @@ async def _send_reads(db: _Cluster, reads: Sequence[Document]) -> list[Document]
 
 async def _fetch_reads(db: _Cluster, reads: Sequence[Document], is_exact: bool = False, **options: Any) -> Any:
     """Returns the `results`, and the `revision` that they show."""
-    are_documents = all("/" in read["path"] for read in reads)
+    are_documents = all(map(_is_of_one_document, reads))
     shape = "" if are_documents else str([_shape_of_read(read) for read in reads])
     body = _Encoded(_stringify({"reads": reads}, db._time_format), is_exact=True) if is_exact else {"reads": reads}
     try:
@@ -149,6 +157,7 @@ async def _send_change(query: _Query, patch: object, send: Callable[[str, object
 
 
 def _changes_query(query: _Query) -> _Query:
+    _refuse_has(query.selection.whole, "changes() and live() follow one collection, so they cannot use $has.")
     query = query.with_parameters(collection=query.collection)
     if len(query.with_parameters(since=0, wait_ms=0).url("/v1/changes")) > _URL_BYTES_MAX:
         raise TypeError("The filter of changes() or live() must fit into a URL of 8 KiB. Use a shorter, wider one.")

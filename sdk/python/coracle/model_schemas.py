@@ -11,6 +11,7 @@ from typing import Any, Protocol, Union
 from .arguments import _flag, _wrong
 from .defaults import _DeclaredField, _TableRules
 from .errors import Document, _log
+from .keywords import _has_table_keywords, _removed_names
 from .layouts import _ABSENT, _layout_of
 from .models import _is_model
 from .patterns import _correct_patterns, _pattern_uses, _PatternUses
@@ -31,9 +32,11 @@ class _OldModel(Protocol):
 Schema = Union[Mapping[str, Any], bool, _Model, _OldModel]
 
 
-def json_schema(model: _Model | _OldModel, *, table: bool = True, strict: bool = False) -> Document:
+def json_schema(
+    model: _Model | _OldModel, *, table: bool = True, strict: bool = False, store_excluded: bool = False
+) -> Document:
     """Returns the JSON Schema that schema() sends for a table, and logs the client's warnings. With table=False, it
-    is the one for a plain or a `strict` schema.
+    is the one for a plain or a `strict` schema. `store_excluded` is the option of db.collection().
 
     Tables and strict schemas use the stored names. A plain schema uses the names that pydantic accepts as input, such
     as a `validation_alias`. All use pydantic's input types, except that a table refuses a `Decimal` as text. If your
@@ -52,7 +55,8 @@ def json_schema(model: _Model | _OldModel, *, table: bool = True, strict: bool =
     - `name: str = None` in pydantic 2. Write Optional[str]."""
     if not _has_json_schema(model):
         raise _wrong("The model", model, "a model of pydantic")
-    schema, warnings = _schema_of_model(model, bool(_flag("table", table)), bool(_flag("strict", strict)))
+    rules = _TableRules(model, bool(_flag("store_excluded", store_excluded)))
+    schema, warnings = _schema_of_model(model, rules, bool(_flag("table", table)), bool(_flag("strict", strict)))
     for sentence in warnings:
         _log.warning("%s", sentence)
     return schema
@@ -71,19 +75,23 @@ def _stores_other_names(model: object) -> bool:
     return any(field.inputs and field.inputs[0] != (field.stored,) for field in fields)
 
 
-def _schema_of_model(model: Any, is_table: bool, is_strict: bool) -> tuple[Document, list[str]]:
+def _schema_of_model(model: Any, rules: _TableRules, is_table: bool, is_strict: bool) -> tuple[Document, list[str]]:
     """Returns the schema and the warnings."""
-    rules = _TableRules(model)
+    patterns = None
     if _is_old_model(model) and (is_table or not hasattr(model, "model_json_schema")):
         old = _OldSchema(model, rules if is_table else None)
-        return old.schema, rules.warnings + _correct_patterns(old.schema, old.patterns)
-    if is_table and hasattr(model, "model_validate"):
+        schema, patterns = old.schema, old.patterns
+    elif is_table and hasattr(model, "model_validate"):
         schema = model.model_json_schema(schema_generator=_generator_for_table(rules))
     elif is_strict and _stores_other_names(model):
         schema = model.model_json_schema(schema_generator=_generator_with_stored_names())
     else:  # A plain schema keeps the names for validation, which programs may rely on.
         schema = model.model_json_schema()
-    return schema, rules.warnings + _correct_patterns(schema, _pattern_uses(model))
+    if is_table and _removed_names(model):
+        schema["x-removed"] = _removed_names(model)
+    if not is_table and _has_table_keywords(model):
+        rules.warnings.append("Serial, renamed_from() and removed_fields() work only in a table. Pass table=True.")
+    return schema, rules.warnings + _correct_patterns(schema, _pattern_uses(model) if patterns is None else patterns)
 
 
 def _limit_digits(schema: Document, digits: int | None, places: int | None) -> None:
@@ -259,7 +267,7 @@ def _old_declared_field(model: type, field: Any) -> _DeclaredField:
 
 
 def _allow_null(schema: Document) -> None:
-    annotations = ("title", "description", "default", "x-timestamp")
+    annotations = ("title", "description", "default", "x-timestamp", "x-serial", "x-renamed-from")
     rules = {keyword: schema.pop(keyword) for keyword in list(schema) if keyword not in annotations}
     if list(rules) == ["anyOf"]:
         schema["anyOf"] = [*rules["anyOf"], {"type": "null"}]

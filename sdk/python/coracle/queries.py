@@ -6,17 +6,18 @@ from collections.abc import Callable, Mapping, Sequence
 from typing import TYPE_CHECKING, Any, Generic, Literal, NamedTuple, Optional, TypeVar, Union
 from urllib.parse import unquote
 
-from .arguments import Id, _fields, _flag, _name, _optional_count, _query, _segment, _wrong
+from .arguments import Id, _collection_name, _fields, _flag, _optional_count, _query, _segment, _wrong
 from .buckets import _encode_buckets
 from .calls import _R
 from .cluster import _Cluster
 from .errors import Document
-from .filters import _encode_filter, _Selection
+from .filters import _encode_filter, _filtered_collections, _Selection
 from .guards import _check_change
+from .joins import _joined_collections, _Joining
 from .layouts import _value_at
 from .loading import _load_document
 from .names import _filter_paths, _listed_paths, _patch_paths, _sort_paths, _UnstoredName, _unstored_names
-from .values import _kind_of, _stringify
+from .values import _stringify
 
 T = TypeVar("T", bound=Any)  # A dict or a model. With this bound, generic code may still read fields of a T.
 _Stored = TypeVar("_Stored", covariant=True)
@@ -90,6 +91,10 @@ class _Query(NamedTuple):
     def with_parameters(self, **more: object) -> _Query:
         return self._replace(parameters={**self.parameters, **more})
 
+    def related_collections(self) -> list[str]:
+        """Returns those of `join` and $has."""
+        return [*_filtered_collections(self.selection.whole), *_joined_collections(self.parameters.get("join") or {})]
+
     def url(self, path: str) -> str:
         conditions, rest, *_ = self.selection
         return path + _query(conditions, **self.parameters, filter=rest)
@@ -104,10 +109,6 @@ class _Query(NamedTuple):
         else:
             read.update(filter=whole)
         return {name: value for name, value in {**read, **self.parameters}.items() if value is not None}
-
-
-def _collection_name(collection: Any) -> str:
-    return _name(collection.name if _kind_of(collection) == "collection" else collection, "The name of a collection")
 
 
 def _model_of(collection: object) -> Any:
@@ -150,6 +151,14 @@ def _loader(collection: object, fields: object, expand: object = None) -> Callab
     if expand is not None:
         return lambda row: _load_row(collection, expand, row)
     return (lambda document: _load(collection, document)) if has_model else None
+
+
+def _joining_of(db: _Cluster, collection: object, expand: object, join: object, into: object) -> _Joining | None:
+    if join is None and into is None:
+        return None
+    if expand is not None:
+        raise TypeError('expand does not work with join or into. Write it as a join with "one".')
+    return _Joining(collection, join, into, db._time_format)
 
 
 def _order(sort: object, collation: object) -> Document:
@@ -226,25 +235,33 @@ def _matches_to_change(
 
 def _list_query(
     db: _Cluster, collection: object, filter: object, sort: object, collation: object, limit: object, offset: object,
-    fields: object, expand: object, q: object, search: object, *, counts: bool,
+    fields: object, expand: object, q: object, search: object, join: object, into: object, *, counts: bool,
 ) -> _Query:
     encoded, expanded = _encode_expand(expand)
     query = _matches(
         db, collection, filter, q, search, **_order(sort, collation), offset=_optional_count("offset", offset),
         fields=_fields("fields", fields), expand=encoded, count=None if counts else False,
     )
-    load = _loader(collection, fields, expand)
+    load: Callable[[Document], Any] | None
+    if joining := _joining_of(db, collection, expand, join, into):
+        if fields is not None and into is None and joining.model:
+            raise TypeError("A model would show its defaults in place of the other fields. Use `into` with `fields`.")
+        query, load = query.with_parameters(join=joining.parts or None), joining.load
+    else:
+        load = _loader(collection, fields, expand)
     return query._replace(limit=_optional_count("limit", limit), expanded=expanded, load=load)
 
 
 def _first_query(
     db: _Cluster, collection: object, filter: object, sort: object, collation: object, offset: object, fields: object,
-    expand: object, q: object, search: object,
+    expand: object, q: object, search: object, join: object, into: object,
 ) -> _Query:
     """An unset variable must not return an arbitrary document."""
     if filter is None:
         raise _wrong("The filter", filter, "a dict. {} matches all documents")
-    return _list_query(db, collection, filter, sort, collation, 1, offset, fields, expand, q, search, counts=False)
+    return _list_query(
+        db, collection, filter, sort, collation, 1, offset, fields, expand, q, search, join, into, counts=False
+    )
 
 
 def _count_query(db: _Cluster, collection: object, filter: object, q: object, search: object) -> _Query:

@@ -11,12 +11,13 @@ from .calls import _R
 from .cluster import _Cluster
 from .errors import CoracleError, Document
 from .filters import Filter
+from .joins import Join, _Relationships
 from .lists import _Pages
 from .matches import _PAGE_MAX, _send_reads
 from .names import _check_computed
 from .queries import (
     Collation, Expand, Page, Row, Scored, T, Words, _count_query, _document_path, _encode_expand, _groups_query,
-    _list_query, _load, _load_row, _Named, _Query, _ranked, _Source,
+    _joining_of, _list_query, _load, _load_row, _Named, _Query, _ranked, _Source,
 )
 
 _Result = TypeVar("_Result", covariant=True)
@@ -40,16 +41,38 @@ class View:
         self._db = db
 
     @overload
-    def get(self, collection: _Named[T], id: Id, *, expand: None = None) -> Read[T | None]: ...
+    def get(
+        self, collection: _Named[T], id: Id, *, expand: None = None, join: _Relationships | None = None
+    ) -> Read[T | None]: ...
+
     @overload
     def get(self, collection: _Named[T], id: Id, *, expand: Expand) -> Read[Row[T] | None]: ...
+
     @overload
     def get(self, collection: Id, id: Id, *, expand: None = None) -> Read[Document | None]: ...
+
     @overload
     def get(self, collection: Id, id: Id, *, expand: Expand) -> Read[Row[Document] | None]: ...
 
-    def get(self, collection: _Source, id: Id, *, expand: Expand | None = None) -> Read[Any]:
-        request = {"path": _document_path(collection, id)}
+    @overload
+    def get(self, collection: _Source, id: Id, *, join: Join | None = None, into: type[_R]) -> Read[_R | None]: ...
+
+    @overload
+    def get(self, collection: _Source, id: Id, *, join: Join) -> Read[Any | None]: ...
+
+    def get(
+        self, collection: _Source, id: Id, *, expand: Expand | None = None, join: Join | None = None,
+        into: type[Any] | None = None,
+    ) -> Read[Any]:
+        return self._document(collection, id, expand, join, into)
+
+    def _document(self, collection: _Source, id: Id, expand: object, join: object, into: object) -> Read[Any]:
+        request: Document = {"path": _document_path(collection, id)}
+        if joining := _joining_of(self._db, collection, expand, join, into):
+            if joining.parts:
+                request["join"] = joining.parts
+            load = joining.load
+            return Read(request, lambda result: load(result["document"]))
         if encoded := _encode_expand(expand)[0]:
             request["expand"] = encoded
             return Read(request, lambda result: result["document"] and _load_row(collection, expand, result))
@@ -59,7 +82,7 @@ class View:
     def page(
         self, collection: _Named[T], filter: Filter | None = None, *, sort: Fields = None, collation: Collation = None,
         limit: int = 100, offset: int | None = None, fields: Fields = None, expand: None = None, q: str | None = None,
-        search: Fields = None, match: str | None = None, words: Words = None,
+        search: Fields = None, match: str | None = None, words: Words = None, join: _Relationships | None = None,
     ) -> Read[Page[T]]: ...
 
     @overload
@@ -85,15 +108,31 @@ class View:
         with_score: bool = False,
     ) -> Read[Page[Any]]: ...
 
+    @overload
+    def page(
+        self, collection: _Source, filter: Filter | None = None, *, sort: Fields = None, collation: Collation = None,
+        limit: int = 100, offset: int | None = None, fields: Fields = None, q: str | None = None, search: Fields = None,
+        match: str | None = None, words: Words = None, join: Join | None = None, into: type[_R],
+    ) -> Read[Page[_R]]: ...
+
+    @overload
+    def page(
+        self, collection: _Source, filter: Filter | None = None, *, sort: Fields = None, collation: Collation = None,
+        limit: int = 100, offset: int | None = None, fields: Fields = None, q: str | None = None, search: Fields = None,
+        match: str | None = None, words: Words = None, with_score: bool = False, join: Join,
+        into: type[Any] | None = None,
+    ) -> Read[Page[Any]]: ...
+
     def page(
         self, collection: _Source, filter: Filter | None = None, *, sort: Fields = None, collation: Collation = None,
         limit: int = 100, offset: int | None = None, fields: Fields = None, expand: Expand | None = None,
         q: str | None = None, search: Fields = None, match: str | None = None, words: Words = None,
-        with_score: bool = False,
+        with_score: bool = False, join: Join | None = None, into: type[Any] | None = None,
     ) -> Read[Page[Any]]:
         limit = _count("limit", limit)
         query = _list_query(
-            self._db, collection, filter, sort, collation, limit, offset, fields, expand, q, search, counts=True
+            self._db, collection, filter, sort, collation, limit, offset, fields, expand, q, search, join, into,
+            counts=True,
         )
         return self._one_page(_ranked(query, match, words, with_score), lambda page: page)
 

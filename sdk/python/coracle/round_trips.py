@@ -20,7 +20,7 @@ from .errors import _is_from_signal, _warn_once
 from .layouts import _ABSENT, _as_input, _Layout, _layout_of
 from .loading import _load_pydantic, _load_value
 from .models import _dump_model, _is_model, _key_text, _Path, _pydantic_dumps, _with_own_forms
-from .sqlmodels import _warn_of_relationships
+from .sqlmodels import _excluded_columns, _warn_of_relationships
 
 _Facts = dict[_Path, Any]  # Each value within an instance, in a form that can be compared. It is empty after an error.
 _ThroughJson = Callable[[Any], Any]  # It writes a value as the client does, and parses the text.
@@ -129,14 +129,17 @@ def _report(misreads: list[_Misread], is_required: bool) -> None:
         _warn_once("%s is stored, but cannot be read back as it is. %s", what, advice, key=model.__name__)
 
 
-def _checked_dump(instance: Any, through_json: _ThroughJson, is_required: bool = False) -> Any:
-    form, misreads = _dump_and_misreads(instance, through_json, is_required)
+def _checked_dump(
+    instance: Any, through_json: _ThroughJson, is_required: bool = False, with_excluded: bool = False
+) -> Any:
+    form, misreads = _dump_and_misreads(instance, through_json, is_required, None, with_excluded)
     _report(misreads, is_required)
     return form
 
 
 def _dump_and_misreads(
-    instance: Any, through_json: _ThroughJson, checks: bool = False, on_read: _OnRead | None = None
+    instance: Any, through_json: _ThroughJson, checks: bool = False, on_read: _OnRead | None = None,
+    with_excluded: bool = False,
 ) -> tuple[Any, list[_Misread]]:
     """Like _dump_model(), but chooses the forms that read back best. Validators may be slow or have effects, so without
     `checks` it reads only the models that have a choice of forms. `on_read` learns of a read that may differ through
@@ -144,7 +147,8 @@ def _dump_and_misreads(
     misreads: list[_Misread] = []
 
     def dump_pydantic(value: Any) -> Any:
-        form, wrong, is_minor = _best_form(value, through_json, checks, on_read if value is instance else None)
+        listener = on_read if value is instance else None
+        form, wrong, is_minor = _best_form(value, through_json, checks, listener, with_excluded)
         advice = (
             "Check its aliases, unions and validators: they get a time in UTC and to milliseconds, a Decimal as a "
             "number, and a UUID as text. In a union with a dict, put the model first, with union_mode='left_to_right'."
@@ -185,7 +189,7 @@ def _is_serialized(written: Any, value: Any) -> bool:
 
 
 def _best_form(
-    instance: Any, through_json: _ThroughJson, checks: bool, on_read: _OnRead | None
+    instance: Any, through_json: _ThroughJson, checks: bool, on_read: _OnRead | None, with_excluded: bool
 ) -> tuple[Any, list[_Path], bool]:
     """Returns the form in which to store a model of pydantic, the paths that still read back wrong, and whether they
     are minor."""
@@ -193,6 +197,9 @@ def _best_form(
     layout = _layout_of(model)
     if layout.sql_table:
         _warn_of_relationships(instance)
+    if with_excluded:
+        for dump, columns in zip((dumped, native), _excluded_columns(instance)):
+            dump.update(columns)
 
     def own_form(_: _Path, written: Any, value: Any) -> Any:
         nonlocal checks

@@ -58,6 +58,8 @@ class _SchemaKinds:
 
     def __init__(self) -> None:
         self._kinds: dict[str, str] = {}
+        self.with_schema: set[str] = set()
+        self.serial: set[str] = set()  # The tables with serial ids.
         self._needed: set[str] = set()  # The collections that transactions have asked for.
         self._expires_at = -math.inf
         self._loads_until = -math.inf
@@ -100,6 +102,8 @@ class _SchemaKinds:
         if (schemas := await _list_schemas(db, min(collections))) is not None:
             strict = [each for each in schemas if each.get("strict")]
             self._kinds = {each["collection"]: "table" if each.get("table") else "strict" for each in strict}
+            self.with_schema = {each["collection"] for each in schemas}
+            self.serial = {each["collection"] for each in schemas if each.get("serial")}
         if len(self._needed) < _NEEDED_NAMES_MAX:
             self._needed |= collections
         self._expires_at = time.monotonic() + _SCHEMA_LIST_SECONDS

@@ -10,17 +10,23 @@ from typing import Any, TypedDict
 from .arguments import _query, _wrong
 from .attempts import _new_attempt_id
 from .cluster import _Cluster
-from .defaults import _CONSTANT_ADVICE
+from .defaults import _CONSTANT_ADVICE, _TableRules
 from .errors import CoracleError, Document, Unavailable, Violation, _log
+from .keywords import _has_extended_keyword
 from .lists import _find_current_node
 from .matches import _collection_path, _too_old
 from .messages import Reply
 from .model_schemas import _has_json_schema, _schema_of_model, _stores_other_names
 from .schema_kinds import _list_schemas
+from .sqlmodels import _ignored_key_warnings
 
 _DECLARATION_SECONDS = 300
 _FILLING_ATTEMPT_SECONDS = 3600  # It ends only a connection that has vanished. The next attempt continues the filling.
 _FILLING_INTERRUPTIONS_MAX = 20
+_NEWER_SCHEMA_PARAMETERS = {
+    "table": ("A table", "0.7.0"),
+    "extended": ("A table with serial ids, a default of now, or removed or renamed fields", "0.8.0"),
+}
 
 
 class _SchemaWarnings(TypedDict, total=False):
@@ -32,6 +38,11 @@ class _SchemaWarnings(TypedDict, total=False):
     incomplete: int  # the number of stored documents that the table would change
     filling: list[str]  # pointers to their fields
     filled: int  # the number of documents that the last attempt has filled
+    extended: bool  # The table has serial ids, a default of now, or removed or renamed fields.
+    serial: bool
+    removed_values: dict[str, int]  # the number of values that a filling removes, by field
+    moved_values: dict[str, int]  # the same for the old names of renamed fields
+    in_use: str  # in a dry run: why a field cannot be removed
     no_room: str  # in a dry run: why the filling would be refused now
     ignored: list[str]
     warnings: list[str]
@@ -54,8 +65,8 @@ async def _request_schema(db: _Cluster, collection: str, method: str, query: str
     except CoracleError as error:
         if error.code == "not_found":
             raise _too_old("A schema") from error
-        if str(error).startswith("table is not a parameter"):
-            raise _too_old("A table", "0.7.0") from error
+        if feature := _NEWER_SCHEMA_PARAMETERS.get(str(error).partition(" is not a parameter")[0]):
+            raise _too_old(*feature) from error
         if error.code != "schema_not_found":
             raise
         return None
@@ -69,23 +80,26 @@ async def _is_strict(db: _Cluster, collection: str) -> bool:
     return any(each["collection"] == collection and each.get("strict") for each in schemas)
 
 
-async def _is_table(db: _Cluster, collection: str) -> bool:
+async def _will_be_table(db: _Cluster, collection: str, options: Document) -> bool:
+    if options["table"] is not None or options["strict"] is False:
+        return bool(options["table"])
     reply = await _request_schema(db, collection, "GET")
     return reply is not None and "Coracle-Table" in reply.headers
 
 
-async def _schema_to_send(db: _Cluster, collection: str, schema: object, options: Document) -> tuple[Any, list[str]]:
+async def _schema_to_send(
+    db: _Cluster, collection: str, schema: object, options: Document, stores_excluded: bool
+) -> tuple[Any, list[str]]:
     """Returns the JSON Schema and the client's warnings. Without an option, the collection stays what it is."""
     if isinstance(schema, (Mapping, bool)):
         return schema, []
     if not _has_json_schema(schema):
         raise _wrong("The schema", schema, "a JSON Schema as a dict, or a model of pydantic")
-    is_table, is_strict = options["table"], options["strict"]
-    if is_table is None and is_strict is not False:
-        is_table = await _is_table(db, collection)
+    is_table, is_strict = await _will_be_table(db, collection, options), options["strict"]
     if is_strict is None and not is_table and _stores_other_names(schema):
         is_strict = await _is_strict(db, collection)
-    return _schema_of_model(schema, bool(is_table), bool(is_strict))
+    body, warnings = _schema_of_model(schema, _TableRules(schema, stores_excluded), is_table, bool(is_strict))
+    return body, warnings + _ignored_key_warnings(schema)
 
 
 async def _fill_table(db: _Cluster, collection: str, query: str, body: object, seconds: float) -> Reply | None:
@@ -128,10 +142,12 @@ def _name_violating_fields(problem: Document) -> None:
 
 
 async def _declare_schema(
-    db: _Cluster, collection: str, schema: object, options: Document, seconds: float | None
+    db: _Cluster, collection: str, schema: object, options: Document, seconds: float | None, stores_excluded: bool
 ) -> Any:
-    body, sentences = await _schema_to_send(db, collection, schema, options)
-    query = _query(**options)
+    body, sentences = await _schema_to_send(db, collection, schema, options, stores_excluded)
+    # A node of version 0.7.0 would ignore the keywords, but it refuses this parameter.
+    is_extended = _has_extended_keyword(body) and await _will_be_table(db, collection, options)
+    query = _query(**options, extended="auto" if is_extended else None)
     await _find_current_node(db, collection)  # A node that hangs must not get the long attempt.
     try:
         if options["existing"] == "fill" and not options["dry_run"]:

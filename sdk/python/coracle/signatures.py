@@ -10,12 +10,15 @@ from .arguments import Fields, Id
 from .calls import _R
 from .errors import Document
 from .filters import Filter
-from .queries import Collation, Expand, Row, T, Words, _Named
+from .joins import Join, _Relationships
+from .models import _Storable
+from .queries import Collation, Expand, Row, T, Words, _Named, _Source
 from .reads import Read, View
 
 _Plain = TypeVar("_Plain", covariant=True)
 _Expanded = TypeVar("_Expanded", covariant=True)
 _WithScore = TypeVar("_WithScore", covariant=True)
+_Joined = TypeVar("_Joined", covariant=True)  # Its documents are Any, since a type variable takes no argument.
 _T1 = TypeVar("_T1")
 _T2 = TypeVar("_T2")
 _T3 = TypeVar("_T3")
@@ -26,19 +29,27 @@ _Stream = AsyncGenerator[_R, None]
 _Choose = Callable[[View], _R]
 
 
-class _Get(Protocol[_Plain, _Expanded]):
+class _Get(Protocol[_Plain, _Expanded, _Joined]):
     @overload
-    def __call__(self, id: Id, *, expand: None = None) -> _Plain: ...
+    def __call__(self, id: Id, *, expand: None = None, join: _Relationships | None = None) -> _Plain: ...
+
     @overload
     def __call__(self, id: Id, *, expand: Expand) -> _Expanded: ...
 
+    @overload
+    def __call__(self, id: Id, *, join: Join, into: type[Any] | None = None) -> _Joined: ...
 
-class _List(Protocol[_Plain, _Expanded, _WithScore]):
+    @overload
+    def __call__(self, id: Id, *, into: type[Any]) -> _Joined: ...
+
+
+class _List(Protocol[_Plain, _Expanded, _WithScore, _Joined]):
     @overload
     def __call__(
         self, filter: Filter | None = None, *, sort: Fields = None, collation: Collation = None,
         limit: int | None = ..., offset: int | None = None, fields: Fields = None, expand: None = None,
         q: str | None = None, search: Fields = None, match: str | None = None, words: Words = None,
+        join: _Relationships | None = None,
     ) -> _Plain: ...
 
     @overload
@@ -56,51 +67,123 @@ class _List(Protocol[_Plain, _Expanded, _WithScore]):
         with_score: Literal[True],
     ) -> _WithScore: ...
 
-
-class _First(Protocol[_Plain, _Expanded]):
     @overload
     def __call__(
-        self, filter: Filter, *, sort: Fields = None, collation: Collation = None,
-        offset: int | None = None, fields: Fields = None, expand: None = None, q: str | None = None,
+        self, filter: Filter | None = None, *, sort: Fields = None, collation: Collation = None,
+        limit: int | None = ..., offset: int | None = None, fields: Fields = None, q: str | None = None,
         search: Fields = None, match: str | None = None, words: Words = None,
+        join: Join, into: type[Any] | None = None, with_score: bool = False,
+    ) -> _Joined: ...
+
+    @overload
+    def __call__(
+        self, filter: Filter | None = None, *, sort: Fields = None, collation: Collation = None,
+        limit: int | None = ..., offset: int | None = None, fields: Fields = None, q: str | None = None,
+        search: Fields = None, match: str | None = None, words: Words = None,
+        into: type[Any],
+    ) -> _Joined: ...
+
+
+class _First(Protocol[_Plain, _Expanded, _Joined]):
+    @overload
+    def __call__(
+        self, filter: Filter, *, sort: Fields = None, collation: Collation = None, offset: int | None = None,
+        fields: Fields = None, expand: None = None, q: str | None = None, search: Fields = None,
+        match: str | None = None, words: Words = None, join: _Relationships | None = None,
     ) -> _Plain: ...
 
     @overload
     def __call__(
-        self, filter: Filter, *, sort: Fields = None, collation: Collation = None,
-        offset: int | None = None, fields: Fields = None, expand: Expand, q: str | None = None,
-        search: Fields = None, match: str | None = None, words: Words = None,
+        self, filter: Filter, *, sort: Fields = None, collation: Collation = None, offset: int | None = None,
+        fields: Fields = None, expand: Expand, q: str | None = None, search: Fields = None, match: str | None = None,
+        words: Words = None,
     ) -> _Expanded: ...
 
+    @overload
+    def __call__(
+        self, filter: Filter, *, sort: Fields = None, collation: Collation = None, offset: int | None = None,
+        fields: Fields = None, q: str | None = None, search: Fields = None, match: str | None = None,
+        words: Words = None,
+        join: Join, into: type[Any] | None = None,
+    ) -> _Joined: ...
 
-class _Paginate(Protocol[_Plain, _Expanded]):
+    @overload
+    def __call__(
+        self, filter: Filter, *, sort: Fields = None, collation: Collation = None, offset: int | None = None,
+        fields: Fields = None, q: str | None = None, search: Fields = None, match: str | None = None,
+        words: Words = None,
+        into: type[Any],
+    ) -> _Joined: ...
+
+
+class _Paginate(Protocol[_Plain, _Expanded, _Joined]):
     @overload
     def __call__(
         self, filter: Filter | None = None, *, sort: Fields = None, collation: Collation = None, limit: int = 100,
         cursor: str | None = None, fields: Fields = None, expand: None = None, q: str | None = None,
-        search: Fields = None, match: str | None = None, words: Words = None,
+        search: Fields = None, match: str | None = None, words: Words = None, join: _Relationships | None = None,
     ) -> _Plain: ...
 
     @overload
     def __call__(
         self, filter: Filter | None = None, *, sort: Fields = None, collation: Collation = None, limit: int = 100,
-        cursor: str | None = None, fields: Fields = None, expand: Expand, q: str | None = None,
-        search: Fields = None, match: str | None = None, words: Words = None,
+        cursor: str | None = None, fields: Fields = None, expand: Expand, q: str | None = None, search: Fields = None,
+        match: str | None = None, words: Words = None,
     ) -> _Expanded: ...
+
+    @overload
+    def __call__(
+        self, filter: Filter | None = None, *, sort: Fields = None, collation: Collation = None, limit: int = 100,
+        cursor: str | None = None, fields: Fields = None, q: str | None = None, search: Fields = None,
+        match: str | None = None, words: Words = None,
+        join: Join, into: type[Any] | None = None,
+    ) -> _Joined: ...
+
+    @overload
+    def __call__(
+        self, filter: Filter | None = None, *, sort: Fields = None, collation: Collation = None, limit: int = 100,
+        cursor: str | None = None, fields: Fields = None, q: str | None = None, search: Fields = None,
+        match: str | None = None, words: Words = None,
+        into: type[Any],
+    ) -> _Joined: ...
 
 
 class _TransactionGet(Protocol):
     @overload
-    def __call__(self, collection: _Named[T], id: Id, *, only_fields: Fields = None) -> T | None: ...
+    def __call__(
+        self, collection: _Named[T], id: Id, *, only_fields: Fields = None, join: _Relationships | None = None
+    ) -> T | None: ...
+
     @overload
     def __call__(self, collection: Id, id: Id, *, only_fields: Fields = None) -> Document | None: ...
+
+    @overload
+    def __call__(
+        self, collection: _Source, id: Id, *, only_fields: Fields = None, join: Join | None = None, into: type[_R]
+    ) -> _R | None: ...
+
+    @overload
+    def __call__(self, collection: _Source, id: Id, *, only_fields: Fields = None, join: Join) -> Document | None: ...
 
 
 class _AsyncTransactionGet(Protocol):
     @overload
-    def __call__(self, collection: _Named[T], id: Id, *, only_fields: Fields = None) -> _Later[T | None]: ...
+    def __call__(
+        self, collection: _Named[T], id: Id, *, only_fields: Fields = None, join: _Relationships | None = None
+    ) -> _Later[T | None]: ...
+
     @overload
     def __call__(self, collection: Id, id: Id, *, only_fields: Fields = None) -> _Later[Document | None]: ...
+
+    @overload
+    def __call__(
+        self, collection: _Source, id: Id, *, only_fields: Fields = None, join: Join | None = None, into: type[_R]
+    ) -> _Later[_R | None]: ...
+
+    @overload
+    def __call__(
+        self, collection: _Source, id: Id, *, only_fields: Fields = None, join: Join
+    ) -> _Later[Document | None]: ...
 
 
 class _TransactionGetMany(Protocol):
@@ -115,14 +198,14 @@ class _TransactionFirst(Protocol):
     def __call__(
         self, collection: _Named[T], filter: Filter, *, sort: Fields = None, collation: Collation = None,
         offset: int | None = None, fields: Fields = None, expand: None = None, q: str | None = None,
-        search: Fields = None, only_fields: Fields = None,
+        search: Fields = None, only_fields: Fields = None, join: _Relationships | None = None,
     ) -> T | None: ...
 
     @overload
     def __call__(
         self, collection: _Named[T], filter: Filter, *, sort: Fields = None, collation: Collation = None,
-        offset: int | None = None, fields: Fields = None, expand: Expand, q: str | None = None,
-        search: Fields = None, only_fields: Fields = None,
+        offset: int | None = None, fields: Fields = None, expand: Expand, q: str | None = None, search: Fields = None,
+        only_fields: Fields = None,
     ) -> Row[T] | None: ...
 
     @overload
@@ -135,9 +218,23 @@ class _TransactionFirst(Protocol):
     @overload
     def __call__(
         self, collection: Id, filter: Filter, *, sort: Fields = None, collation: Collation = None,
-        offset: int | None = None, fields: Fields = None, expand: Expand, q: str | None = None,
-        search: Fields = None, only_fields: Fields = None,
+        offset: int | None = None, fields: Fields = None, expand: Expand, q: str | None = None, search: Fields = None,
+        only_fields: Fields = None,
     ) -> Row[Document] | None: ...
+
+    @overload
+    def __call__(
+        self, collection: _Source, filter: Filter, *, sort: Fields = None, collation: Collation = None,
+        offset: int | None = None, fields: Fields = None, q: str | None = None, search: Fields = None,
+        only_fields: Fields = None, join: Join | None = None, into: type[_R],
+    ) -> _R | None: ...
+
+    @overload
+    def __call__(
+        self, collection: _Source, filter: Filter, *, sort: Fields = None, collation: Collation = None,
+        offset: int | None = None, fields: Fields = None, q: str | None = None, search: Fields = None,
+        only_fields: Fields = None, join: Join,
+    ) -> Document | None: ...
 
 
 class _AsyncTransactionGetMany(Protocol):
@@ -157,14 +254,14 @@ class _AsyncTransactionFirst(Protocol):
     def __call__(
         self, collection: _Named[T], filter: Filter, *, sort: Fields = None, collation: Collation = None,
         offset: int | None = None, fields: Fields = None, expand: None = None, q: str | None = None,
-        search: Fields = None, only_fields: Fields = None,
+        search: Fields = None, only_fields: Fields = None, join: _Relationships | None = None,
     ) -> _Later[T | None]: ...
 
     @overload
     def __call__(
         self, collection: _Named[T], filter: Filter, *, sort: Fields = None, collation: Collation = None,
-        offset: int | None = None, fields: Fields = None, expand: Expand, q: str | None = None,
-        search: Fields = None, only_fields: Fields = None,
+        offset: int | None = None, fields: Fields = None, expand: Expand, q: str | None = None, search: Fields = None,
+        only_fields: Fields = None,
     ) -> _Later[Row[T] | None]: ...
 
     @overload
@@ -177,9 +274,23 @@ class _AsyncTransactionFirst(Protocol):
     @overload
     def __call__(
         self, collection: Id, filter: Filter, *, sort: Fields = None, collation: Collation = None,
-        offset: int | None = None, fields: Fields = None, expand: Expand, q: str | None = None,
-        search: Fields = None, only_fields: Fields = None,
+        offset: int | None = None, fields: Fields = None, expand: Expand, q: str | None = None, search: Fields = None,
+        only_fields: Fields = None,
     ) -> _Later[Row[Document] | None]: ...
+
+    @overload
+    def __call__(
+        self, collection: _Source, filter: Filter, *, sort: Fields = None, collation: Collation = None,
+        offset: int | None = None, fields: Fields = None, q: str | None = None, search: Fields = None,
+        only_fields: Fields = None, join: Join | None = None, into: type[_R],
+    ) -> _Later[_R | None]: ...
+
+    @overload
+    def __call__(
+        self, collection: _Source, filter: Filter, *, sort: Fields = None, collation: Collation = None,
+        offset: int | None = None, fields: Fields = None, q: str | None = None, search: Fields = None,
+        only_fields: Fields = None, join: Join,
+    ) -> _Later[Document | None]: ...
 
 
 class _TransactionList(Protocol):
@@ -187,7 +298,7 @@ class _TransactionList(Protocol):
     def __call__(
         self, collection: _Named[T], filter: Filter | None = None, *, sort: Fields = None, collation: Collation = None,
         limit: int | None = None, offset: int | None = None, fields: Fields = None, expand: None = None,
-        q: str | None = None, search: Fields = None, only_fields: Fields = None,
+        q: str | None = None, search: Fields = None, only_fields: Fields = None, join: _Relationships | None = None,
     ) -> list[T]: ...
 
     @overload
@@ -204,13 +315,27 @@ class _TransactionList(Protocol):
         q: str | None = None, search: Fields = None, only_fields: Fields = None,
     ) -> list[Any]: ...
 
+    @overload
+    def __call__(
+        self, collection: _Source, filter: Filter | None = None, *, sort: Fields = None, collation: Collation = None,
+        limit: int | None = None, offset: int | None = None, fields: Fields = None, q: str | None = None,
+        search: Fields = None, only_fields: Fields = None, join: Join | None = None, into: type[_R],
+    ) -> list[_R]: ...
+
+    @overload
+    def __call__(
+        self, collection: _Source, filter: Filter | None = None, *, sort: Fields = None, collation: Collation = None,
+        limit: int | None = None, offset: int | None = None, fields: Fields = None, q: str | None = None,
+        search: Fields = None, only_fields: Fields = None, join: Join,
+    ) -> list[Document]: ...
+
 
 class _AsyncTransactionList(Protocol):
     @overload
     def __call__(
         self, collection: _Named[T], filter: Filter | None = None, *, sort: Fields = None, collation: Collation = None,
         limit: int | None = None, offset: int | None = None, fields: Fields = None, expand: None = None,
-        q: str | None = None, search: Fields = None, only_fields: Fields = None,
+        q: str | None = None, search: Fields = None, only_fields: Fields = None, join: _Relationships | None = None,
     ) -> _Later[list[T]]: ...
 
     @overload
@@ -226,6 +351,36 @@ class _AsyncTransactionList(Protocol):
         limit: int | None = None, offset: int | None = None, fields: Fields = None, expand: Expand | None = None,
         q: str | None = None, search: Fields = None, only_fields: Fields = None,
     ) -> _Later[list[Any]]: ...
+
+    @overload
+    def __call__(
+        self, collection: _Source, filter: Filter | None = None, *, sort: Fields = None, collation: Collation = None,
+        limit: int | None = None, offset: int | None = None, fields: Fields = None, q: str | None = None,
+        search: Fields = None, only_fields: Fields = None, join: Join | None = None, into: type[_R],
+    ) -> _Later[list[_R]]: ...
+
+    @overload
+    def __call__(
+        self, collection: _Source, filter: Filter | None = None, *, sort: Fields = None, collation: Collation = None,
+        limit: int | None = None, offset: int | None = None, fields: Fields = None, q: str | None = None,
+        search: Fields = None, only_fields: Fields = None, join: Join,
+    ) -> _Later[list[Document]]: ...
+
+
+class _TransactionInsert(Protocol):
+    @overload
+    def __call__(self, collection: _Named[T], document: _Storable, *, expires_in: int | None = None) -> T: ...
+
+    @overload
+    def __call__(self, collection: Id, document: _Storable, *, expires_in: int | None = None) -> Document: ...
+
+
+class _AsyncTransactionInsert(Protocol):
+    @overload
+    def __call__(self, collection: _Named[T], document: _Storable, *, expires_in: int | None = None) -> _Later[T]: ...
+
+    @overload
+    def __call__(self, collection: Id, document: _Storable, *, expires_in: int | None = None) -> _Later[Document]: ...
 
 
 class _ReadTogether(Protocol):

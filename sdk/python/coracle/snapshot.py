@@ -23,7 +23,7 @@ from .calls import _Awaiting
 from .cluster import _Cluster
 from .dependencies import _OverlayDependencies, _ReadDependencies
 from .errors import Conflict, CoracleError, Document, Unavailable, _is_from_signal
-from .matches import _PAGE_MAX, _fetch_reads
+from .matches import _PAGE_MAX, _fetch_reads, _is_of_one_document
 from .queries import _document_path
 from .values import _stringify
 
@@ -44,7 +44,7 @@ def _is_long(read: Document) -> bool:
 
 def _key_of_read(read: Document) -> str:
     """Only a whole document has its path as its key, since any write to it changes that read."""
-    return str(read["path"]) if "/" in read["path"] and "etag" not in read else _stringify(read)
+    return str(read["path"]) if _is_of_one_document(read) and "etag" not in read else _stringify(read)
 
 
 def _read_without(read: Document, *names: str) -> Document:
@@ -177,7 +177,7 @@ class _Snapshot:
         if self.before_reads:
             await self.before_reads(wanted)
         _require_few_reads(len(self.reads) + sum(key not in self.reads for key in wanted))
-        tries_alone = len(self.reads) > _REPEATED_READS_MAX and all("/" in read["path"] for read in wanted.values())
+        tries_alone = len(self.reads) > _REPEATED_READS_MAX and all(map(_is_of_one_document, wanted.values()))
         results = (await self._fetch_unchanged(wanted) if tries_alone else None) or await self._fetch_all(wanted)
         for key, read in wanted.items():
             if _is_long(read):  # This limit gives the same etag, and a check examines nothing behind the page.
@@ -292,7 +292,7 @@ class _Snapshot:
             if key in wanted:
                 return read
             if "/" in read["path"]:
-                return read if "etag" in read else {**read, "fields": "id"}
+                return read if "etag" in read or "join" in read else {**read, "fields": "id"}
             return read if self._has_old_node else {**read, "documents": False}
 
         options = {} if since is None else {"headers": {"Prefer": f"written-since={since}"}}

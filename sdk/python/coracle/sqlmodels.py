@@ -4,10 +4,14 @@ model_validate_json() take each value as it is. Their relationships are not fiel
 from __future__ import annotations
 
 import copy
+import functools
+import sys
 from contextlib import suppress
 from typing import Any
 
 from .errors import Document, _warn_once
+
+_JOINED_RELATIONSHIPS = "coracle_joined"  # Under this key, an instance's state has the names that a join has filled.
 
 
 def _is_sql_table(cls: Any) -> bool:
@@ -52,11 +56,90 @@ class _DictWithoutMethods(dict[str, Any]):
         return super().__getattribute__(name)
 
 
-def _warn_of_relationships(instance: object) -> None:
-    for name in getattr(type(instance), "__sqlmodel_relationships__", ()):
-        if vars(instance).get(name):  # The attribute would ask the SQL database for a relationship that is not loaded.
+def _warn_of_relationships(instance: Any) -> None:
+    model = type(instance)
+    # The attribute would ask the SQL database for a relationship that is not loaded.
+    for name in (name for name in model.__sqlmodel_relationships__ if name in vars(instance)):
+        state, value = instance._sa_instance_state, vars(instance)[name]
+        if name in state.info.get(_JOINED_RELATIONSHIPS, ()):
+            is_lost = state.attrs[name].history.has_changes()
+        else:
+            is_lost = bool(value)
+        relationship = model.__mapper__.relationships[name]
+        if value is None and relationship.direction.name == "MANYTOONE":
+            keys = [_field_of_column(model, column) for column in relationship.local_columns]
+            if name in state.committed_state and vars(instance).get(keys[0]) is not None:  # None was assigned.
+                message = 'None in the relationship "%s" of %s leaves its foreign key as it is. Set "%s" to None.'
+                _warn_once(message, name, model.__name__, keys[0], key=(model.__name__, name))
+        elif is_lost:
             message = 'The relationship "%s" of %s is not stored. Store its objects yourself, and set the foreign keys.'
-            _warn_once(message, name, type(instance).__name__, key=(type(instance).__name__, name))
+            _warn_once(message, name, model.__name__, key=(model.__name__, name))
+
+
+def _field_of_column(model: Any, column: object) -> str:
+    """Returns the name in Python, which may differ from that in SQL."""
+    return str(model.__mapper__.get_property_by_column(column).key)
+
+
+def _stored_name(model: Any, field: str) -> str:
+    return str(model.model_fields[field].serialization_alias or field)
+
+
+def _stored_column(model: Any, column: Any) -> str:
+    return _stored_name(model, _field_of_column(model, model.__table__.columns[column.key]))
+
+
+@functools.lru_cache(maxsize=1024)
+def _excluded_adapters(model: Any) -> dict[str, Any]:
+    """Returns a TypeAdapter for each column with exclude=True. In SQLModel, that only hides it from responses."""
+    fields = model.model_fields.items() if _is_sql_table(model) else ()
+    return {
+        name: sys.modules["pydantic"].TypeAdapter(field.rebuild_annotation()) for name, field in fields if field.exclude
+    }
+
+
+def _excluded_columns(instance: Any) -> tuple[Document, Document]:
+    """Returns what _pydantic_dumps() leaves out, in the same two forms."""
+    model: Any = type(instance)
+    dumped, native = {}, {}
+    for name, adapter in _excluded_adapters(model).items():
+        if name in vars(instance):
+            stored, value = _stored_name(model, name), vars(instance)[name]
+            dumped[stored] = adapter.dump_python(value, mode="json", by_alias=True, round_trip=True)
+            native[stored] = adapter.dump_python(value, by_alias=True, round_trip=True)
+    return dumped, native
+
+
+def _excluded_warnings(model: Any) -> list[str]:
+    if not _is_sql_table(model):
+        return []
+    return [
+        f"{model.__name__}.{name} has exclude=True, so it is not stored, unlike in SQL. To store it, give the "
+        "collection the option store_excluded=True." for name in _excluded_adapters(model)
+    ]
+
+
+def _ignored_key_warnings(model: Any) -> list[str]:
+    """A schema cannot declare these keys."""
+    if not _is_sql_table(model):
+        return []
+
+    def names(columns: Any) -> str:
+        return ", ".join(_field_of_column(model, column) for column in columns)
+
+    table = model.__table__
+    keys = [f"the primary key ({names(table.primary_key)})"] if names(table.primary_key) != "id" else []
+    keys += sorted(f"the unique key ({names(each.columns)})" for each in _unique_keys(table))
+    keys += sorted(f"the foreign key ({names(each.columns)})" for each in table.foreign_key_constraints)
+    if not keys:
+        return []
+    advice = "Declare them with coracle.declarations(), or with index(unique=True) and reference()."
+    return [f"A schema ignores these keys of {model.__name__}: {', '.join(keys)}. {advice}"]
+
+
+def _unique_keys(table: Any) -> list[Any]:
+    constraints = [each for each in table.constraints if isinstance(each, sys.modules["sqlalchemy"].UniqueConstraint)]
+    return constraints + [index for index in table.indexes if index.unique]
 
 
 def _is_filled_by_sql(model: Any, name: str) -> bool:

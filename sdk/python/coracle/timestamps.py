@@ -1,4 +1,4 @@
-"""The types of the two times that a table sets, as in `created: CreatedAt = None`."""
+"""The types of the times that a table sets, as in `created: CreatedAt = None`."""
 
 from __future__ import annotations
 
@@ -30,6 +30,7 @@ class _Timestamp:
 # They allow None, since a new instance has no time yet, and a table invents none for its old documents.
 CreatedAt = Annotated[Optional[datetime], _Timestamp("created")]
 UpdatedAt = Annotated[Optional[datetime], _Timestamp("updated")]
+DefaultNow = Annotated[Optional[datetime], _Timestamp("default")]  # It is set only if you leave it None.
 
 
 def _hint_parts(hint: Any) -> Iterator[Any]:
@@ -56,7 +57,7 @@ def _field_hint_parts(model: Any, name: str) -> list[Any]:
 
 
 def _timestamp_event(model: Any, name: str) -> str | None:
-    """Returns "created" or "updated" if the field has one of the two types."""
+    """Returns "created", "updated" or "default" if the field has one of these types."""
     return next((part.event for part in _field_hint_parts(model, name) if _kind_of(part) == "timestamp"), None)
 
 
@@ -70,14 +71,19 @@ def _has_timestamp_keyword(model: Any, name: str) -> bool:
 
 
 @functools.lru_cache(maxsize=1024)
-def _stored_timestamps(model: Any) -> set[str]:
+def _stored_timestamps(model: Any) -> dict[str, str | None]:
+    """Returns the result of _timestamp_event() for each of them."""
     fields = _layout_of(model).own_fields if _is_model(model) else []
     if hasattr(model, "model_validate"):  # The layout also has computed fields, and those within a RootModel.
         fields = [field for field in fields if field.name in model.model_fields]
     return {
-        field.stored for field in fields
+        field.stored: _timestamp_event(model, field.name) for field in fields
         if _timestamp_event(model, field.name) or _has_timestamp_keyword(model, field.name)
     }
+
+
+def _fields_with_default_now(model: Any) -> list[str]:
+    return [name for name, event in _stored_timestamps(model).items() if event == "default"]
 
 
 def _without_unset_timestamps(model: Any, body: Mapping[str, Any]) -> Mapping[str, Any]:

@@ -11,7 +11,8 @@ from typing import TYPE_CHECKING, Any, Literal, TypeVar, cast
 from urllib.parse import unquote
 
 from .arguments import (
-    Expiry, Fields, Id, _conditions, _count, _fields, _flag, _function, _name, _segment, _write_options,
+    Expiry, Fields, Id, Timestamps, _collection_name, _count, _fields, _flag, _function, _name, _segment,
+    _timestamps_option, _write_options,
 )
 from .buckets import Buckets
 from .calls import _Awaiting, _Blocking, _call
@@ -19,27 +20,31 @@ from .claim import _WRITE_ATTEMPTS_MAX, _Claim, _new_job
 from .clock import _new_id
 from .cluster import _Cluster
 from .collection import AsyncCollection, _aliased_names, _encode_patch
-from .commit import _send_commit
-from .documents import _document, _with_rules
+from .commit import _operation, _send_commit
+from .documents import _document, _dump_in_patch, _returned_document, _with_rules
 from .errors import _MISMATCH, Conflict, CoracleError, Document, _is_from_signal
 from .field_rules import _rules_of
 from .filters import Filter
 from .guards import _check_delete
 from .ids import _get_by_ids
+from .joins import Join, _joined_collections, _Joining, _without_joined
 from .lists import _check_unstored, _Pages
 from .matches import _LONG_PAGE_MAX, _too_old
 from .models import _Storable
 from .names import _UnstoredName
 from .partial import _PartialElements
+from .patch_values import _warn_of_unfit, _with_stored_forms
 from .patches import Patch, _EncodedPatch, _pointer
 from .predictions import _ChangedReads
 from .queries import (
-    Collation, Expand, Page, _collection_name, _count_query, _document_path, _first_query, _groups_query, _list_query,
-    _load, _matches_to_change, _model_of, _Query, _Source,
+    Collation, Expand, Page, _count_query, _document_path, _first_query, _groups_query, _list_query, _load,
+    _matches_to_change, _model_of, _Query, _Source,
 )
+from .serial_ids import _id_type, _lacks_id, _refuse_undeclared_serial, _reserve_ids
 from .signatures import (
-    _AsyncTransactionFirst, _AsyncTransactionGet, _AsyncTransactionGetMany, _AsyncTransactionList, _TransactionFirst,
-    _TransactionGet, _TransactionGetMany, _TransactionList,
+    _AsyncTransactionFirst, _AsyncTransactionGet, _AsyncTransactionGetMany, _AsyncTransactionInsert,
+    _AsyncTransactionList, _TransactionFirst, _TransactionGet, _TransactionGetMany, _TransactionInsert,
+    _TransactionList,
 )
 from .snapshot import _Snapshot
 from .turns import _Turn
@@ -61,7 +66,7 @@ _ChangeMethod = TypeVar("_ChangeMethod", bound=Callable[..., Any])
 
 
 def _required(change: _ChangeMethod) -> _ChangeMethod:
-    """Counts a change by filter as soon as it is called, so that the commit notices a missing await."""
+    """Counts an insert or a change by filter as soon as it is called, so that the commit notices a missing await."""
 
     @functools.wraps(change)
     def begin(tx: _Transaction, *arguments: Any, **options: Any) -> Any:
@@ -97,7 +102,8 @@ def _asks_for_nothing(query: _Query) -> bool:
 class _Transaction:
     """Here `list` is a method, so the type is spelt `builtins.list`."""
 
-    def __init__(self, db: _Cluster, combine_writes: bool | None = None) -> None:
+    def __init__(self, db: _Cluster, combine_writes: bool | None = None, timestamps: Timestamps = None) -> None:
+        self._options = _timestamps_option(timestamps)
         self._db, self._snapshot = db, _Snapshot(db)
         self._writes = _Writes(db, self._snapshot)
         self._operations = self._writes.texts
@@ -118,13 +124,41 @@ class _Transaction:
     # ---- Reads
 
     @_call
-    async def get(self, collection: _Source, id: Id, *, only_fields: Fields = None) -> Any:
+    async def get(
+        self, collection: _Source, id: Id, *, only_fields: Fields = None, join: Join | None = None,
+        into: type[Any] | None = None,
+    ) -> Any:
         """Returns the document, or None. Like every read, it shows the transaction's earlier writes. With only_fields,
-        here and in the other reads, it has only these fields and its id, and a change of the others is no conflict."""
+        here and in the other reads, it has only these fields and its id, and a change of the others is no conflict.
+
+        A read with `join` or $has must come before the transaction's writes to any of its collections."""
         part = _part_parameters(collection, only_fields)
+        if join is not None or into is not None:
+            return await self._get_joined(collection, id, part, _Joining(collection, join, into, self._db._time_format))
         document = await self._get(_collection_name(collection), _name(id), part)
         self._note_unmasked(collection, id, document)
         return _load(collection, document)
+
+    async def _get_joined(self, collection: _Source, id: Id, part: Document, joining: _Joining) -> Any:
+        name = _collection_name(collection)
+        if joining.parts:
+            self._require_unwritten(name, *_joined_collections(joining.parts))
+            read = {"path": _document_path(name, id), **part, "join": joining.parts}
+            document = (await self._snapshot.read(read))["document"]
+            if document is not None:
+                self._note_read(name, _without_joined(document, joining.parts), part, {})
+        else:
+            document = await self._get(name, _name(id), part)
+        self._note_unmasked(collection, id, document and _without_joined(document, joining.parts))
+        return joining.load(document)
+
+    def _require_unwritten(self, *names: str) -> None:
+        for name in names:
+            if name in self._targets:
+                raise TypeError(
+                    f'A read with join or $has would not show the transaction\'s writes to "{name}". Read before them, '
+                    "or read each collection by itself."
+                )
 
     def _note_unmasked(self, collection: _Source, id: Id, document: Document | None) -> None:
         """put() needs the stored values of masked fields, and cannot wait for a read."""
@@ -173,9 +207,11 @@ class _Transaction:
     async def first(
         self, collection: _Source, filter: Filter, *, sort: Fields = None, collation: Collation = None,
         offset: int | None = None, fields: Fields = None, expand: Expand | None = None, q: str | None = None,
-        search: Fields = None, only_fields: Fields = None,
+        search: Fields = None, only_fields: Fields = None, join: Join | None = None, into: type[Any] | None = None,
     ) -> Any:
-        query = _first_query(self._db, collection, filter, sort, collation, offset, fields, expand, q, search)
+        query = _first_query(
+            self._db, collection, filter, sort, collation, offset, fields, expand, q, search, join, into
+        )
         page = await self._list(collection, query, _part_parameters(collection, only_fields, fields))
         return next(iter(page.documents), None)
 
@@ -183,17 +219,19 @@ class _Transaction:
     async def list(
         self, collection: _Source, filter: Filter | None = None, *, sort: Fields = None, collation: Collation = None,
         limit: int | None = None, offset: int | None = None, fields: Fields = None, expand: Expand | None = None,
-        q: str | None = None, search: Fields = None, only_fields: Fields = None,
+        q: str | None = None, search: Fields = None, only_fields: Fields = None, join: Join | None = None,
+        into: type[Any] | None = None,
     ) -> builtins.list[Any]:
         """Returns all matches at once."""
         query = _list_query(
-            self._db, collection, filter, sort, collation, limit, offset, fields, expand, q, search, counts=False
+            self._db, collection, filter, sort, collation, limit, offset, fields, expand, q, search, join, into,
+            counts=False,
         )
         return (await self._list(collection, query, _part_parameters(collection, only_fields, fields))).documents
 
     async def _list(self, collection: _Source, query: _Query, part: Document, written: int | None = None) -> Page[Any]:
         def note(row: Document) -> Any:
-            document = row["document"] if query.expanded else row
+            document = row["document"] if query.expanded else _without_joined(row, query.parameters.get("join"))
             self._note_read(query.collection, document, part, own)
             self._note_unmasked(collection, document["id"], document)
             return query.load(row) if query.load else row
@@ -244,6 +282,8 @@ class _Transaction:
         if _asks_for_nothing(query):  # No write can change this result.
             self._snapshot.require_open()
             return Page([], 0)
+        if related := query.related_collections():
+            self._require_unwritten(query.collection, *related)
         names = [name for name in (query.collection, *query.expanded) if name in self._targets]
         if not names:
             return await read([])
@@ -253,14 +293,37 @@ class _Transaction:
     # ---- Writes
 
     def add(self, collection: _Source, document: _Storable, *, expires_in: int | None = None) -> str | int:
-        """Returns the document's id."""
+        """Returns the document's id. It cannot wait for a serial id, so use insert() for those."""
         rules = _rules_of(collection)
+        if _id_type(rules.model) == "serial" and _lacks_id(document):
+            raise TypeError("tx.add() returns at once, so it cannot know a serial id. Use tx.insert().")
         document = _with_rules(self._db, rules, _document(self._db, rules, document))
         given = document.get("id")
         id: str | int = _new_id() if given is None else given  # a replayed response would not tell the id
         body = {"id": id, **{field: value for field, value in document.items() if field != "id"}}
         self._append("post", collection, id, body=body, **_write_options(expires_in))
         return id
+
+    @_call
+    @_required
+    async def insert(self, collection: _Source, document: _Storable, *, expires_in: int | None = None) -> Any:
+        """Like add(), but returns the document with its id and a table's defaults. The commit sets the timestamps
+        anew. A serial id is reserved at once, so a run that fails or is repeated leaves a gap."""
+        try:
+            self._snapshot.require_open()
+            name, rules = _collection_name(collection), _rules_of(collection)
+            async with self._change_mutex:  # Inserts that begin together are numbered in the order of their calls.
+                if _lacks_id(document):
+                    if number := await _reserve_ids(self._db, name, 1, self._writes.created_ids(name)):
+                        document = {**_returned_document(self._db, rules, document, number), "id": number}
+                    else:
+                        _refuse_undeclared_serial(name, rules.model)
+                id = self.add(collection, document, expires_in=expires_in)
+        finally:
+            self._unfinished_changes -= 1
+        completed = await self._get(name, _name(id), {})
+        self._note_unmasked(collection, id, completed)
+        return _load(collection, completed)
 
     def put(
         self, collection: _Source, id: Id, document: _Storable, *, expires_in: Expiry = None,
@@ -280,12 +343,22 @@ class _Transaction:
     ) -> None:
         patch, options = _encode_patch(self._db, collection, changes), _write_options(expires_in, renew, create)
         self._append("patch", collection, id, if_revision, body=patch.body, **options)
+        _warn_of_unfit(self._db, _model_of(collection), changes)
+        self._note_table_form(collection, changes)
         self._partial_elements.note_patch(_document_path(_collection_name(collection), id), changes)
         if patch.dotted:
             self._writes.dotted[len(self._operations) - 1] = patch.dotted
             self._unchecked.append((_collection_name(collection), id, patch))
         if aliased := _aliased_names(collection, changes):
             self._aliased.append((_collection_name(collection), id, aliased))
+
+    def _note_table_form(self, collection: _Source, changes: Patch) -> None:
+        """patch() cannot wait to learn whether the collection is a table, which needs its Decimals as numbers."""
+        if model := _model_of(collection):
+            converted, differs = _with_stored_forms(model, changes, True)
+            if differs:
+                body = _EncodedPatch(_dump_in_patch(self._db, model, converted, True)).body
+                self._writes.table_bodies[len(self._operations) - 1] = _stringify(body, self._db._time_format)
 
     def delete(self, collection: _Source, id: Id, *, if_revision: int | None = None) -> None:
         self._append("delete", collection, id, if_revision)
@@ -303,11 +376,13 @@ class _Transaction:
         query = _matches_to_change(self._db, collection, filter, q, search, sort, collation, changes)
         patch, options = _encode_patch(self._db, collection, changes), _write_options(expires_in, renew)
         query = query.with_parameters(fields=_fields_for_paths(patch), guard=patch.body)
+        _warn_of_unfit(self._db, _model_of(collection), changes)
 
         def write(document: Document) -> None:
             for name in patch.dotted:
                 name.check(document)
             self._append("patch", collection, document["id"], body=patch.body, **options)
+            self._note_table_form(collection, changes)
             self._partial_elements.note_patch(_document_path(query.collection, document["id"]), changes)
 
         return await self._change_all(query, limit, write)
@@ -393,6 +468,7 @@ class _Transaction:
 
     async def _combine(self) -> None:
         """Ends the writes, if some must be combined."""
+        await self._writes.use_table_bodies()
         if self._combines and self._repeats and not self._unfinished_changes:
             self._is_combined = True
             await self._writes.combine({*self._locks, *self._claims})
@@ -436,7 +512,10 @@ class _Transaction:
     async def _commit(self) -> None:
         """Without writes there is nothing to send, since the last read has confirmed all others."""
         if self._unfinished_changes:
-            raise TypeError("delete_all() or patch_all() has failed or was not awaited, so nothing is committed.")
+            raise TypeError(
+                "delete_all() or patch_all() has failed or was not awaited, so nothing is committed. "
+                "insert() must be awaited too."
+            )
         for collection, id, patch in self._unchecked:
             await AsyncCollection[Document](self._db, collection)._check_names(id, patch)
         for collection, id, aliased in self._aliased:
@@ -476,9 +555,9 @@ class _Transaction:
         self._snapshot.check_folded()  # This comes second, since another thread may learn of a table at any time.
         if not writes:
             return None
-        writable_path = _document_path(next(iter(self._targets)), 0)
+        checks, writable_path = self._snapshot.checks(), _document_path(next(iter(self._targets)), 0)
         try:
-            return await _send_commit(self._db, writes, self._snapshot.checks(), writable_path, is_folded)
+            return await _send_commit(self._db, writes, checks, writable_path, is_folded, self._options)
         except CoracleError as error:
             if error.code == "duplicate_operation":
                 error.problem["detail"] += _ONE_WRITE
@@ -498,15 +577,17 @@ class Transaction(_Transaction, _Blocking):
     get: _TransactionGet  # type: ignore[assignment]
     get_many: _TransactionGetMany  # type: ignore[assignment]
     first: _TransactionFirst  # type: ignore[assignment]
+    insert: _TransactionInsert  # type: ignore[assignment]
     list: _TransactionList  # type: ignore[assignment]
 
 
 class AsyncTransaction(_Transaction, _Awaiting):
-    """A Transaction whose reads are awaited. So are patch_all() and delete_all(), but no other writes."""
+    """A Transaction whose reads are awaited. So are insert(), patch_all() and delete_all(), but no other writes."""
 
     get: _AsyncTransactionGet  # type: ignore[assignment]
     get_many: _AsyncTransactionGetMany  # type: ignore[assignment]
     first: _AsyncTransactionFirst  # type: ignore[assignment]
+    insert: _AsyncTransactionInsert  # type: ignore[assignment]
     list: _AsyncTransactionList  # type: ignore[assignment]
 
 
@@ -541,12 +622,3 @@ async def _run_transaction(db: _Cluster, begin: Callable[[], _Transaction], func
             path = snapshot.reads[snapshot.changed]["path"]
             if not await turn.after_conflict(snapshot.changed, snapshot.reads, path):
                 raise snapshot.conflict
-
-
-def _operation(
-    method: str, collection: str, id: object, if_revision: object = None, if_missing: object = False, /, **fields: Any
-) -> Document:
-    for header, value in _conditions(if_revision, if_missing).items():
-        fields[header.lower().replace("-", "_")] = value
-    path = _segment(collection) if method == "post" else _document_path(collection, id)
-    return {"method": method, "path": path, **fields}

@@ -15,12 +15,13 @@ from .combine import (
     _ORDERED_WRITES_MAX, _blame, _ends_with_delete, _fold_writes, _follow_conditions, _needs_base, _needs_order,
     _order_writes, _ordered_entry, _replay, _WriteStep,
 )
-from .errors import Conflict, CoracleError, Document
-from .ids import _get_by_ids
+from .errors import Conflict, CoracleError, Document, _ignoring
+from .ids import _get_by_ids, _is_integer_id
 from .lists import _Pages
 from .patches import _DottedName
 from .preview import _apply_patch
 from .queries import Page, _document_path, _Query
+from .replays import _completed_document
 from .snapshot import _Snapshot
 from .values import _parse_exactly, _stringify
 
@@ -72,6 +73,7 @@ class _Writes:
         self._db, self._snapshot = db, snapshot
         self.texts: list[str] = []  # The operations are encoded at once, since the caller may reuse a document.
         self.dotted: dict[int, Sequence[_DottedName]] = {}  # of the patch at each index
+        self.table_bodies: dict[int, str] = {}  # In a table, the patch at each index needs this body.
         self._steps: dict[int, _WriteStep] = {}  # The operations that have been parsed again.
         self._bases: dict[str, Document] = {}  # The stored documents that were read, by their paths.
         self._kinds = db._schema_kinds
@@ -92,6 +94,19 @@ class _Writes:
             path = _document_path(name, id)
             self._steps[number] = _WriteStep(write, number, name, id, path, self.dotted.get(number, ()))
         return self._steps[number]
+
+    def created_ids(self, collection: str) -> list[str]:
+        """Returns the ids of the documents that the writes may create."""
+        steps = [step for step in self.steps() if step.collection == collection]
+        return [step.id for step in steps if step.write["method"] in ("post", "put") or step.write.get("create")]
+
+    async def use_table_bodies(self) -> None:
+        bodies, self.table_bodies = self.table_bodies, {}
+        await self._snapshot.load_kinds({self.step(number).collection for number in bodies})
+        for number, body in bodies.items():
+            if self._kinds.of(self.step(number).collection) == "table":
+                write = self._steps.pop(number).write
+                self.texts[number] = _stringify({**write, "body": _parse_exactly(body.encode())})
 
     async def read_overlaid(
         self, steps: list[_WriteStep], read: Callable[[list[Document]], Awaitable[_R]], is_for_program: bool = False
@@ -172,14 +187,21 @@ class _Writes:
             self._snapshot.folded.add(step.collection)
             body = self._db._parse(self.texts[step.number].encode())["body"]
             if method == "patch":
-                return _apply_patch(stored or {"id": step.id}, body, self._db._parse)
-            return {"id": step.id, **body}
+                return _apply_patch(stored or {"id": await self._new_id_of(step)}, body, self._db._parse)
+            return {"id": body["id"] if "id" in body else await self._new_id_of(step), **body}
 
         method = step.write["method"]
         if method == "delete" or (method == "patch" and stored is None and not step.write.get("create")):
             return None
         await self._snapshot.load_kinds({step.collection})
         return await self._repeat_for_old_node(work)
+
+    async def _new_id_of(self, step: _WriteStep) -> object:
+        """A schema may make a number of the id in a path. A node before version 0.6.0 cannot show that."""
+        if step.collection in self._kinds.with_schema and _is_integer_id(step.id):
+            with _ignoring("cluster_too_old", "invalid_read"):
+                return (await _completed_document(self._db, step.path, {}))["id"]
+        return step.id
 
     async def combine(self, must_stay_alone: Container[int]) -> None:
         """Leaves one write for each document."""

@@ -208,7 +208,7 @@ class Commands:
         return await self.transact(self.job)
 
     async def tx(self, method, *values, **options):
-        if method in ("get", "list", "count", "groups", "first", "get_many", "delete_all", "patch_all"):
+        if method in ("get", "list", "count", "groups", "first", "get_many", "insert", "delete_all", "patch_all"):
             return await result_of(getattr(self.current, method)(*values, **options))
         return self.collect(self.current, [[method, *values, options]])[0]
 

@@ -31,6 +31,7 @@ def root_of(schema: Any) -> Any:
 def test_a_model(of: Any, plain: Any, model: Any) -> None:
     values, computed, warning, is_storable = EXAMPLES[model]
     warnings = plain.schema(model, table=True).get("warnings", [])
+    warnings = [each for each in warnings if not re.search("ignores these keys|store_excluded", each)]  # SQLModel's
     if warning:
         assert any(re.search(warning, sentence) for sentence in warnings), warnings
     else:

@@ -77,3 +77,45 @@ def test_a_dropped_relationship_is_warned_of(
     WRITES[write](db, of(Bill), bill)
     assert plain.get(bill.id) == {"id": bill.id, **STORED}
     assert caplog.text.count('relationship "items" of Bill is not stored') == len(caplog.messages) == lines
+
+
+@pytest.fixture(scope="module")
+def rowers() -> Any:
+    sqlmodel = pytest.importorskip("sqlmodel")
+
+    class Rower(sqlmodel.SQLModel, table=True):
+        id: str = sqlmodel.Field(primary_key=True)
+        digest: str = sqlmodel.Field(exclude=True)
+        since: date = sqlmodel.Field(default=DAY, exclude=True)
+        tries: int = sqlmodel.Field(default=0, exclude=True)
+        mate_id: Optional[str] = sqlmodel.Field(default=None, foreign_key="rower.id")
+        mate: Optional["Rower"] = sqlmodel.Relationship(sa_relationship_kwargs={"remote_side": "Rower.id"})
+
+    return Rower
+
+
+@pytest.mark.parametrize("write", WRITES)
+def test_excluded_columns(db: Any, of: Any, plain: Any, rowers: Any, write: str, caplog: Any) -> None:
+    storing = db.collection(plain.name, model=rowers, store_excluded=True)
+    assert "store_excluded" in str(plain.schema(rowers, table=True)["warnings"])
+    assert "store_excluded" not in str(storing.schema(rowers)["warnings"])
+    assert "digest" in plain.get_schema()["required"] and plain.get_schema()["properties"]["tries"]["default"] == 0
+    plain.put("a", {"digest": "old", "since": "2020-01-01", "tries": 3})
+    caplog.clear()
+    WRITES[write](db, storing, new := rowers(id="a", digest="new", since=DAY))
+    found = storing.get(new.id)
+    assert (found.digest, found.since, found.tries) == ("new", DAY, 3 if write == "merge" else 0)
+    assert len(caplog.messages) == (write == "merge") and "digest" not in found.model_dump()
+
+    plain.remove_schema()
+    plain.delete("b")
+    WRITES[write](db, of(rowers), rowers(id="a", digest="lost"))
+    assert not plain.count({"digest": "lost"}) and "store_excluded=True" in caplog.text
+
+
+def test_a_cleared_relationship_is_warned_of(of: Any, plain: Any, rowers: Any, caplog: Any) -> None:
+    plain.put("a", {"digest": "", "mate_id": "b"})
+    of(rowers).update("a", lambda old: old.mate or old)
+    assert "mate" not in caplog.text
+    of(rowers).update("a", lambda old: setattr(old, "mate", None) or old)
+    assert 'Set "mate_id" to None' in caplog.text

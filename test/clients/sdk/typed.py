@@ -83,6 +83,26 @@ print(user["name"])  # type: ignore
 tickets.list(collation="german")  # type: ignore
 print(next(tickets.list(expand={"user": "users"}))["subject"])  # type: ignore
 
+owner = {"owner": {"one": db["users"], "by": "user"}}
+print(next(tickets.list(join=owner))["owner"], tickets.reference("user", "users", on_delete="null")["to"].upper())
+tickets.reference("user", "users", on_delete="set null")  # type: ignore
+tickets.list(join="owner")  # type: ignore
+tickets.patch(17, {}, timestamps=True)  # type: ignore
+
+
+@dataclass
+class Owned:
+    owner: dict[str, str]
+
+
+def owners(tx: Transaction) -> list[Owned]:
+    print(tx.insert(tickets, ticket)["subjcet"])  # type: ignore
+    print(tx.list(tickets, join=owner, into=Owned)[0].onwer)  # type: ignore
+    return tx.list(tickets, join=owner, into=Owned)
+
+
+owned: list[Owned] = tickets.page(join=owner, into=Owned).documents
+
 
 class Model:
     @classmethod

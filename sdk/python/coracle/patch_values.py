@@ -1,0 +1,228 @@
+"""Compares the values of a patch with the types of the collection's model.
+
+A patch from model_dump() has values that JSON cannot hold, or a Decimal as text. They get the form in which an instance
+stores them. A value that does not fit its type would make every list of the collection fail, so it is not sent."""
+
+from __future__ import annotations
+
+import dataclasses
+import functools
+import json
+import sys
+from collections.abc import Callable, Mapping
+from contextlib import suppress
+from decimal import Decimal, InvalidOperation
+from typing import Any, NamedTuple, get_args, get_origin
+
+from .clock import _new_id
+from .cluster import _Cluster
+from .defaults import _DeclaredField, _stored_result
+from .documents import _try_read
+from .errors import CoracleError, Document, _is_from_signal, _warn_once
+from .layouts import _ABSENT, _layout_of
+from .loading import _ARRAYS, _UNIONS, _hints_of, _load_value, _resolve
+from .matches import _fetch_reads
+from .models import _SCALARS, _is_model, _with_own_forms
+from .names import _steps
+from .queries import _document_path
+from .values import _THROUGH_JSON, _Change, _kind_of, _stringify
+
+
+class _TypedPlace(NamedTuple):
+    """A field of `owner`, or a value within one. Its hint is Any where the model leaves the type open."""
+
+    owner: Any
+    hint: Any
+    field: _DeclaredField | None = None  # It is None within a field.
+
+    def only_type(self) -> Any:
+        """Returns the type without its annotations and without None, or Any if there are several."""
+        hint = _resolve(self.hint)
+        if get_origin(hint) not in _UNIONS:
+            return hint
+        members = [each for each in get_args(hint) if each is not type(None)]  # noqa: E721
+        return _resolve(members[0]) if len(members) == 1 else Any
+
+    def child(self, step: object) -> _TypedPlace:
+        hint = self.only_type()
+        if _is_model(hint):
+            return _places_of_fields(hint).get(step) or _TypedPlace(hint, Any)
+        origin, inner = get_origin(hint), get_args(hint)
+        if inner and origin in (dict, Mapping):
+            return _TypedPlace(self.owner, inner[1])
+        has_one_type = inner and origin in _ARRAYS and (origin is not tuple or ... in inner)
+        return _TypedPlace(self.owner, inner[0] if has_one_type else Any)
+
+
+@functools.lru_cache(maxsize=1024)
+def _places_of_fields(model: Any) -> dict[object, _TypedPlace]:
+    """Returns the fields by their stored names."""
+    fields, hints = _layout_of(model).own_fields, {}
+    if hasattr(model, "model_validate"):
+        hints = {name: field.rebuild_annotation() for name, field in model.model_fields.items()}
+    elif hasattr(model, "parse_obj"):
+        hints = {name: field.outer_type_ for name, field in model.__fields__.items()}
+    else:
+        with suppress(NameError):  # A class that is only written needs no hints.
+            hints = _hints_of(model)
+    declared = [_DeclaredField(model, each.name, each.stored, _ABSENT, None, False) for each in fields]
+    return {each.stored: _TypedPlace(model, hints[each.name], each) for each in declared if each.name in hints}
+
+
+def _map_patch(model: Any, changes: object, convert: Callable[[_TypedPlace, Any], Any]) -> Any:
+    """Returns a copy of the patch in which `convert` has replaced each value that is written as a whole."""
+    def in_operation(place: _TypedPlace, operation: Mapping[str, Any]) -> Document:
+        if "value" not in operation or operation.get("op") not in ("add", "replace", "include"):
+            return dict(operation)
+        target = place.child("*") if operation["op"] == "include" else place
+        return {**operation, "value": convert(target, operation["value"])}
+
+    def in_merge(place: _TypedPlace, value: Any) -> Any:
+        if _kind_of(value) == "change":
+            return _Change(in_operation(place, value.operation))
+        if isinstance(value, Mapping):
+            return {name: in_merge(place.child(name), inner) for name, inner in value.items()}
+        return convert(place, value)
+
+    root = _TypedPlace(model, model)
+    if isinstance(changes, (list, tuple)):
+        return [
+            in_operation(functools.reduce(_TypedPlace.child, _steps(str(each.get("path"))), root), each)
+            if isinstance(each, Mapping) else each for each in changes
+        ]
+    return in_merge(root, changes) if isinstance(changes, Mapping) else changes
+
+
+# ---- Stored forms
+
+
+def _with_stored_forms(model: Any, changes: object, is_table: bool) -> tuple[Any, bool]:
+    """Converts only the values that JSON or a table would refuse. Also returns whether `is_table` has mattered."""
+    has_decimal_text = False
+
+    def convert(place: _TypedPlace, value: Any) -> Any:
+        nonlocal has_decimal_text
+        if isinstance(value, str) and (number := _stored_decimal(place, value)) is not None:
+            has_decimal_text = True
+            return number if is_table else value
+        if type(value) in _SCALARS or _is_model(type(value)):
+            return value
+        if isinstance(value, Mapping):
+            return {name: convert(place.child(name), inner) for name, inner in value.items()}
+        if isinstance(value, (list, tuple, set, frozenset)):
+            return [convert(place.child("*"), inner) for inner in value]
+        try:
+            _stringify(value)
+        except TypeError:
+            return _pydantic_form(place, value)
+        return value
+
+    converted = _map_patch(model, changes, convert)
+    return converted, has_decimal_text
+
+
+def _stored_decimal(place: _TypedPlace, text: str) -> Decimal | None:
+    """Returns the number if an instance would store one here."""
+    if Decimal not in getattr(place.only_type(), "__mro__", ()):
+        return None
+    try:
+        number = Decimal(text)
+    except InvalidOperation:
+        return None
+    stays_text = place.field and isinstance(_stored_result(place.field, lambda: number), str)
+    return number if number.is_finite() and not stays_text else None
+
+
+def _pydantic_form(place: _TypedPlace, value: object) -> object:
+    """Returns the value itself if the model cannot write it either."""
+    if dataclasses.is_dataclass(place.owner):
+        return value
+    if place.field and (form := _stored_result(place.field, lambda: value)) is not _ABSENT:
+        return form
+    with suppress(TypeError, ValueError):
+        if not hasattr(place.owner, "model_validate"):
+            return _with_own_forms(json.loads(json.dumps(value, default=place.owner.__json_encoder__)), value)
+        adapter = sys.modules["pydantic"].TypeAdapter(Any, config=place.owner.model_config)
+        return _with_own_forms(adapter.dump_python(value, mode="json"), value)
+    return value
+
+
+# ---- Values that do not fit
+
+
+@functools.lru_cache(maxsize=1024)
+def _type_reader(owner: Any, hint: Any) -> Callable[[Any], object]:
+    """Returns a function that reads a value of the type, without the owner's validators."""
+    if dataclasses.is_dataclass(owner):
+        return functools.partial(_load_value, hint)
+    if hasattr(owner, "model_validate"):
+        # In a list, even a model takes its owner's configuration.
+        adapter = sys.modules["pydantic"].TypeAdapter(list[hint], config=owner.model_config)
+        return lambda value: adapter.validate_python([value], strict=False)
+    field_class = type(next(iter(owner.__fields__.values())))
+    field = field_class(name="value", type_=hint, class_validators=None, model_config=owner.__config__)
+
+    def read(value: object) -> None:
+        if field.validate(value, {}, loc="value")[1]:
+            raise ValueError("The value does not fit.")
+
+    return read
+
+
+def _unfit_field(db: _Cluster, model: Any, changes: object) -> str | None:
+    """Describes the first field whose value does not fit its type. A validator of the model may still convert it."""
+    unfit: list[_TypedPlace] = []
+
+    def check(place: _TypedPlace, value: Any) -> None:
+        if value is None or place.hint is Any or place.hint is type(value) or _is_model(type(value)):
+            return
+        try:
+            read, stored = _type_reader(place.owner, place.hint), _THROUGH_JSON[db._time_format](value)
+        except (TypeError, ValueError, RuntimeError):  # Either pydantic cannot use the type alone, or sending fails.
+            return
+        try:
+            read(stored)
+        except Exception as error:  # A type's validator may raise anything.
+            if _is_from_signal(error):
+                raise
+            unfit.append(place)
+
+    if model is not None:
+        _map_patch(model, _with_stored_forms(model, changes, True)[0], check)
+    if not unfit:
+        return None
+    owner, _, field = unfit[0]
+    return f"{owner.__name__}.{field.name}" if field else f"an element in {owner.__name__}"
+
+
+def _warn_of_unfit(db: _Cluster, model: Any, changes: object) -> None:
+    """This is for the calls that return no instance. A program may use them to migrate to another model."""
+    if field := _unfit_field(db, model, changes):
+        message = "A patch's value does not fit the type of %s, so reads with this model may fail. Validate it first."
+        _warn_once(message, field, key=field)
+
+
+async def _refuse_unreadable(db: _Cluster, model: Any, collection: str, operation: Document) -> None:
+    """Raises the model's error if the node would store the result of this patch, and the model could not read it."""
+    path = operation["path"]
+    overlay = [{"path": path, "writes": [{"method": "patch", "body": operation["body"]}]}]
+    try:
+        [result] = (await _fetch_reads(db, [{"path": path, "overlay": overlay}]))["results"]
+    except CoracleError:  # The patch fails, or the node is too old to show its result.
+        return
+    error = _try_read(db, model, result["document"])
+    if isinstance(error, Exception) and await _node_accepts(db, collection, operation):
+        if hasattr(error, "add_note"):  # since Python 3.11
+            error.add_note("The collection's model could not read the patched document, so nothing was written.")
+        raise error
+
+
+async def _node_accepts(db: _Cluster, collection: str, operation: Document) -> bool:
+    """Programs catch the node's own errors, such as schema_violated, so those come first. A write has no dry run. This
+    transaction serves as one, since its second operation always fails."""
+    failing = {"method": "delete", "path": _document_path(collection, _new_id()), "if_match": "*"}
+    try:
+        await db._request("POST", "/v1/transactions", {"operations": [operation, failing]})
+    except CoracleError as error:
+        return error.problem.get("operation") == 1
+    return False
