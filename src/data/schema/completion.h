@@ -57,6 +57,9 @@ struct completion {
   enum completion_check check;
   struct changed_paths
       *changes; /* gets the path of each change; may be NULL; must stay until the last step */
+  /* A stored version first loses its removed fields, and gets the new names (migration.h). */
+  bool is_stored;
+  uint64_t *old_values; /* counts their values, by the number of the old name; may be NULL */
 };
 
 #define SCHEMA_RULE_SIZE "size"
@@ -66,6 +69,7 @@ struct completed_document {
   struct bytes text; /* owned */
   /* The times that were taken from the clock begin at these offsets of the text, behind their quotes. */
   uint32_t clock_offsets[SCHEMA_TIMESTAMPS_MAX], clock_offsets_n;
+  uint32_t removed_n, moved_n; /* values under old names */
 };
 
 /* Like schema_validator_begin(). The struct is copied. A plain schema completes nothing. */

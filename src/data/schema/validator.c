@@ -18,6 +18,39 @@ static bool hides_id(const struct schema_validator *v) {
   return !v->is_part && !v->skips_rules && !v->schema->names_id;
 }
 
+static void explain_conflict(struct schema_validator *v) {
+  enum { SHOWN_BYTES = 200 };
+  trail_begin(&v->trail, 0);
+  trail_append(&v->trail, v->migration.conflict.new_name);
+  v->rule = RENAMED_KEYWORD;
+  v->detail.n = 0;
+  bytes_append_string(&v->detail, "The fields ");
+  text_append_cut(&v->detail, v->migration.conflict.quoted_names[0], SHOWN_BYTES);
+  bytes_append_string(&v->detail, " and ");
+  text_append_cut(&v->detail, v->migration.conflict.quoted_names[1], SHOWN_BYTES);
+  bytes_append_string(&v->detail,
+                      " have different values, so renaming would lose one. Make them equal, or remove one.");
+}
+
+/* Once a stored version has its new names, the other phases begin again with that text. */
+static void migrate(struct schema_validator *v, size_t *budget) {
+  const enum schema_result result = migration_step(&v->migration, budget);
+  const struct slice text = slice_of_bytes(&v->migration.text);
+  const struct completion completion = v->completer.options;
+  if (result == SCHEMA_MORE) return;
+  v->phase = PHASE_READ;
+  if (result == SCHEMA_INVALID) {
+    explain_conflict(v);
+    v->result = SCHEMA_INVALID;
+  } else if (text.n > completion.bytes_max && text.n > v->tape.text.n) {
+    v->violation = (struct violation){.kind = VIOLATION_SIZE, .numbers = {(uint32_t)completion.bytes_max}};
+    v->is_too_large = true;
+  } else if (text.n > 0) {
+    tape_begin(&v->tape, text, hides_id(v));
+    completer_begin(&v->completer, v->schema, &completion);
+  }
+}
+
 /* Returns false if it has paused. */
 static bool read_tape(struct schema_validator *v) {
   while (!tape_is_complete(&v->tape)) {
@@ -54,6 +87,7 @@ static enum outcome complete(struct schema_validator *v) {
 static enum outcome run(struct schema_validator *v) {
   if (v->phase == PHASE_READ) {
     if (!read_tape(v)) return AGAIN;
+    if (v->is_too_large) return BROKEN;
     v->phase = PHASE_FIELD_TYPES;
   }
   if (v->phase == PHASE_FIELD_TYPES) {
@@ -103,6 +137,7 @@ void schema_validator_free(struct schema_validator *v) {
   if (v == NULL) return;
   release_buffers(v);
   bytes_close(&v->completer.result.text);
+  migration_close(&v->migration);
   trail_close(&v->trail);
   bytes_close(&v->detail);
   free(v);
@@ -131,6 +166,8 @@ static void begin(struct schema_validator *v, const struct schema *schema,
   v->is_part = field_type != NULL && field_type != schema_document_type(schema);
   v->subschema = 0;
   v->completes = false;
+  v->is_too_large = false;
+  migration_close(&v->migration);
   bytes_close(&v->completer.result.text);
   tape_begin(&v->tape, value, hides_id(v));
 }
@@ -155,6 +192,9 @@ static void begin_completing(struct schema_validator *v, const struct schema *sc
   /* The limit on bytes bounds the work of completing. complete() sets the limit for the rules. */
   v->work_max = INT64_MAX;
   completer_begin(&v->completer, schema, completion);
+  if (!completion->is_stored || schema->old_fields.n == 0) return;
+  v->phase = PHASE_MIGRATE;
+  migration_begin(&v->migration, schema, value, completion->old_values, completion->changes);
 }
 
 void schema_validator_begin_completing(struct schema_validator *v, const struct schema *schema,
@@ -187,6 +227,10 @@ void schema_validator_begin_removals(struct schema_validator *v, const struct sc
 enum schema_result schema_validator_step(struct schema_validator *v, size_t *budget) {
   enum { EXPLANATION_UNITS = 512 };
   if (v->result != SCHEMA_MORE) return v->result;
+  if (v->phase == PHASE_MIGRATE) {
+    migrate(v, budget);
+    if (v->result != SCHEMA_MORE || *budget == 0) return v->result;
+  }
   if (v->phase != PHASE_EXPLAIN) {
     const uint64_t before = v->work;
     v->pause = before + smaller_of(*budget, v->work_max + 1 - before);
@@ -214,9 +258,18 @@ enum schema_result schema_validator_step(struct schema_validator *v, size_t *bud
 bool schema_validator_take_completed(struct schema_validator *v, struct completed_document *completed) {
   assert(v->result == SCHEMA_VALID);
   *completed = (struct completed_document){0};
-  if (v->completer.result.text.n == 0) return false;
-  *completed = v->completer.result;
-  v->completer.result = (struct completed_document){0};
+  if (v->completer.result.text.n > 0) {
+    *completed = v->completer.result;
+    v->completer.result = (struct completed_document){0};
+  } else if (v->migration.text.n > 0) {
+    completed->text = v->migration.text;
+    v->migration.text = (struct bytes){0};
+  } else {
+    return false;
+  }
+  completed->removed_n = v->migration.removed_n;
+  completed->moved_n = v->migration.moved_n;
+  migration_close(&v->migration);
   return true;
 }
 
@@ -230,5 +283,5 @@ struct schema_fault schema_violation(const struct schema_validator *v) {
 
 size_t schema_validator_memory(const struct schema_validator *v) {
   return sizeof *v + buffer_bytes(v) + trail_memory(&v->trail) + v->detail.capacity +
-         v->completer.result.text.capacity;
+         v->completer.result.text.capacity + v->migration.text.capacity;
 }

@@ -5,6 +5,7 @@
 
 #include "schema/completer.h"
 #include "schema/digest.h"
+#include "schema/migration.h"
 
 enum outcome {
   HOLDS,
@@ -42,7 +43,14 @@ struct frame {
 
 struct schema_validator {
   const struct schema *schema;
-  enum { PHASE_READ, PHASE_FIELD_TYPES, PHASE_READ_COMPLETED, PHASE_CHECK, PHASE_EXPLAIN } phase;
+  enum {
+    PHASE_MIGRATE,
+    PHASE_READ,
+    PHASE_FIELD_TYPES,
+    PHASE_READ_COMPLETED,
+    PHASE_CHECK,
+    PHASE_EXPLAIN
+  } phase;
   enum schema_result result;
   uint64_t work, pause, work_max; /* Rules return AGAIN once `work` has reached `pause`. */
   struct tape tape;
@@ -75,6 +83,8 @@ struct schema_validator {
   uint32_t subschema; /* The rules begin here. */
   bool completes;
   struct completer completer;
+  struct migration migration;
+  bool is_too_large; /* The new names have made the document so. */
 
   struct trail trail;
   struct bytes detail;

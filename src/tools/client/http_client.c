@@ -257,6 +257,8 @@ static void keep_fields(struct http_client_reply *reply, struct slice head) {
     const struct slice value = {colon + 2, (size_t)(end - colon) - 2};
     if (slice_is_caseless(name, "ETag")) copy_text(reply->etag, sizeof reply->etag, value);
     if (slice_is_caseless(name, "Location")) copy_text(reply->location, sizeof reply->location, value);
+    if (slice_is_caseless(name, "Coracle-Extended")) reply->is_extended_table = true;
+    if (slice_is_caseless(name, "Coracle-Table")) reply->is_table = true;
     if (slice_is_caseless(name, "Coracle-Table")) reply->is_unfinished_table = slice_is(value, "unfinished");
     if (slice_is_caseless(name, "Link")) bytes_append_slice(&reply->link, value);
     if (slice_is_caseless(name, "WWW-Authenticate")) copy_nonce(reply, value);

@@ -63,7 +63,8 @@ struct http_client_reply {
   char nonce[HTTP_CLIENT_NONCE_MAX];   /* of a 401, for a proof (http/authorization.h); empty without */
   uint64_t revision;                   /* Coracle-Revision; 0 without */
   uint64_t revision_before;            /* Coracle-Revision-Before; 0 without */
-  bool is_unfinished_table;            /* Coracle-Table says so */
+  bool is_extended_table; /* Coracle-Extended says so */
+  bool is_table, is_unfinished_table;            /* Coracle-Table says so */
   struct bytes link;                   /* owned; the Link header */
   struct bytes body;                   /* owned */
   char error[HTTP_CLIENT_ERROR_MAX];

@@ -107,8 +107,9 @@ static enum outcome put_schema(struct applier *a, const struct step *step, bool 
   if (number_of(check, "violations") == 0)
     return outcome == OUTCOME_DONE ? require_room(client, check) : outcome;
   print_schema_violations(check);
-  client_fail(client, "it rejects %s of %s documents; %s", GROUPED(number_of(check, "violations")),
-              GROUPED(number_of(check, "checked")), advice_on_violations(check));
+  client_fail(client, "it rejects %s of %s documents; correct them%s",
+              GROUPED(number_of(check, "violations")), GROUPED(number_of(check, "checked")),
+              advice_on_violations(check));
   return OUTCOME_CONFLICT;
 }
 

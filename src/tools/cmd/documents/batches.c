@@ -56,6 +56,7 @@ static enum outcome claim_next(struct batches *batches) {
   bytes_printf(&path, "/v1/collections/%s?limit=1", options->arguments.at[0]);
   if (options->expires_in_ms != 0)
     bytes_printf(&path, "&expires_in=%" PRIu64, options->expires_in_ms / SECOND_MS);
+  if (options->keep_timestamps) bytes_append_string(&path, "&timestamps=keep");
   add_parameter(&path, slice_of("id:eq"), id);
   add_selection(&path, options);
   const enum outcome outcome =
@@ -145,7 +146,9 @@ enum outcome batches_write_next(struct batches *batches) {
     append_operation(batches, &batches->matches->at[first + n], &body);
   }
   bytes_append_string(&body, "]}");
-  const enum outcome outcome = send_write(batches, "POST", "/v1/transactions", bytes_text(&body));
+  const char *path =
+      batches->options->keep_timestamps ? "/v1/transactions?timestamps=keep" : "/v1/transactions";
+  const enum outcome outcome = send_write(batches, "POST", path, bytes_text(&body));
   bytes_close(&body);
   if (outcome != OUTCOME_DONE) return handle_failure(batches, n, outcome);
 

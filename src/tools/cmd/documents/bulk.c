@@ -218,7 +218,8 @@ static void append_option(struct bytes *out, const char *name, const char *value
 static void append_undo(const struct bulk *bulk, struct bytes *out) {
   const struct client_options *connection = &bulk->options->client;
   bytes_printf(out, "coracle undo --change %" PRIu64, bulk->report.revision);
-  if (bulk->outlook.keeps_timestamps) bytes_append_string(out, " --keep-timestamps");
+  if (bulk->outlook.keeps_timestamps || bulk->options->keep_timestamps)
+    bytes_append_string(out, " --keep-timestamps");
   append_option(out, "node", connection->node);
   append_option(out, "ca", connection->ca);
   append_option(out, "secret-file", connection->secret_file);

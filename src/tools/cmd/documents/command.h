@@ -19,7 +19,7 @@ struct document_options {
   size_t action;
   uint64_t timeout_ms, if_revision, expires_in_ms, limit;
   bool if_missing, with_revision, with_score, explain, create, unique, caseless, caseless_order, words,
-      ranked, overwrite, allow_empty, allow_extra, prune, keep_existing, fill, dry_run, yes;
+      ranked, overwrite, allow_empty, allow_extra, prune, keep_existing, keep_timestamps, fill, dry_run, yes;
   enum export_format format;
   enum match_words match_words;
   const char *sort, *collation, *fields, *expand, *search, *match, *language;

@@ -4,6 +4,7 @@
 #include "cmd/documents/command.h"
 #include "cmd/documents/hints.h"
 #include "cmd/documents/output.h"
+#include "cmd/documents/patch_checks.h"
 #include "cmd/documents/repeats.h"
 #include "http/response.h"
 #include "terminal/clock.h"
@@ -65,6 +66,7 @@ static enum outcome request_document(struct client *client, const struct documen
   if (options->expires_in_ms != 0)
     bytes_printf(&path, "?expires_in=%" PRIu64, options->expires_in_ms / SECOND_MS);
   add_parameter(&path, slice_of("create"), options->create ? "true" : NULL);
+  add_parameter(&path, slice_of("timestamps"), options->keep_timestamps ? "keep" : NULL);
   retry_make_key(key);
   if (strcmp(method, "GET") != 0)
     bytes_printf(&headers, "Idempotency-Key: %s\r\nPrefer: return=minimal\r\n", key);
@@ -169,6 +171,8 @@ static enum outcome write_json(struct client *client, const struct document_opti
                                const char *method, const char *argument) {
   struct bytes json = {0};
   enum outcome outcome = read_json(client, argument, strcmp(method, "PATCH") == 0, &json);
+  if (outcome == OUTCOME_DONE && strcmp(method, "PATCH") == 0)
+    warn_of_returning_defaults(client, options, bytes_text(&json));
   if (outcome == OUTCOME_DONE) outcome = request_document(client, options, method, bytes_text(&json));
   bytes_close(&json);
   if (outcome == OUTCOME_DONE && reply_etag_revision(&client->reply) == 0) return fail_on_response(client);
@@ -281,12 +285,22 @@ int put_command(int argc, char **argv) {
   return run_command(command, argc, argv, put_document);
 }
 
-static enum outcome patch_document(struct client *client, const struct document_options *options) {
+static enum outcome send_patch(struct client *client, const struct document_options *options) {
   if (!is_by_filter(options)) return change_document(client, options, "PATCH", "patched");
   struct bytes patch = {0};
   enum outcome outcome = read_json(client, options->arguments.at[1], true, &patch);
+  if (outcome == OUTCOME_DONE) warn_of_returning_defaults(client, options, bytes_text(&patch));
   if (outcome == OUTCOME_DONE) outcome = bulk_change(client, options, bytes_text(&patch));
   bytes_close(&patch);
+  return outcome;
+}
+
+static enum outcome patch_document(struct client *client, const struct document_options *options) {
+  const enum outcome outcome = send_patch(client, options);
+  /* A wrong filter has the same code, and an older node names the unknown parameter only in its message. */
+  if (options->keep_timestamps && reply_has_error_code(&client->reply, "invalid_parameter") &&
+      strstr(client->error, "timestamps") != NULL)
+    client_fail_node_too_old(client, "--keep-timestamps, which needs 0.8.0");
   return outcome;
 }
 
@@ -313,6 +327,8 @@ int patch_command(int argc, char **argv) {
   static const struct option table[] = {
       IF_REVISION_OPTION,
       SWITCH_OPTION("create", create, "If the document does not exist, apply the patch to an empty one."),
+      SWITCH_OPTION("keep-timestamps", keep_timestamps,
+                    "Leave a table's \"updated\" timestamps as they are, as a migration should."),
       EXPIRES_IN_OPTION("the document keeps its time to live"),
       BULK_OPTIONS,
       COMMON_OPTIONS,

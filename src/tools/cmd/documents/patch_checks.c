@@ -3,10 +3,12 @@
 #include "cmd/documents/output.h"
 #include "cmd/schema/schema.h"
 #include "endpoints/write/patch.h"
-#include "schema/field_types.h"
+#include "schema/completion.h"
+#include "terminal/terminal.h"
 #include "json/patch.h"
 
 #include <sodium.h>
+#include <stdio.h>
 
 /* ---- The form ---- */
 
@@ -166,4 +168,76 @@ bool check_patch_fields(struct client *client, const struct document_options *op
   bytes_close(&walk.path);
   schema_release(schema);
   return is_valid;
+}
+
+/* ---- Moves ---- */
+
+/* Returns the collection's table, compiled, or NULL. A failed request only costs the warning. */
+static struct schema *fetch_table(struct client *client, const char *collection) {
+  const enum outcome outcome = request_schema(client, collection, 0, "GET", "", NULL);
+  const struct slice text = json_trim(slice_of_bytes(&client->reply.body));
+  client->error[0] = '\0';
+  if (outcome != OUTCOME_DONE || !client->reply.is_table || !output_is_json(text, JSON_OBJECT)) return NULL;
+  struct schema *table =
+      client->reply.is_extended_table ? schema_new_extended_table(text) : schema_new_table(text);
+  if (schema_compile(table, &(size_t){SIZE_MAX}) == SCHEMA_VALID) return table;
+  schema_release(table);
+  return NULL;
+}
+
+/* Returns true if the table gives the field a default or null whenever it is missing. */
+static bool has_default(const struct schema *table, struct slice quoted_pointer) {
+  struct bytes pointer = {0}, defaults = {0}, name = {0};
+  struct json_paths paths = {0};
+  struct slice quoted, value;
+  bool is_found = false;
+  output_append_value(quoted_pointer, &pointer);
+  if (json_paths_add(&paths, slice_of_bytes(&pointer)) == NULL) {
+    const struct json_path path = paths.paths[0];
+    const struct field_type *parent = schema_document_type(table);
+    for (size_t i = 0; i + 1 < path.n; i++) parent = field_type_of_step(table, parent, &path.steps[i], false);
+    if (!field_type_append_new_object(table, parent, &defaults)) bytes_append_string(&defaults, "{}");
+    name_quote(path.steps[path.n - 1].name, &name);
+    for (struct json_cursor rest = json_open(slice_of_bytes(&defaults));
+         json_next_member(&rest, &quoted, &value);)
+      if (json_strings_equal(quoted, slice_of_bytes(&name))) is_found = true;
+  }
+  json_paths_close(&paths);
+  bytes_close(&pointer);
+  bytes_close(&defaults);
+  bytes_close(&name);
+  return is_found;
+}
+
+/* Returns true if one of the remaining operations names the field, as in a swap. */
+static bool is_set_later(struct json_cursor operations, struct slice quoted_pointer) {
+  struct slice operation, path;
+  while (json_next_element(&operations, &operation))
+    if (find_field(operation, "path", &path) && slice_equal(path, quoted_pointer)) return true;
+  return false;
+}
+
+void warn_of_returning_defaults(struct client *client, const struct document_options *options,
+                                const char *text) {
+  const struct slice patch = json_trim(slice_of(text));
+  struct schema *table = NULL;
+  struct slice operation, from;
+  if (json_type(patch) != JSON_ARRAY) return;
+  for (struct json_cursor operations = json_open(patch); json_next_element(&operations, &operation);) {
+    if (!is_operation(operation, "\"move\"") || !find_field(operation, "from", &from) ||
+        is_set_later(operations, from))
+      continue;
+    if (table == NULL) table = fetch_table(client, options->arguments.at[0]);
+    if (table == NULL) return;
+    if (!has_default(table, from)) continue;
+    struct bytes shown = {0};
+    terminal_show(from, SIZE_MAX, &shown);
+    fprintf(stderr,
+            "coracle patch: warning: after the move, the table gives %s its default again, so repeating this "
+            "patch would overwrite the moved value. To rename a top-level field, give the new one "
+            "\"x-renamed-from\" in the schema instead.\n",
+            bytes_text(&shown));
+    bytes_close(&shown);
+  }
+  schema_release(table);
 }

@@ -16,4 +16,7 @@ bool check_patch_size(struct client *, const struct cluster_view *, const char *
  * has passed check_patch_form(). If the schema cannot be read, the patch passes. */
 bool check_patch_fields(struct client *, const struct document_options *, const char *patch);
 
+/* Warns if the patch moves a value out of a field that a table then fills again. This never fails. */
+void warn_of_returning_defaults(struct client *, const struct document_options *, const char *patch);
+
 #endif

@@ -9,6 +9,8 @@
 #include "cmd/schema/proposal.h"
 #include "cmd/timeout_option.h"
 #include "csv/csv.h"
+#include "schema/change_advice.h"
+#include "schema/extensions.h"
 #include "terminal/clock.h"
 #include "terminal/terminal.h"
 
@@ -105,7 +107,8 @@ static void print_kind(const char *collection, struct slice row) {
             collection, bytes_text(&paths));
     bytes_close(&paths);
   } else if (json_type(field_of(row, "table")) == JSON_TRUE) {
-    fprintf(stderr, "%s is a table.\n", collection);
+    fprintf(stderr, "%s is a table%s.\n", collection,
+            json_type(field_of(row, "serial")) == JSON_TRUE ? " with serial ids" : "");
   } else if (isatty(STDERR_FILENO)) { /* older scripts expect silence */
     fprintf(stderr, "%s has a %s schema.\n", collection,
             json_type(field_of(row, "strict")) == JSON_TRUE ? "strict" : "plain");
@@ -226,11 +229,22 @@ void print_schema_violations(struct slice check) {
   bytes_close(&text);
 }
 
+/* The rule of the first violation tells how the table has changed. */
+static const char *advice_for_table(struct slice check) {
+  const struct slice documents = field_of(check, "documents");
+  struct json_cursor rest = json_open(json_type(documents) == JSON_ARRAY ? documents : slice_of("[]"));
+  struct slice first = slice_of("{}");
+  struct bytes rule = {0};
+  json_next_element(&rest, &first);
+  const char *advice = table_change_advice(text_of(first, "rule", &rule));
+  bytes_close(&rule);
+  return advice;
+}
+
 const char *advice_on_violations(struct slice check) {
-  if (json_type(field_of(check, "table")) == JSON_TRUE)
-    return "correct them. A new field needs a default, or must be nullable or optional";
-  if (json_type(field_of(check, "strict")) == JSON_TRUE) return "correct them";
-  return "correct them, or use --keep-existing";
+  if (json_type(field_of(check, "table")) == JSON_TRUE) return advice_for_table(check);
+  if (json_type(field_of(check, "strict")) == JSON_TRUE) return "";
+  return ", or use --keep-existing";
 }
 
 static void print_warnings(struct slice check) {
@@ -255,6 +269,25 @@ void append_incomplete_documents(struct slice check, struct bytes *out) {
   bytes_append_string(out, ")");
 }
 
+static void append_counts(struct slice counts, const char *indent, const char *verb, const char *ending,
+                          struct bytes *out) {
+  struct slice quoted, count;
+  uint64_t n;
+  if (json_type(counts) != JSON_OBJECT) return;
+  for (struct json_cursor rest = json_open(counts); json_next_member(&rest, &quoted, &count);) {
+    if (!slice_to_u64(count, &n)) continue;
+    bytes_printf(out, "%s%s %s value%s of ", indent, verb, GROUPED(n), n == 1 ? "" : "s");
+    terminal_show(quoted, SIZE_MAX, out);
+    bytes_printf(out, "%s\n", ending);
+  }
+}
+
+void append_old_values(struct slice check, const char *indent, bool is_done, struct bytes *out) {
+  append_counts(field_of(check, "moved_values"), indent, is_done ? "moved" : "move", " to the new name", out);
+  append_counts(field_of(check, "removed_values"), indent, is_done ? "deleted" : "delete",
+                "; this has no undo", out);
+}
+
 void print_filling(const struct schema_request *request, struct slice check) {
   const uint64_t n = number_of(check, request->dry_run ? "incomplete" : "filled");
   if (n == 0) return;
@@ -268,6 +301,7 @@ void print_filling(const struct schema_request *request, struct slice check) {
   bytes_printf(&line, " %s document%s of %s: ", GROUPED(n), n == 1 ? "" : "s", request->collection);
   append_filled_paths(check, &line);
   bytes_append_string(&line, "\n");
+  append_old_values(check, "  ", !request->dry_run, &line);
   client_print(&line);
   bytes_close(&line);
 }
@@ -284,10 +318,33 @@ static void append_query(const struct schema_request *request, struct bytes *out
   if (request->no_table) bytes_append_string(out, "&table=false");
 }
 
+/* Returns the value of the parameter "extended", or NULL to send none. A node of 0.7.0 refuses it, and would
+ * otherwise store the keywords as notes. That is right for a schema that is no table. */
+static const char *choose_extended(struct client *client, const struct schema_request *request,
+                                   struct slice schema, uint64_t timeout_ms) {
+  if (request->no_table || request->no_strict || !schema_text_has_extensions(schema)) return NULL;
+  if (request->extended) return "true";
+  if (request->no_extended) return "false";
+  if (request->table || request->fill) return "auto";
+  const bool is_table =
+      request_schema(client, request->collection, timeout_ms, "GET", "", NULL) == OUTCOME_DONE &&
+      client->reply.is_table;
+  client->error[0] = '\0';
+  return is_table ? "auto" : NULL;
+}
+
 /* The node's own words are about parameters and requests, which the user has not written. */
-static void explain_failure(struct client *client, const struct schema_request *request) {
+static void explain_failure(struct client *client, const struct schema_request *request,
+                            bool has_extensions) {
   if (reply_has_error_code(&client->reply, "invalid_parameter")) {
-    if (request->table || request->no_table)
+    if (has_extensions && request->fill && !request->table)
+      client_fail(client, "--fill needs a table, and this schema's keywords need 0.8.0 on every node; use "
+                          "--set with --table, and upgrade any older node");
+    else if (has_extensions)
+      client_fail_node_too_old(
+          client,
+          "serial ids, the default of now, or removed and renamed fields, which need 0.8.0 on every node");
+    else if (request->table || request->no_table)
       client_fail_node_too_old(client, "tables, which need 0.7.0 on every node");
     else if (request->fill)
       client_fail(client, "--fill needs a table, and %s is not one; use --set with --table",
@@ -310,7 +367,9 @@ enum outcome declare_schema(struct client *client, struct schema_request *reques
   struct bytes query = {0}, path = {0};
   char *json = memory_strndup(schema.at, schema.n);
   enum outcome outcome;
+  const char *extended = choose_extended(client, request, schema, timeout_ms);
   append_query(request, &query);
+  if (extended != NULL) bytes_printf(&query, "&extended=%s", extended);
   if (request->fill) {
     bytes_printf(&path, SCHEMA_PATH, request->collection, bytes_text(&query));
     const struct http_client_call call = {.method = "PUT", .url = bytes_text(&path), .json = json};
@@ -321,8 +380,10 @@ enum outcome declare_schema(struct client *client, struct schema_request *reques
   free(json);
   bytes_close(&query);
   bytes_close(&path);
-  if (reply_has_error_code(&client->reply, "schema_replaced")) return OUTCOME_CONFLICT;
-  if (outcome != OUTCOME_DONE) explain_failure(client, request);
+  if (reply_has_error_code(&client->reply, "schema_replaced") ||
+      reply_has_error_code(&client->reply, "field_in_use"))
+    return OUTCOME_CONFLICT;
+  if (outcome != OUTCOME_DONE) explain_failure(client, request, extended != NULL);
 
   /* Only the node's own count shows that a filling has ended. */
   const struct slice check = response_of(client, JSON_OBJECT);
@@ -332,8 +393,13 @@ enum outcome declare_schema(struct client *client, struct schema_request *reques
   if (request->fill || number_of(check, "incomplete") == 0) return outcome;
   struct bytes documents = {0};
   append_incomplete_documents(check, &documents);
-  client_fail(client, "the table needs --fill, since it would add defaults or convert times in %s",
+  struct bytes old_values = {0};
+  append_old_values(check, "It would ", false, &old_values);
+  fputs(bytes_text(&old_values), stderr);
+  client_fail(client, "the table needs --fill, since it would %s in %s",
+              old_values.n > 0 ? "remove or rename fields" : "add defaults or convert times",
               bytes_text(&documents));
+  bytes_close(&old_values);
   bytes_close(&documents);
   return OUTCOME_CONFLICT;
 }
@@ -375,12 +441,16 @@ static enum outcome report_check(struct client *client, const struct schema_requ
     print_schema_violations(check);
   else if (outcome == OUTCOME_DONE)
     print_success(request, check);
+  if (violations == 0 && json_type(field_of(check, "in_use")) == JSON_STRING) {
+    client_fail(client, "the table would be refused, since a removed or renamed field is in use");
+    return OUTCOME_CONFLICT;
+  }
   if (violations == 0) return outcome;
 
   client_fail(client, "the schema rejects %s of %s document%s", GROUPED(violations), GROUPED(checked),
               checked == 1 ? "" : "s");
   if (!request->dry_run)
-    client_fail(client, "%s, so %s; %s", client->error,
+    client_fail(client, "%s, so %s; correct them%s", client->error,
                 request->was_interrupted ? "the table may be unfinished" : "it was not set",
                 advice_on_violations(check));
   return OUTCOME_CONFLICT;
@@ -482,6 +552,7 @@ static const char *find_wrong_options(const struct schema_options *options) {
   }
 
   /* Some contradict each other. */
+  if (request->extended && !request->table) return "--extended needs --set and --table";
   if (request->strict && request->no_strict) return "--strict and --no-strict exclude each other";
   if ((request->table || request->fill) && (request->no_table || request->no_strict))
     return "--no-table and --no-strict end a table, so they exclude --table and --fill";
@@ -526,8 +597,12 @@ int schema_command(int argc, char **argv) {
                   "With --set: declare a table, which is a strict schema that also stores defaults and "
                   "timestamps. Later schemas stay tables."),
       ACTION_FLAG("no-table", request.no_table, "With --set: end --table. The schema stays strict."),
+      ACTION_FLAG("extended", request.extended,
+                  "With --table: let x-serial, x-removed and x-renamed-from act in a table that has had them "
+                  "as mere notes, since version 0.7.0 stored it. Other tables need no option."),
       ACTION_FLAG("fill", request.fill,
-                  "Add a table's defaults to the existing documents, and convert their times. The command "
+                  "Add a table's defaults to the existing documents, convert their times, and remove or "
+                  "rename fields. The command "
                   "waits until all are complete. Without --set, it finishes an unfinished table."),
       ACTION_FLAG("strict", request.strict,
                   "With --set: refuse unknown fields, also in queries, and compare times as times. Later "

@@ -3,6 +3,7 @@
 #include "base/array.h"
 #include "cmd/undo/fields.h"
 #include "schema/completion.h"
+#include "schema/migration.h"
 
 #include <assert.h>
 
@@ -108,7 +109,7 @@ void undo_tables_free(struct undo_tables *tables) {
 static bool complete(const struct undo_tables *tables, struct schema *schema, enum timestamp_rule timestamps,
                      struct slice document, struct completed_document *completed) {
   const struct completion completion = {
-      .timestamps = timestamps, .bytes_max = COMPLETED_BYTES_MAX, .check = CHECK_NOTHING};
+      .timestamps = timestamps, .bytes_max = COMPLETED_BYTES_MAX, .check = CHECK_NOTHING, .is_stored = true};
   if (schema_compile(schema, &(size_t){SIZE_MAX}) != SCHEMA_VALID) return false;
   schema_validator_begin_completing(tables->validator, schema, json_trim(document), &completion);
   return schema_validator_step(tables->validator, &(size_t){SIZE_MAX}) == SCHEMA_VALID &&
@@ -165,7 +166,8 @@ static bool is_json_object(const struct undo_tables *tables, struct slice text) 
   return json_check(text, tables->seed, &error) && json_type(json_trim(text)) == JSON_OBJECT;
 }
 
-/* Adds a table's defaults to the text, and converts its times. No timestamp is invented. */
+/* Removes and renames fields as a table says, adds its defaults, and converts its times. No timestamp is
+ * invented. */
 static void apply_schema(const struct undo_tables *tables, struct schema *schema, struct bytes *text) {
   struct completed_document completed = {0};
   if (!complete(tables, schema, TIMESTAMPS_KEEP, slice_of_bytes(text), &completed)) return;
@@ -267,6 +269,27 @@ static bool violates(const struct undo_tables *tables, struct schema *schema, st
   return schema_validator_step(tables->validator, &(size_t){SIZE_MAX}) == SCHEMA_INVALID;
 }
 
+/* Returns the record's own fields under the names that later tables have given them. The caller closes the
+ * result. */
+static struct bytes apply_later_names(const struct undo_tables *tables, const struct store_record *record) {
+  const struct slice collection = store_record_collection(record);
+  const size_t end = position_after(tables, collection, UINT64_MAX);
+  struct migration migration = {0};
+  struct bytes text = {0};
+  bytes_append_slice(&text, store_record_body(record));
+  for (size_t i = position_after(tables, collection, record->revision); i < end; i++) {
+    const struct schema_version *version = &tables->versions.at[i];
+    if (version->kind != SCHEMA_TABLE || schema_compile(version->schema, &(size_t){SIZE_MAX}) != SCHEMA_VALID)
+      continue;
+    migration_begin(&migration, version->schema, json_trim(slice_of_bytes(&text)), NULL, NULL);
+    if (migration_step(&migration, &(size_t){SIZE_MAX}) != SCHEMA_VALID || migration.text.n == 0) continue;
+    text.n = 0;
+    bytes_append_slice(&text, slice_of_bytes(&migration.text));
+  }
+  migration_close(&migration);
+  return text;
+}
+
 /* `text` is the stored version with the defaults of later tables. Since then, such a field may have been
  * removed, or have got another type. The document never had that value, so it need not fail for it. */
 static void drop_rejected_defaults(const struct undo_tables *tables, const struct store_record *stored,
@@ -278,10 +301,13 @@ static void drop_rejected_defaults(const struct undo_tables *tables, const struc
   const struct schema_version *last = newest_version(tables, store_record_collection(stored));
   while (last->schema == NULL) last--;
 
+  /* A renamed value is the document's own, and must not be taken for a default. */
+  struct bytes own = apply_later_names(tables, stored);
   bool has_dropped = false;
   while (violates(tables, last->schema, slice_of_bytes(text)) &&
-         remove_added_field(text, body, schema_violation(tables->validator).path))
+         remove_added_field(text, slice_of_bytes(&own), schema_violation(tables->validator).path))
     has_dropped = true;
+  bytes_close(&own);
   /* A field that still exists gets its new default. */
   if (has_dropped) apply_schema(tables, last->schema, text);
 }

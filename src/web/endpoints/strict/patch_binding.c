@@ -3,6 +3,7 @@
 #include <assert.h>
 
 #include "endpoints/strict/paths.h"
+#include "schema/migration.h"
 
 enum { OPERATION_UNITS = 16, PASSED_PER_UNIT = 4, POINTER_BYTES_MAX = 16 * 1024 };
 
@@ -55,8 +56,10 @@ static struct schema_validator *take_validator(struct patch_binding *b, const st
 
 static void begin_completing(struct patch_binding *b, const struct api *api, const struct field_type *type,
                              struct slice value, enum completion_check check) {
-  const struct completion completion = {
-      .timestamps = TIMESTAMPS_KEEP, .bytes_max = api->document_bytes_max, .check = check};
+  const struct completion completion = {.timestamps = TIMESTAMPS_KEEP,
+                                        .bytes_max = api->document_bytes_max,
+                                        .check = check,
+                                        .is_stored = b->stage == PATCH_COMPLETES_DOCUMENT};
   schema_validator_begin_completing_value(take_validator(b, api), b->held.schema, type, value, &completion);
 }
 
@@ -119,6 +122,25 @@ static void rewrite(struct patch_binding *b, struct slice part, struct slice rep
   b->copied_bytes = offset + part.n;
 }
 
+/* Returns false if the quoted pointer begins with a name that the table has removed or renamed. */
+static bool check_old_name(const struct schema *schema, struct slice quoted, struct error *error) {
+  if (schema_old_names_count(schema) == 0 || quoted.n == 0 || quoted.at[1] != '/') return true;
+  struct bytes pointer = {0}, renamed = {0};
+  struct old_name old;
+  json_decode(quoted, &pointer);
+  const enum field_fate fate = migration_append_path(schema, slice_of_bytes(&pointer), &renamed, &old);
+  if (fate == FIELD_RENAMED)
+    error_set(error, PROBLEM_INVALID_FIELD,
+              "The field \"%.200s\" was renamed to \"%.200s\". Use the new name.", bytes_text(&pointer),
+              bytes_text(&renamed));
+  if (fate == FIELD_REMOVED)
+    error_set(error, PROBLEM_INVALID_FIELD, "The field \"%.200s\" was removed from the table.",
+              bytes_text(&pointer));
+  bytes_close(&pointer);
+  bytes_close(&renamed);
+  return fate == FIELD_STAYS;
+}
+
 static bool refuse_unknown(struct slice path, struct error *error) {
   return error_set(error, PROBLEM_INVALID_FIELD,
                    "In the strict schema, %.*s is unknown. Correct that path, or add it to the schema.",
@@ -131,6 +153,8 @@ static bool begin_operation(struct patch_binding *b, const struct api *api, stru
   const struct patch_operation previous = b->current, *o = &b->current;
   b->current = read_operation(text);
   if (o->op.n == 0) return true;
+  if (!check_old_name(b->held.schema, o->path, error) || !check_old_name(b->held.schema, o->from, error))
+    return false;
   const struct target target = target_of_string(b->held.schema, o->path);
   const bool is_table = schema_is_table(b->held.schema),
              is_unknown = target.type->kinds == 0 && !target.is_mark;

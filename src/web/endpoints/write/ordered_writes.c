@@ -2,6 +2,7 @@
 
 #include <assert.h>
 
+#include "endpoints/migration/frozen_fields.h"
 #include "endpoints/write/conformance.h"
 #include "endpoints/write/document.h"
 
@@ -159,6 +160,9 @@ static bool continue_writing(struct write_replay *r, const struct exchange *x, s
         GROUPED(REPLAYED_BYTES_MAX));
   const enum schema_result loaded = newest_strict_schema_load(&r->held, x, r->collection, budget, error);
   if (loaded != SCHEMA_VALID) return loaded == SCHEMA_MORE;
+  if (r->write.method != ORDERED_PATCH && r->stored.n > 0 &&
+      !frozen_fields_allow_replacement(x, r->collection, r->held.schema, error))
+    return false;
   const enum json_patch_progress progress = apply_write(r, x, budget, error);
   if (progress != JSON_PATCH_DONE) return progress == JSON_PATCH_MORE;
   if (r->held.schema == NULL || r->write.method == ORDERED_DELETE) {

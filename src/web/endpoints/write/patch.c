@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "api/content.h"
+#include "endpoints/migration/frozen_fields.h"
 #include "endpoints/write/document.h"
 
 /* ---- The request ---- */
@@ -165,6 +166,14 @@ static bool copy_result(const struct patcher *p, const struct patch_input *input
   return document->n <= p->api->document_bytes_max || error_set_too_large(error, p->api);
 }
 
+/* A document that the patch creates is judged later, like any other new one. */
+static bool keeps_frozen_fields(const struct patcher *p, const struct exchange *x,
+                                const struct patch_input *input, struct slice result, struct error *error) {
+  return slice_is(input->document, "{}") ||
+         frozen_fields_allow_patch(x, input->collection, p->binding.held.schema, p->binding.document, result,
+                                   error);
+}
+
 enum json_patch_progress patcher_step(struct patcher *p, const struct exchange *x,
                                       const struct patch_input *input, struct bytes *result, size_t *budget,
                                       struct error *error) {
@@ -189,7 +198,8 @@ enum json_patch_progress patcher_step(struct patcher *p, const struct exchange *
   bool has_inserted_id = false;
   if (progress == JSON_PATCH_FAILED)
     explain_fault(p, input->kind, error);
-  else if (!copy_result(p, input, result, &has_inserted_id, error))
+  else if (!copy_result(p, input, result, &has_inserted_id, error) ||
+           !keeps_frozen_fields(p, x, input, slice_of_bytes(result), error))
     progress = JSON_PATCH_FAILED;
   patcher_close(p);
   p->has_inserted_id = has_inserted_id;
