@@ -113,10 +113,11 @@ def _encode_relation(what: str, given: Any, kinds: Sequence[str], time_format: _
         raise TypeError(f"{what} must be a dict that has a collection under one of the keys {', '.join(kinds)}.")
     if not isinstance(given.get("by"), str):
         raise TypeError(f'{what} needs "by": the name of the field that holds the id.')
-    relation: Document = {**given, found[0]: _collection_name(given[found[0]])}
+    [kind] = found
+    relation: Document = {kind: _collection_name(given[kind]), **{key: given[key] for key in given if key != kind}}
     if "filter" in given:  # None is refused, since an unset variable must not widen a check of permissions.
         relation["filter"] = _join(_parts(given["filter"], "top", time_format))
-    return found[0], relation
+    return kind, relation
 
 
 def _filtered_collections(encoded: Document) -> Iterator[str]:

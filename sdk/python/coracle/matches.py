@@ -29,6 +29,7 @@ _OPTION_VERSIONS = {"match": "0.4.0", "buckets": "0.4.0", "join": "0.8.0", "atom
 _find_unknown_option = re.compile(
     f'(?:A read has the unknown field ")?({"|".join(_OPTION_VERSIONS)})(?:"| is not a parameter)'
 ).match
+_is_unknown_has = re.compile(r'The filter on "\$has" has the unknown operator "(one|many)"').match
 _find_cursor = re.compile(r'[?&]after=([^&>]*)[^>]*>; rel="next"').search
 _find_examined = re.compile(r"examined;desc=(\d+)").search
 
@@ -47,6 +48,8 @@ def _too_old(what: str, version: str = "0.3.0") -> CoracleError:
 def _raise_if_option_is_unknown(error: CoracleError) -> None:
     if option := _find_unknown_option(str(error)):
         raise _too_old(f"The option {option[1]}", _OPTION_VERSIONS[option[1]]) from error
+    if _is_unknown_has(str(error)):
+        raise _too_old("A filter with $has", "0.8.0") from error
 
 
 def _collection_path(name: object) -> str:
@@ -63,7 +66,8 @@ async def _send_in_any_form(
     except CoracleError as error:
         _raise_if_option_is_unknown(error)
         is_unknown = error.status == 400 and _is_old_refusal(str(error))
-        has_no_old_form = any(query.parameters.get(name) is not None for name in _OPTION_VERSIONS)
+        has_new_option = any(query.parameters.get(name) is not None for name in _OPTION_VERSIONS)
+        has_no_old_form = has_new_option or query.related_collections()
         if error.outcome_unknown or has_no_old_form or not (is_unknown or error.code == "cluster_too_old"):
             raise
         refusal = error

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Awaitable, Callable, Container, Iterable, Iterator, Sequence
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from dataclasses import dataclass
 from typing import Any
 from urllib.parse import unquote
@@ -15,7 +15,7 @@ from .combine import (
     _ORDERED_WRITES_MAX, _blame, _ends_with_delete, _fold_writes, _follow_conditions, _needs_base, _needs_order,
     _order_writes, _ordered_entry, _replay, _WriteStep,
 )
-from .errors import Conflict, CoracleError, Document, _ignoring
+from .errors import Conflict, CoracleError, Document
 from .ids import _get_by_ids, _is_integer_id
 from .lists import _Pages
 from .patches import _DottedName
@@ -199,7 +199,7 @@ class _Writes:
     async def _new_id_of(self, step: _WriteStep) -> object:
         """A schema may make a number of the id in a path. A node before version 0.6.0 cannot show that."""
         if step.collection in self._kinds.with_schema and _is_integer_id(step.id):
-            with _ignoring("cluster_too_old", "invalid_read"):
+            with suppress(CoracleError, ValueError):  # A proxy may refuse the route, or answer with its own page.
                 return (await _completed_document(self._db, step.path, {}))["id"]
         return step.id
 
