@@ -349,6 +349,8 @@ export interface ReferenceOptions extends Abortable {
   /** What the delete of a parent does: throw `still_referenced` (the default), delete its children, or set their field
    *  to `null`. */
   onDelete?: Reference['on_delete'] | undefined;
+  /** Store nothing, but throw what the declaration would. */
+  dryRun?: boolean | undefined;
   /** How long to wait for the check of the stored documents. The default is 300. */
   timeoutSeconds?: number | undefined;
 }

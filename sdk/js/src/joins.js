@@ -3,20 +3,27 @@
 import { nameOf } from './encode.js';
 import { encodeInnerFilter, isRelation } from './filter.js';
 import { modelOf, reviveDocument } from './model.js';
-import { ANY, COUNT, FIELDS, SORTING, TEXT, check, checkOptions, isPlainObject, optionsOf, orNull } from './options.js';
+import { ANY, COUNT, FIELDS, SORTING, TEXT, check, checkOptions, isPlainObject, orNull } from './options.js';
+
+/** @import { Kind, Signature } from './options.js' */
 
 /** The parts of a join, by the names of their results. @typedef {Record<string, Record<string, any>>} Joins */
 
 const JOIN_KINDS = ['one', 'many', 'first', 'count'];
-export const JOINS = orNull({
+/** @type {Kind} */
+export const JOINS = {
   takes: "an object with a name for each join, such as { author: { one: 'users', by: 'authorId' } }",
-  test: (value) => isPlainObject(value) && Object.values(value).every((part) => !part || isPlainObject(part)),
-});
-const JOIN_OPTIONS = optionsOf(
-  'a join',
-  { by: ANY, filter: ANY, fields: FIELDS, sort: SORTING.sort, limit: orNull(COUNT), join: JOINS },
-  'It takes by, filter, fields, sort, limit and join, beside one of one, many, first and count.',
-);
+  test: (value) => !value || (isPlainObject(value) && givenJoins(value).every(([, part]) => isPlainObject(part))),
+};
+/** optionsOf() would make `filter` an option that drop() and deleteAll() pass over if it is undefined.
+ *  @type {Signature} */
+const JOIN_OPTIONS = {
+  call: 'a join',
+  kinds: new Map(
+    Object.entries({ by: ANY, filter: ANY, fields: FIELDS, sort: SORTING.sort, limit: orNull(COUNT), join: JOINS }),
+  ),
+  advice: 'Beside its collection, it takes by, filter, fields, sort, limit and join.',
+};
 
 /** `wantsAuthor && { one: … }` leaves a join out. @param {Joins} [joins] */
 const givenJoins = (joins) => (joins ? Object.entries(joins).filter(([, part]) => part) : []);

@@ -3,7 +3,7 @@
 import { findCurrentNode } from './cluster.js';
 import { nameOf, query, segment } from './encode.js';
 import { hasCode, warnOnce } from './errors.js';
-import { TEXT, TIMEOUT, check, checkOptions, optionsOf } from './options.js';
+import { FLAG, TEXT, TIMEOUT, check, checkOptions, isOn, optionsOf } from './options.js';
 import { CHECK_SECONDS } from './schema.js';
 import { tooOld } from './versions.js';
 
@@ -20,8 +20,8 @@ const ON_DELETE = {
 };
 const REFERENCE = optionsOf(
   'reference()',
-  { onDelete: ON_DELETE, timeoutSeconds: TIMEOUT },
-  'It takes onDelete and timeoutSeconds.',
+  { onDelete: ON_DELETE, dryRun: FLAG, timeoutSeconds: TIMEOUT },
+  'It takes onDelete, dryRun and timeoutSeconds.',
 );
 const GET_REFERENCES = optionsOf('getReferences()', {});
 const REMOVE_REFERENCE = optionsOf('removeReference()', {}, 'It takes only the field.');
@@ -44,8 +44,9 @@ async function requestReferences(db, method, path, options) {
 /** @param {Coracle} db @param {Collection} collection @param {unknown} field @param {unknown} to
  *  @param {api.ReferenceOptions} [options] */
 export async function declareReference(db, collection, field, to, options) {
-  const { onDelete, timeoutSeconds = CHECK_SECONDS, signal } = checkOptions(REFERENCE, options);
-  const path = referencePath(collection, field) + query({ to: nameOf(to), on_delete: onDelete });
+  const { onDelete, dryRun, timeoutSeconds = CHECK_SECONDS, signal } = checkOptions(REFERENCE, options);
+  const parameters = { to: nameOf(to), on_delete: onDelete, dry_run: isOn(dryRun) || undefined };
+  const path = referencePath(collection, field) + query(parameters);
   await findCurrentNode(db, collection.name, { signal }); // A node that hangs must not get the long attempt.
   const reply = await requestReferences(db, 'PUT', path, { attemptSeconds: +timeoutSeconds, signal });
   for (const warning of reply?.body?.warnings ?? []) warnOnce(`reference() in "${collection.name}": ${warning}`);
