@@ -1,6 +1,6 @@
 // The interface of Coracle's JavaScript client. docs/clients.md is its manual.
 
-import type { AnyCollection, DocumentIn, Joined, JoiningOnly, Joins, Relation, Relations } from './joins.js';
+import type { AnyCollection, CheckedFilter, DocumentIn, Joined, JoiningOnly, Joins, Relation } from './joins.js';
 import type {
   Checked, CheckedGrouping, CollectionFor, Expands, Found, Grouping, HasModel, HasNoModel, Listing, Model, ModelField,
   ModelFilter, ModelGroup, ModelTarget, OutputOf, RankedGrouping, Selected, Timestamp, Written,
@@ -10,7 +10,7 @@ export type { Join, Joins, Relation } from './joins.js';
 export type { CollectionOf, DocumentOf, DraftOf, Model, ModelCollection, ModelField, ModelFilter } from './models.js';
 // tsc must name these when a program exports a model, a result or a method.
 export type {
-  AnyCollection, DocumentIn, IfJoined, Joined, Joining, JoiningOnly, Relations, WithJoins,
+  AnyCollection, CheckedFilter, DocumentIn, IfJoined, Joined, Joining, JoiningOnly, WithJoins,
 } from './joins.js';
 export type {
   Checked, CheckedGrouping, CollectionFor, Expands, Found, Grouping, HasModel, HasNoModel, Listing, ModelGroup,
@@ -808,7 +808,7 @@ export interface View {
   get<T = Untyped, Read = T>(from: Target<T, Read>, id: Id): Planned<Stored<Read> | undefined>;
   page<const J, C, const F = never, const S = false, const H = Relation>(
     from: C & AnyCollection,
-    filter: ModelFilter<DocumentIn<Given<C>>> & Relations<DocumentIn<Given<C>>, H>,
+    filter: CheckedFilter<DocumentIn<Given<C>>, H>,
     options: JoinedListing<Inner<ListOptions<any>>, C, J, F> & { withScore?: S & boolean },
   ): Planned<Page<Joined<DocumentIn<C>, J, F, S> | IfAny<J>>>;
   page<D, F extends ModelField<D> = never, E extends Expand = never, S extends boolean = false>(
@@ -913,7 +913,7 @@ export interface Transaction {
   getMany<T = Untyped, Read = T>(from: Target<T, Read>, ids: Ids): Promise<(Stored<Read> | undefined)[]>;
   first<const J, C, const F = never, const O = never, const H = Relation>(
     from: C & AnyCollection,
-    filter: ModelFilter<DocumentIn<Given<C>>> & Relations<DocumentIn<Given<C>>, H>,
+    filter: CheckedFilter<DocumentIn<Given<C>>, H>,
     options: JoinedListing<Unranked<FirstOptions<any>>, C, J, F> & MayHaveOnly<FieldIn<C, O>>,
   ): Promise<Joined<DocumentIn<C>, J, F | AndId<O>> | IfAny<J> | undefined>;
   first<D, F extends ModelField<D> = never, O extends ModelField<D> = never, E extends Expand = never>(
@@ -933,7 +933,7 @@ export interface Transaction {
   ): Promise<Stored<Read> | undefined>;
   list<const J, C, const F = never, const O = never, const H = Relation>(
     from: C & AnyCollection,
-    filter: ModelFilter<DocumentIn<Given<C>>> & Relations<DocumentIn<Given<C>>, H>,
+    filter: CheckedFilter<DocumentIn<Given<C>>, H>,
     options: JoinedListing<Unranked<ListOptions<any>>, C, J, F> & MayHaveOnly<FieldIn<C, O>>,
   ): Promise<(Joined<DocumentIn<C>, J, F | AndId<O>> | IfAny<J>)[]>;
   list<D, F extends ModelField<D> = never, O extends ModelField<D> = never, E extends Expand = never>(

@@ -95,9 +95,10 @@ interface WithRelations<H> {
 }
 type Corrected<D, H> = H extends ValidRelation<D, H> ? H : Fixed<ValidRelation<D, H>>;
 /** Adds nothing to a filter's type, unless a `$has` in it is wrong. Of several that are variables, it sees only one. */
-export type Relations<D, H> = [Relation] extends [H] ? {}
+type Relations<D, H> = [Relation] extends [H] ? {}
   : [H] extends [Corrected<D, H>] ? {}
   : WithRelations<Corrected<D, H>>;
+export type CheckedFilter<D, H> = ModelFilter<D> & Relations<D, H>;
 
 // ---- Results ----
 

@@ -10,7 +10,7 @@ import type {
   PaginateOptions, PatchAllOptions, QueryPlan, RankedSearch, ReferenceOptions, Row, SearchOptions, Stored, Task,
   Timestamps,
 } from './coracle.js';
-import type { AnyCollection, IfJoined, Joined, Joining, Joins, Relation, Relations } from './joins.js';
+import type { AnyCollection, CheckedFilter, IfJoined, Joined, Joining, Joins, Relation } from './joins.js';
 
 type Some<V> = V | readonly V[];
 type Leaf = string | Numeric | boolean | Date | null | undefined;
@@ -227,36 +227,36 @@ export interface ModelCollection<D, N> extends HasModel<D, N>, Pick<Collection<N
     F extends ModelField<D> = never, E extends Expand = never,
     const J extends Joins = Joins, const H = Relation,
   >(
-    filter: ModelFilter<D> & Relations<D, H>,
+    filter: CheckedFilter<D, H>,
     options?: Listing<FirstOptions<any>, D, F, E> & Joining<D, J>,
   ): Promise<IfJoined<J, Joined<D, J, F>, Found<D, F, E>> | undefined>;
   list<
     F extends ModelField<D> = never, E extends Expand = never, S extends boolean = false,
     const J extends Joins = Joins, const H = Relation,
   >(
-    filter?: ModelFilter<D> & Relations<D, H>,
+    filter?: CheckedFilter<D, H>,
     options?: Listing<ListOptions<any>, D, F, E, S> & Joining<D, J>,
   ): List<IfJoined<J, Joined<D, J, F, S>, Found<D, F, E, S>>>;
   page<
     F extends ModelField<D> = never, E extends Expand = never, S extends boolean = false,
     const J extends Joins = Joins, const H = Relation,
   >(
-    filter?: ModelFilter<D> & Relations<D, H>,
+    filter?: CheckedFilter<D, H>,
     options?: Listing<ListOptions<any>, D, F, E, S> & Joining<D, J>,
   ): Promise<Page<IfJoined<J, Joined<D, J, F, S>, Found<D, F, E, S>>>>;
   paginate<
     F extends ModelField<D> = never, E extends Expand = never,
     const J extends Joins = Joins, const H = Relation,
   >(
-    filter?: ModelFilter<D> & Relations<D, H>,
+    filter?: CheckedFilter<D, H>,
     options?: Listing<PaginateOptions<any>, D, F, E> & Joining<D, J>,
   ): Promise<CursorPage<IfJoined<J, Joined<D, J, F>, Found<D, F, E>>>>;
   count<const H = Relation>(
-    filter?: ModelFilter<D> & Relations<D, H>,
+    filter?: CheckedFilter<D, H>,
     options?: Checked<RankedSearch<any> & Abortable, D>,
   ): Promise<number>;
   groups<const G extends RankedGrouping<D> & Abortable, const H = Relation>(
-    filter: ModelFilter<D> & Relations<D, H>,
+    filter: CheckedFilter<D, H>,
     options: CheckedGrouping<G>,
   ): Promise<ModelGroup<D, G>[]>;
   explain(
