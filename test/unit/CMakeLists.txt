@@ -107,6 +107,7 @@ coracle_unit(MODULE index USES store LIBRARIES PkgConfig::libxxhash)
 coracle_unit(MODULE search USES store search LIBRARIES m)
 coracle_unit(MODULE store USES store LIBRARIES PkgConfig::libxxhash)
 coracle_unit(MODULE query SUPPORT churn.c USES query LIBRARIES api_client fake_replica m)
+coracle_unit(MODULE relation USES relation LIBRARIES api_client fake_replica)
 coracle_unit(MODULE auth USES auth LIBRARIES api_client fake_replica)
 
 # cluster/

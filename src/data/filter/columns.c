@@ -78,6 +78,7 @@ static struct filtered_rows test_whole_column(const struct condition *c, const s
   case OPERATOR_EQ_CASELESS:
   case OPERATOR_EQ_CONTAINER:
   case OPERATOR_ANY:
+  case OPERATOR_ID_TEST:
   case OPERATOR_OR:
     rows = 0;
     break;
@@ -109,7 +110,8 @@ static struct filtered_rows test_condition(struct evaluator *e, const struct con
   const struct json_column *column = columns.by_path[c->path];
   const uint64_t present = rows & column->rows[ROWS_PRESENT];
   struct filtered_rows result = {0};
-  if (*budget == 0) return result;
+  /* A test that reads documents may scan, which would move the columns in their cache. */
+  if (*budget == 0 || (c->op == OPERATOR_ID_TEST && !c->test->is_quick)) return result;
   budget_spend(budget, ROW_UNITS);
   if (c->op != OPERATOR_EXISTS) column_prefetch(column, columns.bases, present, budget);
   if (c->rest.n == 0) result = test_whole_column(c, column, columns.bases, present, budget);

@@ -366,6 +366,7 @@ static bool meets(const struct condition *c, struct slice value, size_t *budget)
   case OPERATOR_ENDS_WITH:
   case OPERATOR_EQ_CONTAINER:
   case OPERATOR_ANY:
+  case OPERATOR_ID_TEST:
   case OPERATOR_OR:
     break;
   }
@@ -642,6 +643,11 @@ static enum evaluation evaluate_value(struct evaluator *e, const struct conditio
   case OPERATOR_ANY:
     if (json_type(value) != JSON_ARRAY) return EVALUATION_FAILS;
     return evaluate_elements(e, c, value, budget);
+  case OPERATOR_ID_TEST: {
+    const enum evaluation evaluation = c->test->evaluate(c->test, value, budget);
+    e->is_within = evaluation == EVALUATION_MORE;
+    return evaluation;
+  }
   case OPERATOR_CONTAINS:
     if (json_type(value) == JSON_ARRAY) return evaluate_array(e, c, value, budget);
     return evaluate_string(e, c, SEARCH_ANYWHERE, value, budget);

@@ -3,6 +3,7 @@
 #define CORACLE_FILTER_INTERNAL_H
 
 #include "base/protocol.h"
+#include "filter/id_test.h"
 #include "filter/query.h"
 #include "json/scan.h"
 
@@ -22,6 +23,12 @@ void condition_set_field(struct condition *, const struct json_paths *paths, str
 /* Replaces a choice that has one alternative with that alternative's conditions, if it has any. */
 void choice_simplify(struct condition *choice);
 void filter_free(struct filter *); /* with its later alternatives; accepts NULL */
+
+/* ---- id_test.c ---- */
+
+void filter_add_id_test(struct query *, struct filter *, struct query_field, struct id_test *);
+/* Such tests may read other documents, so the cheaper conditions go first. Returns true if there is one. */
+bool filter_move_id_tests_last(struct filter *);
 
 /* ---- Sets of operands: operand_set.c ---- */
 

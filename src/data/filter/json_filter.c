@@ -19,8 +19,9 @@ struct scope {
 struct filter_reader {
   struct query *query;
   struct scope *scope;
-  const char *at, *end; /* the text that is not read yet */
-  size_t depth, conditions_n, values_n;
+  const char *at, *end;   /* the text that is not read yet */
+  struct has_reader *has; /* NULL if $has is refused */
+  size_t depth, conditions_n, *values_n;
   struct bytes text; /* scratch space */
   struct bytes *fault;
 };
@@ -135,12 +136,13 @@ struct named_field {
   const struct query_field *field; /* NULL for the element itself */
 };
 
-static bool read_field(struct filter_reader *r, struct slice name, struct named_field *named) {
+/* `text` is the meaning of `name`. */
+static bool read_field(struct filter_reader *r, struct slice name, struct slice text,
+                       struct named_field *named) {
   struct scope *scope = r->scope;
   struct json_paths parsed;
-  struct slice text;
   parsed.n = 0;
-  if (!read_name(r, name, &text) || !query_add_path(&parsed, "Filter", text, r->fault)) return false;
+  if (!query_add_path(&parsed, "Filter", text, r->fault)) return false;
   size_t i = 0;
   for (; i < scope->fields_n; i++) {
     struct json_path whole = scope->paths->paths[scope->fields[i].path];
@@ -200,7 +202,7 @@ static bool require_form(struct filter_reader *r, struct named_field named, cons
 
 static bool add_operand(struct filter_reader *r, struct condition *c, struct slice value) {
   struct slice text;
-  if (c->operands_n == FILTER_LIST_VALUES_MAX || ++r->values_n > FILTER_VALUES_MAX) {
+  if (c->operands_n == FILTER_LIST_VALUES_MAX || ++*r->values_n > FILTER_VALUES_MAX) {
     bytes_printf(r->fault,
                  "The filter has too many values. A list may have %s, and the whole filter %s. Divide them "
                  "among several requests.",
@@ -261,7 +263,7 @@ static bool add_field(struct filter_reader *r, struct filter *into, struct slice
                       bool is_negated) {
   struct named_field named;
   struct slice key, operand, text;
-  if (!read_field(r, name, &named)) return false;
+  if (!read_name(r, name, &text) || !read_field(r, name, text, &named)) return false;
   if (is_scalar(value))
     return add_condition(r, into, named, operator_find(slice_of("eq")), value, is_negated);
   if (json_type(value) == JSON_ARRAY) {
@@ -340,10 +342,43 @@ static bool add_filters(struct filter_reader *r, struct filter *into, struct sli
   return true;
 }
 
+/* Without `one` or `many`, $has is the name of a field, as it was in version 0.7.0. */
+static bool names_relation(const struct filter_reader *r, struct slice value) {
+  if (json_type(value) != JSON_OBJECT) return false;
+  struct filter_reader ahead = {.at = r->at, .end = r->end};
+  for (struct slice name, item; next_item(&ahead, &name, &item); take_whole(&ahead, item.at))
+    if (json_strings_equal(name, slice_of("\"one\"")) || json_strings_equal(name, slice_of("\"many\"")))
+      return true;
+  return false;
+}
+
+static bool add_has(struct filter_reader *r, struct filter *into, struct slice name, struct slice value,
+                    bool is_negated) {
+  struct named_field named;
+  struct slice field;
+  if (r->has == NULL) {
+    bytes_append_string(r->fault, "$has works only in queries, and not in bulk writes, change feeds or undo. "
+                                  "Query the ids first, and then filter by {\"id\":{\"in\":[...]}}.");
+    return false;
+  }
+  if (r->scope->is_element) {
+    bytes_append_string(r->fault, "$has cannot stand inside any. Move it out, and give by a path with *, "
+                                  "such as \"lines.*.productId\".");
+    return false;
+  }
+  if (!count_condition(r)) return false;
+  struct id_test *test = r->has->read(r->has, take_whole(r, value.at), &field, r->fault);
+  if (test == NULL || !read_field(r, name, field, &named)) return false;
+  filter_add_id_test(r->query, into, *named.field, test);
+  test->condition->is_negated = is_negated;
+  return true;
+}
+
 static bool add_member(struct filter_reader *r, struct filter *into, struct slice name, struct slice value,
                        bool is_negated) {
   struct slice text;
   if (!read_name(r, name, &text)) return false;
+  if (slice_is(text, "$has") && names_relation(r, value)) return add_has(r, into, name, value, is_negated);
   const bool is_or = slice_is(text, "$or"), is_not = slice_is(text, "$not");
   const struct operator_row *known = r->scope->is_element ? operator_find(text) : NULL;
   if (known != NULL && json_type(value) != JSON_OBJECT)
@@ -373,9 +408,19 @@ static bool add_filter(struct filter_reader *r, struct filter *into, struct slic
 }
 
 bool query_add_json(struct query *q, struct slice filter, struct bytes *fault) {
+  return query_add_json_with_has(q, filter, NULL, fault);
+}
+
+bool query_add_json_with_has(struct query *q, struct slice filter, struct has_reader *has,
+                             struct bytes *fault) {
   enum { BYTES_PER_UNIT = 16 };
   struct scope scope = {.paths = &q->paths};
-  struct filter_reader r = {.query = q, .scope = &scope, .fault = fault};
+  size_t values_n = 0;
+  struct filter_reader r = {.query = q,
+                            .scope = &scope,
+                            .has = has,
+                            .values_n = has != NULL ? has->values_n : &values_n,
+                            .fault = fault};
   if (filter.n > FILTER_BYTES_MAX) {
     bytes_printf(fault, "The filter has more than %s bytes. Divide its values among several requests.",
                  GROUPED(FILTER_BYTES_MAX));

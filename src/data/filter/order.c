@@ -291,8 +291,7 @@ void value_key_first(struct value_key *key, enum key_rank rank) {
   key->bytes[0] = (uint8_t)rank;
 }
 
-/* Makes the key of a string from its meaning. */
-static void key_of_text(struct value_key *key, struct slice text) {
+void value_key_of_text(struct value_key *key, struct slice text) {
   const size_t n = text.n < VALUE_KEY_BYTES_MAX - 1 ? text.n : VALUE_KEY_BYTES_MAX - 1;
   value_key_first(key, KEY_STRING);
   if (n > 0) memcpy(key->bytes + 1, text.at, n);
@@ -313,12 +312,12 @@ void value_key_of(struct value_key *key, struct slice value) {
     struct slice inner = {value.at + 1, value.n - 2};
     const size_t n = inner.n < VALUE_KEY_BYTES_MAX ? inner.n : VALUE_KEY_BYTES_MAX;
     if (memchr(inner.at, '\\', n) == NULL) {
-      key_of_text(key, (struct slice){inner.at, n});
+      value_key_of_text(key, (struct slice){inner.at, n});
       return;
     }
     struct bytes decoded = {0};
     json_decode_step(&inner, VALUE_KEY_BYTES_MAX, &decoded);
-    key_of_text(key, slice_of_bytes(&decoded));
+    value_key_of_text(key, slice_of_bytes(&decoded));
     bytes_close(&decoded);
     return;
   }
@@ -334,7 +333,7 @@ void value_key_in_order(struct value_key *key, struct slice value, bool is_casel
   }
   struct bytes folded = {0};
   fold_beginning(value, &folded);
-  key_of_text(key, slice_of_bytes(&folded));
+  value_key_of_text(key, slice_of_bytes(&folded));
   bytes_close(&folded);
 }
 
@@ -359,7 +358,7 @@ static void go_to_end(struct value_key *key) {
 static bool key_of_operand(const struct operand *o, bool as_text, struct value_key *key) {
   if (as_text ? !o->is_text : o->type == JSON_STRING) return false;
   if (as_text)
-    key_of_text(key, slice_of_bytes(&o->text));
+    value_key_of_text(key, slice_of_bytes(&o->text));
   else
     value_key_of(key, o->scalar);
   return true;
@@ -403,6 +402,7 @@ size_t ranges_of_condition(const struct condition *c) {
   case OPERATOR_CONTAINS:
   case OPERATOR_ENDS_WITH:
   case OPERATOR_ANY:
+  case OPERATOR_ID_TEST:
   case OPERATOR_OR:
     break;
   }
@@ -419,7 +419,7 @@ static void range_of_ranks(enum key_rank first, enum key_rank last, struct key_r
 /* Makes the range of the strings that begin with `text`. If bit k of `capitals` is set, the text's k-th small
  * letter is taken as a capital. */
 static void range_of_prefix(struct slice text, size_t capitals, struct key_range *range) {
-  key_of_text(&range->from, text);
+  value_key_of_text(&range->from, text);
   for (size_t at = 1; at < range->from.n; at++) { /* the first byte of a key is its rank */
     uint8_t *letter = &range->from.bytes[at];
     if (*letter < 'a' || *letter > 'z') continue;
@@ -479,6 +479,7 @@ bool range_of_condition(const struct condition *c, size_t i, struct key_range *r
   case OPERATOR_CONTAINS:
   case OPERATOR_ENDS_WITH:
   case OPERATOR_ANY:
+  case OPERATOR_ID_TEST:
   case OPERATOR_OR:
     break; /* these have no ranges */
   }
@@ -491,7 +492,7 @@ static void caseless_key_of_text(struct value_key *key, struct slice text) {
   struct bytes folded = {0};
   bytes_append(&folded, text.at, (size_t)smaller_of(text.n, ORDER_CASELESS_BYTES_MAX));
   search_fold(&folded, 0);
-  key_of_text(key, slice_of_bytes(&folded));
+  value_key_of_text(key, slice_of_bytes(&folded));
   bytes_close(&folded);
 }
 

@@ -107,6 +107,8 @@ void value_key_first(struct value_key *, enum key_rank);
 void value_key_of(struct value_key *, struct slice value);
 /* The same for either order. Strings that are equal in the caseless order have the same caseless key. */
 void value_key_in_order(struct value_key *, struct slice value, bool is_caseless);
+/* Makes the key of a string from its meaning. */
+void value_key_of_text(struct value_key *, struct slice text);
 
 static inline struct slice value_key_slice(const struct value_key *key) {
   return (struct slice){(const char *)key->bytes, key->n};

@@ -54,6 +54,7 @@ enum query_operator {
   OPERATOR_EQ_CASELESS,  /* also inCaseless; the operands' text is in lower case */
   OPERATOR_EQ_CONTAINER, /* eq with an array or object */
   OPERATOR_ANY,          /* an element of the array meets condition->filters */
+  OPERATOR_ID_TEST,      /* condition->test decides */
   OPERATOR_OR,           /* one of condition->filters holds; it has no field, and is never negated */
 };
 
@@ -76,6 +77,7 @@ struct condition {
   struct operand_set *set;  /* owned; NULL if the operands are few, and before query_finish() */
   struct filter *filters;   /* the first alternative of OR, if any, or the filter of ANY; owned */
   struct json_paths *paths; /* the fields that ANY looks for in each element; owned */
+  struct id_test *test;     /* see filter/id_test.h; usually NULL; not owned */
   struct filter *within;    /* the filter that has this condition */
   struct condition *next;   /* the next condition of that filter; owned */
 };
@@ -168,6 +170,7 @@ struct query {
   size_t filter_bytes;          /* an upper bound on the memory of the filter, and of an evaluator for it */
   size_t filter_units;          /* the work of reading the filter, with that of query_finish() */
   bool has_ambiguous_condition; /* set by query_finish() and query_mark_missing_stars() */
+  bool has_id_test;             /* such as $has; see filter/id_test.h */
   bool has_empty_not;           /* the filter has "$not":{} */
   unsigned protocol;            /* the protocol version that its filter and order need, or 0 */
   bool is_caseless;             /* the keys order strings as search_fold() leaves them */

@@ -189,6 +189,7 @@ void query_finish(struct query *q, const uint8_t seed[JSON_SEED_BYTES]) {
   q->alternatives_n = 0;
   if (q->filter == NULL) return;
   const struct condition *previous = NULL;
+  if (q->has_id_test) filter_move_id_tests_last(q->filter);
   finish_filter(q, q->filter, false, seed);
   mark_ambiguous_conditions(q, q->filter, &previous);
 }

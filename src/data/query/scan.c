@@ -226,6 +226,16 @@ void scan_open_view(struct scan *scan, struct store_view *view, const struct sto
     json_finder_begin(&scan->evaluator.finder, &query->paths, store_record_body(scan->report.record));
 }
 
+void scan_restart(struct scan *scan, const struct store *store) {
+  const struct scan_report old = scan->report;
+  assert(old.collection.n > 0);
+  scan_open_view(scan, scan_close(scan), store, old.collection, old.selection, &old.goal);
+  scan->report.examined = old.examined;
+  scan->report.keys_examined = old.keys_examined;
+  scan->report.accounted.examined = old.accounted.examined;
+  scan->report.accounted.keys_examined = old.accounted.keys_examined;
+}
+
 /* Takes the sort values from the document that a short cursor names, if they are still the same. */
 static void resume_at_short_cursor(struct scan *scan, size_t *budget) {
   struct bytes cursor = {0};

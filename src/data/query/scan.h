@@ -109,6 +109,8 @@ void scan_open(struct scan *, const struct store *, struct slice collection, con
  */
 void scan_open_view(struct scan *, struct store_view *, const struct store *, struct slice collection,
                     const struct selection *, const struct scan_goal *);
+/* Starts the scan again with a new plan, after its filter has changed. It keeps the counts of its work. */
+void scan_restart(struct scan *, const struct store *);
 /* Returns the work of opening the scan, which scan_next() then does not charge. */
 size_t scan_take_opening_units(struct scan *);
 /* Completes the plan without following it. Returns NULL if the budget ran out. */
@@ -124,6 +126,11 @@ enum scan_result {
   SCAN_END,
 };
 enum scan_result scan_next(struct scan *, size_t *budget);
+/* Returns the value at one of the query's paths in the latest match. The scan must be unordered, and have a
+ * condition that no index decides. */
+static inline struct slice scan_match_value(const struct scan *scan, size_t path) {
+  return scan->evaluator.finder.found[path];
+}
 /* Replaces scan_next() for a scan whose matches all go into these groups. It adds many matches itself. For
  * each of the others, it calls groups_begin_document() and returns SCAN_MATCH. */
 enum scan_result scan_next_for_groups(struct scan *, struct groups *, size_t *budget);

@@ -1,6 +1,6 @@
 coracle_module(endpoints)
 target_link_libraries(coracle_endpoints
-  PUBLIC Coracle::api Coracle::query Coracle::schema
+  PUBLIC Coracle::api Coracle::query Coracle::relation Coracle::schema
   PRIVATE Coracle::auth Coracle::base Coracle::console Coracle::csv Coracle::filter Coracle::http Coracle::json
     Coracle::raft Coracle::replica Coracle::search Coracle::store Coracle::watch PkgConfig::libsodium
     PkgConfig::libxxhash)

@@ -30,6 +30,7 @@ bool filtered_write_validate(struct exchange *);
 
 /* Checks that an older leader supports the request: older_leader.c */
 bool patch_check_leader(struct exchange *), transaction_check_leader(struct exchange *);
+bool change_check_leader(struct exchange *);
 bool restore_check_leader(struct exchange *);
 
 /* Lists of collections and of documents: lists.c */
@@ -106,8 +107,11 @@ extern const struct parameter paging_parameters[], order_parameters[], change_pa
 struct list_parameters {
   struct attachment attachment;
   struct selection selection;
-  struct expansions *expansions; /* the value of ?expand= (read/expansion.h); owned, or NULL */
-  struct binding *binding;       /* to a strict schema (strict/binding.h); owned, or NULL */
+  struct expansions *expansions;  /* the value of ?expand= (read/expansion.h); owned, or NULL */
+  struct binding *binding;        /* to a strict schema (strict/binding.h); owned, or NULL */
+  struct relations *relations;    /* its joins and $has (read/related.h); owned, or NULL */
+  const struct part *part;        /* the one of them that `selection` belongs to, or NULL */
+  struct binding **part_bindings; /* for each of them; owned, or NULL */
   struct bytes link;         /* the request's URL without its paging parameters, for the Link header; owned */
   uint64_t search_hash;      /* of a ranked list's collection and words */
   uint64_t fingerprint;      /* from the cursor of a ranked list */

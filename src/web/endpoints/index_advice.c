@@ -172,6 +172,7 @@ void index_advice_follow(const struct exchange *x, struct scan_report *scan) {
   const uint64_t all = scan_work_in_documents(scan), before = scan->accounted.advised,
                  examined = all - before;
   if (all < LIST_MIN || listing->explains || !has_shape_of(x, scan) || !scan_may_need_index(scan)) return;
+  if (scan->selection->query.has_id_test) return; /* a $has cannot be evaluated after its request */
   if (!scan->has_ended && before > 0 && examined < LOOKUP_INTERVAL) return;
   struct advised_shapes *shapes = api_endpoint_state(x->api, &shapes_type);
   const uint64_t key = key_of_shape(x, scan), documents = store_view_count(scan->view, scan->collection);

@@ -7,6 +7,7 @@
 #include "api/leader.h"
 #include "api/parameters.h"
 #include "endpoints/endpoints.h"
+#include "relation/parts.h"
 
 /* Returns false if the body need not be checked, or is no JSON, which the leader will report. */
 static bool read_body(struct exchange *x, uint64_t newest_feature, struct slice *body) {
@@ -38,6 +39,21 @@ bool patch_check_leader(struct exchange *x) {
          content_type_is_one_of(x->request, "application/merge-patch+json") || check_patch(x, patch);
 }
 
+/* Returns true if a filter has a $has that names a relation. An older leader takes any other for a field. */
+static bool has_relation(const struct exchange *x, struct slice filter) {
+  struct selection selection = {0};
+  struct bytes ignored = {0};
+  if (memmem(filter.at, filter.n, "$has", strlen("$has")) == NULL) return false;
+  struct relations *related = relations_new(slice_of(""), &selection, x->api->secret);
+  relations_add_filter(related, filter, &ignored);
+  const bool has = related->n > 1;
+  x->call->units += selection.query.filter_units + related->units;
+  relations_free(related);
+  selection_close(&selection);
+  bytes_close(&ignored);
+  return has;
+}
+
 static bool check_operation(const struct exchange *x, struct slice operation) {
   struct slice name, value;
   bool is_known = true;
@@ -47,6 +63,8 @@ static bool check_operation(const struct exchange *x, struct slice operation) {
       is_known = check_patch(x, value);
     else if (is_text(name, "\"method\"") && transaction_method_is_check(value))
       is_known = require_leader_version(x, PROTOCOL_CHECKS, "check in a transaction");
+    else if (is_text(name, "\"join\"") || (is_text(name, "\"filter\"") && has_relation(x, value)))
+      is_known = require_leader_version(x, PROTOCOL_JOINS, "join and $has in a transaction");
     else if (is_text(name, "\"create\""))
       is_known = require_leader_version(x, PROTOCOL_CREATE_IN_TRANSACTION, "create in a transaction");
     else if (is_text(name, "\"writes\""))
@@ -65,7 +83,7 @@ bool transaction_check_leader(struct exchange *x) {
   if (x->view->role != CORACLE_RAFT_LEADER && x->body.n > 0 &&
       memmem(x->body.at, x->body.n, "\"check\"", strlen("\"check\"")) != NULL)
     x->call->forwarding_group = api_keyed_hash(x->api, x->call->token, sizeof x->call->token) | 1;
-  if (!read_body(x, PROTOCOL_TABLES, &body) || json_type(body) != JSON_OBJECT ||
+  if (!read_body(x, PROTOCOL_JOINS, &body) || json_type(body) != JSON_OBJECT ||
       !json_member(body, "operations", &operations) || json_type(operations) != JSON_ARRAY)
     return true;
   size_t n = 0;
@@ -73,6 +91,14 @@ bool transaction_check_leader(struct exchange *x) {
     if (json_type(operation) == JSON_OBJECT && !check_operation(x, operation)) return false;
   return n <= COMMAND_SMALL_TRANSACTION_MAX ||
          require_leader_version(x, PROTOCOL_LARGE_TRANSACTIONS, "transactions of more than 128 operations");
+}
+
+bool change_check_leader(struct exchange *x) {
+  struct slice body, filter;
+  if (!list_has_filter_in_body(x) || !read_body(x, PROTOCOL_JOINS, &body) || json_type(body) != JSON_OBJECT ||
+      !json_member(body, "filter", &filter) || !has_relation(x, filter))
+    return true;
+  return list_add_filter_of_body(x, filter); /* refuses it, as a newer leader would */
 }
 
 bool restore_check_leader(struct exchange *x) {

@@ -49,7 +49,7 @@ uint64_t shape_search_uses(struct api *api, struct slice collection) {
   return shape_index_uses(api, &(struct store_index){.collection = collection, .member = slice_of("")});
 }
 
-static void count_use(const struct exchange *x, struct slice collection, struct slice name) {
+void shape_count_index_use(const struct exchange *x, struct slice collection, struct slice name) {
   struct index_uses *all = api_endpoint_state(x->api, &index_uses_type);
   if (all->new_n == NEW_COUNTERS_MAX) {
     struct index_uses declared = {0};
@@ -77,9 +77,10 @@ static void count_indexes(const struct exchange *x, const struct scan_report *sc
     used |= sources[i]->used_indexes;
     uses_words |= sources[i]->type == SOURCE_WORDS;
   }
-  for (; used != 0; used &= used - 1) count_use(x, scan->collection, scan->indexes[__builtin_ctz(used)].name);
-  if (uses_words) count_use(x, scan->collection, slice_of("*"));
-  if (scan->selection->query.has_match) count_use(x, scan->collection, slice_of(""));
+  for (; used != 0; used &= used - 1)
+    shape_count_index_use(x, scan->collection, scan->indexes[__builtin_ctz(used)].name);
+  if (uses_words) shape_count_index_use(x, scan->collection, slice_of("*"));
+  if (scan->selection->query.has_match) shape_count_index_use(x, scan->collection, slice_of(""));
 }
 
 /* ---- Lists ---- */

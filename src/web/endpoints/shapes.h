@@ -14,6 +14,8 @@ void shape_name_list(const struct exchange *, const struct selection *);
 /* Reports what the scan has done since the last call. Call it after each step, since a job may be cancelled.
  */
 void shape_count_scan(const struct exchange *, struct scan *);
+/* Counts a use of an index that no scan reports. */
+void shape_count_index_use(const struct exchange *, struct slice collection, struct slice name);
 /* Returns how many scans have used the index since this node started. */
 uint64_t shape_index_uses(struct api *, const struct store_index *);
 uint64_t shape_search_uses(struct api *, struct slice collection);

@@ -13,6 +13,7 @@
 #include "base/memory.h"
 #include "csv/csv.h"
 #include "endpoints/bulk/bulk.h"
+#include "endpoints/read/related.h"
 #include "endpoints/read/search_wait.h"
 #include "endpoints/shapes.h"
 #include "query/scan.h"
@@ -331,6 +332,7 @@ static void begin_response(struct exchange *x, struct csv_export *e, struct byte
 static enum api_action step(struct exchange *x, struct job *job, size_t *budget) {
   struct csv_export *e = CONTAINER_OF(job, struct csv_export, job);
   struct bytes *out = x->response.out, text = {0};
+  related_resume(list_parameters_of(x), x);
   if (!search_require_scan(x, &e->scans[0]) || !search_require_scan(x, &e->scans[1])) return API_RESPONDED;
   while (e->stage != CSV_IS_OVER && e->error == NULL && *budget > 0 && out->n + text.n < API_STREAM_BYTES) {
     const size_t before = text.n;
@@ -354,6 +356,7 @@ static enum api_action step(struct exchange *x, struct job *job, size_t *budget)
   response_write_chunk(&x->response, &text);
   job->bytes = sizeof *e + e->names_bytes + scan_memory_bytes(&e->scans[0]) +
                scan_memory_bytes(&e->scans[1]) + e->sorted_n * sizeof(struct store_record *);
+  job->bytes += relations_run_bytes(related_parts(list_parameters_of(x)));
   for (size_t i = 0; i < e->paths.n; i++) job->bytes += e->columns[i].array.capacity;
   if (e->error != NULL)
     respond_problem(&x->response, PROBLEM_INVALID_PARAMETER, "%s", e->error);
@@ -411,6 +414,7 @@ enum api_action csv_export(struct exchange *x, const struct selection *s) {
   const struct scan_goal goal = {
       .first = is_sorted && wanted > SELECTION_SORTED_MAX ? SELECTION_SORTED_MAX + 1 : wanted};
   for (size_t i = 0; i < 2; i++) scan_open(&e->scans[i], replica_store(x->replica), x->collection, s, &goal);
+  related_begin(list_parameters_of(x), x, e->scans[0].report.view, NULL);
   job_borrow_view(x, e->scans[0].report.view); /* the other one keeps the same memory */
   return job_begin(x, &e->job, &type);
 }

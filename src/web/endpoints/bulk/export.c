@@ -17,6 +17,7 @@
 #include "base/memory.h"
 #include "endpoints/bulk/backup.h"
 #include "endpoints/bulk/bulk.h"
+#include "endpoints/read/related.h"
 #include "endpoints/read/search_wait.h"
 #include "endpoints/shapes.h"
 #include "endpoints/write/index.h"
@@ -492,6 +493,7 @@ static bool fill_line(struct selected_export *e, uint64_t clock_ms, size_t *budg
 static enum api_action selected_step(struct exchange *x, struct job *job, size_t *budget) {
   struct selected_export *e = CONTAINER_OF(job, struct selected_export, job);
   struct bytes *out = x->response.out, text = {0};
+  related_resume(list_parameters_of(x), x);
   if (!search_require_scan(x, &e->scan)) return API_RESPONDED;
   while (!e->is_over && out->n + text.n < API_STREAM_BYTES) {
     if (!e->is_written && (*budget == 0 || !fill_line(e, x->response.clock_ms, budget))) break;
@@ -508,8 +510,10 @@ static enum api_action selected_step(struct exchange *x, struct job *job, size_t
   }
   shape_count_scan(x, &e->scan);
   response_write_chunk(&x->response, &text);
-  job->bytes = e->line.capacity + scan_memory_bytes(&e->scan);
+  job->bytes = e->line.capacity + scan_memory_bytes(&e->scan) +
+               relations_run_bytes(related_parts(list_parameters_of(x)));
   if (!e->is_over) return API_WORKING;
+  related_count_work(list_parameters_of(x), x);
   return response_end_stream(&x->response);
 }
 
@@ -535,6 +539,7 @@ enum api_action export_selection_as_ndjson(struct exchange *x, const struct sele
   e->skipped = s->offset;
   e->left = s->limit;
   scan_open(&e->scan, replica_store(x->replica), x->collection, s, &goal);
+  related_begin(list_parameters_of(x), x, e->scan.report.view, NULL);
   job_borrow_view(x, e->scan.report.view);
   x->call->streams = true;
   return job_begin(x, &e->job, &type);

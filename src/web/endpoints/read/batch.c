@@ -13,6 +13,7 @@
 #include "endpoints/read/expansion.h"
 #include "endpoints/read/explain.h"
 #include "endpoints/read/overlaid_read.h"
+#include "endpoints/read/related.h"
 #include "endpoints/read/search_wait.h"
 #include "endpoints/read/written_hashes.h"
 #include "endpoints/strict/binding.h"
@@ -123,6 +124,9 @@ static void append_tables(const struct exchange *x, const struct batch *b, struc
   struct bytes names = {0};
   for (const struct named_read *read = b->reads; read < b->reads + b->reads_n; read++) {
     table_names_add(&names, x, read->collection);
+    const struct relations *related = related_parts(read->listing);
+    for (size_t i = 1; related != NULL && i < related->n; i++)
+      table_names_add(&names, x, part_collection(related->parts[i]));
     if (read->listing == NULL || read->listing->expansions == NULL) continue;
     const struct expansions *expansions = read->listing->expansions;
     for (size_t i = 0; i < expansions->n; i++)
@@ -144,7 +148,7 @@ static bool take_view(struct exchange *x, struct batch *b, size_t *budget) {
         list_bind(b->reads[i].listing, x, b->reads[i].collection, budget, &r->error);
     if (bound == SCHEMA_MORE) return true;
     if (bound != SCHEMA_VALID) return reject_read(x, i, &r->error);
-    if (b->reads[i].id.at != NULL) continue;
+    if (b->reads[i].id.at != NULL && related_parts(b->reads[i].listing) == NULL) continue;
     enum search_readiness readiness = SEARCH_MAY_RUN;
     if (named_read_has_match(&b->reads[i]))
       readiness = search_check_index(x, b->reads[i].collection, b->deadline_ms, &r->error);
@@ -200,7 +204,8 @@ static bool parse_next_read(struct exchange *x, struct batch *b, size_t *budget)
   *read = (struct named_read){0};
   if (!named_read_parse(read, x, object, budget, &error)) return reject_read(x, b->reads_n - 1, &error);
   b->reads_bytes += read->bytes;
-  if (read->id.at == NULL || read->overlay.at != NULL) x->call->job_kind = JOB_SCAN;
+  if (read->id.at == NULL || read->overlay.at != NULL || related_parts(read->listing) != NULL)
+    x->call->job_kind = JOB_SCAN;
   return true;
 }
 

@@ -86,7 +86,8 @@ void dependencies_add_document(struct bytes *out, struct slice collection, struc
 
 bool read_key_find(struct read_key *key, const struct named_read *read) {
   *key = (struct read_key){.read = read};
-  if (read->listing != NULL && read->listing->expansions != NULL) return false;
+  if (read->listing != NULL && (read->listing->expansions != NULL || read->listing->relations != NULL))
+    return false;
   if (read->id.at != NULL) {
     key->hash = hash_of_text(read->collection, SEED_DOCUMENT_KEY);
     return true;

@@ -7,6 +7,7 @@
 #include "base/memory.h"
 #include "endpoints/index_advice.h"
 #include "endpoints/missing_stars.h"
+#include "endpoints/read/related.h"
 #include "endpoints/shapes.h"
 
 /* Appends an index's name, percent-encoded so that no field name can end a header value or a log line. */
@@ -124,8 +125,39 @@ static void append_intersected_indexes(struct bytes *out, const struct scan_repo
   bytes_append_string(out, "]");
 }
 
+static void field_string_or_null(struct bytes *out, const char *name, struct slice text) {
+  if (text.n > 0)
+    field_string(out, name, text);
+  else
+    field_null(out, name);
+}
+
+static void append_part(struct bytes *out, const struct exchange *x, const struct part *part) {
+  const struct part_report report = part_report(part);
+  struct bytes label = {0}, index = {0}, advice = {0};
+  part_append_label(part, &label);
+  const struct slice indexed = part_advise_index(part, &index);
+  if (index.n > 0) append_declaration(&advice, x->response.prefix, indexed, bytes_text(&index), false);
+  array_begin_object(out);
+  field_string(out, "name", slice_of_bytes(&label));
+  field_text(out, "kind", part_kind_name(part->kind));
+  field_string(out, "collection", part_collection(part));
+  field_string(out, "by", slice_of_bytes(&part->by));
+  field_text(out, "method", report.method);
+  field_string_or_null(out, "index", report.scanned_index.n > 0 ? report.scanned_index : report.index);
+  field_u64(out, "lookups", report.lookups);
+  field_u64(out, "examined", report.examined);
+  field_bool(out, "collected", report.has_collected);
+  field_string_or_null(out, "advice", slice_of_bytes(&advice));
+  bytes_append_string(out, "}");
+  bytes_close(&label);
+  bytes_close(&index);
+  bytes_close(&advice);
+}
+
 size_t explain_write_plan(const struct exchange *x, const struct scan_report *scan,
-                          const struct advice *index, size_t returned, struct bytes *body) {
+                          const struct relations *related, const struct advice *index, size_t returned,
+                          struct bytes *body) {
   struct bytes advice = {0};
   bytes_append_string(body, "{");
   append_source_field(body, "page", scan, scan->source, scan->goal.only_counts);
@@ -142,6 +174,11 @@ size_t explain_write_plan(const struct exchange *x, const struct scan_report *sc
     field_string(body, "advice", slice_of_bytes(&advice));
   } else {
     field_null(body, "advice");
+  }
+  if (related != NULL) {
+    field_open_nested(body, "parts", "[");
+    for (size_t i = 1; i < related->n; i++) append_part(body, x, related->parts[i]);
+    bytes_append_string(body, "]");
   }
   const size_t units = warn_of_selection(x, scan->collection, scan->selection, body);
   bytes_append_string(body, "}");

@@ -11,7 +11,9 @@
 #include "endpoints/endpoints.h"
 #include "endpoints/read/expansion.h"
 #include "endpoints/read/ranked_cursor.h"
+#include "endpoints/read/related.h"
 #include "endpoints/strict/binding.h"
+#include "endpoints/strict/related_parts.h"
 
 enum { LIMIT_DEFAULT = 100, JSON_SERVER_LIMIT_DEFAULT = 10 };
 enum { CURSOR_BYTES_USUAL = 1024 }; /* space that a link leaves for its paging parameters, if it can */
@@ -22,6 +24,7 @@ static void list_parameters_release(struct attachment *attachment) {
     listing->is_shared = false;
     return;
   }
+  related_parts_free(listing);
   binding_free(listing->binding);
   selection_close(&listing->selection);
   expansions_free(listing->expansions);
@@ -215,6 +218,37 @@ static bool read_match(struct exchange *x, struct slice name, struct slice text)
                         MATCH_WORDS_MAX);
 }
 
+static bool is_query(const struct exchange *x) {
+  return x->route->method == HTTP_GET_ && x->collection.at != NULL;
+}
+
+static struct relations *ensure_relations(struct exchange *x) {
+  struct list_parameters *listing = ensure_list_parameters(x);
+  if (listing->relations == NULL) {
+    listing->relations = relations_new(x->collection, &listing->selection, x->api->secret);
+    listing->part = listing->relations->parts[0];
+  }
+  return listing->relations;
+}
+
+/* Reads ?join=. It too filters on a field in a json-server request. */
+static bool read_join(struct exchange *x, struct slice name, struct slice value) {
+  struct bytes message = {0};
+  struct json_error syntax;
+  if (!is_query(x) || x->media & MEDIA_EXPORTS || asks_for_groups(x))
+    return reject_parameter(x, "The parameter join is only for reading pages of documents as JSON, not for "
+                               "groups, exports or changes. Leave it out.");
+  if (parameter_is_given(x, "expand"))
+    return reject_parameter(
+        x, "The parameters join and expand cannot be combined. Replace expand by a join with one.");
+  if (!require_only_once(x, name)) return false;
+  if (value.n > FILTER_BYTES_MAX || !json_check(value, x->api->secret, &syntax))
+    return reject_parameter(x, "The parameter join must be JSON of at most 1 MiB, as in "
+                               "join={\"owner\":{\"one\":\"users\",\"by\":\"ownerId\"}}. To filter by a "
+                               "field of that name, write join:eq=VALUE.");
+  return reject_unless_valid(x, relations_add_joins(ensure_relations(x), value, &message), &message);
+}
+
 /* Reads ?filter= or ?collation=. They too filter on fields in a json-server request. */
 static bool read_filter_option(struct exchange *x, struct slice name, struct slice value) {
   struct query *query = &ensure_list_parameters(x)->selection.query;
@@ -240,7 +274,9 @@ static bool read_filter_option(struct exchange *x, struct slice name, struct sli
         "by a field of that name, write filter:eq=VALUE.",
         error.detail);
   }
-  return reject_unless_valid(x, query_add_json(query, value, &message), &message);
+  const bool is_valid = is_query(x) ? relations_add_filter(ensure_relations(x), value, &message)
+                                    : query_add_json(query, value, &message);
+  return reject_unless_valid(x, is_valid, &message);
 }
 
 /* Accepts ?group=, ?sum= and the like, which read_grouping() parses. They too are in no parameter table. */
@@ -301,6 +337,7 @@ static bool read_filter(struct exchange *x, struct slice name, struct slice valu
   if (slice_is(name, "explain") && x->collection.at != NULL) return read_explain(x, name, value);
   if (slice_is(name, "search")) return read_search(x, value);
   if (slice_is(name, "match") || slice_is(name, "words")) return read_match(x, name, value);
+  if (slice_is(name, "join")) return read_join(x, name, value);
   if (slice_is(name, "expand")) return read_expand(x, value);
   if (is_group_parameter(name)) return accept_group_parameter(x, name);
   if (slice_is(name, "filter") || slice_is(name, "collation")) return read_filter_option(x, name, value);
@@ -493,6 +530,7 @@ static size_t list_parameters_memory_bytes(const struct list_parameters *listing
   const struct selection *s = &listing->selection;
   size_t bytes =
       sizeof *listing + sizeof(struct evaluator) + (listing->link.n + s->after.n) * BYTES_PER_URL_BYTE;
+  if (listing->relations != NULL) bytes += listing->relations->bytes;
   if (s->match != NULL) bytes += sizeof *s->match;
   return bytes + s->query.filter_bytes + (s->grouping != NULL ? grouping_memory_bytes(s->grouping) : 0);
 }
@@ -523,6 +561,10 @@ bool list_parse_parameters(struct exchange *x) {
   struct list_parameters *listing = ensure_list_parameters(x);
   struct selection *s = &listing->selection;
   finish_query(x, &s->query);
+  if (listing->relations != NULL) {
+    x->call->units += listing->relations->units;
+    if (listing->relations->n == 1) related_parts_free(listing); /* a filter without $has */
+  }
   s->offset = parameter_number(x, "offset", 0);
   s->limit = list_max_documents(x);
   s->is_uncounted = parameter_equals(x, "count", "false");

@@ -19,7 +19,7 @@
 #include "endpoints/strict/binding.h"
 
 static enum api_action begin_selection_page(struct exchange *, const struct list_parameters *);
-static enum api_action begin_groups(struct exchange *, const struct selection *);
+static enum api_action begin_groups(struct exchange *, const struct list_parameters *);
 
 /* ---- Pages without filters, a sort order or an offset ---- */
 
@@ -61,7 +61,7 @@ static enum api_action begin_selection(struct exchange *x, const struct list_par
   if (!list_bind_request(x, &action)) return action;
   if (s->query.has_match && !search_require_index(x, &action)) return action;
   x->call->job_kind = x->media & MEDIA_EXPORTS ? JOB_EXPORT : JOB_SCAN;
-  if (s->grouping != NULL) return begin_groups(x, s);
+  if (s->grouping != NULL) return begin_groups(x, listing);
   if (x->media == MEDIA_CSV) return csv_export(x, s);
   return x->media == MEDIA_NDJSON ? export_selection_as_ndjson(x, s) : begin_selection_page(x, listing);
 }
@@ -205,7 +205,7 @@ static enum api_action page_job_step(struct exchange *x, struct job *job, size_t
   struct bytes *out = x->response.out;
   const struct list_parameters *listing = list_parameters_of(x);
   if (x->call->streams) return reading_send(r, x, budget);
-  const bool is_done = page_find(page, r, budget) &&
+  const bool is_done = page_find(page, r, x, budget) &&
                        explain_prepare(x, r, &page->scan, listing->explains, budget) &&
                        (listing->explains || page_write(page, r, x, budget));
   shape_count_scan(x, &page->scan);
@@ -218,7 +218,8 @@ static enum api_action page_job_step(struct exchange *x, struct job *job, size_t
     http_response_header_u64(out, "X-Total-Count", page->scan.report.total);
   explain_write_scan_timing(out, &page->scan.report);
   explain_save_log_advice(x, &page->scan.report);
-  if (listing->explains) explain_write_plan(x, &page->scan.report, &r->advice, page->rows_n, &r->text);
+  if (listing->explains)
+    explain_write_plan(x, &page->scan.report, listing->relations, &r->advice, page->rows_n, &r->text);
   if (page_next_after(page) != NULL) write_selection_page_link(x, page, listing);
   return reading_send(r, x, budget);
 }
@@ -330,7 +331,7 @@ static enum api_action groups_job_step(struct exchange *x, struct job *job, size
   struct groups_job *j = CONTAINER_OF(job, struct groups_job, job);
   if (x->call->streams) return stream_groups(x, j, budget);
   const bool is_computed =
-      group_page_find(&j->page, &j->reading, budget) &&
+      group_page_find(&j->page, &j->reading, x, budget) &&
       explain_prepare(x, &j->reading, &j->page.scan, list_parameters_of(x)->explains, budget);
   shape_count_scan(x, &j->page.scan);
   job->bytes = sizeof *j + group_page_memory_bytes(&j->page) + reading_memory_bytes(&j->reading);
@@ -339,8 +340,8 @@ static enum api_action groups_job_step(struct exchange *x, struct job *job, size
   write_groups_head(x, j);
   if (!list_parameters_of(x)->explains) return stream_groups(x, j, budget);
   struct bytes plan = {0};
-  explain_write_plan(x, &j->page.scan.report, &j->reading.advice, (size_t)(j->page.end - j->page.first),
-                     &plan);
+  explain_write_plan(x, &j->page.scan.report, j->page.listing->relations, &j->reading.advice,
+                     (size_t)(j->page.end - j->page.first), &plan);
   response_end_json(&x->response, &plan);
   return API_RESPONDED;
 }
@@ -353,12 +354,12 @@ static void groups_job_release(struct job *job) {
   free(j);
 }
 
-static enum api_action begin_groups(struct exchange *x, const struct selection *s) {
+static enum api_action begin_groups(struct exchange *x, const struct list_parameters *listing) {
   static const struct job_type type = {.step = groups_job_step, .release = groups_job_release};
   struct groups_job *j = memory_zalloc(sizeof *j);
   j->media = x->media;
   reading_open(&j->reading, x);
-  group_page_open(&j->page, &j->reading, x, x->collection, s);
+  group_page_open(&j->page, &j->reading, x, x->collection, listing);
   j->job.bytes = sizeof *j + groups_memory_bytes(&j->page.groups);
   struct response head = x->response;
   head.out = &j->head;

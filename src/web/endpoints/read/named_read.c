@@ -9,6 +9,7 @@
 #include "base/protocol.h"
 #include "endpoints/body_path.h"
 #include "endpoints/read/expansion.h"
+#include "endpoints/read/related.h"
 #include "endpoints/read/serial_order.h"
 #include "filter/overreach.h"
 #include "filter/stars.h"
@@ -25,6 +26,7 @@ enum field_kind {
   FIELD_LIST,     /* likewise, or an array of strings that are joined with commas */
   FIELD_REPEATED, /* likewise, but each string of an array is a parameter of its own */
   FIELD_OBJECT,
+  FIELD_JOINS,   /* JSON that is passed on, and has its own limits */
   FIELD_ARRAY,   /* a string, or an array that is passed on as JSON, and has its own limits */
   FIELD_GUARD,   /* no parameter; see read_guard() */
   FIELD_ETAG,    /* no parameter; see read_etag_kind() */
@@ -36,15 +38,16 @@ static const struct field {
   enum field_kind kind;
   bool is_for_documents; /* a read of a single document takes it too */
 } fields[] = {
-    {"filter", FIELD_OBJECT, false}, {"buckets", FIELD_ARRAY, false},    {"where", FIELD_REPEATED, false},
-    {"sort", FIELD_LIST, false},     {"collation", FIELD_SCALAR, false}, {"limit", FIELD_SCALAR, false},
-    {"offset", FIELD_SCALAR, false}, {"after", FIELD_SCALAR, false},     {"count", FIELD_SCALAR, false},
-    {"fields", FIELD_LIST, true},    {"expand", FIELD_LIST, true},       {"with", FIELD_LIST, false},
-    {"q", FIELD_SCALAR, false},      {"search", FIELD_LIST, false},      {"group", FIELD_LIST, false},
-    {"sum", FIELD_LIST, false},      {"min", FIELD_LIST, false},         {"max", FIELD_LIST, false},
-    {"avg", FIELD_LIST, false},      {"explain", FIELD_SCALAR, false},   {"documents", FIELD_SCALAR, false},
-    {"match", FIELD_SCALAR, false},  {"words", FIELD_SCALAR, false},     {"guard", FIELD_GUARD, false},
-    {"etag", FIELD_ETAG, true},      {"overlay", FIELD_OVERLAY, true},   {"schema", FIELD_SCALAR, false},
+    {"filter", FIELD_OBJECT, false},    {"buckets", FIELD_ARRAY, false}, {"join", FIELD_JOINS, true},
+    {"where", FIELD_REPEATED, false},   {"sort", FIELD_LIST, false},     {"collation", FIELD_SCALAR, false},
+    {"limit", FIELD_SCALAR, false},     {"offset", FIELD_SCALAR, false}, {"after", FIELD_SCALAR, false},
+    {"count", FIELD_SCALAR, false},     {"fields", FIELD_LIST, true},    {"expand", FIELD_LIST, true},
+    {"with", FIELD_LIST, false},        {"q", FIELD_SCALAR, false},      {"search", FIELD_LIST, false},
+    {"group", FIELD_LIST, false},       {"sum", FIELD_LIST, false},      {"min", FIELD_LIST, false},
+    {"max", FIELD_LIST, false},         {"avg", FIELD_LIST, false},      {"explain", FIELD_SCALAR, false},
+    {"documents", FIELD_SCALAR, false}, {"match", FIELD_SCALAR, false},  {"words", FIELD_SCALAR, false},
+    {"guard", FIELD_GUARD, false},      {"etag", FIELD_ETAG, true},      {"overlay", FIELD_OVERLAY, true},
+    {"schema", FIELD_SCALAR, false},
 };
 enum { FIELDS_N = sizeof fields / sizeof *fields };
 
@@ -127,10 +130,11 @@ static bool add_field(struct parameters *p, const struct field *field, struct sl
                                       [FIELD_ARRAY] = "an array, such as [0,10,100]",
                                       [FIELD_OBJECT] = "an object, such as {\"status\":\"open\"}"};
   const enum json_type type = json_type(value);
-  if (field->kind == FIELD_OBJECT || (field->kind == FIELD_ARRAY && type == JSON_ARRAY)) {
+  if (field->kind == FIELD_OBJECT || field->kind == FIELD_JOINS ||
+      (field->kind == FIELD_ARRAY && type == JSON_ARRAY)) {
     assert(p->n < PARAMETERS_MAX); /* these fields are the first */
     p->all[p->n++] = (struct http_field){slice_of(field->name), value};
-    if (type == JSON_OBJECT || field->kind == FIELD_ARRAY) return true;
+    if (type == JSON_OBJECT || field->kind != FIELD_OBJECT) return true;
   } else if (type != JSON_ARRAY && type != JSON_OBJECT) {
     return add_scalar(p, field->name, value, false, error);
   } else if (type == JSON_ARRAY && field->kind != FIELD_SCALAR) {
@@ -268,6 +272,18 @@ static bool check_content_read(const struct named_read *read, struct error *erro
                    "with.");
 }
 
+static bool check_related_read(const struct named_read *read, const struct exchange *x, struct error *error) {
+  if (read->is_guarded)
+    return error_set(error, PROBLEM_INVALID_PARAMETER,
+                     "A bulk write, and so a read with guard, takes neither $has nor join. Query the ids "
+                     "first, and then filter by them.");
+  if (read->overlay.at != NULL)
+    return error_set(error, PROBLEM_INVALID_READ,
+                     "A read with join or $has takes no overlay, so it cannot follow the transaction's "
+                     "writes to its collections. Read before you write.");
+  return related_check_access(read->listing, x, error);
+}
+
 bool named_read_parse(struct named_read *read, const struct exchange *x, struct slice object, size_t *budget,
                       struct error *error) {
   struct slice path = {0}, values[FIELDS_N] = {{0}}, unknown = {0}, change = {0};
@@ -296,7 +312,7 @@ bool named_read_parse(struct named_read *read, const struct exchange *x, struct 
     if (read->id.at != NULL && !fields[i].is_for_documents)
       is_valid =
           error_set(error, PROBLEM_INVALID_READ,
-                    "A read of one document takes only fields, expand, etag and overlay; leave %s out.",
+                    "A read of one document takes only fields, join, expand, etag and overlay; leave %s out.",
                     fields[i].name);
     else if (fields[i].kind == FIELD_GUARD)
       is_valid = read_guard(read, values[i], &change, error);
@@ -313,6 +329,7 @@ bool named_read_parse(struct named_read *read, const struct exchange *x, struct 
     if (is_valid) is_valid = expansions_check_access(read->listing->expansions, x, error);
     if (is_valid && read->id.at == NULL && serial_order_applies(x, read->collection))
       is_valid = serial_order_set(&read->listing->selection, error);
+    if (is_valid && read->listing->relations != NULL) is_valid = check_related_read(read, x, error);
     if (is_valid && read->has_content_etag) is_valid = check_content_read(read, error);
   }
   bytes_close(&p.text);

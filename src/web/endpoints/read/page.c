@@ -89,6 +89,7 @@ static void open_scan(struct page *p, struct reading *r, const struct exchange *
   p->overlay = r->overlay;
   allocate_rows(p);
   goal.disabled = r->disabled_plans;
+  related_begin(listing, x, r->view, r);
   scan_open_view(&p->scan, r->view, replica_store(x->replica), collection, &listing->selection, &goal);
   if (query_is_ranked(&listing->selection.query) && !ranked_cursor_fits(p, &r->error)) r->has_failed = true;
 }
@@ -129,20 +130,71 @@ static bool require_reachable_offset(const struct scan *scan, struct reading *r)
       SELECTION_SORTED_MAX, end);
 }
 
-bool page_find(struct page *p, struct reading *r, size_t *budget) {
+/* Scans in short stretches, since a $has may find a better plan after each. */
+static enum scan_result next_related_match(struct page *p, size_t *budget) {
+  enum { STRETCH_UNITS = 8192 };
+  enum scan_result result = SCAN_MORE;
+  while (result == SCAN_MORE && *budget > 0) {
+    const enum narrowing narrowing = relations_narrow(p->listing->relations, &p->scan, budget);
+    if (narrowing == NARROWING_RESTARTED) p->rows_n = 0;
+    if (narrowing != NARROWING_NONE) continue;
+    size_t stretch = (size_t)smaller_of(*budget, STRETCH_UNITS);
+    *budget -= stretch;
+    result = scan_next(&p->scan, &stretch);
+    *budget += stretch;
+  }
+  return result;
+}
+
+/* A plan shows what the joins do, so it writes the page and drops it. */
+static bool try_joins(struct page *p, struct reading *r, const struct exchange *x, size_t *budget) {
+  if (!p->has_tried_joins && p->rows_n > 0 && relations_have_joins(p->listing->relations)) {
+    if (!page_write(p, r, x, budget)) return false;
+    x->call->usage.returned -= p->written_n;
+    r->text.n = p->text_from;
+    p->written_n = 0;
+  }
+  p->has_tried_joins = true;
+  relations_freeze(p->listing->relations); /* the advisor evaluates the filter too */
+  return true;
+}
+
+bool page_find(struct page *p, struct reading *r, const struct exchange *x, size_t *budget) {
+  related_resume(p->listing, x);
   if (!search_check_scan(&p->scan, &r->error)) r->has_failed = true;
   if (r->has_failed) return false;
   if (!scan_plan(&p->scan, budget)) return false;
   if (!require_reachable_offset(&p->scan, r)) return false;
   while (!p->has_rows) {
-    const enum scan_result matching = scan_next(&p->scan, budget);
+    const enum scan_result matching =
+        p->listing->selection.query.has_id_test ? next_related_match(p, budget) : scan_next(&p->scan, budget);
     if (matching == SCAN_MORE) return false;
     p->has_rows = matching == SCAN_END;
     bool has_match = matching != SCAN_END;
     if (p->overlay != NULL) has_match = merge_own_rows(p, budget);
     if (has_match) add_row(p, matches_so_far(p), p->scan.report.record, &p->scan.report.place);
+    if (!p->has_rows || !relations_have_joins(p->listing->relations)) continue;
+    for (size_t i = 0; i < p->rows_n; i++) relations_add_row(p->listing->relations, p->rows[i].document);
   }
-  return p->scan.report.error == NULL || reading_fail(r, "%s", p->scan.report.error);
+  if (p->scan.report.error != NULL) return reading_fail(r, "%s", p->scan.report.error);
+  return !p->listing->explains || try_joins(p, r, x, budget);
+}
+
+static void digest_score(const struct page *p, struct reading *r) {
+  /* The digest takes integers, so the score is scaled by the 23 bits of a float's fraction. */
+  if (p->listing->selection.with_score) reading_digest_number(r, (uint64_t)(p->row.score * 0x1p23F));
+}
+
+static enum row_result write_joined_row(struct page *p, struct reading *r, const struct exchange *x,
+                                        size_t *budget) {
+  const struct store_record *record = p->rows[p->written_n].document;
+  const struct joined_row row = {.record = record,
+                                 .score = p->row.score,
+                                 .expires_in_s = seconds_until_expiry(record, x->response.clock_ms)};
+  const enum row_result result = related_write_row(&p->joined, p->listing, row, p->written_n == 0, r, budget);
+  if (result == ROW_WRITTEN) digest_score(p, r);
+  if (result == ROW_EXCEEDS_LIMIT) r->text.n--; /* the comma before it */
+  return result;
 }
 
 /* Appends one row. Returns false if the budget ran out or the reading has failed. */
@@ -154,8 +206,7 @@ static bool write_row(struct page *p, const struct store_record *record, struct 
   if (!p->is_expanding) {
     if (!p->row.has_begun) {
       reading_digest_document(r, record, budget);
-      /* The digest takes integers, so the score is scaled by the 23 bits of a float's fraction. */
-      if (s->with_score) reading_digest_number(r, (uint64_t)(p->row.score * 0x1p23F));
+      digest_score(p, r);
       if (expansions != NULL && !is_wrapped) bytes_append_string(&r->text, "{\"document\":");
     }
     if (!selected_row_write(&p->row, s, record, seconds_until_expiry(record, x->response.clock_ms), &r->text,
@@ -173,7 +224,7 @@ static bool write_row(struct page *p, const struct store_record *record, struct 
 bool page_write(struct page *p, struct reading *r, const struct exchange *x, size_t *budget) {
   enum { ROWS_AHEAD = 8 }; /* the documents of a long page have left the cache */
   for (; p->written_n < p->rows_n; p->written_n++) {
-    const bool has_begun_row = p->row.has_begun || p->is_expanding;
+    const bool has_begun_row = p->row.has_begun || p->is_expanding || p->joined.has_begun;
     if (!has_begun_row) {
       if (p->written_n == 0) p->text_from = r->text.n;
       /* A page that is too long ends between two rows, so it has at least one. */
@@ -183,11 +234,18 @@ bool page_write(struct page *p, struct reading *r, const struct exchange *x, siz
     if (!has_begun_row) bytes_append_string(&r->text, p->written_n == 0 ? "[" : ",");
     if (p->written_n + ROWS_AHEAD < p->rows_n) reader_prefetch(p->rows[p->written_n + ROWS_AHEAD].document);
     p->row.score = p->rows[p->written_n].score;
-    if (!write_row(p, p->rows[p->written_n].document, r, x, budget)) return false;
+    if (relations_have_joins(p->listing->relations)) {
+      const enum row_result result = write_joined_row(p, r, x, budget);
+      if (result == ROW_MORE || r->has_failed) return false;
+      if (result == ROW_EXCEEDS_LIMIT) break;
+    } else if (!write_row(p, p->rows[p->written_n].document, r, x, budget)) {
+      return false;
+    }
     x->call->usage.returned++;
   }
   if (p->written_n > 0) p->last = place_of_row(p, p->written_n - 1);
   bytes_append_string(&r->text, p->written_n == 0 ? "[]" : "]");
+  related_count_work(p->listing, x);
   return true;
 }
 
@@ -215,7 +273,8 @@ void page_write_cursor(const struct exchange *x, const struct page *p, struct by
 
 size_t page_memory_bytes(const struct page *p) {
   const struct selection *s = p->scan.report.selection;
-  return scan_memory_bytes(&p->scan) + rows_capacity(s, p->rows_n) * row_bytes(s);
+  return scan_memory_bytes(&p->scan) + rows_capacity(s, p->rows_n) * row_bytes(s) +
+         relations_run_bytes(p->listing->relations);
 }
 
 /* The kept matches grow by half. Once they are sorted, one step can turn all of them into rows. */
@@ -238,7 +297,10 @@ void page_close(struct page *p) {
 /* ---- Groups ---- */
 
 void group_page_open(struct group_page *p, struct reading *r, const struct exchange *x,
-                     struct slice collection, const struct selection *s) {
+                     struct slice collection, const struct list_parameters *listing) {
+  const struct selection *s = &listing->selection;
+  p->listing = listing;
+  related_begin(listing, x, r->view, r);
   scan_open_view(
       &p->scan, r->view, replica_store(x->replica), collection, s,
       &(struct scan_goal){.first = UINT64_MAX, .is_unordered = true, .disabled = r->disabled_plans});
@@ -268,17 +330,29 @@ static bool group_overlay(struct group_page *p, const struct overlay *o, size_t 
   return true;
 }
 
-bool group_page_find(struct group_page *p, struct reading *r, size_t *budget) {
+/* Groups cannot start again, so their $has change the plan only before the first match. */
+static bool narrow_groups(struct group_page *p, size_t *budget) {
+  while (p->listing->relations != NULL && !p->is_narrowed) {
+    if (*budget == 0) return false;
+    p->is_narrowed = relations_narrow(p->listing->relations, &p->scan, budget) == NARROWING_NONE;
+  }
+  return true;
+}
+
+bool group_page_find(struct group_page *p, struct reading *r, const struct exchange *x, size_t *budget) {
   const struct selection *s = p->scan.report.selection;
+  related_resume(p->listing, x);
   if (p->is_computed) return true;
   if (r->overlay != NULL && !group_overlay(p, r->overlay, budget)) return false;
   if (!search_check_scan(&p->scan, &r->error)) r->has_failed = true;
-  if (r->has_failed || !group_walk_step(p->walk, budget)) return false;
+  if (r->has_failed || !narrow_groups(p, budget) || !group_walk_step(p->walk, budget)) return false;
   if (p->groups.error.n > 0) return reading_fail(r, "%s", bytes_text(&p->groups.error));
   if (!groups_sort(&p->groups, budget)) return false;
   p->first = smaller_of(s->offset, p->groups.n);
   p->end = p->first + smaller_of(s->limit, p->groups.n - p->first);
   p->is_computed = true;
+  related_count_work(p->listing, x);
+  relations_freeze(p->listing->relations);
   return true;
 }
 
@@ -315,7 +389,8 @@ void group_append_json(const struct groups *groups, const struct group *group, s
 }
 
 size_t group_page_memory_bytes(const struct group_page *p) {
-  return scan_memory_bytes(&p->scan) + group_walk_memory_bytes(p->walk) + groups_memory_bytes(&p->groups);
+  return scan_memory_bytes(&p->scan) + group_walk_memory_bytes(p->walk) + groups_memory_bytes(&p->groups) +
+         relations_run_bytes(p->listing->relations);
 }
 
 void group_page_close(struct group_page *p) {

@@ -11,6 +11,7 @@
 
 #include "endpoints/endpoints.h"
 #include "endpoints/read/expansion.h"
+#include "endpoints/read/related.h"
 #include "query/group_walk.h"
 
 enum {
@@ -37,6 +38,8 @@ struct page {
   struct selected_row row;
   bool is_expanding; /* the current row has its document, but not all its expansions */
   struct expander expander;
+  struct related_row joined;
+  bool has_tried_joins; /* for explain */
 
   const struct overlay *overlay; /* the reading's when the page was opened, or NULL */
   size_t own_n, hidden_n; /* number of its rows that are merged, and of its hidden matches that are skipped */
@@ -48,7 +51,7 @@ void page_open(struct page *, struct reading *, const struct exchange *, struct 
 void page_open_count(struct page *, struct reading *, const struct exchange *, struct slice collection,
                      const struct list_parameters *);
 /* Finds the rows and counts the matches. */
-bool page_find(struct page *, struct reading *, size_t *budget);
+bool page_find(struct page *, struct reading *, const struct exchange *, size_t *budget);
 /* Appends the rows to the reading's text, as a JSON array. */
 bool page_write(struct page *, struct reading *, const struct exchange *, size_t *budget);
 /* Returns the number of all matches, if the selection counts them. */
@@ -65,6 +68,8 @@ void page_close(struct page *);
 /* ---- Groups ---- */
 
 struct group_page {
+  const struct list_parameters *listing; /* not owned */
+  bool is_narrowed;                      /* no $has changes the plan any more */
   struct scan scan;
   struct group_walk *walk; /* owned */
   bool is_computed;        /* the groups are complete and sorted */
@@ -76,9 +81,9 @@ struct group_page {
 };
 
 void group_page_open(struct group_page *, struct reading *, const struct exchange *, struct slice collection,
-                     const struct selection *);
+                     const struct list_parameters *);
 /* Computes and sorts the groups, and sets `first` and `end`. */
-bool group_page_find(struct group_page *, struct reading *, size_t *budget);
+bool group_page_find(struct group_page *, struct reading *, const struct exchange *, size_t *budget);
 /* Takes the next group, while `taken` is below `end`. Returns NULL for a group before the page. */
 const struct group *group_page_take(struct group_page *, size_t *budget);
 /* Appends {"group":{...},"count":3,"sum":{...}}. A missing field is left out, and a missing total is null. */

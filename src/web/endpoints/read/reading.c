@@ -22,6 +22,7 @@ void reading_free_view(struct reading *r, struct replica *replica) {
 void reading_close(struct reading *r, struct replica *replica) {
   reading_free_view(r, replica);
   bytes_close(&r->text);
+  bytes_close(&r->versions);
 }
 
 const struct store_record *reading_schema(const struct reading *r, const struct exchange *x,
@@ -49,7 +50,7 @@ bool reading_require_space(struct reading *r) {
 }
 
 size_t reading_memory_bytes(const struct reading *r) {
-  return r->text.capacity + advisor_memory_bytes(r->advisor);
+  return r->text.capacity + r->versions.capacity + advisor_memory_bytes(r->advisor);
 }
 
 size_t reading_growth_bytes(const struct reading *r) {

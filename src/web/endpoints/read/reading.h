@@ -20,16 +20,18 @@ struct reading {
   struct advice advice;    /* its result */
   struct overlay *overlay; /* of the current read (overlay.h), or NULL; not owned */
   bool names_dependencies; /* the results get that field (dependencies.h) */
+  bool is_for_checks;      /* the run of a read (related.h) outlasts its result, to judge later writes */
   bool has_failed;         /* `error` says why; only reading_close() may follow */
   struct error error;
   bool has_digest; /* `digest` is under way */
   crypto_hash_sha256_state digest;
+  struct bytes versions;              /* of joined documents, on their way into the digest; owned */
   char etag[READING_ETAG_DIGITS + 1]; /* the last digest that was ended, without quotes */
   /* Optionally learns of each document that an expansion looks up, also of a missing one. */
   void (*on_lookup)(struct reading *, struct slice collection, struct slice id);
 };
 
-/* Takes a view of the store. The struct must be all zero, except for `on_lookup`. */
+/* Takes a view of the store. The struct must be all zero, except for `on_lookup` and `is_for_checks`. */
 void reading_open(struct reading *, const struct exchange *);
 /* Frees the view early, when all results are written. The replica is as for job_free_store_view(). */
 void reading_free_view(struct reading *, struct replica *);

@@ -15,6 +15,7 @@ struct document_result {
   struct selected_row row;
   bool is_expanding;
   struct expander expander;
+  struct related_row joined;
 };
 
 /* Evaluates the rows of a guarded page again, to find one that matches only by accident. */
@@ -27,6 +28,7 @@ struct guard {
 struct read_result {
   const struct named_read *read; /* not owned */
   enum { RESULT_DOCUMENT, RESULT_PAGE, RESULT_GROUPS } kind;
+  bool keeps_run;                  /* see reading.is_for_checks */
   bool has_begun;                  /* the beginning of the result is written */
   uint64_t schema_revision;        /* if the etag covers the schema; 0 without one */
   size_t text_from;                /* the offset in the reading's text at which the result begins */
@@ -43,6 +45,24 @@ struct read_result {
 };
 
 /* ---- A document ---- */
+
+static bool write_joined_document(struct read_result *result, struct reading *r, const struct exchange *x,
+                                  size_t *budget) {
+  const struct named_read *read = result->read;
+  struct document_result *d = &result->document;
+  if (!d->joined.has_begun) {
+    related_begin(read->listing, x, r->view, r);
+    relations_add_row(read->listing->relations, d->record);
+    if (!read->has_content_etag) reading_begin_etag(r);
+  }
+  related_resume(read->listing, x);
+  if (related_write_row(&d->joined, read->listing, (struct joined_row){.record = d->record}, true, r,
+                        budget) != ROW_WRITTEN)
+    return false;
+  if (!read->has_content_etag) reading_end_etag(r);
+  related_count_work(read->listing, x);
+  return true;
+}
 
 static bool write_document(struct read_result *result, struct reading *r, const struct exchange *x,
                            size_t *budget) {
@@ -65,12 +85,14 @@ static bool write_document(struct read_result *result, struct reading *r, const 
     x->call->usage.returned++;
     bytes_append_string(&r->text, "{\"status\":200");
     if (r->overlay != NULL && !result->read->has_content_etag) field_null(&r->text, "etag");
-    /* With expansions, the etag also covers the expanded documents, so it is written after them. */
-    if (shows_revision && listing->expansions == NULL) field_etag(&r->text, d->record->revision);
+    /* With expansions or joins, the etag also covers their documents, so it is written after them. */
+    if (shows_revision && listing->expansions == NULL && listing->relations == NULL)
+      field_etag(&r->text, d->record->revision);
     if (shows_revision) field_u64(&r->text, "revision", d->record->revision);
     if (shows_revision && expires_in_s > 0) field_u64(&r->text, "expires_in", expires_in_s);
     field_name(&r->text, "document");
   }
+  if (listing->relations != NULL) return write_joined_document(result, r, x, budget);
   /* The document and its expansions may each take several calls. */
   if (!d->is_expanding) {
     if (!selected_row_write(&d->row, &listing->selection, d->record, 0, &r->text, budget)) return false;
@@ -119,10 +141,10 @@ static void end_list(struct read_result *result, struct reading *r, uint64_t cou
   if (!has_more) bytes_append_string(&r->text, "null");
 }
 
-static bool write_plan(struct reading *r, const struct exchange *x, const struct scan_report *scan,
-                       size_t returned, size_t *budget) {
+static bool write_plan(const struct named_read *read, struct reading *r, const struct exchange *x,
+                       const struct scan_report *scan, size_t returned, size_t *budget) {
   bytes_append_string(&r->text, "{\"status\":200,\"etag\":null,\"plan\":");
-  budget_spend(budget, explain_write_plan(x, scan, &r->advice, returned, &r->text));
+  budget_spend(budget, explain_write_plan(x, scan, read->listing->relations, &r->advice, returned, &r->text));
   return true;
 }
 
@@ -166,10 +188,10 @@ static bool write_page(struct read_result *result, struct reading *r, const stru
                        size_t *budget) {
   const struct list_parameters *listing = result->read->listing;
   struct page *page = &result->page;
-  if (!page_find(page, r, budget) || !guard_rows(result, r, budget)) return false;
+  if (!page_find(page, r, x, budget) || !guard_rows(result, r, budget)) return false;
   if (!explain_prepare(x, r, &page->scan, listing->explains, budget)) return false;
   if (result->read->only_counts) page->rows_n = 0;
-  if (listing->explains) return write_plan(r, x, &page->scan.report, page->rows_n, budget);
+  if (listing->explains) return write_plan(result->read, r, x, &page->scan.report, page->rows_n, budget);
   begin_list(result, r);
   if (!page_write(page, r, x, budget)) return false;
   const struct place *last = page_next_after(page);
@@ -182,14 +204,14 @@ static bool write_page(struct read_result *result, struct reading *r, const stru
 static bool write_groups(struct read_result *result, struct reading *r, const struct exchange *x,
                          size_t *budget) {
   struct group_page *page = &result->groups;
-  if (!group_page_find(page, r, budget)) return false;
+  if (!group_page_find(page, r, x, budget)) return false;
   if (!explain_prepare(x, r, &page->scan, result->read->listing->explains, budget)) return false;
   if (result->read->only_counts) {
     page->first = 0;
     page->end = 0;
   }
   if (result->read->listing->explains)
-    return write_plan(r, x, &page->scan.report, (size_t)(page->end - page->first), budget);
+    return write_plan(result->read, r, x, &page->scan.report, (size_t)(page->end - page->first), budget);
   begin_list(result, r);
   while (page->taken < page->end && r->text.n - result->text_from < PAGE_BYTES_MAX) {
     if (*budget == 0) return false;
@@ -244,6 +266,7 @@ struct read_result *read_result_new(const struct named_read *read, struct readin
   struct read_result *result = memory_zalloc(sizeof *result);
   struct scan *scan = NULL;
   result->read = read;
+  result->keeps_run = r->is_for_checks;
   const struct store_record *schema = read->covers_schema ? reading_schema(r, x, read->collection) : NULL;
   if (schema != NULL) result->schema_revision = schema->revision;
   activity_name_collection(x->call, read->collection);
@@ -259,7 +282,7 @@ struct read_result *read_result_new(const struct named_read *read, struct readin
     scan = &result->page.scan;
   } else {
     result->kind = RESULT_GROUPS;
-    group_page_open(&result->groups, r, x, read->collection, &read->listing->selection);
+    group_page_open(&result->groups, r, x, read->collection, read->listing);
     scan = &result->groups.scan;
   }
   if (scan != NULL && !r->has_failed)
@@ -314,7 +337,7 @@ bool read_result_failed_grouping(const struct read_result *result) {
 size_t read_result_memory_bytes(const struct read_result *result) {
   if (result->kind == RESULT_PAGE) return sizeof *result + page_memory_bytes(&result->page);
   if (result->kind == RESULT_GROUPS) return sizeof *result + group_page_memory_bytes(&result->groups);
-  return sizeof *result;
+  return sizeof *result + relations_run_bytes(related_parts(result->read->listing));
 }
 
 size_t read_result_growth_bytes(const struct read_result *result) {
@@ -327,6 +350,7 @@ void read_result_free(struct read_result *result) {
   if (result->kind == RESULT_PAGE) page_close(&result->page);
   if (result->kind == RESULT_GROUPS) group_page_close(&result->groups);
   if (result->guard != NULL) evaluator_close(&result->guard->evaluator);
+  if (!result->keeps_run) relations_end(related_parts(result->read->listing));
   free(result->guard);
   free(result);
 }

@@ -8,6 +8,7 @@
 #include "endpoints/read/expansion.h"
 #include "endpoints/strict/conditions.h"
 #include "endpoints/strict/id_operands.h"
+#include "endpoints/strict/related_parts.h"
 #include "endpoints/strict/unfinished.h"
 #include "schema/completion.h"
 
@@ -235,6 +236,8 @@ static bool check_part(const struct list_parameters *listing, const struct path_
     *fits = column_fits(p, grouping, i, budget);
   else if (listing->expansions != NULL && is_among(&i, listing->expansions->n))
     *fits = expansion_fits(p, listing->expansions, i);
+  else if (listing->part != NULL && is_among(&i, 1))
+    *fits = related_part_fits(p, listing->part);
   else
     return false;
   return true;
@@ -298,7 +301,9 @@ enum schema_result list_bind_parts(struct list_parameters *listing, const struct
 enum schema_result list_bind(struct list_parameters *listing, const struct exchange *x,
                              struct slice collection, size_t *budget, struct error *error) {
   if (listing == NULL) return SCHEMA_VALID;
-  const enum schema_result result = list_bind_parts(listing, x, collection, NULL, budget, error);
+  enum schema_result result =
+      listing->relations != NULL ? related_parts_bind(listing, x, budget, error) : SCHEMA_VALID;
+  if (result == SCHEMA_VALID) result = list_bind_parts(listing, x, collection, NULL, budget, error);
   if (result != SCHEMA_VALID || listing->binding == NULL) return result;
   return list_check_filling(listing, x, collection, error) ? SCHEMA_VALID : SCHEMA_INVALID;
 }

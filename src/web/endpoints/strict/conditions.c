@@ -43,6 +43,7 @@ static enum use use_of(const struct condition *c) {
     return USE_FILTER;
   case OPERATOR_EXISTS:
   case OPERATOR_NOT_NULL:
+  case OPERATOR_ID_TEST:
   case OPERATOR_OR:
     break;
   }

@@ -116,5 +116,7 @@ bool filtered_write_validate(struct exchange *x) {
   if (limit == 1) x->call->forwarding_group = api_keyed_hash(x->api, x->collection.at, x->collection.n) | 1;
   const unsigned protocol = list_parameters_of(x)->selection.query.protocol;
   return require_leader_version(x, PROTOCOL_FILTERED_WRITES, "changes by filter") &&
-         require_leader_version(x, protocol, "filters in JSON, isNull, eqCaseless, inCaseless and collation");
+         require_leader_version(x, protocol,
+                                "filters in JSON, isNull, eqCaseless, inCaseless and collation") &&
+         change_check_leader(x);
 }

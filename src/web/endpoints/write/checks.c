@@ -8,6 +8,7 @@
 #include "endpoints/body_path.h"
 #include "endpoints/index_advice.h"
 #include "endpoints/read/expansion.h"
+#include "endpoints/read/related.h"
 #include "endpoints/read/result.h"
 #include "endpoints/strict/binding.h"
 #include "endpoints/write/footprint.h"
@@ -26,6 +27,7 @@ struct check {
 struct checks {
   struct check *all; /* owned */
   size_t n, capacity;
+  bool has_relations; /* a read has joins or $has */
   size_t reads_bytes; /* the memory that the parsed reads hold */
 
   /* The attempt. */
@@ -35,6 +37,7 @@ struct checks {
   struct footprint footprint;
   size_t passed_n;            /* number of checks that are true in the view */
   struct read_result *result; /* of the next check, if it is under way; owned */
+  size_t runs_bytes;          /* the memory of the runs (relation/run.h) of the passed checks */
   uint64_t examined;          /* documents that the passed checks have examined */
 };
 
@@ -74,7 +77,8 @@ static const struct expansions *expansions_of(const struct check *check) {
 /* An etag of the wrong kind is rejected. It could never match, so a client would try again for ever. */
 static bool read_etag(struct check *check, struct slice text, struct error *error) {
   const struct list_parameters *listing = check->read.listing;
-  if (!is_list(check) && !check->read.has_content_etag && (listing == NULL || listing->expansions == NULL)) {
+  const bool shows_others = listing != NULL && (listing->expansions != NULL || listing->relations != NULL);
+  if (!is_list(check) && !check->read.has_content_etag && !shows_others) {
     struct command command = {0};
     check->wants = WANTS_REVISION;
     if (preconditions_set_from_fields(text, (struct slice){0}, &command) == NULL)
@@ -109,6 +113,7 @@ static bool ask_for_first_match(struct check *check, struct error *error) {
                      "groups. Leave them out, or give the read's etag in if_match.");
   expansions_free(listing->expansions);
   listing->expansions = NULL;
+  if (listing->relations != NULL) listing->relations->parts[0]->joins = NULL;
   check->read.only_counts = false;
   s->is_uncounted = true;
   s->limit = 1;
@@ -154,6 +159,7 @@ bool checks_add(struct checks **checks, const struct exchange *x, struct slice o
   const bool is_valid = named_read_parse(&check->read, x, slice_of_bytes(&read), budget, error) &&
                         read_condition(check, if_match, if_none_match, error);
   k->reads_bytes += check->read.bytes;
+  if (related_parts(check->read.listing) != NULL) k->has_relations = true;
   bytes_close(&read);
   if (is_valid && check->read.overlay.at != NULL)
     return error_set(error, PROBLEM_INVALID_READ,
@@ -176,8 +182,8 @@ void checks_append_result(const struct checks *k, size_t number, struct bytes *o
 
 size_t checks_memory_bytes(const struct checks *k) {
   if (k == NULL) return 0;
-  return sizeof *k + k->capacity * sizeof *k->all + k->reads_bytes + reading_memory_bytes(&k->reading) +
-         footprint_memory_bytes(&k->footprint) +
+  return sizeof *k + k->capacity * sizeof *k->all + k->reads_bytes + k->runs_bytes +
+         reading_memory_bytes(&k->reading) + footprint_memory_bytes(&k->footprint) +
          (k->result != NULL ? read_result_memory_bytes(k->result) : 0);
 }
 
@@ -205,6 +211,8 @@ void checks_end_attempt(struct checks *k, struct replica *replica) {
   read_result_free(k->result);
   k->result = NULL;
   footprint_close(&k->footprint);
+  for (size_t i = 0; k->has_relations && i < k->n; i++) relations_end(related_parts(k->all[i].read.listing));
+  k->runs_bytes = 0;
   reading_close(&k->reading, replica);
 }
 
@@ -226,27 +234,34 @@ static void add_to_footprint(struct footprint *f, struct check *check) {
     if (s->has_short_cursor) footprint_add_document(f, read->collection, s->after_place.id);
   } else if (check->wants == WANTS_ANY) {
     footprint_add_existence(f, read->collection, read->id);
-  } else if (check->wants == WANTS_DIGEST && read->has_content_etag) {
+  } else if (check->wants == WANTS_DIGEST && (read->has_content_etag || read->listing->relations != NULL)) {
     footprint_add_read(f, read);
   } else {
     footprint_add_document(f, read->collection, read->id);
   }
 }
 
-bool checks_lack_index(const struct checks *k, const struct store *store) {
+static bool is_building_index(const struct store *store, struct slice collection) {
   struct store_index index;
+  for (size_t i = 0; store_collection_index_at(store, collection, i, &index); i++)
+    if (!index.is_ready && !index.lacks_memory) return true;
+  return false;
+}
+
+bool checks_lack_index(const struct checks *k, const struct store *store) {
   if (store_hides_indexes(store)) return true;
   if (store_index_work_is_done(store)) return false;
   for (const struct check *check = k->all; check < k->all + k->n; check++) {
-    if (!is_list(check)) continue;
-    for (size_t i = 0; store_collection_index_at(store, check->read.collection, i, &index); i++)
-      if (!index.is_ready && !index.lacks_memory) return true;
+    const struct relations *related = related_parts(check->read.listing);
+    if (is_list(check) && is_building_index(store, check->read.collection)) return true;
+    for (size_t i = 1; related != NULL && i < related->n; i++)
+      if (is_building_index(store, part_collection(related->parts[i]))) return true;
   }
   return false;
 }
 
 static void begin_attempt(struct checks *k, const struct exchange *x, size_t *budget) {
-  k->reading = (struct reading){.on_lookup = add_expanded_document};
+  k->reading = (struct reading){.on_lookup = add_expanded_document, .is_for_checks = true};
   reading_open(&k->reading, x);
   k->revision = replica_applied(x->replica);
   k->lacks_index = checks_lack_index(k, replica_store(x->replica));
@@ -257,9 +272,36 @@ static void begin_attempt(struct checks *k, const struct exchange *x, size_t *bu
   budget_spend(budget, k->n * CHECK_UNITS);
 }
 
+/* Returns how many documents the current check has examined so far. */
+static uint64_t count_examined(const struct checks *k, const struct scan_report *scan) {
+  const uint64_t related = relations_examined(related_parts(k->all[k->passed_n].read.listing));
+  return scan != NULL ? related + scan_work_in_documents(scan) + scan->counted_runs : related;
+}
+
 static bool is_too_costly(const struct checks *k, const struct scan_report *scan) {
-  return scan != NULL &&
-         k->examined + scan_work_in_documents(scan) + scan->counted_runs > CHECKS_EXAMINED_MAX;
+  return k->examined + count_examined(k, scan) > CHECKS_EXAMINED_MAX;
+}
+
+/* The field `index` of the error is for the read's own collection, so this advice is only in the text. */
+static enum checks_verdict reject_related_as_too_costly(const struct relations *related,
+                                                        struct error *error) {
+  struct bytes index = {0}, remedy = {0};
+  struct slice collection = {0};
+  for (size_t i = 1; i < related->n && index.n == 0; i++)
+    collection = part_advise_index(related->parts[i], &index);
+  if (index.n > 0)
+    bytes_printf(&remedy, "Declare the index %s of %.*s", bytes_text(&index), (int)collection.n,
+                 collection.at);
+  else
+    bytes_append_string(&remedy, "Declare the indexes that explain advises for this read");
+  error_set(error, PROBLEM_CHECK_TOO_COSTLY,
+            "The checks of a transaction can examine at most %s documents, with their joins and $has. %s, or "
+            "narrow the filters.",
+            GROUPED(CHECKS_EXAMINED_MAX), bytes_text(&remedy));
+  error->limit = CHECKS_EXAMINED_MAX;
+  bytes_close(&index);
+  bytes_close(&remedy);
+  return CHECKS_REJECTED;
 }
 
 static enum checks_verdict reject_as_too_costly(const struct exchange *x, struct reading *r,
@@ -283,6 +325,8 @@ static enum checks_verdict start_again_with_only_ranges(struct checks *k) {
   read_result_free(k->result);
   k->result = NULL;
   k->reading.disabled_plans |= ONLY_RANGES;
+  k->reading.has_digest = false;
+  k->runs_bytes = 0;
   k->passed_n = 0;
   k->examined = 0;
   return CHECKS_EVALUATING;
@@ -292,7 +336,9 @@ static enum checks_verdict start_again_with_only_ranges(struct checks *k) {
 static enum checks_verdict evaluate_read(struct checks *k, const struct check *check,
                                          const struct exchange *x, size_t *budget, struct error *error) {
   struct reading *r = &k->reading;
+  struct relations *related = related_parts(check->read.listing);
   if (k->result == NULL) {
+    relations_end(related); /* of the first chance */
     r->text.n = 0;
     r->etag[0] = '\0';
     k->result = read_result_new(&check->read, r, x, budget);
@@ -309,7 +355,9 @@ static enum checks_verdict evaluate_read(struct checks *k, const struct check *c
   }
   if (is_too_costly(k, scan)) {
     if ((r->disabled_plans & ONLY_RANGES) != ONLY_RANGES) return start_again_with_only_ranges(k);
-    return k->lacks_index ? CHECKS_LACK_INDEX : reject_as_too_costly(x, r, scan, budget, error);
+    if (k->lacks_index) return CHECKS_LACK_INDEX;
+    return related != NULL ? reject_related_as_too_costly(related, error)
+                           : reject_as_too_costly(x, r, scan, budget, error);
   }
   if (!is_done) return CHECKS_EVALUATING;
 
@@ -321,8 +369,10 @@ static enum checks_verdict evaluate_read(struct checks *k, const struct check *c
     /* The scan has ended at the first match after the page, which shows that more follows. */
     if (s->grouping == NULL && !check->read.only_counts && scan->given > s->offset + s->limit)
       footprint_end_list_at(&k->footprint, check->list, &scan->place);
-    k->examined += scan_work_in_documents(scan) + scan->counted_runs;
   }
+  k->examined += count_examined(k, scan);
+  if (holds) relations_freeze(related);
+  k->runs_bytes += relations_run_bytes(related);
   read_result_free(k->result);
   k->result = NULL;
   return holds ? CHECKS_HOLD : CHECKS_FAILED;
@@ -348,7 +398,8 @@ static void describe_failure(const struct check *check, struct error *error) {
                  [WANTS_DIGEST] = {"The document or its expansions have changed.",
                                    "The result of the read has changed."}};
   const bool is_about_result =
-      is_list(check) || (check->wants == WANTS_DIGEST && check->read.has_content_etag);
+      is_list(check) || (check->wants == WANTS_DIGEST &&
+                         (check->read.has_content_etag || check->read.listing->relations != NULL));
   error_set(error, PROBLEM_PRECONDITION_FAILED, "%s Read again, and send a new transaction.",
             is_about_result ? details[check->wants].of_result : details[check->wants].of_document);
 }
@@ -368,8 +419,10 @@ enum checks_verdict checks_step(struct checks *k, const struct exchange *x, bool
   }
   assert(k->passed_n <= k->n);
   /* Applied entries take memory, so a long scan must keep up with them. A conflict does not end the
-   * scan: it may yet find that a check is false, which needs no further attempt. */
-  if (has_writes && k->passed_n < k->n && !footprint_follow(f, x, false, budget)) return CHECKS_FOLLOWING;
+   * scan: it may yet find that a check is false, which needs no further attempt. Joins and $has can judge a
+   * write only once they know all their ids. */
+  if (has_writes && !k->has_relations && k->passed_n < k->n && !footprint_follow(f, x, false, budget))
+    return CHECKS_FOLLOWING;
   for (; k->passed_n < k->n; k->passed_n++) {
     const struct check *check = &k->all[k->passed_n];
     const enum checks_verdict verdict = evaluate(k, check, x, budget, &outcome->error);

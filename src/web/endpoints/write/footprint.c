@@ -5,6 +5,7 @@
 #include "base/array.h"
 #include "base/memory.h"
 #include "endpoints/read/expansion.h"
+#include "endpoints/read/related.h"
 
 /* Costs, as bytes of JSON parsed. */
 enum {
@@ -28,7 +29,7 @@ enum mark_flag {
   MARK_READ = 1 << 3,     /* a document whose version matters */
   MARK_EXISTS = 1 << 4,   /* a document whose existence matters */
   MARK_WRITTEN = 1 << 5,  /* a document of an expected collection that may have changed since the view */
-  MARK_CONTENT = 1 << 6,  /* a document read with a content ETag; it is checked as lists are */
+  MARK_CONTENT = 1 << 6,  /* a document read with a content ETag or joins; it is checked as lists are */
 };
 
 struct mark {
@@ -116,11 +117,14 @@ void footprint_expect_documents(struct footprint *f, struct slice collection) {
 }
 
 size_t footprint_add_read(struct footprint *f, const struct named_read *read) {
-  assert(read->id.at == NULL || read->has_content_etag);
+  assert(read->id.at == NULL || read->has_content_etag || read->listing->relations != NULL);
   if (read->id.at != NULL)
     mark_document(f, read->collection, read->id, MARK_CONTENT);
   else
     add_mark(f, hash_of_collection(f, read->collection), MARK_USED | MARK_LISTED);
+  const struct relations *related = read->listing->relations;
+  for (size_t i = 1; related != NULL && i < related->n; i++)
+    add_mark(f, hash_of_collection(f, part_collection(related->parts[i])), MARK_USED | MARK_LISTED);
   *ARRAY_APPEND(f->lists, f->lists_n, f->lists_max) = (struct footprint_list){.read = read};
   return f->lists_n - 1;
 }
@@ -219,10 +223,11 @@ static bool stays_in_place(const struct footprint *f, const struct footprint_lis
   return !texts_differ(f->old_place.values, new_place->values, keys_n, budget);
 }
 
-/* Returns the fields that the list's groups are made of, or that it expands. NULL means none. */
+/* Returns the fields that the list's groups are made of, or that it expands or joins by. NULL means none. */
 static const struct json_paths *grouped_or_expanded_fields(const struct footprint_list *list) {
   const struct list_parameters *listing = list->read->listing;
   if (listing->selection.grouping != NULL) return &listing->selection.grouping->paths;
+  if (relations_have_joins(listing->relations)) return &listing->part->parent_paths;
   return listing->expansions != NULL ? &listing->expansions->paths : NULL;
 }
 
@@ -263,7 +268,7 @@ static bool copies_differ(const struct footprint *f, size_t *budget) {
 
 static bool end_list(struct footprint *f, bool conflicts, size_t *budget) {
   budget_spend(budget, LIST_UNITS);
-  f->stage = COMPARES_OLD;
+  f->stage = COMPARES_PARTS;
   f->lists_left--;
   return conflicts;
 }
@@ -282,6 +287,13 @@ static bool compare_with_list(struct footprint *f, size_t *budget) {
   /* A stage returns false when its budget has run out, calls end_list() when it knows the answer, or
    * breaks for the next stage. */
   switch (f->stage) {
+  case COMPARES_PARTS: {
+    if (read->listing->relations == NULL) break;
+    const struct judged_write write = {f->write.collection, f->write.id, old, f->write.body};
+    const enum evaluation conflict = relations_judge_write(read->listing->relations, &write, budget);
+    if (conflict != EVALUATION_FAILS) return conflict == EVALUATION_HOLDS;
+    break;
+  }
   case COMPARES_OLD:
     if (!slice_equal(read->collection, f->write.collection) ||
         (read->id.at != NULL && !slice_equal(read->id, f->write.id)))

@@ -47,7 +47,8 @@ struct footprint {
   const struct store_record *old;   /* the view's version of its document, or NULL */
   size_t lists_left;                /* number of lists that `write` is yet to be compared with */
   enum {
-    COMPARES_OLD, /* these two find the bearings of the versions */
+    COMPARES_PARTS, /* asks the joins and the $has */
+    COMPARES_OLD,   /* these two find the bearings of the versions */
     COMPARES_NEW,
     COMPARES_OLD_FIELDS, /* these find the fields that are grouped or expanded */
     COMPARES_NEW_FIELDS,
@@ -74,8 +75,9 @@ void footprint_add_document(struct footprint *, struct slice collection, struct 
 void footprint_add_existence(struct footprint *, struct slice collection, struct slice id);
 /* Allows footprint_add_document() for this collection after following has begun, as expansions need it. */
 void footprint_expect_documents(struct footprint *, struct slice collection);
-/* Adds a list, or a document with a content etag, which counts as a list of one. The documents that it
- * expands must be added separately. Returns the list's number. */
+/* Adds a list, or a document with a content etag or joins, which counts as a list of one. The documents that
+ * it expands must be added separately. A read with joins or $has needs its frozen run (relation/run.h) before
+ * following begins. Returns the list's number. */
 size_t footprint_add_read(struct footprint *, const struct named_read *);
 /* Says that a list only has to keep a match, whichever that is. */
 void footprint_need_any_match(struct footprint *, size_t list);

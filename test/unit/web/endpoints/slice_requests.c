@@ -106,6 +106,9 @@ static const struct slice_request lists[] = {
     GET(400, ITEMS "?group=body"),
     GET(200, ITEMS "?_sort=n&_order=desc&_start=1&_end=4&state=open"),
     GET(200, ITEMS "?_page=2&_limit=3&body_like=fjord"),
+    GET(200, ITEMS "?limit=2&join={\"same\":{\"one\":\"items\",\"by\":\"n\",\"join\":{\"others\":{"
+                   "\"many\":\"items\",\"by\":\"lines.*.price\",\"sort\":\"body\",\"fields\":\"title\"}}}}"),
+    GET(200, ITEMS "?filter={\"$not\":{\"$has\":{\"many\":\"items\",\"by\":\"n\"}}}"),
     GET(200, ITEMS "?expand=n:items,lines.*.price:items,notes.*:others&fields=title&with=revision&limit=2"),
     {200, "POST", "/v1/reads?" READ, JSON,
      "{$SPACE\"reads\":[{\"path\":\"items/3\",\"fields\":\"notes,n\",\"expand\":\"n:items\"},"

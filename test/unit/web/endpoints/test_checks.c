@@ -252,6 +252,9 @@ TEST(a_costly_check_names_its_index_and_waits_for_it) {
   send(&c, JSON, WRITE "," ROOM_9_IS_FREE);
   assert_problem(&c, 422, "check_too_costly");
   assert_non_null(strstr(c.body, "\"limit\":100000,\"operation\":1,\"index\":\"room\""));
+  send(&c, JSON, CHECK("'path':'guests','filter':{'$has':{'many':'stays','by':'guest'}}," ANY));
+  assert_problem(&c, 422, "check_too_costly");
+  assert_non_null(strstr(c.body, "Declare the index guest of stays"));
 
   /* The fake replica builds an index at once, unless it lacks the memory. */
   struct store *documents = (struct store *)(uintptr_t)replica_store(c.replica);
@@ -344,6 +347,12 @@ TEST(a_new_proposal_checks_again) {
 #define ROOM_OF_A "'path':'stays/a'" ONLY("room")
 #define ROOM_8 "'path':'stays','filter':{'room':8}"
 #define EARLY "'path':'stays','where':'day:lt=3','guard':'delete'" ONLY("id")
+#define GUEST "'one':'guests','by':'guest'"
+#define STAYS "'many':'stays','by':'guest'"
+#define JOIN(part) ",'join':{'j':{" part "}}"
+#define HAS(part) ",'filter':{'$has':{" part "}}"
+#define STAYS_OF_ADA "'path':'guests/ada'" JOIN("'count':'stays','by':'guest'")
+#define OF_OLDER_GUESTS "'path':'stays'" HAS(GUEST ",'filter':{'age':{'gt':38}}")
 
 static const struct race {
   const char *read, *condition; /* without a condition, the check has the read's etag */
@@ -429,6 +438,25 @@ static const struct race {
     {EARLY, NULL, {"stays", "a", "'day':2", 0, 0}, PASSES},
     {EARLY, NULL, {"stays", "a", "'day':'19.90'", 0, 0}, FAILS}, /* matches only as text */
     {EARLY, ANY, {"stays", "a", "'day':'19.90'", 0, 0}, FAILS},
+
+    {ROOM_7 JOIN(GUEST), NULL, {"guests", "ada", "'age':37", 0, 0}, FAILS},
+    {ROOM_7 JOIN(GUEST), NULL, {"guests", "nobody", "'age':1", 0, 0}, FAILS},
+    {ROOM_7 JOIN(GUEST), NULL, {"guests", "bob", "'age':41", 0, 0}, PASSES},
+    {ROOM_7 JOIN(GUEST), NULL, {"guests", NULL, NULL, 0, 0}, FAILS},
+    {ROOM_7 JOIN(GUEST), ANY, {"guests", "ada", NULL, 0, 0}, PASSES},
+    {ROOM_OF_A JOIN(GUEST), NULL, {"stays", "a", "'room':7,'guest':'ada'", 0, 0}, PASSES},
+    {ROOM_OF_A JOIN(GUEST), NULL, {"stays", "a", "'room':7,'guest':'bob'", 0, 0}, FAILS},
+    {STAYS_OF_ADA, NULL, {"guests", "ada", "'age':37", 0, 0}, FAILS},
+    {STAYS_OF_ADA, NULL, {"stays", "z", "'guest':'ada'", 0, 0}, FAILS},
+    {STAYS_OF_ADA, NULL, {"stays", "a", "'guest':'bob'", 0, 0}, FAILS},
+    {STAYS_OF_ADA, NULL, {"stays", "z", "'guest':'bob'", 0, 0}, PASSES},
+    {STAYS_OF_ADA, NULL, {"stays", "a", "'guest':'ada','day':9", 0, 0}, PASSES},
+    {OF_OLDER_GUESTS, NULL, {"guests", "ada", "'age':39", 0, 0}, FAILS},
+    {OF_OLDER_GUESTS, NULL, {"guests", "ada", "'age':37", 0, 0}, PASSES},
+    {OF_OLDER_GUESTS, NULL, {"stays", "z", "'guest':'bob'", 0, 0}, FAILS},
+    {OF_OLDER_GUESTS, NULL, {"stays", "z", "'guest':'ada'", 0, 0}, PASSES},
+    {OF_OLDER_GUESTS, NULL, {"stays", "z", "'guest':'eve'", 0, 0}, WAITS},
+    {OF_OLDER_GUESTS, ANY, {"stays", "e", "'guest':'eve'", 0, 0}, FAILS},
 };
 
 TEST(a_check_holds_for_pending_writes) {
@@ -689,6 +717,11 @@ TEST(a_committed_check_was_true_at_its_place) {
       FIRST_TWO ONLY("id"),
       "'path':'stays','sort':'room','offset':1,'limit':2,'count':false" ONLY("room"),
       "'path':'stays','after':'a','limit':2,'expand':'guest:guests'" ONLY("id"),
+      STAYS_OF_ADA,
+      "'path':'guests'" JOIN(STAYS ",'sort':'day','limit':1" JOIN("'count':'stays','by':'guest'")) ONLY("id"),
+      "'path':'stays','limit':0" HAS("'one':'stays','by':'guest','filter':{'room':7}"),
+      "'path':'stays','group':'room','filter':{'$or':[{'day':3},{'$not':{'$has':{" GUEST "}}}]}",
+      "'path':'stays','limit':1,'count':false" HAS(GUEST HAS(STAYS ",'filter':{'room':8}")) ONLY("id"),
   };
   size_t passed_n = 0;
   for (unsigned round = 0; round < 4500; round++) {
@@ -698,6 +731,7 @@ TEST(a_committed_check_was_true_at_its_place) {
     const char *read = reads[round % (sizeof reads / sizeof *reads)];
     open_hotel(&c);
     if (draw(&seed, 2) == 0) ask(&c, "PUT", "/v1/collections/stays/indexes/day", NULL, NULL);
+    if (draw(&seed, 2) == 0) ask(&c, "PUT", "/v1/collections/stays/indexes/guest", NULL, NULL);
     read_condition(&c, read, before);
     const bool commits = commits_in_random_race(&c, read, before, seed);
     read_condition(&c, read, after);

@@ -27,7 +27,7 @@ static void open_items(struct client *c) {
 /* A parameter or a read's field that takes text must be in one of these two lists. */
 static const char pathless[] =
     "expires_in,after,limit,offset,count,with,q,match,words,buckets,collation,explain,"
-    "documents,guard,etag,_order,since,collection,overlay,schema,";
+    "documents,guard,etag,_order,since,collection,overlay,schema,to,";
 static const struct probe {
   const char *name, *in_url, *in_read; /* each names the unknown field "nn" */
 } probes[] = {
@@ -40,6 +40,7 @@ static const struct probe {
     {"filter", "filter=%7B%22nn%22:1%7D", "{\"$not\":{\"nn\":1}}"},
     {"search", "q=a&search=nn", "\"nn\",\"q\":\"a\""},
     {"expand", "expand=nn:others", "\"nn:others\""},
+    {"join", "join={\"j\":{\"one\":\"items\",\"by\":\"nn\"}}", "{\"j\":{\"many\":\"items\",\"by\":\"nn\"}}"},
     {"group", "group=nn", "\"nn\""},
     {"sum", "sum=nn", "\"nn\""},
     {"min", "min=nn", "\"nn\""},

@@ -1,0 +1,139 @@
+/* Decides $has, in up to three phases. Each begins once the work so far has cost as much as it will:
+ *
+ * 1. It *probes* for the id of each candidate, which is best for few candidates or a page that fills soon.
+ * 2. It *collects* all related ids in one sweep, and then only looks each candidate up among them.
+ * 3. It *lists* those ids in its condition, so that the outer scan can start from them. */
+#include <math.h>
+
+#include "relation/internal.h"
+
+TUNABLE(COST_ESTIMATE, 8192, 1, 8192); /* planning the sweeps, which a short read is spared */
+TUNABLE(COST_COLLECTED, 48, 1, 256);   /* noting the id of a match */
+TUNABLE(COST_LISTED, 400, 1, 1024);    /* planning the outer scan for one more id */
+
+static bool is_has_of(const struct part *inner, const struct part *outer) {
+  return inner->is_has && inner->outer == outer;
+}
+
+static double count_documents(const struct part *part) {
+  return (double)store_view_count(part->all->run->options.view, part_collection(part));
+}
+
+static bool may_estimate(const struct part *part, double spent) {
+  return spent >= COST_ESTIMATE && (part->all->run->options.disabled_plans & NO_ESTIMATES) == 0;
+}
+
+/* Lowers the part's estimates if its sweep can start from the ids of this inner $has. */
+static void estimate_from_inner(struct part *part, const struct part *inner) {
+  struct part_run *run = part->run;
+  if (!inner->run->can_narrow || inner->has.condition->within->choice != NULL) return;
+  const double ids = inner->run->expected_matches;
+  const double matches =
+      inner->kind == PART_ONE ? ids * count_documents(part) / (count_documents(inner) + 1) : ids;
+  const double cost = inner->run->sweep_cost + ids * COST_LISTED + matches * (COST_DOCUMENT + COST_COLLECTED);
+  if (cost < run->sweep_cost) run->sweep_cost = cost;
+  if (matches < run->expected_matches) run->expected_matches = matches;
+}
+
+/* Estimates the cost and the matches of the part's sweep, which must not be under way. */
+static bool estimate(struct part *part, size_t *budget) {
+  struct part_run *run = part->run;
+  struct relations *all = part->all;
+  double cost_per_match = COST_COLLECTED;
+  if (run->has_estimate) return true;
+  for (size_t i = 1; i < all->n; i++) {
+    if (!is_has_of(all->parts[i], part)) continue;
+    if (!estimate(all->parts[i], budget)) return false;
+    cost_per_match += COST_PROBE;
+  }
+  const struct plan *plan = *budget > 0 ? sweep_prepare(part, budget) : NULL;
+  if (plan == NULL) return false;
+  run->expected_matches = source_documents(plan_smallest_source(plan));
+  run->sweep_cost = plan->choice.cost + run->expected_matches * cost_per_match;
+  for (size_t i = 1; i < all->n; i++)
+    if (is_has_of(all->parts[i], part)) estimate_from_inner(part, all->parts[i]);
+  run->can_narrow = !part->has.condition->is_negated && outer_index_serves(part);
+  run->has_estimate = true;
+  return true;
+}
+
+enum evaluation has_evaluate(struct id_test *test, struct slice value, size_t *budget) {
+  struct part *part = CONTAINER_OF(test, struct part, has);
+  struct part_run *run = part->run;
+  const struct slice id = id_named_by(value, &run->asked_id);
+  if (id.n == 0) return EVALUATION_FAILS;
+  bool collects = run->sweep_stage == SWEEP_UNDER_WAY;
+  if (run->sweep_stage == SWEEP_NOT_BEGUN && run->probe.stage == PROBE_IDLE) {
+    collects = !part_can_probe(part, budget);
+    if (collects || may_estimate(part, (double)run->probing_cost)) {
+      if (!estimate(part, budget)) return EVALUATION_MORE;
+      if ((double)run->probing_cost >= run->sweep_cost) collects = true;
+    }
+  }
+  if (collects && !sweep_step(part, budget)) return EVALUATION_MORE;
+  if (run->sweep_stage == SWEEP_DONE) {
+    budget_spend(budget, ID_UNITS + id.n);
+    return evaluation_from(id_map_find(&run->related, id) != NULL);
+  }
+  struct document_span found;
+  return probe_step(part, id, &found, budget) ? evaluation_from(found.n > 0) : EVALUATION_MORE;
+}
+
+/* ---- Narrowing the outer scan ---- */
+
+static double cost_of_next_phase(const struct part *part) {
+  const struct part_run *run = part->run;
+  if (run->sweep_stage == SWEEP_NOT_BEGUN) return run->sweep_cost;
+  if (run->sweep_stage == SWEEP_UNDER_WAY) return 0;
+  const bool can_list = run->sweep_stage == SWEEP_DONE && run->can_narrow && run->listed == NULL &&
+                        run->related.ids.n <= FILTER_LIST_VALUES_MAX;
+  return can_list ? (double)run->related.ids.n * COST_LISTED : (double)INFINITY;
+}
+
+static void list_ids(struct part *part, size_t *budget) {
+  struct part_run *run = part->run;
+  const size_t n = run->related.ids.n;
+  run->listed = memory_alloc((n + 1) * sizeof *run->listed);
+  for (size_t i = 0; i < n; i++) run->listed[i] = operand_for_id(id_map_id_at(&run->related, i));
+  id_test_list_ids(&part->has, run->listed, n, part->all->seed);
+  budget_spend(budget, (n + 1) * ID_UNITS);
+}
+
+enum narrowing part_narrow(struct part *outer, struct scan *scan, double spent, size_t *budget) {
+  enum { PROBING_FACTOR = 3 }; /* the planner does not know that a candidate also takes a probe */
+  struct relations *all = outer->all;
+  double planned = scan->report.choice.cost;
+  if (scan->stage == SCAN_PLANNING) {
+    const struct plan *plan = scan_prepare(scan, budget);
+    if (plan == NULL) return NARROWING_MORE;
+    planned = plan->choice.cost;
+  }
+  const double cost = spent > PROBING_FACTOR * planned ? spent : PROBING_FACTOR * planned;
+  if (!may_estimate(outer, cost) || scan->report.collection.n == 0) return NARROWING_NONE;
+  /* The cheapest goes first, since it may make the others needless. */
+  for (;;) {
+    struct part *cheapest = NULL;
+    for (size_t i = 1; i < all->n; i++) {
+      struct part *part = all->parts[i];
+      if (!is_has_of(part, outer)) continue;
+      if (!estimate(part, budget)) return NARROWING_MORE;
+      if (cheapest == NULL || cost_of_next_phase(part) < cost_of_next_phase(cheapest)) cheapest = part;
+    }
+    if (cheapest == NULL || cost_of_next_phase(cheapest) >= cost) return NARROWING_NONE;
+    if (*budget == 0) return NARROWING_MORE;
+    if (cheapest->run->sweep_stage == SWEEP_DONE) {
+      list_ids(cheapest, budget);
+      scan_restart(scan, all->run->store);
+      budget_spend(budget, scan_take_opening_units(scan));
+      return NARROWING_RESTARTED;
+    }
+    if (!sweep_step(cheapest, budget)) return NARROWING_MORE;
+  }
+}
+
+enum narrowing relations_narrow(struct relations *all, struct scan *scan, size_t *budget) {
+  /* A scan that has found all its matches has nothing to gain. */
+  if (scan->stage > SCAN_SEARCHING) return NARROWING_NONE;
+  const uint64_t spent = all->run->cost + scan_work_in_documents(&scan->report) * COST_DOCUMENT;
+  return part_narrow(all->parts[0], scan, (double)spent, budget);
+}

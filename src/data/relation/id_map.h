@@ -1,0 +1,34 @@
+/* A hash table from ids to two numbers. It copies the ids, and keeps them in the order of their arrival. */
+#ifndef CORACLE_RELATION_ID_MAP_H
+#define CORACLE_RELATION_ID_MAP_H
+
+#include "base/array.h"
+#include "base/bytes.h"
+#include "base/hash_table.h"
+
+/* Some documents: where the first is in an array of the caller's, and their number. */
+struct document_span {
+  uint32_t first, n;
+};
+
+struct mapped_id {
+  size_t text_end; /* in the map's `texts` */
+  struct document_span value;
+};
+
+/* Empty if all but `seed` is zero. */
+struct id_map {
+  const uint8_t *seed; /* JSON_SEED_BYTES that are secret and random; not owned */
+  struct hash_table table;
+  ARRAY_OF(struct mapped_id) ids;
+  struct bytes texts;
+};
+
+/* These results are valid until the next id is added. A missing id gives NULL, or is added with zeros. */
+struct document_span *id_map_find(const struct id_map *, struct slice id);
+struct document_span *id_map_add(struct id_map *, struct slice id);
+struct slice id_map_id_at(const struct id_map *, size_t position);
+size_t id_map_bytes(const struct id_map *);
+void id_map_clear(struct id_map *);
+
+#endif

@@ -1,0 +1,176 @@
+/* The state of a run, and the functions that the files of relation/ share. A function with a budget returns
+ * false if that has run out, and then continues in the next call. */
+#ifndef CORACLE_RELATION_INTERNAL_H
+#define CORACLE_RELATION_INTERNAL_H
+
+#include "base/list.h"
+#include "relation/id_map.h"
+#include "relation/run.h"
+
+enum {
+  ID_UNITS = 16,        /* for finding an id in a map */
+  CANDIDATE_UNITS = 64, /* for fetching a document */
+};
+TUNABLE(COST_PROBE, 256, 16, 65536); /* looking up one id, at the prices of query/costs.h */
+
+/* The index in which a part finds the children of an id. */
+struct child_index {
+  struct field_index index;
+  struct index_use use; /* use.index is NULL if no index fits */
+  size_t fixed_n;       /* its leading fields that `by` and the filter's equalities fix */
+  bool has_vague_keys;  /* some entries are candidates for many ids: of very long arrays, documents or ids */
+  /* The id alone gives the range, so the general search is not needed. The fields below are then set. */
+  bool is_direct;
+  bool has_numbers, has_strings; /* in its first field */
+  struct range range;            /* without its bounds */
+};
+
+/* The search for the documents of one id. */
+struct probe {
+  enum { PROBE_IDLE, PROBE_SEARCHES, PROBE_READS, PROBE_SORTS } stage;
+  struct bytes id;
+  struct operand operand;      /* the id, during the general search */
+  struct index_search *search; /* fills `source`; owned, or NULL */
+  struct source source;
+  size_t next_range;
+  bool is_reading; /* `reader` is open */
+  struct range_reader reader;
+  uint32_t next_link;                   /* after a scan: see struct child_link */
+  struct record_map seen;               /* from ranges that may repeat a document */
+  const struct store_record *candidate; /* that the evaluator is working on, or NULL */
+  bool sorts;                           /* the matches come in another order, and go into `best` */
+  struct best best;
+  struct document_span result;
+};
+
+/* A join's scan chains the children of each id. A link is named by its position plus 1, and 0 ends a chain.
+ */
+struct child_link {
+  const struct store_record *record;
+  uint32_t next;
+};
+
+/* One scan for all matches of a part. */
+struct sweep {
+  struct selection selection; /* the part's, without its order; it owns nothing */
+  struct scan scan;
+  bool is_narrowed; /* the plan is final */
+  bool has_match;   /* the run's `values` has more ids of the latest match */
+};
+
+struct part_run {
+  bool is_planned;
+  struct child_index children;
+  struct probe probe;
+  struct evaluator evaluator;
+  struct id_map answers;                       /* the results of earlier probes */
+  ARRAY_OF(const struct store_record *) found; /* the documents of a join's results */
+  uint64_t probing_cost;                       /* of all probes so far, with that of their inner parts */
+  struct bytes asked_id, referred_id;          /* scratch space for ids in outer and in own documents */
+  struct json_values values;                   /* walks through the ids of `by` */
+
+  enum { SWEEP_NOT_BEGUN, SWEEP_UNDER_WAY, SWEEP_DONE, SWEEP_GIVEN_UP } sweep_stage;
+  struct sweep *sweep;   /* owned, or NULL */
+  struct id_map related; /* the ids that the sweep has found; for a join, with their chains and counts */
+  ARRAY_OF(struct child_link) links;
+  bool is_restricted; /* the sweep looks only for the ids that `related` has already */
+
+  /* For $has. */
+  bool has_estimate;
+  double sweep_cost, expected_matches;
+  bool can_narrow;        /* the outer collection can be searched by the tested field */
+  struct operand *listed; /* the related ids, once the condition lists them; owned, or NULL */
+
+  /* For joins. */
+  ARRAY_OF(const struct store_record *) rows; /* all its documents on the page, if an inner part needs them */
+  size_t gathered_n, wanted_n; /* of the outer rows: those done for `rows`, and for `related` */
+  bool has_too_many_rows;
+  struct json_finder *finder;           /* for the part's parent_paths; owned, or NULL */
+  const struct store_record *finder_at; /* its document */
+  struct id_map arrays;                 /* for `one` with *: the results, by the id of the outer document */
+  struct document_span array;           /* the result under way */
+  enum { ARRAY_IDLE, ARRAY_MOVES, ARRAY_PROBES } array_stage;
+
+  uint64_t lookups, examined;
+  const char *scan_method; /* of the sweep, as in struct part_report */
+  struct slice scanned_index;
+};
+
+struct relation_run {
+  struct run_options options;
+  const struct store *store;
+  uint64_t cost;             /* of all probes so far */
+  struct row_writer *writer; /* owned, or NULL */
+  struct write_judge *judge; /* owned; NULL until the run is frozen */
+  struct part_run parts[];
+};
+
+/* Returns true if the part finds its documents by their own ids. */
+static inline bool part_is_by_id(const struct part *part) {
+  return part->refers.condition == NULL;
+}
+
+static inline bool part_has_filter(const struct part *part) {
+  const struct filter *filter = part->selection->query.filter;
+  return filter != NULL && filter->conditions_n > (part_is_by_id(part) ? 0 : 1);
+}
+
+static inline bool part_returns_documents(const struct part *part) {
+  return !part->is_has && part->kind != PART_COUNT;
+}
+
+static inline enum evaluation evaluation_from(bool holds) {
+  return holds ? EVALUATION_HOLDS : EVALUATION_FAILS;
+}
+
+/* ---- run.c ---- */
+
+/* Returns the id that a JSON value names, or an empty text. It may be in `scratch`. */
+struct slice id_named_by(struct slice value, struct bytes *scratch);
+/* Returns an operand that equals all values which name the id. It points to the id. */
+struct operand operand_for_id(struct slice id);
+/* Returns true if a map that only saves time may grow further. */
+bool part_may_remember(const struct part *, const struct id_map *);
+
+/* ---- child_index.c ---- */
+
+/* Chooses the part's index on first use. Returns true if it can look up single ids. */
+bool part_can_probe(struct part *, size_t *budget);
+/* Fills the probe's source with the candidates for its id. */
+bool child_index_search(struct part *, size_t *budget);
+/* Returns true if the outer collection of a $has can be searched by the tested field. */
+bool outer_index_serves(const struct part *);
+
+/* ---- probe.c ---- */
+
+/* Finds the part's documents for an id, up to its limit. A call for another id abandons an unfinished one.
+ * The documents are in run->found, if the part returns them and they are within RELATION_DOCUMENTS_MAX. */
+bool probe_step(struct part *, struct slice id, struct document_span *, size_t *budget);
+void probe_reset(struct part *);
+
+/* ---- sweep.c ---- */
+
+/* Plans the sweep. Returns NULL if the budget ran out. */
+const struct plan *sweep_prepare(struct part *, size_t *budget);
+/* Fills run->related. A $has that can probe gives up if that needs too much memory. */
+bool sweep_step(struct part *, size_t *budget);
+void sweep_close(struct part *);
+
+/* ---- has.c ---- */
+
+enum evaluation has_evaluate(struct id_test *, struct slice value, size_t *budget);
+/* As relations_narrow(), for a scan of any part that has cost `spent` so far. */
+enum narrowing part_narrow(struct part *, struct scan *, double spent, size_t *budget);
+
+/* ---- fetch.c ---- */
+
+/* Finds a join's result for one document of its outer part. Call it with the same document until it is done.
+ */
+bool join_fetch(struct part *, const struct store_record *outer, struct document_span *, size_t *budget);
+
+/* ---- rows.c ---- */
+
+size_t row_writer_bytes(const struct row_writer *); /* accepts NULL */
+void row_writer_free(struct row_writer *);          /* accepts NULL */
+
+#endif

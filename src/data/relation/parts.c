@@ -1,0 +1,288 @@
+#include "relation/parts.h"
+
+#include <stdarg.h>
+#include <stdio.h>
+
+#include "base/list.h"
+#include "relation/run.h"
+
+enum {
+  TEXT_BYTES_MAX = 2048, /* of a name or a list, as JSON */
+  MEMORY_PER_BYTE = 32,  /* the most that a byte of a path takes once it is parsed */
+  PART_UNITS = 512,
+  SHOWN_BYTES_MAX = 64,
+};
+
+/* The kinds come first. */
+enum option {
+  OPTION_BY = PART_KINDS,
+  OPTION_FILTER,
+  OPTION_FIELDS,
+  OPTION_JOIN,
+  OPTION_SORT,
+  OPTION_LIMIT,
+  OPTIONS
+};
+static const char *const option_names[OPTIONS] = {"one",    "many",   "first", "count", "by",
+                                                  "filter", "fields", "join",  "sort",  "limit"};
+
+static bool add_filter(struct part *, struct slice filter, struct bytes *fault);
+static bool add_joins(struct part *, struct slice joins, struct bytes *fault);
+
+const char *part_kind_name(enum part_kind kind) {
+  return option_names[kind];
+}
+
+void part_append_label(const struct part *part, struct bytes *out) {
+  if (part->level > 1) {
+    part_append_label(part->outer, out);
+    bytes_append_string(out, ".");
+  }
+  bytes_append_slice(out, part->is_has ? slice_of("$has") : slice_of_bytes(&part->name));
+}
+
+/* The format continues a sentence whose subject is the part. Returns false. */
+__attribute__((format(printf, 3, 4))) static bool refuse(const struct part *part, struct bytes *fault,
+                                                         const char *format, ...) {
+  char rest[256];
+  va_list arguments;
+  va_start(arguments, format);
+  vsnprintf(rest, sizeof rest, format, arguments);
+  va_end(arguments);
+  bytes_append_string(fault, part->is_has ? "The condition \"" : "The join \"");
+  part_append_label(part, fault);
+  bytes_printf(fault, "\" %s", rest);
+  return false;
+}
+
+static struct part *append_part(struct relations *all, struct selection *selection) {
+  struct part *part = memory_zalloc(sizeof *part);
+  part->all = all;
+  part->selection = selection;
+  all->parts[all->n++] = part;
+  all->bytes += sizeof *part + sizeof *selection;
+  return part;
+}
+
+static struct part *add_part(struct part *outer, struct bytes *fault) {
+  if (outer->level == RELATION_LEVELS_MAX || outer->all->n > RELATION_PARTS_MAX) {
+    bytes_printf(fault,
+                 "A read can have at most %d joins and $has, in %d levels. Divide it into several reads.",
+                 RELATION_PARTS_MAX, RELATION_LEVELS_MAX);
+    return NULL;
+  }
+  struct part *part = append_part(outer->all, memory_zalloc(sizeof(struct selection)));
+  part->outer = outer;
+  part->level = outer->level + 1;
+  return part;
+}
+
+/* ---- Options ---- */
+
+/* Appends the meaning of a short string. Returns false for any other value. */
+static bool decode_text(const struct part *part, struct slice value, struct bytes *text) {
+  if (value.at == NULL || json_type(value) != JSON_STRING || value.n > TEXT_BYTES_MAX) return false;
+  bytes_reserve(text, value.n);
+  json_decode(value, text);
+  part->all->bytes += value.n * MEMORY_PER_BYTE;
+  part->all->units += value.n;
+  return true;
+}
+
+static bool find_options(const struct part *part, struct slice object, struct slice options[OPTIONS],
+                         struct bytes *fault) {
+  struct slice name, value;
+  struct bytes text = {0};
+  size_t i = 0;
+  for (struct json_cursor cursor = json_open(object); json_next_member(&cursor, &name, &value);) {
+    text.n = 0;
+    decode_text(part, name, &text);
+    for (i = 0; i < OPTIONS && !slice_is(slice_of_bytes(&text), option_names[i]);) i++;
+    if (i == OPTIONS) break;
+    /* Typed clients send null for an unset option. A null filter may be a bug, and would select all. */
+    if (json_type(value) != JSON_NULL || i == OPTION_FILTER) options[i] = value;
+  }
+  bytes_close(&text);
+  return i < OPTIONS ||
+         refuse(part, fault, "has the unknown option %.*s. It takes %s.",
+                (int)smaller_of(name.n, SHOWN_BYTES_MAX), name.at,
+                part->is_has ? "one or many, by and filter"
+                             : "one, many, first or count, and by, filter, fields, sort, limit and join");
+}
+
+static bool read_kind(struct part *part, const struct slice options[OPTIONS], struct bytes *fault) {
+  size_t given_n = 0;
+  for (enum part_kind kind = 0; kind < PART_KINDS; kind++) {
+    if (options[kind].at == NULL) continue;
+    part->kind = kind;
+    given_n++;
+  }
+  const bool has_kind = given_n == 1 && (!part->is_has || part->kind <= PART_MANY);
+  return (has_kind && decode_text(part, options[part->kind], &part->collection)) ||
+         refuse(part, fault,
+                "must name one collection with %s, as in {\"many\":\"cards\",\"by\":\"listId\"}.",
+                part->is_has ? "one or many" : "one, many, first or count");
+}
+
+static bool read_by(struct part *part, struct slice value, struct bytes *fault) {
+  if (!decode_text(part, value, &part->by))
+    return refuse(part, fault, "needs the referring field in by, as in \"by\":\"listId\".");
+  const struct slice by = slice_of_bytes(&part->by), name = slice_of_bytes(&part->name);
+  struct json_paths parsed;
+  parsed.n = 0;
+  const char *wrong = json_paths_add(&parsed, by);
+  if (wrong != NULL) return refuse(part, fault, "has a path in by that %s.", wrong);
+  struct json_path path = parsed.paths[0];
+  const bool is_id = path.n == 1 && slice_is(path.steps[0].name, "id");
+  const bool hides_field = slice_is(name, "id") || slice_equal(name, path.steps[0].name);
+  if (part->kind == PART_ONE && !part->is_has) {
+    struct json_paths *paths = &part->outer->parent_paths;
+    part->parent = (struct query_field){paths->n, json_path_split(&path)};
+    paths->paths[paths->n++] = path;
+  } else {
+    json_paths_close(&parsed);
+  }
+  if (hides_field && !part->is_has)
+    return refuse(part, fault,
+                  "needs another name: its result stands in the document, so the name cannot be id or the "
+                  "field in by.");
+  return part->kind == PART_ONE || is_id ||
+         query_add_id_test(&part->selection->query, by, &part->refers, fault);
+}
+
+static bool takes_option(const struct part *part, enum option option) {
+  if (part->is_has || part->kind == PART_COUNT) return option == OPTION_FILTER;
+  if (option == OPTION_SORT) return part->kind != PART_ONE;
+  return option != OPTION_LIMIT || part_gives_array(part);
+}
+
+/* Reads `fields` or `sort`. */
+static bool read_list(struct part *part, enum option option, struct slice value, struct bytes *fault) {
+  struct query *query = &part->selection->query;
+  struct bytes list = {0};
+  bool is_valid = value.n <= TEXT_BYTES_MAX;
+  if (json_type(value) == JSON_ARRAY) {
+    struct json_cursor cursor = json_open(value);
+    for (struct slice item; is_valid && json_next_element(&cursor, &item);) {
+      if (list.data != NULL) bytes_append_string(&list, ",");
+      is_valid = decode_text(part, item, &list);
+    }
+  } else {
+    is_valid = decode_text(part, value, &list);
+  }
+  if (!is_valid)
+    refuse(part, fault, "needs a string or an array of strings in %s, of at most %s bytes.",
+           option_names[option], GROUPED(TEXT_BYTES_MAX));
+  else if (list.data != NULL)
+    is_valid = option == OPTION_SORT ? query_set_order(query, slice_of_bytes(&list), fault)
+                                     : query_set_fields(query, slice_of_bytes(&list), fault);
+  bytes_close(&list);
+  return is_valid;
+}
+
+static bool read_option(struct part *part, enum option option, struct slice value, struct bytes *fault) {
+  if (!takes_option(part, option))
+    return refuse(part, fault, "takes no %s with %s. Leave it out.", option_names[option],
+                  option_names[part->kind]);
+  if (option == OPTION_FILTER) return add_filter(part, value, fault);
+  if (option == OPTION_JOIN) return add_joins(part, value, fault);
+  if (option == OPTION_LIMIT)
+    return slice_to_u64(value, &part->limit) ||
+           refuse(part, fault, "needs a whole number from 0 on in limit.");
+  return read_list(part, option, value, fault);
+}
+
+static bool read_part(struct part *part, struct slice object, struct bytes *fault) {
+  enum { SKIPPED_PER_UNIT = 32 };
+  struct slice options[OPTIONS] = {{0}};
+  struct query *query = &part->selection->query;
+  if (json_type(object) == JSON_OBJECT && !find_options(part, object, options, fault)) return false;
+  if (!read_kind(part, options, fault) || !read_by(part, options[OPTION_BY], fault)) return false;
+  part->limit = part->is_has || part->kind == PART_FIRST ? 1 : UINT64_MAX;
+  for (enum option option = OPTION_FILTER; option < OPTIONS; option++)
+    if (options[option].at != NULL && !read_option(part, option, options[option], fault)) return false;
+  query_finish(query, part->all->seed);
+  part->all->bytes += query->filter_bytes;
+  part->all->units += PART_UNITS + query->filter_units + object.n / SKIPPED_PER_UNIT;
+  return true;
+}
+
+/* ---- Filters and joins ---- */
+
+struct part_reader {
+  struct has_reader has;
+  struct part *outer;
+};
+
+static struct id_test *read_has(struct has_reader *reader, struct slice object, struct slice *field,
+                                struct bytes *fault) {
+  struct part *part = add_part(CONTAINER_OF(reader, struct part_reader, has)->outer, fault);
+  if (part == NULL) return NULL;
+  part->is_has = true;
+  if (!read_part(part, object, fault)) return NULL;
+  *field = part->kind == PART_ONE ? slice_of_bytes(&part->by) : slice_of("id");
+  return &part->has;
+}
+
+static bool add_filter(struct part *part, struct slice filter, struct bytes *fault) {
+  struct part_reader reader = {{read_has, &part->all->values_n}, part};
+  return query_add_json_with_has(&part->selection->query, filter, &reader.has, fault);
+}
+
+static bool add_joins(struct part *outer, struct slice joins, struct bytes *fault) {
+  if (json_type(joins) != JSON_OBJECT) {
+    bytes_append_string(fault, "The value of join must be an object with a name for each result, such as "
+                               "{\"owner\":{\"one\":\"users\",\"by\":\"ownerId\"}}.");
+    return false;
+  }
+  struct part **end = &outer->joins;
+  struct slice name, value;
+  for (struct json_cursor cursor = json_open(joins); json_next_member(&cursor, &name, &value);) {
+    struct part *part = add_part(outer, fault);
+    if (part == NULL) return false;
+    *end = part;
+    end = &part->next_join;
+    if (!decode_text(part, name, &part->name) || part->name.n == 0) {
+      bytes_append_string(
+          fault, "The name of a join is empty or too long. Give it a short name, such as \"owner\".");
+      return false;
+    }
+    name_quote(slice_of_bytes(&part->name), &part->quoted_name);
+    if (!read_part(part, value, fault)) return false;
+  }
+  return true;
+}
+
+struct relations *relations_new(struct slice collection, struct selection *selection, const uint8_t *seed) {
+  struct relations *all = memory_zalloc(sizeof *all);
+  all->seed = seed;
+  bytes_append_slice(&append_part(all, selection)->collection, collection);
+  return all;
+}
+
+bool relations_add_filter(struct relations *all, struct slice filter, struct bytes *fault) {
+  return add_filter(all->parts[0], filter, fault);
+}
+
+bool relations_add_joins(struct relations *all, struct slice joins, struct bytes *fault) {
+  return add_joins(all->parts[0], json_trim(joins), fault);
+}
+
+void relations_free(struct relations *all) {
+  if (all == NULL) return;
+  relations_end(all);
+  for (size_t i = 0; i < all->n; i++) {
+    struct part *part = all->parts[i];
+    if (i > 0) {
+      selection_close(part->selection);
+      free(part->selection);
+    }
+    json_paths_close(&part->parent_paths);
+    bytes_close(&part->name);
+    bytes_close(&part->quoted_name);
+    bytes_close(&part->collection);
+    bytes_close(&part->by);
+    free(part);
+  }
+  free(all);
+}

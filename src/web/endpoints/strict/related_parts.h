@@ -1,0 +1,16 @@
+/* Binds the joins and the $has of a list. Each is bound like a list of its own collection (binding.h). */
+#ifndef CORACLE_ENDPOINTS_STRICT_RELATED_PARTS_H
+#define CORACLE_ENDPOINTS_STRICT_RELATED_PARTS_H
+
+#include "endpoints/endpoints.h"
+#include "endpoints/strict/paths.h"
+
+/* Checks the permissions first, since the other errors tell something about a collection. */
+enum schema_result related_parts_bind(struct list_parameters *, const struct exchange *, size_t *budget,
+                                      struct error *);
+/* Checks that the part's schema has ids in the referring fields, and no field with a join's name. */
+bool related_part_fits(const struct path_check *, const struct part *);
+/* Frees the list's parts with their bindings, if it has any. */
+void related_parts_free(struct list_parameters *);
+
+#endif
