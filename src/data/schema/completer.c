@@ -172,6 +172,7 @@ static bool add_missing_fields(struct completer *c) {
     const struct automatic_field *field = &s->automatic.at[number];
     if (!field->is_ready) return refuse(c, VIOLATION_DEFAULT_NOT_READY, 0, number);
 
+    if (field->timestamp == TIMESTAMP_DEFAULT && c->options.is_before_write) continue;
     /* A field without a time and without a value stays missing. */
     char time[TIME_BYTES + 1];
     const enum time_source source = choose_timestamp(c, field, OWN_NOTHING, time);

@@ -55,6 +55,7 @@ struct completion {
   uint64_t wall_ms;  /* the clock, as Unix time */
   size_t bytes_max;  /* a document that would grow beyond this is invalid, with SCHEMA_RULE_SIZE */
   enum completion_check check;
+  bool is_before_write; /* a write completes the result again, so a default of now stays missing until then */
   struct changed_paths
       *changes; /* gets the path of each change; may be NULL; must stay until the last step */
   /* A stored version first loses its removed fields, and gets the new names (migration.h). */

@@ -65,6 +65,7 @@ struct http_client_reply {
   uint64_t revision_before;            /* Coracle-Revision-Before; 0 without */
   bool is_extended_table; /* Coracle-Extended says so */
   bool is_table, is_unfinished_table;            /* Coracle-Table says so */
+  bool has_serial_ids;                 /* Coracle-Extended says so */
   struct bytes link;                   /* owned; the Link header */
   struct bytes body;                   /* owned */
   char error[HTTP_CLIENT_ERROR_MAX];

@@ -161,6 +161,7 @@ static int replay_log_for_recovery(const struct files *files, const struct disk_
   recovery->documents = store_view_total(loaded_data->view);
   recovery->document_bytes = numbers->bytes;
   recovery->keys = numbers->keys;
+  recovery->has_serial_ids = store_count(loaded_data->store, slice_of(COUNTERS_COLLECTION)) > 0;
   recovery->revision = numbers->revision;
   recovery->corrupt = state_count_corrupt(loaded_data->view, key, recovery->first_corrupt);
   recovery->rights = state_rights(loaded_data->store);
@@ -518,6 +519,11 @@ void recovery_append_description(const struct recover_options *options, const st
     printable_append(out, options->into);
     bytes_append_string(out, ".\n");
   }
+  if (recovery->has_serial_ids)
+    bytes_append_string(
+        out,
+        "The serial ids of lost or removed writes may be given out again. To skip a table's ids up to N,\n"
+        "send POST /v1/collections/NAME/ids/next?after=N&count=0 before clients write.\n");
   if (fence_is_copy(&recovery->fence)) {
     bytes_append_string(out, "The new cluster will never stop the original's cluster.\n");
     return;

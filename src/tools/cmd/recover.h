@@ -35,6 +35,7 @@ struct recovery {
   struct fence_record fence; /* of the old cluster */
   uint64_t until;            /* the revision to recover; equals last_index if nothing is rolled back */
   uint64_t documents, document_bytes, keys, revision;
+  bool has_serial_ids;
   uint64_t corrupt; /* the number of documents that are not valid JSON */
   char first_corrupt[STATE_NAME_BYTES_MAX];
   struct store_rights rights;

@@ -170,7 +170,7 @@ def test_pages_are_in_numeric_order_and_exports_are_not(table: Table) -> None:
     assert table.send("GET", "?after=x").code == "invalid_parameter"
     read = {"path": table.name, "limit": 3, "overlay": [{"path": f"{table.name}/2", "writes": [PUT_EMPTY]}]}
     results = table.node.request("POST", "/v1/reads", json.dumps({"reads": [read]})).json()["results"]
-    assert [document["id"] for document in results[0]["body"]] == [1, 2, 3]
+    assert [document["id"] for document in results[0]["documents"]] == [1, 2, 3]
 
     export = table.send("GET", headers={"Accept": NDJSON}).body.splitlines()
     assert [json.loads(line)["id"] for line in export] == table.ids("?sort=name") == sorted(numeric, key=str)
@@ -211,6 +211,8 @@ def test_the_default_of_now_is_writable(plain: Table) -> None:
     assert plain.send("PATCH", "/a", {"n": 1}).json()["at"] == LONG_AGO
     assert plain.send("PUT", "/a", {"at": None}).json()["at"] is None
     assert plain.send("PUT", "/a", {}).json()["at"] > LONG_AGO
+    assert plain.send("PATCH", "/new?create=true", {"n": 1}).json()["at"] > LONG_AGO
+    assert plain.send("PATCH", "/old", [{"op": "replace", "path": "", "value": {}}]).json()["at"] > LONG_AGO
     assert plain.add_all([{"id": "b"}, {"id": "b"}])[1]["equal"]
 
 

@@ -1,6 +1,7 @@
 #include "cmd/import/import.h"
 
 #include "base/array.h"
+#include "cmd/documents/index.h"
 #include "http/response.h"
 #include "terminal/clock.h"
 #include "terminal/signals.h"
@@ -11,6 +12,8 @@
 #include <stdlib.h>
 
 enum {
+  BATCH_DOCUMENTS = 10000,
+  BATCH_BYTES = 4 << 20,
   PATIENCE_MS = 20000, /* while no document gets on */
   PAUSE_MS = 200,
   ELECTION_MS = 1500,       /* that a leader may be missing for at the beginning */
@@ -38,6 +41,10 @@ void import_end_by_signal(void) {
 }
 
 /* ---- The batch ---- */
+
+bool import_batch_is_full(const struct import_batch *batch) {
+  return batch->n >= BATCH_DOCUMENTS || batch->text.n >= BATCH_BYTES;
+}
 
 struct import_item *import_batch_add(struct import_batch *batch) {
   struct import_item *item = ARRAY_APPEND(batch->items, batch->n, batch->capacity);
@@ -108,7 +115,21 @@ bool import_find_cluster(struct import_target *target) {
                clock_stretch_ms(ELECTION_MS));
   const bool is_led = client_request(target->client, "GET", bytes_text(&path), NULL);
   bytes_close(&path);
+  target->is_serial = target->client->reply.has_serial_ids;
   return is_led;
+}
+
+bool import_request(struct import_target *target, struct http_client_call call) {
+  struct client *client = target->client;
+  const uint64_t until_ms = clock_now_ms() + PATIENCE_MS;
+  while (!client_send(client, call)) {
+    const bool is_refused =
+        client->reply.status / 100 == 4 && !reply_has_error_code(&client->reply, "idempotency_key_in_flight");
+    if (is_refused || clock_now_ms() > until_ms) return false;
+    clock_pause_ms(PAUSE_MS);
+    switch_to_next_node(target);
+  }
+  return true;
 }
 
 /* ---- Answers in lines ---- */
@@ -268,6 +289,9 @@ static void take_failure(struct import_target *target, struct import_item *item,
       const char *sentence_end = memmem(detail.data, detail.n, ". ", 2);
       if (sentence_end != NULL) detail.n = (size_t)(sentence_end - (const char *)detail.data);
     }
+    const struct slice reference = field_of(result, "reference");
+    item->lacks_parent = slice_is(slice_of_bytes(&code), "reference_missing") &&
+                         slice_equal(field_of(reference, "to"), field_of(reference, "collection"));
     refuse(target, item, slice_of_bytes(&detail));
   }
   bytes_close(&code);

@@ -1,6 +1,7 @@
 #include "cmd/import/import.h"
 
 #include "base/random.h"
+#include "store/counters.h"
 
 #include <inttypes.h>
 #include <sys/random.h>
@@ -12,24 +13,36 @@ struct seen_id {
   uint64_t hash, line;
 };
 
-/* Remembers the id by its hash. Returns the earlier line that has this id, or 0 if it is new. */
-static uint64_t remember_id(struct import_ids *ids, struct slice id, uint64_t line) {
+static uint64_t hash_id(struct slice id) {
   struct random hash = {id.n};
   for (size_t i = 0; i < id.n; i += 8) {
     uint64_t eight = 0;
     memcpy(&eight, id.at + i, smaller_of(8, id.n - i));
     hash.state = random_next(&hash) ^ eight;
   }
-  struct seen_id *seen = hash_table_find_or_add(&ids->seen, random_next(&hash), HASH_LAYOUT(struct seen_id));
-  if (seen->line > 0) return seen->line;
+  return random_next(&hash);
+}
+
+/* Remembers the id by its hash. Returns the earlier line that has this id, or 0 if it is new or may repeat.
+ */
+static uint64_t remember_id(struct import_ids *ids, struct slice id, uint64_t line) {
+  struct seen_id *seen = hash_table_find_or_add(&ids->seen, hash_id(id), HASH_LAYOUT(struct seen_id));
+  if (seen->line > 0 && !ids->may_repeat) return seen->line;
   seen->line = line;
   return 0;
+}
+
+bool import_id_comes_again(const struct import_ids *ids, struct slice id, uint64_t line) {
+  const struct seen_id *seen = hash_table_find(&ids->seen, hash_id(id), HASH_LAYOUT(struct seen_id));
+  return seen != NULL && seen->line > line;
 }
 
 void import_ids_open(struct import_ids *ids, const char *member, const char *first) {
   *ids = (struct import_ids){0};
   name_quote(slice_of(member != NULL ? member : "id"), &ids->member);
   if (first != NULL) {
+    ids->next_number = serial_number(slice_of(first));
+    if (ids->next_number != 0) return;
     memcpy(ids->next, first, sizeof ids->next);
     ulids_continue(&ids->ulids, first);
     return;
@@ -102,6 +115,24 @@ bool import_field_is_unique(struct import_source *source, struct slice quoted) {
   return is_key;
 }
 
+void import_count_ids(struct import_ids *ids, struct import_source *source) {
+  struct import_document document;
+  struct bytes id = {0}, ignored = {0};
+  source->keeps_begin = !source->is_file;
+  for (; import_next(source, &document, &ignored); id.n = ignored.n = 0) {
+    struct slice name, value;
+    if (document.object.n == 0) continue;
+    if (!import_member(document.object, slice_of_bytes(&ids->member), &name, &value) ||
+        json_type(value) == JSON_NULL)
+      ids->missing_n++;
+    else if (decode_id(value, &id) && serial_number(slice_of_bytes(&id)) > ids->greatest_given)
+      ids->greatest_given = serial_number(slice_of_bytes(&id));
+  }
+  bytes_close(&id);
+  bytes_close(&ignored);
+  import_rewind(source);
+}
+
 /* Appends the object as one line, with the field "id". That replaces `old_field`, which is a name and its
  * value within the object. If `old_field` is empty, the id becomes the first field. */
 static void append_with_id(struct slice object, struct slice old_field, struct slice id_json,
@@ -135,7 +166,14 @@ bool import_identify(struct import_ids *ids, const struct import_document *docum
                              "--new-ids to generate ids");
     return false;
   }
-  if (!has_id) {
+  if (!has_id && ids->are_serial) {
+    if (ids->missing_n == 0) {
+      bytes_append_string(why, "the file has grown during the import, so no id is reserved for the document");
+      return false;
+    }
+    ids->missing_n--;
+    bytes_append_u64(id, ids->next_number++);
+  } else if (!has_id) {
     /* Generated ids count up without the clock, so a resumed import gives each document the same id again. */
     bytes_append(id, ids->next, ULID_CHARACTERS);
     ulids_next(&ids->ulids, 0, ids->next);
@@ -153,7 +191,7 @@ bool import_identify(struct import_ids *ids, const struct import_document *docum
   }
   const struct slice decoded = {(const char *)id->data + id_at, id->n - id_at};
   /* An id may occur only once in the file, except in a merge. Generated ids cannot repeat. */
-  const uint64_t earlier_line = !has_id || ids->may_repeat ? 0 : remember_id(ids, decoded, document->line);
+  const uint64_t earlier_line = has_id ? remember_id(ids, decoded, document->line) : 0;
   if (earlier_line > 0) {
     bytes_append_string(why, "the id ");
     terminal_show(decoded, 40, why);
@@ -164,6 +202,8 @@ bool import_identify(struct import_ids *ids, const struct import_document *docum
   struct bytes id_json = {0};
   if (has_id)
     bytes_append_slice(&id_json, unwrap_id(value));
+  else if (ids->are_serial)
+    bytes_append_slice(&id_json, decoded);
   else
     name_quote(decoded, &id_json);
   struct slice old_field = {0};

@@ -4,6 +4,7 @@
 #include "base/shell_word.h"
 #include "cmd/commands.h"
 #include "cmd/csv_options.h"
+#include "store/counters.h"
 #include "terminal/clock.h"
 #include "terminal/question.h"
 
@@ -15,12 +16,9 @@
 #include <unistd.h>
 
 enum {
-  BATCH_DOCUMENTS = 10000,
-  BATCH_BYTES = 4 << 20,
   REASONS_SHOWN = 10,
   KEY_COLUMNS_MAX = 40,
   PROGRESS_AFTER_MS = 300,
-  COLLECTION_BYTES_MAX = 128,
 };
 
 /* ---- Options ---- */
@@ -47,7 +45,10 @@ static const char *refuse_collection(const void *field) {
 static const char *refuse_first_id(const void *field) {
   const char *id = *(const char *const *)field;
   uint64_t ms;
-  return ulid_read_ms(id, strlen(id), &ms) ? NULL : "is not a 26-character id printed by an earlier import";
+  if (serial_number(slice_of(id)) != 0) return NULL;
+  return ulid_read_ms(id, strlen(id), &ms)
+             ? NULL
+             : "is not a 26-character id printed by an earlier import, nor a serial id";
 }
 
 /* Returns false, and appends the reason, if options contradict each other. */
@@ -91,11 +92,12 @@ static const struct option OPTIONS[] = {
     },
     {
         FLAG_OPTION("new-ids", offsetof(struct import_options, new_ids)),
-        .help = "Generate ids for documents that have none. Importing the file again then stores them twice.",
+        .help = "Generate ids for documents that have none. Importing the file again then stores them twice. "
+                "A table with serial ids needs no option for that.",
     },
     {
         TEXT_OPTION("first-id", "ID", offsetof(struct import_options, first_id)),
-        .initial_help = "a new id based on the current time",
+        .initial_help = "a new id based on the current time, or the next serial id",
         .max = 64,
         .allowed = "an id printed by an earlier import",
         .refuse = refuse_first_id,
@@ -180,6 +182,7 @@ struct import {
   struct import_target target;
   struct schema *schema; /* owned; the collection's, if the file is CSV; may be NULL */
   struct import_batch batch;
+  struct import_postponed postponed;
   struct import_refused refused;
   bool keeps_refused; /* its files are complete */
   struct client client;
@@ -378,6 +381,13 @@ static bool choose_ids(struct import *import, bool has_id) {
   const struct import_options *options = &import->options;
   const char *id = options->csv.id;
   bool generates_ids = options->new_ids || options->first_id != NULL;
+  const bool is_serial = import->target.is_serial;
+  if (options->first_id != NULL && is_serial != (serial_number(slice_of(options->first_id)) != 0))
+    return refuse_file(import, is_serial
+                                   ? "the table has serial ids, so --first-id must be a number"
+                                   : "--first-id is a number, but the collection has no serial ids. Pass "
+                                     "the 26-character id that the earlier import printed");
+  if (is_serial && options->existing != IMPORT_MERGE) generates_ids = true;
   /* The user is asked only if neither the file nor an option decides. The answer NULL means generated ids. */
   if (import->is_interactive && !import->source.is_empty && id == NULL && !has_id && !generates_ids) {
     bool is_answered;
@@ -395,6 +405,22 @@ static bool choose_ids(struct import *import, bool has_id) {
   import->ids.may_repeat = options->existing == IMPORT_MERGE;
   /* With this id, an interrupted import can generate the same ids again. */
   memcpy(import->first_id, import->ids.next, sizeof import->first_id);
+  import->ids.are_serial = is_serial;
+  if (!is_serial || !generates_ids) return true;
+  import_count_ids(&import->ids, &import->source);
+  import->ids.generates_ids = import->ids.missing_n > 0;
+  return import->source.error == 0 || refuse_file(import, strerror(import->source.error));
+}
+
+/* Serial ids are reserved only once the user has agreed, since unused ones leave a gap. */
+static bool reserve_numbers(struct import *import) {
+  if (import->ids.missing_n == 0) return true;
+  if (!import_reserve_numbers(&import->target, &import->ids)) {
+    client_print_error(&import->client);
+    return false;
+  }
+  snprintf(import->first_id, sizeof import->first_id, "%" PRIu64, import->ids.next_number);
+  fprintf(stderr, "The first generated id is %s\n", import->first_id);
   return true;
 }
 
@@ -459,7 +485,10 @@ static bool announce_and_confirm(struct import *import) {
   if (import->options.existing != IMPORT_FAIL)
     bytes_printf(&text, "Existing documents with the same ids will be %s\n",
                  import->options.existing == IMPORT_MERGE ? "changed" : "replaced");
-  if (import->ids.generates_ids) bytes_printf(&text, "The first generated id is %s\n", import->first_id);
+  if (import->ids.missing_n > 0)
+    bytes_append_string(&text, "Documents without an id get the table's next numbers\n");
+  else if (import->ids.generates_ids)
+    bytes_printf(&text, "The first generated id is %s\n", import->first_id);
   fwrite(text.data, 1, text.n, stderr);
   bytes_close(&text);
   if (!import->is_interactive) return true;
@@ -477,8 +506,7 @@ static void read_batch(struct import *import) {
   struct import_document document;
   struct bytes why = {0}, id = {0}, json = {0};
   batch->n = batch->text.n = 0;
-  while (batch->n < BATCH_DOCUMENTS && batch->text.n < BATCH_BYTES &&
-         next_document(import, &document, &why)) {
+  while (!import_batch_is_full(batch) && next_document(import, &document, &why)) {
     struct import_item *item = import_batch_add(batch);
     const bool is_object = document.object.n > 0;
     item->line = document.line;
@@ -500,11 +528,15 @@ static void read_batch(struct import *import) {
   bytes_close(&json);
 }
 
-/* Adds the batch's outcomes to the totals, and writes its refused documents to their file. */
-static void record_outcomes(struct import *import) {
-  const struct import_batch *batch = &import->batch;
+/* Adds the batch's outcomes to the totals, and writes its refused documents to their file. Unless
+ * `is_last_try`, it postpones those that may refer to a later document. */
+static void record_outcomes(struct import *import, const struct import_batch *batch, bool is_last_try) {
   for (size_t i = 0; i < batch->n; i++) {
     const struct import_item *item = &batch->items[i];
+    if (item->lacks_parent && !is_last_try) {
+      import_postpone(&import->postponed, batch, item);
+      continue;
+    }
     import->outcomes[item->outcome]++;
     if (item->outcome != IMPORT_REFUSED) continue;
     import_refuse(&import->refused, &import->source, import->target.collection, item->line,
@@ -743,8 +775,11 @@ static int store_file(struct import *import) {
     if (import->batch.n == 0 || import_is_interrupted()) break;
     if (is_first && !check_first_batch(import)) return 1;
     is_stored = import_store(&import->target, &import->batch);
-    record_outcomes(import);
+    record_outcomes(import, &import->batch, false);
   }
+  if (is_stored) is_stored = import_store_postponed(&import->postponed, &import->target, &import->ids);
+  for (size_t i = 0; i < import->postponed.n; i++)
+    record_outcomes(import, &import->postponed.batches[i], true);
   progress_end(&import->target.progress);
   /* An empty batch means the end of the file, unless reading has failed. */
   const bool is_whole = is_stored && import->batch.n == 0 && import->source.error == 0;
@@ -794,12 +829,14 @@ int import_command(int argc, char **argv) {
   import.target.existing = import.options.existing;
   memcpy(import.target.seed, import.source.seed, sizeof import.target.seed);
   if (!check_file_and_find_target(&import, &has_id)) goto done;
-  if (choose_ids(&import, has_id) && announce_and_confirm(&import)) status = store_file(&import);
+  if (choose_ids(&import, has_id) && announce_and_confirm(&import) && reserve_numbers(&import))
+    status = store_file(&import);
 done:
   import_close(&import.source);
   schema_release(import.schema);
   import_ids_close(&import.ids);
   import_batch_close(&import.batch);
+  import_postponed_close(&import.postponed);
   import_target_close(&import.target);
   import_refused_close(&import.refused, import.keeps_refused);
   client_close(&import.client);

@@ -3,8 +3,10 @@
  *     source.c     reads the documents of a CSV, JSON or NDJSON file
  *     extended_json.c  unwraps the values of a file from MongoDB
  *     ids.c        finds or makes their ids
+ *     numbers.c    reserves the ids for a serial table
  *     target_schema.c  fetches the collection's schema, by which a CSV file is read
  *     batch.c      stores them, a batch at a time, also when a node dies meanwhile
+ *     postponed.c  repeats the documents that refer to later ones
  *     refused.c    writes the documents that were not taken to a file
  *     questions.c  shows the documents at a terminal, and asks what the file leaves open
  *     import.c     the command
@@ -105,16 +107,25 @@ struct import_ids {
   char next[ULID_CHARACTERS + 1]; /* the id that is made next */
   bool may_repeat;                /* several documents of the file may have the same id */
 
+  bool are_serial;         /* the collection is a serial table, so new ids are reserved numbers */
+  uint64_t next_number;    /* 0 until they are reserved */
+  uint64_t missing_n;      /* documents that have yet to get one */
+  uint64_t greatest_given; /* of the file's own ids */
+
   struct hash_table seen; /* the ids so far, by their hashes */
 };
 
-/* `member` is NULL for "id", `first` is NULL for an id of now. */
+/* `member` is NULL for "id", `first` is a ULID, a serial id, or NULL for new ones. */
 void import_ids_open(struct import_ids *, const char *member, const char *first);
 void import_ids_close(struct import_ids *);
 /* Appends the document to `text` with its id as the member "id", in one line, and the decoded id to `id`.
  * False: it has no id, or that of an earlier document; `why` has the reason. */
 bool import_identify(struct import_ids *, const struct import_document *, struct bytes *id,
                      struct bytes *text, struct bytes *why);
+/* Sets missing_n and greatest_given. Leaves the file rewound, so a pipe stays in memory. */
+void import_count_ids(struct import_ids *, struct import_source *);
+/* Tells whether a document behind that line has had the same id. */
+bool import_id_comes_again(const struct import_ids *, struct slice id, uint64_t line);
 /* Finds the member of that name, which is in quotes; `name` is as the object has it. */
 bool import_member(struct slice object, struct slice quoted, struct slice *name, struct slice *value);
 /* Tells whether all documents of the file have an id in that member, each its own. */
@@ -142,6 +153,7 @@ struct import_item {
   struct import_span source, id, text, why; /* as in the file; decoded; as it is sent; why it was refused */
   enum import_outcome outcome;
   bool lacks_usable_id;     /* its id is missing, invalid, or used earlier in the file */
+  bool lacks_parent;        /* it was refused, since it refers to a missing document of its own collection */
   bool is_answered;         /* the last request with it has told what became of it */
   bool may_be_stored;       /* an earlier request with it has not */
   bool exists;              /* FAIL: a document with its id is there */
@@ -159,6 +171,7 @@ static inline struct slice import_slice(const struct import_batch *batch, struct
   return (struct slice){(const char *)batch->text.data + span.at, span.n};
 }
 
+bool import_batch_is_full(const struct import_batch *);
 struct import_item *import_batch_add(struct import_batch *);
 /* Copies the text into the batch. */
 struct import_span import_batch_keep(struct import_batch *, struct slice text);
@@ -174,6 +187,7 @@ struct import_target {
 
   uint64_t done; /* documents that have an outcome */
   struct progress progress;
+  bool is_serial; /* the collection is a table with serial ids */
   char cluster_id[40];
   char change_id[RETRY_KEY_BYTES]; /* it makes all batches one change for `coracle undo` */
   bool has_abandoned_attempt;      /* the last attempt has no response, and may still arrive */
@@ -193,6 +207,8 @@ bool import_find_cluster(struct import_target *);
  * after the other. False: some still wait, since no node has taken them, or the user has ended the import;
  * client->error has the reason. */
 bool import_store(struct import_target *, struct import_batch *);
+/* Sends a write with an idempotency key in the same way. The response is in client->reply. */
+bool import_request(struct import_target *, struct http_client_call);
 void import_target_close(struct import_target *);
 
 /* From now on Ctrl+C ends the import behind the batch that is under way, and a second one at once. */
@@ -200,6 +216,26 @@ void import_catch_signals(void);
 bool import_is_interrupted(void);
 /* Ends the process by the signal that has ended the import, if any, so that a shell's loop ends, too. */
 void import_end_by_signal(void);
+
+/* ---- Serial ids: numbers.c ---- */
+
+/* Reserves ids->missing_n numbers, and sets ids->next_number unless --first-id has. False: client->error has
+ * the reason. */
+bool import_reserve_numbers(struct import_target *, struct import_ids *);
+
+/* ---- Documents that refer to later ones: postponed.c ---- */
+
+/* All zero: none. */
+struct import_postponed {
+  struct import_batch *batches; /* owned */
+  size_t n, capacity;
+};
+
+/* Keeps a copy of an item that lacks its parent. */
+void import_postpone(struct import_postponed *, const struct import_batch *, const struct import_item *);
+/* Sends them again while that stores any. The others stay refused. Fails as import_store() does. */
+bool import_store_postponed(struct import_postponed *, struct import_target *, const struct import_ids *);
+void import_postponed_close(struct import_postponed *);
 
 /* ---- The collection's schema: target_schema.c ---- */
 

@@ -33,9 +33,9 @@ static bool fetch_json(struct import_target *target, const char *path, struct sl
   return true;
 }
 
-/* Sets *kind from the collection's row in the response to GET /v1/schemas. Returns false if it has no row, or
- * if the response is no list. */
-static bool find_kind(struct slice list, const char *collection, enum schema_kind *kind) {
+/* Sets the marks of *stored from the collection's row in the response to GET /v1/schemas. Returns false if it
+ * has no row, or if the response is no list. */
+static bool find_kind(struct slice list, const char *collection, struct stored_schema *stored) {
   if (list.n == 0 || json_type(list) != JSON_ARRAY) return false;
   struct json_cursor rows = json_open(list);
   for (struct slice row; json_next_element(&rows, &row);) {
@@ -44,9 +44,10 @@ static bool find_kind(struct slice list, const char *collection, enum schema_kin
     if (json_type(name) != JSON_STRING || !slice_is((struct slice){name.at + 1, name.n - 2}, collection))
       continue;
     /* A table is strict too, so that flag is tested last. */
-    *kind = SCHEMA_PLAIN;
-    if (slice_is(field_of(row, "strict"), "true")) *kind = SCHEMA_STRICT;
-    if (slice_is(field_of(row, "table"), "true")) *kind = SCHEMA_TABLE;
+    stored->kind = SCHEMA_PLAIN;
+    if (slice_is(field_of(row, "strict"), "true")) stored->kind = SCHEMA_STRICT;
+    if (slice_is(field_of(row, "table"), "true")) stored->kind = SCHEMA_TABLE;
+    stored->is_extended = slice_is(field_of(row, "extended"), "true");
     return true;
   }
   return false;
@@ -54,13 +55,16 @@ static bool find_kind(struct slice list, const char *collection, enum schema_kin
 
 /* Compiles the schema, which the caller releases. Returns NULL for one that only a later version understands;
  * the node still checks each document. */
-static struct schema *compile(const struct import_target *target, struct slice json, enum schema_kind kind) {
+static struct schema *compile(const struct import_target *target, struct slice json,
+                              struct stored_schema stored) {
   struct json_error error;
   struct schema *schema;
   if (!json_check(json, target->seed, &error)) return NULL;
-  if (kind == SCHEMA_TABLE)
+  if (stored.is_extended)
+    schema = schema_new_extended_table(json);
+  else if (stored.kind == SCHEMA_TABLE)
     schema = schema_new_table(json);
-  else if (kind == SCHEMA_STRICT)
+  else if (stored.kind == SCHEMA_STRICT)
     schema = schema_new_strict(json);
   else
     schema = schema_new(json);
@@ -73,14 +77,14 @@ static struct schema *compile(const struct import_target *target, struct slice j
 
 bool import_fetch_schema(struct import_target *target, struct schema **schema) {
   struct slice json;
-  enum schema_kind kind;
+  struct stored_schema stored = {0};
   *schema = NULL;
   if (!fetch_json(target, "/v1/schemas", &json)) return false;
-  if (!find_kind(json, target->collection, &kind)) return true;
+  if (!find_kind(json, target->collection, &stored)) return true;
   struct bytes path = {0};
   bytes_printf(&path, "/v1/collections/%s/schema/current", target->collection);
   const bool is_fetched = fetch_json(target, bytes_text(&path), &json);
   bytes_close(&path);
-  if (json.n > 0) *schema = compile(target, json, kind);
+  if (json.n > 0) *schema = compile(target, json, stored);
   return is_fetched;
 }

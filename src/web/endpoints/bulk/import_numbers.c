@@ -2,7 +2,7 @@
 
 #include "endpoints/write/document.h"
 
-static bool needs_number(const struct write *write, const struct exchange *x) {
+static bool needs_number(struct write *write, const struct exchange *x) {
   return write->has_generated_id && serial_id_is_needed(&write->serial_id, x, write->collection);
 }
 

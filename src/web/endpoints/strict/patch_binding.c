@@ -56,9 +56,12 @@ static struct schema_validator *take_validator(struct patch_binding *b, const st
 
 static void begin_completing(struct patch_binding *b, const struct api *api, const struct field_type *type,
                              struct slice value, enum completion_check check) {
+  /* A patch that creates its document begins with {}. A stored document always has its id. */
+  const bool is_stored = value.at == b->document.at && !slice_is(value, "{}");
   const struct completion completion = {.timestamps = TIMESTAMPS_KEEP,
                                         .bytes_max = api->document_bytes_max,
                                         .check = check,
+                                        .is_before_write = !is_stored,
                                         .is_stored = b->stage == PATCH_COMPLETES_DOCUMENT};
   schema_validator_begin_completing_value(take_validator(b, api), b->held.schema, type, value, &completion);
 }

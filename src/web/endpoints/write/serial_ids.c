@@ -93,13 +93,30 @@ enum serial_result serial_ids_find(const struct exchange *x, struct slice collec
 
 /* ---- Holding a number ---- */
 
-bool serial_id_is_needed(const struct serial_id *id, const struct exchange *x, struct slice collection) {
-  char digits[U64_DIGITS_MAX];
+/* Returns true if another document may have had the id since it was taken. */
+static bool may_have_been_deleted(struct serial_id *id, const struct store *store, struct slice collection,
+                                  struct slice digits) {
+  const struct deletions *deletions = store_deletions(store);
+  struct deletion deleted;
+  if (id->next_deletion < deletions->end && store_counter(store, collection) < id->number)
+    id->next_deletion = deletions->end;
+  for (; id->next_deletion < deletions->end; id->next_deletion++) {
+    if (!deletions_get(deletions, id->next_deletion, &deleted)) return true;
+    const bool is_drop = deleted.id.n == 0;
+    if ((is_drop || slice_equal(deleted.id, digits)) && slice_equal(deleted.collection, collection))
+      return true;
+  }
+  return false;
+}
+
+bool serial_id_is_needed(struct serial_id *id, const struct exchange *x, struct slice collection) {
+  char storage[U64_DIGITS_MAX];
   if (!serial_ids_are_declared(x, collection)) return false;
   if (id->number == 0 || id->order != replica_proposal_order(x->replica)) return true;
-  const struct document_version other =
-      replica_newest_version(x->replica, collection, slice_of_u64(id->number, digits));
-  return other.revision != 0 || other.is_pending;
+  const struct slice digits = slice_of_u64(id->number, storage);
+  const struct document_version other = replica_newest_version(x->replica, collection, digits);
+  return other.revision != 0 || other.is_pending ||
+         may_have_been_deleted(id, replica_store(x->replica), collection, digits);
 }
 
 enum serial_result serial_id_take(struct serial_id *id, const struct exchange *x, struct slice collection,
@@ -111,7 +128,10 @@ enum serial_result serial_id_take(struct serial_id *id, const struct exchange *x
   struct sequence *s = sequence_of(x, collection);
   s->held = number;
   s->holders_n++;
-  *id = (struct serial_id){.sequence = s, .number = number, .order = s->order};
+  *id = (struct serial_id){.sequence = s,
+                           .number = number,
+                           .order = s->order,
+                           .next_deletion = store_deletions(replica_store(x->replica))->end};
   return SERIAL_FOUND;
 }
 
