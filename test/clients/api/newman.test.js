@@ -22,6 +22,8 @@ const file = (name) =>
     readFileSync(fileURLToPath(new URL(`../../../docs/postman/coracle.postman_${name}.json`, import.meta.url))),
   );
 
+let runs = 0;
+
 async function run(t, url, token = '') {
   const collection = file('collection');
   const summary = await promisify(newman.run)({
@@ -40,6 +42,8 @@ async function run(t, url, token = '') {
   assert.deepEqual(failures, []);
   for (const { request, response } of summary.run.executions)
     observe(request.method, `/${request.url.getPath().replace(/^\//, '')}`, response.code);
+  const read = summary.run.executions.find(({ item }) => item.name === 'Read');
+  assert.equal(read.request.url.getPath(), `/v1/collections/postman_table/${++runs}`);
   const { requests, assertions } = summary.run.stats;
   const items = collection.item.flatMap((folder) => folder.item);
   assert.equal(summary.run.executions.length, items.length);
