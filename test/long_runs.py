@@ -57,6 +57,7 @@ def all_runs(build: Path, scale: float, seed: int) -> dict[str, list[Step]]:
         "once": [
             pytest("cluster/transactions/test_exactly_once.py", TORTURE_ROUNDS=size("KILLS", scaled(200, least=8))),
         ],
+        "serial": [pytest("clients/sdk/test_serial_faults.py", "-s", TORTURE_ROUNDS=kills(50))],
         "sale": [pytest("cluster/transactions/test_sale.py", SALE=sale)],
         "bookings": [pytest("cluster/transactions/test_bookings.py", TORTURE_ROUNDS=kills(50))],
         "unique": [

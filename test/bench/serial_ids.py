@@ -49,7 +49,7 @@ def measure_memory(make_cluster: ClusterMaker, documents: int) -> None:
         declare(node, table)
         import_documents(node, file, table)
         index_mib = sum(index["memory_bytes"] for index in ask(node, "GET", "/v1/indexes")) / 2**20
-        print(f"{documents:,} documents, {table}: {node.rss_bytes() / 2**20:.0f} MiB, with {index_mib:.1f} for indexes")
+        print(f"{documents:,} ids, {table}: {node.memory_bytes() / 2**20:.0f} MiB, with {index_mib:.1f} for indexes")
         make_cluster.end(cluster)
 
 

@@ -13,6 +13,7 @@ import re
 import subprocess
 import sys
 import threading
+import time
 from collections.abc import Callable
 from typing import Any
 
@@ -60,6 +61,9 @@ def test_no_id_and_no_document_comes_twice(make_cluster: Maker) -> None:
     turns = [0] * 8
 
     def write(writer: int, store: Callable[[str, Documents], list[int]]) -> None:
+        if turns[writer] > min(turns) + len(WAYS):  # A quick writer would take the processor from the others.
+            time.sleep(0.01)
+            return
         batch = next(batches)
         documents: Documents = [{"name": f"{batch}.{n}"} for n in range(4)]
         if dice.random() < 0.2:
