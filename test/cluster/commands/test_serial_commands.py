@@ -65,8 +65,8 @@ def test_an_undo_keeps_the_counter_and_a_recovery_warns(node: Node, tmp_path: Pa
     before = node.get(f"/v1/collections/{table}/4")
     command(node, "add", table, '{"name":"sail"}')
     command(node, "delete", table, 4)
-    command(node, "undo", table, "--since", before.revision, "--delete-new", "--yes", "--data-dir", node.data_dir)
+    command(node, "undo", table, "--to", before.revision, "--delete-new", "--yes", "--data-dir", node.data_dir)
     assert node.get(f"/v1/collections/{table}").json() == [before.json()]
     assert command(node, "add", table, "{}").stdout.startswith('{"id":"6",')
-    recovery = command(node, "recover", "--data-dir", node.data_dir, "--into", tmp_path / "copy", "--yes")
+    recovery = command(node, "recover", node.data_dir, "--into", tmp_path / "copy", "--yes")
     assert "serial ids of lost or removed writes" in recovery.stdout

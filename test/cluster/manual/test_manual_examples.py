@@ -28,7 +28,7 @@ PAGES = {
     "tables.md": 32,
     "import-export.md": 11,
     "transactions.md": 8,
-    "recipes.md": 17,
+    "recipes.md": 15,
     "terminal.md": 9,
     "reference/cluster-api.md": 6,
     "reference/consistency.md": 2,

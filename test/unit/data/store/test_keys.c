@@ -375,7 +375,7 @@ TEST(what_no_command_leaves_is_refused) {
       {{1, 1, 9, 0, 0}, {2, 2, 0, 0, 0}}, /* refused for what is no failure */
       {{1, 1, 9, 6, 0}, {2, 2, 0, 0, 0}},
       {{1, 1, 9, 7, 0}, {2, 2, 0, 0, 0}},
-      {{1, 1, 9, 4, 1000}, {2, 2, 0, 0, 0}}, /* for an operation that no transaction has */
+      {{1, 1, 9, 4, 10000}, {2, 2, 0, 0, 0}}, /* for an operation that no transaction has */
   };
   for (size_t i = 0; i < sizeof bad / sizeof bad[0]; i++) assert_false(is_taken(bad[i], 2));
   for (uint8_t outcome_byte = 0; outcome_byte <= 8; outcome_byte++) /* every other one is taken */
