@@ -27,7 +27,8 @@
   GROUP("Collections")                                                                                       \
   X(index, "list, add or remove indexes")                                                                    \
   X(schema, "show, propose, set or remove a collection's schema")                                            \
-  X(declarations, "keep indexes, schemas and searches in a file")                                            \
+  X(reference, "list, declare or remove references between collections")                                     \
+  X(declarations, "keep indexes, schemas, searches and references in a file")                                \
   X(import, "import documents from a CSV, JSON or NDJSON file")                                              \
   X(export, "export documents as NDJSON or CSV")                                                             \
   X(csv, "convert a CSV file to JSON documents")                                                             \

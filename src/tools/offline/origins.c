@@ -17,10 +17,22 @@ static uint64_t add_to_hash(uint64_t hash, struct slice text) {
   return hash;
 }
 
+/* Returns true for a delete to which references have added writes. Among a client's own independent writes,
+ * only another collection shows them. */
+static bool is_cascade(struct entry_writes writes) {
+  const enum origin_kind kind = writes.command.origin.kind;
+  struct command first, write;
+  if (past_is_undo(kind) || !entry_writes_next(&writes, &first) || first.type != COMMAND_DELETE) return false;
+  if (kind == ORIGIN_WRITE || kind == ORIGIN_CLAIM) return true;
+  while (entry_writes_next(&writes, &write))
+    if (!slice_equal(write.collection, first.collection)) return true;
+  return false;
+}
+
 bool subject_splits_transaction(const struct past_subject *subject, struct entry_writes writes) {
   const enum origin_kind kind = writes.command.origin.kind;
-  if (writes.command.type != COMMAND_TRANSACTION || (kind != ORIGIN_NONE && !past_is_atomic(kind)))
-    return false;
+  if (writes.command.type != COMMAND_TRANSACTION) return false;
+  if (kind != ORIGIN_NONE && !past_is_atomic(kind) && !is_cascade(writes)) return false;
   size_t inside_n = 0;
   for (struct command write; entry_writes_next(&writes, &write);)
     inside_n += subject_is_target(subject, &write);

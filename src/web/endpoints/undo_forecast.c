@@ -4,6 +4,7 @@
 #include "base/history_space.h"
 #include "endpoints/endpoints.h"
 #include "store/image.h"
+#include "store/references.h"
 #include "store/stored_schema.h"
 
 enum {
@@ -132,6 +133,8 @@ enum api_action undo_forecast_get(struct exchange *x) {
   field_text(&body, "limited_by", limit);
   field_text(&body, "schema",
              schema != NULL ? kinds[stored_schema_parse(store_record_body(schema)).kind] : NULL);
+  if (references_to(replica_newest_references(x->replica), x->collection).n > 0)
+    field_bool(&body, "referenced", true);
   bytes_append_string(&body, "}");
   return respond_json(&x->response, 200, &body);
 }

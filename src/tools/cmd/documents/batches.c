@@ -1,10 +1,13 @@
 #include "cmd/documents/batches.h"
 
+#include "cmd/documents/cascade_count.h"
+#include "cmd/documents/index.h"
 #include "cmd/documents/output.h"
 #include "http/response.h"
 
 #include <assert.h>
 #include <inttypes.h>
+#include <stdio.h>
 
 enum { BODY_BYTES = 512 * 1024 }; /* a transaction of this size gets no further write */
 
@@ -47,11 +50,62 @@ static struct slice response_object(const struct client *client) {
 
 /* ---- One document ---- */
 
+/* Sends a delete with atomic=false. Repeating it continues it, so it needs no key. *has_begun says that an
+ * interrupted attempt may have deleted the document. */
+static enum outcome send_delete_in_parts(struct batches *batches, const char *path, bool *has_begun) {
+  enum { REPEATS_MAX = 100 };
+  struct client *client = batches->client;
+  char header[sizeof "Prefer: return=minimal, change=\r\n" + RETRY_KEY_BYTES];
+  snprintf(header, sizeof header, "Prefer: return=minimal, change=%s\r\n", batches->change_id);
+  const struct http_client_call call = {.method = "DELETE", .url = path, .headers = header};
+  for (size_t repeats_n = 0;; repeats_n++) {
+    const enum outcome outcome = retry_long_request(client, call, batches->options->timeout_ms, has_begun);
+    count_writes(&batches->report, 0, revision_of_change(&client->reply));
+    if (!reply_has_error_code(&client->reply, "change_incomplete")) return outcome;
+    *has_begun = true;
+    const struct slice cause = field_of(response_object(client), "problem");
+    const uint64_t status = number_of(cause, "status");
+    if ((status == 503 || status == 504) && repeats_n < REPEATS_MAX) continue;
+    struct bytes why = {0};
+    text_of(cause, "detail", &why);
+    client_fail(client, "only some descendants were deleted. %s", bytes_text(&why));
+    bytes_close(&why);
+    return status == 409 ? OUTCOME_CONFLICT : outcome;
+  }
+}
+
+/* Deletes the first unfinished document and its descendants in parts, if the user allows that. */
+static enum outcome delete_next_in_parts(struct batches *batches) {
+  struct client *client = batches->client;
+  if (!batches->allows_parts) return fail_on_large_cascade(client);
+  const char *id = batches->matches->at[batches_finished(batches)].id;
+  struct bytes path = {0};
+  bool has_begun = false;
+  bytes_printf(&path, "/v1/collections/%s?limit=all&atomic=false", batches->options->arguments.at[0]);
+  add_parameter(&path, slice_of("id:eq"), id);
+  add_selection(&path, batches->options);
+  const enum outcome outcome = send_delete_in_parts(batches, bytes_text(&path), &has_begun);
+  bytes_close(&path);
+  if (outcome != OUTCOME_DONE) {
+    client_fail(client, "the document %s: %s", id, client->error);
+    return is_conflict(&client->reply) ? OUTCOME_CONFLICT : outcome;
+  }
+  if (has_begun || number_of(response_object(client), "changed") > 0)
+    batches->report.changed_n++;
+  else
+    batches->report.skipped_n++;
+  return OUTCOME_DONE;
+}
+
 /* Writes the first unfinished document if it still matches. */
 static enum outcome claim_next(struct batches *batches) {
   struct client *client = batches->client;
   const struct document_options *options = batches->options;
   const char *id = batches->matches->at[batches_finished(batches)].id;
+  if (options->if_revision != 0) {
+    client_fail(client, "the document %s no longer has revision %" PRIu64, id, options->if_revision);
+    return OUTCOME_CONFLICT;
+  }
   struct bytes path = {0};
   bytes_printf(&path, "/v1/collections/%s?limit=1", options->arguments.at[0]);
   if (options->expires_in_ms != 0)
@@ -63,6 +117,7 @@ static enum outcome claim_next(struct batches *batches) {
       send_write(batches, batches->patch != NULL ? "PATCH" : "DELETE", bytes_text(&path), batches->patch);
   bytes_close(&path);
 
+  if (reply_has_error_code(&client->reply, "cascade_too_large")) return delete_next_in_parts(batches);
   uint64_t changed_n;
   if (reply_has_error_code(&client->reply, "document_changed")) {
     changed_n = 1; /* an earlier attempt has succeeded, and the document was written again */
@@ -96,7 +151,7 @@ static void append_operation(const struct batches *batches, const struct match *
   bytes_close(&id);
 }
 
-/* Reports that the patch, a schema or a unique index has rejected a document. */
+/* Reports that the patch, a schema, a unique index or a reference has rejected a document. */
 static void fail_on_document(struct client *client, const struct match *match, struct slice problem) {
   struct bytes why = {0};
   struct slice detail;
@@ -108,6 +163,11 @@ static void fail_on_document(struct client *client, const struct match *match, s
 /* Handles a transaction of `n` writes that has failed. Returns OUTCOME_DONE if the change can continue. */
 static enum outcome handle_failure(struct batches *batches, size_t n, enum outcome outcome) {
   struct client *client = batches->client;
+  if (reply_has_error_code(&client->reply, "cascade_too_large")) {
+    if (n == 1) return delete_next_in_parts(batches);
+    batches->wanted_n = n / 2;
+    return OUTCOME_DONE;
+  }
   if (client->reply.status == 413) {
     if (n == 1) return claim_next(batches); /* a claim needs no space around its patch */
     batches->wanted_n = batches->writes_max = n / 2;

@@ -19,13 +19,14 @@ struct change_report {
   uint64_t revision;  /* of one of the writes, or 0 */
 };
 
-/* The caller sets the first five fields. */
+/* The caller sets the first six fields. */
 struct batches {
   struct client *client;
   const struct document_options *options;
   const char *patch;       /* NULL for a delete */
   struct matches *matches; /* their order changes, so that the finished ones come first */
   size_t writes_max;       /* of a transaction; it falls if a node finds one too large */
+  bool allows_parts;       /* a delete with too many descendants is repeated with atomic=false */
 
   size_t wanted_n; /* writes of the next transaction; there are fewer after a conflict */
   char change_id[RETRY_KEY_BYTES];

@@ -1,9 +1,11 @@
 #include "cmd/documents/bulk.h"
 
+#include "base/array.h"
 #include "base/protocol.h"
 #include "base/shell_word.h"
 #include "cmd/commands.h"
 #include "cmd/documents/batches.h"
+#include "cmd/documents/cascade_count.h"
 #include "cmd/documents/hints.h"
 #include "cmd/documents/output.h"
 #include "cmd/documents/patch_checks.h"
@@ -23,11 +25,13 @@ struct bulk {
   const struct document_options *options; /* their only argument is the collection */
   const char *collection;
   const char *patch; /* NULL unless the change is a patch */
-  bool is_drop;
+  bool is_drop, is_by_id;
   uint64_t matched_n, total_n; /* the selected documents, and all documents of the collection */
   struct matches matches;      /* empty for a drop */
   struct cluster_view cluster;
   struct undo_outlook outlook;
+  struct cascade_count cascade;
+  bool allows_parts; /* by the option, or by the user's answer */
   struct change_report report;
 };
 
@@ -69,6 +73,14 @@ static enum outcome count_collection(struct bulk *bulk) {
   return request_count(bulk->client, &unfiltered, &bulk->total_n);
 }
 
+static enum outcome count_cascade(struct bulk *bulk) {
+  const enum outcome outcome = cascade_count_request(bulk->client, bulk->options, &bulk->cascade);
+  if (outcome != OUTCOME_DONE) client_fail(bulk->client, "nothing was changed: %s", bulk->client->error);
+  /* The descendants may be in tables. */
+  if (bulk->cascade.text.n > 0) bulk->outlook.keeps_timestamps = true;
+  return outcome;
+}
+
 /* Finds the outlook for an undo, and makes sure that nobody is asked to confirm a change that cannot begin.
  */
 static enum outcome prepare(struct bulk *bulk) {
@@ -80,6 +92,8 @@ static enum outcome prepare(struct bulk *bulk) {
     return OUTCOME_FAILED;
   undo_outlook_find(bulk->client, &plan, &bulk->cluster, &bulk->outlook);
   if (!bulk->outlook.has_forecast) return check_permission_by_write(bulk);
+  if (bulk->outlook.is_referenced && bulk->patch == NULL && !bulk->is_drop && bulk->matched_n > 0)
+    return count_cascade(bulk);
 
   /* With --yes, the first write finds an unknown field as soon. */
   const bool checks_fields = bulk->patch != NULL && bulk->outlook.is_strict && bulk->matched_n > 0 &&
@@ -106,7 +120,7 @@ static void print_preview(const struct bulk *bulk) {
   fflush(stdout);
 }
 
-static void print_count(const struct bulk *bulk, FILE *out) {
+static void print_count(struct bulk *bulk, FILE *out) {
   fprintf(out, "This %s ", bulk->patch != NULL ? "patches" : "deletes");
   if (bulk->matched_n < bulk->total_n)
     fprintf(out, "%s of the %s documents", GROUPED(bulk->matched_n), GROUPED(bulk->total_n));
@@ -115,6 +129,7 @@ static void print_count(const struct bulk *bulk, FILE *out) {
   else
     fprintf(out, "ALL %s documents", GROUPED(bulk->matched_n));
   fprintf(out, " of %s%s.\n", bulk->collection, bulk->is_drop ? ", and any that are added meanwhile" : "");
+  fputs(bytes_text(&bulk->cascade.text), out);
   fflush(out);
 }
 
@@ -130,11 +145,27 @@ static void print_plan(struct bulk *bulk) {
   fputs(bytes_text(&bulk->outlook.warning), stderr);
 }
 
+bool bulk_would_ask(const struct document_options *options) {
+  return !options->yes && isatty(STDIN_FILENO) && isatty(STDERR_FILENO);
+}
+
 static enum outcome confirm(struct bulk *bulk) {
+  const struct document_options *options = bulk->options;
+  /* The plan says if the delete must go in parts, so a user who confirms it has chosen that. */
+  const bool offers_parts =
+      bulk->cascade.is_too_large && bulk_would_ask(options) && options->if_revision == 0;
+  bulk->allows_parts = options->atomic == ATOMIC_FALSE || offers_parts;
+  if (bulk->is_by_id && bulk->cascade.text.n == 0 && !options->dry_run) return OUTCOME_DONE;
   if (bulk->matched_n > 0) print_plan(bulk);
-  if (bulk->options->yes || bulk->options->dry_run) return OUTCOME_DONE;
+  if (options->dry_run) return OUTCOME_DONE;
+  if (bulk->cascade.is_too_large && !bulk->allows_parts) {
+    client_fail(bulk->client, "nothing was changed, because too much goes with this delete for one atomic "
+                              "step; --atomic=false deletes it in parts");
+    return OUTCOME_CONFLICT;
+  }
+  if (options->yes) return OUTCOME_DONE;
   /* A script fails even without matches, or its mistake would show only on the day that there are some. */
-  if (!isatty(STDIN_FILENO) || !isatty(STDERR_FILENO)) {
+  if (!bulk_would_ask(options)) {
     client_fail(bulk->client, "cannot ask for confirmation without a terminal, so nothing was changed; pass "
                               "--yes to make the change, or --dry-run to count the documents");
     return OUTCOME_FAILED;
@@ -163,6 +194,7 @@ static enum outcome write_matches(struct bulk *bulk) {
                             .options = bulk->options,
                             .patch = bulk->patch,
                             .matches = matches,
+                            .allows_parts = bulk->allows_parts,
                             .writes_max = bulk->cluster.protocol.n >= PROTOCOL_LARGE_TRANSACTIONS
                                               ? COMMAND_TRANSACTION_MAX
                                               : COMMAND_SMALL_TRANSACTION_MAX};
@@ -199,7 +231,7 @@ static enum outcome write_drop(struct bulk *bulk) {
   outcome = retry_request(bulk->client, call, bulk->options->timeout_ms);
   bytes_close(&path);
   bytes_close(&headers);
-  if (outcome != OUTCOME_DONE) return outcome;
+  if (outcome != OUTCOME_DONE) return is_conflict(&bulk->client->reply) ? OUTCOME_CONFLICT : outcome;
   if (bulk->client->reply.status != 204) return fail_on_response(bulk->client);
   bulk->report.changed_n = bulk->matched_n;
   bulk->report.revision = revision_of_change(&bulk->client->reply);
@@ -233,6 +265,7 @@ static void print_json(const struct bulk *bulk, struct slice undo) {
     name_quote(undo, &text);
   else
     bytes_append_string(&text, "null");
+  bytes_append_slice(&text, slice_of_bytes(&bulk->cascade.fields));
   bytes_append_string(&text, "}");
   output_json(slice_of_bytes(&text), true);
   bytes_close(&text);
@@ -255,8 +288,9 @@ static void print_text(const struct bulk *bulk, struct slice undo) {
   else
     printf("of %s %s, and then stopped.\n", GROUPED(bulk->matched_n), documents_noun(bulk->matched_n));
   if (report->skipped_n > 0)
-    printf("Skipped %s %s that no longer matched.\n", GROUPED(report->skipped_n),
-           documents_noun(report->skipped_n));
+    printf("Skipped %s %s that no longer matched%s.\n", GROUPED(report->skipped_n),
+           documents_noun(report->skipped_n),
+           bulk->outlook.is_referenced && bulk->patch == NULL ? ", or had gone with a parent" : "");
   if (!is_complete && bulk->patch != NULL && report->changed_n > 0)
     puts("If you repeat the command, it patches those documents again if they still match.");
   if (undo.n > 0) printf("To undo this, run on a node's host:\n  %.*s\n", (int)undo.n, undo.at);
@@ -318,6 +352,7 @@ static enum outcome run_change(struct bulk *bulk) {
       outcome = bulk->is_drop ? write_drop(bulk) : write_matches(bulk);
     finish(bulk, outcome);
   }
+  cascade_count_close(&bulk->cascade);
   cluster_view_close(&bulk->cluster);
   bytes_close(&bulk->outlook.warning);
   return outcome;
@@ -336,6 +371,26 @@ enum outcome bulk_change(struct client *client, const struct document_options *o
   return outcome;
 }
 
+enum outcome bulk_delete_one(struct client *client, const struct document_options *options, struct slice id,
+                             uint64_t revision) {
+  struct document_options selection = selection_of(options);
+  struct bytes filter = {0};
+  bytes_printf(&filter, "{\"id\":%.*s}", (int)id.n, id.at);
+  selection.where.at[selection.where.n++] = bytes_text(&filter);
+  selection.yes = !bulk_would_ask(options);
+  struct bulk bulk = {.client = client,
+                      .options = &selection,
+                      .collection = options->arguments.at[0],
+                      .is_by_id = true,
+                      .matched_n = 1};
+  *ARRAY_PUSH(bulk.matches) = (struct match){memory_strndup(id.at, id.n), revision};
+  enum outcome outcome = count_collection(&bulk);
+  if (outcome == OUTCOME_DONE) outcome = run_change(&bulk);
+  matches_close(&bulk.matches);
+  bytes_close(&filter);
+  return outcome;
+}
+
 static enum outcome drop_collection(struct client *client, const struct document_options *options) {
   struct bulk bulk = {
       .client = client, .options = options, .collection = options->arguments.at[0], .is_drop = true};
@@ -350,7 +405,7 @@ int drop_command(int argc, char **argv) {
       .name = "drop",
       .summary = "Deletes all documents of a collection in one step. It counts them, asks for confirmation, "
                  "and prints the command that brings them back. The collection's indexes, schema and search "
-                 "stay declared." EXIT_STATUSES_WITH(""),
+                 "stay declared." EXIT_STATUSES_WITH("4 if another collection refers to a document, "),
       OPTION_TABLE(table),
       .argument = "COLLECTION",
       .arguments_max = 1,

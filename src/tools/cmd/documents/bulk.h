@@ -27,5 +27,11 @@ static inline bool is_by_filter(const struct document_options *options) {
 bool bulk_check(const struct document_options *, bool takes_patch, struct bytes *why);
 /* Patches the matches, or deletes them if `patch` is NULL. After an interrupt it ends the process. */
 enum outcome bulk_change(struct client *, const struct document_options *, const char *patch);
+/* Deletes the document of the arguments in the same way, with a count of what goes with it. `id` is its JSON,
+ * and `revision` its current one. It asks only at a terminal, and only if other documents are changed. */
+enum outcome bulk_delete_one(struct client *, const struct document_options *, struct slice id,
+                             uint64_t revision);
+/* Returns true if the user is at a terminal, and has not given --yes. */
+bool bulk_would_ask(const struct document_options *);
 
 #endif

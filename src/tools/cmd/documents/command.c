@@ -261,8 +261,11 @@ bool next_page_path(struct http_client_reply *reply, struct bytes *path) {
 }
 
 bool is_conflict(const struct http_client_reply *reply) {
-  static const char *const codes[] = {"document_exists", "schema_violated", "patch_test_failed",
-                                      "increment_out_of_range", "patch_not_applicable"};
+  static const char *const codes[] = {"document_exists",      "schema_violated",
+                                      "patch_test_failed",    "increment_out_of_range",
+                                      "patch_not_applicable", "reference_missing",
+                                      "still_referenced",     "parent_cannot_expire",
+                                      "reference_conflict",   "documents_violate_reference"};
   for (size_t i = 0; reply->status / 100 == 4 && i < sizeof codes / sizeof *codes; i++)
     if (reply_has_error_code(reply, codes[i])) return true;
   return false;

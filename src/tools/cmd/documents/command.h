@@ -10,6 +10,7 @@ enum { PARAMETER_BYTES_MAX = 4000, PAGE_DOCUMENTS = 1000 };
 
 enum export_format { FORMAT_AUTO, FORMAT_NDJSON, FORMAT_CSV };
 enum match_words { WORDS_ALL, WORDS_ANY, WORDS_TYPING };
+enum atomicity { ATOMIC_TRUE, ATOMIC_FALSE };
 
 /* The options of all these commands. A number is 0, and a text NULL, if its option was not given. */
 struct document_options {
@@ -24,6 +25,9 @@ struct document_options {
   enum match_words match_words;
   const char *sort, *collation, *fields, *expand, *search, *match, *language;
   const char *group, *buckets, *sum, *min, *max, *avg, *since, *file;
+  const char *to, *on_delete;
+  bool remove, verify;
+  enum atomicity atomic;
 };
 
 #define FIELD(name) offsetof(struct document_options, name)
@@ -113,7 +117,7 @@ enum outcome look_for_field(struct client *, const struct document_options *, st
 
 /* Replaces the path's query by the query of the Link header. Returns false after the last page. */
 bool next_page_path(struct http_client_reply *, struct bytes *path);
-/* Tells whether the stored documents or their schema have made a valid write fail. */
+/* Tells whether the stored documents, their schema or a reference have made a valid write fail. */
 bool is_conflict(const struct http_client_reply *);
 /* Returns the revision of a drop or a claim, or 0 if the response does not tell it. */
 uint64_t revision_of_change(const struct http_client_reply *);

@@ -1,11 +1,13 @@
 /* `coracle get`, `add`, `put`, `patch`, `delete`, `list`, `count` and `watch`. */
 #include "cmd/commands.h"
 #include "cmd/documents/bulk.h"
+#include "cmd/documents/cascade_count.h"
 #include "cmd/documents/command.h"
 #include "cmd/documents/hints.h"
 #include "cmd/documents/output.h"
 #include "cmd/documents/patch_checks.h"
 #include "cmd/documents/repeats.h"
+#include "cmd/documents/undo_outlook.h"
 #include "http/response.h"
 #include "terminal/clock.h"
 #include "terminal/terminal.h"
@@ -306,17 +308,16 @@ static enum outcome patch_document(struct client *client, const struct document_
 
 /* Checks a patch or delete that has no filters. */
 static bool check_single_change(const struct document_options *options, struct bytes *why) {
-  if (!check_document(options, why)) {
-    if (options->arguments.n == 1) bytes_append_string(why, ", or select documents with --where");
-    return false;
-  }
-  return !options->dry_run || reject_argument("--dry-run", "needs --where or --search", why);
+  if (check_document(options, why)) return true;
+  if (options->arguments.n == 1) bytes_append_string(why, ", or select documents with --where");
+  return false;
 }
 
 static bool check_patch(const void *values, struct bytes *why) {
   const struct document_options *options = values;
   if (is_by_filter(options)) return bulk_check(options, true, why);
   if (!check_single_change(options, why)) return false;
+  if (options->dry_run) return reject_argument("--dry-run", "needs --where or --search", why);
   if (options->arguments.n == 2 && strchr("{[", options->arguments.at[1][0]) != NULL)
     return reject_argument("ID", "is missing before the patch; to patch several documents, use --where", why);
   return !options->create || options->if_revision == 0 ||
@@ -349,24 +350,50 @@ int patch_command(int argc, char **argv) {
   return run_command(command, argc, argv, patch_document);
 }
 
+/* The count selects the document by a filter, which needs the id with its stored type. */
+static enum outcome count_and_delete(struct client *client, const struct document_options *options) {
+  const enum outcome outcome = request_document(client, options, "GET", NULL);
+  if (outcome != OUTCOME_DONE) return outcome;
+  struct slice document = json_trim(slice_of_bytes(&client->reply.body)), id;
+  if (!output_is_json(document, JSON_OBJECT) || !find_field(document, "id", &id))
+    return fail_on_response(client);
+  return bulk_delete_one(client, options, id, reply_etag_revision(&client->reply));
+}
+
 static enum outcome delete_document(struct client *client, const struct document_options *options) {
   if (is_by_filter(options)) return bulk_change(client, options, NULL);
+  if (options->dry_run || options->atomic == ATOMIC_FALSE ||
+      (bulk_would_ask(options) && forecast_says_referenced(client, options->arguments.at[0])))
+    return count_and_delete(client, options);
   const enum outcome outcome = request_document(client, options, "DELETE", NULL);
+  if (reply_has_error_code(&client->reply, "cascade_too_large")) return fail_on_large_cascade(client);
   if (outcome == OUTCOME_DONE && client->reply.status != 204) return fail_on_response(client);
   if (outcome == OUTCOME_DONE && options->client.output == CLIENT_TEXT) puts("deleted");
   return outcome;
 }
 
 static bool check_delete(const void *values, struct bytes *why) {
+  const struct document_options *options = values;
+  if (options->atomic == ATOMIC_FALSE && options->if_revision != 0)
+    return reject_argument("--atomic=false", "and --if-revision exclude each other", why);
   return is_by_filter(values) ? bulk_check(values, false, why) : check_single_change(values, why);
 }
 
 int delete_command(int argc, char **argv) {
-  static const struct option table[] = {IF_REVISION_OPTION, BULK_OPTIONS, COMMON_OPTIONS};
+  static const struct option table[] = {
+      IF_REVISION_OPTION,
+      BULK_OPTIONS,
+      {CHOICE_OPTION("atomic", FIELD(atomic)), .choices = "true|false", .initial = "true",
+       .has_no_variable = true,
+       .help = "With false, a document with too many descendants for one step is deleted in parts, children "
+               "first. Repeat the command if it is interrupted."},
+      COMMON_OPTIONS,
+  };
   static const struct option_command command = {
       .name = "delete",
       .summary = "Deletes one document, or all that match filters." BULK_SUMMARY
-                 " To delete a whole collection, use 'coracle drop'." EXIT_STATUSES,
+                 " The count includes what references delete too; for that, a terminal also asks before it "
+                 "deletes one document. To delete a whole collection, use 'coracle drop'." EXIT_STATUSES,
       OPTION_TABLE(table),
       .argument = "COLLECTION [ID]",
       .arguments_max = 2,

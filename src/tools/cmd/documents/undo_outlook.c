@@ -11,7 +11,7 @@
 struct forecast {
   bool is_known;
   bool has_room;
-  bool is_table, is_strict;
+  bool is_table, is_strict, is_referenced;
 };
 
 /* The answers of all nodes that this host can reach. */
@@ -23,7 +23,7 @@ struct forecasts {
 };
 
 static struct forecast parse_forecast(struct slice body) {
-  struct slice limit, schema;
+  struct slice limit, schema, referenced;
   body = json_trim(body);
   if (!output_is_json(body, JSON_OBJECT) || !find_field(body, "limited_by", &limit) ||
       !find_field(body, "schema", &schema))
@@ -32,6 +32,7 @@ static struct forecast parse_forecast(struct slice body) {
   return (struct forecast){.is_known = true,
                            .has_room = json_type(limit) == JSON_NULL,
                            .is_table = is_table,
+                           .is_referenced = find_field(body, "referenced", &referenced),
                            .is_strict = is_table || slice_is(schema, "\"strict\"")};
 }
 
@@ -50,6 +51,19 @@ static struct forecast ask_own_node(struct client *client, const char *path) {
       .method = "GET", .url = path, .timeout_ms = clock_stretch_ms(RETRY_ATTEMPT_MS)};
   if (!client_send(client, call)) return (struct forecast){0};
   return parse_forecast(slice_of_bytes(&client->reply.body));
+}
+
+bool forecast_says_referenced(struct client *client, const char *collection) {
+  struct bytes path = {0};
+  append_path(&(struct bulk_plan){.collection = collection, .documents_n = 1}, &path);
+  struct forecast forecast = ask_own_node(client, bytes_text(&path));
+  /* The first address of --node may be down. */
+  for (size_t i = 1; i < client->nodes_n && reply_is_unavailable(&client->reply); i++) {
+    client_next_node(client);
+    forecast = ask_own_node(client, bytes_text(&path));
+  }
+  bytes_close(&path);
+  return forecast.is_referenced;
 }
 
 static struct forecasts ask_all_nodes(const struct client *client, const char *path) {
@@ -96,6 +110,7 @@ void undo_outlook_find(struct client *client, const struct bulk_plan *plan, cons
     all = ask_all_nodes(client, bytes_text(&path));
   *outlook = (struct undo_outlook){.has_forecast = own.is_known,
                                    .is_strict = own.is_strict,
+                                   .is_referenced = own.is_referenced,
                                    .keeps_timestamps = deletes_from_table && !all.has_old_node};
 
   if (view->has_history_off && !all.has_history)

@@ -18,6 +18,7 @@ struct bulk_plan {
 struct undo_outlook {
   bool has_forecast;     /* the node has given one, so the token may write the collection */
   bool is_strict;        /* the forecast has named a strict schema or a table */
+  bool is_referenced;    /* it has said that references lead to the collection */
   bool is_impossible;    /* there will be no undo */
   bool keeps_timestamps; /* the undo needs --keep-timestamps, and all nodes that answer know it */
   struct bytes warning;  /* a line for the user, or empty; the caller closes it */
@@ -26,5 +27,7 @@ struct undo_outlook {
 /* A node before 0.8.0, or a proxy, may give no forecast. That is no error. */
 void undo_outlook_find(struct client *, const struct bulk_plan *, const struct cluster_view *,
                        struct undo_outlook *);
+/* Asks only whether references lead to the collection. Returns false if the node does not tell. */
+bool forecast_says_referenced(struct client *, const char *collection);
 
 #endif

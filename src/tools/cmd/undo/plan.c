@@ -196,6 +196,9 @@ void undo_plan_make(struct undo_plan *plan, const struct past_documents *then,
 void undo_plan_close(struct undo_plan *plan) {
   free(plan->writes);
   free(plan->order);
+  free(plan->sequence);
+  ARRAY_CLOSE(plan->needs);
+  ARRAY_CLOSE(plan->cycles);
   for (size_t i = 0; i < UNDO_LISTS_N; i++) free(plan->lists[i].all);
   for (size_t i = 0; i < plan->versions.n; i++) store_record_unref(plan->versions.at[i]);
   ARRAY_CLOSE(plan->versions);

@@ -58,7 +58,7 @@ static inline bool undo_action_writes(enum undo_action action) {
   return action <= UNDO_DELETE;
 }
 
-enum undo_state { UNDO_PENDING, UNDO_BLOCKED, UNDO_FINISHED };
+enum __attribute__((packed)) undo_state { UNDO_PENDING, UNDO_BLOCKED, UNDO_FINISHED };
 
 struct undo_name {
   struct slice collection, id;
@@ -79,7 +79,16 @@ struct undo_write {
   struct undo_group *group;       /* NULL if the write is independent; not owned */
   struct undo_version wanted;     /* the version to write */
   const struct store_record *now; /* the version that was counted; NULL if there is none */
+  const struct undo_group *cycle; /* the writes that must be one request with it (sequence.h), or NULL */
+  uint32_t first_need;            /* as `next` in struct undo_need */
   enum undo_state state;          /* for the writer */
+  bool is_rejected;               /* likewise: the document is still as it was counted */
+};
+
+/* An item in the list of the writes that references require before another. */
+struct undo_need {
+  struct undo_write *write;
+  uint32_t next; /* a position in plan->needs, from 1; 0 ends the list */
 };
 
 /* Returns true if the document is the wanted version already. */
@@ -121,6 +130,10 @@ struct undo_plan {
   uint64_t counts[UNDO_ACTIONS_N];
   struct undo_name examples[UNDO_ACTIONS_N][UNDO_EXAMPLES_MAX]; /* the first documents of each action */
   ARRAY_OF(struct store_record *) versions; /* references to the completed versions that only the plan has */
+
+  struct undo_write **sequence; /* takes the place of `order` if references require that; owned, or NULL */
+  ARRAY_OF(struct undo_need) needs;
+  ARRAY_OF(struct undo_group) cycles; /* parts of `sequence` */
 };
 
 /* Plans to put all documents back as they were then. `clock_ms` is the cluster clock. */

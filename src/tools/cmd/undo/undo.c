@@ -5,7 +5,9 @@
 
 #include "base/shell_word.h"
 #include "cmd/commands.h"
+#include "cmd/documents/references.h"
 #include "cmd/timeout_option.h"
+#include "cmd/undo/sequence.h"
 #include "filter/overreach.h"
 #include "filter/stars.h"
 #include "terminal/clock.h"
@@ -214,6 +216,7 @@ static enum outcome read_cluster(struct undo *undo) {
    * and so end the way back to the previous release. */
   undo->target.writes_max = COMMAND_SMALL_TRANSACTION_MAX;
   if (view.protocol.n >= PROTOCOL_LARGE_TRANSACTIONS) undo->target.writes_max = COMMAND_TRANSACTION_MAX;
+  undo->may_have_references = view.protocol.n >= PROTOCOL_REFERENCES;
   undo->target.clock_ms = view.clock_ms.n;
   undo->target.clock_read_ms = clock_now_ms();
   for (size_t i = 0; i < view.options_n; i++)
@@ -404,6 +407,18 @@ static bool plan_has_deadlines(const struct undo_plan *plan) {
   return false;
 }
 
+/* The undo does not depend on this request. Without its result, the writer learns the order from the
+ * cluster's refusals, which is slower. */
+static void follow_references(struct undo *undo) {
+  if (!undo->may_have_references || undo->plan.writes_n < 2) return;
+  struct reference_set *references = reference_set_new();
+  if (request_references(&undo->client, smaller_of(undo->target.timeout_ms, RETRY_ATTEMPT_MS), references) ==
+      OUTCOME_DONE)
+    undo->in_parts_n += undo_plan_sequence(&undo->plan, references, &undo->rules, &undo->target);
+  undo->client.error[0] = '\0';
+  reference_set_release(references);
+}
+
 /* Parses --to and --until. They were checked before, so this fails only if the host's clock was set since. */
 static bool read_moments(struct undo *undo) {
   const char *to = undo->options->to, *until = undo->options->until;
@@ -446,6 +461,7 @@ static enum outcome make_plan(struct undo *undo) {
     client_fail_node_too_old(&undo->client, "an undo of documents that expire; give a newer one with --node");
     return OUTCOME_FAILED;
   }
+  follow_references(undo);
   /* Older nodes refuse timestamps=keep, so it is sent only where it matters. */
   undo->touches_timestamps = plan_touches_timestamps(undo);
   undo->target.keeps_timestamps = undo->touches_timestamps && undo->rules.keep_timestamps;

@@ -25,6 +25,7 @@ struct undo {
   struct moment to_moment, until_moment;
   uint8_t cluster[CLUSTER_ID_BYTES];
   uint64_t cluster_revision; /* it includes all writes that were acknowledged before the command began */
+  bool may_have_references;
   struct undo_target target;
   uint64_t to, until, from;        /* revisions; `from` is the newest that was counted */
   struct past_documents then, now; /* unless keeps_other_writes() */

@@ -1,6 +1,6 @@
 /* One thread writes the groups. Several threads then send the other writes side by side, until a unique index
  * rejects a document whose value is still held by another document of the plan. From then on the order
- * matters, and one thread continues. */
+ * matters, and one thread continues. If references order the writes (sequence.h), one thread sends all. */
 #include "cmd/undo/writer.h"
 
 #include "api/response.h"
@@ -56,7 +56,8 @@ struct worker {
   size_t batch_max; /* units of the next transaction; it shrinks while the cluster rejects some */
 };
 
-/* A unit is written whole or not at all. It is a group that fits into a request, or else a single write. */
+/* A unit is written whole or not at all. It is a cycle, a group that fits into a request, or else a single
+ * write. */
 struct unit {
   struct undo_write *const *writes;
   size_t n;
@@ -72,7 +73,7 @@ struct batch {
 struct rejection {
   struct undo_write *write;   /* the write that is to blame, or else the first one */
   bool is_of_batch;           /* the transaction as a whole is too large or too deeply nested */
-  struct undo_write *blocker; /* an unfinished write whose document holds a unique value of `write` */
+  struct undo_write *blocker; /* an unfinished write that a unique value or a reference requires first */
   enum undo_result result;
   char reason[HTTP_CLIENT_TEXT_MAX];
 };
@@ -97,6 +98,7 @@ static void finish(struct writer *writer, struct undo_write *write, enum undo_re
                    const char *reason) {
   struct undo_report *report = writer->report;
   write->state = UNDO_FINISHED;
+  write->is_rejected = result == UNDO_NOT_UNIQUE || result == UNDO_REJECTED;
   writer->finished++;
   pthread_mutex_lock(&writer->mutex);
   report->counts[result]++;
@@ -138,14 +140,19 @@ static void stop_with_error(struct worker *worker, enum outcome outcome) {
 
 /* ---- Units ---- */
 
+/* Returns NULL if the write is a unit by itself. */
+static const struct undo_group *unit_around(const struct undo_write *write) {
+  if (write->cycle != NULL) return write->cycle;
+  return write->group != NULL && !write->group->is_in_parts ? write->group : NULL;
+}
+
 static struct unit unit_of(struct undo_write *const *write) {
-  const struct undo_group *group = (*write)->group;
-  if (group == NULL || group->is_in_parts) return (struct unit){write, 1};
-  return (struct unit){group->writes, group->n};
+  const struct undo_group *around = unit_around(*write);
+  return around != NULL ? (struct unit){around->writes, around->n} : (struct unit){write, 1};
 }
 
 static bool is_same_unit(const struct undo_write *a, const struct undo_write *b) {
-  return a == b || (a->group != NULL && a->group == b->group && !a->group->is_in_parts);
+  return a == b || (unit_around(a) != NULL && unit_around(a) == unit_around(b));
 }
 
 /* Returns an upper bound. In a path, each byte of an id may take three. */
@@ -158,21 +165,50 @@ static size_t request_bytes_of(struct unit unit) {
   return bytes;
 }
 
-size_t undo_mark_large_groups(const struct undo_target *target, const struct undo_plan *plan) {
+bool undo_fits_one_request(const struct undo_target *target, const struct undo_group *group) {
   enum { DEFAULT_BYTES_MAX = 1024 * 1024 }; /* of --max-document-bytes */
   const uint64_t bytes_max =
       target->request_bytes_max != UINT64_MAX ? target->request_bytes_max : DEFAULT_BYTES_MAX;
+  return group->n <= target->writes_max &&
+         request_bytes_of((struct unit){group->writes, group->n}) <= bytes_max;
+}
+
+size_t undo_mark_large_groups(const struct undo_target *target, const struct undo_plan *plan) {
   size_t writes_n = 0;
   /* A group takes back whole transactions, so it should be one request. It is written in parts if it has too
    * many writes or bytes for that. A single write cannot be split. The groups begin the plan's order. */
   for (size_t i = 0; i < plan->grouped_n; i += plan->order[i]->group->n) {
     struct undo_group *group = plan->order[i]->group;
-    group->is_in_parts =
-        group->n > target->writes_max ||
-        (group->n > 1 && request_bytes_of((struct unit){group->writes, group->n}) > bytes_max);
+    group->is_in_parts = group->n > 1 && !undo_fits_one_request(target, group);
     if (group->is_in_parts) writes_n += group->n;
   }
   return writes_n;
+}
+
+/* ---- References ---- */
+
+/* Gives up a write that needs a rejected one. That saves a request for each descendant of a rejected parent.
+ */
+static void give_up_if_hopeless(struct writer *writer, struct undo_write *write) {
+  const struct undo_need *needs = writer->plan->needs.at;
+  for (uint32_t at = write->first_need; at != 0 && write->state != UNDO_FINISHED; at = needs[at - 1].next) {
+    if (!needs[at - 1].write->is_rejected) continue;
+    const struct undo_name other = needs[at - 1].write->name;
+    struct bytes reason = {0};
+    bytes_printf(&reason, "its %s %.*s/%.*s was left as it is",
+                 undo_write_action(write) == UNDO_DELETE ? "child" : "parent", (int)other.collection.n,
+                 other.collection.at, (int)other.id.n, other.id.at);
+    give_up(writer, write, UNDO_REJECTED, bytes_text(&reason));
+    bytes_close(&reason);
+  }
+}
+
+static void give_up_large_cycle(struct writer *writer, const struct undo_group *cycle) {
+  for (size_t i = 0; i < cycle->n; i++)
+    if (cycle->writes[i]->state != UNDO_FINISHED)
+      give_up(writer, cycle->writes[i], UNDO_REJECTED,
+              "its cycle of references is too large for one request; remove one of these references, repeat "
+              "the undo, and declare the reference again");
 }
 
 /* ---- Requests ---- */
@@ -182,8 +218,9 @@ size_t undo_mark_large_groups(const struct undo_target *target, const struct und
 static bool batch_add(struct writer *writer, struct batch *batch, struct undo_write *member,
                       size_t writes_max, uint64_t bytes_max) {
   const struct unit unit = unit_of(&member);
+  if (member->group == NULL && member->cycle == NULL) give_up_if_hopeless(writer, member);
   /* There is nothing to add if the write has its result, or if its unit was just added for another member. */
-  if (unit.n == 1 && member->state == UNDO_FINISHED) return true;
+  if (member->state == UNDO_FINISHED && (unit.n == 1 || unit.n > writer->target->writes_max)) return true;
   if (batch->n > 0 && is_same_unit(batch->writes[batch->n - 1], member)) return true;
 
   /* An empty batch takes a unit beyond these limits too, or that unit would never be sent. */
@@ -265,6 +302,12 @@ static void build_single_write(struct request *request, const struct undo_write 
     bytes_append_string(&request->headers, "If-None-Match: *\r\n");
 }
 
+static enum origin_kind kind_of_batch(const struct batch *batch) {
+  for (size_t i = 0; i < batch->n; i++)
+    if (batch->writes[i]->group != NULL) return ORIGIN_UNDO_TRANSACTION;
+  return ORIGIN_UNDO;
+}
+
 /* Sends a batch as one request, and retries while the cluster is unavailable. The response is in
  * worker->client.reply. */
 static enum outcome request_batch(struct worker *worker, const struct batch *batch) {
@@ -276,9 +319,9 @@ static enum outcome request_batch(struct worker *worker, const struct batch *bat
   /* The key makes retries safe. The change id and the kind let the history show all requests as one undo. */
   char key[RETRY_KEY_BYTES];
   retry_make_key(key);
-  bytes_printf(
-      &request.headers, "Idempotency-Key: %s\r\nPrefer: return=minimal, change=%s, change-kind=%s\r\n", key,
-      target->change_id, origin_kind_name(first->group != NULL ? ORIGIN_UNDO_TRANSACTION : ORIGIN_UNDO));
+  bytes_printf(&request.headers,
+               "Idempotency-Key: %s\r\nPrefer: return=minimal, change=%s, change-kind=%s\r\n", key,
+               target->change_id, origin_kind_name(kind_of_batch(batch)));
 
   /* A single write is a plain request, since its document may be too large or too deep for a transaction. But
    * a DELETE takes no timestamps=keep, with which an older node must refuse the very first request. */
@@ -333,6 +376,25 @@ static bool batch_has(const struct batch *batch, const struct undo_write *write)
   return false;
 }
 
+/* Reads the problem of a put whose parent is missing, or of a delete whose document has a child. If the plan
+ * writes that other document outside this batch, that may help. */
+static void read_broken_reference(const struct undo_plan *plan, const struct batch *batch,
+                                  const json_t *problem, struct rejection *rejection) {
+  const bool is_delete = undo_write_action(rejection->write) == UNDO_DELETE;
+  const char *collection =
+      string_field(json_object_get(problem, "reference"), is_delete ? "collection" : "to");
+  const char *id = string_field(problem, "other_id");
+  struct undo_write *other = undo_plan_find(plan, (struct undo_name){slice_of(collection), slice_of(id)});
+  rejection->blocker = batch_has(batch, other) ? NULL : other;
+  if (id[0] == '\0')
+    snprintf(rejection->reason, sizeof rejection->reason, "%s", string_field(problem, "detail"));
+  else if (is_delete)
+    snprintf(rejection->reason, sizeof rejection->reason, "%s/%s refers to it, and an undo never cascades",
+             collection, id);
+  else
+    snprintf(rejection->reason, sizeof rejection->reason, "its parent %s/%s does not exist", collection, id);
+}
+
 enum batch_outcome { BATCH_WRITTEN, BATCH_REJECTED, BATCH_REPEAT, BATCH_FAILED };
 
 /* Reads the error response to a batch. Returns BATCH_REJECTED if the error concerns only these writes, and
@@ -371,7 +433,10 @@ static enum batch_outcome read_rejection(struct worker *worker, const struct bat
              "the document %s has the same value in the unique index %s", other_id,
              string_field(problem, "index"));
     if (other_id[0] == '\0') outcome = BATCH_REPEAT; /* the response to a retry lacks the names */
-  } else if (status == 400 || status == 413 || strcmp(code, "too_many_values") == 0 || violates_schema) {
+  } else if (strcmp(code, "reference_missing") == 0 || strcmp(code, "still_referenced") == 0) {
+    read_broken_reference(worker->writer->plan, batch, problem, rejection);
+  } else if (status == 400 || status == 413 || strcmp(code, "too_many_values") == 0 ||
+             strcmp(code, "parent_cannot_expire") == 0 || violates_schema) {
     /* Today's limits or schema do not allow the old version. For a schema, the user gets advice at the
      * end. */
     const char *detail = string_field(problem, "detail");
@@ -535,6 +600,9 @@ static void handle_rejection(struct worker *worker, const struct rejection *reje
     writer->is_stopped = true;
   } else if (rejection->blocker != NULL && rejection->blocker->state == UNDO_PENDING) {
     write_blocked(worker, rejection->write, rejection->blocker);
+  } else if (!rejection->is_of_batch && rejection->write->cycle != NULL &&
+             reply_has_error_code(&worker->client.reply, "transaction_too_large")) {
+    give_up_large_cycle(writer, rejection->write->cycle);
   } else if (!rejection->is_of_batch) {
     /* The write itself is to blame. A batch that is only too large needs nothing, since the next is
      * smaller. */
@@ -542,11 +610,12 @@ static void handle_rejection(struct worker *worker, const struct rejection *reje
   }
 }
 
-/* Sends the writes from plan->order[at] to just before plan->order[end] in batches, until each has a result
+/* Sends the writes from position `at` to just before `end` in batches, until each has a result
  * or the writer must stop. */
 static void write_range(struct worker *worker, size_t at, size_t end) {
   struct writer *writer = worker->writer;
-  struct undo_write *const *order = writer->plan->order;
+  struct undo_write *const *order =
+      writer->plan->sequence != NULL ? writer->plan->sequence : writer->plan->order;
   const uint64_t bytes_max = smaller_of(TRANSACTION_BYTES, writer->target->request_bytes_max);
   struct rejection rejection;
   while (at < end && !must_stop(writer)) {
@@ -598,14 +667,18 @@ enum outcome undo_write_plan(struct client *client, const struct undo_target *ta
     workers[i].client.reply = (struct http_client_reply){0};
   }
 
-  /* One worker writes the groups, which take back transactions, since their order matters. */
+  /* One worker writes the groups, which take back transactions, or else the whole sequence, since their order
+   * matters. */
+  const size_t ordered_n = plan->sequence != NULL ? plan->writes_n : plan->grouped_n;
   writer.is_single_threaded = true;
   check_large_groups(&workers[0]);
-  write_range(&workers[0], 0, plan->grouped_n);
+  for (size_t i = 0; i < plan->cycles.n; i++)
+    if (plan->cycles.at[i].n > target->writes_max) give_up_large_cycle(&writer, &plan->cycles.at[i]);
+  write_range(&workers[0], 0, ordered_n);
 
   /* All workers share the independent writes. If a thread cannot start, the others do its part. */
   writer.is_single_threaded = false;
-  writer.next = plan->grouped_n;
+  writer.next = ordered_n;
   while (started_n < WORKERS_N &&
          pthread_create(&workers[started_n].thread, NULL, run_worker, &workers[started_n]) == 0)
     started_n++;
@@ -616,7 +689,7 @@ enum outcome undo_write_plan(struct client *client, const struct undo_target *ta
    * error, one worker now writes the rest. */
   writer.is_single_threaded = true;
   writer.is_stopped = writer.outcome != OUTCOME_DONE;
-  write_range(&workers[0], plan->grouped_n, plan->writes_n);
+  write_range(&workers[0], ordered_n, plan->writes_n);
 
   progress_end(&writer.progress);
   for (size_t i = 0; i < WORKERS_N; i++) {

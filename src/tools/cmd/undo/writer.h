@@ -27,7 +27,7 @@ enum undo_result {
   UNDO_TOO_LATE,   /* the old version has expired since the count */
   UNDO_CHANGED,    /* another client has written the document since the count */
   UNDO_NOT_UNIQUE, /* another document keeps its value in a unique index */
-  UNDO_REJECTED,   /* the cluster does not take the document, for its size or because of a schema */
+  UNDO_REJECTED,   /* the cluster does not take the document, for its size, a schema or a reference */
   UNDO_RESULTS_N
 };
 
@@ -46,6 +46,7 @@ struct undo_report {
 };
 void undo_report_close(struct undo_report *);
 
+bool undo_fits_one_request(const struct undo_target *, const struct undo_group *);
 /* Sets is_in_parts in the groups that are too large for one request. Returns the number of their writes. */
 size_t undo_mark_large_groups(const struct undo_target *, const struct undo_plan *);
 
