@@ -283,6 +283,7 @@ static bool read_reference(struct reference_set *set, struct slice collection, s
   r.field = (struct slice){bytes_text(&field), field.n};
   r.to = slice_of_bytes(&to);
   is_valid = is_valid && collection_name_is_valid(r.to) && reference_field_fault(r.field) == NULL;
+  if (is_valid && r.on_delete == ON_DELETE_NULL) is_valid = !reference_fields_equal(r.field, slice_of("id"));
   if (is_valid) reference_set_put(set, &r);
   bytes_close(&field);
   bytes_close(&to);

@@ -23,6 +23,10 @@ struct reference {
   struct json_path path; /* of the field; only a reference in a set has it */
 };
 
+static inline bool reference_has_same_rule(const struct reference *a, const struct reference *b) {
+  return slice_equal(a->to, b->to) && a->on_delete == b->on_delete;
+}
+
 /* Returns NULL, or what is wrong with the field, as the rest of a sentence. */
 const char *reference_field_fault(struct slice field);
 /* Returns true if both are the same path, however they are written. */

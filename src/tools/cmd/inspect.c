@@ -180,6 +180,8 @@ static void print_snapshot(const struct scanned_snapshot *at, FILE *out) {
   if (at->unique_indexes > 0) fprintf(out, "    %" PRIu64 " of the indexes are unique\n", at->unique_indexes);
   if (at->schemas > 0) fprintf(out, "    %" PRIu64 " collections have a schema\n", at->schemas);
   if (at->searches > 0) fprintf(out, "    %" PRIu64 " collections have a search\n", at->searches);
+  if (at->referring_collections > 0)
+    fprintf(out, "    %" PRIu64 " collections have references\n", at->referring_collections);
   if (at->expiring > 0) fprintf(out, "    %" PRIu64 " of the documents expire\n", at->expiring);
   if (!at->header_good) return;
   fprintf(out, "    members as of entry %" PRIu64 ":", at->snapshot.configuration_index);
@@ -463,6 +465,8 @@ static json_t *snapshot_object(const struct scanned_snapshot *at) {
   set(object, "unique_indexes", number_or_null(has_image, at->unique_indexes));
   set(object, "schemas", number_or_null(has_image, at->schemas));
   set(object, "searches", number_or_null(has_image, at->searches));
+  if (at->referring_collections > 0)
+    set(object, "referring_collections", number_or_null(has_image, at->referring_collections));
   set(object, "expiring", number_or_null(has_image, at->expiring));
   set(object, "spoilt_documents", number_or_null(has_image, at->corrupt));
   set(object, "revision", number_or_null(has_image, at->revision));

@@ -303,6 +303,13 @@ static const struct outcome_text SEARCH_TEXTS[] = {
     {0},
 };
 
+static const struct outcome_text REFERENCE_TEXTS[] = {
+    {"added", "References added", ""},
+    {"replaced", "References replaced by those of the backup", ""},
+    {"kept", "References kept, although the backup has others", "To replace them, use --existing replace.\n"},
+    {0},
+};
+
 /* Appends one line per outcome (added, replaced, ...), with the names that have it. */
 static void append_outcomes(json_t *outcomes, const struct outcome_text *kinds, struct bytes *out) {
   for (size_t i = 0; kinds[i].outcome != NULL; i++) {
@@ -369,6 +376,7 @@ static void print_summary(const json_t *answer) {
   bytes_append_string(&line, "\n");
   append_outcomes(json_object_get(answer, "schema_outcomes"), SCHEMA_TEXTS, &line);
   append_outcomes(json_object_get(answer, "search_outcomes"), SEARCH_TEXTS, &line);
+  append_outcomes(json_object_get(answer, "reference_outcomes"), REFERENCE_TEXTS, &line);
   append_outcomes(outcomes, TOKEN_TEXTS, &line);
   client_print(&line);
   bytes_close(&line);
@@ -388,6 +396,25 @@ static void warn_of_unfinished_tables(const json_t *tables) {
   bytes_close(&name);
 }
 
+static void warn_of_unverified_references(const json_t *references) {
+  struct bytes text = {0};
+  for (size_t i = 0; i < json_array_size(references); i++) {
+    const json_t *reference = json_array_get(references, i);
+    const json_t *orphans = json_object_get(reference, "documents");
+    bytes_append_string(&text, "coracle restore: warning: ");
+    terminal_show(slice_of(string_field(reference, "detail")), SIZE_MAX, &text);
+    for (size_t k = 0; k < json_array_size(orphans); k++) {
+      bytes_append_string(&text, k == 0 ? " The first orphans: " : ", ");
+      terminal_show(slice_of(string_field(json_array_get(orphans, k), "id")), SIZE_MAX, &text);
+    }
+    bytes_append_string(&text, "\n");
+  }
+  if (text.n > 0)
+    fprintf(stderr, "%s'coracle reference --verify' checks all unverified references again.\n",
+            bytes_text(&text));
+  bytes_close(&text);
+}
+
 /* Prints the node's response. Returns false if it has rejected lines. */
 static bool report(struct client *client, enum client_output output) {
   const struct slice body = slice_of_bytes(&client->reply.body);
@@ -398,6 +425,7 @@ static bool report(struct client *client, enum client_output output) {
   else
     print_summary(answer);
   warn_of_unfinished_tables(json_object_get(answer, "unfinished_tables"));
+  warn_of_unverified_references(json_object_get(answer, "unverified_references"));
   if (!is_complete) report_rejections(client, answer);
   json_decref(answer);
   return is_complete;

@@ -98,6 +98,7 @@ struct scanned_snapshot {
   uint64_t corrupt; /* the number of documents that are not valid JSON */
   char first_corrupt[STATE_NAME_BYTES_MAX];
   uint64_t documents, document_bytes, keys, indexes, unique_indexes, schemas, searches, expiring, revision;
+  uint64_t referring_collections;
   struct state_hash state_hash;
 };
 

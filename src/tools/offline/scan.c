@@ -185,6 +185,7 @@ static void scan_snapshot(const struct scanner *scanner, const char *name) {
     snapshot->documents = store_client_documents(store);
     snapshot->schemas = store_count(store, slice_of(SCHEMAS_COLLECTION));
     snapshot->searches = store_count(store, slice_of(SEARCHES_COLLECTION));
+    snapshot->referring_collections = store_count(store, slice_of(REFERENCES_COLLECTION));
     snapshot->document_bytes = store_bytes(store);
     snapshot->keys = store_idempotency_key_count(store);
     for (struct store_index index; store_index_at(store, snapshot->indexes, &index); snapshot->indexes++)

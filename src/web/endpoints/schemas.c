@@ -15,6 +15,7 @@
 #include "base/memory.h"
 #include "endpoints/counters.h"
 #include "endpoints/endpoints.h"
+#include "endpoints/reference/requirements.h"
 #include "endpoints/strict/paths.h"
 #include "endpoints/write/audit.h"
 #include "endpoints/write/filling_room.h"
@@ -538,6 +539,8 @@ static enum api_action propose(struct exchange *x, struct schema_change *c) {
     return respond_problem(&x->response, PROBLEM_WRITE_CONFLICT,
                            "Another request has just changed whether this collection's schema is strict, or "
                            "a table; try again.");
+  if (!references_allow_schema(x, c->collection, c->schema, &error))
+    return respond_error(&x->response, &error);
   if (must_fill(c)) {
     const bool continues = continues_filling(x, c);
     if (!has_room_for_filling(x, c, &error))
@@ -564,6 +567,11 @@ static enum api_action start(struct exchange *x, struct schema_change *c) {
   /* A declaration that cannot be proposed is refused before it reads a document. */
   if (!c->is_dry_run && !is_declared && !may_declare(x, c->collection, c->text, &error))
     return respond_error(&x->response, &error);
+  if (!references_allow_schema(x, c->collection, c->schema, &error)) {
+    /* A dry run only warns, since a deployment may replace the reference first. */
+    if (!c->is_dry_run) return respond_error(&x->response, &error);
+    append_item(&c->warnings, slice_of(error.detail));
+  }
   if (c->kind >= SCHEMA_STRICT) add_strict_warnings(x, c);
   /* Requests rely on the names, types and times of a strict schema, so no document may skip those. */
   if (c->keeps_existing && (c->kind == SCHEMA_PLAIN || is_declared)) return propose(x, c);

@@ -16,6 +16,7 @@ const UNSEEN = {
   'DELETE /v1/collections/{collection}/schema/current 409': 'takes an older leader (old_schemas.py has one)',
   'DELETE /v1/collections/{collection}/search/current 409': 'takes an older leader (old_protocol_11.py has one)',
   'PUT /v1/collections/{collection}/search/current 409': 'takes 256 searches (test_declarations.py has them)',
+  'DELETE /v1/collections/{collection}/references/{field} 409': 'takes an older leader (old_references.py has one)',
   'POST /v1/cluster/forget 409': 'takes a node of an older version (old_forget.py has it)',
   'POST /v1/cluster/forget 507': 'takes a full disk (test_forget.py has one)',
   'POST /v1/cluster/upgrade 409': 'takes a node of an older version (old_protocol_11.py has it)',

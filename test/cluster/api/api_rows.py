@@ -44,7 +44,7 @@ class Row:
 
     @property
     def is_read(self):
-        is_of_data = self.path.startswith(("/v1/collections", "/v1/indexes", "/v1/schemas", "/v1/searches"))
+        is_of_data = bool(re.match("/v1/(collections|indexes|schemas|searches|references)", self.path))
         return is_of_data and not self.is_write and self.method != "OPTIONS"
 
     @property
@@ -174,6 +174,23 @@ SCHEMAS = [
         headers={"Content-Type": NDJSON}, body=BACKUP.replace('"n"', '"m"'), before=WITH_SCHEMA, shows='"rejected":1'),
     Row("deletion of a schema", "DELETE", SCHEMA, 204, before=WITH_SCHEMA, shows="^$"),
     Row("deletion of no schema", "DELETE", SCHEMA, 404, "schema_not_found"),
+]  # fmt: skip
+
+REFERENCE = COLLECTION + "/references/parent"
+WITH_REFERENCE = [("PUT", REFERENCE + "?to=parents", None, {})]
+REFERENCES = [
+    *both(
+        Row("reference", "GET", REFERENCE, 200, before=WITH_REFERENCE, shows='"on_delete":"refuse"'),
+        Row("missing reference", "GET", REFERENCE, 404, "reference_not_found"),
+        Row("references", "GET", "/v1/references", 200),
+    ),
+    Row("put of a reference", "PUT", REFERENCE + "?to=parents", 201, expected=NO_STORE, shows='"warnings"'),
+    Row("put of a reference again", "PUT", REFERENCE + "?to=parents", 200, before=WITH_REFERENCE),
+    Row("reference with orphans", "PUT", COLLECTION + "/references/n?to=parents", 409, "documents_violate_reference"),
+    Row("deletion of its index", "DELETE", COLLECTION + "/indexes/parent", 409, "reference_conflict",
+        before=WITH_REFERENCE),
+    Row("deletion of a reference", "DELETE", REFERENCE, 204, before=WITH_REFERENCE, shows="^$"),
+    Row("deletion of no reference", "DELETE", REFERENCE, 404, "reference_not_found"),
 ]  # fmt: skip
 
 SEARCH = COLLECTION + "/search/current"
@@ -399,4 +416,4 @@ CLUSTER = [
 ]  # fmt: skip
 
 ROWS = [*READS, *INDEXES, *CONDITIONED_READS, *CREATES, *REPLACES, *PATCHES, *DELETES, *MANY, *KEYS, *ANYWHERE,
-        *CLUSTER, *SCHEMAS, *SEARCHES]
+        *CLUSTER, *SCHEMAS, *SEARCHES, *REFERENCES]

@@ -123,6 +123,7 @@ CONSTANTS = {
     "Indexes of a cluster": ("STORE_INDEXES_MAX", 1),
     "Indexes of a collection in an upgraded cluster, until `coracle upgrade --finish`":
         ("STORE_OLD_INDEXES_OF_ONE_MAX", 1),
+    "References": ("REFERENCES_MAX", 1),
     "Collections with a search": ("SEARCHES_MAX", 1),
     "Bytes of a transaction's documents, after patches": ("CORACLE_RAFT_ENTRY_BYTES_MAX", 1),
     "Idempotency keys remembered": ("STORE_KEYS_MAX", 1),

@@ -80,6 +80,10 @@ NEEDS = {
     "PUT /v1/collections/{collection}/search/current": ("write", "", '{"fields":{"n":1}}', JSON),
     "DELETE /v1/collections/{collection}/search/current": ("write", "", None, None),
     "GET /v1/searches": ("read", "", None, None),
+    "GET /v1/collections/{collection}/references/{field}": ("read", "", None, None),
+    "PUT /v1/collections/{collection}/references/{field}": ("write", "?to=COLLECTION&dry_run=true", None, None),
+    "DELETE /v1/collections/{collection}/references/{field}": ("write", "", None, None),
+    "GET /v1/references": ("read", "", None, None),
     "GET /v1/schemas": ("read", "", None, None),
     "POST /v1/reads": ("read", "", '{"reads":[{"path":"COLLECTION"}]}', JSON),
     "GET /v1/indexes": ("read", "", None, None),
@@ -155,7 +159,7 @@ def table():
         for kind in KINDS:
             seen, other = (kind.allow(route, place) for place in PLACES)
             names = re.search("COLLECTION|{collection}", route + str(NEEDS[route]))
-            is_list = route in ("GET /v1/collections", "GET /v1/indexes", "GET /v1/schemas", "GET /v1/searches")
+            is_list = re.fullmatch("GET /v1/(collections|indexes|schemas|searches|references)", route)
             shows_own = kind.collections and seen and (names or is_list)
             cells.append("own" if shows_own else "yes" if seen or other else "")
         lines.append(f"| `{route}` | " + " | ".join(cells) + " |")
@@ -189,6 +193,7 @@ class Client:
         method, path = route.split(" ")
         _, query, body, kind = NEEDS[route]
         path = path.replace("{collection}", collection).replace("{member}", "n").replace("{id}", "a") + query
+        path = path.replace("{field}", "parent")
         filled = body and body.replace("COLLECTION", collection)
         accept = {"Accept": JSON} if route in ("GET /v1/changes", "GET /") else {}
         if route == "POST /v1/cluster/forget":

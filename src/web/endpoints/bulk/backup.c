@@ -94,6 +94,8 @@ static bool read_document(struct slice text, struct backup_line *line) {
     line->kind = BACKUP_SEARCH;
   else if (!expires && !must_be_index && take(&rest, "\"counter\""))
     line->kind = BACKUP_COUNTER;
+  else if (!expires && !must_be_index && take(&rest, "\"references\""))
+    line->kind = BACKUP_REFERENCES;
   else
     return false;
   if (!take(&rest, ":") || (line->schema.kind != SCHEMA_PLAIN && line->kind != BACKUP_SCHEMA)) return false;

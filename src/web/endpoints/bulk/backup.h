@@ -13,6 +13,7 @@
  *     {"collection":"notes","strict":true,"schema":"{\"properties\":{\"text\":true}}"}
  *     {"collection":"items","search":"{\"fields\":{\"name\":1},\"language\":\"none\"}"}
  *     {"collection":"notes","counter":17}
+ *     {"collection":"notes","references":{"user":{"to":"users","on_delete":"cascade"}}}
  *     {"token":"shop","expires_in":7776000,"expires_at_ms":1806000000000,"record":"AQQAAB..."}
  *     {"end":true,"documents":2,"checksum":"5d1c0b7e42a6f39e"}
  *
@@ -68,7 +69,8 @@ enum backup_kind {
   BACKUP_INDEX,
   BACKUP_SCHEMA,
   BACKUP_SEARCH,
-  BACKUP_COUNTER, /* of serial ids; its value is a number */
+  BACKUP_COUNTER,    /* of serial ids; its value is a number */
+  BACKUP_REFERENCES, /* its value is the text of store/references.h */
   BACKUP_TOKEN,
   BACKUP_LAST,
   BACKUP_UNKNOWN,

@@ -64,6 +64,15 @@ static enum api_action declare(struct exchange *x, struct restore *r, const stru
   return API_WORKING;
 }
 
+static enum api_action declare_reference(struct exchange *x, struct restore *r, size_t *budget) {
+  struct error error;
+  if (!restored_references_step(&r->references, x, &r->job, r->replaces, &r->rejections, budget, &error))
+    return restore_stop(x, r, 0, &error);
+  if (r->job.proposals_n == 0 && !r->job.is_reading) return API_WORKING;
+  r->awaited = r->job.is_reading ? AWAITS_ROOM : AWAITS_REFERENCE;
+  return API_WAITING;
+}
+
 /* The body has ended, and all batches have their results. */
 static enum api_action finish(struct exchange *x, struct restore *r, size_t *budget) {
   struct error error;
@@ -80,12 +89,16 @@ static enum api_action finish(struct exchange *x, struct restore *r, size_t *bud
               r->promised, r->documents, r->has_ended ? " " IF_EDITED : "");
     return restore_stop(x, r, 0, &error);
   }
-  /* Each call continues with the first work that is left: postponed documents, indexes, settings, tokens. */
+  /* Each call continues with the first work that is left: postponed documents, indexes, settings, references,
+   * tokens. */
   if (rejections_begin_round(&r->rejections, r->created + r->replaced)) return API_WORKING;
   if (r->declared_n < r->indexes_n) {
     r->declaration = restore_declaration_of(r, &r->indexes[r->declared_n]);
     return declare(x, r, NULL);
   }
+  restored_references_resume(&r->references);
+  if (r->references.early.n > 0 || (r->references.late.n > 0 && r->settings.waiting.n == 0))
+    return declare_reference(x, r, budget);
   if (r->settings.waiting.n == 0) return restore_finish_tokens(x, r);
   if (*budget == 0) return API_WORKING;
   if (!restored_settings_step(&r->settings, x, &r->job, r->replaces, &r->rejections, budget, &error))
@@ -118,6 +131,16 @@ static enum api_action raise_counter(struct exchange *x, struct restore *r) {
   return API_WAITING;
 }
 
+static enum api_action store_as_unverified(struct exchange *x, struct restore *r,
+                                           struct reference reference) {
+  struct error error;
+  if (r->job.proposals_n > 0) return API_WAITING;
+  reference.is_unverified = true;
+  if (!reference_propose(x, &r->job, &reference, &error)) return wait_or_stop(x, r, 0, &error);
+  r->awaited = AWAITS_REFERENCE;
+  return API_WAITING;
+}
+
 /* Continues to check the batch's next document. A violation of the schema rejects only its line. Sets
  * *is_full if the batch must be proposed without that document. */
 static enum api_action prepare(struct exchange *x, struct restore *r, struct bulk_writer *batch,
@@ -146,6 +169,8 @@ static enum api_action propose_due(struct exchange *x, struct restore *r, size_t
     r->states[at] = BATCH_OPEN;
     return API_WORKING;
   }
+  const struct reference *verified = restored_references_suspend(&r->references, x, batch);
+  if (verified != NULL) return store_as_unverified(x, r, *verified);
   const enum writer_status status = writer_propose(batch, x, COMMAND_BATCH, &error);
   if (status == WRITER_READY) r->states[at] = BATCH_PROPOSED;
   return status == WRITER_REFUSED ? restore_stop(x, r, 0, &error) : API_WORKING;
@@ -293,6 +318,8 @@ static bool take_result(struct exchange *x, struct restore *r, enum awaited awai
       r->counter.collection.n = 0;
       return true;
     }
+    if (awaited == AWAITS_REFERENCE)
+      return restored_references_take_result(&r->references, x, &r->job, of, error);
     if (awaited == AWAITS_SETTING) {
       restored_settings_take_result(&r->settings, x, of->store.outcome);
       return true;
@@ -448,7 +475,8 @@ static enum api_action step(struct exchange *x, struct job *job, size_t *budget)
   const enum api_action action = take_lines(x, r, budget);
   import_reader_make_room(&r->reader, x->call, action == API_NEEDS_BODY);
   job->bytes = r->document.text.capacity + r->rejections.held_bytes + r->rejections.list.capacity +
-               restored_settings_memory_bytes(&r->settings);
+               restored_settings_memory_bytes(&r->settings) +
+               restored_references_memory_bytes(&r->references);
   for (size_t i = 0; i < BATCHES_MAX; i++) job->bytes += writer_memory_bytes(&r->batches[i]);
   return action;
 }
@@ -460,6 +488,7 @@ static void release(struct job *job) {
   bytes_close(&r->document.text);
   json_checker_free(r->document.checker);
   rejections_close(&r->rejections);
+  restored_references_close(&r->references, job->replica);
   restored_settings_close(&r->settings, job->replica);
   for (size_t i = 0; i < BATCHES_MAX; i++) writer_clear(&r->batches[i]);
   for (size_t i = 0; i < r->indexes_n; i++) {
@@ -488,6 +517,7 @@ enum api_action backup_post(struct exchange *x) {
   if (!import_admit_request(x, line_bytes_max(x->api))) return API_RESPONDED;
   struct restore *r = memory_zalloc(sizeof *r);
   rejections_init(&r->rejections);
+  restored_references_init(&r->references);
   restored_settings_init(&r->settings);
   for (size_t i = 0; i < BATCHES_MAX; i++) r->batches[i].spans_entries = true;
   r->replaces = parameter_equals(x, "existing", "replace");

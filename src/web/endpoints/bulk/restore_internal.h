@@ -4,6 +4,7 @@
 
 #include "endpoints/bulk/backup.h"
 #include "endpoints/bulk/import.h"
+#include "endpoints/bulk/restore_references.h"
 #include "endpoints/bulk/restore_rejections.h"
 #include "endpoints/bulk/restore_settings.h"
 #include "endpoints/write/index.h"
@@ -15,13 +16,14 @@ enum { BATCHES_MAX = 8 };
 
 /* The meaning of the next result. */
 enum awaited {
-  AWAITS_BATCHES, /* the result of any batch that is in the log */
-  AWAITS_READ,    /* the linearizable read with which the restore begins */
-  AWAITS_ROOM,    /* the end of a pause, after refused proposals or for a strict schema's check */
-  AWAITS_INDEX,   /* a step of `declaration` */
-  AWAITS_SETTING, /* the proposal of a schema or search */
-  AWAITS_COUNTER, /* the proposal of `counter` */
-  AWAITS_TOKENS,  /* the proposal of tokens */
+  AWAITS_BATCHES,   /* the result of any batch that is in the log */
+  AWAITS_READ,      /* the linearizable read with which the restore begins */
+  AWAITS_ROOM,      /* the end of a pause, after refused proposals or for a strict schema's check */
+  AWAITS_INDEX,     /* a step of `declaration` */
+  AWAITS_SETTING,   /* the proposal of a schema or search */
+  AWAITS_COUNTER,   /* the proposal of `counter` */
+  AWAITS_REFERENCE, /* a proposal for `references` */
+  AWAITS_TOKENS,    /* the proposal of tokens */
 };
 
 enum batch_state {
@@ -94,6 +96,7 @@ struct restore {
   } counter;
 
   struct restored_settings settings;
+  struct restored_references references;
 
   /* Tokens come last, when all else is stored: the client's own rights may end with them. */
   struct restored_token {

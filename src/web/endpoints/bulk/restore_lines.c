@@ -158,6 +158,8 @@ bool restore_take_line(const struct exchange *x, struct restore *r, struct slice
     return add_index(x, r, &line, error);
   case BACKUP_COUNTER:
     return take_counter(x, r, &line, error);
+  case BACKUP_REFERENCES:
+    return restored_references_add(&r->references, x, r->reader.number, line.collection, line.value, error);
   case BACKUP_TOKEN:
     if (r->skips_tokens) return true;
     return restore_add_token(x, r, &line, error);

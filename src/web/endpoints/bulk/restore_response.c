@@ -69,6 +69,7 @@ enum api_action restore_respond_finished(struct exchange *x, const struct restor
   field_u64(&body, "replaced", r->replaced);
   if (r->expired > 0) field_u64(&body, "expired", r->expired);
   restored_settings_append_fields(&r->settings, &body);
+  restored_references_append_fields(&r->references, &body);
   if (r->tokens_n > 0) {
     field_u64(&body, "tokens", r->tokens_n);
     field_open_nested(&body, "token_outcomes", "{");

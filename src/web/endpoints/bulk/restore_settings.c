@@ -1,5 +1,6 @@
 #include "endpoints/bulk/restore_settings.h"
 
+#include "endpoints/reference/requirements.h"
 #include "endpoints/schemas.h"
 #include "endpoints/search.h"
 
@@ -138,6 +139,10 @@ static bool declare_schema(struct restored_settings *s, struct exchange *x, stru
     return error_set(
         error, PROBLEM_INVALID_SCHEMA,
         "The line must have \"extended\":\"serial\" if, and only if, its table has \"x-serial\".");
+  if (!references_allow_schema(x, collection, s->compiling, error)) {
+    inspection_close(&s->inspection, x->replica);
+    return false;
+  }
   if (!stored_schema_is_strict(text)) return schema_declaration_propose(x, job, collection, text, 0, error);
 
   /* The stored documents are checked only against a strict schema's names, types and times. */
@@ -160,7 +165,8 @@ static bool concerns_one_line(enum problem problem) {
   return problem == PROBLEM_INVALID_SCHEMA || problem == PROBLEM_TOO_MANY_SCHEMAS ||
          problem == PROBLEM_DOCUMENTS_VIOLATE_SCHEMA || problem == PROBLEM_WRITE_CONFLICT ||
          problem == PROBLEM_DOCUMENTS_NEED_FILLING || problem == PROBLEM_INVALID_SEARCH ||
-         problem == PROBLEM_TOO_MANY_SEARCHES || problem == PROBLEM_TOO_MANY_INDEXES;
+         problem == PROBLEM_TOO_MANY_SEARCHES || problem == PROBLEM_TOO_MANY_INDEXES ||
+         problem == PROBLEM_REFERENCE_CONFLICT;
 }
 
 bool restored_settings_step(struct restored_settings *s, struct exchange *x, struct job *job, bool replaces,

@@ -222,8 +222,7 @@ enum declaration_progress reference_declaration_step(struct reference_declaratio
 
   const struct reference *current =
       references_find(replica_newest_references(x->replica), r->collection, r->field);
-  const bool is_as_wanted =
-      current != NULL && slice_equal(current->to, r->to) && current->on_delete == r->on_delete;
+  const bool is_as_wanted = current != NULL && reference_has_same_rule(current, r);
   if (d->is_stored && !is_as_wanted) {
     d->is_stored = false;
     error_set(error, PROBLEM_WRITE_CONFLICT,

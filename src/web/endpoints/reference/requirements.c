@@ -2,6 +2,7 @@
 
 #include "api/access.h"
 #include "api/proposals.h"
+#include "schema/extensions.h"
 #include "schema/nullable.h"
 #include "store/unique.h"
 
@@ -16,7 +17,11 @@ bool reference_allows_schema(const struct exchange *x, const struct reference *r
   struct json_paths paths = {0};
   size_t units = 0;
   json_paths_add(&paths, r->field);
-  const bool allows_null = schema_allows_null(schema, paths.paths[0], &units);
+  /* A table moves the reference of a renamed field, and has its own refusal for that of a removed one. */
+  struct old_name old;
+  const bool is_old = schema_find_old_name(schema, paths.paths[0].steps[0].name, &old);
+  if (is_old && old.is_renamed) paths.paths[0].steps[0].name = old.new_name;
+  const bool allows_null = (is_old && !old.is_renamed) || schema_allows_null(schema, paths.paths[0], &units);
   json_paths_close(&paths);
   x->call->units += units;
   return allows_null ||
