@@ -24,6 +24,8 @@ TOKENS, TOKEN = "/v1/tokens", "/v1/tokens/t"
 OF_THE_NODE = ["/", "/livez", "/readyz", "/openapi.json", "/metrics", "/v1/changes"]
 OF_THE_NODE += ["/v1/cluster", "/v1/cluster/events", "/v1/activity", COLLECTION + "/undo/forecast"]
 OF_DATA = ["/v1/collections", COLLECTION, DOCUMENT, INDEX, INDEXES, SCHEMA, SCHEMAS, SEARCH, "/v1/searches", TOKENS]
+REFERENCE = "/v1/collections/children/references/parent"
+OF_DATA += [REFERENCE, "/v1/references"]
 NDJSON = {"Content-Type": "application/x-ndjson"}
 ALL = "/v1/collections"
 BACKUP = '{"coracle_backup":1,"revision":1,"documents":1}\n{"collection":"backup","document":%s}\n'
@@ -65,6 +67,7 @@ def test_what_every_path_refuses(shared_trio, path):
     assert leader.request("PUT", INDEX).status in (200, 201)
     assert leader.request("PUT", SCHEMA, "true").status in (200, 201)
     assert leader.request("PUT", SEARCH, FIELDS).status in (200, 201)
+    assert leader.request("PUT", REFERENCE + "?to=parents").status in (200, 201)
     for method in ("GET", "HEAD"):
         assert leader.request(method, path).status == 200
         assert leader.request(method, path + "?unknown=1").status == 400
@@ -130,6 +133,14 @@ def test_what_changes_of_schemas_refuse(shared_trio):
     assert leader.request("PUT", SCHEMA, '{"title":"%s"}' % ("x" * 65536)).code == "invalid_schema"
     assert leader.request("PUT", SCHEMA, '{"title":"%s"}' % ("x" * 1048576)).status == 413
     assert leader.request("PUT", SCHEMA, "true", {"Content-Type": "text/plain"}).status == 415
+
+
+def test_what_changes_of_references_refuse(shared_trio):
+    leader, _ = shared_trio.wait_formed()
+    assert leader.request("HEAD", "/v1/collections/none/references/parent").status == 404
+    for method, path in (("PUT", REFERENCE + "?to=parents"), ("DELETE", REFERENCE)):
+        assert leader.request(method, path, None, {"If-Match": '"1"'}).code == "invalid_precondition"
+        assert leader.request(method, path, None, {"Origin": "https://example.org"}).status == 403
 
 
 def test_what_changes_of_searches_refuse(shared_trio):
@@ -364,6 +375,7 @@ def test_members_and_tokens_without_others(make_cluster):
     leader, (follower, other) = cluster.wait_formed()
     changes = [("PUT", SIZE, '{"size":3}'), ("DELETE", MEMBERS + other.name, None), ("POST", FORGET, None)]
     changes += [change[:3] for change in CHANGES_OF_TOKENS] + [("DELETE", SCHEMA, None), ("POST", UPGRADE, None)]
+    changes += [("PUT", REFERENCE + "?to=parents", None), ("DELETE", REFERENCE, None)]
     changes += [("PUT", SEARCH, FIELDS), ("DELETE", SEARCH, None), ("POST", NEXT_IDS, None)]
     assert follower.put("first", "{}").status == 201  # else some would wait for a connection, and never be sent
     leader.pause()

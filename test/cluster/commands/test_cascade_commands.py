@@ -14,6 +14,7 @@ from cluster import Cluster
 from node import Node
 from process import begin
 from related import command, documents_of, refer, send, store
+from terminal import Terminal
 
 CONFLICT = 4
 DESCENDANTS = int(os.environ.get("CORACLE_DESCENDANTS", 10_500))
@@ -71,6 +72,18 @@ def test_a_delete_counts_by_collection_and_prints_its_undo(node: Node) -> None:
     assert documents_of(node).keys() == {"alerts/a", "alerts/b"}
     undo(node, *shlex.split(deleted["undo"])[2:])
     assert documents_of(node) == before
+
+
+def test_a_terminal_asks_before_one_delete_cascades(node: Node) -> None:
+    fill_wall(node, 5)
+    assert Terminal(node.folder, "delete", "cards", "4", "--node", node.address).end(b"")[0] == 0
+    for answer, status in ((b"n\n", 200), (b"y\n", 404)):
+        terminal = Terminal(node.folder, "delete", "walls", "1", "--node", node.address)
+        terminal.wait("Continue?")
+        terminal.end(answer)
+        assert "4 documents of cards" in terminal.text
+        send(node, "GET", "cards/0", status)
+    assert "coracle undo --change" in terminal.text
 
 
 def test_a_refusing_child_stops_the_command_before_any_delete(node: Node) -> None:
@@ -142,7 +155,8 @@ def test_a_cycle_that_exceeds_a_request_names_its_remedy(node: Node, n: int, tex
 
 @pytest.mark.long
 @pytest.mark.elections
-def test_a_large_cascade_survives_its_leader_and_comes_back(make_cluster: Callable[..., Cluster], measured: Any) -> None:
+@pytest.mark.limit_s(300)
+def test_a_large_delete_survives_its_leader_and_is_undone(make_cluster: Callable[..., Cluster], measured: Any) -> None:
     cluster = make_cluster(3).start()
     leader, followers = cluster.wait_formed()
     fill_wall(declare_wall(leader), DESCENDANTS)
@@ -152,8 +166,8 @@ def test_a_large_cascade_survives_its_leader_and_comes_back(make_cluster: Callab
     assert revision_of(leader) == start
 
     addresses = ",".join(node.address for node in [leader, *followers])
-    with begin(leader.folder, "delete", "walls", "1", "--atomic=false", CORACLE_NODE=addresses) as deletion:
-        wait_until(lambda: revision_of(leader) > start + 1, "the first parts are deleted")
+    with begin(leader.folder, "delete", "walls", "1", "--atomic=false", "--node", addresses) as deletion:
+        wait_until("the first parts are deleted", lambda: revision_of(leader) > start + 1)
         leader.kill()
         output, errors = deletion.communicate(timeout=120)
     assert deletion.returncode == 0 and json.loads(output)["changed"] == 1, errors
@@ -161,6 +175,6 @@ def test_a_large_cascade_survives_its_leader_and_comes_back(make_cluster: Callab
     assert documents_of(leader).keys() == {"walls/2", "lists/9", "alerts/a", "alerts/b"}
 
     term, began = leader.view()["term"], time.monotonic()
-    undo(leader, "--change", start + 1)
+    undo(leader, "--change", start + 1, timeout=120)
     measured(f"undo of {DESCENDANTS} descendants: {time.monotonic() - began:.2f} s")
     assert documents_of(leader) == before and leader.view()["term"] == term

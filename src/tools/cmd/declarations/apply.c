@@ -1,8 +1,11 @@
 /* Carries out a plan: dry runs first, then the steps by their phases, and the wait for the builds. */
 #include "cmd/declarations/declarations.h"
+#include "cmd/documents/references.h"
 #include "cmd/schema/schema.h"
 #include "endpoints/strict/paths.h"
 #include "schema/completion.h"
+#include "schema/extensions.h"
+#include "store/field_index.h"
 #include "terminal/clock.h"
 #include "terminal/terminal.h"
 
@@ -28,6 +31,8 @@ static void turn_to(struct applier *a, const struct declared *item) {
   if (item->kind == DECLARED_INDEX)
     append_index_path(slice_of(item->collection), slice_of(item->name), &a->path);
   if (item->kind == DECLARED_SEARCH) append_search_path(slice_of(item->collection), &a->path);
+  if (item->kind == DECLARED_REFERENCE)
+    append_reference_path(slice_of(item->collection), slice_of(item->name), &a->path);
   declared_append_title(item, &a->title);
   bytes_printf(&a->title, " of %s", item->collection);
 }
@@ -41,6 +46,9 @@ static enum outcome send_request(struct applier *a, const char *method, const ch
 static struct schema_request request_of(const struct document_options *options, const struct step *step) {
   const struct declared *wanted = step->wanted, *present = step->present;
   const bool is_table = will_be_table(wanted, present, options->prune);
+  /* A table whose keywords are only notes stays so without a parameter, which an older node would refuse. */
+  const bool sets_extended =
+      wanted->names_extended && schema_text_has_extensions(slice_of_bytes(&wanted->json));
   return (struct schema_request){
       .collection = wanted->collection,
       .keep_existing = options->keep_existing,
@@ -49,6 +57,8 @@ static struct schema_request request_of(const struct document_options *options, 
       .no_strict = !wanted->is_strict && options->prune && present != NULL && present->is_strict,
       .table = wanted->is_table,
       .no_table = !is_table && present != NULL && present->is_table,
+      .extended = sets_extended && wanted->is_extended,
+      .no_extended = sets_extended && !wanted->is_extended && !has_keywords_as_notes(present),
   };
 }
 
@@ -79,6 +89,7 @@ void step_describe_filling(struct client *client, const struct document_options 
     append_incomplete_documents(check, out);
     bytes_append_string(out, "; with --fill\n");
   }
+  append_old_values(check, "    ", false, out);
   struct bytes reason = {0};
   if (append_lack_of_room(check, &reason))
     bytes_printf(out, "    warning: the filling would be refused now. %s\n", bytes_text(&reason));
@@ -121,6 +132,22 @@ static enum outcome put_search(struct applier *a, const struct declared *search)
   return outcome;
 }
 
+static struct reference reference_of(const struct declared *item) {
+  return (struct reference){.collection = slice_of(item->collection),
+                            .field = slice_of(item->name),
+                            .to = slice_of(item->to),
+                            .on_delete = item->on_delete};
+}
+
+static enum outcome put_reference(struct applier *a, const struct declared *item, bool is_dry_run) {
+  const struct reference reference = reference_of(item);
+  const enum outcome outcome = declare_reference(a->client, a->options->timeout_ms, &reference, is_dry_run);
+  /* The node warns of an unknown collection, but one that the file names is no misspelling. */
+  if (outcome == OUTCOME_DONE && !is_dry_run && !declarations_name_collection(a->plan->file, reference.to))
+    print_reference_warnings(a->client);
+  return outcome;
+}
+
 /* The check for duplicates may outlast --timeout, as long as it advances. */
 static enum outcome put_index(struct applier *a, enum uniqueness unique, bool has_caseless_order) {
   struct document_options options = *a->options;
@@ -146,7 +173,8 @@ static enum outcome put_index(struct applier *a, enum uniqueness unique, bool ha
 
 /* It may be gone already, since an attempt whose response was lost may have removed it. */
 static enum outcome remove_declared(struct applier *a, const struct declared *item) {
-  static const char *const codes[] = {"index_not_found", "schema_not_found", "search_not_found"};
+  static const char *const codes[] = {"index_not_found", "schema_not_found", "search_not_found",
+                                      "reference_not_found"};
   const enum outcome outcome =
       item->kind == DECLARED_SCHEMA
           ? request_schema(a->client, item->collection, a->options->timeout_ms, "DELETE", "", NULL)
@@ -154,15 +182,44 @@ static enum outcome remove_declared(struct applier *a, const struct declared *it
   return reply_has_error_code(&a->client->reply, codes[item->kind]) ? OUTCOME_DONE : outcome;
 }
 
+static enum outcome put_plain_index(struct applier *a, const struct declared *index) {
+  turn_to(a, index);
+  return put_index(a, UNIQUE_NONE, false);
+}
+
+static enum outcome replace_index(struct applier *a, const struct declared *old,
+                                  const struct declared *successor) {
+  const enum outcome outcome = put_plain_index(a, successor);
+  turn_to(a, old);
+  return outcome == OUTCOME_DONE ? remove_declared(a, old) : outcome;
+}
+
+/* If a reference needs the index, a plain one on its first field takes its place. Where that has the same
+ * name, a third index stands in meanwhile. */
+static enum outcome remove_index(struct applier *a, const struct declared *index) {
+  enum outcome outcome = remove_declared(a, index);
+  if (!reply_has_error_code(&a->client->reply, "reference_conflict")) return outcome;
+  struct slice fields[INDEX_FIELDS_MAX];
+  const bool is_compound = index_name_fields(slice_of(index->name), fields) > 1;
+  struct declared other = *index;
+  snprintf(other.name, sizeof other.name, "%.*s%s", (int)fields[0].n, fields[0].at, is_compound ? "" : ",id");
+  outcome = replace_index(a, index, &other);
+  if (outcome == OUTCOME_DONE && !is_compound) outcome = replace_index(a, &other, index);
+  turn_to(a, index);
+  return outcome;
+}
+
 static enum outcome take_step(struct applier *a, const struct step *step) {
   const struct declared *wanted = step->wanted;
-  if (step->action == STEP_REMOVE) return remove_declared(a, step->present);
+  if (step->action == STEP_REMOVE)
+    return step->present->kind == DECLARED_INDEX ? remove_index(a, step->present)
+                                                 : remove_declared(a, step->present);
+  if (wanted->kind == DECLARED_REFERENCE) return put_reference(a, wanted, false);
   if (wanted->kind == DECLARED_SCHEMA) return put_schema(a, step, false);
   if (wanted->kind == DECLARED_SEARCH) return put_search(a, wanted);
   if (step->action == STEP_ADD) return put_index(a, wanted->unique, wanted->has_caseless_order);
   if (step->action == STEP_SET_UNIQUE) return put_index(a, wanted->unique, false);
-  const enum outcome outcome =
-      step->action == STEP_RECREATE ? remove_declared(a, step->present) : OUTCOME_DONE;
+  const enum outcome outcome = step->action == STEP_RECREATE ? remove_index(a, step->present) : OUTCOME_DONE;
   return outcome == OUTCOME_DONE ? put_index(a, UNIQUE_NONE, wanted->has_caseless_order) : outcome;
 }
 
@@ -189,17 +246,47 @@ static enum outcome try_schemas(struct applier *a) {
   return outcome;
 }
 
+static bool changes_schema_of(const struct applier *a, const char *collection) {
+  for (size_t i = 0; i < a->plan->steps.n; i++) {
+    const struct declared *subject = step_subject(&a->plan->steps.at[i]);
+    if (subject->kind == DECLARED_SCHEMA && strcmp(subject->collection, collection) == 0) return true;
+  }
+  return false;
+}
+
+/* Looks for orphans before anything is changed, unless a new schema may first add, fill or rename the field.
+ */
+static enum outcome try_reference(struct applier *a, const struct step *step) {
+  const struct declared *wanted = step->wanted;
+  if (wanted == NULL || wanted->kind != DECLARED_REFERENCE || changes_schema_of(a, wanted->collection))
+    return OUTCOME_DONE;
+  turn_to(a, wanted);
+  return put_reference(a, wanted, true);
+}
+
+static enum outcome require_free_field(struct applier *a, const struct step *step) {
+  if (is_allowed(a, step) || !step->present->uses_removed_field) return OUTCOME_DONE;
+  turn_to(a, step->present);
+  client_fail(
+      a->client,
+      "nothing was changed, because the table removes a field that %s uses; --prune removes that first",
+      bytes_text(&a->title));
+  return OUTCOME_CONFLICT;
+}
+
 /* Returns the strict schema that the item's collection will have, compiled, or NULL. */
 static struct schema *future_strict_schema(const struct applier *a, const struct declared *item) {
-  struct declared like = {.kind = DECLARED_SCHEMA};
-  memcpy(like.collection, item->collection, sizeof like.collection);
-  const struct declared *wanted = declarations_find(a->plan->file, &like),
-                        *present = declarations_find(a->plan->cluster, &like);
+  const struct declared *wanted = declarations_find_schema(a->plan->file, item->collection),
+                        *present = declarations_find_schema(a->plan->cluster, item->collection);
   const bool stays_strict = present != NULL && present->is_strict && !a->options->prune;
   if (!stays_strict && (wanted == NULL || !wanted->is_strict)) return NULL;
-  const struct slice text = slice_of_bytes(wanted != NULL ? &wanted->json : &present->json);
-  struct schema *schema =
-      will_be_table(wanted, present, a->options->prune) ? schema_new_table(text) : schema_new_strict(text);
+  const struct declared *future = wanted != NULL ? wanted : present;
+  const struct slice text = slice_of_bytes(&future->json);
+  struct schema *schema;
+  if (!will_be_table(wanted, present, a->options->prune))
+    schema = schema_new_strict(text);
+  else
+    schema = future->is_extended ? schema_new_extended_table(text) : schema_new_table(text);
   if (schema_compile(schema, &(size_t){SIZE_MAX}) == SCHEMA_VALID) return schema;
   schema_release(schema);
   return NULL;
@@ -225,7 +312,7 @@ static enum outcome try_fields(struct applier *a, const struct step *step) {
   struct bytes warning = {0}, shown = {0};
   bool fits = true;
   turn_to(a, item);
-  if (item->kind == DECLARED_INDEX) {
+  if (item->kind == DECLARED_INDEX || item->kind == DECLARED_REFERENCE) {
     fits = paths_fit_index(&check, slice_of(item->name));
   } else if (item->kind == DECLARED_SEARCH) {
     fits = paths_fit_search(&check, slice_of_bytes(&item->json));
@@ -275,7 +362,7 @@ static enum outcome await_builds(struct applier *a, bool must_be_ready) {
     do client_next_node(a->client);
     while (a->client->node_at != node);
     for (size_t i = 0; i < file->items.n && outcome == OUTCOME_DONE; i++) {
-      if (file->items.at[i].kind == DECLARED_SCHEMA) continue;
+      if (file->items.at[i].kind == DECLARED_SCHEMA || file->items.at[i].kind == DECLARED_REFERENCE) continue;
       turn_to(a, &file->items.at[i]);
       outcome = await_build(a, must_be_ready);
       if (outcome != OUTCOME_DONE || a->client->node_at == node || a->is_skipped[node]) continue;
@@ -309,7 +396,11 @@ enum outcome plan_apply(struct client *client, const struct document_options *op
   enum outcome outcome = OUTCOME_DONE;
   for (size_t i = 0; i < plan->steps.n && outcome == OUTCOME_DONE; i++)
     outcome = try_fields(&a, &plan->steps.at[i]);
+  for (size_t i = 0; i < plan->steps.n && outcome == OUTCOME_DONE; i++)
+    outcome = require_free_field(&a, &plan->steps.at[i]);
   if (outcome == OUTCOME_DONE) outcome = try_schemas(&a);
+  for (size_t i = 0; i < plan->steps.n && outcome == OUTCOME_DONE; i++)
+    outcome = try_reference(&a, &plan->steps.at[i]);
   for (enum phase phase = 0; phase < PHASE_NEVER && outcome == OUTCOME_DONE; phase++) {
     /* An index that lacks memory may get it from the removals. */
     if (phase == PHASE_REMOVE && a.done_n < planned_n) outcome = await_builds(&a, false);

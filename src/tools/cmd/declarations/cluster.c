@@ -1,6 +1,7 @@
 /* Reads the cluster's declarations. */
 #include "cmd/declarations/declarations.h"
 #include "cmd/documents/output.h"
+#include "cmd/documents/references.h"
 #include "cmd/schema/schema.h"
 #include "search/declaration.h"
 #include "terminal/terminal.h"
@@ -18,12 +19,6 @@ static enum uniqueness uniqueness_of(struct slice index) {
   const enum json_type type = json_type(field_of(index, "unique"));
   if (type == JSON_STRING) return UNIQUE_CASELESS;
   return type == JSON_TRUE ? UNIQUE_EXACT : UNIQUE_NONE;
-}
-
-static bool is_named(const struct declarations *file, struct slice collection) {
-  for (size_t i = 0; i < file->collections.n; i++)
-    if (slice_is(collection, file->collections.at[i])) return true;
-  return false;
 }
 
 static int compare_fields(const void *a, const void *b) {
@@ -58,13 +53,15 @@ static void take_row(struct index_list *list, struct slice row) {
   r->cluster->counts[r->kind]++;
   if (!collection_name_is_valid(collection) || (r->kind == DECLARED_INDEX && !index_member_is_valid(name))) {
     r->is_malformed = true;
-  } else if (r->file == NULL || is_named(r->file, collection)) {
+  } else if (r->file == NULL || declarations_name_collection(r->file, collection)) {
     struct declared *item = declarations_add(r->cluster, r->kind, collection, name);
     item->unique = uniqueness_of(row);
     item->checking = uniqueness_of(field_of(row, "check"));
     item->has_caseless_order = json_type(field_of(row, "collation")) == JSON_STRING;
     item->is_strict = json_type(field_of(row, "strict")) == JSON_TRUE;
     item->is_table = json_type(field_of(row, "table")) == JSON_TRUE;
+    item->is_extended = json_type(field_of(row, "extended")) == JSON_TRUE;
+    item->is_serial = json_type(field_of(row, "serial")) == JSON_TRUE;
     item->is_unfinished = json_type(field_of(row, "unfinished")) == JSON_TRUE;
     if (r->kind == DECLARED_SEARCH && !append_search(row, &item->json)) r->is_malformed = true;
   }
@@ -156,6 +153,36 @@ static enum outcome read_schemas(struct index_list *list) {
   return outcome;
 }
 
+static void add_reference(struct reading *r, const struct reference *reference) {
+  r->cluster->counts[DECLARED_REFERENCE]++;
+  if (r->file != NULL && !declarations_name_collection(r->file, reference->collection)) return;
+  struct declared *item =
+      declarations_add(r->cluster, DECLARED_REFERENCE, reference->collection, reference->field);
+  memcpy(item->to, reference->to.at, reference->to.n);
+  item->on_delete = reference->on_delete;
+  item->is_unverified = reference->is_unverified;
+  /* The file may write the same field as a JSON pointer. */
+  const struct declared *wanted =
+      r->file != NULL ? declarations_find_reference(r->file, item->collection, reference->field) : NULL;
+  if (wanted != NULL) memcpy(item->name, wanted->name, sizeof item->name);
+}
+
+/* Only a file with references depends on their route, which an older node or a proxy may lack. */
+static enum outcome read_references(struct client *client, const struct document_options *options,
+                                    struct reading *r) {
+  bool is_needed = false;
+  for (size_t i = 0; r->file != NULL && i < r->file->items.n; i++)
+    if (r->file->items.at[i].kind == DECLARED_REFERENCE) is_needed = true;
+  if (!is_needed && r->cluster->protocol_version < PROTOCOL_REFERENCES) return OUTCOME_DONE;
+  struct reference_set *set = reference_set_new();
+  const enum outcome outcome = request_references(client, options->timeout_ms, set);
+  for (size_t i = 0; i < references_all(set).n; i++) add_reference(r, references_all(set).at[i]);
+  reference_set_release(set);
+  if (outcome == OUTCOME_DONE || outcome == OUTCOME_UNAVAILABLE || is_needed) return outcome;
+  fprintf(stderr, "coracle declarations: warning: any references are left out: %s\n", client->error);
+  return OUTCOME_DONE;
+}
+
 enum outcome declarations_read_cluster(struct client *client, const struct document_options *options,
                                        const struct declarations *file, struct declarations *cluster) {
   struct reading r = {.file = file, .cluster = cluster, .kind = DECLARED_INDEX};
@@ -164,6 +191,7 @@ enum outcome declarations_read_cluster(struct client *client, const struct docum
   if (outcome == OUTCOME_DONE) outcome = read_rights(client, options, &r);
   if (outcome == OUTCOME_DONE) outcome = read_schemas(&list);
   if (outcome == OUTCOME_DONE) outcome = read_searches(&list);
+  if (outcome == OUTCOME_DONE) outcome = read_references(client, options, &r);
   if (outcome != OUTCOME_DONE) return outcome;
   if (r.is_malformed) return fail_on_response(client);
   client->error[0] = '\0'; /* of a schema or search that does not exist */

@@ -53,16 +53,14 @@ static void check_field(struct client *client, const struct document_options *op
   describe_absent_field(client, options, text, field, "    warning: ", warnings);
 }
 
-/* Fills in the warnings of an index or search that the plan declares. */
+/* Fills in the warnings of an index, search or reference that the plan declares. */
 static void check_fields(struct client *client, struct document_options options, const struct plan *plan,
                          struct declared *item) {
   if (item->kind == DECLARED_SCHEMA || strcmp(item->name, "*") == 0 || item->warnings.n > 0) return;
-  struct declared like = {.kind = DECLARED_SCHEMA};
-  memcpy(like.collection, item->collection, sizeof like.collection);
-  const struct declared *found = declarations_find(plan->file, &like);
-  if (found == NULL && !options.prune) found = declarations_find(plan->cluster, &like);
+  const struct declared *found = declarations_find_schema(plan->file, item->collection);
+  if (found == NULL && !options.prune) found = declarations_find_schema(plan->cluster, item->collection);
   options.arguments.at[0] = item->collection;
-  if (item->kind == DECLARED_INDEX) {
+  if (item->kind != DECLARED_SEARCH) {
     struct slice fields[INDEX_FIELDS_MAX];
     for (size_t i = 0, n = index_name_fields(slice_of(item->name), fields); i < n; i++)
       check_field(client, &options, found, fields[i], &item->warnings);
@@ -96,6 +94,8 @@ static enum outcome run(struct client *client, const struct document_options *op
   struct plan plan = {.file = &file, .cluster = &cluster};
   enum outcome outcome = declarations_read_file(client, options->arguments.at[0], &file);
   if (outcome == OUTCOME_DONE) outcome = declarations_read_cluster(client, options, &file, &cluster);
+  if (outcome == OUTCOME_DONE && !declarations_follow_tables(&file, &cluster, options->prune))
+    outcome = OUTCOME_INVALID;
   if (outcome == OUTCOME_DONE && !plan_make(&plan)) outcome = OUTCOME_INVALID;
   for (size_t i = 0; i < plan.steps.n && outcome == OUTCOME_DONE; i++) {
     const struct step *step = &plan.steps.at[i];
@@ -150,10 +150,9 @@ int declarations_command(int argc, char **argv) {
       SWITCH_OPTION("fill", fill,
                     "With apply: add the defaults of tables to their existing documents, and convert their "
                     "times. This also finishes an unfinished table."),
-      SWITCH_OPTION(
-          "prune", prune,
-          "With apply: also remove the indexes, schemas and searches that the file lacks, and weaken "
-          "indexes as it says."),
+      SWITCH_OPTION("prune", prune,
+                    "With apply: also remove the indexes, schemas, searches and references that the file "
+                    "lacks, and weaken indexes as it says."),
       SWITCH_OPTION(
           "keep-existing", keep_existing,
           "With apply: set schemas without checking the existing documents. Each must fit when it is "
@@ -166,10 +165,9 @@ int declarations_command(int argc, char **argv) {
   };
   static const struct option_command command = {
       .name = "declarations",
-      .summary =
-          "Keeps indexes, schemas and ranked searches in a file. Collections that the file does not name "
-          "are left alone. A FILE of '-' is standard input." EXIT_STATUSES_WITH(
-              "also in the file, 4 if the cluster is left different from the file, "),
+      .summary = "Keeps indexes, schemas, ranked searches and references in a file. Collections that the "
+                 "file does not name are left alone. A FILE of '-' is standard input." EXIT_STATUSES_WITH(
+                     "also in the file, 4 if the cluster is left different from the file, "),
       OPTION_TABLE(table),
       .actions = actions,
       .actions_n = sizeof actions / sizeof *actions,

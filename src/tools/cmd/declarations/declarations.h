@@ -1,4 +1,4 @@
-/* `coracle declarations` keeps indexes, schemas and ranked searches in a file.
+/* `coracle declarations` keeps indexes, schemas, ranked searches and references in a file.
  *
  * The file (file.c) and the cluster (cluster.c) are each read into a struct declarations. Their differences
  * are the steps of a plan (plan.c), which `diff` prints and `apply` carries out (apply.c). Each step is safe
@@ -8,16 +8,16 @@
 
 #include "base/array.h"
 #include "cmd/documents/index.h"
-#include "store/command.h"
+#include "store/references.h"
 
 /* ---- Declarations: file.c and cluster.c ---- */
 
-enum declared_kind { DECLARED_INDEX, DECLARED_SCHEMA, DECLARED_SEARCH, DECLARED_KINDS };
+enum declared_kind { DECLARED_INDEX, DECLARED_SCHEMA, DECLARED_SEARCH, DECLARED_REFERENCE, DECLARED_KINDS };
 
 struct declared {
   enum declared_kind kind;
   char collection[COLLECTION_BYTES_MAX + 1];
-  char name[MEMBER_BYTES_MAX + 1]; /* of an index; otherwise empty */
+  char name[MEMBER_BYTES_MAX + 1]; /* of an index, or a reference's field; otherwise empty */
   enum uniqueness unique;
   enum uniqueness checking; /* in the cluster: the uniqueness that the documents are being checked for */
   bool has_caseless_order;
@@ -28,6 +28,20 @@ struct declared {
   struct bytes json;     /* a schema after its translation, or a search; owned */
   struct bytes warnings; /* lines about its fields, for the plan; owned */
   const char *at;        /* its place in the file's text */
+
+  /* Of a table (schema/extensions.h). */
+  bool is_extended, is_serial;
+  bool names_extended; /* in the file: it has the field "extended" */
+  struct slice source; /* in the file: the schema as it is written */
+
+  /* Of a reference. */
+  char to[COLLECTION_BYTES_MAX + 1];
+  enum on_delete on_delete;
+  bool is_unverified;
+
+  /* In the cluster: the file's table renames or removes one of its fields. A moved item has its future name.
+   */
+  bool is_moved, uses_removed_field;
 };
 
 struct declarations {
@@ -46,9 +60,16 @@ struct declarations {
 /* Returns the new item, which stays in place until the next one is added. The names must be valid. */
 struct declared *declarations_add(struct declarations *, enum declared_kind, struct slice collection,
                                   struct slice name);
+int declared_compare(const void *first, const void *second); /* for qsort() */
 void declarations_sort(struct declarations *);
 /* Returns the item that has the collection, kind and name of `like`, or NULL. */
 const struct declared *declarations_find(const struct declarations *, const struct declared *like);
+const struct declared *declarations_find_schema(const struct declarations *, const char *collection);
+const struct declared *declarations_find_reference(const struct declarations *, const char *collection,
+                                                   struct slice field);
+bool declarations_name_collection(const struct declarations *file, struct slice collection);
+/* Returns true for a plain index that a reference or a serial table among these declarations may bring. */
+bool declarations_imply_index(const struct declarations *, const struct declared *index);
 void declarations_close(struct declarations *);
 /* Appends words such as "the index email". */
 void declared_append_title(const struct declared *, struct bytes *out);
@@ -58,6 +79,8 @@ enum outcome declarations_read_file(struct client *, const char *path, struct de
 /* Prints a message with the line of `at`, which points into the file's text. Returns false. */
 __attribute__((format(printf, 3, 4))) bool declarations_complain(const struct declarations *file,
                                                                  const char *at, const char *format, ...);
+/* Returns the file's schema compiled as a table, or NULL after a message. */
+struct schema *declarations_compile_table(const struct declarations *file, const struct declared *);
 void declarations_append_file(const struct declarations *, struct bytes *out);
 
 /* Reads the declarations of the collections that `file` names. Without a file it reads all, and warns of
@@ -65,22 +88,34 @@ void declarations_append_file(const struct declarations *, struct bytes *out);
 enum outcome declarations_read_cluster(struct client *, const struct document_options *,
                                        const struct declarations *file, struct declarations *);
 
+/* ---- Extended tables: extended_tables.c ---- */
+
+/* Returns true if the cluster's schema is a table in which the newer keywords do not act. It may be NULL. */
+bool has_keywords_as_notes(const struct declared *present);
+/* Decides which of the file's tables are extended, and gives the cluster's declarations the names that those
+ * tables will give them. Returns false, after a message, if the file is wrong. */
+bool declarations_follow_tables(struct declarations *file, struct declarations *cluster, bool prunes);
+
 /* ---- The plan: plan.c and apply.c ---- */
 
 /* Steps are carried out in this order. */
 enum phase {
-  PHASE_LOOSEN,  /* the end of a strict schema or a table */
-  PHASE_STRICT,  /* strict schemas and tables decide which fields and values an index gets */
-  PHASE_PREPARE, /* removals that a later step cannot do without */
-  PHASE_UNIQUE,  /* only these steps have no dry run, so they fail before others have changed anything */
+  PHASE_FREE_REFERENCES, /* changes of the references that a new schema would not allow */
+  PHASE_FREE_FIELDS,     /* removals of the indexes and searches whose fields a table removes */
+  PHASE_LOOSEN,          /* the end of a strict schema or a table */
+  PHASE_STRICT,          /* strict schemas and tables decide which fields and values an index gets */
+  PHASE_PREPARE,         /* removals that a later step cannot do without */
+  PHASE_UNIQUE, /* only these steps have no dry run, so they fail before others have changed anything */
   PHASE_DECLARE,
+  PHASE_REFERENCES, /* after the indexes, which may spare them their own */
   PHASE_REMOVE, /* after the builds, so that the cluster is never without both an index and its successor */
   PHASE_NEVER,
 };
 
 enum step_action {
   STEP_ADD,
-  STEP_REPLACE, /* a schema or a search */
+  STEP_REPLACE, /* a schema, a search or a reference */
+  STEP_VERIFY,
   STEP_END_STRICT,
   STEP_END_TABLE, /* the schema stays strict */
   STEP_FINISH_TABLE,

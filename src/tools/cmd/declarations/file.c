@@ -7,6 +7,7 @@
 #include "cmd/documents/output.h"
 #include "cmd/schema/schema.h"
 #include "schema/completion.h"
+#include "schema/extensions.h"
 #include "search/declaration.h"
 #include "store/store.h"
 #include "terminal/terminal.h"
@@ -23,6 +24,7 @@ enum {
 };
 
 #define FILE_EXAMPLE "{\"collections\": {\"users\": {\"indexes\": {\"email\": {\"unique\": true}}}}}"
+#define REFERENCES_EXAMPLE "{\"listId\": {\"to\": \"lists\", \"on_delete\": \"cascade\"}}"
 #define INDEXES_EXAMPLE "{\"status,created\": {}, \"email\": {\"unique\": true}}"
 
 /* ---- The list of declarations ---- */
@@ -37,7 +39,7 @@ struct declared *declarations_add(struct declarations *all, enum declared_kind k
   return item;
 }
 
-static int compare_items(const void *first, const void *second) {
+int declared_compare(const void *first, const void *second) {
   const struct declared *a = first, *b = second;
   const int order = strcmp(a->collection, b->collection);
   if (order != 0) return order;
@@ -45,12 +47,45 @@ static int compare_items(const void *first, const void *second) {
 }
 
 void declarations_sort(struct declarations *all) {
-  if (all->items.n > 0) qsort(all->items.at, all->items.n, sizeof *all->items.at, compare_items);
+  if (all->items.n > 0) qsort(all->items.at, all->items.n, sizeof *all->items.at, declared_compare);
 }
 
 const struct declared *declarations_find(const struct declarations *all, const struct declared *like) {
   if (all->items.n == 0) return NULL;
-  return bsearch(like, all->items.at, all->items.n, sizeof *like, compare_items);
+  return bsearch(like, all->items.at, all->items.n, sizeof *like, declared_compare);
+}
+
+const struct declared *declarations_find_schema(const struct declarations *all, const char *collection) {
+  struct declared like = {.kind = DECLARED_SCHEMA};
+  snprintf(like.collection, sizeof like.collection, "%s", collection);
+  return declarations_find(all, &like);
+}
+
+const struct declared *declarations_find_reference(const struct declarations *all, const char *collection,
+                                                   struct slice field) {
+  for (size_t i = 0; i < all->items.n; i++) {
+    const struct declared *item = &all->items.at[i];
+    if (item->kind == DECLARED_REFERENCE && strcmp(item->collection, collection) == 0 &&
+        reference_fields_equal(slice_of(item->name), field))
+      return item;
+  }
+  return NULL;
+}
+
+bool declarations_name_collection(const struct declarations *file, struct slice collection) {
+  for (size_t i = 0; i < file->collections.n; i++)
+    if (slice_is(collection, file->collections.at[i])) return true;
+  return false;
+}
+
+bool declarations_imply_index(const struct declarations *all, const struct declared *index) {
+  if (index->kind != DECLARED_INDEX || index->unique != UNIQUE_NONE || index->checking != UNIQUE_NONE ||
+      index->has_caseless_order)
+    return false;
+  if (strcmp(index->name, "id") != 0)
+    return declarations_find_reference(all, index->collection, slice_of(index->name)) != NULL;
+  const struct declared *schema = declarations_find_schema(all, index->collection);
+  return schema != NULL && schema->is_serial;
 }
 
 void declarations_close(struct declarations *all) {
@@ -65,7 +100,7 @@ void declarations_close(struct declarations *all) {
 }
 
 void declared_append_title(const struct declared *item, struct bytes *out) {
-  static const char *const titles[] = {"the index ", "the schema", "the search"};
+  static const char *const titles[] = {"the index ", "the schema", "the search", "the reference "};
   const char *title = titles[item->kind];
   if (item->is_strict) title = "the strict schema";
   if (item->is_table) title = "the table";
@@ -228,6 +263,46 @@ static bool read_indexes(struct declarations *file, const char *collection, stru
   return true;
 }
 
+static bool read_reference(struct declarations *file, const char *collection, struct slice quoted,
+                           struct slice settings) {
+  if (!check_object(file, settings, "A reference", "\"to\" and \"on_delete\"")) return false;
+  struct bytes name = {0}, to = {0}, action = {0};
+  struct slice given_action;
+  enum on_delete on_delete = ON_DELETE_REFUSE;
+  json_decode(quoted, &name);
+  const struct slice field = {bytes_text(&name), name.n};
+  const char *fault = reference_field_fault(field);
+  if (fault == NULL && declarations_find_reference(file, collection, field) != NULL) fault = "appears twice";
+  if (fault == NULL && !collection_name_is_valid(text_of(settings, "to", &to)))
+    fault = "needs \"to\", with the name of a collection";
+  if (fault == NULL && json_member(settings, "on_delete", &given_action) &&
+      !on_delete_parse(text_of(settings, "on_delete", &action), &on_delete))
+    fault = "has an unknown \"on_delete\": write \"refuse\", \"cascade\" or \"null\", in quotes";
+  if (fault == NULL && on_delete == ON_DELETE_NULL && reference_fields_equal(field, slice_of("id")))
+    fault = "cannot become null";
+  if (fault == NULL) {
+    struct declared *item = declarations_add(file, DECLARED_REFERENCE, slice_of(collection), field);
+    snprintf(item->to, sizeof item->to, "%s", bytes_text(&to));
+    item->on_delete = on_delete;
+    item->at = quoted.at;
+  }
+  bytes_close(&name);
+  bytes_close(&to);
+  bytes_close(&action);
+  return fault == NULL ||
+         declarations_complain(file, quoted.at, "The reference %.*s %s.", (int)quoted.n, quoted.at, fault);
+}
+
+static bool read_references(struct declarations *file, const char *collection, struct slice references) {
+  struct slice name, settings;
+  if (json_type(references) != JSON_OBJECT)
+    return declarations_complain(file, references.at,
+                                 "\"references\" must be an object, such as " REFERENCES_EXAMPLE ".");
+  for (struct json_cursor fields = json_open(references); next_field(&fields, &name, &settings);)
+    if (!read_reference(file, collection, name, settings)) return false;
+  return true;
+}
+
 /* Returns the place of the value that the JSON pointer names, or of the last value on its way that exists. */
 static const char *locate(struct slice value, struct slice pointer) {
   struct bytes text = {0};
@@ -263,6 +338,14 @@ static bool compile_or_complain(const struct declarations *file, struct schema *
   return declarations_complain(file, locate(value, fault.path), "%.*s", (int)fault.detail.n, fault.detail.at);
 }
 
+struct schema *declarations_compile_table(const struct declarations *file, const struct declared *item) {
+  const struct slice text = slice_of_bytes(&item->json);
+  struct schema *table = item->is_extended ? schema_new_extended_table(text) : schema_new_table(text);
+  if (compile_or_complain(file, table, item->source)) return table;
+  schema_release(table);
+  return NULL;
+}
+
 /* `object` is the collection's, and has a schema. */
 static bool read_schema(struct declarations *file, const char *collection, struct slice object) {
   const struct slice value = field_of(object, "schema"), strict = field_of(object, "strict");
@@ -272,6 +355,12 @@ static bool read_schema(struct declarations *file, const char *collection, struc
   item->is_strict = item->is_table || slice_is(strict, "true");
   if (item->is_table && slice_is(strict, "false"))
     return declarations_complain(file, strict.at, "A table is always strict; leave \"strict\" out.");
+  const struct slice extended = field_of(object, "extended");
+  item->names_extended = json_type(extended) != JSON_NULL;
+  item->is_extended = json_type(extended) == JSON_TRUE;
+  item->source = value;
+  if (item->names_extended && !item->is_table)
+    return declarations_complain(file, extended.at, "\"extended\" needs \"table\": true.");
 
   /* Translate the schema, as a node would. */
   output_append_json(value, -1, &item->json);
@@ -288,10 +377,12 @@ static bool read_schema(struct declarations *file, const char *collection, struc
   }
   schema_release(schema);
 
-  /* Check a table's defaults and timestamps. */
-  if (is_valid && item->is_table) {
-    struct schema *table = schema_new_table(slice_of_bytes(&item->json));
-    is_valid = compile_or_complain(file, table, value);
+  /* Check a table's defaults and timestamps. If it has newer keywords, their meaning depends on the cluster.
+   */
+  if (is_valid && item->is_table && !schema_text_has_extensions(slice_of_bytes(&item->json))) {
+    item->is_extended = false;
+    struct schema *table = declarations_compile_table(file, item);
+    is_valid = table != NULL;
     schema_release(table);
   }
   return is_valid;
@@ -300,6 +391,7 @@ static bool read_schema(struct declarations *file, const char *collection, struc
 static bool read_search(struct declarations *file, const char *collection, struct slice value) {
   if (!check_object(file, value, "A search", "\"fields\" and \"language\"")) return false;
   struct declared *item = declarations_add(file, DECLARED_SEARCH, slice_of(collection), slice_of(""));
+  item->at = value.at;
   struct search_declaration search;
   struct bytes fault = {0}, plain = {0};
   struct slice name, part;
@@ -328,9 +420,10 @@ static bool read_collection(struct declarations *file, struct slice quoted, stru
         "%.*s is not a collection's name, which has up to %d letters, digits, '-', '_' and '.'.",
         (int)quoted.n, quoted.at, COLLECTION_BYTES_MAX);
   if (!check_object(file, object, "A collection",
-                    "\"indexes\", \"schema\", \"table\", \"strict\", \"nullable\" and \"search\""))
+                    "\"indexes\", \"schema\", \"table\", \"strict\", \"nullable\", \"extended\", "
+                    "\"references\" and \"search\""))
     return false;
-  static const char *const flags[] = {"nullable", "strict", "table"};
+  static const char *const flags[] = {"nullable", "strict", "table", "extended"};
   struct slice value, flag;
   for (size_t i = 0; i < sizeof flags / sizeof *flags; i++)
     if (json_member(object, flags[i], &flag) &&
@@ -339,6 +432,7 @@ static bool read_collection(struct declarations *file, struct slice quoted, stru
                                    flags[i]);
   if (json_member(object, "indexes", &value) && !read_indexes(file, collection, value)) return false;
   if (json_member(object, "schema", &value) && !read_schema(file, collection, object)) return false;
+  if (json_member(object, "references", &value) && !read_references(file, collection, value)) return false;
   return !json_member(object, "search", &value) || read_search(file, collection, value);
 }
 
@@ -382,6 +476,36 @@ static void append_index(const struct declared *index, struct bytes *out) {
   bytes_append_string(out, "}");
 }
 
+/* Returns true if applying the other declarations brings this index. A reference brings none if another index
+ * begins with its field. */
+static bool is_implied(const struct declarations *all, const struct declared *index) {
+  if (!declarations_imply_index(all, index)) return false;
+  for (const struct declared *other = all->items.at; other < all->items.at + all->items.n; other++)
+    if (other != index && other->kind == DECLARED_INDEX &&
+        strcmp(other->collection, index->collection) == 0 &&
+        reference_fits_index(slice_of(index->name), slice_of(other->name)))
+      return false;
+  return true;
+}
+
+static void append_setting(const struct declared *item, struct bytes *out) {
+  if (item->is_strict) {
+    append_name(out, item->is_table ? "table" : "strict");
+    bytes_append_string(out, "true");
+  }
+  if (item->is_table && schema_text_has_extensions(slice_of_bytes(&item->json))) {
+    append_name(out, "extended");
+    bytes_append_string(out, item->is_extended ? "true" : "false");
+  }
+  append_name(out, item->kind == DECLARED_SCHEMA ? "schema" : "search");
+  bytes_append_slice(out, slice_of_bytes(&item->json));
+}
+
+static void append_reference(const struct declared *item, struct bytes *out) {
+  append_name(out, item->name);
+  bytes_printf(out, "{\"to\":\"%s\",\"on_delete\":\"%s\"}", item->to, on_delete_name(item->on_delete));
+}
+
 void declarations_append_file(const struct declarations *all, struct bytes *out) {
   const struct declared *items = all->items.at;
   struct bytes json = {0};
@@ -390,18 +514,19 @@ void declarations_append_file(const struct declarations *all, struct bytes *out)
     while (end < all->items.n && strcmp(items[end].collection, items[i].collection) == 0) end++;
     append_name(&json, items[i].collection);
     bytes_append_string(&json, "{");
+    while (is_implied(all, &items[i])) i++; /* the declaration that implies it comes later */
     if (items[i].kind == DECLARED_INDEX) {
       bytes_append_string(&json, "\"indexes\":{");
-      for (; i < end && items[i].kind == DECLARED_INDEX; i++) append_index(&items[i], &json);
+      for (; i < end && items[i].kind == DECLARED_INDEX; i++)
+        if (!is_implied(all, &items[i])) append_index(&items[i], &json);
       bytes_append_string(&json, "}");
     }
-    for (; i < end; i++) {
-      if (items[i].is_strict) {
-        append_name(&json, items[i].is_table ? "table" : "strict");
-        bytes_append_string(&json, "true");
-      }
-      append_name(&json, items[i].kind == DECLARED_SCHEMA ? "schema" : "search");
-      bytes_append_slice(&json, slice_of_bytes(&items[i].json));
+    for (; i < end && items[i].kind != DECLARED_REFERENCE; i++) append_setting(&items[i], &json);
+    if (i < end) {
+      append_name(&json, "references");
+      bytes_append_string(&json, "{");
+      for (; i < end; i++) append_reference(&items[i], &json);
+      bytes_append_string(&json, "}");
     }
     bytes_append_string(&json, "}");
   }

@@ -80,7 +80,10 @@ static void compare_strict_schemas(struct plan *plan, const struct declared *wan
   }
   const bool is_stronger =
       (wanted->is_strict && !present->is_strict) || (wanted->is_table && !present->is_table);
-  if (is_stronger || !schemas_are_equal(slice_of_bytes(&wanted->json), slice_of_bytes(&present->json)))
+  const bool changes_meaning =
+      will_be_table(wanted, present, true) && wanted->is_extended != present->is_extended;
+  if (is_stronger || changes_meaning ||
+      !schemas_are_equal(slice_of_bytes(&wanted->json), slice_of_bytes(&present->json)))
     *ARRAY_PUSH(plan->steps) = (struct step){STEP_REPLACE, PHASE_STRICT, false, wanted, present};
   else if (present->is_unfinished && will_be_table(wanted, present, true))
     *ARRAY_PUSH(plan->steps) = (struct step){STEP_FINISH_TABLE, PHASE_STRICT, false, wanted, present};
@@ -98,10 +101,40 @@ static bool settings_are_equal(const struct declared *wanted, const struct decla
   return wanted->kind == DECLARED_SCHEMA ? schemas_are_equal(a, b) : searches_are_equal(a, b);
 }
 
+/* A new schema may not allow null any more. A moved reference has its name only after that schema. */
+static bool may_block_schema(const struct declared *reference) {
+  return reference->uses_removed_field || (reference->on_delete == ON_DELETE_NULL && !reference->is_moved);
+}
+
+static void compare_references(struct plan *plan, const struct declared *wanted,
+                               const struct declared *present) {
+  if (present == NULL) {
+    *ARRAY_PUSH(plan->steps) = (struct step){STEP_ADD, PHASE_REFERENCES, false, wanted, NULL};
+  } else if (strcmp(wanted->to, present->to) != 0 || wanted->on_delete != present->on_delete) {
+    const enum phase phase = may_block_schema(present) ? PHASE_FREE_REFERENCES : PHASE_REFERENCES;
+    *ARRAY_PUSH(plan->steps) = (struct step){STEP_REPLACE, phase, false, wanted, present};
+  } else if (present->is_unverified) {
+    *ARRAY_PUSH(plan->steps) = (struct step){STEP_VERIFY, PHASE_REFERENCES, false, wanted, present};
+  }
+}
+
+static void plan_removal(struct plan *plan, const struct declared *present) {
+  enum phase phase = PHASE_REMOVE;
+  if (present->kind == DECLARED_REFERENCE)
+    phase = may_block_schema(present) ? PHASE_FREE_REFERENCES : PHASE_REFERENCES;
+  else if (present->uses_removed_field)
+    phase = PHASE_FREE_FIELDS;
+  else if (present->is_strict)
+    phase = PHASE_LOOSEN;
+  *ARRAY_PUSH(plan->steps) = (struct step){STEP_REMOVE, phase, true, NULL, present};
+}
+
 static void compare(struct plan *plan, const struct declared *wanted, const struct declared *present) {
-  if (wanted->is_strict || (present != NULL && present->is_strict)) {
+  if (wanted->kind == DECLARED_REFERENCE) {
+    compare_references(plan, wanted, present);
+  } else if (wanted->is_strict || (present != NULL && present->is_strict)) {
     compare_strict_schemas(plan, wanted, present);
-  } else if (present == NULL) {
+  } else if (present == NULL || present->uses_removed_field) {
     const enum phase phase = wanted->unique != UNIQUE_NONE ? PHASE_UNIQUE : PHASE_DECLARE;
     *ARRAY_PUSH(plan->steps) = (struct step){STEP_ADD, phase, false, wanted, NULL};
   } else if (wanted->kind == DECLARED_INDEX) {
@@ -134,11 +167,14 @@ bool plan_make(struct plan *plan) {
     compare(plan, &file->items.at[i], declarations_find(cluster, &file->items.at[i]));
   for (size_t i = 0; i < plan->steps.n; i++)
     if (!check_name(file, &plan->steps.at[i])) return false;
-  for (size_t i = 0; i < cluster->items.n; i++)
-    if (declarations_find(file, &cluster->items.at[i]) == NULL)
-      *ARRAY_PUSH(plan->steps) =
-          (struct step){STEP_REMOVE, cluster->items.at[i].is_strict ? PHASE_LOOSEN : PHASE_REMOVE, true, NULL,
-                        &cluster->items.at[i]};
+  for (size_t i = 0; i < cluster->items.n; i++) {
+    const struct declared *present = &cluster->items.at[i];
+    const bool is_wanted =
+        declarations_find(file, present) != NULL || declarations_imply_index(file, present);
+    /* A search on a removed field must go before the table, and its successor may need the table's new
+     * fields. */
+    if (!is_wanted || present->uses_removed_field) plan_removal(plan, present);
+  }
   return true;
 }
 
@@ -153,6 +189,10 @@ static bool counts_in(const struct declared *item, enum declared_kind kind, cons
   return item->kind == kind && (collection == NULL || strcmp(item->collection, collection) == 0);
 }
 
+static bool makes_space(const struct step *step) {
+  return step->action == STEP_REMOVE && (step->phase == PHASE_PREPARE || step->phase <= PHASE_FREE_FIELDS);
+}
+
 static size_t count_at_peak(const struct plan *plan, enum declared_kind kind, const char *collection) {
   size_t n = collection == NULL ? plan->cluster->counts[kind] : 0;
   for (size_t i = 0; collection != NULL && i < plan->cluster->items.n; i++)
@@ -161,20 +201,21 @@ static size_t count_at_peak(const struct plan *plan, enum declared_kind kind, co
     const struct step *step = &plan->steps.at[i];
     if (!counts_in(step_subject(step), kind, collection)) continue;
     n += step->action == STEP_ADD;
-    n -= step->action == STEP_REMOVE && step->phase == PHASE_PREPARE;
+    n -= makes_space(step);
   }
   return n;
 }
 
-/* Unique indexes and schemas protect the data, so they are never removed to make space. */
+/* Unique indexes, schemas and references protect the data, so they are never removed to make space. */
 static bool fit_limit(struct client *client, struct plan *plan, bool prunes, enum declared_kind kind,
                       const char *collection, size_t limit) {
-  static const char *const plurals[] = {"indexes", "schemas", "searches"};
+  static const char *const plurals[] = {"indexes", "schemas", "searches", "references"};
   size_t n = count_at_peak(plan, kind, collection), removable_n = 0;
   for (size_t i = 0; i < plan->steps.n && n > limit; i++) {
     struct step *step = &plan->steps.at[i];
-    if (step->action != STEP_REMOVE || step->phase == PHASE_PREPARE || kind == DECLARED_SCHEMA ||
-        !counts_in(step->present, kind, collection) || strictest_rule(step->present) != UNIQUE_NONE)
+    if (step->action != STEP_REMOVE || makes_space(step) || kind == DECLARED_SCHEMA ||
+        kind == DECLARED_REFERENCE || !counts_in(step->present, kind, collection) ||
+        strictest_rule(step->present) != UNIQUE_NONE)
       continue;
     removable_n++;
     if (!prunes) continue;
@@ -195,7 +236,8 @@ static bool fit_limit(struct client *client, struct plan *plan, bool prunes, enu
 bool plan_fit_limits(struct client *client, struct plan *plan, bool prunes) {
   const bool is_old = plan->cluster->protocol_version < PROTOCOL_MORE_INDEXES;
   const size_t of_collection = is_old ? STORE_OLD_INDEXES_OF_ONE_MAX : STORE_INDEXES_OF_ONE_MAX;
-  const size_t of_cluster[] = {is_old ? STORE_OLD_INDEXES_MAX : STORE_INDEXES_MAX, SCHEMAS_MAX, SEARCHES_MAX};
+  const size_t of_cluster[] = {is_old ? STORE_OLD_INDEXES_MAX : STORE_INDEXES_MAX, SCHEMAS_MAX, SEARCHES_MAX,
+                               REFERENCES_MAX};
   bool grows[DECLARED_KINDS] = {false};
   for (size_t i = 0; i < plan->steps.n; i++) {
     const struct declared *wanted = plan->steps.at[i].wanted;
@@ -217,6 +259,11 @@ static void append_settings(const struct declared *item, struct bytes *out) {
       [UNIQUE_NONE] = "plain", [UNIQUE_EXACT] = "unique", [UNIQUE_CASELESS] = "unique, caseless"};
   if (item->kind == DECLARED_SEARCH) {
     output_append_json(slice_of_bytes(&item->json), -1, out);
+    return;
+  }
+  if (item->kind == DECLARED_REFERENCE) {
+    bytes_printf(out, "(to %s, on delete %s%s)", item->to, on_delete_name(item->on_delete),
+                 item->is_unverified ? ", unverified" : "");
     return;
   }
   bytes_printf(out, "(%s%s%s)", strcmp(item->name, "*") == 0 ? "words" : rules[item->unique],
@@ -283,6 +330,7 @@ static void append_changed_rules(struct slice present, struct slice wanted, stru
 void step_print(const struct step *step) {
   static const char *const verbs[] = {[STEP_ADD] = "add",
                                       [STEP_REPLACE] = "replace",
+                                      [STEP_VERIFY] = "verify",
                                       [STEP_END_STRICT] = "end the strictness of",
                                       [STEP_END_TABLE] = "end the defaults and timestamps of",
                                       [STEP_FINISH_TABLE] = "finish",
@@ -317,6 +365,8 @@ void step_print(const struct step *step) {
   bytes_append_string(&line, "\n");
   if (subject->kind == DECLARED_SCHEMA && step->action == STEP_REPLACE) {
     assert(step->present != NULL && step->wanted != NULL);
+    if (step->wanted->is_extended != step->present->is_extended)
+      bytes_printf(&line, "    %c extended\n", step->wanted->is_extended ? '+' : '-');
     struct bytes path = {0};
     append_changed_rules(slice_of_bytes(&step->present->json), slice_of_bytes(&step->wanted->json), &path,
                          &line);

@@ -1,7 +1,10 @@
 #include "endpoints/bulk/restore_references.h"
 
+#include <stdio.h>
+
 #include "api/access.h"
 #include "endpoints/bulk/import.h"
+#include "schema/migration.h"
 
 enum { REFERENCES_TEXT_BYTES_MAX = 16 * 1024 }; /* of one collection, whose indexes limit their number */
 
@@ -20,6 +23,7 @@ void restored_references_init(struct restored_references *s) {
 void restored_references_close(struct restored_references *s, struct replica *replica) {
   reference_suspension_end(&s->suspension);
   reference_declaration_close(&s->declaration, replica);
+  schema_release(s->table);
   queue_close(&s->early);
   queue_close(&s->late);
   reference_set_release(s->seen);
@@ -101,12 +105,39 @@ void restored_references_resume(struct restored_references *s) {
   reference_suspension_end(&s->suspension);
 }
 
+/* The cluster may have kept a table that renames or removes the field. This gives the reference the new name,
+ * or an empty one. An unfinished table moves its references itself. Returns false if the budget ran out. */
+static bool migrate_field(struct restored_references *s, const struct exchange *x,
+                          struct waiting_reference *first, size_t *budget) {
+  if (s->table == NULL) {
+    const struct slice text = replica_newest_schema(x->replica, slice_of(first->collection)).body;
+    const struct stored_schema stored = stored_schema_parse(text);
+    if (!stored.is_extended || stored.filling.n > 0) return true;
+    s->table = schema_of_stored(text);
+  }
+  const enum schema_result compiled = schema_compile(s->table, budget);
+  if (compiled == SCHEMA_MORE) return false;
+  if (compiled == SCHEMA_VALID) {
+    struct bytes field = {0};
+    struct old_name old;
+    const bool stays =
+        migration_append_path(s->table, slice_of(first->field), &field, &old) != FIELD_REMOVED &&
+        reference_field_fault(slice_of_bytes(&field)) == NULL;
+    snprintf(first->field, sizeof first->field, "%s", stays ? bytes_text(&field) : "");
+    bytes_close(&field);
+  }
+  schema_release(s->table);
+  s->table = NULL;
+  return true;
+}
+
 /* Decides between the first waiting reference and the cluster's. DECLARATION_WAITS means that s->declaration
  * is set up for one of them. */
 static enum declaration_progress begin(struct restored_references *s, const struct exchange *x,
                                        struct waiting_reference *first, bool replaces, struct error *error) {
   const struct reference wanted = reference_of(first), *current = find_current(x, &wanted);
   bool keeps_current = true;
+  if (wanted.field.n == 0) return DECLARATION_DONE;
   if (first->line == 0) {
     if (current == NULL || references_find(s->seen, wanted.collection, wanted.field) != NULL)
       return DECLARATION_DONE;
@@ -153,6 +184,7 @@ bool restored_references_step(struct restored_references *s, struct exchange *x,
                               struct error *error) {
   struct queue *waiting = s->early.n > 0 ? &s->early : &s->late;
   struct waiting_reference *first = queue_at(waiting, 0);
+  if (!s->is_declaring && !migrate_field(s, x, first, budget)) return true;
   const enum declaration_progress progress =
       s->is_declaring ? reference_declaration_step(&s->declaration, x, job, budget, error)
                       : begin(s, x, first, replaces, error);

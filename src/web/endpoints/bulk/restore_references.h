@@ -15,6 +15,7 @@ struct restored_references {
   struct queue early, late;
   struct reference_set *seen; /* those whose declaration has ended; owned */
   struct reference_declaration declaration;
+  struct schema *table; /* while it is compiled for the first waiting reference; a reference, or NULL */
   bool is_declaring;
   const char *outcome;     /* of that declaration; NULL if the backup lacks the reference */
   struct bytes outcomes;   /* the fields of a JSON object; owned */
