@@ -1,12 +1,14 @@
 """Goal: a reference is stored only if the documents, the schema and the token allow it, and stays usable afterwards.
 Method: requests to a real cluster. Each case has collections of its own."""
 
+import json
+from collections.abc import Callable
 from typing import Any
 
 import pytest
 from cluster import Cluster
 from node import Node
-from related import indexes_of, send, store
+from related import indexes_of, refer, send, store
 
 
 @pytest.fixture(scope="module")
@@ -94,3 +96,21 @@ def test_on_delete_null_needs_a_field_that_allows_null(node: Node, name: str, ru
 def test_bad_declarations(node: Node, target: str, code: str) -> None:
     node.request("PUT", "/v1/collections/strict/schema/current?strict=true", '{"properties":{"a":{}}}')
     assert send(node, "PUT", "strict/references/" + target, 400)["code"] == code
+
+
+def test_a_limited_token_needs_both_collections(make_cluster: Callable[..., Cluster]) -> None:
+    node = make_cluster(1, ["--expect", "1"]).start().wait_leader()
+    refer(node, "hidden", "list", "lists")
+    rights = json.dumps({"name": "app", "may": "write", "collections": ["cards", "lists"]})
+    headers = {"Authorization": "Bearer " + node.request("POST", "/v1/tokens", rights).json()["token"]}
+    for path in ("cards/references/a?to=hidden", "cards/references/a?to=x&dry_run=true", "x/references/a?to=lists"):
+        send(node, "PUT", path, 403, headers=headers)
+    send(node, "PUT", "cards/references/list?to=lists", 201, headers=headers)
+    for path, accept in (("/v1/references", "application/json"), ("/v1/collections", "application/x-ndjson")):
+        shown = node.get(path, headers=headers | {"Accept": accept}).body
+        assert b'"to":"lists"' in shown and b"hidden" not in shown
+
+    backup = '{"coracle_backup":10}\n{"collection":"cards","references":{"a":{"to":"hidden"}}}\n{"end":true}\n'
+    restored = node.request("POST", "/v1/collections", backup, headers | {"Content-Type": "application/x-ndjson"})
+    assert restored.code == "not_allowed"
+    send(node, "GET", "cards/references/a", 404)

@@ -43,21 +43,22 @@ struct export {
 
   /* Of a backup. */
   bool is_backup;
-  bool is_recorded;                   /* at its end, it becomes the last backup */
-  const struct store_record *schema;  /* the schema that is next; the view's; NULL: there are no more */
-  const struct store_record *search;  /* likewise the search declaration */
-  const struct store_record *counter; /* likewise the counter of serial ids */
-  const struct store_record *token;   /* the token that is next; the view's; NULL: there are no more */
-  bool lacks_anyone;                  /* append_closed_anyone() is still to come */
-  bool as_text;                       /* this document stands as a string */
-  uint64_t clock_ms;                  /* replica_clock_ms() of the view */
-  uint64_t wall_ms;                   /* the same moment, since 1970 */
-  uint64_t documents;                 /* number of all documents; while counting, of those so far */
-  uint64_t revision;                  /* of the view */
-  int version;                        /* of the format */
-  bool is_before_head;                /* the first line has yet to be written */
-  struct backup_checksum checksum;    /* of the lines so far */
-  struct bytes indexes;               /* their lines, until the first line is written; owned */
+  bool is_recorded;                      /* at its end, it becomes the last backup */
+  const struct store_record *schema;     /* the schema that is next; the view's; NULL: there are no more */
+  const struct store_record *search;     /* likewise the search declaration */
+  const struct store_record *counter;    /* likewise the counter of serial ids */
+  const struct store_record *references; /* likewise the references of a collection */
+  const struct store_record *token;      /* the token that is next; the view's; NULL: there are no more */
+  bool lacks_anyone;                     /* append_closed_anyone() is still to come */
+  bool as_text;                          /* this document stands as a string */
+  uint64_t clock_ms;                     /* replica_clock_ms() of the view */
+  uint64_t wall_ms;                      /* the same moment, since 1970 */
+  uint64_t documents;                    /* number of all documents; while counting, of those so far */
+  uint64_t revision;                     /* of the view */
+  int version;                           /* of the format */
+  bool is_before_head;                   /* the first line has yet to be written */
+  struct backup_checksum checksum;       /* of the lines so far */
+  struct bytes indexes;                  /* their lines, until the first line is written; owned */
   char count_from[COLLECTION_BYTES_MAX + 2]; /* collections from this name on are not counted yet */
 };
 
@@ -178,14 +179,16 @@ static const struct store_record *append_setting(const struct export *e, const c
   return next_setting(e, store_record_collection(setting), store_record_id(setting));
 }
 
-/* Appends the line of e->counter, and takes the next one. */
-static void append_counter(struct export *e, struct bytes *out) {
+/* Like append_setting(), for a counter or references, whose JSON has only one line. */
+static const struct store_record *append_plain_setting(const struct export *e, const char *kind,
+                                                       const struct store_record *setting,
+                                                       struct bytes *out) {
   bytes_append_string(out, "{");
-  field_string(out, "collection", store_record_id(e->counter));
-  field_name(out, "counter");
-  bytes_append_slice(out, store_record_body(e->counter));
+  field_string(out, "collection", store_record_id(setting));
+  field_name(out, kind);
+  bytes_append_slice(out, store_record_body(setting));
   bytes_append_string(out, "}\n");
-  e->counter = next_setting(e, slice_of(COUNTERS_COLLECTION), store_record_id(e->counter));
+  return next_setting(e, store_record_collection(setting), store_record_id(setting));
 }
 
 static void append_token_line(const struct export *e, struct slice id, struct slice record,
@@ -263,7 +266,7 @@ static void record_backup(const struct exchange *x, uint64_t wall_ms) {
 
 static bool is_exhausted(const struct export *e) {
   return e->schema == NULL && e->search == NULL && !has_tokens_left(e) && e->counter == NULL &&
-         e->record == NULL;
+         e->references == NULL && e->record == NULL;
 }
 
 static enum api_action step(struct exchange *x, struct job *job, size_t *budget) {
@@ -283,7 +286,9 @@ static enum api_action step(struct exchange *x, struct job *job, size_t *budget)
     else if (e->search != NULL)
       e->search = append_setting(e, "search", e->search, &text);
     else if (e->counter != NULL)
-      append_counter(e, &text);
+      e->counter = append_plain_setting(e, "counter", e->counter, &text);
+    else if (e->references != NULL)
+      e->references = append_plain_setting(e, "references", e->references, &text);
     else if (e->lacks_anyone)
       append_closed_anyone(e, &text);
     else if (e->token != NULL)
@@ -432,7 +437,8 @@ enum api_action backup_get(struct exchange *x) {
       raise_version(e, BACKUP_VERSION_STRICT);
   if (e->search != NULL) raise_version(e, BACKUP_VERSION_MORE_INDEXES);
   e->counter = next_setting(e, slice_of(COUNTERS_COLLECTION), (struct slice){0});
-  if (e->counter != NULL) raise_version(e, BACKUP_VERSION_RELATIONS);
+  e->references = next_setting(e, slice_of(REFERENCES_COLLECTION), (struct slice){0});
+  if (e->counter != NULL || e->references != NULL) raise_version(e, BACKUP_VERSION_RELATIONS);
   begin_document(e, take_next(e));
   return job_begin(x, &e->job, &export_type);
 }
