@@ -10,6 +10,10 @@ uint64_t serial_number(struct slice id) {
   return slice_to_u64(id, &number) && number <= COUNTER_MAX ? number : 0;
 }
 
+bool store_has_counter(const struct store *store, struct slice collection) {
+  return store_get(store, slice_of(COUNTERS_COLLECTION), collection) != NULL;
+}
+
 uint64_t store_counter(const struct store *store, struct slice collection) {
   const struct store_record *counter = store_get(store, slice_of(COUNTERS_COLLECTION), collection);
   return counter != NULL ? serial_number(store_record_body(counter)) : 0;

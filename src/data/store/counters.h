@@ -14,6 +14,7 @@
 /* Returns the number that an id spells, or 0 if no counter can give that id. */
 uint64_t serial_number(struct slice id);
 
+bool store_has_counter(const struct store *, struct slice collection);
 /* Returns 0 if the collection has no counter. */
 uint64_t store_counter(const struct store *, struct slice collection);
 

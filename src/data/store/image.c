@@ -54,13 +54,10 @@ static void go_to(struct image_encoder *e, struct record_place place) {
 }
 
 static bool has_extended_table(const struct store_view *view) {
-  struct command declaration = {.type = COMMAND_DECLARE_SCHEMA};
-  const struct store_record *schema;
-  while ((schema = store_view_after(view, slice_of(SCHEMAS_COLLECTION), declaration.collection)) != NULL) {
-    declaration.collection = store_record_id(schema);
-    declaration.body = store_record_body(schema);
-    if (command_protocol(&declaration) >= PROTOCOL_EXTENDED_TABLES) return true;
-  }
+  const struct slice schemas = slice_of(SCHEMAS_COLLECTION);
+  for (const struct store_record *schema = store_view_after(view, schemas, (struct slice){0}); schema != NULL;
+       schema = store_view_after(view, schemas, store_record_id(schema)))
+    if (stored_schema_parse(store_record_body(schema)).is_extended) return true;
   return false;
 }
 

@@ -15,15 +15,11 @@
 #include "endpoints/write/serial_ids.h"
 #include "store/unique.h"
 
-static bool has_counter(const struct exchange *x, struct slice collection) {
-  return store_get(replica_store(x->replica), slice_of(COUNTERS_COLLECTION), collection) != NULL;
-}
-
 bool counter_propose(struct exchange *x, struct job *job, struct slice collection, uint64_t value,
                      struct error *error) {
   const struct command raise = {.type = COMMAND_RAISE_COUNTER, .collection = collection, .counter = value};
   /* Without memory, even the log entry counts as growth. */
-  const bool grows = x->view->memory_full || !has_counter(x, collection);
+  const bool grows = x->view->memory_full || !store_has_counter(replica_store(x->replica), collection);
   const uint64_t growth_bytes = grows ? command_size(&raise) : 0;
   if (!leader_can_write(x->view, error)) return false;
   if (write_has_space(x, growth_bytes)) return job_try_propose(x, job, &raise, growth_bytes, error);
@@ -57,7 +53,8 @@ bool serial_table_prepare(const struct exchange *x, struct slice collection, uin
   struct exchange unanswered = *x;
   unanswered.waiter = NULL;
   if (!propose_index(&unanswered, collection, error)) return false;
-  if (has_counter(x, collection) && store_counter(replica_store(x->replica), collection) >= greatest_id)
+  if (store_has_counter(replica_store(x->replica), collection) &&
+      store_counter(replica_store(x->replica), collection) >= greatest_id)
     return true;
   const struct command raise = {
       .type = COMMAND_RAISE_COUNTER, .collection = collection, .counter = greatest_id};

@@ -3,7 +3,7 @@
 #include "endpoints/write/document.h"
 
 static bool needs_number(struct write *write, const struct exchange *x) {
-  return write->has_generated_id && serial_id_is_needed(&write->serial_id, x, write->collection);
+  return write->has_generated_id && serial_id_is_needed(&write->serial_id, x, write->collection, write->id);
 }
 
 /* The log does not have the batch yet. A numbered write is above all writes before it. */
@@ -58,7 +58,6 @@ enum serial_result import_numbers_give_next(struct import_numbers *ids, struct b
 }
 
 bool import_numbers_are_usable(const struct bulk_writer *w, const struct exchange *x) {
-  if (!serial_ids_are_declared(x, w->writes[0].collection)) return true;
   for (size_t i = 0; i < w->ready_n; i++)
     if (needs_number(&w->writes[i], x)) return false;
   return true;

@@ -109,14 +109,16 @@ static bool may_have_been_deleted(struct serial_id *id, const struct store *stor
   return false;
 }
 
-bool serial_id_is_needed(struct serial_id *id, const struct exchange *x, struct slice collection) {
-  char storage[U64_DIGITS_MAX];
-  if (!serial_ids_are_declared(x, collection)) return false;
+bool serial_id_is_needed(struct serial_id *id, const struct exchange *x, struct slice collection,
+                         struct slice generated) {
+  const struct store *store = replica_store(x->replica);
+  /* A document that has had a number needs an unused one, even if the schema was removed since. */
+  const bool was_numbered = serial_number(generated) != 0 && store_has_counter(store, collection);
+  if (!was_numbered && !serial_ids_are_declared(x, collection)) return false;
   if (id->number == 0 || id->order != replica_proposal_order(x->replica)) return true;
-  const struct slice digits = slice_of_u64(id->number, storage);
-  const struct document_version other = replica_newest_version(x->replica, collection, digits);
-  return other.revision != 0 || other.is_pending ||
-         may_have_been_deleted(id, replica_store(x->replica), collection, digits);
+  const struct document_version other = replica_newest_version(x->replica, collection, generated);
+  if (other.revision != 0 || (other.is_pending && other.entry->index > id->last_proposal)) return true;
+  return may_have_been_deleted(id, store, collection, generated);
 }
 
 enum serial_result serial_id_take(struct serial_id *id, const struct exchange *x, struct slice collection,
@@ -131,6 +133,7 @@ enum serial_result serial_id_take(struct serial_id *id, const struct exchange *x
   *id = (struct serial_id){.sequence = s,
                            .number = number,
                            .order = s->order,
+                           .last_proposal = s->read_index,
                            .next_deletion = store_deletions(replica_store(x->replica))->end};
   return SERIAL_FOUND;
 }

@@ -32,11 +32,14 @@ struct serial_id {
   struct sequence *sequence; /* not owned */
   uint64_t number;
   uint64_t order;         /* replica_proposal_order() when it was taken */
+  uint64_t last_proposal; /* likewise replica_last_proposal() */
   uint64_t next_deletion; /* the store's earlier deletions are not of this id */
 };
 
-/* Returns true if the table is serial, and the document has no number, or one that it cannot use any more. */
-bool serial_id_is_needed(struct serial_id *, const struct exchange *, struct slice collection);
+/* Returns true if a document with this generated id needs a number: it has none, or one that it cannot use
+ * any more. */
+bool serial_id_is_needed(struct serial_id *, const struct exchange *, struct slice collection,
+                         struct slice generated);
 /* Releases the held number, if any, and takes an unused one that is greater than `after`. */
 enum serial_result serial_id_take(struct serial_id *, const struct exchange *, struct slice collection,
                                   uint64_t after, size_t *budget, struct error *);

@@ -20,7 +20,8 @@ enum serial_result transaction_number_posts(struct exchange *x, struct transacti
   uint64_t greatest_given = 0; /* in that collection */
   for (size_t i = 0; i < t->operations_n; i++) {
     struct operation *op = &t->operations[i];
-    if (!op->document.has_generated_id || !serial_id_is_needed(&op->serial_id, x, op->command.collection))
+    if (!op->document.has_generated_id ||
+        !serial_id_is_needed(&op->serial_id, x, op->command.collection, op->command.id))
       continue;
     if (*budget == 0) return SERIAL_MORE;
     if (!slice_equal(collection, op->command.collection)) {
