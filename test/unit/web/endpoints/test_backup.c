@@ -189,7 +189,7 @@ TEST(what_is_no_whole_backup_is_told) {
       {"\x1f\x8b\x08 ...", "invalid_backup", "gunzip", 400, 0},
       {"\xff\xfe{", "invalid_backup", "UTF-16", 400, 0},
       {LINE_A LINE_B LAST, "invalid_backup", "beginning", 400, 0},
-      {"{\"coracle_backup\":10,\"documents\":0}\n{\"end\":true,\"documents\":0}\n", "invalid_backup",
+      {"{\"coracle_backup\":11,\"documents\":0}\n{\"end\":true,\"documents\":0}\n", "invalid_backup",
        "newer version", 400, 0},
       {FIRST LINE_A LINE_B, "incomplete_backup", "last line is missing", 400, 2},
       {FIRST LINE_A "{\"collection\":\"d\",\"docu", "incomplete_backup", "2 documents, but received 1", 400,

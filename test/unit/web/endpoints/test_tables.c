@@ -77,9 +77,11 @@ enum { PROBES_N = sizeof probes / sizeof *probes };
 TEST(every_route_that_writes_documents_has_a_probe) {
   for (const struct route *route = endpoint_routes.all; route < endpoint_routes.all + endpoint_routes.n;
        route++) {
-    const bool declares =
-        strstr(route->pattern, "/current") != NULL || strstr(route->pattern, "/indexes/") != NULL;
-    const bool stores_nothing = route->method == HTTP_GET_ || route->method == HTTP_DELETE_;
+    const bool declares = strstr(route->pattern, "/current") != NULL ||
+                          strstr(route->pattern, "/indexes/") != NULL ||
+                          strstr(route->pattern, "/references/") != NULL;
+    const bool stores_nothing = route->method == HTTP_GET_ || route->method == HTTP_DELETE_ ||
+                                strstr(route->pattern, "/ids/next") != NULL;
     if (route->need != NEED_WRITE || stores_nothing || declares) continue;
     const char *method = route_method_name(route, false);
     size_t i = 0;
