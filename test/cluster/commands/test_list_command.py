@@ -66,6 +66,24 @@ def test_expand(coracle):
     assert cells(coracle(*words, "--output", "text")) == [["n", "user.id", "user.name"], ["2"], ["1", "ada", "Ada"]]
 
 
+def test_join(coracle):
+    words = ["list", "orders", "--join", '{"buyer": {"one": "users", "by": "user"}}', "--fields", "n", "--sort", "-n"]
+    assert rows(coracle(*words)) == [{"n": 2, "buyer": None}, {"n": 1, "buyer": {"id": "ada", "name": "Ada"}}]
+    assert cells(coracle(*words, "n:eq=1", "--output=text")) == [["n", "buyer.id", "buyer.name"], ["1", "ada", "Ada"]]
+    assert ["parts.0.name", "buyer"] in cells(coracle(*words, "--explain", "--output", "text"))
+    assert "JSON object" in coracle("list", "orders", "--join", "users", status=USAGE).stderr
+    assert "COLLECTION" in coracle("list", "--join", "{}", status=USAGE).stderr
+
+
+def test_has_selects_only_for_reads(coracle):
+    orphans = '{"$not": {"$has": {"one": "users", "by": "user"}}}'
+    for command in ("list", "export"):
+        assert rows(coracle(command, "orders", orphans, "--fields", "id")) == [{"id": "b"}]
+    for words in (["delete", "orders", "--yes"], ["patch", "orders", "{}", "--yes"], ["watch", "orders"]):
+        assert "$has" in coracle(*words, "--where", orphans, status=USAGE).stderr
+    assert rows(coracle("count", "orders", orphans)) == [1]
+
+
 def test_explain(coracle):
     words = ["list", "orders", "user:eq=eve", "--explain"]
     assert [plan["returned"] for plan in rows(coracle(*words))] == [1]

@@ -40,6 +40,10 @@ static enum outcome explain_rejection(struct client *client, const struct docume
     client_fail_node_too_old(client, "a filter as JSON; write FIELD:OPERATOR=VALUE, such as name:eq=Ada");
     return OUTCOME_FAILED;
   }
+  if (options->join != NULL && strstr(client->error, "join is not a") != NULL) {
+    client_fail_node_too_old(client, "--join; use --expand");
+    return OUTCOME_FAILED;
+  }
   if (options->match == NULL) return OUTCOME_INVALID;
   if (strstr(client->error, "match is not a") != NULL ||
       strstr(client->error, "unknown field \"match\"") != NULL) {

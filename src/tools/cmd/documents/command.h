@@ -23,7 +23,7 @@ struct document_options {
       ranked, overwrite, allow_empty, allow_extra, prune, keep_existing, keep_timestamps, fill, dry_run, yes;
   enum export_format format;
   enum match_words match_words;
-  const char *sort, *collation, *fields, *expand, *search, *match, *language;
+  const char *sort, *collation, *fields, *expand, *join, *search, *match, *language;
   const char *group, *buckets, *sum, *min, *max, *avg, *since, *file;
   const char *to, *on_delete;
   bool remove, verify;

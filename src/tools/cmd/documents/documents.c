@@ -404,6 +404,8 @@ int delete_command(int argc, char **argv) {
 
 /* ---- Lists ---- */
 
+#define JOIN_EXAMPLE "'{\"owner\":{\"one\":\"users\",\"by\":\"ownerId\"}}'"
+
 static bool asks_for_groups(const struct document_options *options) {
   return options->group != NULL || options->sum != NULL || options->min != NULL || options->max != NULL ||
          options->avg != NULL || options->buckets != NULL;
@@ -440,6 +442,7 @@ static void first_page_path(const struct document_options *options, struct bytes
       {"avg", options->avg},
       {"with", with_parameter(options)},
       {"expand", options->expand},
+      {"join", options->join},
       {"explain", options->explain ? "true" : NULL},
       {"limit", has_limit ? limit : NULL},
       {"count", has_groups ? NULL : "false"},
@@ -471,13 +474,25 @@ static void print_empty_list(const struct document_options *options) {
     puts(has_filter ? "No documents match." : "There are no documents.");
 }
 
+/* Appends --fields, and a path into each join, so that a table has a column for each field of a joined
+ * document. A join whose name would need quotes stays one column. */
+static void append_column_paths(const struct document_options *options, struct bytes *paths) {
+  bytes_append_string(paths, options->fields != NULL ? options->fields : "id");
+  if (options->join == NULL) return;
+  struct json_cursor parts = json_open(json_trim(slice_of(options->join)));
+  for (struct slice name, part; json_next_member(&parts, &name, &part);) {
+    const size_t plain_n = strcspn(name.at + 1, "\"\\,./");
+    if (plain_n == name.n - 2) bytes_printf(paths, ",%.*s.id", (int)plain_n, name.at + 1);
+  }
+}
+
 static enum outcome list_documents(struct client *client, const struct document_options *options) {
   if (options->explain) return explain_list(client, options);
   enum output_rows kind = asks_for_wrappers(options) ? OUTPUT_WRAPPED : OUTPUT_DOCUMENTS;
   if (asks_for_groups(options)) kind = OUTPUT_GROUPS;
   const uint64_t limit = options->limit != 0 ? options->limit : UINT64_MAX;
   uint64_t left = limit;
-  struct bytes path = {0}, hidden = {0};
+  struct bytes path = {0}, columns = {0}, hidden = {0};
   enum outcome outcome;
   bool is_whole = true;
   const bool may_repeat = (options->sort != NULL || options->match != NULL) && kind != OUTPUT_GROUPS;
@@ -485,13 +500,15 @@ static enum outcome list_documents(struct client *client, const struct document_
   struct document_options requested = *options;
   if (may_repeat) requested.fields = repeats_fields(&repeats, options->fields);
   first_page_path(&requested, &path);
+  append_column_paths(options, &columns);
   do {
     outcome = request_scan(client, options, bytes_text(&path));
     struct slice page = json_trim(slice_of_bytes(&client->reply.body));
     if (outcome == OUTCOME_DONE && !output_is_json(page, JSON_ARRAY)) outcome = fail_on_response(client);
     if (outcome != OUTCOME_DONE) break;
     if (may_repeat) page = repeats_remove(&repeats, page);
-    if (options->client.output == CLIENT_TEXT && !output_table(page, left, kind, options->fields, &hidden))
+    if (options->client.output == CLIENT_TEXT &&
+        !output_table(page, left, kind, bytes_text(&columns), &hidden))
       is_whole = false;
     struct slice row;
     for (struct json_cursor rows = json_open(page); left > 0 && json_next_element(&rows, &row); left--)
@@ -504,6 +521,7 @@ static enum outcome list_documents(struct client *client, const struct document_
     if (is_text_at_terminal(options)) print_empty_list(options);
     hint_about_selection(client, options);
   }
+  bytes_close(&columns);
   bytes_close(&hidden);
   repeats_close(&repeats);
   bytes_close(&path);
@@ -512,10 +530,13 @@ static enum outcome list_documents(struct client *client, const struct document_
 
 static bool check_list(const void *values, struct bytes *why) {
   const struct document_options *options = values;
+  if (options->join != NULL && !output_is_json(json_trim(slice_of(options->join)), JSON_OBJECT))
+    return reject_argument("--join", "needs a JSON object, such as " JOIN_EXAMPLE, why);
   if (options->arguments.n > 0) return check_selection(values, why);
   return !(asks_for_groups(options) || asks_for_wrappers(options) || options->sort != NULL ||
            options->collation != NULL || options->explain || options->where.n > 0 || options->match != NULL ||
-           options->match_words != WORDS_ALL || options->fields != NULL || options->search != NULL) ||
+           options->match_words != WORDS_ALL || options->fields != NULL || options->search != NULL ||
+           options->join != NULL) ||
          reject_argument("COLLECTION", "is missing: these options apply to documents", why);
 }
 
@@ -545,6 +566,10 @@ int list_command(int argc, char **argv) {
       PARAMETER_OPTION(collation, "caseless", "With --sort: ignore case and accents."),
       LIMIT_OPTION("Print at most this many documents or groups."),
       FIELDS_OPTION,
+      PARAMETER_OPTION(join, "JSON",
+                       "Add related documents to each document, as in " JOIN_EXAMPLE
+                       ". In place of one, write many for its children, first for the first child, or count. "
+                       "A join also takes filter, fields, sort, limit and join."),
       PARAMETER_OPTION(expand, "FIELD:COLLECTION,...",
                        "Also print the document of COLLECTION whose id is in FIELD. JSON output then has the "
                        "fields document and expanded."),
@@ -565,6 +590,8 @@ int list_command(int argc, char **argv) {
   static const char *const notes[] = {
       "A long list is fetched in pages, so writes can happen between two pages. No document is printed "
       "twice. With --sort or --match, the command keeps the printed ids in memory for that purpose.",
+      "A filter in JSON can select by related documents. '{\"$has\":{\"many\":\"cards\",\"by\":\"listId\"}}' "
+      "finds the lists that have a card. $has also takes a filter, and one for a parent.",
       "A table has at most 16 columns. An array is shown as JSON in one column, even if --fields has a path "
       "into it. JSON output has each document as it was stored, but on a single line.",
       "An empty result may get a hint about a misspelt name. Only the first four filters are checked, and "

@@ -124,6 +124,17 @@ static void add_part(struct cells *cells, struct slice name, struct slice value)
     add_cell(cells, value);
 }
 
+/* Adds the plan of each join and $has, with names such as parts.0.index. */
+static void add_plan_parts(struct cells *cells, struct slice parts) {
+  struct json_cursor cursor = json_open(parts);
+  struct slice part;
+  for (size_t i = 0; json_next_element(&cursor, &part); i++) {
+    cells->name.n = 0;
+    bytes_printf(&cells->name, "parts.%zu", i);
+    if (json_type(part) == JSON_OBJECT) add_fields(cells, part, 0, 1);
+  }
+}
+
 /* The columns have the names that `sort` takes: team, and group.count for a field named count. */
 static void add_group_key(struct cells *cells, struct slice key) {
   struct slice name, value;
@@ -162,6 +173,8 @@ static struct cells cells_open(struct slice row, enum output_rows kind, const st
         add_wrapper_field(&cells, name, value);
       else if (kind == OUTPUT_GROUPS && slice_is(name, "\"group\"") && json_type(value) == JSON_OBJECT)
         add_group_key(&cells, value);
+      else if (kind == OUTPUT_PLAN && slice_is(name, "\"parts\"") && json_type(value) == JSON_ARRAY)
+        add_plan_parts(&cells, value);
       else
         add_part(&cells, name, value);
     }

@@ -686,11 +686,12 @@ static void propose_random(struct client *c, unsigned *seed) {
 }
 
 /* Runs a transaction among random writes, which all get a place ahead of it. Returns true if it commits. */
-static bool commits_in_random_race(struct client *c, const char *read, const char *condition, unsigned seed) {
+static bool commits_in_random_race(struct client *c, const char *read, const char *condition,
+                                   void (*propose_other)(struct client *, unsigned *seed), unsigned seed) {
   c->budget = 1 + draw(&seed, 2000);
   begin(c, read, condition);
   for (unsigned left = 1 + draw(&seed, 4); c->next == API_WORKING; ask_on(c)) {
-    for (; left > 0 && draw(&seed, 3) > 0; left--) propose_random(c, &seed);
+    for (; left > 0 && draw(&seed, 3) > 0; left--) propose_other(c, &seed);
     if (fake_replica_waiting(c->replica) > 0 && draw(&seed, 3) == 0) finish_other(c, REPLICA_APPLIED);
   }
   finish(c);
@@ -733,7 +734,7 @@ TEST(a_committed_check_was_true_at_its_place) {
     if (draw(&seed, 2) == 0) ask(&c, "PUT", "/v1/collections/stays/indexes/day", NULL, NULL);
     if (draw(&seed, 2) == 0) ask(&c, "PUT", "/v1/collections/stays/indexes/guest", NULL, NULL);
     read_condition(&c, read, before);
-    const bool commits = commits_in_random_race(&c, read, before, seed);
+    const bool commits = commits_in_random_race(&c, read, before, propose_random, seed);
     read_condition(&c, read, after);
     if (commits && strcmp(before, after) != 0) fail_msg("round %u has committed", round);
     passed_n += commits;
@@ -753,7 +754,7 @@ TEST(a_committed_check_for_any_match_had_one_at_its_place) {
     const char *read = reads[round % (sizeof reads / sizeof *reads)];
     open_hotel(&c);
     if (draw(&seed, 2) == 0) ask(&c, "PUT", "/v1/collections/stays/indexes/day", NULL, NULL);
-    if (commits_in_random_race(&c, read, ANY, seed)) {
+    if (commits_in_random_race(&c, read, ANY, propose_random, seed)) {
       passed_n++;
       ask(&c, "POST", "/v1/reads", JSON, quoted("{'reads':[{%s}]}", read));
       if (strstr(c.body, "\"id\":") == NULL) fail_msg("round %u has committed: %s", round, c.body);
@@ -761,6 +762,83 @@ TEST(a_committed_check_for_any_match_had_one_at_its_place) {
     client_close(&c);
   }
   assert_in_range(passed_n, 1500, 1990);
+}
+
+/* Each of these documents refers to random ids, which name documents in all three collections. */
+static void propose_related(struct client *c, unsigned *seed) {
+  static const char *const collections[] = {"boards", "lists", "cards"}, *const ids[] = {"a", "b", "7"};
+  static const char *const values[] = {"'a'", "'a'", "'b'", "'7'", "7.0", "null"};
+  static const enum command_type kinds[] = {0, COMMAND_BATCH, COMMAND_TRANSACTION};
+  char fields[64];
+  const char *up = values[draw(seed, 6)], *other = values[draw(seed, 6)];
+  snprintf(fields, sizeof fields, "'up':%s,'ups':[%s,'b'],'n':%u", up, other, draw(seed, 2));
+  struct write write = {.collection = collections[draw(seed, 3)]};
+  if (draw(seed, 40) > 0) {
+    write.id = ids[draw(seed, 3)];
+    write.fields = draw(seed, 6) == 0 ? NULL : fields;
+    write.within = kinds[draw(seed, 3)];
+    if (draw(seed, 3) == 0 && write.fields != NULL) write.condition = COMMAND_IF_BASE;
+  }
+  propose(c, write);
+}
+
+#define PART(kind, collection, more) "'" kind "':'" collection "','by':'up'" more
+#define N_IS_1 ",'filter':{'n':1}"
+
+/* Compares the results themselves, so that an etag which misses a part fails too. The caller releases it. */
+static json_t *read_result(struct client *c, const char *read) {
+  ask(c, "POST", "/v1/reads", JSON, quoted("{'reads':[{%s}]}", read));
+  json_t *body = body_json(c), *result = json_incref(json_array_get(json_object_get(body, "results"), 0));
+  json_decref(body);
+  return result;
+}
+
+TEST(a_committed_check_with_relations_was_true_at_its_place) {
+  static const char *const reads[] = {
+      "'path':'cards/a'" JOIN(PART("one", "lists", JOIN(PART("one", "boards", "")))),
+      "'path':'boards/a'" JOIN(PART("many", "lists", JOIN(PART("count", "cards", "")))),
+      "'path':'boards/7'" JOIN(PART("count", "lists", HAS(PART("many", "cards", "")))) ONLY("id"),
+      "'path':'boards'" JOIN(PART("first", "lists", ",'sort':'-n','fields':'id'")) ONLY("id"),
+      "'path':'boards','limit':1" JOIN(PART("many", "lists", N_IS_1 ",'limit':1")),
+      "'path':'cards'" JOIN(PART("one", "lists", N_IS_1)) ONLY("id"),
+      "'path':'cards/a'" JOIN(PART("many", "cards", "")) ONLY("id"),
+      "'path':'cards/a'" JOIN("'one':'lists','by':'ups.*'") ONLY("n"),
+      "'path':'lists/7'" JOIN("'many':'cards','by':'ups.*'"),
+      "'path':'lists/b'" JOIN("'first':'cards','by':'id'"),
+      "'path':'boards'" HAS(PART("many", "lists", HAS(PART("many", "cards", N_IS_1)))),
+      "'path':'cards','limit':0" HAS(PART("one", "lists", HAS(PART("one", "boards", N_IS_1)))),
+      "'path':'cards','group':'n'" HAS(PART("one", "cards", N_IS_1)),
+      "'path':'cards','sort':'n','limit':1,'count':false" HAS(PART("one", "lists", "")) ONLY("id"),
+      "'path':'lists','filter':{'$not':{'$has':{" PART("many", "cards", N_IS_1) "}}}",
+      "'path':'lists','limit':0,'filter':{'$or':[{'n':1},{'$has':{" PART("one", "boards", N_IS_1) "}}]}",
+  };
+  const char *given = getenv("CORACLE_RACES");
+  const size_t rounds = given != NULL ? strtoul(given, NULL, 10) : 1600;
+  size_t passed_n = 0;
+  for (unsigned round = 0; round < rounds; round++) {
+    struct client c;
+    char condition[TEXT_BYTES];
+    unsigned seed = round;
+    const char *read = reads[round % (sizeof reads / sizeof *reads)];
+    client_open(&c, LEADER, API_REDIRECT);
+    for (int i = 0; i < 20; i++) {
+      propose_related(&c, &seed);
+      finish_other(&c, REPLICA_APPLIED);
+    }
+    if (draw(&seed, 2) == 0) ask(&c, "PUT", "/v1/collections/lists/indexes/up,n", NULL, NULL);
+    if (draw(&seed, 2) == 0) ask(&c, "PUT", "/v1/collections/cards/indexes/up", NULL, NULL);
+    read_condition(&c, read, condition);
+    json_t *before = read_result(&c, read);
+    const bool commits = commits_in_random_race(&c, read, condition, propose_related, seed);
+    if (!commits) assert_failed(&c, 0, 412, "precondition_failed");
+    json_t *after = read_result(&c, read);
+    if (commits && !json_equal(before, after)) fail_msg("round %u has committed: %s", round, read);
+    passed_n += commits;
+    json_decref(before);
+    json_decref(after);
+    client_close(&c);
+  }
+  assert_in_range(passed_n, rounds / 3, rounds * 9 / 10);
 }
 
 TEST(a_pending_schema_holds_up_only_the_checks_that_cover_it) {
