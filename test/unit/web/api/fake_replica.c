@@ -139,7 +139,9 @@ bool fake_replica_finish(struct replica *replica, enum replica_verdict verdict,
     while (store_count_search_builds(replica->store) > 0) store_search_step(replica->store, 1);
   }
   coracle_raft_entry_unref(entry);
-  return true;
+  if (result->waiter != NULL) return true;
+  store_result_close(&result->store); /* nobody wants it */
+  return fake_replica_finish(replica, verdict, result);
 }
 
 void fake_replica_propose(struct replica *replica, const struct command *command) {
@@ -226,7 +228,7 @@ void replica_cancel_read(struct replica *replica, struct replica_read *read) {
 void replica_propose(struct replica *replica, struct coracle_raft_entry *entry, uint64_t growth_bytes,
                      void *waiter) {
   replica->pending_bytes += growth_bytes;
-  assert(replica->proposals_n < PROPOSALS_MAX && waiter != NULL);
+  assert(replica->proposals_n < PROPOSALS_MAX);
   replica->proposals[replica->proposals_n].entry = entry;
   replica->proposals[replica->proposals_n++].waiter = waiter;
 }
