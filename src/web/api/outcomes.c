@@ -209,10 +209,15 @@ bool replay_response_if_retry(const struct response *a, const struct api_call *c
     return true;
   }
   if (!result->replayed) return false;
-  if (outcome_http_status(result->outcome) < 400)
-    replay_success_response(a, call, result);
+  /* With the actions of references, a DELETE is a transaction in the log. */
+  struct store_result first = *result;
+  if (call->route->method == HTTP_DELETE_ && first.outcome == STORE_DONE) first.outcome = STORE_DELETED;
+  if (call->route->method == HTTP_DELETE_ && first.outcome == STORE_REFUSED)
+    first.outcome = first.failed_outcome;
+  if (outcome_http_status(first.outcome) < 400)
+    replay_success_response(a, call, &first);
   else
-    replay_error_response(a, result);
+    replay_error_response(a, &first);
   return true;
 }
 

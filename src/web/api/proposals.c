@@ -50,7 +50,8 @@ enum disk_reserve reserve_of_command(const struct command *command) {
   case COMMAND_TRANSACTION:
   case COMMAND_BATCH:
     for (size_t i = 0; i < command->operations_n; i++)
-      if (write_may_store_document(&command->operations[i])) return RESERVE_NONE;
+      if (write_may_store_document(&command->operations[i]) && !write_is_action(&command->operations[i]))
+        return RESERVE_NONE;
     return RESERVE_FOR_DELETES;
   default:
     return RESERVE_NONE;
@@ -201,13 +202,19 @@ struct change_ids {
   } recent[RECENT_CHANGES];
 };
 
+bool change_is_claim(const struct exchange *x) {
+  if (parameter_number(x, "limit", 0) != 1) return false;
+  return x->route->method != HTTP_DELETE_ ||
+         (!parameter_equals(x, "atomic", "false") && !parameter_equals(x, "dry_run", "true"));
+}
+
 static enum origin_kind kind_of_request(const struct exchange *x) {
   const enum http_method method = x->route->method;
   if (x->id.at != NULL) return ORIGIN_WRITE;
   if (x->collection.at == NULL) return x->request->streams ? ORIGIN_RESTORE : ORIGIN_TRANSACTION;
   if (method == HTTP_POST_) return x->request->streams ? ORIGIN_IMPORT : ORIGIN_WRITE;
   if (!parameter_is_given(x, "limit")) return ORIGIN_DROP;
-  if (parameter_number(x, "limit", 0) == 1) return ORIGIN_CLAIM;
+  if (change_is_claim(x)) return ORIGIN_CLAIM;
   return method == HTTP_PATCH_ ? ORIGIN_PATCH_BY_FILTER : ORIGIN_DELETE_BY_FILTER;
 }
 

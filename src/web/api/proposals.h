@@ -10,6 +10,14 @@ static inline bool write_may_store_document(const struct command *c) {
   return c->type == COMMAND_PUT && !(c->condition == COMMAND_IF_REVISION && c->revision == 0);
 }
 
+/* The low bits of a command's references_stamp. */
+enum { REFERENCES_STAMP_PRESENT = 1, REFERENCES_STAMP_ACTION = 2, REFERENCES_STAMP_FLAG_BITS = 2 };
+
+/* Returns true for a put that only sets references to null, as part of a delete. */
+static inline bool write_is_action(const struct command *c) {
+  return (c->references_stamp & REFERENCES_STAMP_ACTION) != 0;
+}
+
 /* The part of a full disk's reserve that a command may use (node/disk_space.c). */
 enum disk_reserve { RESERVE_NONE, RESERVE_FOR_DELETES, RESERVE_FOR_DROPS, RESERVE_FOR_TOKENS };
 enum disk_reserve reserve_of_command(const struct command *);
@@ -29,6 +37,8 @@ bool write_is_accepted(const struct exchange *, struct error *);
 bool write_require_space(const struct exchange *, enum disk_reserve, uint64_t growth_bytes);
 /* Describes that unique indexes would grow beyond view->unique_free_bytes. Returns false. */
 bool write_explain_unique_too_large(const struct exchange *, uint64_t needed_bytes, struct error *);
+/* Returns true if a change by filter is a claim, which writes one log entry. */
+bool change_is_claim(const struct exchange *);
 /* Sets call->write_origin for a request that has reached the leader. */
 void write_note_origin(struct exchange *);
 /* Returns the change id that the log has for the header Prefer: change=TEXT. */

@@ -25,7 +25,7 @@ struct refusal {
 enum refused_write {
   REFUSED_SINGLE_WRITE, /* a PATCH, PUT or POST of one document */
   REFUSED_WRITES,       /* a transaction or claim that would store a document */
-  REFUSED_DELETES,      /* a transaction or claim that would only delete */
+  REFUSED_DELETES,      /* a request that would only delete */
 };
 
 /* Returns true if the request has an idempotency key, and the error follows from the stored documents. */

@@ -360,6 +360,13 @@ bool error_set_too_large(struct error *error, const struct api *api) {
 
 void error_append_violation(const struct error *error, struct bytes *out) {
   if (error->index[0] != '\0') field_text(out, "index", error->index);
+  if (error->reference.field[0] != '\0') {
+    field_open_nested(out, "reference", "{");
+    field_text(out, "collection", error->reference.collection);
+    field_text(out, "field", error->reference.field);
+    field_text(out, "to", error->reference.to);
+    bytes_append_string(out, "}");
+  }
   if (error->other_id[0] != '\0') field_text(out, "other_id", error->other_id);
   if (error->rule == NULL) return;
   field_string(out, "path", (struct slice){error->path, error->path_bytes});

@@ -10,11 +10,13 @@
 #include "api/proposals.h"
 #include "endpoints/bulk/bulk.h"
 #include "endpoints/endpoints.h"
+#include "endpoints/integrity/integrity.h"
 #include "endpoints/write/audit.h"
 #include "endpoints/write/conformance.h"
 #include "endpoints/write/document.h"
 #include "endpoints/write/patch.h"
 #include "endpoints/write/serial_ids.h"
+#include "endpoints/write/transaction.h"
 
 enum api_action document_get(struct exchange *x) {
   const struct response *a = &x->response;
@@ -58,8 +60,14 @@ static enum api_action propose_write(struct exchange *x, const struct command *c
   return writes_propose(x, command, growth) ? API_WAITING : API_RESPONDED;
 }
 
-/* Most documents pass their schema in a moment. A long check needs a job, and so do a refusal and a
- * replacement in a table with timestamps. */
+/* A delete or drop of parents needs a job, which looks for their children. */
+static enum api_action propose_delete(struct exchange *x, struct command *command) {
+  if (integrity_passes_at_once(x, command)) return propose_write(x, command);
+  return transaction_begin_delete(x, command);
+}
+
+/* Most documents pass their schema and references in a moment. A long check needs a job, and so do a refusal,
+ * a pending parent, and a replacement in a table with timestamps. */
 static enum api_action propose_document(struct exchange *x, struct command *put, bool has_inserted_id) {
   enum { UNITS_MAX = 2 * BODY_SMALL_BYTES };
   struct conformance conformance = {0};
@@ -71,8 +79,14 @@ static enum api_action propose_document(struct exchange *x, struct command *put,
   const enum schema_result result = conformance_step(&conformance, x, &draft, put, &budget, &error);
   conformance_close(&conformance);
   x->call->units += UNITS_MAX - budget;
+  const bool passes = result == SCHEMA_VALID && integrity_passes_at_once(x, put);
+  if (!passes) {
+    /* The job starts from the client's text. */
+    put->body = draft.text;
+    put->stamp = 0;
+  }
   const enum api_action action =
-      result == SCHEMA_VALID ? propose_write(x, put) : transaction_begin_put(x, put, draft.awaits_base);
+      passes ? propose_write(x, put) : transaction_begin_put(x, put, draft.awaits_base);
   draft_close(&draft);
   return action;
 }
@@ -195,7 +209,7 @@ enum api_action document_delete(struct exchange *x) {
   struct command command = {
       .type = COMMAND_DELETE, .condition = COMMAND_ALWAYS, .collection = x->collection, .id = x->id};
   if (!preconditions_set_from_headers(x, &command) || !idempotency_claim_key(x, NULL)) return API_RESPONDED;
-  return propose_write(x, &command);
+  return propose_delete(x, &command);
 }
 
 /* A DELETE of a collection that has a limit never drops the collection, whatever else it has or lacks. */
@@ -253,12 +267,12 @@ bool collection_drop_validate(struct exchange *x) {
 
 enum api_action collection_drop(struct exchange *x) {
   if (deletes_by_filter(x)) return filtered_write(x);
-  const struct command command = {.type = COMMAND_DROP, .collection = x->collection};
+  struct command command = {.type = COMMAND_DROP, .collection = x->collection};
   if (!preconditions_require_none(
           x, "A collection has no ETag; leave If-Match and If-None-Match out, or delete documents one "
              "by one.") ||
       !idempotency_claim_key(x, NULL))
     return API_RESPONDED;
   audit_change(x, 0, "drops the collection %.*s", (int)x->collection.n, x->collection.at);
-  return propose_write(x, &command);
+  return propose_delete(x, &command);
 }

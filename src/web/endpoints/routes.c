@@ -6,7 +6,9 @@
 #include "endpoints/bulk/bulk.h"
 #include "endpoints/counters.h"
 #include "endpoints/endpoints.h"
+#include "endpoints/integrity/integrity.h"
 #include "endpoints/undo_forecast.h"
+#include "endpoints/write/change_request.h"
 #include "endpoints/write/conformance.h"
 
 #define PATH_COLLECTIONS "/v1/collections"
@@ -51,7 +53,7 @@ static const struct route routes[] = {
      TAKES(wait_parameters, expiry_parameters, timestamp_parameters, change_parameters, filter_parameters),
      .body_types = TYPES_PATCH, .flags = ROUTE_READS_FIRST, .check = filtered_write_validate},
     {PATH_COLLECTION, HTTP_DELETE_, BY_WRITER, NEED_WRITE, collection_drop,
-     TAKES(drop_parameters, wait_parameters, change_parameters, filter_parameters),
+     TAKES(drop_parameters, wait_parameters, change_parameters, bulk_delete_parameters, filter_parameters),
      .flags = ROUTE_READS_FIRST | ROUTE_IGNORES_BODY | ROUTE_MAY_DELETE, .check = collection_drop_validate},
 
     {"/v1/reads", HTTP_POST_, BY_READER, NEED_READ, reads_post, TAKES(READ_PARAMETERS),
@@ -171,5 +173,9 @@ static enum api_action respond_unknown_path(struct exchange *x) {
                          "There is nothing at %.*s; GET / lists the main endpoints.", (int)path.n, path.at);
 }
 
+static bool admit(const struct exchange *x, const struct command *command, struct error *error) {
+  return integrity_admit(x, command, error) && conformance_admit(x, command, error);
+}
+
 const struct api_routes endpoint_routes = {routes, sizeof routes / sizeof *routes, respond_unknown_path,
-                                           conformance_admit};
+                                           admit};

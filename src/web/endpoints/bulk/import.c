@@ -10,6 +10,9 @@
  * line, like a replacement in a table with timestamps, is repeated if another write overtakes it. Its result
  * then comes later.
  *
+ * A line whose parent is missing in the import's own collection is tried again at the end
+ * (postponed_lines.h).
+ *
  * When this node ceases to lead, no further line is tried. Else a later line could be stored behind a gap
  * that the client does not know of yet. */
 #include "endpoints/bulk/import.h"
@@ -28,6 +31,8 @@
 #include "endpoints/bulk/backup.h"
 #include "endpoints/bulk/bulk.h"
 #include "endpoints/bulk/import_numbers.h"
+#include "endpoints/bulk/postponed_lines.h"
+#include "endpoints/integrity/parents.h"
 #include "endpoints/write/audit.h"
 
 enum { BODY_AHEAD_BYTES = 64 * 1024 }; /* that may wait behind a line of the greatest length */
@@ -64,6 +69,8 @@ struct import {
   struct import_csv *csv; /* is read instead of `reader`; owned; NULL: the body is JSON */
   uint64_t number;        /* of the line that is dealt with */
   struct bulk_writer writer;
+  struct postponed_lines postponed;
+  bool has_read; /* a linearizable read has completed */
   struct import_numbers ids;
   /* Lines that have failed before the log wait for the batch, so that results come in the order of the lines.
    */
@@ -221,6 +228,27 @@ static bool may_continue(const struct exchange *x, const struct import *i, struc
                    "The line was not stored, because the cluster has no leader now; send it again.");
 }
 
+static void add_line(struct exchange *x, struct import *i, const struct write *write) {
+  struct error error;
+  if (!postponed_has_id(&i->postponed, x, write->id)) {
+    writer_add_copy(&i->writer, write);
+  } else if (!postponed_add(&i->postponed, x, write)) {
+    error_set(&error, PROBLEM_BUSY,
+              "The line was not stored, because an earlier line with its id still waits for its parent; send "
+              "it again.");
+    fail_write(i, write, &error);
+  }
+}
+
+/* Returns false if no line is left. */
+static bool add_postponed_line(struct import *i, size_t *budget) {
+  struct write write = {.collection = slice_of_bytes(&i->collection), .lasts_ms = i->lasts_ms};
+  if (!postponed_next(&i->postponed, &write)) return false;
+  budget_spend(budget, IMPORT_LINE_UNITS);
+  writer_add_copy(&i->writer, &write);
+  return true;
+}
+
 /* Gives a document to the writer. `text` is the line as it was sent; `own_id` and
  * `syntax` are the result of its check. */
 static void take_document(struct exchange *x, struct import *i, struct slice text, struct slice own_id,
@@ -238,14 +266,15 @@ static void take_document(struct exchange *x, struct import *i, struct slice tex
     const bool is_new =
         (i->kind == WRITE_PATCH && document.has_generated_id) || import_numbers_contain(&i->ids, document.id);
     const enum timestamp_rule timestamps = i->kind == WRITE_PATCH ? TIMESTAMPS_SET : TIMESTAMPS_SET_MISSING;
-    writer_add_copy(&i->writer, &(struct write){.kind = is_new ? WRITE_CREATE : i->kind,
-                                                .collection = collection,
-                                                .id = document.id,
-                                                .text = document.text,
-                                                .lasts_ms = i->lasts_ms,
-                                                .line = i->number,
-                                                .has_generated_id = document.has_generated_id,
-                                                .draft.timestamps = timestamps});
+    add_line(x, i,
+             &(struct write){.kind = is_new ? WRITE_CREATE : i->kind,
+                             .collection = collection,
+                             .id = document.id,
+                             .text = document.text,
+                             .lasts_ms = i->lasts_ms,
+                             .line = i->number,
+                             .has_generated_id = document.has_generated_id,
+                             .draft.timestamps = timestamps});
   } else {
     add_failure(i, i->number, document.id, &error);
   }
@@ -321,7 +350,10 @@ static enum api_action result(struct exchange *x, struct job *job, struct replic
     return API_WORKING;
   case REPLICA_READABLE:
   case REPLICA_TOO_LATE:
-    return API_WORKING; /* a line has waited for the pending patches of a busy document */
+    /* A line has waited for other writes, or for the read that a refusal needs. */
+    if (x->call->read.linearizable && of->verdict == REPLICA_READABLE) i->has_read = true;
+    if (x->call->read.linearizable && of->verdict == REPLICA_TOO_LATE) i->is_over = true;
+    return API_WORKING;
   case REPLICA_UNKNOWN:
     i->is_over = true;
     error_set(&error, PROBLEM_OUTCOME_UNKNOWN,
@@ -401,6 +433,7 @@ static enum api_action read_line(struct exchange *x, struct import *i, size_t *b
   const bool is_text = found == IMPORT_DOCUMENT || found == IMPORT_LONG;
   const bool is_full =
       writer_is_full(&i->writer, text.n) || (i->failures.n > 0 && lines_n >= COMMAND_BATCH_MAX);
+  if (found == IMPORT_END && !is_full && add_postponed_line(i, budget)) return API_WORKING;
   /* The line is not taken yet, so it is found again after the proposal. */
   if (lines_n > 0 && (!is_text || is_full)) return propose(x, i, budget);
   if (found == IMPORT_UTF_16) {
@@ -444,6 +477,17 @@ static bool begin_merge(struct exchange *x, struct bulk_writer *w, size_t *budge
   return !patch_check_is_merge(store_record_body(base), true, "", &ignored);
 }
 
+/* The store of a deposed leader may lack the parent, so the first refusal needs a linearizable read. */
+static enum api_action postpone_or_refuse(struct exchange *x, struct import *i, struct error *error) {
+  const struct write *line = writer_next(&i->writer);
+  if (!postponed_take_failure(&i->postponed, x, line, error)) {
+    if (may_continue(x, i, error) && !i->has_read) return job_await_linearizable_read(x, &i->job);
+    fail_write(i, line, error);
+  }
+  writer_drop_next(&i->writer);
+  return API_WORKING;
+}
+
 static enum api_action write_lines(struct exchange *x, struct import *i, size_t *budget) {
   struct bulk_writer *w = &i->writer;
   struct error error;
@@ -455,6 +499,10 @@ static enum api_action write_lines(struct exchange *x, struct import *i, size_t 
   if (status == WRITER_READY) return read_line(x, i, budget);
   if (status == WRITER_FULL) return propose(x, i, budget);
   if (status == WRITER_SLEEPS) return API_SLEEPING;
+  if (status == WRITER_WAITS) return job_await_next_entry(x, &i->job, INTEGRITY_POLL_MS);
+  if (status == WRITER_VIOLATION &&
+      (error.problem == PROBLEM_REFERENCE_MISSING || error.problem == PROBLEM_PARENT_CANNOT_EXPIRE))
+    return postpone_or_refuse(x, i, &error);
   const struct write *next = writer_next(w);
   if (status == WRITER_NEEDS_BASE && may_continue(x, i, &error)) {
     /* Of two lines for one document the second builds on the result of the first. */
@@ -487,7 +535,7 @@ static enum api_action step(struct exchange *x, struct job *job, size_t *budget)
       action = write_lines(x, i, budget);
   }
   if (i->csv == NULL) import_reader_make_room(&i->reader, x->call, action == API_NEEDS_BODY);
-  job->bytes = writer_memory_bytes(&i->writer) + i->failures_bytes + i->large.capacity;
+  job->bytes = writer_memory_bytes(&i->writer) + i->failures_bytes + i->large.capacity + i->postponed.bytes;
   job->bytes += ARRAY_BYTES(i->ids.given);
   if (i->csv != NULL) job->bytes += import_csv_memory_bytes(i->csv);
   return action;
@@ -499,6 +547,7 @@ static void release(struct job *job) {
   for (size_t n = 0; n < i->failures.n; n++)
     bytes_close(&((struct failure *)queue_at(&i->failures, n))->result);
   queue_close(&i->failures);
+  postponed_close(&i->postponed);
   ARRAY_CLOSE(i->ids.given);
   import_csv_free(i->csv);
   json_checker_free(i->checker);

@@ -5,10 +5,17 @@
 #include "api/content.h"
 #include "api/leader.h"
 #include "api/parameters.h"
+#include "api/proposals.h"
 #include "endpoints/endpoints.h"
 #include "endpoints/write/patch.h"
 #include "filter/overreach.h"
 #include "filter/stars.h"
+
+const struct parameter bulk_delete_parameters[] = {
+    {"atomic", .kind = PARAMETER_BOOLEAN},
+    {"dry_run", .kind = PARAMETER_BOOLEAN},
+    {0},
+};
 
 static bool is_filter(struct slice name) {
   return memchr(name.at, ':', name.n) != NULL || slice_is(name, "id") || slice_is(name, "where") ||
@@ -19,6 +26,8 @@ static bool is_filter(struct slice name) {
 static bool check_parameter(struct exchange *x, struct slice name) {
   static const char options[] =
       "limit,sort,collation,search,fields,with,expires_in,renew,timestamps,wait_ms,_";
+  if (x->route->method == HTTP_DELETE_ && (slice_is(name, "atomic") || slice_is(name, "dry_run")))
+    return require_leader_version(x, PROTOCOL_REFERENCES, "atomic and dry_run in a bulk delete");
   return is_filter(name) || header_has_item(slice_of(options), name) ||
          reject_request(x, PROBLEM_INVALID_PARAMETER,
                         "Nothing was changed: the parameter %.*s is only for lists. To see which documents "
@@ -111,9 +120,10 @@ bool filtered_write_validate(struct exchange *x) {
         "The parameters fields and with only shape the documents in the response, which has "
         "them for a limit of up to %d. Use such a limit, or leave these parameters out.",
         CHANGE_LISTED_MAX);
-  x->call->forwards_alone = limit > 1;
+  x->call->forwards_alone = !change_is_claim(x);
   /* A claim may have to scan. If it does, the other claims on its collection probably do too. */
-  if (limit == 1) x->call->forwarding_group = api_keyed_hash(x->api, x->collection.at, x->collection.n) | 1;
+  if (change_is_claim(x))
+    x->call->forwarding_group = api_keyed_hash(x->api, x->collection.at, x->collection.n) | 1;
   const unsigned protocol = list_parameters_of(x)->selection.query.protocol;
   return require_leader_version(x, PROTOCOL_FILTERED_WRITES, "changes by filter") &&
          require_leader_version(x, protocol,

@@ -4,10 +4,13 @@
 #define CORACLE_ENDPOINTS_WRITE_CHANGE_REQUEST_H
 
 #include "api/call.h"
+#include "api/parameters.h"
 #include "filter/query.h"
 #include "json/patch.h"
 
 enum { CHANGE_LISTED_MAX = 1000 }; /* up to this limit, the response has the changed documents */
+
+extern const struct parameter bulk_delete_parameters[];
 
 /* Reads the patch of a PATCH, and with ?filter=body the filter, or rejects the request. *patch points into
  * the body. `kind` and `is_plain` are as for patch_read_body(). */

@@ -331,6 +331,11 @@ bool conformance_is_current(const struct exchange *x, struct slice collection, u
   return meets(&d, stamp);
 }
 
+uint64_t conformance_stamp_unchecked(const struct exchange *x, struct slice collection) {
+  const struct demands d = demands_of(schemas_of(x), x, collection);
+  return d.trial != NULL ? d.stamp | STAMP_SUSPECT : d.stamp;
+}
+
 bool conformance_admit(const struct exchange *x, const struct command *c, struct error *error) {
   for (size_t i = 0; i < c->operations_n; i++)
     if (!conformance_admit(x, &c->operations[i], error)) return false;

@@ -81,7 +81,9 @@ void conformance_close(struct conformance *);
 size_t conformance_memory_bytes(const struct conformance *); /* beyond the reservation */
 /* Returns false if the collection's schemas have changed since a document got this stamp. */
 bool conformance_is_current(const struct exchange *, struct slice collection, uint64_t stamp);
-/* The function `admit` of struct api_routes. */
+/* Returns the stamp for a document that is exempt from its schema. A schema on trial still looks at it. */
+uint64_t conformance_stamp_unchecked(const struct exchange *, struct slice collection);
+/* The gate's check of the stamps. */
 bool conformance_admit(const struct exchange *, const struct command *, struct error *);
 
 /* Describes the fault of a schema or a document, and returns false. */

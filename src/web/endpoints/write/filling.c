@@ -43,7 +43,9 @@ enum filling_progress filling_step(struct filling *f, struct exchange *x, size_t
   const enum writer_status status = writer_prepare(w, x, budget, error);
   if (status == WRITER_MORE) return FILLING_MORE;
   if (status == WRITER_FULL) return propose(f, x, error);
-  if (status == WRITER_REFUSED) return FILLING_FAILED;
+  if (status == WRITER_WAITS)
+    error_set(error, PROBLEM_BUSY, "Other requests are changing related documents.");
+  if (status == WRITER_REFUSED || status == WRITER_WAITS) return FILLING_FAILED;
   if (status == WRITER_VIOLATION) return fail_at_document(writer_next(w)->id, error);
   assert(status == WRITER_READY);
 

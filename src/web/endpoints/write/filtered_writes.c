@@ -4,7 +4,8 @@
  * is conditional on the revision that was matched. If a document has changed meanwhile, its filters are
  * evaluated again, so no edit is lost and no deleted document comes back. Followers see only ordinary
  * commands. Where a unique index may reject a write, a batch is proposed as a transaction, so that no
- * document behind the rejected one is changed.
+ * document behind the rejected one is changed. A delete of parents adds its actions
+ * (integrity/bulk_delete.h).
  *
  * A claim skips documents that have a pending write, so concurrent workers get different documents. If only
  * such documents match, it waits a few times, and then competes for them as a larger change does. A claim
@@ -28,6 +29,7 @@
 #include "api/refusal.h"
 #include "base/memory.h"
 #include "endpoints/endpoints.h"
+#include "endpoints/integrity/bulk_delete.h"
 #include "endpoints/shapes.h"
 #include "endpoints/strict/binding.h"
 #include "endpoints/strict/unfinished.h"
@@ -53,6 +55,7 @@ struct progress {
   struct attachment attachment;
   uint64_t changed_n;       /* the number of documents that have been written */
   uint64_t revision_before; /* the revision that undoes the change; it is 0 until the first write */
+  bool has_effect;          /* with atomic=false, this may come before the first match is written */
 };
 
 static struct progress *progress_of(struct attachment *attachment) {
@@ -68,7 +71,7 @@ static void set_revision_before(struct attachment *attachment, struct response *
 }
 
 static bool has_changed_documents(struct attachment *attachment) {
-  return progress_of(attachment)->changed_n > 0;
+  return progress_of(attachment)->has_effect;
 }
 
 /* Responds with 504, and the number of documents that are known to have changed. */
@@ -113,6 +116,7 @@ struct change {
   struct bytes patch;                /* the request's body; empty for a DELETE; owned */
   uint64_t lasts_ms;                 /* the time to live that the request asks for */
   uint64_t limit;                    /* UINT64_MAX for limit=all */
+  bool is_claim;
 
   enum phase phase;
   enum awaited awaited;
@@ -135,6 +139,7 @@ struct change {
 
   struct bulk_writer writer; /* has the *candidates*: documents that have matched, and are not written yet */
   size_t cut_n; /* after a failed transaction, the next one has at most so many writes; otherwise 0 */
+  struct bulk_delete deletion;
   struct evaluator evaluator;
   struct refusal refusal; /* the failure of a claim's patch, while it is being recorded */
 
@@ -147,7 +152,7 @@ struct change {
 };
 
 static bool is_claim(const struct change *c) {
-  return c->limit == 1;
+  return c->is_claim;
 }
 
 static bool skips_pending_writes(const struct change *c) {
@@ -168,6 +173,12 @@ static bool has_lost_race(enum store_outcome outcome) {
   return outcome == STORE_BASE_MOVED || outcome == STORE_PRECONDITION_FAILED;
 }
 
+static void note_effect(struct exchange *x, struct change *c, uint64_t revision) {
+  if (c->progress->has_effect) return;
+  c->progress->has_effect = true;
+  x->response.revision_before = c->progress->revision_before = revision - 1;
+}
+
 static void close_scan(struct replica *replica, struct change *c) {
   if (c->is_scanning) job_free_store_view(replica, scan_close(&c->scan));
   c->is_scanning = false;
@@ -185,6 +196,7 @@ static void suspend_scan(struct replica *replica, struct change *c) {
 /* Returns true if the view must not outlive a batch, because the change would run short of the memory that
  * its own view keeps. A sorted patch needs its view to the end; a sorted deletion can start again. */
 static bool lacks_room_for_view(const struct exchange *x, const struct change *c) {
+  if (c->deletion.is_dry_run) return false;
   if (is_claim(c) || (c->selection->query.keys_n > 0 && !is_delete(c))) return false;
   const uint64_t bytes = is_delete(c) ? 0 : 2 * VIEW_BYTES_MAX; /* in the view, and in the log */
   return !store_has_room_for_view(replica_store(x->replica), slice_of_bytes(&c->collection), bytes);
@@ -211,14 +223,15 @@ static enum api_action await(struct exchange *x, struct change *c, enum awaited 
  * that nothing was written, so after the first write it is wrapped in change_incomplete. */
 static enum api_action fail(struct exchange *x, struct change *c, const struct store_record *document,
                             const struct error *error) {
-  const uint64_t changed_n = c->progress->changed_n;
-  const enum problem problem = changed_n > 0 ? PROBLEM_CHANGE_INCOMPLETE : error->problem;
+  const bool has_effect = c->progress->has_effect;
+  const uint64_t changed_n = has_effect ? c->progress->changed_n : 0;
+  const enum problem problem = has_effect ? PROBLEM_CHANGE_INCOMPLETE : error->problem;
   struct bytes body = {0};
-  if (changed_n > 0 && error->problem == PROBLEM_BUSY && x->view->now_ms < c->give_up_ms) {
+  if (has_effect && error->problem == PROBLEM_BUSY && x->view->now_ms < c->give_up_ms) {
     writer_restart(&c->writer);
     return await(x, c, AWAITED_ENTRY);
   }
-  if (changed_n > 0) {
+  if (has_effect) {
     problem_begin_body(&body, problem,
                        "The change has stopped after %" PRIu64 " document%s, and is not undone. The field "
                        "\"problem\" has the reason.",
@@ -226,7 +239,7 @@ static enum api_action fail(struct exchange *x, struct change *c, const struct s
     field_name(&body, "problem");
   }
   error_append_json(error, &body);
-  if (changed_n > 0) bytes_append_string(&body, "}");
+  if (has_effect) bytes_append_string(&body, "}");
   if (document != NULL) field_string(&body, "id", store_record_id(document));
   field_u64(&body, "changed", changed_n);
   return respond_problem_body(&x->response, problem, &body);
@@ -234,6 +247,7 @@ static enum api_action fail(struct exchange *x, struct change *c, const struct s
 
 static enum api_action begin_response(struct exchange *x, struct change *c) {
   c->phase = PHASE_RESPONDING;
+  bulk_delete_abandon_entry(&c->deletion, x->replica);
   claim_permit_release(&c->permit);
   close_scan(x->replica, c);
   for (size_t i = 0; i < c->documents_n; i++) c->documents_bytes += c->documents[i]->body_bytes;
@@ -241,6 +255,7 @@ static enum api_action begin_response(struct exchange *x, struct change *c) {
   c->documents_bytes = smaller_of(c->documents_bytes, api_clients_bytes_min(0) / 2);
   bytes_append_string(&c->body, "{");
   field_u64(&c->body, "changed", c->progress->changed_n);
+  bulk_delete_append_fields(&c->deletion, &c->body);
   if (x->call->minimal || c->documents_n < c->progress->changed_n || c->documents == NULL)
     c->written_n = SIZE_MAX;
   else
@@ -295,6 +310,7 @@ static enum api_action find_claimed_document(struct exchange *x, struct change *
   if (record != NULL) {
     c->documents[c->documents_n++] = store_record_ref(record);
     c->progress->changed_n = 1;
+    note_effect(x, c, c->replay.revision);
     return begin_response(x, c);
   }
   struct bytes body = {0};
@@ -321,10 +337,12 @@ static enum api_action begin_claim_attempt(struct exchange *x, struct change *c)
   c->after.n = 0;
   idempotency_rekey_after_conflict(x, was_lost_race, NULL);
   if (!idempotency_find_outcome(x, &c->replay)) return API_WORKING;
+  if (c->replay.outcome == STORE_DONE) c->replay.outcome = STORE_DELETED; /* with its actions */
   if (c->replay.outcome == STORE_DELETED || c->replay.outcome == STORE_REPLACED)
     x->response.revision_before = c->progress->revision_before = c->replay.revision - 1;
   if (c->replay.outcome == STORE_DELETED) {
     c->progress->changed_n = 1;
+    note_effect(x, c, c->replay.revision);
     return begin_response(x, c);
   }
   if (c->replay.outcome != STORE_REPLACED) {
@@ -337,6 +355,14 @@ static enum api_action begin_claim_attempt(struct exchange *x, struct change *c)
 }
 
 /* ---- Proposing a batch ---- */
+
+static enum api_action await_outcome(struct exchange *x, struct change *c) {
+  /* Such a claim is over if its write succeeds, and otherwise starts again with a new view. */
+  if (skips_pending_writes(c)) close_scan(x->replica, c);
+  if (lacks_room_for_view(x, c)) suspend_scan(x->replica, c);
+  c->awaited = AWAITED_OUTCOME;
+  return API_WAITING;
+}
 
 static enum api_action propose(struct exchange *x, struct change *c) {
   struct bulk_writer *w = &c->writer;
@@ -355,6 +381,10 @@ static enum api_action propose(struct exchange *x, struct change *c) {
     writer_restart(w);
     return API_WORKING;
   }
+  if (is_delete(c) && (c->deletion.is_dry_run || collection_is_referenced(x, first->collection))) {
+    bulk_delete_begin_entry(&c->deletion, w);
+    return API_WORKING;
+  }
   /* The scan for a batch may have taken long. */
   if (!is_delete(c) && !write_has_space(x, w->growth_bytes)) {
     write_explain_no_space(x, w->growth_bytes, &error);
@@ -362,12 +392,13 @@ static enum api_action propose(struct exchange *x, struct change *c) {
   }
   const enum writer_status status = writer_propose(w, x, type, &error);
   if (status == WRITER_MORE) return API_WORKING;
-  if (status == WRITER_REFUSED) return fail(x, c, NULL, &error);
-  /* Such a claim is over if its write succeeds, and otherwise starts again with a new view. */
-  if (skips_pending_writes(c)) close_scan(x->replica, c);
-  if (lacks_room_for_view(x, c)) suspend_scan(x->replica, c);
-  c->awaited = AWAITED_OUTCOME;
-  return API_WAITING;
+  return status == WRITER_REFUSED ? fail(x, c, NULL, &error) : await_outcome(x, c);
+}
+
+static void count_document(struct change *c, struct write *write, struct store_record *document) {
+  c->progress->changed_n++;
+  if (c->documents != NULL) c->documents[c->documents_n++] = store_record_ref(document);
+  writer_finish(&c->writer, write);
 }
 
 /* Counts the documents that were written from `revision` on. The others stay in the batch, and are tried
@@ -383,11 +414,8 @@ static const struct store_record *count_outcomes(struct exchange *x, struct chan
     struct write *write = &c->writer.writes[i];
     const enum store_outcome outcome = operations[i].outcome;
     if (outcome_http_status(outcome) < 400) {
-      if (c->progress->changed_n++ == 0)
-        x->response.revision_before = c->progress->revision_before = revision - 1;
-      if (c->documents != NULL)
-        c->documents[c->documents_n++] = store_record_ref(is_delete(c) ? write->base : operations[i].record);
-      writer_finish(&c->writer, write);
+      note_effect(x, c, revision);
+      count_document(c, write, is_delete(c) ? write->base : operations[i].record);
     } else if (failed == NULL && !write_count_lost_race(write, outcome)) {
       failed = write->base;
       outcome_to_error(has_lost_race(outcome) ? STORE_BASE_MOVED : outcome, operations[i].record, error);
@@ -429,7 +457,7 @@ static enum api_action handle_unconfirmed_batch(struct exchange *x, struct chang
     count_outcomes(x, c, stored->revision, stored->operations, stored->operations_n, &error);
   if (reply->verdict == REPLICA_UNKNOWN && !is_claim(c))
     return respond_interrupted(&c->progress->attachment, &x->response, NULL);
-  if (c->progress->changed_n == 0) return respond_write_unconfirmed(&x->response, reply->verdict);
+  if (!c->progress->has_effect) return respond_write_unconfirmed(&x->response, reply->verdict);
   /* write_is_accepted() sets the error if it knows why the leader has refused the batch. */
   if (write_is_accepted(x, &error))
     error_set(&error, PROBLEM_BUSY, "The leader accepts no more writes at the moment.");
@@ -457,6 +485,21 @@ static enum api_action handle_claim_outcome(struct exchange *x, struct change *c
   return handle_outcomes(x, c, stored->revision, &operation, 1);
 }
 
+static enum api_action handle_cascade_outcome(struct exchange *x, struct change *c,
+                                              const struct store_result *stored) {
+  struct error error;
+  /* The leader has checked all conditions, so only a unique index on `updated` can refuse the entry. */
+  if (stored->outcome != STORE_DONE) {
+    const struct store_operation *failed = &stored->operations[stored->operations_n - 1];
+    outcome_to_error(failed->outcome, failed->record, &error);
+    return fail(x, c, NULL, &error);
+  }
+  note_effect(x, c, stored->revision);
+  c->give_up_ms = x->view->now_ms + WAIT_DEFAULT_MS;
+  const size_t matches_n = bulk_delete_finish_entry(&c->deletion, x);
+  return matches_n > 0 ? handle_outcomes(x, c, stored->revision, stored->operations, matches_n) : API_WORKING;
+}
+
 static enum api_action result(struct exchange *x, struct job *job, struct replica_result *reply) {
   struct change *c = CONTAINER_OF(job, struct change, job);
   const struct store_result *stored = &reply->store;
@@ -468,6 +511,10 @@ static enum api_action result(struct exchange *x, struct job *job, struct replic
   if (c->awaited != AWAITED_OUTCOME) return is_claim(c) ? begin_claim_attempt(x, c) : API_WORKING;
 
   if (!writer_gather_result(&c->writer, job, reply)) return API_WAITING;
+  if (bulk_delete_is_under_way(&c->deletion)) {
+    if (stored->operations_n > 0) return handle_cascade_outcome(x, c, stored);
+    bulk_delete_abandon_entry(&c->deletion, x->replica); /* it is not applied, or is a retry */
+  }
   if (reply->verdict != REPLICA_APPLIED) return handle_unconfirmed_batch(x, c, reply);
   if (is_claim(c)) return handle_claim_outcome(x, c, stored);
   if (stored->outcome != STORE_DONE) return handle_failed_transaction(x, c, stored);
@@ -498,7 +545,8 @@ static void update_candidate(struct exchange *x, struct change *c, uint64_t matc
       skips_pending_writes(c) && replica_has_pending_write(x->replica, next->collection, next->id);
   budget_spend(budget, MATCH_WRITE_UNITS);
   c->has_skipped |= skips;
-  if (skips || writer_load_base(w, x) == NULL) {
+  if (skips || bulk_delete_has_counted(&c->deletion, x, next->collection, next->id) ||
+      writer_load_base(w, x) == NULL) {
     writer_drop_next(w);
     return;
   }
@@ -646,9 +694,26 @@ static enum api_action bind_filter(struct exchange *x, struct change *c, size_t 
   return bound == SCHEMA_INVALID ? refuse_candidate(x, c, &error) : API_WORKING;
 }
 
+static enum api_action delete_with_actions(struct exchange *x, struct change *c, size_t *budget) {
+  struct bulk_writer *w = &c->writer;
+  struct error error;
+  const enum integrity_verdict verdict = bulk_delete_step(&c->deletion, w, x, budget, &error);
+  if (verdict == INTEGRITY_MORE) return API_WORKING;
+  if (verdict == INTEGRITY_WAITS) return await(x, c, AWAITED_ENTRY);
+  if (verdict == INTEGRITY_REFUSES) return refuse_candidate(x, c, &error);
+  if (verdict == INTEGRITY_GIVES_UP) return fail(x, c, NULL, &error);
+  if (!c->deletion.is_dry_run) return await_outcome(x, c);
+  const size_t matches_n = bulk_delete_finish_entry(&c->deletion, x);
+  for (size_t i = 0; i < matches_n; i++) count_document(c, &w->writes[i], w->writes[i].base);
+  if (matches_n > 0) writer_restart(w);
+  return API_WORKING;
+}
+
 static enum api_action change_documents(struct exchange *x, struct change *c, size_t *budget) {
   struct bulk_writer *w = &c->writer;
   struct error error;
+  if (bulk_delete_is_under_way(&c->deletion)) return delete_with_actions(x, c, budget);
+  if (bulk_delete_has_enough(&c->deletion, w->ready_n)) return propose(x, c);
   if (c->cut_n > 0 && w->ready_n == c->cut_n) return propose(x, c);
   /* A large patch may take several slices, and other claims must not wait for it. */
   if (w->stage == STAGE_HAS_BASE && !is_delete(c) &&
@@ -661,6 +726,8 @@ static enum api_action change_documents(struct exchange *x, struct change *c, si
     return propose(x, c);
   case WRITER_SLEEPS:
     return API_SLEEPING;
+  case WRITER_WAITS:
+    return await(x, c, AWAITED_ENTRY);
   case WRITER_NEEDS_BASE:
     return match_candidate(x, c, budget);
   case WRITER_BAD_PATCH:
@@ -715,12 +782,14 @@ static enum api_action step(struct exchange *x, struct job *job, size_t *budget)
   job->bytes = sizeof *c + c->patch.capacity + c->matches.capacity * c->matches.item_bytes +
                writer_memory_bytes(&c->writer) + c->writer.bytes + c->documents_bytes + c->body.capacity +
                (c->row != NULL ? sizeof *c->row : 0) + (c->is_scanning ? scan_memory_bytes(&c->scan) : 0);
+  job->bytes += bulk_delete_memory_bytes(&c->deletion);
   return action;
 }
 
 static void release(struct job *job) {
   struct change *c = CONTAINER_OF(job, struct change, job);
   struct bytes *const buffers[] = {&c->collection, &c->patch, &c->after, &c->body};
+  bulk_delete_close(&c->deletion, job->replica);
   discard_candidates(job->replica, c);
   while (c->documents_n > 0) store_record_unref(c->documents[--c->documents_n]);
   queue_close(&c->matches);
@@ -752,19 +821,20 @@ static bool read_idempotency_key(struct exchange *x) {
 enum api_action filtered_write(struct exchange *x) {
   static const struct job_type type = {step, result, release};
   const uint64_t limit = parameter_number(x, "limit", UINT64_MAX);
+  const bool claims = change_is_claim(x);
   struct slice patch;
   enum json_patch_kind kind = JSON_MERGE_PATCH;
   bool is_plain = false;
   if (!preconditions_require_none(x, "If-Match and If-None-Match apply to a single document. In a change by "
                                      "filter, write the condition as a filter."))
     return API_RESPONDED;
-  if (limit > 1 && !idempotency_require_no_key(
-                       x, "A change by filter supports Idempotency-Key only with limit=1. To make a larger "
-                          "change safe to repeat, use a filter that changed documents no longer match."))
+  if (!claims && !idempotency_require_no_key(
+                     x, "A change by filter supports Idempotency-Key only with limit=1. To make a larger "
+                        "change safe to repeat, use a filter that changed documents no longer match."))
     return API_RESPONDED;
   if (!change_read_body(x, &patch, &kind, &is_plain)) return API_RESPONDED;
-  if (limit == 1 && !read_idempotency_key(x)) return API_RESPONDED;
-  if (limit > 1) x->call->job_kind = JOB_CHANGE;
+  if (claims && !read_idempotency_key(x)) return API_RESPONDED;
+  if (!claims) x->call->job_kind = JOB_CHANGE;
 
   struct change *c = memory_zalloc(sizeof *c);
   c->selection = &list_parameters_of(x)->selection;
@@ -778,12 +848,15 @@ enum api_action filtered_write(struct exchange *x) {
   c->writer.spans_entries = true;
   if (!is_delete(c)) c->lasts_ms = parameter_ttl_ms(x);
   c->limit = limit;
+  c->is_claim = claims;
+  c->deletion.allows_parts = is_delete(c) && parameter_equals(x, "atomic", "false");
+  c->deletion.is_dry_run = is_delete(c) && parameter_equals(x, "dry_run", "true");
   c->matches = QUEUE_OF(struct store_record *);
   c->stops_at_ambiguity = !is_claim(c);
   /* Even the minimal response to a claim needs its document, for the headers. */
-  if (limit == 1 || (limit <= CHANGE_LISTED_MAX && !x->call->minimal))
+  if (claims || (limit <= CHANGE_LISTED_MAX && !x->call->minimal))
     c->documents = memory_alloc((size_t)limit * sizeof(struct store_record *));
   job_begin(x, &c->job, &type);
-  if (limit > 1) return await(x, c, AWAITED_READ);
+  if (!claims) return await(x, c, AWAITED_READ);
   return begin_claim_attempt(x, c);
 }

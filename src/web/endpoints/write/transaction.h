@@ -5,6 +5,7 @@
 
 #include "api/job.h"
 #include "api/refusal.h"
+#include "endpoints/integrity/integrity.h"
 #include "endpoints/write/checks.h"
 #include "endpoints/write/conformance.h"
 #include "endpoints/write/document.h"
@@ -48,7 +49,7 @@ struct transaction {
   struct job job;
   enum transaction_stage stage;
   struct bytes text;           /* a copy of the request body; owned */
-  bool is_transaction;         /* false for a PATCH, PUT or POST, which has one operation */
+  bool is_transaction;         /* false for a single write or a drop, which is one operation */
   bool makes_attempts;         /* some write needs a base, or has ordered writes */
   bool is_folded;              /* see prefers_folded() */
   struct json_cursor left;     /* the operations that are not parsed yet */
@@ -67,19 +68,25 @@ struct transaction {
   struct write_replay *replay; /* applies its ordered writes; owned, or NULL */
   size_t completed_bytes;      /* total size of the documents that their schemas have changed */
   struct conformance conformance;
-  struct refusal refusal;   /* set if the proposal is the record of a refusal */
-  struct checks *checks;    /* owned; NULL if there are none */
-  unsigned check_attempts;  /* how often writes under way have made the checks start again */
-  bool awaits_index;        /* the checks start again when their indexes are built */
-  uint64_t blocking_index;  /* the job starts again when this entry is applied */
-  uint64_t blocking_order;  /* replica_proposal_order() when it found that entry */
-  uint64_t behind_until_ms; /* while the checks lag behind the log, the time to give up; otherwise 0 */
-  size_t parsed_n;          /* number of writes and checks */
-  size_t parsed_bytes;      /* the memory that the parsed writes own */
+  struct refusal refusal;      /* set if the proposal is the record of a refusal */
+  struct checks *checks;       /* owned; NULL if there are none */
+  unsigned check_attempts;     /* how often writes under way have made the checks start again */
+  bool awaits_index;           /* the checks start again when their indexes are built */
+  uint64_t blocking_index;     /* the job starts again when this entry is applied */
+  uint64_t blocking_order;     /* replica_proposal_order() when it found that entry */
+  uint64_t behind_until_ms;    /* while the checks lag behind the log, the time to give up; otherwise 0 */
+  size_t parsed_n;             /* number of writes and checks */
+  size_t parsed_bytes;         /* the memory that the parsed writes own */
+  struct integrity *integrity; /* owned; NULL until a write's collection has references */
+  bool awaits_references;      /* the job waits after INTEGRITY_WAITS */
+  struct replica *replica;     /* frees the view of an attempt; NULL if the node is shutting down */
   size_t operations_n, operations_max;
   struct operation *operations; /* the writes; owned; has room for operations_max */
   uint16_t buckets[];           /* only if is_transaction: 1 + the index of each bucket's last write, or 0 */
 };
+
+/* Runs a DELETE or a drop that references may refuse or extend. */
+enum api_action transaction_begin_delete(struct exchange *, const struct command *);
 
 /* ---- transaction_request.c ---- */
 
@@ -107,6 +114,9 @@ enum api_action transaction_reject_operation(struct exchange *, const struct tra
  * operation's own error. */
 enum api_action transaction_respond_failure(struct exchange *, size_t operation, const struct error *);
 enum api_action transaction_respond_success(struct exchange *, const struct transaction *,
+                                            const struct store_result *);
+/* Reports a transaction that the store has refused. */
+enum api_action transaction_respond_refused(struct exchange *, const struct transaction *,
                                             const struct store_result *);
 /* Tells a client that has folded its writes which of their collections are tables. */
 enum api_action transaction_respond_tables(struct exchange *, const struct transaction *);

@@ -36,6 +36,7 @@ enum serial_result transaction_number_posts(struct exchange *x, struct transacti
 
     /* The document's check starts again, with the new text. */
     conformance_close(&t->conformance);
+    integrity_end_attempt(t->integrity, x->replica);
     new_document_set_number(&op->document, op->serial_id.number);
     op->command.id = op->document.id;
     op->command.body = op->document.text;

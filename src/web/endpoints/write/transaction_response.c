@@ -35,6 +35,25 @@ enum api_action transaction_respond_failure(struct exchange *x, size_t operation
   return respond_problem_body(a, PROBLEM_TRANSACTION_FAILED, &body);
 }
 
+/* The actions of references follow the client's writes. Their failure counts for the first delete. */
+static const struct operation *failed_write(const struct transaction *t, size_t failed) {
+  if (failed < t->operations_n) return &t->operations[failed];
+  size_t i = 0;
+  while (i + 1 < t->operations_n && t->operations[i].command.type != COMMAND_DELETE) i++;
+  return &t->operations[i];
+}
+
+enum api_action transaction_respond_refused(struct exchange *x, const struct transaction *t,
+                                            const struct store_result *result) {
+  const struct operation *op = failed_write(t, result->failed);
+  const struct store_record *current = result->operations[result->failed].record;
+  enum store_outcome outcome = result->failed_outcome;
+  struct error error;
+  if (op->command.type == COMMAND_DELETE) outcome = delete_outcome_for_client(x->call, outcome, current);
+  outcome_to_error(outcome, current, &error);
+  return transaction_respond_failure(x, t->is_transaction ? op->position : REFUSAL_NO_OPERATION, &error);
+}
+
 enum api_action transaction_respond_tables(struct exchange *x, const struct transaction *t) {
   struct bytes body = {0}, tables = {0};
   problem_begin_body(
@@ -64,8 +83,9 @@ enum api_action transaction_respond_success(struct exchange *x, const struct tra
                                             const struct store_result *result) {
   const struct response *a = &x->response;
   struct bytes body = {0};
+  if (!t->is_transaction && t->operations[0].command.type == COMMAND_DELETE) return respond_empty(a, 204);
   if (!t->is_transaction) return respond_stored_document(x, result, result->outcome == STORE_CREATED);
-  assert(result->operations_n == t->operations_n);
+  assert(result->operations_n >= t->operations_n);
   /* The ETag is the new revision, which all written documents share. A retry with the same idempotency key
    * gets it too, in case the client has lost this response. */
   if (x->call->minimal) {
@@ -93,7 +113,7 @@ enum api_action transaction_respond_success(struct exchange *x, const struct tra
 
 bool transaction_replay_if_retry(struct exchange *x, const struct transaction *t,
                                  struct store_result result) {
-  if (result.outcome == STORE_REFUSED && result.failed < t->operations_n)
-    result.failed = (uint16_t)t->operations[result.failed].position;
+  if (result.outcome == STORE_REFUSED && t->operations_n > 0)
+    result.failed = (uint16_t)failed_write(t, result.failed)->position;
   return replay_response_if_retry(&x->response, x->call, &result);
 }

@@ -14,8 +14,11 @@
  * that proposes the writes, or refuses a patch, has just confirmed the checks. A false check is a refusal
  * too.
  *
- * Schemas (conformance.h) come last, and a violation is a refusal too. A PUT or POST runs here if its
+ * Schemas (conformance.h) come next, and a violation is a refusal too. A PUT or POST runs here if its
  * document does not pass at once. In a table with timestamps, a put takes a base as a patch does.
+ *
+ * References (integrity/integrity.h) come last, since they judge the final documents. They may add operations
+ * to the entry. So a DELETE or drop of parents runs here too.
  *
  * A patch that changes nothing still counts as a write, like a PUT of the same bytes. Clients disagree on
  * when two documents are equal, and one more revision does no harm. */
@@ -59,7 +62,7 @@ static bool replay_if_key_known(struct exchange *x, const struct transaction *t)
 
 static bool only_deletes(const struct transaction *t) {
   for (size_t i = 0; i < t->operations_n; i++)
-    if (t->operations[i].command.type != COMMAND_DELETE) return false;
+    if (t->operations[i].command.type == COMMAND_PUT) return false;
   return true;
 }
 
@@ -73,6 +76,7 @@ static bool is_computed(const struct operation *op) {
 }
 
 static void end_attempt(struct transaction *t) {
+  integrity_end_attempt(t->integrity, t->replica);
   patcher_close(&t->patcher);
   if (t->replay != NULL) write_replay_close(t->replay);
   conformance_close(&t->conformance);
@@ -123,8 +127,8 @@ static enum api_action refuse(struct exchange *x, struct transaction *t, size_t 
   if (!may_refuse(t)) return confirm_refusal(x, t);
   if (!refusal_must_be_recorded(x, error)) return transaction_respond_failure(x, operation, error);
   t->stage = STAGE_PROPOSED;
-  enum refused_write write = REFUSED_SINGLE_WRITE;
-  if (t->is_transaction) write = only_deletes(t) ? REFUSED_DELETES : REFUSED_WRITES;
+  enum refused_write write = t->is_transaction ? REFUSED_WRITES : REFUSED_SINGLE_WRITE;
+  if (only_deletes(t)) write = REFUSED_DELETES;
   const enum api_action action = refusal_record(x, &t->job, &t->refusal, error, operation, write);
   checks_end_attempt(t->checks, x->replica);
   end_attempt(t);
@@ -338,8 +342,48 @@ static const struct operation *find_failing_write(struct exchange *x, const stru
   return NULL;
 }
 
+/* Continues to check the references of a transaction. If they hold, it has its actions and stamps. */
+static enum integrity_verdict enforce_references(struct exchange *x, struct transaction *t,
+                                                 struct command *transaction, size_t *budget,
+                                                 struct error *error) {
+  for (size_t i = 0; i < t->operations_n && t->integrity == NULL; i++)
+    if (integrity_stamp(x, t->operations[i].command.collection) != 0)
+      t->integrity = memory_zalloc(sizeof *t->integrity);
+  if (t->integrity == NULL) return INTEGRITY_HOLDS;
+  const enum integrity_verdict verdict =
+      integrity_step(t->integrity, x, transaction->operations, t->operations_n, budget, error);
+  transaction->operations = t->integrity->operations;
+  transaction->operations_n = t->integrity->operations_n;
+  return verdict;
+}
+
+static enum api_action stop_at_references(struct exchange *x, struct transaction *t,
+                                          enum integrity_verdict verdict, struct error *error) {
+  if (verdict == INTEGRITY_MORE) return API_WORKING;
+  if (verdict == INTEGRITY_GIVES_UP && x->view->role != CORACLE_RAFT_LEADER)
+    return respond_not_leader(&x->response);
+  if (verdict == INTEGRITY_GIVES_UP) return respond_error(&x->response, error);
+  if (verdict == INTEGRITY_WAITS) {
+    end_attempt(t);
+    latches_release(&t->latches);
+    t->awaits_references = true;
+    return job_await_next_entry(x, &t->job, INTEGRITY_POLL_MS);
+  }
+  const size_t position = t->operations[t->integrity->failed].position;
+  integrity_close(t->integrity, x->replica);
+  /* A write that is under way, such as the delete of the last child, may remove the reason. */
+  if (!t->has_read) {
+    t->blocking_index = replica_last_proposal(x->replica);
+    t->blocking_order = replica_proposal_order(x->replica);
+  }
+  if (error->problem == PROBLEM_CASCADE_TOO_LARGE || error->problem == PROBLEM_NOT_ALLOWED)
+    return refuse(x, t, REFUSAL_NO_OPERATION, error);
+  return refuse_operation(x, t, position, error);
+}
+
 /* `operations` has room for a command for each write. */
-static enum api_action propose(struct exchange *x, struct transaction *t, struct command *operations) {
+static enum api_action propose(struct exchange *x, struct transaction *t, struct command *operations,
+                               size_t *budget) {
   struct error error;
   uint64_t growth_bytes = 0;
   for (size_t i = 0; i < t->operations_n; i++) {
@@ -358,10 +402,14 @@ static enum api_action propose(struct exchange *x, struct transaction *t, struct
     return refuse_too_large(x, t);
   const struct operation *failing = find_failing_write(x, t, operations, &error);
   if (failing != NULL) return refuse_operation(x, t, failing->position, &error);
+  const enum integrity_verdict verdict = enforce_references(x, t, &transaction, budget, &error);
+  if (verdict != INTEGRITY_HOLDS) return stop_at_references(x, t, verdict, &error);
+  const struct command *entry =
+      t->is_transaction || transaction.operations_n > 1 ? &transaction : transaction.operations;
   /* Whether a write grows its document depends on the base. */
   const uint64_t net_bytes = growth_bytes - smaller_of(growth_bytes, freed_bytes_of(x, t));
   if (t->pending_index != 0 && !write_has_space(x, net_bytes)) return confirm_refusal(x, t);
-  if (!write_require_space(x, only_deletes(t) ? RESERVE_FOR_DELETES : RESERVE_NONE, net_bytes))
+  if (!write_require_space(x, only_deletes(t) ? reserve_of_command(entry) : RESERVE_NONE, net_bytes))
     return API_RESPONDED;
   if (t->stage == STAGE_CONFIRMING) return start_again(x, t); /* the stored documents accept the patches */
 
@@ -369,8 +417,8 @@ static enum api_action propose(struct exchange *x, struct transaction *t, struct
   assert(t->has_bases == t->makes_attempts && latches_are_granted(&t->latches));
   assert(t->checks == NULL || checks_have_attempt(t->checks));
   t->stage = STAGE_PROPOSED;
-  const enum api_action action =
-      job_propose(x, &t->job, t->is_transaction ? &transaction : &operations[0], growth_bytes);
+  const enum api_action action = job_propose(x, &t->job, entry, growth_bytes);
+  integrity_close(t->integrity, x->replica);
   checks_end_attempt(t->checks, x->replica); /* another proposal must check again */
   end_attempt(t);
   latches_release(&t->latches);
@@ -416,7 +464,9 @@ static enum schema_result complete_and_validate(struct exchange *x, struct trans
   draft->has_base = op->needs_base || write_only_creates(&op->command);
   draft->base = base_text(op);
   t->completed_bytes -= draft->completed.text.n;
+  const uint64_t stamp = op->command.stamp;
   const enum schema_result result = conformance_step(&t->conformance, x, draft, &op->command, budget, error);
+  if (op->command.stamp != stamp) integrity_end_attempt(t->integrity, x->replica); /* it has another body */
   t->completed_bytes += draft->completed.text.n;
   return result;
 }
@@ -449,11 +499,11 @@ static enum api_action validate_and_propose(struct exchange *x, struct transacti
   t->validated_n = 0;
   if (is_resumed) return validate_and_propose(x, t, has_old_bases, budget);
 
-  budget_spend(budget, t->operations_n * LOOKUP_UNITS);
   if (has_old_bases && !refresh_bases(x, t)) return start_again(x, t);
   struct command *operations = memory_alloc(t->operations_n * sizeof *operations);
-  const enum api_action action = propose(x, t, operations);
+  const enum api_action action = propose(x, t, operations, budget);
   free(operations);
+  budget_spend(budget, t->operations_n * LOOKUP_UNITS);
   return action;
 }
 
@@ -654,11 +704,14 @@ static void count_memory(struct transaction *t) {
   if (t->replay != NULL) working_bytes += write_replay_memory_bytes(t->replay);
   t->job.bytes = t->operations_max * sizeof t->operations[0] + t->text.capacity + t->parsed_bytes +
                  checks_memory_bytes(t->checks) + conformance_memory_bytes(&t->conformance) +
+                 integrity_memory_bytes(t->integrity) +
                  (working_bytes > 2 * t->reserved_bytes ? working_bytes : 2 * t->reserved_bytes);
 }
 
 static enum api_action step(struct exchange *x, struct job *job, size_t *budget) {
   struct transaction *t = CONTAINER_OF(job, struct transaction, job);
+  t->replica = x->replica;
+  t->awaits_references = false;
   const enum api_action action =
       t->stage == STAGE_PARSING ? read_operations(x, t, budget) : check_and_write(x, t, budget);
   if (t->operations_n > 0 && checks_have_attempt(t->checks)) checks_keep_log(t->checks, x->replica);
@@ -682,8 +735,12 @@ static enum api_action resume(struct exchange *x, struct transaction *t, enum re
     return API_WORKING;
   }
   if (was_linearizable || verdict != REPLICA_TOO_LATE) return job_respond_read_failed(x, verdict);
-  if (t->awaits_index || x->view->now_ms < t->began_ms + WAIT_DEFAULT_MS) return API_WORKING;
+  if (t->awaits_index || t->awaits_references) return API_WORKING; /* these have deadlines of their own */
+  if (x->view->now_ms < t->began_ms + WAIT_DEFAULT_MS) return API_WORKING;
   if (t->blocking_index != 0 && t->checks != NULL) return respond_checks_starved(x);
+  if (t->blocking_index != 0 && t->integrity != NULL)
+    return respond_problem(&x->response, PROBLEM_BUSY,
+                           "Earlier writes are not committed yet, so nothing was changed; try again.");
   if (t->blocking_index != 0)
     return respond_problem(
         &x->response, PROBLEM_BUSY,
@@ -702,23 +759,19 @@ static enum api_action result(struct exchange *x, struct job *job, struct replic
   if (transaction_replay_if_retry(x, t, *stored)) return API_RESPONDED;
   if (t->refusal.error != NULL) return transaction_respond_failure(x, t->refusal.operation, t->refusal.error);
   if (stored->outcome == STORE_BASE_MOVED) return start_again(x, t);
-  const bool is_put = !t->is_transaction && !t->operations[0].is_patch;
-  if (is_put || outcome_is_violation(stored->outcome)) return respond_to_write_result(x, reply);
-  if (stored->outcome != STORE_REFUSED) return transaction_respond_success(x, t, stored);
-
-  struct error error;
-  const struct store_record *current = stored->operations[stored->failed].record;
-  enum store_outcome outcome = stored->failed_outcome;
-  if (t->operations[stored->failed].command.type == COMMAND_DELETE)
-    outcome = delete_outcome_for_client(x->call, outcome, current);
-  outcome_to_error(outcome, current, &error);
-  return transaction_respond_failure(x, t->operations[stored->failed].position, &error);
+  if (stored->outcome == STORE_REFUSED) return transaction_respond_refused(x, t, stored);
+  const bool is_plain_write = stored->outcome != STORE_DONE && !t->operations[0].is_patch;
+  if (is_plain_write || outcome_is_violation(stored->outcome)) return respond_to_write_result(x, reply);
+  return transaction_respond_success(x, t, stored);
 }
 
 static void release(struct job *job) {
   struct transaction *t = CONTAINER_OF(job, struct transaction, job);
+  t->replica = job->replica;
   latches_release(&t->latches);
   end_attempt(t);
+  integrity_close(t->integrity, job->replica);
+  free(t->integrity);
   for (size_t i = 0; i < t->operations_n; i++) {
     bytes_close(&t->operations[i].names);
     serial_id_release(&t->operations[i].serial_id);
@@ -773,6 +826,10 @@ enum api_action transaction_begin_put(struct exchange *x, const struct command *
     t->operations[0].document.has_generated_id = x->id.at == NULL;
   }
   return job_begin(x, &t->job, &change_type);
+}
+
+enum api_action transaction_begin_delete(struct exchange *x, const struct command *command) {
+  return job_begin(x, &single_write_new(x, command, (struct slice){0})->job, &change_type);
 }
 
 enum api_action transaction_begin_patch(struct exchange *x, const struct command *command,

@@ -7,6 +7,8 @@
 #include "api/proposals.h"
 #include "base/array.h"
 #include "base/memory.h"
+#include "endpoints/integrity/parents.h"
+#include "endpoints/integrity/unapplied.h"
 #include "endpoints/write/document.h"
 #include "store/unique.h"
 
@@ -128,7 +130,8 @@ static void make_command(const struct write *write, struct command *command) {
                               .id = write->id,
                               .body = draft_document(&write->draft),
                               .lasts_ms = write->lasts_ms,
-                              .stamp = write->stamp};
+                              .stamp = write->stamp,
+                              .references_stamp = write->references_stamp};
   if (write->kind == WRITE_PATCH || write->kind == WRITE_FILL)
     command->lasts_ms = patched_document_ttl(write->lasts_ms, base != NULL, base != NULL && base->expires);
   if (base == NULL) return;
@@ -170,6 +173,52 @@ static size_t count_index_updates(const struct store *store, const struct write 
   return store_count_touched_indexes(store, write->base, draft_document(&write->draft));
 }
 
+/* The writes of a batch that come before a child. */
+struct earlier_writes {
+  const struct write *at;
+  size_t n;
+};
+
+/* Each write of a batch fails by itself. But without a base, only a unique index can leave its document
+ * missing. */
+static enum parent_fate fate_in_batch(const void *context, const struct exchange *x, struct slice collection,
+                                      struct slice id) {
+  const struct earlier_writes *earlier = context;
+  const struct store *store = replica_store(x->replica);
+  if (!slice_equal(collection, earlier->at[0].collection) || store_get(store, collection, id) != NULL)
+    return PARENT_UNTOUCHED;
+  for (size_t i = earlier->n; i-- > 0;) {
+    const struct write *write = &earlier->at[i];
+    if (!slice_equal(write->id, id)) continue;
+    const bool may_fail = write->base != NULL || write->lasts_ms == COMMAND_LASTS_KEEP ||
+                          store_has_unique_index(store, collection) || unapplied_may_declare(x);
+    return may_fail ? PARENT_MAYBE_WRITTEN : PARENT_WRITTEN;
+  }
+  return PARENT_UNTOUCHED;
+}
+
+static enum integrity_verdict check_parents(struct bulk_writer *w, const struct exchange *x, size_t number,
+                                            struct command *command, size_t *budget, struct error *error) {
+  const struct earlier_writes earlier = {w->writes, number};
+  const struct other_writes others = {fate_in_batch, &earlier};
+  if (number == 0) {
+    w->checked_index = replica_last_proposal(x->replica);
+    w->checked_order = replica_proposal_order(x->replica);
+  }
+  const enum integrity_verdict verdict = parents_check_write(x, command, &others, budget, error);
+  w->writes[number].references_stamp = command->references_stamp;
+  return integrity_settle(x, verdict, &w->give_up_ms, error);
+}
+
+static enum writer_status stop_at_references(struct bulk_writer *w, enum integrity_verdict verdict) {
+  if (verdict == INTEGRITY_REFUSES) return WRITER_VIOLATION;
+  if (w->ready_n > 0) return WRITER_FULL;
+  if (verdict == INTEGRITY_GIVES_UP) return WRITER_REFUSED;
+  latches_release(&w->latches); /* the request that this one waits for may need the latch */
+  writer_restart(w);
+  return WRITER_WAITS;
+}
+
 static enum writer_status check_write(struct bulk_writer *w, struct exchange *x, size_t *budget,
                                       struct error *error) {
   struct write *write = writer_next(w);
@@ -193,6 +242,8 @@ static enum writer_status check_write(struct bulk_writer *w, struct exchange *x,
   /* Defaults may have made this document or an earlier one far larger than the batch had room for. */
   const size_t bytes = write->copied_bytes + (completed_bytes > 0 ? completed_bytes : write->patched.n);
   if (w->ready_n > 0 && w->bytes + bytes > 2 * WRITER_BATCH_BYTES) return WRITER_FULL;
+  const enum integrity_verdict verdict = check_parents(w, x, w->ready_n, &command, budget, error);
+  if (verdict != INTEGRITY_HOLDS) return stop_at_references(w, verdict);
 
   uint64_t growth_bytes = w->growth_bytes;
   if (write->kind != WRITE_DELETE) growth_bytes += write_store_growth_bytes(x, &command);
@@ -275,11 +326,28 @@ static bool has_current_stamps(const struct bulk_writer *w, const struct exchang
   return true;
 }
 
+/* Returns false if a write of the batch no longer passes its references. Only a new entry can cause that. */
+static bool has_its_parents(struct bulk_writer *w, const struct exchange *x, struct error *error) {
+  if (references_all(replica_newest_references(x->replica)).n == 0) return true;
+  if (w->checked_index == replica_last_proposal(x->replica) &&
+      w->checked_order == replica_proposal_order(x->replica))
+    return true;
+  size_t budget = SIZE_MAX;
+  bool holds = true;
+  for (size_t i = 0; i < w->ready_n && holds; i++) {
+    struct command command;
+    make_command(&w->writes[i], &command);
+    holds = check_parents(w, x, i, &command, &budget, error) == INTEGRITY_HOLDS;
+  }
+  x->call->units += SIZE_MAX - budget;
+  return holds;
+}
+
 enum writer_status writer_propose(struct bulk_writer *w, struct exchange *x, enum command_type type,
                                   struct error *error) {
   assert(w->ready_n > 0 && w->ready_n <= w->n);
   assert(!patcher_is_open(&w->patcher)); /* other patches would wait for the commit */
-  if (!has_current_stamps(w, x)) {
+  if (!has_current_stamps(w, x) || !has_its_parents(w, x, error)) {
     writer_restart(w);
     return WRITER_MORE;
   }
@@ -365,6 +433,8 @@ void writer_clear(struct bulk_writer *w) {
   store_result_close(&w->gathered.store);
   bytes_close(&w->small_copies);
   bytes_close(&w->latched_id);
-  *w = (struct bulk_writer){
-      .patch_kind = w->patch_kind, .is_plain = w->is_plain, .spans_entries = w->spans_entries};
+  *w = (struct bulk_writer){.patch_kind = w->patch_kind,
+                            .is_plain = w->is_plain,
+                            .spans_entries = w->spans_entries,
+                            .give_up_ms = w->give_up_ms};
 }

@@ -1,7 +1,7 @@
 /* The writer puts the documents of an import, a restore, a filling or a change by filter into the log, a
- * batch at a time. It patches and completes each document, checks it against its schema and the free space,
- * and repeats a write that another one has overtaken. Its caller finds the documents, decides what a failure
- * means, and responds.
+ * batch at a time. It patches and completes each document, checks it against its schema, its parents and the
+ * free space, and repeats a write that another one has overtaken. Its caller finds the documents, decides
+ * what a failure means, and responds.
  *
  * 1. Call writer_prepare(). Whenever it returns WRITER_READY, add a write, until the batch is full.
  * 2. Call writer_propose(). Operation i of the job's result belongs to writes[i].
@@ -48,6 +48,7 @@ struct write {
   size_t copied_bytes;               /* in `copy`, or in the writer's `small_copies` */
   struct draft draft;                /* the caller sets only its rule for timestamps */
   uint64_t stamp;                    /* see conformance.h */
+  uint64_t references_stamp;         /* see integrity/parents.h */
 };
 
 /* How far the next write is. The caller takes a patch or deletion through the first two stages. */
@@ -74,8 +75,10 @@ struct bulk_writer {
   struct patcher patcher;
   uint64_t schema_hash; /* newest_strict_schema_hash() for the patch of the next write */
   struct conformance conformance;
-  struct latches latches;  /* the latch of writes[0], if its document is busy */
-  struct bytes latched_id; /* owned */
+  struct latches latches;                /* the latch of writes[0], if its document is busy */
+  struct bytes latched_id;               /* owned */
+  uint64_t checked_index, checked_order; /* the end of the log when the first write's parents were checked */
+  uint64_t give_up_ms;                   /* for integrity_settle() */
 
   struct entry_end ends[WRITER_ENTRIES_MAX]; /* of the entries that take no further write */
   size_t ends_n;
@@ -83,13 +86,14 @@ struct bulk_writer {
 };
 
 enum writer_status {
-  WRITER_MORE,       /* call writer_prepare() again, while there is budget */
-  WRITER_READY,      /* all writes are in the batch; from writer_propose(): it is proposed */
-  WRITER_FULL,       /* the batch must be proposed first */
-  WRITER_SLEEPS,     /* the job must return API_SLEEPING */
+  WRITER_MORE,   /* call writer_prepare() again, while there is budget */
+  WRITER_READY,  /* all writes are in the batch; from writer_propose(): it is proposed */
+  WRITER_FULL,   /* the batch must be proposed first */
+  WRITER_SLEEPS, /* the job must return API_SLEEPING */
+  WRITER_WAITS,  /* the job must wait for the next log entry, as after INTEGRITY_WAITS; never in a restore */
   WRITER_NEEDS_BASE, /* call writer_load_base(), and set STAGE_HAS_BASE or drop the write */
   WRITER_BAD_PATCH,  /* the next write's patch fails */
-  WRITER_VIOLATION,  /* the next write violates its schema */
+  WRITER_VIOLATION,  /* the next write violates its schema or a reference */
   WRITER_REFUSED,    /* the leader cannot take the next write, or the batch */
 };
 
@@ -107,8 +111,8 @@ const struct store_record *writer_load_base(struct bulk_writer *, const struct e
 void writer_drop_next(struct bulk_writer *);
 
 /* Proposes the batch as a COMMAND_BATCH or COMMAND_TRANSACTION, or with any other type its only write.
- * Returns WRITER_READY, WRITER_REFUSED, or WRITER_MORE if a schema has changed and the writes are prepared
- * again. It may shorten the batch, and leave the other writes for the next one. */
+ * Returns WRITER_READY, WRITER_REFUSED, or WRITER_MORE if a schema or parent has changed and the writes are
+ * prepared again. It may shorten the batch, and leave the other writes for the next one. */
 enum writer_status writer_propose(struct bulk_writer *, struct exchange *, enum command_type, struct error *);
 /* Returns false while further results are to come. Otherwise it turns *result into that of the whole batch.
  * If its verdict is not REPLICA_APPLIED, it still has the operations of the entries that were applied. */

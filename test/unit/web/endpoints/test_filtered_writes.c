@@ -162,7 +162,7 @@ TEST(doubtful_requests_change_nothing) {
       "state:eq=ready&limit=1&limit=all",
       "state:eq=ready&limit=all&fields=due",
       "state:eq=ready&limit=all&group=due",
-      "state:eq=ready&limit=all&dry_run=true",
+      "state:eq=ready&limit=all&dryRun=true",
       "state:eq=ready&limit=all&consistency=stale",
   };
   struct client c;

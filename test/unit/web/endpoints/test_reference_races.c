@@ -1,0 +1,197 @@
+/* References while other writes are pending. Each test holds the log at the moment of one race. Cards cascade
+ * from lists, and notes get a null. */
+#include "crowd.h"
+
+#define LISTS "/v1/collections/lists"
+#define CARDS "/v1/collections/cards"
+#define NOTES "/v1/collections/notes"
+#define NDJSON "Content-Type: application/x-ndjson\r\n"
+#define IN_LIST_1 "{\"list\":1}"
+
+static void create(const char *target, const char *body) {
+  ask(&first, "PUT", target, body != NULL ? JSON : NULL, body);
+  assert_int_equal(first.status, 201);
+}
+
+static void open_lists(void) {
+  client_open(&first, LEADER, API_REDIRECT);
+  replica_raise_protocol_version(first.replica, PROTOCOL_REFERENCES);
+  crowd_n = 0;
+  create(CARDS "/references/list?to=lists&on_delete=cascade", NULL);
+  create(NOTES "/references/list?to=lists&on_delete=null", NULL);
+  create(LISTS "/1", "{\"name\":\"taken\"}");
+  create(LISTS "/2", "{}");
+  create(CARDS "/a", IN_LIST_1);
+  create(NOTES "/n", IN_LIST_1);
+}
+
+static void declare_unique_names(void) {
+  struct command command = {.type = COMMAND_DECLARE_UNIQUE,
+                            .collection = slice_of("lists"),
+                            .id = slice_of("name"),
+                            .unique = UNIQUE_EXACT,
+                            .work = 100};
+  fake_replica_write(first.replica, &command);
+  command.type = COMMAND_CHECK_UNIQUE;
+  fake_replica_write(first.replica, &command);
+}
+
+/* Sends a request, which runs until it waits. */
+static struct client *start(const char *method, const char *target, const char *body) {
+  struct client *c = arrive(method, target, body != NULL ? JSON : NULL, body != NULL ? body : "");
+  work();
+  return c;
+}
+
+static size_t pending(void) {
+  return fake_replica_waiting(first.replica);
+}
+
+static const struct store_record *stored(const char *collection, const char *id) {
+  return store_get(replica_store(first.replica), slice_of(collection), slice_of(id));
+}
+
+TEST(a_put_behind_a_pending_cascade_does_not_bring_the_child_back) {
+  open_lists();
+  start("DELETE", LISTS "/1", NULL);
+  struct client *put = start("PUT", CARDS "/a", IN_LIST_1), *post = start("POST", CARDS, IN_LIST_1);
+  assert_int_equal(pending(), 1);
+  finish_all();
+  assert_problem(put, 409, "reference_missing");
+  assert_problem(post, 409, "reference_missing");
+  assert_null(stored("cards", "a"));
+  close_crowd();
+}
+
+TEST(a_child_waits_for_a_pending_parent_that_may_fail) {
+  open_lists();
+  declare_unique_names();
+  start("PUT", LISTS "/3", "{\"name\":\"taken\"}");
+  start("PUT", LISTS "/4", "{\"name\":\"free\"}");
+  struct client *orphan = start("PUT", CARDS "/b", "{\"list\":3}"),
+                *child = start("PUT", CARDS "/c", "{\"list\":4}");
+  assert_int_equal(pending(), 2);
+  finish_all();
+  assert_problem(orphan, 409, "reference_missing");
+  assert_int_equal(child->status, 201);
+  close_crowd();
+}
+
+TEST(a_child_waits_for_a_parent_in_its_own_batch) {
+  open_lists();
+  declare_unique_names();
+  create(LISTS "/references/within?to=lists", NULL);
+  ask(&first, "POST", LISTS, NDJSON,
+      "{\"id\":3,\"name\":\"taken\"}\n{\"id\":4,\"within\":3}\n{\"id\":5}\n{\"id\":6,\"within\":5}\n");
+  assert_null(stored("lists", "4"));
+  assert_non_null(stored("lists", "6"));
+  close_crowd();
+}
+
+TEST(updates_of_a_parent_delay_no_child) {
+  open_lists();
+  start("PUT", LISTS "/1", "{\"n\":1}");
+  assert_int_equal(start("POST", CARDS, IN_LIST_1)->action, API_WAITING); /* it needs no job */
+  assert_int_equal(pending(), 2);
+  finish_all();
+  close_crowd();
+}
+
+TEST(updates_of_a_child_do_not_restart_the_delete) {
+  open_lists();
+  start("PUT", CARDS "/a", "{\"list\":\"1\",\"n\":1}");
+  start("PATCH", CARDS "/a", "{\"n\":2}");
+  start("DELETE", LISTS "/1", NULL);
+  assert_int_equal(pending(), 3);
+  finish_all();
+  assert_null(stored("cards", "a"));
+  close_crowd();
+}
+
+TEST(a_delete_sees_pending_changes_of_its_children) {
+  static const struct {
+    const char *method, *target, *body;
+    uint64_t cards_left;
+  } races[] = {{"PUT", CARDS "/b", IN_LIST_1, 0},
+               {"PUT", CARDS "/a", "{\"list\":2}", 1},
+               {"DELETE", CARDS "/a", NULL, 0},
+               {"DELETE", CARDS, NULL, 0},
+               {"PATCH", NOTES "/n", "{\"n\":1}", 0}};
+  for (size_t i = 0; i < sizeof races / sizeof *races; i++) {
+    open_lists();
+    start(races[i].method, races[i].target, races[i].body);
+    struct client *deletion = start("DELETE", LISTS "/1", NULL);
+    assert_int_equal(pending(), 1);
+    finish_all();
+    assert_int_equal(deletion->status, 204);
+    assert_int_equal(store_count(replica_store(first.replica), slice_of("cards")), races[i].cards_left);
+    close_crowd();
+  }
+}
+
+TEST(after_one_restart_others_wait_behind_the_delete) {
+  open_lists();
+  start("POST", CARDS, IN_LIST_1);
+  struct client *deletion = start("DELETE", LISTS "/1", NULL);
+  struct client *late = start("POST", CARDS, IN_LIST_1);
+  start("PATCH", NOTES "/n", "{\"n\":1}");
+  assert_int_equal(pending(), 1);
+  start("POST", CARDS, "{\"list\":2}");
+  assert_int_equal(pending(), 2);
+  finish_all();
+  assert_int_equal(deletion->status, 204);
+  assert_problem(late, 409, "reference_missing");
+  assert_true(slice_is(store_record_body(stored("notes", "n")), "{\"id\":\"n\",\"list\":null,\"n\":1}"));
+  close_crowd();
+}
+
+TEST(a_drop_and_a_new_child_exclude_each_other) {
+  for (int drops_first = 0; drops_first < 2; drops_first++) {
+    open_lists();
+    ask(&first, "DELETE", LISTS "/1", NULL, NULL);
+    if (drops_first) start("DELETE", LISTS, NULL);
+    start("POST", CARDS, "{\"list\":2}");
+    if (!drops_first) start("DELETE", LISTS, NULL);
+    finish_all();
+    assert_in_range(crowd[0].status, 201, 204);
+    assert_problem(&crowd[1], 409, drops_first ? "reference_missing" : "still_referenced");
+    close_crowd();
+  }
+}
+
+TEST(a_refusal_needs_a_linearizable_read) {
+  open_lists();
+  first.read_verdict = REPLICA_TOO_LATE;
+  ask(&first, "PUT", CARDS "/b", JSON, "{\"list\":9}");
+  assert_in_range(first.status, 503, 504);
+  ask(&first, "DELETE", LISTS, NULL, NULL);
+  assert_in_range(first.status, 503, 504);
+  ask(&first, "POST", CARDS, NDJSON, "{\"list\":9}\n");
+  assert_null(strstr(first.body, "reference_missing"));
+  close_crowd();
+}
+
+TEST(no_write_waits_for_ever) {
+  open_lists();
+  start("DELETE", LISTS "/1", NULL);
+  struct client *child = start("POST", CARDS, IN_LIST_1);
+  child->view.now_ms += 5000;
+  finish_reads(REPLICA_TOO_LATE);
+  assert_problem(child, 503, "busy");
+  finish_all();
+  close_crowd();
+}
+
+TEST(an_orphan_may_keep_its_value_only_on_condition_of_its_version) {
+  open_lists();
+  fake_replica_write(
+      first.replica,
+      &(struct command){.type = COMMAND_DELETE, .collection = slice_of("lists"), .id = slice_of("1")});
+  ask(&first, "PATCH", CARDS "/a", JSON, "{\"n\":1}");
+  assert_int_equal(first.status, 200);
+  ask(&first, "PUT", CARDS "/a", JSON, IN_LIST_1);
+  assert_problem(&first, 409, "reference_missing");
+  ask(&first, "DELETE", LISTS, NULL, NULL); /* orphans refer to no document of it */
+  assert_int_equal(first.status, 204);
+  close_crowd();
+}
