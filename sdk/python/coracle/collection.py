@@ -36,7 +36,7 @@ from .layouts import _layout_of, _unknown_paths
 from .lists import Changes, _check_unstored, _DistinctPages, _find_current_node, _follow, _Pages
 from .live import Window, _live, _live_window, _window_query
 from .loading import _has_id_alias, _load_document
-from .matches import _changes_query, _collection_path, _send_change, _too_old
+from .matches import _changes_query, _collection_path, _raise_if_option_is_unknown, _send_change, _too_old
 from .messages import Reply
 from .model_schemas import Schema
 from .models import _dump_model, _is_model, _with_own_forms
@@ -186,10 +186,17 @@ class _Collection(_Named[T]):
         old = await self._get(id) if self._rules.masked and not if_missing else None
         return await self._put(id, self._body(document, id, old.body if old else None), options, conditions)
 
+    async def _write(self, method: str, path: str, body: object, conditions: dict[str, str]) -> Reply:
+        try:
+            return await self._db._request(method, path, body, headers=conditions)
+        except CoracleError as error:
+            _raise_if_option_is_unknown(error)
+            raise
+
     async def _put(self, id: Id, document: object, options: Document, conditions: dict[str, str]) -> T:
         path = f"{self._path}/{_segment(id)}{_query(**options) if options else ''}"
         body = _returned_document(self._db, self._rules, document, id)
-        reply = await self._db._request("PUT", path, body, headers=conditions)
+        reply = await self._write("PUT", path, body, conditions)
         stored = reply.body or await _replayed_document(self._db, self.name, id, body, reply)
         return cast(T, _load_written(self._db, self._model, stored, body))
 
@@ -219,7 +226,7 @@ class _Collection(_Named[T]):
         if _unfit_field(self._db, self._model, changes):
             operation = _operation("patch", self.name, id, if_revision, body=patch.body, **options)
             await _refuse_unreadable(self._db, self._model, self.name, operation)
-        reply = await self._db._request("PATCH", path, patch.body, headers=conditions)
+        reply = await self._write("PATCH", path, patch.body, conditions)
         if reply.body:
             _warn_of_outdated(self._db, self._rules, reply.body)
             return self._load(reply.body)

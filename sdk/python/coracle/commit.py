@@ -14,6 +14,7 @@ from .arguments import _conditions, _query, _segment
 from .clock import _backoff_seconds
 from .cluster import _MINIMAL, _Cluster
 from .errors import CoracleError, Document, Unavailable
+from .matches import _raise_if_option_is_unknown
 from .queries import _document_path
 from .values import _Encoded, _parse_exactly, _stringify
 
@@ -58,13 +59,14 @@ async def _send_commit(
             return check >= 0 and "etag" in checks[check]
         if error.code == "invalid_transaction":
             return 'unknown field "writes"' in str(error)
-        if error.code == "cluster_too_old":
-            return any("writes" in _parse_exactly(write.encode()) for write in writes)
+        if error.code == "cluster_too_old":  # No other form helps a leader that is too old for an option.
+            return not options and any("writes" in _parse_exactly(write.encode()) for write in writes)
         return error.code == "needs_ordered_writes"
 
     if (refusal := await error_of(commit)) is None:
         return None
     if not refuses_form(refusal):
+        _raise_if_option_is_unknown(refusal)
         raise refusal
 
     deadline = time.monotonic() + db.retry_seconds

@@ -46,6 +46,8 @@ def _too_old(what: str, version: str = "0.3.0") -> CoracleError:
 
 
 def _raise_if_option_is_unknown(error: CoracleError) -> None:
+    if error.outcome_unknown:  # An earlier attempt may have reached a newer node.
+        return
     if option := _find_unknown_option(str(error)):
         raise _too_old(f"The option {option[1]}", _OPTION_VERSIONS[option[1]]) from error
     if _is_unknown_has(str(error)):
