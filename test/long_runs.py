@@ -96,6 +96,7 @@ def all_runs(build: Path, scale: float, seed: int) -> dict[str, list[Step]]:
         "filling": [
             pytest("cluster/api/test_filling.py", "-s", FILLING_DOCUMENTS=1000 * scaled(1000)),
             pytest("cluster/storage/test_filling_room.py", FILLING_SWEEP="all"),
+            pytest("cluster/data/test_rename_failover.py", "-s", RENAME_DOCUMENTS=1000 * scaled(1000)),
         ],
         "undo": [
             pytest("cluster/recovery/test_undo.py", "-k", "wrong_patch", UNDO_DOCUMENTS=undone_documents),

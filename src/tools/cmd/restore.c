@@ -374,7 +374,14 @@ static void print_summary(const json_t *answer) {
   if (json_object_get(answer, "tokens") != NULL && outcomes == NULL) /* older leaders omit this field */
     bytes_append_string(&line, " Tokens and rights are restored too: 'coracle token list' shows them.");
   bytes_append_string(&line, "\n");
-  append_outcomes(json_object_get(answer, "schema_outcomes"), SCHEMA_TEXTS, &line);
+  /* --existing replace would not replace a migrated table, so that gets its own advice. */
+  json_t *schemas = json_copy(json_object_get(answer, "schema_outcomes")), *counts;
+  const char *collection;
+  json_object_foreach(json_object_get(answer, "migrated_tables"), collection, counts) {
+    json_object_del(schemas, collection);
+  }
+  append_outcomes(schemas, SCHEMA_TEXTS, &line);
+  json_decref(schemas);
   append_outcomes(json_object_get(answer, "search_outcomes"), SEARCH_TEXTS, &line);
   append_outcomes(json_object_get(answer, "reference_outcomes"), REFERENCE_TEXTS, &line);
   append_outcomes(outcomes, TOKEN_TEXTS, &line);
@@ -415,6 +422,26 @@ static void warn_of_unverified_references(const json_t *references) {
   bytes_close(&text);
 }
 
+static void warn_of_migrated_tables(json_t *tables) {
+  struct bytes name = {0};
+  const char *collection;
+  json_t *counts;
+  fflush(stdout);
+  json_object_foreach(tables, collection, counts) {
+    name.n = 0;
+    printable_append(&name, collection);
+    const char *text = bytes_text(&name);
+    fprintf(stderr,
+            "coracle restore: warning: the table %s is kept, since it removes or renames fields of the "
+            "backup (values dropped: %s, moved: %s). To go back to the old fields, first run 'coracle schema "
+            "--remove %s%s', and restore again\n",
+            text, GROUPED((uint64_t)json_integer_value(json_object_get(counts, "removed_values"))),
+            GROUPED((uint64_t)json_integer_value(json_object_get(counts, "moved_values"))),
+            text[0] == '-' ? "-- " : "", text);
+  }
+  bytes_close(&name);
+}
+
 /* Prints the node's response. Returns false if it has rejected lines. */
 static bool report(struct client *client, enum client_output output) {
   const struct slice body = slice_of_bytes(&client->reply.body);
@@ -424,6 +451,7 @@ static bool report(struct client *client, enum client_output output) {
     client_print_json(body);
   else
     print_summary(answer);
+  warn_of_migrated_tables(json_object_get(answer, "migrated_tables"));
   warn_of_unfinished_tables(json_object_get(answer, "unfinished_tables"));
   warn_of_unverified_references(json_object_get(answer, "unverified_references"));
   if (!is_complete) report_rejections(client, answer);

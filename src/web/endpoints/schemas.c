@@ -15,10 +15,13 @@
 #include "base/memory.h"
 #include "endpoints/counters.h"
 #include "endpoints/endpoints.h"
+#include "endpoints/migration/dependents.h"
+#include "endpoints/migration/names.h"
 #include "endpoints/reference/requirements.h"
 #include "endpoints/strict/paths.h"
 #include "endpoints/write/audit.h"
 #include "endpoints/write/filling_room.h"
+#include "schema/change_advice.h"
 #include "store/search.h"
 
 enum {
@@ -247,6 +250,7 @@ enum stage {
   STAGE_PROPOSED,
   STAGE_FILLING,        /* the table is stored as unfinished */
   STAGE_AWAITING_BATCH, /* of the filling */
+  STAGE_AWAITING_MOVE,  /* of an index, the search or a reference */
   STAGE_FINISHING,      /* has proposed the finished table */
 };
 
@@ -262,7 +266,10 @@ struct schema_change {
   struct bytes ignored, warnings; /* the items of these arrays of the response; owned */
   struct inspection inspection;
   struct filling filling;
+  struct dependents_move dependents;
+  bool has_copied_indexes, has_filled_documents;
   struct filling_request request;
+  struct bytes in_use;  /* of a dry run: why a field cannot be removed or renamed; owned */
   struct bytes refusal; /* of a dry run: why the filling has no room; owned */
   int status;           /* of the response after the filling */
   uint64_t give_up_ms;  /* the filling waits for a busy leader until then; 0 while it makes progress */
@@ -272,6 +279,8 @@ static void release(struct job *job) {
   struct schema_change *c = CONTAINER_OF(job, struct schema_change, job);
   inspection_close(&c->inspection, job->replica);
   filling_close(&c->filling);
+  dependents_move_close(&c->dependents, job->replica);
+  bytes_close(&c->in_use);
   filling_request_remove(&c->request);
   bytes_close(&c->refusal);
   schema_release(c->schema);
@@ -343,6 +352,8 @@ static void append_report(const struct schema_change *c, struct bytes *body) {
   bytes_append_string(body, "]");
   if (c->kind == SCHEMA_TABLE) field_u64(body, "incomplete", c->inspection.incomplete_n);
   if (c->inspection.incomplete_n > 0) append_filling(slice_of_bytes(&c->inspection.changes.text), body);
+  inspection_append_old_values(&c->inspection, body);
+  if (c->in_use.n > 0) field_string(body, "in_use", slice_of_bytes(&c->in_use));
   if (c->fills && !c->is_dry_run) field_u64(body, "filled", c->filling.filled_n);
   if (c->refusal.n > 0) field_string(body, "no_room", slice_of_bytes(&c->refusal));
   append_unless_empty(body, "ignored", &c->ignored);
@@ -359,20 +370,30 @@ static enum api_action respond_report(const struct exchange *x, const struct sch
 
 static enum api_action respond_incomplete(const struct exchange *x, const struct schema_change *c) {
   const uint64_t n = c->inspection.incomplete_n;
-  struct bytes body = {0};
+  uint64_t old_n = 0, lost_n = 0;
+  for (size_t i = 0; i < schema_old_names_count(c->schema); i++) {
+    old_n += c->inspection.old_values[i];
+    if (!schema_old_name_at(c->schema, i).is_renamed) lost_n += c->inspection.old_values[i];
+  }
+  struct bytes body = {0}, loss = {0};
+  if (lost_n > 0)
+    bytes_printf(&loss, " That deletes %s value%s, and has no undo.", GROUPED(lost_n),
+                 lost_n == 1 ? "" : "s");
   problem_begin_body(&body, PROBLEM_DOCUMENTS_NEED_FILLING,
-                     "Nothing was declared, because the table would add defaults or convert times in %s "
-                     "stored document%s. To complete %s, repeat the request with existing=fill.",
-                     GROUPED(n), n == 1 ? "" : "s", n == 1 ? "it" : "them");
+                     "Nothing was declared, because the table would %s in %s "
+                     "stored document%s. To complete %s, repeat the request with existing=fill.%s",
+                     old_n > 0 ? "remove or rename fields" : "add defaults or convert times", GROUPED(n),
+                     n == 1 ? "" : "s", n == 1 ? "it" : "them", bytes_text(&loss));
+  bytes_close(&loss);
   append_report(c, &body);
   return respond_problem_body(&x->response, PROBLEM_DOCUMENTS_NEED_FILLING, &body);
 }
 
 static enum api_action respond_violated(const struct exchange *x, const struct schema_change *c) {
-  static const char *const alternatives[] = {
+  const char *const alternatives[] = {
       [SCHEMA_PLAIN] = ", or use existing=keep to check only new writes",
       [SCHEMA_STRICT] = ". With existing=keep, a strict schema checks only their names, types and times",
-      [SCHEMA_TABLE] = ". A new field needs a default, or must be nullable or optional",
+      [SCHEMA_TABLE] = table_change_advice(slice_of(c->inspection.first_rule)),
   };
   struct bytes body = {0};
   problem_begin_body(&body, PROBLEM_DOCUMENTS_VIOLATE_SCHEMA,
@@ -390,20 +411,26 @@ static void add_strict_warnings(const struct exchange *x, struct schema_change *
   const struct store_record *search = store_search_declaration(store, c->collection);
   const struct path_check check = {.schema = c->schema};
   struct store_index index;
-  struct bytes text = {0};
+  struct old_name old;
+  struct bytes text = {0}, migrated = {0};
   struct slice path, detail;
   for (size_t i = 0; schema_warning(c->schema, i, &path, &detail); i++) append_item(&c->warnings, detail);
   for (size_t i = 0; store_collection_index_at(store, c->collection, i, &index); i++, text.n = 0) {
-    if (paths_fit_index(&check, index.member)) continue;
+    /* A name that the table has removed or renamed is dealt with elsewhere. */
+    if (paths_fit_index(&check, index.member) ||
+        migrate_index_name(c->schema, index.member, &migrated, &old) != FIELD_STAYS)
+      continue;
     bytes_printf(&text, "The index %.*s has a field that the schema lacks. Delete the index.",
                  (int)index.member.n, index.member.at);
     append_item(&c->warnings, slice_of_bytes(&text));
   }
   if (schema_warn_of_lost_time(c->schema, &text)) append_item(&c->warnings, slice_of_bytes(&text));
   bytes_close(&text);
-  if (search != NULL && !paths_fit_search(&check, store_record_body(search)))
+  if (search != NULL && !paths_fit_search(&check, store_record_body(search)) &&
+      migrate_search_text(c->schema, store_record_body(search), &migrated, &old) == FIELD_STAYS)
     append_item(&c->warnings,
                 slice_of("The search has a field that the schema lacks. Declare it without that field."));
+  bytes_close(&migrated);
 }
 
 /* ---- Filling a table ---- */
@@ -412,6 +439,7 @@ static enum api_action begin_filling(struct exchange *x, struct schema_change *c
                                      int status) {
   filling_begin(&c->filling, x, c->collection, revision);
   unique_forecast_clear(&c->inspection.forecast);
+  c->dependents = (struct dependents_move){.collection = c->collection, .schema = c->schema};
   c->status = status;
   c->stage = STAGE_FILLING;
   return API_WORKING;
@@ -454,18 +482,32 @@ static enum api_action stop_filling(struct exchange *x, struct schema_change *c,
 
 static enum api_action continue_filling(struct exchange *x, struct schema_change *c,
                                         enum filling_progress progress, struct error *error) {
-  if (progress == FILLING_DONE) {
-    /* The text gets shorter, so this needs no space. */
-    const struct command command = {
-        .type = COMMAND_DECLARE_SCHEMA, .collection = c->collection, .body = c->text};
-    if (!leader_can_write(x->view, error) || !job_try_propose(x, &c->job, &command, 0, error))
-      return stop_filling(x, c, error);
-    c->stage = STAGE_FINISHING;
-    return API_WAITING;
-  }
   c->stage = progress == FILLING_PROPOSED ? STAGE_AWAITING_BATCH : STAGE_FILLING;
   if (progress == FILLING_FAILED) return stop_filling(x, c, error);
   return progress == FILLING_PROPOSED ? API_WAITING : API_WORKING;
+}
+
+static enum api_action continue_moving(struct exchange *x, struct schema_change *c,
+                                       enum declaration_progress progress, const struct error *error) {
+  c->stage = c->job.proposals_n > 0 ? STAGE_AWAITING_MOVE : STAGE_FILLING;
+  if (progress == DECLARATION_FAILED) return stop_filling(x, c, error);
+  return c->job.proposals_n > 0 || c->job.is_reading ? API_WAITING : API_WORKING;
+}
+
+static enum api_action finish_table(struct exchange *x, struct schema_change *c, size_t *budget) {
+  struct error error;
+  const enum declaration_progress moved = dependents_finish_step(&c->dependents, x, budget, &error);
+  if (moved != DECLARATION_DONE) return continue_moving(x, c, moved, &error);
+  if (c->dependents.warning.n > 0) append_item(&c->warnings, slice_of_bytes(&c->dependents.warning));
+  c->dependents.warning.n = 0;
+
+  /* The text gets shorter, so this needs no space. */
+  const struct command command = {
+      .type = COMMAND_DECLARE_SCHEMA, .collection = c->collection, .body = c->text};
+  if (!leader_can_write(x->view, &error) || !job_try_propose(x, &c->job, &command, 0, &error))
+    return stop_filling(x, c, &error);
+  c->stage = STAGE_FINISHING;
+  return API_WAITING;
 }
 
 static enum api_action fill(struct exchange *x, struct schema_change *c, size_t *budget) {
@@ -483,6 +525,12 @@ static enum api_action fill(struct exchange *x, struct schema_change *c, size_t 
     error_set(&error, PROBLEM_BUSY, "Another request is changing the schema.");
     return stop_filling(x, c, &error);
   }
+  if (!c->has_copied_indexes) {
+    const enum declaration_progress copied = dependents_copy_step(&c->dependents, x, &error);
+    c->has_copied_indexes = copied == DECLARATION_DONE;
+    return continue_moving(x, c, copied, &error);
+  }
+  if (c->has_filled_documents) return finish_table(x, c, budget);
   if (filling_must_pause(x)) {
     writer_restart(&c->filling.writer);
     return job_await_next_entry(x, &c->job, PAUSE_MS);
@@ -493,14 +541,18 @@ static enum api_action fill(struct exchange *x, struct schema_change *c, size_t 
   enum filling_progress progress = FILLING_MORE;
   while (progress == FILLING_MORE && *budget > 0 && !x->call->ends_turn)
     progress = filling_step(&c->filling, &judged, budget, &error);
-  return continue_filling(x, c, progress, &error);
+  if (progress != FILLING_DONE) return continue_filling(x, c, progress, &error);
+  c->has_filled_documents = true;
+  return finish_table(x, c, budget);
 }
 
 /* Returns true if this table is stored already, as unfinished. */
 static bool continues_filling(const struct exchange *x, const struct schema_change *c) {
   const struct document_version newest = replica_newest_schema(x->replica, c->collection);
   const struct stored_schema stored = stored_schema_parse(newest.body);
-  return !newest.is_pending && stored.filling.n > 0 && slice_equal(stored.json, stored_schema_json(c->text));
+  return !newest.is_pending && stored.filling.n > 0 &&
+         stored.is_extended == stored_schema_parse(c->text).is_extended &&
+         slice_equal(stored.json, stored_schema_json(c->text));
 }
 
 static bool has_room_for_filling(const struct exchange *x, const struct schema_change *c,
@@ -527,14 +579,17 @@ static void warn_of_no_room(const struct exchange *x, struct schema_change *c) {
 /* ---- Declaring ---- */
 
 static bool must_fill(const struct schema_change *c) {
-  return c->fills && c->inspection.changes.text.n > 0;
+  return c->inspection.fills && c->inspection.changes.text.n > 0;
 }
 
 static enum api_action propose(struct exchange *x, struct schema_change *c) {
   const struct document_version newest = replica_newest_schema(x->replica, c->collection);
   struct bytes unfinished = {0};
   struct error error;
-  if (c->is_dry_run || schema_is_declared(x, c->collection, c->text)) return respond_report(x, c, 200);
+  if (c->is_dry_run || (!must_fill(c) && schema_is_declared(x, c->collection, c->text)))
+    return respond_report(x, c, 200);
+  if (!dependents_allow_table(x, c->collection, c->schema, &error))
+    return respond_error(&x->response, &error);
   if (c->kind != wanted_kind(x, c->collection, c->given))
     return respond_problem(&x->response, PROBLEM_WRITE_CONFLICT,
                            "Another request has just changed whether this collection's schema is strict, or "
@@ -572,6 +627,11 @@ static enum api_action start(struct exchange *x, struct schema_change *c) {
     if (!c->is_dry_run) return respond_error(&x->response, &error);
     append_item(&c->warnings, slice_of(error.detail));
   }
+  if (!is_declared && !dependents_allow_table(x, c->collection, c->schema, &error)) {
+    if (!c->is_dry_run) return respond_error(&x->response, &error);
+    bytes_append_string(&c->in_use, error.detail);
+    append_item(&c->warnings, slice_of(error.detail));
+  }
   if (c->kind >= SCHEMA_STRICT) add_strict_warnings(x, c);
   /* Requests rely on the names, types and times of a strict schema, so no document may skip those. */
   if (c->keeps_existing && (c->kind == SCHEMA_PLAIN || is_declared)) return propose(x, c);
@@ -599,6 +659,12 @@ static enum api_action inspect(struct exchange *x, struct schema_change *c, size
   }
   if (c->inspection.violations_n > 0) return respond_violated(x, c);
   if (c->inspection.incomplete_n > 0 && !c->fills) return respond_incomplete(x, c);
+
+  /* The dependents of a renamed field move even if no document changes, and that needs no existing=fill. */
+  c->has_filled_documents = !must_fill(c) || schema_is_declared(x, c->collection, c->text);
+  if (c->has_filled_documents) changed_paths_close(&c->inspection.changes);
+  dependents_add_paths(x, c->collection, c->schema, &c->inspection.changes);
+  c->inspection.fills = true;
   return propose(x, c);
 }
 
@@ -683,7 +749,11 @@ static enum api_action declaration_result(struct exchange *x, struct job *job, s
     if (of->verdict == REPLICA_APPLIED) c->give_up_ms = 0;
     return continue_filling(x, c, filling_take_result(&c->filling, x, of, &error), &error);
   }
-  if (c->stage == STAGE_FINISHING && of->verdict != REPLICA_APPLIED) {
+  if (c->stage == STAGE_AWAITING_MOVE && of->verdict == REPLICA_APPLIED) {
+    c->give_up_ms = 0;
+    return continue_moving(x, c, dependents_take_result(&c->dependents, x, of, &error), &error);
+  }
+  if ((c->stage == STAGE_FINISHING || c->stage == STAGE_AWAITING_MOVE) && of->verdict != REPLICA_APPLIED) {
     filling_explain_verdict(x, of->verdict, &error);
     return continue_filling(x, c, FILLING_FAILED, &error);
   }

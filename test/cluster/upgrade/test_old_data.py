@@ -235,6 +235,16 @@ def test_a_directory_with_tables(make_cluster):
     run(node.folder, "upgrade", "--finish", "--node", node.address, status=0)
     check_tables(node)
 
+    # Their newer keywords also stay notes through a file of declarations, and through a backup.
+    def command(*words: str, **more: str) -> str:
+        return run(node.folder, *words, "--node", node.address, status=0, **more).stdout
+
+    for words, text in ((["declarations", "apply", "-", "--fill"], command("declarations", "dump")),
+                        (["restore", "-", "--existing", "replace"], command("backup", "-"))):
+        command("schema", "tasks-first", "--remove")
+        command(*words, input=text)
+        check_tables(node)
+
 
 @pytest.mark.parametrize("name, check", [
     ("history", check_unique_index),

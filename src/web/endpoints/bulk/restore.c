@@ -46,6 +46,13 @@ enum {
 
 /* ---- Indexes, and the end ---- */
 
+static enum api_action end_declaration(struct restore *r) {
+  /* A declaration at the index's own line does not count, since all indexes are declared at the end. */
+  if (r->has_ended) r->declared_n++;
+  r->declaration = (struct index_declaration){0};
+  return API_WORKING;
+}
+
 /* Continues with the index that is being declared. API_WORKING: that is done. `of` is NULL at first. */
 static enum api_action declare(struct exchange *x, struct restore *r, const struct replica_result *of) {
   struct error error;
@@ -58,10 +65,18 @@ static enum api_action declare(struct exchange *x, struct restore *r, const stru
   if (progress == DECLARATION_FAILED && r->has_ended)
     rejections_add(&r->rejections, r->indexes[r->declared_n].line, r->declaration.collection,
                    (struct slice){0}, &error);
-  /* A declaration at the index's own line does not count, since all indexes are declared at the end. */
-  if (r->has_ended) r->declared_n++;
-  r->declaration = (struct index_declaration){0};
-  return API_WORKING;
+  return end_declaration(r);
+}
+
+/* The index gets the names that the cluster's table has for its fields. One on a removed field is left out.
+ */
+static enum api_action migrate_and_declare(struct exchange *x, struct restore *r, size_t *budget) {
+  struct restored_index *index = &r->indexes[r->has_ended ? r->declared_n : r->indexes_n - 1];
+  struct restore_migration *migration = &r->settings.migration;
+  if (!restore_migration_load(migration, x, r->declaration.collection, budget)) return API_WORKING;
+  if (!restore_migrate_index(migration, r->declaration.collection, &index->member)) return end_declaration(r);
+  r->declaration.name = slice_of_bytes(&index->member);
+  return declare(x, r, NULL);
 }
 
 static enum api_action declare_reference(struct exchange *x, struct restore *r, size_t *budget) {
@@ -94,7 +109,7 @@ static enum api_action finish(struct exchange *x, struct restore *r, size_t *bud
   if (rejections_begin_round(&r->rejections, r->created + r->replaced)) return API_WORKING;
   if (r->declared_n < r->indexes_n) {
     r->declaration = restore_declaration_of(r, &r->indexes[r->declared_n]);
-    return declare(x, r, NULL);
+    return migrate_and_declare(x, r, budget);
   }
   restored_references_resume(&r->references);
   if (r->references.early.n > 0 || (r->references.late.n > 0 && r->settings.waiting.n == 0))
@@ -262,6 +277,8 @@ static void take_entry(const struct exchange *x, struct restore *r, const struct
       r->replaced++;
     else
       take_rejection(x, r, &writes[i], &result->operations[i]);
+    if (outcome == STORE_CREATED || outcome == STORE_REPLACED)
+      restore_migration_count(&r->settings.migration, writes[i].collection, &writes[i].draft.completed);
     writer_finish(batch, &writes[i]);
   }
   if (count_applied_entries(batch) < batch->ends_n) return;
@@ -426,7 +443,8 @@ static enum api_action take_lines(struct exchange *x, struct restore *r, size_t 
     const struct postponed_document *due = rejections_peek_due(&r->rejections);
     bool is_fine = true;
     if (r->counter.collection.n > 0) return raise_counter(x, r);
-    if (r->declaration.name.n > 0) return r->job.proposals_n > 0 ? API_WAITING : declare(x, r, NULL);
+    if (r->declaration.name.n > 0)
+      return r->job.proposals_n > 0 ? API_WAITING : migrate_and_declare(x, r, budget);
     if (batch->ready_n < batch->n) {
       bool is_full;
       const enum api_action action = prepare(x, r, batch, &is_full, budget);

@@ -28,6 +28,7 @@ void restored_settings_close(struct restored_settings *s, struct replica *replic
   inspection_close(&s->inspection, replica);
   while (s->waiting.n > 0) drop_first(s);
   queue_close(&s->waiting);
+  restore_migration_close(&s->migration);
   bytes_close(&s->schema_outcomes);
   bytes_close(&s->search_outcomes);
   bytes_close(&s->unfinished_tables);
@@ -85,7 +86,9 @@ static bool declare_search(struct restored_settings *s, struct exchange *x, stru
   budget_spend(budget, IMPORT_LINE_UNITS + first->text.n);
   if (!search_normalize_text(slice_of_bytes(&first->text), &text, error)) return false;
   bool is_fine = true;
-  if (declared != NULL && slice_equal(store_record_body(declared), slice_of_bytes(&text)))
+  if (!restore_migrate_search(&s->migration, collection, &text))
+    drop_first(s);
+  else if (declared != NULL && slice_equal(store_record_body(declared), slice_of_bytes(&text)))
     finish_first(s, x, "unchanged");
   else if (declared != NULL && !replaces)
     finish_first(s, x, "kept");
@@ -106,6 +109,14 @@ static bool propose_inspected_schema(const struct inspection *inspection, struct
                      "The strict schema was not restored, because it does not fit the names, types or times "
                      "in %s of the collection's documents. %s, and restore again.",
                      GROUPED(inspection->violations_n), remedy);
+  const bool has_schema = replica_newest_schema(x->replica, inspection->collection).revision != 0;
+  if (inspection->incomplete_n > 0 && !inspection->fills && has_schema)
+    return error_set(
+        error, PROBLEM_DOCUMENTS_NEED_FILLING,
+        "The table was not restored, because it would change %s of the collection's documents. The cluster's "
+        "own schema may have refused their versions in the backup. To go back to the backup, remove the "
+        "collection's schema, and any documents that are newer than the backup, and restore again.",
+        GROUPED(inspection->incomplete_n));
   if (inspection->incomplete_n > 0 && !inspection->fills)
     return error_set(
         error, PROBLEM_DOCUMENTS_NEED_FILLING,
@@ -135,6 +146,11 @@ static bool declare_schema(struct restored_settings *s, struct exchange *x, stru
   if (s->compiling == NULL) s->compiling = schema_of_stored(text);
   const enum schema_result compiled = schema_declaration_compile(s->compiling, budget, error);
   if (compiled != SCHEMA_VALID) return compiled == SCHEMA_MORE;
+  if (restore_migration_keeps_table(&s->migration, collection, s->compiling)) {
+    inspection_close(&s->inspection, x->replica);
+    finish_first(s, x, "kept");
+    return true;
+  }
   if (schema_is_serial(s->compiling) != stored_schema_parse(text).is_serial)
     return error_set(
         error, PROBLEM_INVALID_SCHEMA,
@@ -172,6 +188,7 @@ static bool concerns_one_line(enum problem problem) {
 bool restored_settings_step(struct restored_settings *s, struct exchange *x, struct job *job, bool replaces,
                             struct rejections *rejections, size_t *budget, struct error *error) {
   const struct waiting_setting *first = queue_at(&s->waiting, 0);
+  if (!restore_migration_load(&s->migration, x, slice_of_bytes(&first->collection), budget)) return true;
   bool is_fine;
   if (first->is_search)
     is_fine = declare_search(s, x, job, replaces, budget, error);
@@ -199,6 +216,7 @@ static void append_outcomes(const char *name, const struct bytes *outcomes, stru
 void restored_settings_append_fields(const struct restored_settings *s, struct bytes *out) {
   append_outcomes("schema_outcomes", &s->schema_outcomes, out);
   append_outcomes("search_outcomes", &s->search_outcomes, out);
+  restore_migration_append_fields(&s->migration, out);
   if (s->unfinished_tables.n == 0) return;
   field_open_nested(out, "unfinished_tables", "[");
   bytes_append_slice(out, slice_of_bytes(&s->unfinished_tables));

@@ -6,6 +6,7 @@
 #define CORACLE_ENDPOINTS_BULK_RESTORE_SETTINGS_H
 
 #include "endpoints/bulk/backup.h"
+#include "endpoints/bulk/restore_migration.h"
 #include "endpoints/bulk/restore_rejections.h"
 #include "endpoints/write/inspection.h"
 
@@ -16,6 +17,7 @@ struct restored_settings {
   struct inspection inspection; /* for that schema, if it is strict */
   struct bytes schema_outcomes, search_outcomes; /* the fields of JSON objects; owned */
   struct bytes unfinished_tables;                /* the items of a JSON array; owned */
+  struct restore_migration migration;
 };
 
 void restored_settings_init(struct restored_settings *);

@@ -4,6 +4,7 @@
 
 #include "api/proposals.h"
 #include "base/memory.h"
+#include "endpoints/migration/frozen_fields.h"
 #include "endpoints/write/document.h"
 #include "schema/field_types.h"
 #include "store/counters.h"
@@ -269,12 +270,14 @@ bool schema_trial_begin(struct schema_trial *trial, const struct exchange *x, st
 
 void schema_trial_begin_check(struct schema_validator *validator, const struct exchange *x,
                               const struct schema *schema, bool skips_rules, struct changed_paths *changes,
-                              struct slice document) {
+                              uint64_t *old_values, struct slice document) {
   if (schema_is_table(schema)) {
     const struct completion completion = {.timestamps = TIMESTAMPS_KEEP,
                                           .bytes_max = x->api->document_bytes_max,
                                           .check = skips_rules ? CHECK_FIELD_TYPES : CHECK_ALL_RULES,
-                                          .changes = changes};
+                                          .changes = changes,
+                                          .is_stored = true,
+                                          .old_values = old_values};
     schema_validator_begin_completing(validator, schema, document, &completion);
   } else if (skips_rules) {
     schema_validator_begin_types(validator, schema, schema_document_type(schema), document);
@@ -426,11 +429,18 @@ static void begin_check(struct conformance *c, struct known_schemas *s, const st
                                 is_in_trial ? schema_retain(d->trial->schema) : retain_schema(d->declared)};
 }
 
+/* Returns true if the request writes versions that were stored before, which may have a table's old names. */
+static bool writes_stored_versions(const struct exchange *x) {
+  const enum origin_kind kind = x->call->write_origin.kind;
+  return kind == ORIGIN_FILL || kind == ORIGIN_RESTORE || kind == ORIGIN_UNDO ||
+         kind == ORIGIN_UNDO_TRANSACTION;
+}
+
 static void begin_validator(struct conformance *c, const struct demands *d, const struct exchange *x,
                             const struct draft *draft) {
   if (c->is_in_trial) {
     assert(d->trial != NULL);
-    schema_trial_begin_check(c->validator, x, c->held.schema, d->trial->skips_rules, d->trial->changes,
+    schema_trial_begin_check(c->validator, x, c->held.schema, d->trial->skips_rules, d->trial->changes, NULL,
                              draft_document(draft));
     return;
   }
@@ -438,7 +448,8 @@ static void begin_validator(struct conformance *c, const struct demands *d, cons
                                         .base = draft->base,
                                         .wall_ms = x->view->wall_ms,
                                         .bytes_max = x->api->document_bytes_max,
-                                        .check = CHECK_ALL_RULES};
+                                        .check = CHECK_ALL_RULES,
+                                        .is_stored = writes_stored_versions(x)};
   struct slice text = draft->text;
   if (c->id_type == ID_TYPE_INTEGER) {
     document_append_with_integer_id(&c->retyped, text, draft->inserted_id);
@@ -530,6 +541,25 @@ static enum schema_result continue_check(struct conformance *c, struct known_sch
   return result;
 }
 
+/* Judges a valid document while its table may be renaming a field. That takes the write's base. */
+static enum schema_result check_frozen_fields(const struct exchange *x, struct slice collection,
+                                              const struct schema *schema, struct draft *draft,
+                                              struct error *error) {
+  const enum origin_kind origin = x->call->write_origin.kind;
+  if (origin == ORIGIN_FILL || !has_frozen_fields(x, collection, schema)) return SCHEMA_VALID;
+  draft->awaits_base = origin != ORIGIN_RESTORE && !draft->has_base;
+  if (draft->awaits_base) return SCHEMA_MORE;
+  bool is_allowed;
+  if (origin == ORIGIN_RESTORE)
+    is_allowed = frozen_fields_allow_restore(x, collection, schema, draft_document(draft), error);
+  else if (draft->base.n == 0)
+    is_allowed =
+        frozen_fields_allow_creation(x, collection, schema, draft->text, draft_document(draft), error);
+  else /* the patcher has judged a patch */
+    is_allowed = draft->is_patched || frozen_fields_allow_replacement(x, collection, schema, error);
+  return is_allowed ? SCHEMA_VALID : SCHEMA_INVALID;
+}
+
 /* Returns true if the declaration on trial must look at this document. */
 static bool is_suspect(const struct conformance *c, const struct schema_trial *trial,
                        enum schema_result result) {
@@ -565,6 +595,14 @@ enum schema_result conformance_step(struct conformance *c, const struct exchange
   }
 
   enum schema_result result = continue_check(c, s, &d, x, draft, budget, error);
+  if (result == SCHEMA_VALID && !c->is_in_trial) {
+    result = check_frozen_fields(x, command->collection, c->held.schema, draft, error);
+    if (draft->awaits_base) {
+      draft_close(draft);
+      end_check(c, s);
+      return SCHEMA_MORE;
+    }
+  }
   if (result == SCHEMA_VALID && !c->is_in_trial && d.trial != NULL) {
     begin_check(c, s, &d, draft->text, true);
     result = continue_check(c, s, &d, x, draft, budget, error);

@@ -32,10 +32,11 @@ struct draft {
   struct slice text;        /* as it was sent, or as its patch has left it; not owned */
   struct slice inserted_id; /* the id, if the node has put it into the text; not owned */
   enum timestamp_rule timestamps;
+  bool is_patched;   /* the text was computed from the base */
   bool has_base;     /* the write is conditional on the version that it replaces, or on its absence */
   struct slice base; /* that version, or empty; not owned */
 
-  bool awaits_base;                    /* the table has timestamps, so the check continues only with a base */
+  bool awaits_base; /* for timestamps or frozen fields, the check continues only with a base */
   struct completed_document completed; /* empty if the text is stored as it is; owned */
 };
 
@@ -148,7 +149,8 @@ bool schema_trial_begin(struct schema_trial *, const struct exchange *, struct s
 /* Begins to check a document as it would be under a schema that is not declared yet. Only a table completes
  * it, since only a table can fill its old documents. */
 void schema_trial_begin_check(struct schema_validator *, const struct exchange *, const struct schema *,
-                              bool skips_rules, struct changed_paths *changes, struct slice document);
+                              bool skips_rules, struct changed_paths *changes, uint64_t *old_values,
+                              struct slice document);
 void schema_trial_end(struct schema_trial *); /* accepts an all-zero struct, and leaves it so */
 static inline bool schema_trial_has_begun(const struct schema_trial *trial) {
   return list_is_linked(&trial->link);

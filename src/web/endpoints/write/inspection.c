@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "api/outcomes.h"
+#include "endpoints/migration/dependents.h"
 #include "store/counters.h"
 
 enum {
@@ -30,6 +31,7 @@ static enum inspection_progress fail(struct error *error, enum problem problem, 
 
 static void count_violation(struct inspection *s, const struct error *error) {
   schema_trial_end(&s->trial); /* the declaration has failed, and only counts from now on */
+  if (s->violations_n == 0) s->first_rule = error->rule;
   if (++s->violations_n > VIOLATIONS_LISTED_MAX) return;
   if (s->violations.n == 0) bytes_append_string(&s->violations, "[");
   array_begin_object(&s->violations);
@@ -45,7 +47,24 @@ static void await_proposals(const struct exchange *x, struct inspection *s) {
   s->order = replica_proposal_order(x->replica);
 }
 
-static void read_whole_collection(struct inspection *s) {
+static void free_planned_indexes(struct inspection *s) {
+  for (uint32_t i = 0; i < s->planned.n; i++) planned_unique_free(s->planned.at[i]);
+  ARRAY_CLOSE(s->planned);
+}
+
+static void plan_indexes(const struct exchange *x, struct inspection *s) {
+  struct index_copy copy = {0};
+  free_planned_indexes(s);
+  while (dependents_next_index_copy(x, s->collection, s->schema, &copy))
+    if (copy.declaration.unique != UNIQUE_NONE)
+      *ARRAY_PUSH(s->planned) =
+          planned_unique_new(s->collection, copy.declaration.name, copy.declaration.unique);
+  bytes_close(&copy.name);
+}
+
+static void read_whole_collection(const struct exchange *x, struct inspection *s) {
+  plan_indexes(x, s);
+  memset(s->old_values, 0, sizeof s->old_values);
   s->suspects.n = s->records_n = 0;
   s->document = NULL;
   s->checked_n = 0;
@@ -64,6 +83,7 @@ static enum inspection_progress start(struct exchange *x, struct inspection *s, 
     return fail(error, PROBLEM_WRITE_CONFLICT,
                 "Another schema is still being declared for this collection; try again.");
   }
+  plan_indexes(x, s);
   s->term = x->view->term;
   s->validator = schema_validator_new(x->api->secret);
   await_proposals(x, s);
@@ -98,7 +118,7 @@ static enum inspection_progress end_round(struct exchange *x, struct inspection 
   s->suspects = s->trial.suspects;
   s->suspects_at = 0;
   s->trial.suspects = (struct bytes){0};
-  if (s->suspects.n >= TRIAL_SUSPECTS_BYTES_MAX) read_whole_collection(s); /* ids may be missing */
+  if (s->suspects.n >= TRIAL_SUSPECTS_BYTES_MAX) read_whole_collection(x, s); /* ids may be missing */
   await_proposals(x, s);
   return INSPECTION_MORE;
 }
@@ -151,14 +171,35 @@ static void check_unique_values(const struct exchange *x, struct inspection *s, 
   store_record_unref(rejected.record);
 }
 
+/* The old index has not seen the values that the new name has already, or gets as its default. */
+static void check_planned_indexes(const struct exchange *x, struct inspection *s, struct slice document,
+                                  size_t *budget) {
+  for (uint32_t i = 0; i < s->planned.n; i++) {
+    budget_spend(budget, INSPECTION_FETCH_UNITS + document.n);
+    if (planned_unique_add(s->planned.at[i], replica_store(x->replica), document)) continue;
+    const struct slice index = planned_unique_name(s->planned.at[i]);
+    struct error error;
+    error_set(&error, PROBLEM_NOT_UNIQUE,
+              "Once the field is renamed, the unique index %.*s would refuse the document. Give it a value "
+              "of its own first.",
+              (int)index.n, index.at);
+    error.rule = "unique";
+    count_violation(s, &error);
+    return;
+  }
+}
+
 static void end_document(const struct exchange *x, struct inspection *s, bool is_valid, size_t *budget) {
   struct completed_document completed = {0};
   struct error error;
   const bool is_incomplete = is_valid && schema_validator_take_completed(s->validator, &completed);
   const bool ends_declaration = !is_valid || (is_incomplete && !s->fills);
+  if (is_valid && s->suspects.n == 0)
+    check_planned_indexes(
+        x, s, is_incomplete ? slice_of_bytes(&completed.text) : store_record_body(s->document), budget);
   if (s->suspects.n > 0) {
     /* The report counts the whole collection. That is read in the same view, so it has this document. */
-    if (ends_declaration) read_whole_collection(s);
+    if (ends_declaration) read_whole_collection(x, s);
   } else if (!is_valid) {
     schema_violation_to_error(s->validator, x, &error);
     count_violation(s, &error);
@@ -180,7 +221,7 @@ static enum inspection_progress read_document(struct exchange *x, struct inspect
     s->is_within = s->document != NULL;
     if (s->is_within)
       schema_trial_begin_check(s->validator, x, s->schema, s->skips_rules, &s->changes,
-                               store_record_body(s->document));
+                               s->suspects.n == 0 ? s->old_values : NULL, store_record_body(s->document));
     return INSPECTION_MORE;
   }
   const enum schema_result result = schema_validator_step(s->validator, budget);
@@ -206,6 +247,8 @@ enum inspection_progress inspection_step(struct inspection *s, struct exchange *
   }
   if (progress == INSPECTION_DONE) {
     schema_trial_end(&s->trial);
+    free_planned_indexes(s);
+    s->growth.memory_bytes += dependents_copy_bytes(x, s->collection, s->schema);
     s->stage = INSPECTION_ENDED;
   }
   return progress;
@@ -217,9 +260,32 @@ void inspection_append_schema(const struct inspection *s, struct bytes *out) {
   stored_schema_append(&stored, out);
 }
 
+static void append_counts(const struct inspection *s, const char *field, bool of_renamed, struct bytes *out) {
+  size_t n = 0;
+  for (size_t i = 0; s->schema != NULL && i < schema_old_names_count(s->schema); i++) {
+    const struct old_name old = schema_old_name_at(s->schema, i);
+    if (s->old_values[i] == 0 || old.is_renamed != of_renamed) continue;
+    if (n++ == 0)
+      field_open_nested(out, field, "{");
+    else
+      bytes_append_string(out, ",");
+    json_append_string(out, old.name);
+    bytes_append_string(out, ":");
+    bytes_append_u64(out, s->old_values[i]);
+  }
+  if (n > 0) bytes_append_string(out, "}");
+}
+
+void inspection_append_old_values(const struct inspection *s, struct bytes *out) {
+  append_counts(s, "removed_values", false, out);
+  append_counts(s, "moved_values", true, out);
+}
+
 size_t inspection_memory_bytes(const struct inspection *s) {
-  return unique_forecast_memory_bytes(&s->forecast) + s->suspects.capacity + s->trial.suspects.capacity +
-         (s->validator != NULL ? schema_validator_memory(s->validator) : 0);
+  size_t planned_bytes = 0;
+  for (uint32_t i = 0; i < s->planned.n; i++) planned_bytes += planned_unique_memory_bytes(s->planned.at[i]);
+  return planned_bytes + unique_forecast_memory_bytes(&s->forecast) + s->suspects.capacity +
+         s->trial.suspects.capacity + (s->validator != NULL ? schema_validator_memory(s->validator) : 0);
 }
 
 void inspection_close(struct inspection *s, struct replica *replica) {
@@ -228,6 +294,7 @@ void inspection_close(struct inspection *s, struct replica *replica) {
   schema_validator_free(s->validator);
   bytes_close(&s->suspects);
   bytes_close(&s->violations);
+  free_planned_indexes(s);
   changed_paths_close(&s->changes);
   unique_forecast_clear(&s->forecast);
   *s = (struct inspection){0};

@@ -11,9 +11,10 @@
 #ifndef CORACLE_ENDPOINTS_WRITE_INSPECTION_H
 #define CORACLE_ENDPOINTS_WRITE_INSPECTION_H
 
+#include "base/array.h"
 #include "endpoints/write/conformance.h"
 #include "store/growth.h"
-#include "store/unique.h"
+#include "store/planned_unique.h"
 
 /* The caller sets the fields up to `is_dry_run`, and zeroes the others. */
 struct inspection {
@@ -41,13 +42,16 @@ struct inspection {
   const struct store_record *document; /* the last document that was begun, or NULL */
   bool is_within;                      /* its check is under way */
 
-  uint64_t checked_n, violations_n; /* of the last round that read the whole collection */
-  struct bytes violations;          /* the beginning of a JSON array; owned */
-  uint64_t incomplete_n;            /* likewise */
-  struct store_growth growth;       /* by the completion of those documents */
-  struct changed_paths changes;     /* of those, and of the writes during the trial */
-  uint64_t greatest_id;             /* as a serial number, of all documents and those writes */
+  uint64_t checked_n, violations_n;          /* of the last round that read the whole collection */
+  const char *first_rule;                    /* of the first violation; static */
+  struct bytes violations;                   /* the beginning of a JSON array; owned */
+  uint64_t incomplete_n;                     /* likewise */
+  struct store_growth growth;                /* by the completion of those documents */
+  struct changed_paths changes;              /* of those, and of the writes during the trial */
+  uint64_t greatest_id;                      /* as a serial number, of all documents and those writes */
+  uint64_t old_values[SCHEMA_OLD_NAMES_MAX]; /* in those documents, by the number of the old name */
   struct unique_forecast forecast;
+  ARRAY_OF(struct planned_unique *) planned; /* the unique indexes that a rename will copy; owned */
 };
 
 enum inspection_progress {
@@ -63,6 +67,8 @@ enum inspection_progress inspection_step(struct inspection *, struct exchange *,
 /* After INSPECTION_DONE: appends the text to store, which is marked as unfinished if documents would change.
  */
 void inspection_append_schema(const struct inspection *, struct bytes *out);
+/* Appends the fields "removed_values" and "moved_values", unless they are empty. */
+void inspection_append_old_values(const struct inspection *, struct bytes *out);
 size_t inspection_memory_bytes(const struct inspection *);
 /* Leaves the struct all zero. The replica is as for job_free_store_view(). */
 void inspection_close(struct inspection *, struct replica *);

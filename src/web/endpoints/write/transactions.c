@@ -461,6 +461,7 @@ static enum schema_result complete_and_validate(struct exchange *x, struct trans
   struct draft *draft = &op->draft;
   /* The replay of ordered writes has set the timestamps already. */
   draft->timestamps = op->writes.n > 0 ? TIMESTAMPS_KEEP : timestamp_rule_of_request(x);
+  draft->is_patched = is_computed(op);
   draft->has_base = op->needs_base || write_only_creates(&op->command);
   draft->base = base_text(op);
   t->completed_bytes -= draft->completed.text.n;

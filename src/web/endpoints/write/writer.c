@@ -225,6 +225,7 @@ static enum writer_status check_write(struct bulk_writer *w, struct exchange *x,
   struct command command;
   struct draft *draft = &write->draft;
   draft->text = write->kind == WRITE_PATCH ? slice_of_bytes(&write->patched) : write->text;
+  draft->is_patched = write->kind == WRITE_PATCH;
   draft->has_base = write->kind != WRITE_REPLACE;
   draft->base = write->base != NULL ? store_record_body(write->base) : (struct slice){0};
   make_command(write, &command);

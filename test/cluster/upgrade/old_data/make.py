@@ -225,11 +225,11 @@ def declare_strict_schema(node: Node, part: str) -> None:
         assert node.put(name, json.dumps(bill), f"bills-{part}").status == 201
 
 
-def declare_table(node: Node, part: str) -> None:
+def declare_table(node: Node, part: str, query: str = "") -> None:
     """The declaration fills the first task, and the second is written afterwards."""
     tasks = f"tasks-{part}"
     assert node.put("1", '{"id": 1, "status": "late", "due": "2026-03-01T12:00:00+01:00"}', tasks).status == 201
-    path = f"/v1/collections/{tasks}/schema/current?table=true&existing=fill"
+    path = f"/v1/collections/{tasks}/schema/current?table=true&existing=fill{query}"
     assert node.request("PUT", path, json.dumps(TABLE_SCHEMA)).json()["filled"] == 1
     assert node.put("2", '{"state": "done"}', tasks).status == 201
 

@@ -304,3 +304,65 @@ TEST(the_changed_paths_cover_every_change) {
   assert_true(affects(&changes, "other"));
   changed_paths_close(&changes);
 }
+
+/* ---- Extended tables ---- */
+
+#define MIGRATING                                                                                            \
+  "{'x-removed':['gone'],'properties':{'k':{},'new':{'x-renamed-from':['a','b'],'default':0}}}"
+
+static void migrates(const char *schema, const char *document, const char *expected) {
+  struct completion stored = usual;
+  stored.is_stored = true;
+  stored.bytes_max = 40;
+  completes(declare(schema_new_extended_table, schema), stored, document, expected);
+}
+
+TEST(stored_versions_get_the_new_names_before_their_defaults) {
+  migrates(MIGRATING, "{ 'a' : 1.50 , 'k':{'a':1,'gone':2} }", "{ 'new' : 1.50 , 'k':{'a':1,'gone':2} }");
+  migrates(MIGRATING, "{'gone':[1] }", "{'new':0}");
+  migrates(MIGRATING, "{'gone':1 , '\\u0062':null}", "{'new':null}");
+  migrates(MIGRATING, "{'a':1,'gone':1,'b':1.0,'k':2,'new':1}", "{'new':1,'k':2}");
+  migrates(MIGRATING, "{'new':{'x':1,'y':2},'a':{'y':2,'x':1}}", "{'new':{'x':1,'y':2}}");
+  migrates(MIGRATING, "{'a':1,'new':null}", "x-renamed-from /new: The fields 'a' and 'new' have different");
+  migrates(MIGRATING, "{'a':'this document has just 40 bytes.'}", "more than 40 bytes");
+  completes(declare(schema_new_extended_table, MIGRATING), usual, "{'a':1}", "was renamed to 'new'");
+  migrates(FIELDS("'n':{" OR_NULL("{'type':'number','x-renamed-from':'o'}") "}"), "{'o':1}", "{'n':1}");
+  migrates("{'$ref':'#/$defs/t','$defs':{'t':" MIGRATING "}}", "{'a':1,'gone':1}", "{'new':1}");
+}
+
+TEST(wrong_keywords_of_extended_tables_are_refused) {
+  static const char *const cases[][2] = {
+      {FIELDS("'id':{'type':'integer','x-serial':'true'}"), "must be true or false"},
+      {FIELDS("'id':{'type':'number','x-serial':true}"), "needs an id with 'type':'integer'"},
+      {FIELDS("'id':{'type':['integer','string'],'x-serial':true}"), "needs an id with"},
+      {FIELDS("'n':{'type':'integer','x-serial':true}"), "on the top-level field 'id'"},
+      {FIELDS("'n':{'type':'integer','x-timestamp':'default'}"), "is misplaced"},
+      {FIELDS("'n':{'x-removed':true}"), "must be an array"},
+      {FIELDS("'n':{'x-removed':['a']}"), "at the top of the schema"},
+      {FIELDS("'n':{'x-renamed-from':[1]}"), "old name, or an array"},
+      {FIELDS("'n':{'x-renamedFrom':'a'}"), "Write 'x-renamed-from'"},
+      {FIELDS("'n':" FIELDS("'m':{'x-renamed-from':'a'}")), "on a top-level field"},
+      {FIELDS("'id':{'x-renamed-from':'a'}"), "other than 'id'"},
+      {FIELDS("'n':{'x-renamed-from':'id'}"), "cannot be removed or renamed"},
+      {FIELDS("'n':{'x-renamed-from':'a'},'a':true"), "is still in 'properties'"},
+      {FIELDS("'n':{'x-renamed-from':'a'},'m':{'x-renamed-from':'a'}"), "is given twice"},
+      {"{'x-removed':['a'],'required':['a']}", "is still in 'required'"},
+      {FIELDS("'t':{" IS_TIME ",'x-timestamp':'created'},'l':{'items':{'$ref':'#'}}"),
+       "nested field 'l.*.t'"},
+  };
+  for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) migrates(cases[i][0], "{}", cases[i][1]);
+  warns(schema_new_table, FIELDS("'id':{'x-seriel':true}"), "Did you mean 'x-serial'?");
+}
+
+static bool has_extensions(const char *schema) {
+  struct bytes text = with_quotes(schema);
+  const bool has = schema_text_has_extensions(slice_of_bytes(&text));
+  bytes_close(&text);
+  return has;
+}
+
+TEST(only_keywords_extend_a_table) {
+  assert_true(has_extensions(FIELDS("'default':{'anyOf':[{'\\u0078-renamed-from':'a'}]}")));
+  assert_false(has_extensions(FIELDS("'x-removed':{'default':{'x-serial':true},'x-serial':false}")));
+  assert_false(has_extensions(STAMPED));
+}

@@ -222,6 +222,40 @@ TEST(an_interrupted_filling_is_not_done_until_it_is_repeated) {
   assert_true(unfinished_n > 0);
 }
 
+TEST(a_rename_can_be_interrupted_at_any_step) {
+  static const char renamed[] = "{\"properties\":{\"n\":{\"x-renamed-from\":\"old\",\"default\":0}}}";
+  static const char *const dependents[][2] = {{ITEMS "/indexes/old", ITEMS "/indexes/n"},
+                                              {ITEMS "/references/old", ITEMS "/references/n"}};
+  bool is_interrupted = true;
+  for (change_at_slice = 0; is_interrupted; change_at_slice++) {
+    struct client c;
+    open_leader(&c);
+    replica_raise_protocol_version(c.replica, PROTOCOL_EXTENDED_TABLES);
+    put(&c, ITEMS "/5", "{\"old\":5}");
+    ask(&c, "PUT", ITEMS "/references/old?to=items", "", "");
+    assert_int_equal(c.status, 201);
+    c.budget = 256;
+    c.between = lose_lead_between;
+    ask(&c, "PUT", SCHEMA "?table=true&existing=fill", JSON, renamed);
+    is_interrupted = c.verdict == REPLICA_UNKNOWN;
+    assert_int_equal(c.status, is_interrupted ? 504 : 201);
+
+    c.between = NULL;
+    c.verdict = REPLICA_APPLIED;
+    ask(&c, "PUT", SCHEMA "?table=true&existing=fill", JSON, renamed);
+    assert_true(is_finished_table(&c));
+    assert_int_equal(counter_of(&c, "5"), 5);
+    for (size_t i = 0; i < sizeof dependents / sizeof *dependents; i++) {
+      ask(&c, "GET", dependents[i][0], "", "");
+      assert_int_equal(c.status, 404);
+      ask(&c, "GET", dependents[i][1], "", "");
+      assert_int_equal(c.status, 200);
+      assert_null(strstr(c.body, "unverified"));
+    }
+    client_close(&c);
+  }
+}
+
 static void replace_unfinished_table_between(struct client *c) {
   if (stored_schema_is_table(replica_newest_schema(c->replica, slice_of("items")).body)) declare(c, "true");
 }
