@@ -115,6 +115,14 @@ ALLOWED = [
         "stored/.*/updated$|routes", "^@undo", lambda each: each.now == "<earlier>Z" or "with timestamps" in each.now,
     ),
     Allowed(
+        "0.6.0 0.7.0", "These commands ask for the references, but work behind a proxy that hides them.",
+        "routes", "coracle (declarations|undo)|^@undo", new_route("GET /v1/references"),
+    ),
+    Allowed(
+        "0.7.0", "A dry run now counts what would go with one document, and still changes nothing.",
+        "status", "^coracle delete c a --dry-run", lambda each: each.was == "exit 2",
+    ),
+    Allowed(
         "0.7.0", "A dry run passed a patch that the real run refuses.",
         "status", "^coracle patch .*(colour|stats).*--dry-run", lambda each: each.now == "exit 4",
     ),

@@ -170,11 +170,13 @@ def test_mistakes_change_nothing(node: Node) -> None:
     before = stored(node)
     filters = ("", " ", "{}", "n=1", "n:lte1=1", "name:ne=", "id:prefix=", '{"id":{"notIn":[]}}', '{"$and":[]}',
                "n:gt=0&n:lt=2", "price:lt=5", "members.user:ne=ada")  # fmt: skip
-    others = ([], ["--search", " "], ["--search", "x "], ["last", *ALL], [*ALL, "n:eq=1"], ["last", "--dry-run"],
+    others = ([], ["--search", " "], ["--search", "x "], ["last", *ALL], [*ALL, "n:eq=1"],
               [*ALL, "--if-revision", "1"])  # fmt: skip
     for words in (*(["--where", text] for text in filters), *others):
         command(node, "delete", "items", *words, "--yes", status=USAGE)
         command(node, "patch", "items", *words, '{"n":9}', "--yes", status=USAGE)
+    command(node, "patch", "items", "last", '{"n":9}', "--dry-run", status=USAGE)
+    command(node, "delete", "items", "last", "--dry-run", "--yes")
     for words in ([], [""], [".."], ["items", "last"], ["items", *ALL], ["items/last"]):
         command(node, "drop", *words, "--yes", status=USAGE)
     for target in (["last"], ALL):

@@ -1,6 +1,7 @@
 /* Goal: replica_newest_schema() gives the last change in the queue, the log or the store, whichever node has
- * proposed it. A schema is part of the state, and of images, only while it exists. */
+ * proposed it. A schema is part of the state, and of images, only while it exists. References are alike. */
 #include "replica_scene.h"
+#include "store/references.h"
 #include "unit.h"
 
 static struct command change(const char *schema) {
@@ -56,8 +57,7 @@ TEST(the_newest_change_counts_wherever_it_is) {
   scene_free(s);
 }
 
-static struct coracle_raft_entry *entry_of(const char *schema, uint64_t index, uint64_t term) {
-  const struct command command = change(schema);
+static struct coracle_raft_entry *entry_of(struct command command, uint64_t index, uint64_t term) {
   struct coracle_raft_entry *entry = coracle_raft_entry_new(CORACLE_RAFT_COMMAND, command_size(&command));
   command_encode(&command, entry->data);
   entry->index = index;
@@ -86,7 +86,7 @@ TEST(a_change_of_another_leader_counts_until_it_is_truncated) {
   pass_time(s, 200);
   const struct coracle_raft_status status = status_of(s, 2);
   const struct coracle_raft_position end = {.index = status.last_index, .term = status.term};
-  append_uncommitted(s, end, entry_of("{}", end.index + 1, end.term));
+  append_uncommitted(s, end, entry_of(change("{}"), end.index + 1, end.term));
   assert_newest(s->replicas[2], "{}", true);
 
   struct coracle_raft_entry *noop = coracle_raft_entry_new(CORACLE_RAFT_NOOP, 0);
@@ -94,6 +94,46 @@ TEST(a_change_of_another_leader_counts_until_it_is_truncated) {
   noop->term = end.term + 1;
   append_uncommitted(s, end, noop);
   assert_newest(s->replicas[2], "", false);
+  scene_free(s);
+}
+
+static size_t count_references(struct replica *r) {
+  return references_to(replica_newest_references(r), slice_of("users")).n;
+}
+
+TEST(the_parsed_references_follow_the_queue_the_log_and_snapshots) {
+  const struct command declaration = {.type = COMMAND_DECLARE_REFERENCES,
+                                      .collection = slice_of("notes"),
+                                      .body = slice_of("{\"user\":{\"to\":\"users\"}}")};
+  const struct command removal = {.type = COMMAND_REMOVE_REFERENCES, .collection = slice_of("notes")};
+  struct scene *s = scene_new();
+  struct replica *leader = s->replicas[1];
+  assert_int_equal(count_references(leader), 0);
+  propose_command(s, &declaration);
+  assert_int_equal(count_references(leader), 1);
+  assert_true(replica_has_pending_references(leader, slice_of("notes")));
+  replica_refuse(leader);
+  assert_int_equal(count_references(leader), 0);
+  drop_results(s);
+  propose_command(s, &declaration);
+  const struct coracle_raft_effects *effects;
+  replica_flush(leader, s->now_ms, &effects);
+  carry_out(s, 1, effects);
+  assert_int_equal(count_references(leader), 1);
+  settle(s);
+  assert_false(replica_has_pending_references(leader, slice_of("notes")));
+
+  drop_results(s);
+  write_many(s, 100, 3);
+  join(s);
+  pass_time(s, 200);
+  assert_int_equal(count_references(s->replicas[2]), 1);
+  const struct coracle_raft_status status = status_of(s, 2);
+  const struct coracle_raft_position end = {.index = status.last_index, .term = status.term};
+  append_uncommitted(s, end, entry_of(removal, end.index + 1, end.term));
+  assert_int_equal(count_references(s->replicas[2]), 0);
+  append_uncommitted(s, end, entry_of(change("{}"), end.index + 1, end.term + 1));
+  assert_int_equal(count_references(s->replicas[2]), 1);
   scene_free(s);
 }
 
