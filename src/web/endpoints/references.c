@@ -10,6 +10,7 @@
 #include "base/memory.h"
 #include "endpoints/endpoints.h"
 #include "endpoints/reference/declaration.h"
+#include "endpoints/strict/unfinished.h"
 #include "endpoints/write/audit.h"
 
 enum { LISTED_REFERENCE_UNITS = 256 };
@@ -236,6 +237,11 @@ enum api_action reference_put(struct exchange *x) {
   static const struct job_type type = {declaration_step, declaration_result, release};
   struct error error;
   if (!access_check(x, NEED_WRITE, parameter_text(x, "to"), &error))
+    return respond_error(&x->response, &error);
+  /* The check would miss the values that a filling has yet to write, and an orphan among them would stop it.
+   */
+  if (references_find(replica_newest_references(x->replica), x->collection, x->id) == NULL &&
+      !unfinished_allows_field(x, x->collection, x->id, &error))
     return respond_error(&x->response, &error);
   struct reference_change *c = change_new(x);
   on_delete_parse(parameter_text(x, "on_delete"), &c->declaration.wanted.on_delete);

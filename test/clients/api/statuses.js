@@ -44,6 +44,7 @@ const SELDOM = ['/', '/metrics', '/v1/cluster', '/v1/cluster/events', '/v1/activ
 ).concat('POST /v1/cluster/backups 503', ...['GET', 'HEAD'].map((method) => `${method} /v1/collections/{collection}/undo/forecast 503`));
 // The leader would have to be lost between a declaration's read and its commit.
 SELDOM.push('PUT /v1/collections/{collection}/schema/current 504');
+SELDOM.push('PUT /v1/collections/{collection}/references/{field} 504');
 
 // Of the protocol, for any path: the file has them as "default".
 const OF_THE_PROTOCOL = ['400', '404', '405', '408', '413', '414', '415', '417', '431', '501', '505'];

@@ -375,7 +375,7 @@ def test_members_and_tokens_without_others(make_cluster):
     leader, (follower, other) = cluster.wait_formed()
     changes = [("PUT", SIZE, '{"size":3}'), ("DELETE", MEMBERS + other.name, None), ("POST", FORGET, None)]
     changes += [change[:3] for change in CHANGES_OF_TOKENS] + [("DELETE", SCHEMA, None), ("POST", UPGRADE, None)]
-    changes += [("PUT", REFERENCE + "?to=parents", None), ("DELETE", REFERENCE, None)]
+    changes += [("DELETE", REFERENCE, None)]
     changes += [("PUT", SEARCH, FIELDS), ("DELETE", SEARCH, None), ("POST", NEXT_IDS, None)]
     assert follower.put("first", "{}").status == 201  # else some would wait for a connection, and never be sent
     leader.pause()

@@ -3,6 +3,7 @@ Method: real nodes and commands. CORACLE_DESCENDANTS sets the size of the cascad
 
 import json
 import os
+import random
 import shlex
 import time
 from collections.abc import Callable
@@ -18,6 +19,7 @@ from terminal import Terminal
 
 CONFLICT = 4
 DESCENDANTS = int(os.environ.get("CORACLE_DESCENDANTS", 10_500))
+SEEDS = int(os.environ.get("CORACLE_CASCADE_SEEDS", 1))
 
 
 def declare_wall(node: Node) -> Node:
@@ -142,6 +144,30 @@ def test_the_children_of_a_rejected_parent_wait_for_the_next_undo(node: Node) ->
     assert documents_of(node) == before
 
 
+@pytest.mark.parametrize("seed", range(SEEDS))
+def test_random_writes_with_unique_values_are_undone(node: Node, seed: int) -> None:
+    """The orders that transactions, references and a unique index ask for may contradict each other."""
+    chance, ids = random.Random(seed), range(400)
+    things = [{"id": n, "name": n, "up": n // 3 if n > 30 else None, "see": chance.choice(ids)} for n in ids]
+    store(node, "things", things)
+    refer(node, "things", "up", "things")
+    refer(node, "things", "see", "things", "null")
+    send(node, "PUT", "things/indexes/name?unique=true", 201)
+    before, start = documents_of(node), revision_of(node)
+
+    def operation(n: int) -> Any:
+        body = {"id": n, "name": chance.randrange(600), chance.choice(["up", "see"]): chance.randrange(500)}
+        return {"path": f"things/{n}"} | chance.choice([{"method": "put", "body": body}] * 3 + [{"method": "delete"}])
+
+    with node.connect() as connection:
+        for _ in range(400):
+            operations = [operation(n) for n in chance.sample(range(500), chance.choice([1, 1, 2]))]
+            connection.request("POST", "/v1/transactions", json.dumps({"operations": operations}))
+    options = ["--delete-new"] if seed % 2 else ["--token", "anyone"]
+    assert undo(node, "things", "--to", start, *options)["result"]["written"] > 128
+    assert documents_of(node) == before
+
+
 @pytest.mark.parametrize("n,text_bytes", [(1001, 0), (3, 400_000)])
 def test_a_cycle_that_exceeds_a_request_names_its_remedy(node: Node, n: int, text_bytes: int) -> None:
     store(node, "ring", [{"id": i, "next": (i + 1) % n, "text": "x" * text_bytes} for i in range(n)])
@@ -160,14 +186,15 @@ def test_a_large_delete_survives_its_leader_and_is_undone(make_cluster: Callable
     cluster = make_cluster(3).start()
     leader, followers = cluster.wait_formed()
     fill_wall(declare_wall(leader), DESCENDANTS)
-    before, start = documents_of(leader), revision_of(leader)
+    before = documents_of(leader)
     for selection in (["1"], ["--where", "cover:eq=2", "--yes"]):
         assert "--atomic=false" in command(leader, "delete", "walls", *selection, status=CONFLICT).stderr
-    assert revision_of(leader) == start
+    assert documents_of(leader) == before
 
+    start = revision_of(leader)
     addresses = ",".join(node.address for node in [leader, *followers])
     with begin(leader.folder, "delete", "walls", "1", "--atomic=false", "--node", addresses) as deletion:
-        wait_until("the first parts are deleted", lambda: revision_of(leader) > start + 1)
+        wait_until("the first parts are deleted", lambda: revision_of(leader) > start + 2)
         leader.kill()
         output, errors = deletion.communicate(timeout=120)
     assert deletion.returncode == 0 and json.loads(output)["changed"] == 1, errors
@@ -175,6 +202,6 @@ def test_a_large_delete_survives_its_leader_and_is_undone(make_cluster: Callable
     assert documents_of(leader).keys() == {"walls/2", "lists/9", "alerts/a", "alerts/b"}
 
     term, began = leader.view()["term"], time.monotonic()
-    undo(leader, "--change", start + 1, timeout=120)
+    undo(leader, "--change", start + 2, timeout=120)
     measured(f"undo of {DESCENDANTS} descendants: {time.monotonic() - began:.2f} s")
     assert documents_of(leader) == before and leader.view()["term"] == term

@@ -381,6 +381,7 @@ enum outcome declare_schema(struct client *client, struct schema_request *reques
   bytes_close(&query);
   bytes_close(&path);
   if (reply_has_error_code(&client->reply, "schema_replaced") ||
+      reply_has_error_code(&client->reply, "reference_conflict") ||
       reply_has_error_code(&client->reply, "field_in_use"))
     return OUTCOME_CONFLICT;
   if (outcome != OUTCOME_DONE) explain_failure(client, request, extended != NULL);

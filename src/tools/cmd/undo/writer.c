@@ -601,7 +601,7 @@ static void handle_rejection(struct worker *worker, const struct rejection *reje
   } else if (rejection->blocker != NULL && rejection->blocker->state == UNDO_PENDING) {
     write_blocked(worker, rejection->write, rejection->blocker);
   } else if (!rejection->is_of_batch && rejection->write->cycle != NULL &&
-             reply_has_error_code(&worker->client.reply, "transaction_too_large")) {
+             worker->client.reply.status == 413) {
     give_up_large_cycle(writer, rejection->write->cycle);
   } else if (!rejection->is_of_batch) {
     /* The write itself is to blame. A batch that is only too large needs nothing, since the next is
