@@ -57,6 +57,7 @@ set_target_properties(coracle-linearize PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${PR
 # The simulator itself.
 add_library(coracle_sim OBJECT
   bookings_check.c bookings_model.c bookings_request.c
+  bursts.c
   ceilings.c
   coracle_sim.c
   crowd.c crowd_check.c crowd_request.c
@@ -71,8 +72,10 @@ add_library(coracle_sim OBJECT
   readers.c
   readers_answer.c
   readers_copy.c
+  references.c references_check.c
   restarts.c
   run.c
+  serial_ids.c
   simulated.c
   slow_reads.c
   tables.c tables_draw.c tables_model.c
@@ -118,6 +121,8 @@ endforeach()
 coracle_test(NAME sim_standby LABEL sim COMMAND coracle-sim --seeds 2000000..2000002)
 coracle_test(NAME sim_standby_long LABEL sim LONG COMMAND coracle-sim --seeds 2000003..2000012)
 coracle_test(NAME sim_schemas LABEL sim COMMAND coracle-sim --workload schemas --first 3)
+coracle_test(NAME sim_references LABEL sim COMMAND coracle-sim --workload references --first 12)
+coracle_test(NAME sim_serial LABEL sim COMMAND coracle-sim --workload serial --first 6)
 coracle_test(NAME sim_reads LABEL sim COMMAND coracle-sim --workload reads --first 20)
 coracle_test(NAME sim_machines LABEL sim COMMAND coracle-sim --workload machines --first 20)
 # In this seed, a standby meets the leaders of two histories in one term.

@@ -186,6 +186,16 @@ static void print_counts(const uint64_t counts[COUNTS_N]) {
          counts[COUNT_SLOW_REFUSED]);
   printf("tables: %" PRIu64 " reads compared with the twin, %" PRIu64 " with the model\n",
          counts[COUNT_TWIN_READS], counts[COUNT_MODEL_READS]);
+  printf("references: %" PRIu64 " cascades, %" PRIu64 " of them in cycles; %" PRIu64
+         " children deleted, %" PRIu64 " nulls, %" PRIu64 " of them in an earlier part\n",
+         counts[COUNT_CASCADES], counts[COUNT_CYCLES], counts[COUNT_CASCADED], counts[COUNT_NULLED],
+         counts[COUNT_EARLY_NULLS]);
+  printf("%" PRIu64 " parents missing, %" PRIu64 " still referenced; ", counts[COUNT_PARENTS_MISSING],
+         counts[COUNT_STILL_REFERENCED]);
+  printf("%" PRIu64 " references verified, %" PRIu64 " failed on orphans; %" PRIu64 " restores\n",
+         counts[COUNT_VERIFIED], counts[COUNT_ORPHANS_FOUND], counts[COUNT_RESTORES]);
+  printf("serial ids: %" PRIu64 " generated, %" PRIu64 " reserved, %" PRIu64 " given or restored\n",
+         counts[COUNT_GENERATED_IDS], counts[COUNT_RESERVED_IDS], counts[COUNT_GIVEN_IDS]);
 }
 
 static void run_seed(const struct arguments *a, uint64_t seed, struct sim_result *result) {

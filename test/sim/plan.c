@@ -253,6 +253,19 @@ static void draw_tables(struct plan *plan, struct random *random) {
     plan->every_ms[faults[i]] = draw_rate(random, 4000, 16000);
 }
 
+/* bursts.c makes its own faults. Slow disks keep writes pending, and small slices let them meet jobs. */
+static void draw_bursts(struct plan *plan, struct random *random) {
+  static const unsigned slices[] = {0, 0, 1, 400, 2000}, applied[] = {0, 0, 1, 3};
+  plan->nodes = one_in(random, 3) ? 1 : 3;
+  plan->draws_constants = one_in(random, 2); /* then even a small delete with atomic=false goes in parts */
+  plan->disk_us = 100u << between(random, 0, 6);
+  plan->keyed_percent = between(random, 0, 100);
+  plan->slice_units = slices[random_below(random, sizeof slices / sizeof *slices)];
+  plan->operations_per_turn = applied[random_below(random, sizeof applied / sizeof *applied)];
+  plan->compact_bytes = one_in(random, 4) ? 0 : between(random, 500, 8000);
+  plan->resident_bytes = one_in(random, 3) ? 300 : 0;
+}
+
 /* Tests and mutants name low seeds, so those keep the mixed workload. Of the others, half have a crowd of
  * the first three kinds, and every third of the rest has bookings or schemas. The later workloads take
  * some of the seeds above all that tests name. */
@@ -263,6 +276,7 @@ enum workload workload_of_seed(uint64_t seed) {
   if (seed >= READS_SEED_MIN && seed % 49 == 1) return WORKLOAD_MACHINES;
   if (seed >= READS_SEED_MIN && seed % 23 == 1) return WORKLOAD_LINKS;
   if (seed >= READS_SEED_MIN && seed % 7 < 2) return seed % 7 == 0 ? WORKLOAD_TABLES : WORKLOAD_MEMORY;
+  if (seed >= READS_SEED_MIN && seed % 13 < 3) return seed % 13 == 0 ? WORKLOAD_SERIAL : WORKLOAD_REFERENCES;
   if (one_in(&random, 2))
     return one_in(&random, 3) ? (enum workload)between(&random, WORKLOAD_BOOKINGS, WORKLOAD_SCHEMAS)
                               : WORKLOAD_MIXED;
@@ -274,7 +288,8 @@ const char *workload_name(enum workload workload) {
       [WORKLOAD_MIXED] = "mixed",     [WORKLOAD_STOCK] = "stock",       [WORKLOAD_JOBS] = "jobs",
       [WORKLOAD_SIGNUPS] = "signups", [WORKLOAD_BOOKINGS] = "bookings", [WORKLOAD_SCHEMAS] = "schemas",
       [WORKLOAD_READS] = "reads",     [WORKLOAD_MACHINES] = "machines", [WORKLOAD_LINKS] = "links",
-      [WORKLOAD_TABLES] = "tables",   [WORKLOAD_MEMORY] = "memory"};
+      [WORKLOAD_TABLES] = "tables",   [WORKLOAD_MEMORY] = "memory",     [WORKLOAD_REFERENCES] = "references",
+      [WORKLOAD_SERIAL] = "serial"};
   return names[workload];
 }
 
@@ -302,7 +317,8 @@ void plan_draw(struct plan *plan, uint64_t seed, enum workload workload) {
     plan->durable = plan->peers = true;
     plan->follower_writes = API_FORWARD_WRITES;
     plan->disk_us = 300;
-    if (workload != WORKLOAD_LINKS) draw_tables(plan, &random);
+    if (workload == WORKLOAD_TABLES || workload == WORKLOAD_MEMORY) draw_tables(plan, &random);
+    if (workload == WORKLOAD_REFERENCES || workload == WORKLOAD_SERIAL) draw_bursts(plan, &random);
     return;
   }
   plan->draws_constants = seed >= READS_SEED_MIN;

@@ -44,6 +44,7 @@ static void begin(struct sim *s, uint64_t seed, enum workload workload) {
   current = s->plan;
   constants_set(&s->plan);
   const bool has_table = workload == WORKLOAD_TABLES || workload == WORKLOAD_MEMORY;
+  const bool has_bursts = workload == WORKLOAD_REFERENCES || workload == WORKLOAD_SERIAL;
   s->world = world_new(
       &(struct world_options){.seed = seed,
                               .nodes = sim_lasting_nodes(s) + (s->plan.every_ms[FAULT_VISITOR] > 0),
@@ -51,7 +52,7 @@ static void begin(struct sim *s, uint64_t seed, enum workload workload) {
                               .has_clones = workload == WORKLOAD_MACHINES,
                               .follower_writes = s->plan.follower_writes,
                               .durable = s->plan.durable,
-                              .disk_faults = !has_table,
+                              .disk_faults = !has_table && !has_bursts,
                               .document_bytes_max = has_table ? 1024 * 1024 : 0,
                               .has_array_indexes = has_table,
                               .has_no_duplicates = has_table,
@@ -66,7 +67,7 @@ static void begin(struct sim *s, uint64_t seed, enum workload workload) {
                               .founded_by_older = s->plan.limited,
                               .tls = s->plan.tls,
                               .one_cluster = true,
-                              .values_once = !has_table,
+                              .values_once = !has_table && !has_bursts,
                               .moves_records = !has_table, /* heap.c lets the nodes do that */
                               .deletes_by_filter = workload == WORKLOAD_JOBS || workload == WORKLOAD_BOOKINGS,
                               .slice_units = s->plan.slice_units,
@@ -365,7 +366,9 @@ void sim_run(uint64_t seed, enum workload workload, struct sim_result *result) {
                                                               [WORKLOAD_MACHINES] = machines_run,
                                                               [WORKLOAD_LINKS] = links_run,
                                                               [WORKLOAD_TABLES] = tables_run,
-                                                              [WORKLOAD_MEMORY] = tables_run};
+                                                              [WORKLOAD_MEMORY] = tables_run,
+                                                              [WORKLOAD_REFERENCES] = references_run,
+                                                              [WORKLOAD_SERIAL] = serial_ids_run};
   struct sim *s = memory_alloc(sizeof *s);
   begin(s, seed, workload);
   if (own_runs[workload] != NULL) {

@@ -22,6 +22,7 @@
  *   slow_reads.c  reads of every kind that wait at a node while it empties its store, in place of both phases
  *   links.c      links that stay broken for good, in place of both phases
  *   tables.c     lists on a large table, and nodes whose memory is counted (tables.h, heap.c)
+ *   bursts.c     concurrent writes with references (references.h) or serial ids (serial_ids.c)
  *   simulated.c  the constants that a seed draws, and the marks on rare paths
  *   run.c        the two phases
  *   coracle_sim.c  the program */
@@ -92,6 +93,8 @@ enum workload {
   WORKLOAD_LINKS,    /* plain writes, while the links of a minority stay broken */
   WORKLOAD_TABLES,   /* lists, counts, groups and searches on a messy table, beside writes */
   WORKLOAD_MEMORY,   /* the same with large indexes and writes, on nodes with little memory */
+  WORKLOAD_REFERENCES, /* writes of every route to parents and children, beside declarations and restores */
+  WORKLOAD_SERIAL,     /* every way to get or give an id in a table with serial ids */
   WORKLOADS_N,
 };
 
@@ -215,6 +218,21 @@ enum count {
   /* Of reads of a table, by what they were compared with. */
   COUNT_TWIN_READS,
   COUNT_MODEL_READS,
+  /* Of references. */
+  COUNT_CASCADES, /* entries */
+  COUNT_CYCLES,   /* ... in which every deleted document is the child of a deleted one */
+  COUNT_CASCADED, /* documents */
+  COUNT_NULLED,   /* fields */
+  COUNT_EARLY_NULLS, /* ... in a part of their own, with atomic=false */
+  COUNT_PARENTS_MISSING,
+  COUNT_STILL_REFERENCED,
+  COUNT_VERIFIED,
+  COUNT_ORPHANS_FOUND, /* declarations that found some */
+  COUNT_RESTORES,      /* also in the workload "serial" */
+  /* Of serial ids. */
+  COUNT_GENERATED_IDS,
+  COUNT_RESERVED_IDS,
+  COUNT_GIVEN_IDS,
   COUNTS_N,
 };
 
@@ -364,6 +382,12 @@ void links_run(struct sim *);
 
 /* tables.c: runs a whole seed of WORKLOAD_TABLES or WORKLOAD_MEMORY */
 void tables_run(struct sim *);
+
+/* references.c: runs a whole seed of WORKLOAD_REFERENCES */
+void references_run(struct sim *);
+
+/* serial_ids.c: runs a whole seed of WORKLOAD_SERIAL */
+void serial_ids_run(struct sim *);
 
 /* heap.c */
 void heap_begin(struct world *); /* before any node starts */
