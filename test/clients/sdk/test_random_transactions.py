@@ -10,9 +10,6 @@ import itertools
 import json
 import os
 import random
-import sqlite3
-import subprocess
-import sys
 import time
 from collections import Counter
 from concurrent.futures import ThreadPoolExecutor
@@ -20,9 +17,10 @@ from functools import partial
 from types import SimpleNamespace
 
 import pytest
-from conftest import ROOT, Client
+from conftest import Client
 
 from client import wait_until
+from databases import postgres, sqlite  # noqa: F401
 
 TRANSACTIONS, DATABASE = os.environ.get("CORACLE_REPLAY", "100 sqlite").split()
 DECLARED_TABLE = os.environ.get("CORACLE_REPLAY_TABLE", "lists")
@@ -238,33 +236,6 @@ class Model:
     def refuses(self, run):
         results, is_refused = self.replay(run)
         return is_refused and all(ours == theirs for ours, theirs in zip(results, run.results))
-
-
-@pytest.fixture
-def sqlite():
-    connection = sqlite3.connect(":memory:", isolation_level=None)
-    connection.row_factory = sqlite3.Row
-    yield lambda statement: connection.execute(statement).fetchall()
-    connection.close()
-
-
-@pytest.fixture
-def postgres():
-    sys.path.append(str(ROOT / "test/bench"))
-    from postgres import find_postgres, running_postgres
-
-    def sql(statement):
-        if not statement.startswith("SELECT"):
-            return print(f"{statement};", file=psql.stdin)
-        print(f"SELECT coalesce(jsonb_agg(r), '[]') FROM ({statement}) r;", file=psql.stdin, flush=True)
-        return json.loads(psql.stdout.readline())
-
-    with running_postgres() as server:
-        account = {f"PG{name.upper()}": str(value) for name, value in server.connection.items()}
-        command = [find_postgres() / "psql", "-XqAt", "-v", "ON_ERROR_STOP=1"]
-        with subprocess.Popen(command, env=account, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as psql:
-            sql("SET synchronous_commit = off")
-            yield sql
 
 
 # ---- The comparison
