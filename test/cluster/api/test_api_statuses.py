@@ -390,6 +390,7 @@ def test_members_and_tokens_without_others(make_cluster):
     cluster.wait_leader([follower, other])
     wait_until("it is out", lambda: follower.request("DELETE", MEMBERS + leader.name).status == 200)
     other.kill()
+    wait_until("no leader", lambda: follower.request("PUT", REFERENCE + "?to=parents&wait_ms=0").status == 503)
     for method, path, body in [*changes, ("PUT", SCHEMA, "true"), ("GET", TOKENS, None), ("HEAD", TOKENS, None)]:
         wait_until("no leader", lambda r=(method, path + "?wait_ms=0", body): follower.request(*r).status == 503)
 

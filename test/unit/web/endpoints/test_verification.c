@@ -1,6 +1,5 @@
 /* Goal: a declaration never ends with a verified reference that has an orphan.
  * Method: before each of its slices in turn, an orphan comes by one of the ways that bypass the reference. */
-#include "endpoints/reference/declaration.h"
 #include "transaction_case.h"
 
 #define DECLARATION ITEMS "/references/list?to=lists"
@@ -9,26 +8,46 @@ static enum bypass { BY_EARLIER_WRITE, BY_REDECLARATION, BY_OTHER_LEADER, BY_RES
 static size_t orphan_at_slice;
 static bool has_orphan;
 
-static const struct reference *find_reference(const struct client *c) {
-  return references_find(replica_newest_references(c->replica), slice_of("items"), slice_of("list"));
+enum reference_state { MISSING, UNVERIFIED, VERIFIED };
+
+static enum reference_state state_of(const struct client *c) {
+  const struct store_record *record =
+      store_get(replica_store(c->replica), slice_of(REFERENCES_COLLECTION), slice_of("items"));
+  if (record == NULL) return MISSING;
+  const struct slice text = store_record_body(record);
+  return memmem(text.at, text.n, "unverified", strlen("unverified")) != NULL ? UNVERIFIED : VERIFIED;
+}
+
+/* A second client of the same node sends a backup that is cut off. */
+static void restore_orphan(const struct client *c) {
+  struct client other;
+  client_open(&other, LEADER, API_REDIRECT);
+  struct api *own_api = other.api;
+  struct replica *own_replica = other.replica;
+  other.api = c->api;
+  other.replica = c->replica;
+  ask(&other, "POST", "/v1/collections?existing=replace", "Content-Type: application/x-ndjson\r\n",
+      "{\"coracle_backup\":1}\n{\"collection\":\"items\",\"document\":{\"id\":\"a\",\"list\":2}}\n");
+  assert_problem(&other, 400, "incomplete_backup");
+  other.api = own_api;
+  other.replica = own_replica;
+  client_close(&other);
 }
 
 static void write_orphan_between(struct client *c) {
-  const struct reference *r = find_reference(c);
-  const bool is_possible = bypass == BY_EARLIER_WRITE ? r == NULL : r != NULL && r->is_unverified;
-  if (c->slices != orphan_at_slice || !is_possible) return;
-  if (bypass == BY_OTHER_LEADER) c->view.term += 2;
+  if (c->slices != orphan_at_slice || state_of(c) != (bypass == BY_EARLIER_WRITE ? MISSING : UNVERIFIED))
+    return;
+  has_orphan = true;
   if (bypass == BY_RESTORE) {
-    struct reference_suspension suspension = {0};
-    reference_suspension_add(&suspension, &(struct exchange){.api = c->api}, r);
-    reference_suspension_end(&suspension);
+    restore_orphan(c);
+    return;
   }
+  if (bypass == BY_OTHER_LEADER) c->view.term += 2;
   struct command command = {.type = COMMAND_PUT,
                             .collection = slice_of("items"),
                             .id = slice_of("a"),
                             .body = slice_of("{\"list\":2}")};
   fake_replica_write(c->replica, &command);
-  has_orphan = true;
   if (bypass != BY_REDECLARATION) return;
   command = (struct command){.type = COMMAND_DECLARE_REFERENCES,
                              .collection = slice_of("items"),
@@ -49,16 +68,16 @@ static bool declare_beside_orphan(void) {
   c.between = write_orphan_between;
   ask(&c, "PUT", DECLARATION, NULL, NULL);
   c.between = NULL;
-  const bool is_unverified = find_reference(&c) != NULL && find_reference(&c)->is_unverified;
+  const bool is_unverified = state_of(&c) == UNVERIFIED;
   assert_int_equal(strstr(c.body, "\"unverified\":true") != NULL, is_unverified);
   if (has_orphan) {
     assert_problem(&c, 409, "documents_violate_reference");
-    assert_true(is_unverified || find_reference(&c) == NULL);
+    assert_int_not_equal(state_of(&c), VERIFIED);
     ask(&c, "DELETE", ITEMS "/a", NULL, NULL);
     ask(&c, "PUT", DECLARATION, NULL, NULL);
   }
   assert_int_equal(c.status, is_unverified ? 200 : 201);
-  assert_false(find_reference(&c)->is_unverified);
+  assert_int_equal(state_of(&c), VERIFIED);
   client_close(&c);
   return is_unverified;
 }
