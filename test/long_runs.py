@@ -102,6 +102,7 @@ def all_runs(build: Path, scale: float, seed: int) -> dict[str, list[Step]]:
             pytest("cluster/recovery/test_undo.py", "-k", "wrong_patch", UNDO_DOCUMENTS=undone_documents),
             pytest("cluster/commands/test_cascade_commands.py", "-k", "survives", DESCENDANTS=scaled(100_000, 10_500)),
             pytest("cluster/commands/test_cascade_commands.py", "-k", "random", CASCADE_SEEDS=scaled(200)),
+            pytest("cluster/data/test_large_cascades.py", "-k", "undo", DESCENDANTS=100 * scaled(1000, 100)),
             pytest("cluster/recovery/test_undo_room.py", UNDO_DISK_MIB=size("DISK_MIB", 256)),
             pytest("cluster/recovery/test_undo_model.py", UNDO_SEEDS=f"1..{scaled(500)}"),
             pytest("cluster/recovery/test_undo_change_model.py", CHANGE_SEEDS=f"1..{scaled(300)}"),

@@ -1,5 +1,28 @@
 #include "query/referrers.h"
 
+#include <assert.h>
+#include <stdlib.h>
+
+#include "base/memory.h"
+
+struct referrer_buckets referrer_buckets_new(uint32_t documents_n) {
+  uint32_t *links = memory_zalloc((size_t)documents_n * REFERRER_BUCKET_BYTES);
+  return (struct referrer_buckets){.first = links, .next = links + documents_n, .n = documents_n};
+}
+
+void referrer_buckets_add(struct referrer_buckets *b, bool has_parent, uint64_t parent_hash) {
+  assert(b->added_n < b->n);
+  const uint32_t position = b->added_n++;
+  if (!has_parent) return;
+  b->next[position] = b->first[parent_hash % b->n];
+  b->first[parent_hash % b->n] = position + 1;
+}
+
+void referrer_buckets_close(struct referrer_buckets *b) {
+  free(b->first);
+  *b = (struct referrer_buckets){0};
+}
+
 const struct field_tree *referrers_find_index(const struct store_view *view,
                                               const struct reference *reference) {
   struct field_index indexes[STORE_INDEXES_OF_ONE_MAX];
@@ -47,12 +70,29 @@ struct referrers referrers_outside_index(const struct store_view *view, const st
   return r;
 }
 
-const struct store_record *referrers_next(struct referrers *r) {
-  const size_t range = r->ranks[0].at < r->ranks[0].end ? 0 : 1;
-  if (r->ranks[range].at == r->ranks[range].end) return NULL;
-  const uint64_t rank = r->ranks[range].at++;
+struct referrers referrers_in_bucket(const struct store_view *view, const struct reference *reference,
+                                     const struct referrer_buckets *buckets, uint64_t parent_hash) {
+  struct referrers r = referrers_outside_index(view, reference, NULL);
+  assert(buckets->n > 0 && buckets->added_n == buckets->n);
+  r.chain = buckets->next;
+  r.link = buckets->first[parent_hash % buckets->n];
+  return r;
+}
+
+static const struct store_record *document_at(struct referrers *r, uint64_t rank) {
   if (r->documents == NULL) return field_cursor_document(&r->cursor, rank);
   struct store_record *const *records;
   record_tree_run_at(r->documents, rank, &records);
   return records[0];
+}
+
+const struct store_record *referrers_next(struct referrers *r) {
+  if (r->chain != NULL) {
+    if (r->link == 0) return NULL;
+    const uint32_t position = r->link - 1;
+    r->link = r->chain[position];
+    return document_at(r, r->ranks[0].at + position);
+  }
+  const size_t range = r->ranks[0].at < r->ranks[0].end ? 0 : 1;
+  return r->ranks[range].at < r->ranks[range].end ? document_at(r, r->ranks[range].at++) : NULL;
 }

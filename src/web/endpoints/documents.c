@@ -62,8 +62,9 @@ static enum api_action propose_write(struct exchange *x, const struct command *c
 
 /* A delete or drop of parents needs a job, which looks for their children. */
 static enum api_action propose_delete(struct exchange *x, struct command *command) {
-  if (integrity_passes_at_once(x, command)) return propose_write(x, command);
-  return transaction_begin_delete(x, command);
+  if (!integrity_passes_at_once(x, command)) return transaction_begin_delete(x, command);
+  if (command->type == COMMAND_DROP) audit_drop(x, command->collection);
+  return propose_write(x, command);
 }
 
 /* Most documents pass their schema and references in a moment. A long check needs a job, and so do a refusal,
@@ -273,6 +274,5 @@ enum api_action collection_drop(struct exchange *x) {
              "by one.") ||
       !idempotency_claim_key(x, NULL))
     return API_RESPONDED;
-  audit_change(x, 0, "drops the collection %.*s", (int)x->collection.n, x->collection.at);
   return propose_delete(x, &command);
 }

@@ -21,8 +21,8 @@ struct bulk_delete {
   bool is_dry_run;
 
   struct integrity integrity;
-  ARRAY_OF(struct command)
-  matches;           /* the first writes of the batch, while their entry is under way; else empty */
+  /* the first writes of the batch, while their entry is under way; else empty */
+  ARRAY_OF(struct command) matches;
   unsigned halvings; /* of the number of matches that share an entry */
   bool has_needed_parts;
   struct hash_table deleted; /* of struct ignored_document: what the dry run has deleted */

@@ -83,6 +83,8 @@ void cascade_open(struct cascade *c, const struct exchange *x) {
 static void end_search(struct cascade *c, struct replica *replica) {
   if (c->view != NULL) job_free_store_view(replica, c->view);
   c->view = NULL;
+  for (size_t i = 0; i < c->sources.n; i++) referrer_buckets_close(&c->sources.at[i].buckets);
+  c->buckets_bytes = 0;
   ARRAY_CLOSE(c->sources);
 }
 
@@ -99,7 +101,7 @@ void cascade_close(struct cascade *c, struct replica *replica) {
 }
 
 size_t cascade_memory_bytes(const struct cascade *c) {
-  return ARRAY_BYTES(c->targets) + ARRAY_BYTES(c->parents) + ARRAY_BYTES(c->sources) +
+  return ARRAY_BYTES(c->targets) + ARRAY_BYTES(c->parents) + ARRAY_BYTES(c->sources) + c->buckets_bytes +
          c->slots.capacity * sizeof(struct target_slot);
 }
 
@@ -228,22 +230,50 @@ static enum integrity_verdict look_up_children(struct cascade *c, const struct e
   }
   struct child_source *source = source_of(c, x, reference, error);
   if (source == NULL) return INTEGRITY_REFUSES;
+  const struct slice id = id_of(c, parent);
+  if (source->buckets.n > 0) {
+    c->candidates =
+        referrers_in_bucket(c->view, reference, &source->buckets, api_keyed_hash(c->api, id.at, id.n));
+    budget_spend(budget, INDEX_SEARCH_UNITS);
+    return INTEGRITY_HOLDS;
+  }
   source->needs_scan = true;
   if (is_drop(c)) source->index = NULL;
   if (source->index == NULL) return INTEGRITY_HOLDS;
-  c->candidates = referrers_of_parent(source->index, id_of(c, parent));
+  c->candidates = referrers_of_parent(source->index, id);
   budget_spend(budget, INDEX_SEARCH_UNITS);
   return INTEGRITY_HOLDS;
 }
 
+/* A long chain could need a scan for each of its links. So the third scan fills buckets, if they fit. */
+static void begin_buckets_if_due(struct cascade *c, const struct exchange *x, struct child_source *source) {
+  enum { PLAIN_SCANS_MAX = 2 };
+  source->scans_n++;
+  if (source->index != NULL || source->scans_n <= PLAIN_SCANS_MAX) return;
+  const uint64_t n = store_view_count(c->view, source->reference->collection);
+  const uint64_t bytes = c->buckets_bytes + n * REFERRER_BUCKET_BYTES;
+  if (n == 0 || n >= UINT32_MAX || bytes > job_bytes_max(x) / 4) return;
+  source->buckets = referrer_buckets_new((uint32_t)n);
+  c->buckets_bytes = bytes;
+  c->unfilled = &source->buckets;
+}
+
+static void add_to_buckets(struct cascade *c, const struct store_record *record, size_t *budget) {
+  const struct slice value = reference_read(c->reference, store_record_body(record), budget);
+  const bool has_parent = reference_id_of_value(value, &c->id) == REFERENCE_ID;
+  referrer_buckets_add(c->unfilled, has_parent, has_parent ? api_keyed_hash(c->api, c->id.data, c->id.n) : 0);
+  if (c->unfilled->added_n == c->unfilled->n) c->unfilled = NULL;
+}
+
 /* One scan serves all parents that are known by then. Returns false if none is needed. */
-static bool begin_scan(struct cascade *c) {
+static bool begin_scan(struct cascade *c, const struct exchange *x) {
   for (size_t i = 0; i < c->sources.n; i++) {
     struct child_source *source = &c->sources.at[i];
     if (!source->needs_scan) continue;
     source->needs_scan = false;
     c->reference = source->reference;
     c->candidates = referrers_outside_index(c->view, source->reference, source->index);
+    begin_buckets_if_due(c, x, source);
     return true;
   }
   return false;
@@ -257,10 +287,11 @@ enum integrity_verdict cascade_search(struct cascade *c, const struct exchange *
     budget_spend(budget, STEP_UNITS);
     const struct store_record *candidate = referrers_next(&c->candidates);
     if (candidate != NULL) {
+      if (c->unfilled != NULL) add_to_buckets(c, candidate, budget);
       verdict = visit(c, x, candidate, budget, error);
     } else if (c->parents_at < c->parents.n) {
       verdict = look_up_children(c, x, budget, error);
-    } else if (!begin_scan(c)) {
+    } else if (!begin_scan(c, x)) {
       c->pass++;
       c->parents_at = 0;
       if (c->pass == sizeof passes / sizeof *passes) end_search(c, x->replica);
@@ -283,7 +314,7 @@ static bool conflicts(struct cascade *c, const struct command *write, size_t *bu
   if (write->type != COMMAND_PUT && write->type != COMMAND_DELETE && write->type != COMMAND_DROP)
     return false;
   if (references_hash(c->references, write->collection) == 0) return false;
-  if (write->type == COMMAND_DROP) return true;
+  if (write->id.n == 0) return true; /* a drop */
   /* A put in the dropped collection could give an orphan its parent back. */
   if (is_drop(c) && slice_equal(write->collection, c->writes[0].collection)) return c->has_seen_orphan;
 

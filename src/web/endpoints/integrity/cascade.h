@@ -19,8 +19,8 @@
 enum target_fate { TARGET_WRITTEN, TARGET_NULLED, TARGET_DELETED };
 
 struct target {
-  struct store_record
-      *record;    /* a reference to the view's version; NULL if there is none, or the action is done */
+  /* a reference to the view's version; NULL if there is none, or the action is done */
+  struct store_record *record;
   uint32_t cause; /* the write whose delete has reached it */
   enum target_fate fate;
 };
@@ -34,17 +34,19 @@ struct child_source {
   const struct reference *reference;
   const struct field_tree *index; /* NULL while it is being built, or is evicted */
   bool needs_scan; /* a parent was deleted since the documents outside the index were last read */
+  unsigned scans_n;
+  struct referrer_buckets buckets; /* owned */
 };
 
 struct cascade {
   /* The caller sets these, and zeroes the others. It owns what they point to. */
-  const struct command
-      *writes; /* puts and deletes of different documents, or one drop; target i is write i */
+  /* puts and deletes of different documents, or one drop; target i is write i */
+  const struct command *writes;
   size_t writes_n;
   size_t targets_max;
   struct barrier *barrier; /* gets each target */
-  const struct hash_table
-      *ignored; /* of struct ignored_document: documents that a dry run has deleted; or NULL */
+  /* of struct ignored_document: documents that a dry run has deleted; or NULL */
+  const struct hash_table *ignored;
 
   const struct api *api;
   struct reference_set *references; /* retained; NULL if the cascade is closed */
@@ -62,6 +64,8 @@ struct cascade {
   size_t pass, parents_at, references_at;
   const struct reference *reference; /* of the candidates */
   struct referrers candidates;
+  struct referrer_buckets *unfilled; /* the buckets that get each candidate, or NULL */
+  size_t buckets_bytes;
 };
 
 void cascade_open(struct cascade *, const struct exchange *);

@@ -1,8 +1,10 @@
 /* Enforces references on writes that take effect together: it finds the actions of their deletes (cascade.h),
  * and checks the parents of their puts (parents.h). The result is the operations of one log entry.
  *
- *     while ((verdict = integrity_step(&k, x, writes, n, budget, &error)) == INTEGRITY_MORE) ...   // next
- * turn if (verdict == INTEGRITY_HOLDS) propose k.operations, in this very step integrity_close(&k, replica);
+ *     verdict = integrity_step(&k, x, writes, n, budget, &error);
+ *     if (verdict == INTEGRITY_MORE) ...           // again in the next turn
+ *     if (verdict == INTEGRITY_HOLDS) ...          // propose k.operations, in this very step
+ *     integrity_close(&k, replica);
  *
  * With `is_in_parts`, one delete gives a series of entries instead: the nulls, and then the deletes from the
  * leaves up. Each is checked against the log like a whole cascade, so none leaves an orphan. */
@@ -44,8 +46,8 @@ struct integrity {
   /* These outlast an attempt. */
   struct barrier barrier;
   unsigned restarts;
-  uint64_t blocking_index,
-      blocking_order; /* the next attempt begins when this entry is applied, or has moved */
+  /* the next attempt begins when this entry is applied, or has moved */
+  uint64_t blocking_index, blocking_order;
   uint64_t give_up_ms;
 };
 

@@ -64,6 +64,10 @@ void audit_change(struct exchange *x, uint64_t revision, const char *format, ...
   log_action(x, format, revision, action);
 }
 
+void audit_drop(struct exchange *x, struct slice collection) {
+  audit_change(x, 0, "drops the collection %.*s", (int)collection.n, collection.at);
+}
+
 /* ---- Requests that write many documents ---- */
 
 struct tally {

@@ -18,6 +18,7 @@
  * stands for the kind of line. */
 __attribute__((format(printf, 3, 4))) void audit_change(struct exchange *, uint64_t revision,
                                                         const char *format, ...);
+void audit_drop(struct exchange *, struct slice collection);
 
 /* Counts the documents that one applied entry of a request has replaced or deleted. The request is logged
  * once, as soon as they are BULK_DOCUMENTS_MIN, or several and at least half of the collection. So it is

@@ -828,9 +828,12 @@ enum api_action filtered_write(struct exchange *x) {
   if (!preconditions_require_none(x, "If-Match and If-None-Match apply to a single document. In a change by "
                                      "filter, write the condition as a filter."))
     return API_RESPONDED;
-  if (!claims && !idempotency_require_no_key(
-                     x, "A change by filter supports Idempotency-Key only with limit=1. To make a larger "
-                        "change safe to repeat, use a filter that changed documents no longer match."))
+  if (limit == 1 && !claims &&
+      !idempotency_require_no_key(x, "With atomic=false or dry_run=true, leave the Idempotency-Key out."))
+    return API_RESPONDED;
+  if (limit > 1 && !idempotency_require_no_key(
+                       x, "A change by filter supports Idempotency-Key only with limit=1. To make a larger "
+                          "change safe to repeat, use a filter that changed documents no longer match."))
     return API_RESPONDED;
   if (!change_read_body(x, &patch, &kind, &is_plain)) return API_RESPONDED;
   if (claims && !read_idempotency_key(x)) return API_RESPONDED;

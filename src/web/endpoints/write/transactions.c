@@ -34,6 +34,7 @@
 #include "api/proposals.h"
 #include "base/memory.h"
 #include "endpoints/endpoints.h"
+#include "endpoints/write/audit.h"
 #include "endpoints/write/transaction.h"
 
 enum {
@@ -760,6 +761,7 @@ static enum api_action result(struct exchange *x, struct job *job, struct replic
   if (transaction_replay_if_retry(x, t, *stored)) return API_RESPONDED;
   if (t->refusal.error != NULL) return transaction_respond_failure(x, t->refusal.operation, t->refusal.error);
   if (stored->outcome == STORE_BASE_MOVED) return start_again(x, t);
+  if (stored->outcome == STORE_DROPPED) audit_drop(x, t->operations[0].command.collection);
   if (stored->outcome == STORE_REFUSED) return transaction_respond_refused(x, t, stored);
   const bool is_plain_write = stored->outcome != STORE_DONE && !t->operations[0].is_patch;
   if (is_plain_write || outcome_is_violation(stored->outcome)) return respond_to_write_result(x, reply);
