@@ -70,3 +70,11 @@ def test_an_undo_keeps_the_counter_and_a_recovery_warns(node: Node, tmp_path: Pa
     assert command(node, "add", table, "{}").stdout.startswith('{"id":"6",')
     recovery = command(node, "recover", node.data_dir, "--into", tmp_path / "copy", "--yes")
     assert "serial ids of lost or removed writes" in recovery.stdout
+
+
+def test_an_import_repeats_rows_that_refer_to_a_later_batch(node: Node) -> None:
+    assert node.request("PUT", "/v1/collections/staff/references/boss?to=staff").status == 201
+    # A batch ends at 4 MiB, so the chain of bosses spans three of them.
+    rows = [{"id": n, "boss": n + 1, "text": "x" * 750_000} for n in range(7)] + [{"id": 7}, {"id": 8, "boss": 99}]
+    done = command(node, "import", "-", "--collection=staff", input="\n".join(map(json.dumps, rows)), status=1)
+    assert done.stdout == "8 created, 0 replaced, 0 unchanged, 1 refused\n" and "line 9:" in done.stderr
