@@ -160,6 +160,14 @@ def test_imports(table: Table) -> None:
     assert table.ids("?after=611") == [612, 700, 701]
 
 
+def test_an_import_numbers_above_a_line_that_waits_for_its_parent(plain: Table) -> None:
+    plain.declare(FIELDS | {"boss": {"type": "integer"}})
+    assert plain.send("PUT", f"/references/boss?to={plain.name}").status == 201
+    lines = plain.add_all([{"id": 1, "boss": 9}, {}, {"boss": 9}, {"id": 3}, {}, {"id": 9}], "existing=replace")
+    assert [line["status"] for line in lines] == [201] * 6
+    assert plain.ids() == [1, 2, 3, 4, 9, 10]
+
+
 def test_pages_are_in_numeric_order_and_exports_are_not(table: Table) -> None:
     table.add_all([{"name": "oar"}] * 12)
     numeric = list(range(1, 13))

@@ -232,7 +232,9 @@ static void add_line(struct exchange *x, struct import *i, const struct write *w
   struct error error;
   if (!postponed_has_id(&i->postponed, x, write->id)) {
     writer_add_copy(&i->writer, write);
-  } else if (!postponed_add(&i->postponed, x, write)) {
+  } else if (postponed_add(&i->postponed, x, write)) {
+    import_numbers_note_postponed(&i->ids, write);
+  } else {
     error_set(&error, PROBLEM_BUSY,
               "The line was not stored, because an earlier line with its id still waits for its parent; send "
               "it again.");
@@ -480,7 +482,9 @@ static bool begin_merge(struct exchange *x, struct bulk_writer *w, size_t *budge
 /* The store of a deposed leader may lack the parent, so the first refusal needs a linearizable read. */
 static enum api_action postpone_or_refuse(struct exchange *x, struct import *i, struct error *error) {
   const struct write *line = writer_next(&i->writer);
-  if (!postponed_take_failure(&i->postponed, x, line, error)) {
+  if (postponed_take_failure(&i->postponed, x, line, error)) {
+    import_numbers_note_postponed(&i->ids, line);
+  } else {
     if (may_continue(x, i, error) && !i->has_read) return job_await_linearizable_read(x, &i->job);
     fail_write(i, line, error);
   }

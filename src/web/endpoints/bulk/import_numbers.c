@@ -48,13 +48,20 @@ enum serial_result import_numbers_give_next(struct import_numbers *ids, struct b
                                             const struct exchange *x, size_t *budget, struct error *error) {
   if (w->ready_n == w->n || !needs_number(writer_next(w), x)) return SERIAL_FOUND;
   struct write *write = writer_next(w);
+  uint64_t after = greatest_id_of_batch(w);
+  if (ids->greatest_postponed > after) after = ids->greatest_postponed;
   const enum serial_result result =
-      serial_id_take(&write->serial_id, x, write->collection, greatest_id_of_batch(w), budget, error);
+      serial_id_take(&write->serial_id, x, write->collection, after, budget, error);
   if (result != SERIAL_FOUND) return result;
   conformance_close(&w->conformance); /* it may have begun with the old text */
   write_number(write);
   remember(ids, write->serial_id.number);
   return SERIAL_FOUND;
+}
+
+void import_numbers_note_postponed(struct import_numbers *ids, const struct write *write) {
+  const uint64_t number = write->has_generated_id ? 0 : serial_number(write->id);
+  if (number > ids->greatest_postponed) ids->greatest_postponed = number;
 }
 
 bool import_numbers_are_usable(const struct bulk_writer *w, const struct exchange *x) {
