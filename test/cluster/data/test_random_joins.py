@@ -289,7 +289,8 @@ def store(r: random.Random, leader: Node, name: str, collection: Collection) -> 
         answer = leader.request(method, f"/v1/collections/{path}", *body_and_headers)
         assert answer.status < 300 and b'"code"' not in answer.body, (path, answer)
 
-    indexes = [each + "?collation=caseless" * (r.random() < 0.15) for each in r.sample(INDEXES, r.choice([3, 8, 12, 12]))]
+    chosen = r.sample(INDEXES, r.choice([3, 8, 12, 12]))
+    indexes = [each + "?collation=caseless" * (r.random() < 0.15) for each in chosen]
     indexes += [f"{each}?unique=true" for each in UNIQUE_INDEXES if r.random() < 0.5]
     print(f"{name}: {collection.kind}, {len(collection.documents)} documents, indexes {indexes}")
     lines = b"\n".join(to_json(r, document) for document in collection.documents.values())
