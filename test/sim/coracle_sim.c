@@ -192,8 +192,9 @@ static void print_counts(const uint64_t counts[COUNTS_N]) {
          counts[COUNT_EARLY_NULLS]);
   printf("%" PRIu64 " parents missing, %" PRIu64 " still referenced; ", counts[COUNT_PARENTS_MISSING],
          counts[COUNT_STILL_REFERENCED]);
-  printf("%" PRIu64 " references verified, %" PRIu64 " failed on orphans; %" PRIu64 " restores\n",
-         counts[COUNT_VERIFIED], counts[COUNT_ORPHANS_FOUND], counts[COUNT_RESTORES]);
+  printf("%" PRIu64 " references verified, %" PRIu64 " failed on orphans; %" PRIu64 " restores, %" PRIu64
+         " renames\n",
+         counts[COUNT_VERIFIED], counts[COUNT_ORPHANS_FOUND], counts[COUNT_RESTORES], counts[COUNT_RENAMED]);
   printf("serial ids: %" PRIu64 " generated, %" PRIu64 " reserved, %" PRIu64 " given or restored\n",
          counts[COUNT_GENERATED_IDS], counts[COUNT_RESERVED_IDS], counts[COUNT_GIVEN_IDS]);
 }

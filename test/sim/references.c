@@ -4,10 +4,13 @@
 #include <inttypes.h>
 #include <sys/param.h>
 
-#define REFERRING "{\"type\":[\"integer\",\"string\",\"null\"]}"
-#define SCHEMA                                                                                               \
-  "{\"properties\":{\"id\":{\"type\":\"integer\"},\"v\":{},\"code\":{},\"a\":" REFERRING                     \
-  ",\"box\":{\"type\":\"object\",\"properties\":{\"to\":" REFERRING "}}}}"
+#define TYPES "\"type\":[\"integer\",\"string\",\"null\"]"
+#define SCHEMA_WITH(field)                                                                                   \
+  "{\"properties\":{\"id\":{\"type\":\"integer\"},\"v\":{},\"code\":{}," field                               \
+  ",\"box\":{\"type\":\"object\",\"properties\":{\"to\":{" TYPES "}}}}}"
+#define SCHEMA SCHEMA_WITH("\"a\":{" TYPES "}")
+#define RENAMING_SCHEMA SCHEMA_WITH("\"z\":{" TYPES ",\"x-renamed-from\":\"a\"}")
+#define RENAMING COLLECTIONS "r0/schema/current?table=true&existing=fill"
 
 enum { BURSTS = 30 };
 
@@ -42,7 +45,7 @@ static void append_document(struct related *r, unsigned c, unsigned id, bool is_
   if (id != 0) bytes_printf(out, ",\"id\":%u", id);
   if (c == 0 && happens(r->sim, is_patch ? 5 : 50)) bytes_printf(out, ",\"code\":%u", below(r, 2));
   if (happens(r->sim, is_patch ? 30 : 90)) {
-    bytes_append_string(out, ",\"a\":");
+    bytes_printf(out, ",\"%s\":", related_field_name(r, c, FIELD_TOP));
     append_parent(r, c, id, FIELD_TOP, out);
   }
   if (happens(r->sim, is_patch ? 30 : 70)) {
@@ -122,8 +125,8 @@ static void draw_refill(struct related *r, struct burst_call *call) {
       const unsigned top = 1 + below(r, ROWS), nested = 1 + below(r, id);
       bytes_printf(&call->body, "%s{\"method\":\"put\",\"path\":\"r%u/%u\",",
                    call->body.n > 0 ? "," : "{\"operations\":[", c, id);
-      bytes_printf(&call->body, "\"body\":{\"v\":%" PRIu64 ",\"id\":%u,\"a\":%u,\"box\":{\"to\":%u}}}",
-                   ++r->sim->values, id, top, nested);
+      bytes_printf(&call->body, "\"body\":{\"v\":%" PRIu64 ",\"id\":%u,\"%s\":%u,\"box\":{\"to\":%u}}}",
+                   ++r->sim->values, id, related_field_name(r, c, FIELD_TOP), top, nested);
     }
   bytes_append_string(&call->body, "]}");
   r->sim->counts[COUNT_TRANSACTIONS]++;
@@ -134,7 +137,7 @@ static void draw_bulk_write(struct related *r, unsigned c, struct burst_call *ca
   const bool deletes = happens(r->sim, 50);
   call->method = deletes ? "DELETE" : "PATCH";
   bytes_printf(&call->target, COLLECTIONS "r%u?limit=%s", c, limits[below(r, 3)]);
-  bytes_append_string(&call->target, happens(r->sim, 50) ? "&id:gte=" : "&a:lte=");
+  bytes_append_string(&call->target, happens(r->sim, 50) ? "&id:gte=" : "&box.to:lte=");
   bytes_append_u64(&call->target, 1 + below(r, ROWS));
   if (!deletes) append_document(r, c, 0, true, &call->body);
   if (!deletes || happens(r->sim, 40)) return;
@@ -175,8 +178,9 @@ static struct foreign_key draw_key(struct related *r, unsigned field) {
   return key;
 }
 
-static void append_declaration(unsigned c, unsigned field, const struct foreign_key *key, struct bytes *out) {
-  bytes_printf(out, COLLECTIONS "r%u/references/%s", c, field_names[field]);
+static void append_declaration(const struct related *r, unsigned c, unsigned field,
+                               const struct foreign_key *key, struct bytes *out) {
+  bytes_printf(out, COLLECTIONS "r%u/references/%s", c, related_field_name(r, c, field));
   if (key->action != ACTION_NONE)
     bytes_printf(out, "?to=r%u&on_delete=%s", key->to, action_names[key->action]);
 }
@@ -195,7 +199,7 @@ static void draw_declaration(struct related *r, unsigned c, unsigned field, stru
       key = r->wanted[c][field] = draw_key(r, field);
   }
   call->method = key.action == ACTION_NONE ? "DELETE" : "PUT";
-  append_declaration(c, field, &key, &call->target);
+  append_declaration(r, c, field, &key, &call->target);
 }
 
 /* Declares each wanted reference while nothing else happens. */
@@ -210,7 +214,7 @@ static void declare_all(struct related *r) {
       for (unsigned id = 1; id <= ROWS; id++)
         orphans += related_is_orphan(&r->now, key, r->now.rows[c][id].parents[field]);
       target.n = 0;
-      append_declaration(c, field, key, &target);
+      append_declaration(r, c, field, key, &target);
       json_t *body = bursts_ask(&r->bursts, "PUT", bytes_text(&target), NULL, &status);
       WORLD_CHECK(r->sim->world, number_in(body, "orphans") == orphans);
       WORLD_CHECK(r->sim->world, orphans > 0 ? status == 409 : status < 300 && is_as_wanted(r, c, field));
@@ -224,7 +228,11 @@ static void declare_all(struct related *r) {
 static void draw_call(void *related, struct burst_call *call) {
   struct related *r = related;
   const unsigned kind = below(r, 100), c = below(r, r->collections_n), field = below(r, FIELDS);
-  if (happens(r->sim, is_as_wanted(r, c, field) ? r->declaring_percent : 40)) {
+  if (r->renames && happens(r->sim, r->is_renamed ? 3 : 1)) {
+    call->method = "PUT";
+    bytes_append_string(&call->target, RENAMING);
+    bytes_append_string(&call->body, RENAMING_SCHEMA);
+  } else if (happens(r->sim, is_as_wanted(r, c, field) ? r->declaring_percent : 40)) {
     draw_declaration(r, c, field, call);
   } else if (happens(r->sim, r->restoring_percent)) {
     if (happens(r->sim, 30))
@@ -250,7 +258,9 @@ static void draw_call(void *related, struct burst_call *call) {
 }
 
 void references_run(struct sim *s) {
+  enum { RENAMING_REFUSALS = 4 }; /* the first ones */
   static const char *const refusals[] = {
+      "schema_violated",    "field_being_filled",  "invalid_field",        "documents_violate_schema",
       "reference_missing",  "still_referenced",    "parent_cannot_expire", "documents_violate_reference",
       "reference_conflict", "reference_not_found", "write_conflict",       "not_unique",
       "document_exists",    "document_not_found",  "precondition_failed",  NULL};
@@ -258,6 +268,8 @@ void references_run(struct sim *s) {
   struct related related = {.sim = s}, *r = &related;
   r->bursts = (struct bursts){
       .sim = s, .workload = r, .draw = draw_call, .check = related_check_call, .refusals = refusals};
+  r->renames = happens(s, 25);
+  if (!r->renames) r->bursts.refusals += RENAMING_REFUSALS;
   r->collections_n = 1 + below(r, RELATED_MAX);
   r->declaring_percent = below(r, 8);
   r->restoring_percent = below(r, 4);
@@ -280,6 +292,8 @@ void references_run(struct sim *s) {
   declare_all(r);
   bursts_run(&r->bursts, BURSTS);
   WORLD_UNTIL(w, r->bursts.model->expiring_n == 0, 1000 * EXPIRES_IN_MAX);
+  if (r->is_renamed) assert_answer(w, world_leader(w), "PUT", RENAMING, RENAMING_SCHEMA, 200, NULL);
+  s->counts[COUNT_RENAMED] = r->is_renamed;
   declare_all(r);
 
   bursts_close(&r->bursts);

@@ -10,6 +10,9 @@
  *   - A refusal of a single put or delete was true at some moment of its request.
  *   - In the end, each reference can be verified unless it has orphans.
  *
+ * Some seeds rename the field a of r0 to z. It then has two references for a while, so from there on only
+ * the last of these checks applies.
+ *
  *   references.c        the requests
  *   references_check.c  the checks */
 #ifndef CORACLE_SIM_REFERENCES_H
@@ -22,7 +25,7 @@
 enum { RELATED_MAX = 3, ROWS = 6 };
 enum { FIELD_TOP, FIELD_NESTED, FIELD_ID, FIELDS };
 enum action { ACTION_NONE, ACTION_REFUSE, ACTION_CASCADE, ACTION_NULL, ACTIONS };
-extern const char *const field_names[FIELDS], *const action_names[ACTIONS];
+extern const char *const action_names[ACTIONS];
 
 /* A single put or delete notes its collection and id. */
 enum { CALL_PUT = 1, CALL_DELETE };
@@ -51,6 +54,7 @@ struct related {
   struct sim *sim;
   struct bursts bursts;
   unsigned collections_n, declaring_percent, restoring_percent;
+  bool renames, is_renamed;
   struct foreign_key wanted[RELATED_MAX][FIELDS];
   struct related_state now;
   ARRAY_OF(struct related_state) past; /* after each command */
@@ -67,6 +71,7 @@ static inline uint32_t collection_bits(unsigned collection) {
   return row_bit(collection + 1, 0) - row_bit(collection, 1);
 }
 
+const char *related_field_name(const struct related *, unsigned collection, unsigned field);
 bool related_is_orphan(const struct related_state *, const struct foreign_key *, unsigned parent);
 void related_observe(void *related, const struct model_change *);
 void related_check_entry(void *related, const struct model *);

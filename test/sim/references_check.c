@@ -3,10 +3,14 @@
 
 #include <inttypes.h>
 
-const char *const field_names[FIELDS] = {"a", "box.to", "id"};
 const char *const action_names[ACTIONS] = {"", "refuse", "cascade", "null"};
 
 /* ---- The committed state ---- */
+
+const char *related_field_name(const struct related *r, unsigned collection, unsigned field) {
+  static const char *const names[FIELDS] = {"a", "box.to", "id"};
+  return r->is_renamed && collection == 0 && field == FIELD_TOP ? "z" : names[field];
+}
 
 static unsigned id_in(json_t *object, const char *field) {
   const char *text = json_string_value(json_object_get(object, field));
@@ -15,7 +19,8 @@ static unsigned id_in(json_t *object, const char *field) {
 
 static struct related_row read_row(json_t *document) {
   return (struct related_row){.value = number_in(document, "v"),
-                              .parents = {id_in(document, "a"), id_in(json_object_get(document, "box"), "to"),
+                              .parents = {id_in(document, json_object_get(document, "z") != NULL ? "z" : "a"),
+                                          id_in(json_object_get(document, "box"), "to"),
                                           id_in(document, "id")}};
 }
 
@@ -37,10 +42,13 @@ void related_observe(void *related, const struct model_change *change) {
               change->origin != ORIGIN_NONE ? origin_kind_name(change->origin) : "setting",
               (int)change->collection.n, change->collection.at, (int)change->id.n, change->id.at,
               (int)change->body.n, text);
-  if (slice_is(change->collection, REFERENCES_COLLECTION)) {
+  if (slice_is(change->collection, SCHEMAS_COLLECTION)) {
+    r->is_renamed |= memmem(text, change->body.n, "\"z\"", 3) != NULL;
+  } else if (slice_is(change->collection, REFERENCES_COLLECTION)) {
+    const unsigned c = (unsigned)(change->id.at[1] - '0');
     for (unsigned field = 0; field < FIELDS; field++) {
-      struct foreign_key *key = &r->now.keys[change->id.at[1] - '0'][field], old = *key;
-      *key = read_key(json_object_get(body, field_names[field]));
+      struct foreign_key *key = &r->now.keys[c][field], old = *key;
+      *key = read_key(json_object_get(body, related_field_name(r, c, field)));
       r->sim->counts[COUNT_VERIFIED] +=
           old.is_unverified && key->action != ACTION_NONE && !key->is_unverified;
     }
@@ -149,6 +157,7 @@ void related_check_entry(void *related, const struct model *model) {
   const struct related_state *before = &r->past.at[r->past.n - 1];
   uint32_t deleted = 0;
   unsigned nulled = 0;
+  if (r->is_renamed) return;
   r->now.index = model->applied;
   for (unsigned c = 0; c < RELATED_MAX; c++)
     for (unsigned id = 1; id <= ROWS; id++) {
@@ -189,7 +198,7 @@ void related_check_call(void *related, struct burst_call *call, int status, json
   r->sim->counts[COUNT_PARENTS_MISSING] += is_missing;
   r->sim->counts[COUNT_STILL_REFERENCED] += is_referenced;
   r->sim->counts[COUNT_ORPHANS_FOUND] += status == 409 && number_in(body, "orphans") > 0;
-  if (call->kind == 0) return;
+  if (call->kind == 0 || r->is_renamed) return;
   if (burst_call_has_code(call, "write_conflict")) burst_call_fail(call, "a plain write starves");
   if (!is_missing && !is_referenced) return;
   for (const struct related_state *state = &r->past.at[r->past.n - 1]; !refuses(*state, call); state--)

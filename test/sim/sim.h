@@ -227,6 +227,7 @@ enum count {
   COUNT_PARENTS_MISSING,
   COUNT_STILL_REFERENCED,
   COUNT_VERIFIED,
+  COUNT_RENAMED, /* fields */
   COUNT_ORPHANS_FOUND, /* declarations that found some */
   COUNT_RESTORES,      /* also in the workload "serial" */
   /* Of serial ids. */
