@@ -45,6 +45,7 @@ def all_runs(build: Path, scale: float, seed: int) -> dict[str, list[Step]]:
     calls = f"{size('CALLS', 10_000 * scaled(10))} {size('KILLS', scaled(10))}"
     transactions = size("TRANSACTIONS", scaled(5000))
     undone_documents = size("DOCUMENTS", 2000 * scaled(500))
+    races = scaled(100_000, least=1000)
     faults = "cluster/clients/clients_under_faults.py"
     strict = [sys.executable, "-B", str(HERE / "bench/strict_queries.py"), str(build / "coracle"), "--seed", str(seed)]
     comparison = [sys.executable, "-B", str(HERE / "released/compare.py"), "--build", str(build)]
@@ -113,6 +114,7 @@ def all_runs(build: Path, scale: float, seed: int) -> dict[str, list[Step]]:
             Step([*comparison, "--seed", str(seed), "--scale", str(20 * scale)], {}),
             Step(["ctest", "--test-dir", str(build), "-C", "clients", "-V", "-R", "released_typescript"], {}),
         ],
+        "checks": [Step([str(build / "test/unit/unit_endpoints"), "checks"], {"CORACLE_RACES": str(races)})],
         "power": [pytest("cluster/storage/test_power_cuts.py", POWER_CUTS=size("CUTS", rounds(50)))],
         "sim": [Step([*simulator, "--minutes", size("MINUTES", scaled(40))], {})],
     }
