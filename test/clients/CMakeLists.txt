@@ -61,6 +61,7 @@ coracle_suite(old_bulk_commands OLD 3e7bfdd COMMAND ${pytest} ${upgrade}/old_bul
 coracle_suite(old_bbb03b6 OLD bbb03b6 COMMAND ${pytest} ${way_back} ${upgrade}/old_protocol_12.py -k "not 0_4_0")
 coracle_suite(old_3e7bfdd OLD 3e7bfdd COMMAND ${pytest} ${way_back} ${upgrade}/old_protocol_13.py)
 coracle_suite(old_ordered_writes OLD 3e7bfdd COMMAND ${pytest} sdk/old_ordered_writes.py)
+coracle_suite(old_sdk_relations OLD 9ceb40b COMMAND ${pytest} sdk/old_relations.py)
 coracle_suite(old_9ceb40b OLD 9ceb40b COMMAND ${pytest} ${way_back} ${upgrade}/old_protocol_14.py
   ${upgrade}/old_references.py)
 foreach(release 5e71778 507965b fbb55ec bbb03b6 3e7bfdd 9ceb40b)

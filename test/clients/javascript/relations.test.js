@@ -1,0 +1,104 @@
+// Goal: zod models work with serial ids, migrations and joins. sdk/test_relations.py has the cases without models.
+
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { z } from 'zod';
+import { Coracle, createdAt, defaultNow, renamedFrom, serial, updatedAt, withRemoved } from '../../../sdk/js/coracle.js';
+import { withCluster } from '../lib/cluster.js';
+
+const cluster = withCluster(['--nodes=1']);
+const AT = new Date('2026-03-01T11:00:00Z');
+const Entry = z.object({
+  id: serial(z.int()), parent: z.int().nullable(), text: z.string().default(''), due: defaultNow(z.date()),
+});
+const idsOf = (documents) => documents.map(({ id }) => id);
+
+async function declare(name, model = Entry) {
+  const db = new Coracle(cluster.leader.url);
+  const table = db.collection(name, { model });
+  assert.equal((await table.schema(model, { table: true, existing: 'fill' })).warnings, undefined);
+  return [table, db];
+}
+
+test('serial ids and the default of now', async () => {
+  for (const wrong of [undefined, z.string(), z.number(), z.int().default(1)]) {
+    assert.throws(() => serial(wrong), /serial\(z\.int\(\)\)/);
+  }
+  const [entries, db] = await declare('numbered');
+  const first = await entries.add(Entry.parse({ parent: null }));
+  assert.ok(first.id === 1 && first.due instanceof Date);
+  assert.deepEqual(await entries.addAll([{}, { id: 3 }, { id: null }]), [4, 3, 5]);
+  await assert.rejects(db.transaction((tx) => tx.add(entries, {})), /await tx\.insert/);
+
+  const inserted = await db.transaction((tx) => Promise.all(['a', 'b'].map((text) => tx.insert(entries, { text, due: AT }))));
+  assert.deepEqual(inserted, await entries.getMany([6, 7]));
+  await db.transaction((tx) => void tx.insert(entries, { text: 'not awaited' }));
+  assert.equal((await entries.get(8)).text, 'not awaited');
+
+  let runs = 0;
+  await Promise.all(Array.from({ length: 8 }, () => db.transaction((tx) => tx.insert(entries, { parent: runs++ }))));
+  assert.deepEqual([runs, await entries.count({ id: { gt: 8 } })], [8, 8]);
+});
+
+test('a long window of serial ids keeps its order while it is written', async () => {
+  const [entries, db] = await declare('long');
+  await entries.addAll([1, 2, 10, 11, 12, 13].map((id) => ({ id, text: 'x'.repeat(600_000) })));
+  // The write comes between two pages, so the client must place its document.
+  const request = db.request.bind(db);
+  db.request = async (method, path, options) => {
+    if (path.includes('after=')) await entries.put(3, {});
+    return request(method, path, options);
+  };
+  const shown = await new Promise((show, onError) => entries.live({}, show, { window: { limit: 6 }, onError }));
+  await db.close();
+  assert.deepEqual(idsOf(shown), [1, 2, 3, 10, 11, 12]);
+});
+
+test('a model removes and renames fields', async () => {
+  const [made, updated] = [createdAt(z.date()), updatedAt(z.date())];
+  const [old] = await declare('migrated', z.object({ qty: z.int(), note: z.string().nullable(), fax: z.int(), made, updated }));
+  await old.put('a', { qty: 3, note: 'n', fax: 1, made: AT, updated: AT }, { timestamps: 'keep' });
+  const [items, db] = await declare('migrated', withRemoved('fax', z.object({
+    left: renamedFrom(['qty', 'amount'], z.int()).default(0),
+    remark: renamedFrom('note', z.string()).nullable(),
+    created: renamedFrom('made', made),
+    updated,
+  })));
+  assert.deepEqual(await items.get('a'), { id: 'a', left: 3, remark: 'n', created: AT, updated: AT });
+  await assert.rejects(old.patch('a', { qty: 1 }), /left/);
+  await assert.rejects(db.transaction((tx) => tx.patch(items, 'a', {}, { timestamps: 'keep' })), /db\.transaction/);
+});
+
+test('joined documents have the Dates of their models', async () => {
+  const [entries, db] = await declare('joined');
+  const plain = db.collection('joined');
+  await entries.addAll([{ text: 'oar', due: AT }, { parent: 1, due: AT }]);
+  await entries.declareSearch({ text: 1 });
+  const up = { one: entries, by: 'parent', fields: 'due' };
+  const down = { many: 'joined', by: 'parent', fields: 'due', filter: { due: AT, id: { gt: 1 } }, join: { up } };
+  const join = { up, down, child: { first: entries, by: 'parent', fields: 'due' }, unwanted: false };
+  const filter = { $has: { many: entries, by: 'parent', filter: { id: 2 } } };
+  const results = [
+    await plain.get(1, { join }),
+    (await plain.page(filter, { match: 'oar', withScore: true, join })).documents[0].document,
+    ...(await plain.paginate(filter, { join })).documents,
+    ...(await db.transaction(async (tx) => [await tx.get(plain, 1, { join }), await tx.first(plain, filter, { join })])),
+  ];
+  const joined = { up: null, down: [{ due: AT.toJSON(), up: { due: AT } }], child: { due: AT } };
+  assert.deepEqual(results, Array(5).fill({ ...(await plain.get(1)), ...joined }));
+  await assert.rejects(entries.put(1, results[0]), { code: 'schema_violated' });
+  // An unset variable must not widen a check of permissions.
+  await assert.rejects(entries.count({ $has: { ...filter.$has, filter: undefined } }), TypeError);
+  await assert.rejects(entries.drop({ filter: undefined }), TypeError);
+});
+
+test('concurrent transactions decide by a join', async () => {
+  const [entries, db] = await declare('booked');
+  const { id } = await entries.add({});
+  const book = async (tx) => {
+    const { taken } = await tx.get(entries, id, { onlyFields: 'id', join: { taken: { count: entries, by: 'parent' } } });
+    if (taken < 3) await tx.insert(entries, { parent: id });
+  };
+  await Promise.all(Array.from({ length: 8 }, () => db.transaction(book)));
+  assert.equal(await entries.count({ parent: id }), 3);
+});
