@@ -2,7 +2,7 @@
 //
 //     const desk = await openHelpDesk(new Coracle(['db1:8001', 'db2:8001', 'db3:8001']), sendMail);
 //
-// Each deployment must first apply its indexes and its search. Without them, two users could have the same address.
+// Each deployment must first apply its indexes, references and search. Without them, two users could share an address.
 //
 //     coracle declarations apply help_desk.json
 //
@@ -49,25 +49,25 @@ export async function openHelpDesk(db, sendMail, options = {}) {
     if (!user || !timingSafeEqual(await hash(password, user.salt), Buffer.from(user.hash, 'hex')))
       throw new UserError('The address or the password is wrong.');
     const session = randomBytes(32).toString('base64url');
-    await sessions.put(sessionId(session), { user: user.id }, { expiresIn: sessionSeconds });
+    await sessions.put(sessionId(session), { userId: user.id }, { expiresIn: sessionSeconds });
     return session;
   }
 
   const signOut = (session) => sessions.delete(sessionId(session));
 
   async function userOf(session) {
-    const user = (await sessions.get(sessionId(session), { expand: { user: users } }))?.expanded.user;
+    const user = (await sessions.get(sessionId(session), { join: { user: { one: users, by: 'userId' } } }))?.user;
     if (!user) throw new UserError('Please sign in.');
     return user;
   }
 
   /** Agents see all tickets, and customers their own. To appoint an agent, set `agent` in the console. */
-  const visibleTo = (user) => (user.agent ? {} : { email: user.email });
+  const visibleTo = (user) => (user.agent ? {} : { userId: user.id });
 
   /** The ticket and its confirmation are stored together, or not at all. Returns the ticket's id. */
   async function openTicket(session, subject, body) {
-    const { email } = await userOf(session);
-    const ticket = { email, subject: text('subject', subject, 1, 200), body: text('text', body, 0, 10000) };
+    const { id: userId, email } = await userOf(session);
+    const ticket = { userId, subject: text('subject', subject, 1, 200), body: text('text', body, 0, 10000) };
     return db.transaction((tx) => {
       const id = tx.add(tickets, { ...ticket, created: new Date(), status: 'open', reminded: false, mails: 0 });
       tx.queue('mail').push({ ticket: id, to: email, text: `We have received your request: ${subject}` });
@@ -81,15 +81,12 @@ export async function openHelpDesk(db, sendMail, options = {}) {
     if (closed === 0) throw new UserError('There is no such ticket.');
   }
 
-  async function search(session, words) {
-    const match = text('search', words, 1, 100);
-    return tickets.list(visibleTo(await userOf(session)), { match, limit: 20 }).toArray();
-  }
+  const join = { customer: { one: users, by: 'userId', fields: 'email' } };
+  const search = async (session, words) =>
+    tickets.list(visibleTo(await userOf(session)), { match: text('search', words, 1, 100), join, limit: 20 }).toArray();
 
   /** Counts the tickets of each day and status. */
-  async function dashboard(session) {
-    return tickets.groups(visibleTo(await userOf(session)), { by: ['created:10', 'status'] });
-  }
+  const dashboard = async (session) => tickets.groups(visibleTo(await userOf(session)), { by: ['created:10', 'status'] });
 
   /** A mail may be sent twice if a server dies at the wrong moment. It is counted once. */
   async function deliver(mail, job) {

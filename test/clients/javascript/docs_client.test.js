@@ -16,12 +16,13 @@ const cluster = withCluster();
 async function emptyCluster() {
   const list = async (path) => (await ask(cluster.leader, 'GET', path)).json();
   const remove = (path) => ask(cluster.leader, 'DELETE', `/v1/collections/${path}`);
+  for (const { collection, field } of await list('/v1/references')) await remove(`${collection}/references/${field}`);
+  for (const { collection } of await list('/v1/schemas')) await remove(`${collection}/schema/current`);
   for (const { name } of await list('/v1/collections')) {
     await remove(`${name}/search/current`);
     await remove(name);
   }
   for (const { collection, member } of await list('/v1/indexes')) await remove(`${collection}/indexes/${member}`);
-  for (const { collection } of await list('/v1/schemas')) await remove(`${collection}/schema/current`);
   assert.deepEqual(await list('/v1/indexes'), []);
 }
 

@@ -63,6 +63,11 @@ async function visit(nodes) {
 
   await desk.signOut(bo);
   await fails(desk.dashboard(bo), /sign in/);
+  const customer = async () => (await desk.search(ada, 'sail'))[0].customer;
+  assert.deepEqual(await customer(), { email: users[1].email });
+  await desk.signIn(users[1].email, 'password');
+  await db.collection('users').delete(users[1].id);
+  assert.deepEqual([await customer(), await db.collection('sessions').count()], [null, 1]);
   const hasty = await openHelpDesk(db, () => {}, { sessionSeconds: 1 });
   const brief = await hasty.signIn('ada@example.org', 'password');
   await until(async () => (await db.collection('sessions').count()) === 1);

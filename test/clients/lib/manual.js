@@ -8,7 +8,10 @@ const IN_BOTH = ['docs/transactions.md', 'docs/recipes.md'];
 
 /** The pages that have a program, by its language. */
 export const PROGRAMS = {
-  js: ['README.md', 'docs/clients.md', ...IN_BOTH, 'docs/reference/transactions.md', 'docs/reference/frameworks.md'],
+  js: [
+    'README.md', 'docs/clients.md', 'docs/relations.md', ...IN_BOTH, 'docs/reference/transactions.md',
+    'docs/reference/frameworks.md',
+  ],
   python: ['docs/python.md', ...IN_BOTH, 'docs/reference/python.md'],
 };
 

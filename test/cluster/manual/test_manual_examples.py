@@ -22,7 +22,8 @@ START = [
 # The pages under docs/, and the least number of commands that must be found in each.
 PAGES = {
     "api.md": 23,
-    "queries.md": 24,
+    "queries.md": 22,
+    "relations.md": 5,
     "search.md": 8,
     "changes.md": 5,
     "tables.md": 32,
