@@ -1,7 +1,7 @@
 /* Chooses the index in which a part finds the children of an id, searches it, and advises a better one. */
 #include "filter/stars.h"
 #include "index/field_entries.h"
-#include "query/group_plan.h"
+#include "index/field_prefixes.h"
 #include "relation/internal.h"
 
 enum { VALUES_MAX = 4 }; /* of an equality that counts as fixing a field; each takes a search for each id */
@@ -75,6 +75,13 @@ static size_t score_index(const struct part *part, const struct field_index *ind
   return score;
 }
 
+static bool has_keys_of_rank(const struct field_tree *tree, enum key_rank rank) {
+  const char prefix = (char)rank;
+  uint64_t begin, end;
+  field_tree_prefix_ranks(tree, (struct slice){&prefix, 1}, &begin, &end);
+  return begin < end;
+}
+
 static void prepare_direct_search(const struct part *part, struct child_index *c) {
   const struct query *query = &part->selection->query;
   const struct field_index *index = &c->index;
@@ -84,8 +91,7 @@ static void prepare_direct_search(const struct part *part, struct child_index *c
   /* The general search knows when the order of the entries is that of sort=id. */
   if (sorted_n < query->keys_n && c->use.has_text_ids && query_key_is_id(query, sorted_n)) return;
   c->is_direct = true;
-  c->has_numbers = index_count_types(index, KEY_NUMBER, KEY_NUMBER) > 0;
-  c->has_strings = index_count_types(index, KEY_STRING, KEY_STRING) > 0;
+  c->has_strings = has_keys_of_rank(index->values, KEY_STRING);
   c->range = (struct range){.tree = index->values,
                             .is_sure = !part_has_filter(part),
                             .fixed = 1,
@@ -96,7 +102,7 @@ static void prepare_direct_search(const struct part *part, struct child_index *c
 }
 
 static void choose_index(const struct part *part, struct child_index *c, size_t *budget) {
-  enum { SEARCHES = 6 };
+  enum { SEARCHES = 3 };
   const struct store_view *view = part->all->run->options.view;
   const struct filter *filter = part->selection->query.filter;
   struct field_index indexes[STORE_INDEXES_OF_ONE_MAX];
@@ -144,6 +150,17 @@ bool outer_index_serves(const struct part *part) {
   return false;
 }
 
+bool outer_field_lacks_strings(const struct part *part) {
+  const struct condition *c = part->has.condition;
+  struct field_index indexes[STORE_INDEXES_OF_ONE_MAX];
+  const size_t n =
+      store_view_field_indexes(part->all->run->options.view, part_collection(part->outer), indexes);
+  for (const struct field_index *index = indexes; index < indexes + n && c->rest.n == 0; index++)
+    if (index_has_field_at(index, 0, c))
+      return field_tree_unknown_key_count(index->values) == 0 && !has_keys_of_rank(index->values, KEY_STRING);
+  return false;
+}
+
 /* ---- Searching ---- */
 
 static void add_direct_range(const struct child_index *c, const struct value_key *value,
@@ -152,8 +169,7 @@ static void add_direct_range(const struct child_index *c, const struct value_key
   struct range range = c->range;
   field_key_clear(&key);
   field_key_append(&key, value);
-  range.at = field_tree_prefix_begin(range.tree, field_key_slice(&key));
-  range.end = field_tree_prefix_end(range.tree, field_key_slice(&key));
+  field_tree_prefix_ranks(range.tree, field_key_slice(&key), &range.at, &range.end);
   budget_spend(budget, TREE_SEARCH_UNITS);
   if (range.at < range.end) *ARRAY_APPEND(source->ranges, source->ranges_n, source->ranges_capacity) = range;
 }
@@ -167,7 +183,7 @@ bool child_index_search(struct part *part, size_t *budget) {
   if (!has_exact_key) c->has_vague_keys = true;
   if (c->is_direct && has_exact_key) {
     struct value_key value;
-    if (c->has_numbers && p->operand.type == JSON_NUMBER) {
+    if (p->operand.type == JSON_NUMBER) {
       value_key_of(&value, id);
       add_direct_range(c, &value, &p->source, budget);
     }
@@ -203,9 +219,8 @@ static void advise_equalities(struct advised_fields *fields, const struct query 
 }
 
 static void advise_for_children(const struct part *part, struct advised_fields *fields) {
-  enum {
-    WASTE_MIN = 2
-  }; /* an index is replaced if the part reads this many times the documents that it needs */
+  /* An index is replaced if the part reads this many times the documents that it needs. */
+  enum { WASTE_MIN = 2 };
   const struct part_run *run = part->run;
   const struct query *query = &part->selection->query;
   const struct child_index *c = &run->children;

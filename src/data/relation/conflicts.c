@@ -10,8 +10,8 @@ struct write_judge {
   bool is_at_new; /* the old version is done */
   bool is_within; /* the budget ran out in the middle of a version */
   bool old_concerns;
-  struct slice
-      old_values[JSON_PATHS_MAX]; /* at the paths of the part's query, if the old version concerns it */
+  /* The values at the paths of the part's query, if the old version concerns it. */
+  struct slice old_values[JSON_PATHS_MAX];
 };
 
 static bool has_collected(const struct part *part) {

@@ -48,7 +48,7 @@ static bool fetch_parents(struct part *part, const struct store_record *record, 
     return true;
   }
   /* One walk through the document serves all its joins. */
-  if (outer->finder == NULL) outer->finder = memory_zalloc(sizeof *outer->finder);
+  if (outer->finder == NULL) outer->finder = memory_alloc(sizeof *outer->finder);
   if (outer->finder_at != record)
     json_finder_begin(outer->finder, &part->outer->parent_paths, store_record_body(record));
   outer->finder_at = record;

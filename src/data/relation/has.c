@@ -7,7 +7,7 @@
 
 #include "relation/internal.h"
 
-TUNABLE(COST_ESTIMATE, 8192, 1, 8192); /* planning the sweeps, which a short read is spared */
+TUNABLE(COST_ESTIMATE, 4096, 1, 8192); /* planning the sweeps, which a short read is spared */
 TUNABLE(COST_COLLECTED, 48, 1, 256);   /* noting the id of a match */
 TUNABLE(COST_LISTED, 400, 1, 1024);    /* planning the outer scan for one more id */
 
@@ -21,6 +21,12 @@ static double count_documents(const struct part *part) {
 
 static bool may_estimate(const struct part *part, double spent) {
   return spent >= COST_ESTIMATE && (part->all->run->options.disabled_plans & NO_ESTIMATES) == 0;
+}
+
+static bool has_plain_condition(const struct part *part) {
+  const struct condition *first = query_conditions(&part->selection->query);
+  while (first != NULL && first->test != NULL) first = first->next;
+  return first != NULL;
 }
 
 /* Lowers the part's estimates if its sweep can start from the ids of this inner $has. */
@@ -46,10 +52,15 @@ static bool estimate(struct part *part, size_t *budget) {
     if (!estimate(all->parts[i], budget)) return false;
     cost_per_match += COST_PROBE;
   }
-  const struct plan *plan = *budget > 0 ? sweep_prepare(part, budget) : NULL;
-  if (plan == NULL) return false;
-  run->expected_matches = source_documents(plan_smallest_source(plan));
-  run->sweep_cost = plan->choice.cost + run->expected_matches * cost_per_match;
+  if (has_plain_condition(part)) {
+    const struct plan *plan = *budget > 0 ? sweep_prepare(part, budget) : NULL;
+    if (plan == NULL) return false;
+    run->expected_matches = source_documents(plan_smallest_source(plan));
+    run->sweep_cost = plan->choice.cost + run->expected_matches * cost_per_match;
+  } else {
+    run->expected_matches = count_documents(part);
+    run->sweep_cost = run->expected_matches * (COST_SCANNED + cost_per_match);
+  }
   for (size_t i = 1; i < all->n; i++)
     if (is_has_of(all->parts[i], part)) estimate_from_inner(part, all->parts[i]);
   run->can_narrow = !part->has.condition->is_negated && outer_index_serves(part);
@@ -57,26 +68,36 @@ static bool estimate(struct part *part, size_t *budget) {
   return true;
 }
 
+/* Collects the ids if that is due. Returns false if the budget ran out. */
+static bool collect_if_due(struct part *part, size_t *budget) {
+  const struct part_run *run = part->run;
+  if (run->sweep_stage != SWEEP_NOT_BEGUN)
+    return run->sweep_stage != SWEEP_UNDER_WAY || sweep_step(part, budget);
+  const bool can_probe = part_can_probe(part, budget);
+  if (can_probe && !may_estimate(part, (double)run->probing_cost)) return true;
+  if (!estimate(part, budget)) return false;
+  return (can_probe && (double)run->probing_cost < run->sweep_cost) || sweep_step(part, budget);
+}
+
 enum evaluation has_evaluate(struct id_test *test, struct slice value, size_t *budget) {
+  enum { STRETCH_UNITS = 4096 }; /* one probe among thousands of children may cost more than collecting */
   struct part *part = CONTAINER_OF(test, struct part, has);
-  struct part_run *run = part->run;
-  const struct slice id = id_named_by(value, &run->asked_id);
+  const struct slice id = id_named_by(value, &part->run->asked_id);
   if (id.n == 0) return EVALUATION_FAILS;
-  bool collects = run->sweep_stage == SWEEP_UNDER_WAY;
-  if (run->sweep_stage == SWEEP_NOT_BEGUN && run->probe.stage == PROBE_IDLE) {
-    collects = !part_can_probe(part, budget);
-    if (collects || may_estimate(part, (double)run->probing_cost)) {
-      if (!estimate(part, budget)) return EVALUATION_MORE;
-      if ((double)run->probing_cost >= run->sweep_cost) collects = true;
+  while (collect_if_due(part, budget)) {
+    if (part->run->sweep_stage == SWEEP_DONE) {
+      budget_spend(budget, ID_UNITS + id.n);
+      return evaluation_from(id_map_find(&part->run->related, id) != NULL);
     }
+    struct document_span found;
+    size_t stretch = (size_t)smaller_of(*budget, STRETCH_UNITS);
+    *budget -= stretch;
+    const bool is_done = probe_step(part, id, &found, &stretch);
+    *budget += stretch;
+    if (is_done) return evaluation_from(found.n > 0);
+    if (*budget == 0) break;
   }
-  if (collects && !sweep_step(part, budget)) return EVALUATION_MORE;
-  if (run->sweep_stage == SWEEP_DONE) {
-    budget_spend(budget, ID_UNITS + id.n);
-    return evaluation_from(id_map_find(&run->related, id) != NULL);
-  }
-  struct document_span found;
-  return probe_step(part, id, &found, budget) ? evaluation_from(found.n > 0) : EVALUATION_MORE;
+  return EVALUATION_MORE;
 }
 
 /* ---- Narrowing the outer scan ---- */
@@ -95,6 +116,9 @@ static void list_ids(struct part *part, size_t *budget) {
   const size_t n = run->related.ids.n;
   run->listed = memory_alloc((n + 1) * sizeof *run->listed);
   for (size_t i = 0; i < n; i++) run->listed[i] = operand_for_id(id_map_id_at(&run->related, i));
+  /* This halves the searches for integer ids. A later write may have a string, though. */
+  if (!part->all->run->options.judges_writes && outer_field_lacks_strings(part))
+    for (size_t i = 0; i < n; i++) run->listed[i].is_text = run->listed[i].type == JSON_STRING;
   id_test_list_ids(&part->has, run->listed, n, part->all->seed);
   budget_spend(budget, (n + 1) * ID_UNITS);
 }

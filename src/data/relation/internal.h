@@ -21,8 +21,8 @@ struct child_index {
   bool has_vague_keys;  /* some entries are candidates for many ids: of very long arrays, documents or ids */
   /* The id alone gives the range, so the general search is not needed. The fields below are then set. */
   bool is_direct;
-  bool has_numbers, has_strings; /* in its first field */
-  struct range range;            /* without its bounds */
+  bool has_strings;   /* in its first field */
+  struct range range; /* without its bounds */
 };
 
 /* The search for the documents of one id. */
@@ -140,6 +140,8 @@ bool part_can_probe(struct part *, size_t *budget);
 bool child_index_search(struct part *, size_t *budget);
 /* Returns true if the outer collection of a $has can be searched by the tested field. */
 bool outer_index_serves(const struct part *);
+/* Returns true if an index proves that no outer document has a string in that field. */
+bool outer_field_lacks_strings(const struct part *);
 
 /* ---- probe.c ---- */
 

@@ -95,9 +95,11 @@ static bool find_options(const struct part *part, struct slice object, struct sl
   struct bytes text = {0};
   size_t i = 0;
   for (struct json_cursor cursor = json_open(object); json_next_member(&cursor, &name, &value);) {
+    struct slice plain = {name.at + 1, name.n - 2};
     text.n = 0;
-    decode_text(part, name, &text);
-    for (i = 0; i < OPTIONS && !slice_is(slice_of_bytes(&text), option_names[i]);) i++;
+    if (memchr(name.at, '\\', name.n) != NULL && decode_text(part, name, &text))
+      plain = slice_of_bytes(&text);
+    for (i = 0; i < OPTIONS && !slice_is(plain, option_names[i]);) i++;
     if (i == OPTIONS) break;
     /* Typed clients send null for an unset option. A null filter may be a bug, and would select all. */
     if (json_type(value) != JSON_NULL || i == OPTION_FILTER) options[i] = value;

@@ -156,8 +156,10 @@ enum row_result relations_write_row(struct relations *all, const struct joined_r
   if (w->depth == 0) push_frame(w, all->parts[0], row->record, row->versions, out);
   while (w->depth > 0) {
     struct frame *f = &w->frames[w->depth - 1];
-    if (w->documents_n > RELATION_DOCUMENTS_MAX) return ROW_EXCEEDS_LIMIT;
-    if (*budget == 0 || out->n > row->out_bytes_max) return ROW_MORE;
+    if (w->documents_n > RELATION_DOCUMENTS_MAX) return ROW_TOO_MANY;
+    /* Half a copy does not count, since the result must not depend on the size of the steps. */
+    if (out->n > row->out_bytes_max && !w->row.has_begun) return ROW_TOO_LONG;
+    if (*budget == 0) return ROW_MORE;
     switch (f->stage) {
     case FRAME_COPIES:
       if (!selected_row_write(&w->row, f->part->selection, f->record, row->expires_in_s, out, budget)) break;

@@ -48,15 +48,16 @@ struct joined_row {
   const struct store_record *record;
   float score;           /* for with_score */
   uint64_t expires_in_s; /* for with_expiry */
-  size_t out_bytes_max;  /* a step ends once the output is longer */
+  size_t out_bytes_max;
   /* Unless it is NULL, this gets the id and revision of each document, and each count, for an etag. */
   struct bytes *versions;
 };
 enum row_result {
   ROW_MORE, /* call again with the same row and output */
   ROW_WRITTEN,
-  ROW_EXCEEDS_LIMIT, /* of RELATION_DOCUMENTS_MAX, together with the earlier rows; no further row may follow
-                      */
+  /* No further row may follow these two. */
+  ROW_TOO_MANY, /* with the earlier rows, it exceeds RELATION_DOCUMENTS_MAX */
+  ROW_TOO_LONG, /* the output exceeds out_bytes_max */
 };
 enum row_result relations_write_row(struct relations *, const struct joined_row *, struct bytes *out,
                                     size_t *budget);

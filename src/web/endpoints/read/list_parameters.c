@@ -274,8 +274,12 @@ static bool read_filter_option(struct exchange *x, struct slice name, struct sli
         "by a field of that name, write filter:eq=VALUE.",
         error.detail);
   }
-  const bool is_valid = is_query(x) ? relations_add_filter(ensure_relations(x), value, &message)
-                                    : query_add_json(query, value, &message);
+  /* Most filters need no parts. An escape may hide the name, though. */
+  const bool may_have_has =
+      memmem(value.at, value.n, "$has", strlen("$has")) != NULL || memchr(value.at, '\\', value.n) != NULL;
+  const bool is_valid = is_query(x) && may_have_has
+                            ? relations_add_filter(ensure_relations(x), value, &message)
+                            : query_add_json(query, value, &message);
   return reject_unless_valid(x, is_valid, &message);
 }
 

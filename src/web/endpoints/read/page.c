@@ -193,7 +193,7 @@ static enum row_result write_joined_row(struct page *p, struct reading *r, const
                                  .expires_in_s = seconds_until_expiry(record, x->response.clock_ms)};
   const enum row_result result = related_write_row(&p->joined, p->listing, row, p->written_n == 0, r, budget);
   if (result == ROW_WRITTEN) digest_score(p, r);
-  if (result == ROW_EXCEEDS_LIMIT) r->text.n--; /* the comma before it */
+  if (result == ROW_TOO_MANY || result == ROW_TOO_LONG) r->text.n--; /* the comma before it */
   return result;
 }
 
@@ -237,7 +237,7 @@ bool page_write(struct page *p, struct reading *r, const struct exchange *x, siz
     if (relations_have_joins(p->listing->relations)) {
       const enum row_result result = write_joined_row(p, r, x, budget);
       if (result == ROW_MORE || r->has_failed) return false;
-      if (result == ROW_EXCEEDS_LIMIT) break;
+      if (result != ROW_WRITTEN) break;
     } else if (!write_row(p, p->rows[p->written_n].document, r, x, budget)) {
       return false;
     }

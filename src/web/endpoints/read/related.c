@@ -46,7 +46,9 @@ void related_count_work(const struct list_parameters *listing, const struct exch
 enum row_result related_write_row(struct related_row *state, const struct list_parameters *listing,
                                   struct joined_row row, bool is_first, struct reading *r, size_t *budget) {
   if (!state->has_begun) *state = (struct related_row){.text_from = r->text.n, .digest = r->digest};
-  row.out_bytes_max = READING_BYTES_MAX;
+  /* A very long document begins a page of its own. That must not depend on the request's other reads, since a
+   * check repeats this read alone. */
+  row.out_bytes_max = is_first ? READING_BYTES_MAX : state->text_from + READING_BYTES_MAX / 2;
   row.versions = r->has_digest ? &r->versions : NULL;
   const enum row_result result = relations_write_row(listing->relations, &row, &r->text, budget);
   if (r->versions.n > 0) crypto_hash_sha256_update(&r->digest, r->versions.data, r->versions.n);
@@ -59,7 +61,7 @@ enum row_result related_write_row(struct related_row *state, const struct list_p
                  READING_BYTES_MAX / 1024 / 1024);
     return ROW_MORE;
   }
-  if (result != ROW_EXCEEDS_LIMIT) return result;
+  if (result == ROW_MORE || result == ROW_WRITTEN) return result;
   r->text.n = state->text_from;
   r->digest = state->digest;
   if (is_first)

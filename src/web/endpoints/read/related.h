@@ -28,7 +28,7 @@ struct related_row {
   size_t text_from;                /* where the document begins in the reading's text */
   crypto_hash_sha256_state digest; /* the reading's at that point */
 };
-/* Appends a document of a list with joins. After ROW_EXCEEDS_LIMIT, the text and the etag have nothing of it,
+/* Appends a document of a list with joins. If it exceeds a limit, the text and the etag have nothing of it,
  * and the reading has failed if it `is_first`. ROW_MORE may mean a failure too. */
 enum row_result related_write_row(struct related_row *, const struct list_parameters *, struct joined_row,
                                   bool is_first, struct reading *, size_t *budget);

@@ -374,6 +374,9 @@ TEST(a_page_ends_before_the_document_that_exceeds_the_limit) {
   store(&c, "lists", quoted("{'id':0,'text':'%9000s'}", ""));
   send_read(&c, "'path':'cards'," SIBLINGS("," SIBLINGS("," JOIN(LIST))));
   assert_answer(&c, 400, "16 MiB");
+  store(&c, "cards", "{'id':0}");
+  send_read(&c, "'path':'cards'," SIBLINGS("," SIBLINGS("," JOIN(LIST))));
+  assert_answer(&c, 200, "'next':'0'");
   client_close(&c);
 }
 
