@@ -361,6 +361,43 @@ TEST(a_scan_that_starts_again_repeats_no_match) {
   client_close(&c);
 }
 
+static void write_elsewhere(struct client *c) {
+  store(c, "others", "{'id':1}");
+}
+
+TEST(a_search_takes_both_while_the_store_changes) {
+  struct client c;
+  open_large_board(&c);
+  for (int i = 0; i < 400; i++) store(&c, "cards", quoted("{'id':%d,'list':%d,'text':'oar'}", i, i == 99));
+  declare_index(&c, "cards", "list");
+  replica_raise_protocol_version(c.replica, PROTOCOL_VERSION);
+  ask(&c, "PUT", COLLECTIONS "cards/search/current", JSON, quoted("{'fields':{'text':1}}"));
+  c.budget = 500;
+  c.between = write_elsewhere;
+  send_read(&c, "'path':'cards','match':'oar','with':'score','fields':'id'," HAS(
+                    LIST ",'filter':{'n':1}") "," JOIN(LIST));
+  assert_answer(&c, 200, "'document':{'id':99,'j':{'id':1,'n':1}}}],'count':1");
+  send_read(&c, "'path':'cards','match':'oar','group':'list'," HAS(LIST ",'filter':{'n':1}"));
+  assert_answer(&c, 200, "[{'group':{'list':1},'count':1}]");
+  client_close(&c);
+}
+
+TEST(an_array_that_is_too_long_for_its_index_is_not_read_for_each_id) {
+  struct client c;
+  struct bytes ids = {0};
+  open_large_board(&c);
+  for (int i = 0; i < 1500; i++) bytes_printf(&ids, ",%d", i);
+  store(&c, "lists", quoted("{'id':0,'ids':[%s]}", bytes_text(&ids) + 1));
+  declare_index(&c, "lists", "ids");
+  send_read(&c, "'path':'cards','sort':'n','offset':1498,'limit':3,'fields':'no'," JOIN(
+                    "'count':'lists','by':'ids.*'"));
+  assert_answer(&c, 200, "[{'j':1},{'j':1},{'j':0}]");
+  send_read(&c, "'path':'cards','explain':true," JOIN("'count':'lists','by':'ids.*'"));
+  assert_answer(&c, 200, "'lookups':100,'examined':11,");
+  bytes_close(&ids);
+  client_close(&c);
+}
+
 #define SIBLINGS(more) JOIN(LIST ",'fields':'no'," JOIN(CARDS ",'fields':'no'" more))
 
 TEST(a_page_ends_before_the_document_that_exceeds_the_limit) {
