@@ -78,3 +78,11 @@ def test_an_import_repeats_rows_that_refer_to_a_later_batch(node: Node) -> None:
     rows = [{"id": n, "boss": n + 1, "text": "x" * 750_000} for n in range(7)] + [{"id": 7}, {"id": 8, "boss": 99}]
     done = command(node, "import", "-", "--collection=staff", input="\n".join(map(json.dumps, rows)), status=1)
     assert done.stdout == "8 created, 0 replaced, 0 unchanged, 1 refused\n" and "line 9:" in done.stderr
+
+
+def test_the_index_of_serial_ids_is_no_difference(node: Node) -> None:
+    file = json.dumps({"collections": {"declared": {"schema": SCHEMA, "table": True}}})
+    for _ in range(2):
+        command(node, "declarations", "apply", "-", "--prune", input=file)
+    command(node, "declarations", "diff", "-", input=file)
+    assert node.get("/v1/collections/declared/indexes/id").status == 200
