@@ -88,6 +88,14 @@ def test_a_terminal_asks_before_one_delete_cascades(node: Node) -> None:
     assert "coracle undo --change" in terminal.text
 
 
+def test_matches_that_go_with_another_match_cost_few_requests(node: Node) -> None:
+    store(node, "cards", [{"id": n, "after": 0 if n % 2 else None} for n in range(1500)])
+    start = revision_of(node)
+    report = json.loads(command(node, "delete", "cards", "--where", "id:exists=true", "--yes").stdout)
+    assert report["changed"] + report["skipped"] == 1500 and documents_of(node) == {}
+    assert revision_of(node) - start < 20
+
+
 def test_a_refusing_child_stops_the_command_before_any_delete(node: Node) -> None:
     fill_wall(node, 3)
     refer(node, "bills", "list", "lists", "refuse")

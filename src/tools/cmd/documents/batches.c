@@ -8,6 +8,7 @@
 #include <assert.h>
 #include <inttypes.h>
 #include <stdio.h>
+#include <stdlib.h>
 
 enum { BODY_BYTES = 512 * 1024 }; /* a transaction of this size gets no further write */
 
@@ -134,6 +135,36 @@ static enum outcome claim_next(struct batches *batches) {
   return OUTCOME_DONE;
 }
 
+/* ---- Matches that have gone with a parent ---- */
+
+static int compare_ids(const void *a, const void *b) {
+  return strcmp(((const struct match *)a)->id, ((const struct match *)b)->id);
+}
+
+/* Each such match costs two requests. A new list finds them all, and is made once they have cost as much. */
+static bool should_list_again(const struct batches *batches) {
+  const size_t pages_n = (batches->matches->n - batches_finished(batches)) / PAGE_DOCUMENTS + 1;
+  return batches->may_cascade && batches->report.skipped_n - batches->skipped_at_list_n > pages_n;
+}
+
+static enum outcome skip_vanished_matches(struct batches *batches) {
+  struct match *all = batches->matches->at;
+  struct matches left = {0};
+  const enum outcome outcome = matches_find(batches->client, batches->options, NULL, &left);
+  if (left.n > 0) qsort(left.at, left.n, sizeof *left.at, compare_ids);
+  for (size_t i = batches_finished(batches); outcome == OUTCOME_DONE && i < batches->matches->n; i++) {
+    const struct match match = all[i];
+    if (left.n > 0 && bsearch(&match, left.at, left.n, sizeof match, compare_ids) != NULL) continue;
+    all[i] = all[batches_finished(batches)];
+    all[batches_finished(batches)] = match;
+    batches->report.skipped_n++;
+  }
+  batches->skipped_at_list_n = batches->report.skipped_n;
+  batches->wanted_n = batches->writes_max;
+  matches_close(&left);
+  return outcome;
+}
+
 /* ---- Transactions ---- */
 
 static void append_operation(const struct batches *batches, const struct match *match, struct bytes *body) {
@@ -196,6 +227,7 @@ static enum outcome handle_failure(struct batches *batches, size_t n, enum outco
 }
 
 enum outcome batches_write_next(struct batches *batches) {
+  if (should_list_again(batches)) return skip_vanished_matches(batches);
   const size_t first = batches_finished(batches);
   assert(first < batches->matches->n && batches->wanted_n > 0);
   struct bytes body = {0};

@@ -19,7 +19,7 @@ struct change_report {
   uint64_t revision;  /* of one of the writes, or 0 */
 };
 
-/* The caller sets the first six fields. */
+/* The caller sets the first seven fields. */
 struct batches {
   struct client *client;
   const struct document_options *options;
@@ -27,8 +27,10 @@ struct batches {
   struct matches *matches; /* their order changes, so that the finished ones come first */
   size_t writes_max;       /* of a transaction; it falls if a node finds one too large */
   bool allows_parts;       /* a delete with too many descendants is repeated with atomic=false */
+  bool may_cascade;        /* a delete may take later matches with it */
 
-  size_t wanted_n; /* writes of the next transaction; there are fewer after a conflict */
+  uint64_t skipped_at_list_n; /* report.skipped_n when the matches were last listed */
+  size_t wanted_n;            /* writes of the next transaction; there are fewer after a conflict */
   char change_id[RETRY_KEY_BYTES];
   struct change_report report;
 };

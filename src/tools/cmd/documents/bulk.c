@@ -194,6 +194,7 @@ static enum outcome write_matches(struct bulk *bulk) {
                             .options = bulk->options,
                             .patch = bulk->patch,
                             .matches = matches,
+                            .may_cascade = bulk->outlook.is_referenced && bulk->patch == NULL,
                             .allows_parts = bulk->allows_parts,
                             .writes_max = bulk->cluster.protocol.n >= PROTOCOL_LARGE_TRANSACTIONS
                                               ? COMMAND_TRANSACTION_MAX
