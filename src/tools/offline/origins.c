@@ -86,8 +86,10 @@ static void read_given_entry(void *argument, uint64_t revision, struct entry_wri
   else if (command->origin.kind == ORIGIN_EXPIRY)
     search->obstacle = "deleted expired documents, and those do not come back";
   else if (command->origin.kind == ORIGIN_FILL)
-    search->obstacle = "filled in a table's defaults, and the table would add them again. To correct the "
-                       "values, patch the documents";
+    search->obstacle =
+        "filled in a table's defaults, and the table would add them again. To correct the "
+        "values, patch the documents. A removed field has no undo, but 'coracle recover --into' "
+        "can bring its values back in a copy";
   else if (command->origin.kind == ORIGIN_NONE && command->operations_n > 0)
     search->obstacle = "does not name its request, like all writes before 'coracle upgrade --finish'. Give a "
                        "collection, --to and --until instead";

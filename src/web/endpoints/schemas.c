@@ -16,6 +16,7 @@
 #include "endpoints/counters.h"
 #include "endpoints/endpoints.h"
 #include "endpoints/migration/dependents.h"
+#include "endpoints/migration/frozen_fields.h"
 #include "endpoints/migration/names.h"
 #include "endpoints/reference/requirements.h"
 #include "endpoints/strict/paths.h"
@@ -454,6 +455,8 @@ static enum api_action respond_unfinished(const struct exchange *x, const struct
   static const char way_back[] = " To go back instead, DELETE the schema ('coracle schema --remove'), which "
                                  "a full node accepts. All queries "
                                  "then work again, and a bulk update can remove the new fields.";
+  /* That advice would delete the values that a rename has moved. */
+  const bool may_go_back = is_lack_of_room(cause) && !has_frozen_fields(x, c->collection, c->schema);
   /* The errors of a node that does not lead would say that nothing has taken effect. */
   const bool has_lost_lead = cause->problem == PROBLEM_NOT_LEADER || cause->problem == PROBLEM_NO_LEADER;
   const enum problem problem = has_lost_lead ? PROBLEM_OUTCOME_UNKNOWN : cause->problem;
@@ -461,7 +464,7 @@ static enum api_action respond_unfinished(const struct exchange *x, const struct
   problem_begin_body(&body, problem,
                      "The table is declared, but unfinished: the filling has stopped after %s documents. %s "
                      "The same request finishes the table.%s",
-                     GROUPED(c->filling.filled_n), cause->detail, is_lack_of_room(cause) ? way_back : "");
+                     GROUPED(c->filling.filled_n), cause->detail, may_go_back ? way_back : "");
   error_append_violation(cause, &body);
   if (problem == PROBLEM_OUTCOME_UNKNOWN) field_text(&body, "outcome", "unknown");
   field_bool(&body, "unfinished", true);

@@ -112,6 +112,8 @@ def test_old_names_are_refused_with_the_new_one(users: Table) -> None:
                    users.send("PATCH", "/a", [{"op": "replace", "path": "/mail", "value": ""}]),
                    users.send("PUT", "/indexes/mail"), users.commit("put", body={"m": ""})):
         assert answer.status // 100 == 4 and b"renamed to" in answer.body and b"email" in answer.body
+    dry_run = users.command("patch", users.name, "--where", "id:eq=a", '{"mail":""}', "--dry-run", status=CONFLICT)
+    assert "renamed to email" in dry_run.stderr
     assert users.add_all([{"fax": "1"}])[0]["status"] == 422
     assert users.all() == AFTER
 
@@ -178,6 +180,15 @@ def test_values_are_frozen_until_all_are_moved(users: Table) -> None:
     assert users.send("PUT", "/c", {"team": "t"}).status == 201
     assert users.set(NEW).json()["filled"] == 1
     users.check_moved_dependents()
+
+
+def test_an_unfinished_rename_can_be_taken_back(users: Table) -> None:
+    users.send("PUT", "/indexes/mail?unique=true")
+    users.set_unfinished(NEW)
+    users.send("PUT", "/indexes/email?unique=true")
+    assert users.send("PATCH", "/a", {}).json()["email"] == "a@x"
+    assert users.set({"properties": OLD["properties"] | {"mail": {"x-renamed-from": "email"}}}).status == 200
+    assert ([user["mail"] for user in users.all()], users.indexes()) == (["a@x", "b@x"], {"mail": True})
 
 
 def test_the_null_of_a_reference_moves_the_other_values(users: Table) -> None:

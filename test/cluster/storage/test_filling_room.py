@@ -229,3 +229,17 @@ def test_a_full_node_has_a_way_back(disks: Any, make_cluster: MakeCluster, limit
         assert "coracle schema --remove" in refusal.json()["detail"]
         assert send(node, "PATCH", EVENTS + "?tenant:eq=first&limit=all", '{"note":null}').status == 200
         assert "note" not in node.get(EVENTS + "/new").json()
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("tenths", [4, 10])
+def test_a_rename_has_room_for_its_indexes(disks: Any, make_cluster: MakeCluster, tenths: int) -> None:
+    """The documents keep their size, so only the copies of their indexes need room."""
+    node, _ = start_loaded(make_cluster(1, ["--expect", "1"]), disks, "memory", "unique", tenths)
+    schema = {"properties": {"on": {"x-renamed-from": "at"}, "m": {"x-renamed-from": "n"}, "text": True}}
+    answer = send(node, "PUT", f"{SCHEMA}?table=true&existing=fill", json.dumps(schema))
+    indexes = [row["member"] for row in node.get("/v1/indexes").json()]
+    if tenths == 10:
+        assert (answer.status, send(node, "GET", SCHEMA).status, indexes) == (507, 404, ["at", "tenant,n"])
+    else:
+        assert (answer.status, indexes) == (201, ["on", "tenant,m"])

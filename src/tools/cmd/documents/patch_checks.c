@@ -150,13 +150,17 @@ bool check_patch_fields(struct client *client, const struct document_options *op
   if (request_schema(client, collection, options->timeout_ms, "GET", "", NULL) != OUTCOME_DONE) return true;
   const struct slice text = json_trim(slice_of_bytes(&client->reply.body));
   if (!output_is_json(text, JSON_OBJECT)) return true;
-  struct schema *schema = schema_new_strict(text);
+  struct schema *schema =
+      client->reply.is_extended_table ? schema_new_extended_table(text) : schema_new_strict(text);
   struct field_walk walk = {.schema = schema};
   const bool is_valid = schema_compile(schema, &(size_t){SIZE_MAX}) != SCHEMA_VALID ||
                         has_fields_of_patch(&walk, json_trim(slice_of(patch)));
   if (!is_valid) {
     struct bytes advice = {0};
-    if (walk.similar.n > 0)
+    struct old_name old;
+    if (schema_find_old_name(schema, slice_of_bytes(&walk.path), &old) && old.is_renamed)
+      bytes_printf(&advice, "it was renamed to %.*s", (int)old.new_name.n, old.new_name.at);
+    else if (walk.similar.n > 0)
       bytes_printf(&advice, "did you mean %.*s?", (int)walk.similar.n, walk.similar.at);
     else
       bytes_append_string(&advice, "check its spelling, or add it to the schema");
