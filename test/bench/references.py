@@ -8,7 +8,9 @@ each commit. The contestants take turns, and a figure is the median of the round
 - A cascade deletes a list with 1,000 cards, on an open connection, among the cards of the import.
 - The rows "no references" have the same table and indexes. With `--older PROGRAM`, plain documents are also posted to
   an older release, and to this program while other collections have references.
-- A delete in parts runs on a new node, which has one list with so many cards."""
+- A delete in parts runs on a new node, which has one list with so many cards.
+
+`--only` is a regular expression for the table's rows."""
 
 import argparse
 import json
@@ -30,8 +32,9 @@ from referring import Database
 
 PARENTS = 1000
 CONNECTIONS = 64
+EXPECTED_POSTGRES_RATE = 15_000  # only sets the length of a run
 CASCADED = 1000
-CASCADES = range(PARENTS + 1, PARENTS + 21)  # the lists that a round deletes
+CASCADES = range(PARENTS + 1, PARENTS + 11)  # the lists that a round deletes
 IMPORTED = 100_000
 INTEGER = {"type": "integer"}
 FIELDS = {"id": INTEGER | {"x-serial": True}, "list": INTEGER, "owner": INTEGER, "title": {"type": "string"}}
@@ -123,16 +126,23 @@ class PostgresSide:
         if self.psql.stdout.readline() != "done\n":
             raise Failure("psql has failed")
 
-    def insert(self, seconds: float) -> Cost:
+    def run_pgbench(self, inserts_each: int) -> tuple[float, float]:
+        """Returns the rate, and all processor time."""
         script = self.folder / "insert.sql"
         choices = "".join(f"\\set {name} random(1, {PARENTS})\n" for name in ("list", "owner"))
         script.write_text(f"{choices}{INSERT} VALUES (:list, :owner, 'Buy new oars') RETURNING *;\n")
-        self.run("TRUNCATE cards")
-        command = [self.programs / "pgbench", "-n", "-Mprepared", f"-c{CONNECTIONS}", f"-T{seconds}", "-f", script]
+        command = [self.programs / "pgbench", "-n", "-Mprepared", f"-c{CONNECTIONS}", f"-t{inserts_each}", "-f", script]
         used = processor_s(self.pid)
         output = subprocess.check_output(command, text=True, env=self.variables)
-        count, rate = (float(re.findall(rf"{label} ([\d.]+)", output)[0]) for label in ("processed:", "tps ="))
-        return 1 / rate, (processor_s(self.pid) - used) / count
+        return float(re.findall(r"tps = ([\d.]+)", output)[0]), processor_s(self.pid) - used
+
+    def insert(self, seconds: int) -> Cost:
+        """A run of one insert for each connection measures the cost of connecting, which does not count."""
+        inserts_each = seconds * EXPECTED_POSTGRES_RATE // CONNECTIONS
+        self.run("TRUNCATE cards")
+        _, connecting = self.run_pgbench(1)
+        rate, used = self.run_pgbench(1 + inserts_each)
+        return 1 / rate, (used - connecting) / (inserts_each * CONNECTIONS)
 
     def add_cards(self, list_id: object, cards: int) -> None:
         self.run(f"{INSERT} SELECT {list_id}, n * 7 % {PARENTS} + 1, 'Buy new oars' FROM generate_series(1, {cards}) n")
@@ -146,9 +156,11 @@ class PostgresSide:
         return cost_of(self.pid, partial(self.run, deletes + ending), len(CASCADES))
 
 
-def compare(title: str, contestants: dict[str, Callable[[], Cost]], rounds: int) -> None:
+def compare(title: str, contestants: dict[str, Callable[[], Cost]], options: argparse.Namespace) -> None:
+    if not re.search(options.only, title):
+        return
     costs: dict[str, list[Cost]] = {name: [] for name in contestants}
-    for name in in_turns(list(contestants), rounds):
+    for name in in_turns(list(contestants), options.rounds):
         costs[name].append(contestants[name]())
     for name, measured in costs.items():
         seconds, processor = map(statistics.median, zip(*measured))
@@ -183,23 +195,24 @@ def measure(make_cluster: ClusterMaker, options: argparse.Namespace) -> None:
         with theirs.psql:
             theirs.run(TABLES)
             inserts = {name: partial(ours.insert, table, seconds) for name, table in tables.items()}
-            compare("inserts", inserts | {"PostgreSQL": partial(theirs.insert, seconds)}, options.rounds)
+            compare("inserts", inserts | {"PostgreSQL": partial(theirs.insert, seconds)}, options)
             imports = {name: partial(ours.import_cards, table, file) for name, table in tables.items()}
-            compare("imported cards", imports, options.rounds)
+            compare("imported cards", imports, options)
+            ours.import_cards("cards", file)
             theirs.run("TRUNCATE cards")
             theirs.add_cards(f"n % {PARENTS} + 1", IMPORTED)
             cascades = {"Coracle": ours.cascade, "PostgreSQL": theirs.cascade}
             cascades["PostgreSQL, with its VACUUM"] = partial(theirs.cascade, "VACUUM cards")
-            compare("cascades of 1,000", cascades, options.rounds)
+            compare("cascades of 1,000", cascades, options)
     if options.older:
         sides = {"Coracle": start_node(make_cluster, options.binary), "older": start_node(make_cluster, options.older)}
         sides["Coracle"].declare()
         posts = {name: partial(side.insert, "plain", seconds) for name, side in sides.items()}
-        compare("plain documents", posts, options.rounds)
+        compare("plain documents", posts, options)
     print()
     for cards in (10_000, 100_000):
         delete_in_parts(start_node(make_cluster, options.binary), cards)
 
 
 if __name__ == "__main__":
-    run_benchmark(measure, parser_of(__doc__, rounds=5, seconds=2, older="").parse_args())
+    run_benchmark(measure, parser_of(__doc__, rounds=5, seconds=2, only="", older="").parse_args())

@@ -135,19 +135,21 @@ def test_a_cascade_works_on_a_full_node_without_its_index(make_cluster: Maker) -
         pytest.skip("sanitizers do not work under a memory limit")
     cluster = make_cluster(1)
     (node,) = cluster.nodes
-    full_nodes.cap(node, 64)
+    full_nodes.cap(node, 96)
     db = Database(cluster.start().wait_formed()[0])
+    db.put("cards/indexes/after,title")  # it is large, and serves the reference too
     db.refer("cards", "after", "cards")
     db.refer("notes", "card", "cards", "null")
     chain = random.Random(1).sample(range(5000), 5000)
     db.load("cards", ({"id": card, "after": after} for card, after in zip(chain, [None, *chain])))
-    db.load("cards", ({"id": n} for n in range(5000, 110_000)))  # more than the checks of a transaction may examine
+    # These are more than the checks of a transaction may examine.
+    db.load("cards", ({"id": n, "after": None, "title": os.urandom(55).hex()} for n in range(5000, 110_000)))
     db.put("notes/n", {"card": chain[-1]})
     full_nodes.fill(node)
     assert node.stop() == 0
-    full_nodes.cap(node, 56)
+    full_nodes.cap(node, 76)
     cluster.start().wait_formed()
-    wait_until("the index is evicted", lambda: db.get("cards/indexes/after")["state"] == "memory_short")
+    wait_until("the index is evicted", lambda: db.get("cards/indexes/after,title")["state"] == "memory_short")
     assert db.send("POST", "cards", {}).status in (503, 507)
     assert db.delete(f"cards/{chain[0]}").status == 204
     assert (db.count("cards"), db.get("notes/n")["card"]) == (105_000, None)
