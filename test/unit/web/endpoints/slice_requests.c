@@ -367,21 +367,23 @@ static const struct slice_request serial_ids[] = {
     {0},
 };
 
+#define KITS "/v1/collections/kits"
 #define PARTS "/v1/collections/parts"
 static const struct slice_request cascades[] = {
-    {201, "PUT", PARTS "/references/item?to=items&on_delete=cascade", NULL, NULL},
+    {200, "POST", KITS, NDJSON MINIMAL, "{\"id\":1}\n{\"id\":2}\n{\"id\":3}\n"},
+    {201, "PUT", PARTS "/references/kit?to=kits&on_delete=cascade", NULL, NULL},
     {201, "PUT", PARTS "/references/next?to=parts&on_delete=null", NULL, NULL},
     {200, "POST", PARTS, NDJSON MINIMAL,
-     "{\"id\":1," LARGE ",\"item\":1,\"next\":2}\n{\"id\":2,\"item\":2,\"next\":3}\n{\"id\":3,\"item\":3}\n"},
-    {409, "PUT", PARTS "/4", JSON KEY("a"), "{" LARGE ",\"item\":\"none\"}"},
-    {409, "DELETE", ITEMS, NULL, NULL},
-    {200, "DELETE", ITEMS "?id:in=2,3&limit=all&dry_run=true", NULL, NULL},
+     "{\"id\":1," LARGE ",\"kit\":1,\"next\":2}\n{\"id\":2,\"kit\":2,\"next\":3}\n{\"id\":3,\"kit\":3}\n"},
+    {409, "PUT", PARTS "/4", JSON KEY("a"), "{" LARGE ",\"kit\":\"none\"}"},
+    {409, "DELETE", KITS, NULL, NULL},
+    {200, "DELETE", KITS "?id:in=2,3&limit=all&dry_run=true", NULL, NULL},
     {204, "POST", "/v1/transactions", JSON MINIMAL,
      "{\"operations\":[{\"method\":\"patch\",\"path\":\"parts/2\",\"body\":{" LARGE "}},"
-     "{\"method\":\"delete\",\"path\":\"items/3\"}]}"},
-    {204, "DELETE", ITEMS "/2", KEY("b"), NULL},
+     "{\"method\":\"delete\",\"path\":\"kits/3\"}]}"},
+    {204, "DELETE", KITS "/2", KEY("b"), NULL},
     GET(200, PARTS),
-    {200, "DELETE", ITEMS "?id:eq=1&limit=all&atomic=false", NULL, NULL},
+    {200, "DELETE", KITS "?id:eq=1&limit=all&atomic=false", NULL, NULL},
     {0},
 };
 
