@@ -1,5 +1,6 @@
 #include "endpoints/undo_forecast.h"
 
+#include "api/access.h"
 #include "api/parameters.h"
 #include "base/history_space.h"
 #include "endpoints/endpoints.h"
@@ -19,6 +20,8 @@ const struct parameter undo_forecast_parameters[] = {
      .allowed = "drop (the default), delete or patch"},
     {"documents", PARAMETER_NUMBER, 0, UINT32_MAX, .allowed = "a number from 0 to 4294967295"},
     {"patch_bytes", PARAMETER_NUMBER, 0, PATCH_BYTES_MAX, .allowed = "a number from 0 to 1073741824"},
+    {"cascaded", PARAMETER_NUMBER, 0, UINT32_MAX, .allowed = "a number from 0 to 4294967295"},
+    {"nulled", PARAMETER_NUMBER, 0, UINT32_MAX, .allowed = "a number from 0 to 4294967295"},
     {"batch", .kind = PARAMETER_BOOLEAN},
     {0},
 };
@@ -92,13 +95,38 @@ uint64_t undo_forecast_lacking_bytes(const struct exchange *x) {
   return find_shortage(x, patch).disk_bytes;
 }
 
+/* Returns the average size of `n` documents of the collection, or the size of all if it has fewer. */
+static uint64_t bytes_of_documents(const struct store *store, struct slice collection, uint64_t n) {
+  const uint64_t total_n = store_count(store, collection);
+  return total_n > 0 ? store_collection_bytes(store, collection) / total_n * smaller_of(n, total_n) : 0;
+}
+
+/* A null logs its whole document. The request does not say where the nulls are, so this assumes that many in
+ * each collection that can get one. A delete can change only the collections that its token sees. */
+static uint64_t log_bytes_of_actions(const struct exchange *x) {
+  const struct store *store = replica_store(x->replica);
+  const struct reference_list references = references_all(replica_newest_references(x->replica));
+  const uint64_t nulled_n = parameter_number(x, "nulled", 0);
+  uint64_t bytes = (parameter_number(x, "cascaded", 0) + nulled_n) * WRITE_LOG_BYTES;
+  struct slice counted = {0}; /* the references are sorted by their collection */
+  for (size_t i = 0; i < references.n; i++) {
+    const struct reference *r = references.at[i];
+    if (r->on_delete != ON_DELETE_NULL || slice_equal(r->collection, counted) ||
+        !access_sees(x, r->collection))
+      continue;
+    counted = r->collection;
+    bytes += bytes_of_documents(store, r->collection, nulled_n);
+  }
+  return bytes;
+}
+
 static struct planned_change read_change(const struct exchange *x) {
   const struct store *store = replica_store(x->replica);
   const bool is_patch = parameter_equals(x, "change", "patch");
   const bool is_drop = !is_patch && !parameter_equals(x, "change", "delete");
   const uint64_t total_n = store_count(store, x->collection);
   const uint64_t n = is_drop ? total_n : smaller_of(parameter_number(x, "documents", total_n), total_n);
-  const uint64_t documents_bytes = n > 0 ? store_collection_bytes(store, x->collection) / total_n * n : 0;
+  const uint64_t documents_bytes = bytes_of_documents(store, x->collection, n);
   struct planned_change change = {.log_bytes = is_drop ? 0 : n * WRITE_LOG_BYTES,
                                   .snapshot_bytes = replica_image_bytes(x->replica),
                                   .is_bulk = is_drop || n >= BULK_DOCUMENTS_MIN ||
@@ -108,6 +136,7 @@ static struct planned_change read_change(const struct exchange *x) {
     change.log_bytes += documents_bytes + growth_bytes;
     change.snapshot_bytes += growth_bytes;
   } else {
+    change.log_bytes += log_bytes_of_actions(x);
     change.snapshot_bytes = saturating_sub(change.snapshot_bytes, documents_bytes + n * IMAGE_RECORD_BYTES);
   }
   return change;

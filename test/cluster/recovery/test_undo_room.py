@@ -16,6 +16,7 @@ from subprocess import CompletedProcess
 
 import mounts
 import pytest
+import related
 from client import wait_until
 from cluster import Cluster
 from commands.test_bulk_commands import MakeCluster, ask
@@ -32,13 +33,14 @@ CHANGES = {
     "delete": ("delete", "items", "--where", "half:eq=0"),
     "patch": ("patch", "items", "--where", "price:eq=1", '{"price":0}'),
     "delete-one": ("delete", "items", "--where", "id:eq=0"),
+    "null": ("delete", "prices", "--where", "id:eq=1"),  # One delete sets a null in all items.
 }
 if "CORACLE_UNDO_DISK_MIB" in os.environ:
     DISK_MIB, OPTIONS = int(os.environ["CORACLE_UNDO_DISK_MIB"]), []
-    CASES = list(itertools.product((1, 3), (10, 25, 40, 60), ("drop", "delete", "patch")))
+    CASES = list(itertools.product((1, 3), (10, 25, 40, 60), ("drop", "delete", "patch", "null")))
 else:
     DISK_MIB, OPTIONS = 160, ["--compact-bytes", "4M"]
-    CASES = [(1, 8, "patch"), (1, 10, "delete-one"), (1, 25, "drop"), (1, 25, "patch")]
+    CASES = [(1, 8, "patch"), (1, 10, "delete-one"), (1, 25, "drop"), (1, 25, "patch"), (1, 25, "null")]
 StartOnDisks = Callable[..., Cluster]
 REASON = mounts.why_not()
 pytestmark = pytest.mark.skipif(REASON is not None, reason=str(REASON))
@@ -100,6 +102,9 @@ def test_the_undo_works_or_the_question_has_warned(
     cluster = start_on_disks(*[DISK_MIB] * nodes)
     node, count = cluster.wait_leader(), DISK_MIB * MIB * percent // 100 // DOCUMENT_BYTES
     fill(node, count)
+    if change == "null":
+        related.store(node, "prices", [{"id": 1}])
+        related.refer(node, "items", "price", "prices", "null")
     wait_trimmed(node)
     findings = [finding["code"] for finding in node.view()["health"]["findings"]]
     terminal = ask(node, *CHANGES[change])

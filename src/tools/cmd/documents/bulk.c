@@ -73,24 +73,37 @@ static enum outcome count_collection(struct bulk *bulk) {
   return request_count(bulk->client, &unfiltered, &bulk->total_n);
 }
 
+static void find_outlook(struct bulk *bulk) {
+  const struct bulk_plan plan = {.collection = bulk->collection,
+                                 .patch = bulk->patch,
+                                 .is_drop = bulk->is_drop,
+                                 .documents_n = bulk->matched_n,
+                                 .cascaded_n = bulk->cascade.cascaded_n,
+                                 .nulled_n = bulk->cascade.nulled_n};
+  bytes_close(&bulk->outlook.warning);
+  undo_outlook_find(bulk->client, &plan, &bulk->cluster, &bulk->outlook);
+}
+
 static enum outcome count_cascade(struct bulk *bulk) {
   const enum outcome outcome = cascade_count_request(bulk->client, bulk->options, &bulk->cascade);
   if (outcome != OUTCOME_DONE) client_fail(bulk->client, "nothing was changed: %s", bulk->client->error);
-  /* The descendants may be in tables. */
-  if (bulk->cascade.text.n > 0) bulk->outlook.keeps_timestamps = true;
-  return outcome;
+  if (bulk->cascade.text.n == 0) return outcome;
+  /* The descendants need room in the history too, and they may be in tables. */
+  find_outlook(bulk);
+  bulk->outlook.is_referenced = true; /* even if the node has given no second forecast */
+  bulk->outlook.keeps_timestamps = true;
+  return OUTCOME_DONE;
 }
 
 /* Finds the outlook for an undo, and makes sure that nobody is asked to confirm a change that cannot begin.
  */
 static enum outcome prepare(struct bulk *bulk) {
   const struct document_options *options = bulk->options;
-  const struct bulk_plan plan = {bulk->collection, bulk->patch, bulk->is_drop, bulk->matched_n};
   const enum outcome outcome = read_cluster(bulk);
   if (outcome != OUTCOME_DONE) return outcome;
   if (bulk->patch != NULL && !check_patch_size(bulk->client, &bulk->cluster, bulk->patch))
     return OUTCOME_FAILED;
-  undo_outlook_find(bulk->client, &plan, &bulk->cluster, &bulk->outlook);
+  find_outlook(bulk);
   if (!bulk->outlook.has_forecast) return check_permission_by_write(bulk);
   if (bulk->outlook.is_referenced && bulk->patch == NULL && !bulk->is_drop && bulk->matched_n > 0)
     return count_cascade(bulk);

@@ -6,6 +6,7 @@
 
 /* All zero if nothing goes with it. */
 struct cascade_count {
+  uint64_t cascaded_n, nulled_n;
   bool is_too_large;   /* it needs atomic=false */
   struct bytes text;   /* sentences for the user; owned */
   struct bytes fields; /* for the JSON output, each behind a comma; owned */

@@ -44,6 +44,8 @@ static void append_path(const struct bulk_plan *plan, struct bytes *path) {
     bytes_printf(path, "&change=patch&patch_bytes=%zu", strlen(plan->patch));
   else
     bytes_append_string(path, "&change=delete");
+  if (plan->cascaded_n + plan->nulled_n > 0)
+    bytes_printf(path, "&cascaded=%" PRIu64 "&nulled=%" PRIu64, plan->cascaded_n, plan->nulled_n);
 }
 
 static struct forecast ask_own_node(struct client *client, const char *path) {

@@ -13,6 +13,7 @@ struct bulk_plan {
   const char *patch; /* NULL unless the change is a patch */
   bool is_drop;
   uint64_t documents_n;
+  uint64_t cascaded_n, nulled_n; /* the documents that the references of a delete change */
 };
 
 struct undo_outlook {

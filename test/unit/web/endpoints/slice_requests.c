@@ -36,7 +36,7 @@ static const struct slice_request node[] = {
     GET(200, "/metrics"),
     GET(200, "/v1/activity?seconds=60&after=a"),
     GET(200, ITEMS "/undo/forecast?change=drop"),
-    GET(200, ITEMS "/undo/forecast?change=delete"),
+    GET(200, ITEMS "/undo/forecast?change=delete&cascaded=3&nulled=2"),
     GET(200, ITEMS "/undo/forecast?change=patch&documents=2&patch_bytes=9&batch=true"),
     GET(200, "/v1/cluster"),
     GET(200, "/v1/cluster/events?after=0"),
