@@ -23,6 +23,7 @@
  * and tmpfs, the reserve is no larger than the free space. */
 #include "node/internal.h"
 #include "store/image.h"
+#include "store/references.h"
 
 #include <assert.h>
 #include <inttypes.h>
@@ -412,8 +413,14 @@ static void fill_own_advice(struct node *node, struct forecast f, struct api_vie
   const bool may_drop = view->disk_full == NULL || view->has_drop_reserve;
   if (has_quota || node->kept_space != KEPT_FOR_DROP || !may_drop) return;
   if (store_count(replica_store(node->replica), slice_of(largest)) == 0) return;
+  const struct reference_list references =
+      references_to(replica_newest_references(node->replica), slice_of(largest));
+  const char *condition = "";
+  for (size_t i = 0; i < references.n; i++)
+    if (!slice_is(references.at[i]->collection, largest)) condition = " First remove the references to it.";
   snprintf(node->named_snapshot_advice, sizeof node->named_snapshot_advice,
-           "%s Dropping the largest collection, %s, is also enough.", node->snapshot_advice, largest);
+           "%s Dropping the largest collection, %s, is also enough.%s", node->snapshot_advice, largest,
+           condition);
   view->snapshot_advice = node->named_snapshot_advice;
 }
 

@@ -339,7 +339,7 @@ struct node {
   char disk_full[SENTENCE_BYTES_MAX]; /* sentences for clients */
   char memory_short[SENTENCE_BYTES_MAX];
   char snapshot_advice[SENTENCE_BYTES_MAX / 2], disk_advice[SENTENCE_BYTES_MAX];
-  char named_snapshot_advice[SENTENCE_BYTES_MAX / 2 + COLLECTION_BYTES_MAX + 64];
+  char named_snapshot_advice[SENTENCE_BYTES_MAX / 2 + COLLECTION_BYTES_MAX + 96];
 };
 
 static inline void node_status(const struct node *node, struct coracle_raft_status *status) {

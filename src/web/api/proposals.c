@@ -43,6 +43,9 @@ enum disk_reserve reserve_of_command(const struct command *command) {
   switch (command->type) {
   case COMMAND_DROP:
   case COMMAND_REMOVE_SCHEMA: /* the way back from a filling that has filled the disk */
+  /* A reference may forbid the drop. Its removal declares the collection's other references again. */
+  case COMMAND_REMOVE_REFERENCES:
+  case COMMAND_DECLARE_REFERENCES:
     return RESERVE_FOR_DROPS;
   case COMMAND_DELETE:
   case COMMAND_PUT:

@@ -90,7 +90,7 @@ static const struct route routes[] = {
     {PATH_REFERENCE, HTTP_PUT_, BY_WRITER, NEED_WRITE, reference_put,
      TAKES(wait_parameters, reference_parameters), .flags = ROUTE_ANY_ID, .check = reference_validate},
     {PATH_REFERENCE, HTTP_DELETE_, BY_WRITER, NEED_WRITE, reference_delete, TAKES(wait_parameters),
-     .flags = ROUTE_ANY_ID, .check = reference_validate},
+     .flags = ROUTE_ANY_ID | ROUTE_MAY_DELETE, .check = reference_validate},
     {"/v1/references", HTTP_GET_, BY_READER, NEED_READ, references_get, TAKES(READ_PARAMETERS),
      .produces = MEDIA_JSON},
     {PATH_COLLECTION "/undo/forecast", HTTP_GET_, BY_ANY, NEED_WRITE, undo_forecast_get,

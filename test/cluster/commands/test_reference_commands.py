@@ -39,7 +39,8 @@ def table(**properties: Any) -> dict[str, Any]:
 
 
 def test_the_command_declares_lists_and_removes(node: Node) -> None:
-    assert "Orphans: 5" in command(node, "reference", "cards", "list", "--to", "list", status=CONFLICT).stderr
+    misspelt = command(node, "reference", "cards", "list", "--to", "list", status=CONFLICT).stderr
+    assert "Orphans: 5" in misspelt and "Check its name" in misspelt and "delete" not in misspelt
     command(node, "reference", "cards", "list", "--to", "lists", "--dry-run")
     command(node, "reference", "cards", "list", status=MISSING)
     command(node, "reference", "cards", "list", "--to", "lists", "--on-delete", "null")

@@ -14,6 +14,7 @@ from cluster import Cluster, Maker
 from documents import put_until_accepted
 from node import Node
 from process import run
+from related import refer, send
 
 REASON = mounts.why_not()
 pytestmark = pytest.mark.skipif(REASON is not None, reason=str(REASON))
@@ -98,6 +99,24 @@ def test_a_drop_brings_writes_back(make_cluster: Maker, tmp_path: Path, size: in
         cluster.start().wait_formed()
         wait_for_hint(cluster.nodes)
         drop_and_check(cluster)
+
+
+def test_references_do_not_bar_the_way_out(make_cluster: Maker, tmp_path: Path) -> None:
+    """Goal: a full disk lets you remove the references that forbid the drop, but declare none."""
+    with started(make_cluster, tmp_path, [64]) as cluster:
+        (node,) = cluster.nodes
+        send(node, "PUT", "logs/a", 201, {})
+        send(node, "PUT", "alerts/1", 201, {"first": "a", "last": "a"})
+        for field in ("first", "last"):
+            refer(node, "alerts", field, "logs", "refuse")
+        fill(cluster, "logs")
+        wait_until("it names the references", lambda: HINT + " First remove the references" in advice(node))
+        send(node, "PUT", "alerts/references/first?to=logs&on_delete=null", 507)
+        for field in ("first", "last"):
+            send(node, "DELETE", "logs", 409)
+            send(node, "DELETE", f"alerts/references/{field}", 204)
+        send(node, "DELETE", "logs", 204)
+        put_until_accepted(cluster.nodes, "order", "{}")
 
 
 def test_many_writers_and_collections_and_a_crash_after_the_drop(make_cluster: Maker, tmp_path: Path) -> None:

@@ -1,5 +1,6 @@
 #include "endpoints/reference/declaration.h"
 
+#include "api/access.h"
 #include "api/leader.h"
 #include "api/proposals.h"
 #include "endpoints/reference/requirements.h"
@@ -36,7 +37,7 @@ static bool propose_change(struct exchange *x, struct job *job, struct slice col
   const struct command command = {.type = text.n > 0 ? COMMAND_DECLARE_REFERENCES : COMMAND_REMOVE_REFERENCES,
                                   .collection = collection,
                                   .body = slice_of_bytes(&text)};
-  const bool is_proposed = leader_can_write(x->view, error) && job_try_propose(x, job, &command, 0, error);
+  const bool is_proposed = write_is_accepted(x, error) && job_try_propose(x, job, &command, 0, error);
   bytes_close(&text);
   reference_set_release(changed);
   return is_proposed;
@@ -111,16 +112,20 @@ static enum declaration_progress begin_search(struct reference_declaration *d, c
   return DECLARATION_WAITS;
 }
 
-static enum declaration_progress report_orphans(const struct reference_declaration *d, struct error *error) {
+static enum declaration_progress report_orphans(const struct reference_declaration *d,
+                                                const struct exchange *x, struct error *error) {
   const struct reference *r = &d->wanted;
   const uint64_t n = d->search.orphans_n;
-  error_set(
-      error, PROBLEM_DOCUMENTS_VIOLATE_REFERENCE,
-      "The reference %s: in %s document%s of %.*s, %.*s is not the id of a document in %.*s. Correct or "
-      "delete %s, and declare the reference again.",
-      d->is_stored ? "is unverified" : "was not declared", GROUPED(n), n == 1 ? "" : "s",
-      (int)r->collection.n, r->collection.at, (int)r->field.n, r->field.at, (int)r->to.n, r->to.at,
-      n == 1 ? "that orphan" : "those orphans");
+  const char *remedy = n == 1 ? "Correct or delete that orphan" : "Correct or delete those orphans";
+  /* After a misspelt name, deleting the orphans would delete all children. */
+  if (store_count(replica_store(x->replica), r->to) == 0 && access_sees(x, r->to))
+    remedy = "That collection has no documents. Check its name or store the parents";
+  error_set(error, PROBLEM_DOCUMENTS_VIOLATE_REFERENCE,
+            "The reference %s: in %s document%s of %.*s, %.*s is not the id of a document in %.*s. %s, "
+            "and declare the reference again.",
+            d->is_stored ? "is unverified" : "was not declared", GROUPED(n), n == 1 ? "" : "s",
+            (int)r->collection.n, r->collection.at, (int)r->field.n, r->field.at, (int)r->to.n, r->to.at,
+            remedy);
   return DECLARATION_FAILED;
 }
 
@@ -170,7 +175,7 @@ static enum declaration_progress check_and_store(struct reference_declaration *d
   /* A verified reference stays so if only its action changes. */
   r.is_unverified = current == NULL || current->is_unverified || !slice_equal(current->to, r.to);
   if (r.is_unverified && !d->is_restored && !d->has_searched) return begin_search(d, x);
-  if (d->search.orphans_n > 0) return report_orphans(d, error);
+  if (d->search.orphans_n > 0) return report_orphans(d, x, error);
   if (d->is_dry_run) return DECLARATION_DONE;
   if (reference_lacks_index(x, &r)) return declare_index(d, x, job, error);
 
@@ -204,7 +209,7 @@ static enum declaration_progress verify(struct reference_declaration *d, struct 
   /* This comes before the search, since a parent could otherwise expire behind its view. */
   if (!reference_require_lasting_parents(x, &r, error)) return DECLARATION_FAILED;
   if (!d->has_searched) return begin_search(d, x);
-  if (d->search.orphans_n > 0) return report_orphans(d, error);
+  if (d->search.orphans_n > 0) return report_orphans(d, x, error);
   r.is_unverified = false;
   return reference_propose(x, job, &r, error) ? DECLARATION_WAITS : DECLARATION_FAILED;
 }
