@@ -114,14 +114,19 @@ static void check_refusal(struct bursts *b, struct burst_call *call) {
   }
 }
 
+static bool is_interrupted(const struct answer_seen *answer) {
+  if (answer_is(answer, "change_incomplete"))
+    return strstr((const char *)answer->body.data, "\"status\":503") != NULL;
+  return answer->status == 503 || answer->status == 504 || answer_is(answer, "idempotency_key_in_flight");
+}
+
 /* Returns false if the response leaves the request undecided. */
 static bool take_response(struct bursts *b, struct burst_call *call) {
   const struct answer_seen *answer = client_answer(&call->client, 0);
   uint64_t *counts = b->sim->counts;
   world_trace(b->sim->world, call->client.node, "answers %s %s: %d %.400s", call->method,
               bytes_text(&call->target), answer->status, (const char *)answer->body.data);
-  if (!b->is_calm && (answer->status == 503 || answer->status == 504)) return false;
-  if (!b->is_calm && answer_is(answer, "idempotency_key_in_flight")) return false;
+  if (!b->is_calm && is_interrupted(answer)) return false;
   if (answer->status >= 500) burst_call_fail(call, "a request fails without a cause");
   if (answer->status >= 300) check_refusal(b, call);
   if (call->is_backup && answer->status == 200) {

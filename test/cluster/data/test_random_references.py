@@ -88,9 +88,18 @@ class Oracle:
             self.sql("ROLLBACK")
             return False
 
-    def change_matches(self, writes: dict[Place, Row | None]) -> bool:
-        """Matches pass together if they can. Otherwise each is a transaction, up to the first refusal."""
-        return self.commit(writes) or all(self.commit({place: row}) for place, row in writes.items())
+    def update_matches(self, matches: list[Place], row: Row) -> bool:
+        """Each match is a transaction, up to the first refusal."""
+        return all(self.commit({place: row}) for place in matches)
+
+    def delete_matches(self, matches: list[Place], refused: Place) -> bool:
+        """A bulk delete succeeds if SQL's does. If not, the matches before the one that it names stay deleted."""
+        if self.commit(dict.fromkeys(matches)):
+            return True
+        assert refused in matches, "SQLite refuses the last request"
+        assert self.commit(dict.fromkeys(matches[:matches.index(refused)]))
+        assert not self.commit({refused: None})
+        return False
 
     def import_rows(self, rows: dict[Place, Row]) -> set[str]:
         """Each row is a transaction, and is tried again behind later rows. Returns the refused ids."""
@@ -233,14 +242,15 @@ class Round:
     def try_bulk_update(self) -> bool:
         name, path, matches = self.draw_matches()
         patch = self.draw_document((name, ""), list(self.stored), wrong=0.2, present=0.4)
-        is_accepted = self.oracle.change_matches(dict.fromkeys(matches, row_of(patch)))
+        is_accepted = self.oracle.update_matches(matches, row_of(patch))
         return self.agree(self.send("PATCH", path, patch), is_accepted)
 
     def try_bulk_delete(self) -> bool:
         name, path, matches = self.draw_matches()
         path += self.r.choice(["", "&atomic=false"])
         answers = [self.send("DELETE", f"{path}&dry_run=true"), self.send("DELETE", path)]
-        is_accepted, left = self.oracle.change_matches(dict.fromkeys(matches)), self.oracle.rows()
+        is_accepted = self.oracle.delete_matches(matches, (name, answers[1].json().get("id")))
+        left = self.oracle.rows()
         deleted = Counter(place[0] for place in self.stored if place not in left)
         nulled = Counter(place[0] for place in left if left[place] != self.stored[place])
         for answer in answers:
