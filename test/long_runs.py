@@ -94,6 +94,11 @@ def all_runs(build: Path, scale: float, seed: int) -> dict[str, list[Step]]:
                 REPLAY=f"{scaled(1000)} postgres", REPLAY_TABLE="cards",
             ),
         ],
+        "references": [
+            pytest("cluster/data/test_random_references.py", REFERENCE_WRITES=size("WRITES", scaled(10_000))),
+            Step([*simulator, "--workload", "references", "--seeds", f"{seed}000001..{seed}{scaled(1000):06}"], {}),
+        ],
+        "joins": [pytest("cluster/data/test_random_joins.py", JOINS=f"{size('QUERIES', scaled(10_000))} postgres")],
         "filling": [
             pytest("cluster/api/test_filling.py", "-s", FILLING_DOCUMENTS=1000 * scaled(1000)),
             pytest("cluster/storage/test_filling_room.py", FILLING_SWEEP="all"),
