@@ -81,12 +81,16 @@ export async function openHelpDesk(db, sendMail, options = {}) {
     if (closed === 0) throw new UserError('There is no such ticket.');
   }
 
-  const join = { customer: { one: users, by: 'userId', fields: 'email' } };
-  const search = async (session, words) =>
-    tickets.list(visibleTo(await userOf(session)), { match: text('search', words, 1, 100), join, limit: 20 }).toArray();
+  async function search(session, words) {
+    const match = text('search', words, 1, 100);
+    const join = { customer: { one: users, by: 'userId', fields: 'email' } };
+    return tickets.list(visibleTo(await userOf(session)), { match, join, limit: 20 }).toArray();
+  }
 
   /** Counts the tickets of each day and status. */
-  const dashboard = async (session) => tickets.groups(visibleTo(await userOf(session)), { by: ['created:10', 'status'] });
+  async function dashboard(session) {
+    return tickets.groups(visibleTo(await userOf(session)), { by: ['created:10', 'status'] });
+  }
 
   /** A mail may be sent twice if a server dies at the wrong moment. It is counted once. */
   async function deliver(mail, job) {
