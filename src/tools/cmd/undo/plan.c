@@ -19,14 +19,17 @@ bool undo_selects(const struct undo_rules *rules, const struct store_record *rec
   enum evaluation evaluation = EVALUATION_MORE;
   if (rules->where == NULL) return true;
   if (!undo_is_json(rules, store_record_body(record))) return false;
-  evaluator_begin(rules->where, store_record_body(record));
+  /* The history shows a renamed field's old name, and the table its new one, so a filter may use either. */
+  struct bytes text = undo_tables_add_new_names(rules->tables, record);
+  evaluator_begin(rules->where, slice_of_bytes(&text));
   while (evaluation == EVALUATION_MORE) evaluation = evaluator_step(rules->where, &(size_t){SIZE_MAX});
-  if (evaluation != EVALUATION_HOLDS) return false;
+  const bool matches = evaluation == EVALUATION_HOLDS;
   /* A document may match by accident, as when a path lacks its star. The first such reason is kept, and later
    * stops the undo before it writes. */
-  if (rules->where->ambiguity != NULL && rules->ambiguity->n == 0)
+  if (matches && rules->where->ambiguity != NULL && rules->ambiguity->n == 0)
     evaluator_explain_ambiguity(rules->where, rules->ambiguity);
-  return true;
+  bytes_close(&text);
+  return matches;
 }
 
 struct undo_version undo_version_of(const struct store_record *record) {

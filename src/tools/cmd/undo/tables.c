@@ -335,3 +335,32 @@ bool undo_tables_adapt(struct undo_tables *tables, struct store_record *stored, 
   bytes_close(&adapted);
   return !slice_equal(slice_of_bytes(out), wanted);
 }
+
+/* ---- Filtering ---- */
+
+static bool has_field(struct slice object, struct slice quoted) {
+  struct slice name, value;
+  for (struct json_cursor fields = json_open(object); json_next_member(&fields, &name, &value);)
+    if (json_strings_equal(name, quoted)) return true;
+  return false;
+}
+
+struct bytes undo_tables_add_new_names(const struct undo_tables *tables, const struct store_record *record) {
+  const struct slice stored = json_trim(store_record_body(record));
+  struct bytes text = {0};
+  bytes_append_slice(&text, stored);
+  if (tables == NULL || json_type(stored) != JSON_OBJECT) return text;
+
+  struct bytes renamed = apply_later_names(tables, record);
+  const struct slice today = json_trim(slice_of_bytes(&renamed));
+  if (!slice_equal(today, stored)) {
+    struct slice name, value;
+    for (struct json_cursor fields = json_open(today); json_next_member(&fields, &name, &value);) {
+      if (has_field(stored, name)) continue;
+      text.n -= strlen("}");
+      bytes_printf(&text, ",%.*s:%.*s}", (int)name.n, name.at, (int)value.n, value.at);
+    }
+  }
+  bytes_close(&renamed);
+  return text;
+}

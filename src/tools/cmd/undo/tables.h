@@ -34,6 +34,10 @@ struct store_record *undo_tables_complete(struct undo_tables *, struct store_rec
 bool undo_tables_adapt(struct undo_tables *, struct store_record *stored, struct slice wanted,
                        bool keeps_updated, struct bytes *out);
 
+/* Returns the record's body, in which a field that was renamed since also has today's name. The body has
+ * passed json_check(), and the tables may be NULL. The caller closes the result. */
+struct bytes undo_tables_add_new_names(const struct undo_tables *, const struct store_record *);
+
 /* Returns the kind of the collection's schema today. */
 enum schema_kind undo_tables_kind(const struct undo_tables *, struct slice collection);
 /* Returns true if the collection is a table with an `updated` timestamp today. */
