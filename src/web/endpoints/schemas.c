@@ -208,15 +208,19 @@ static bool has_room_for_schema(const struct exchange *x, struct slice collectio
              own_n);
 }
 
-static uint64_t growth_bytes_of(const struct exchange *x, struct slice collection, struct slice text) {
+/* A schema may take the bytes that its filling frees, so that a full store can remove a field. That does not
+ * help a node that is short of memory, since it must hold the schema first. */
+static uint64_t growth_bytes_of(const struct exchange *x, struct slice collection, struct slice text,
+                                uint64_t freed_bytes) {
   const struct command put = {
       .type = COMMAND_PUT, .collection = slice_of(SCHEMAS_COLLECTION), .id = collection, .body = text};
-  return write_store_growth_bytes(x, &put);
+  const uint64_t bytes = write_store_growth_bytes(x, &put);
+  return x->view->memory_short != NULL ? bytes : bytes - smaller_of(bytes, freed_bytes);
 }
 
 static bool may_declare(const struct exchange *x, struct slice collection, struct slice text,
-                        struct error *error) {
-  const uint64_t growth_bytes = growth_bytes_of(x, collection, text);
+                        uint64_t freed_bytes, struct error *error) {
+  const uint64_t growth_bytes = growth_bytes_of(x, collection, text, freed_bytes);
   const uint64_t protocol = command_protocol(
       &(struct command){.type = COMMAND_DECLARE_SCHEMA, .collection = collection, .body = text});
   if (!leader_can_write(x->view, error) || !require_protocol_version(x, protocol, error) ||
@@ -227,18 +231,24 @@ static bool may_declare(const struct exchange *x, struct slice collection, struc
   return false;
 }
 
-bool schema_declaration_propose(struct exchange *x, struct job *job, struct slice collection,
-                                struct slice text, uint64_t greatest_id, struct error *error) {
+static bool propose_schema(struct exchange *x, struct job *job, struct slice collection, struct slice text,
+                           uint64_t greatest_id, uint64_t freed_bytes, struct error *error) {
   const struct command command = {.type = COMMAND_DECLARE_SCHEMA, .collection = collection, .body = text};
   const bool is_new = replica_newest_schema(x->replica, collection).revision == 0;
-  if (!may_declare(x, collection, text, error)) return false;
+  if (!may_declare(x, collection, text, freed_bytes, error)) return false;
   if (stored_schema_parse(text).is_serial && !serial_table_prepare(x, collection, greatest_id, error))
     return false;
-  if (!job_try_propose(x, job, &command, growth_bytes_of(x, collection, text), error)) return false;
+  if (!job_try_propose(x, job, &command, growth_bytes_of(x, collection, text, freed_bytes), error))
+    return false;
   /* This is logged at the proposal, since a client that disconnects gets no result. */
   audit_change(x, 0, "%s the schema of %.*s", is_new ? "declares" : "replaces", (int)collection.n,
                collection.at);
   return true;
+}
+
+bool schema_declaration_propose(struct exchange *x, struct job *job, struct slice collection,
+                                struct slice text, uint64_t greatest_id, struct error *error) {
+  return propose_schema(x, job, collection, text, greatest_id, 0, error);
 }
 
 /* ---- The job of PUT and DELETE ---- */
@@ -562,7 +572,8 @@ static bool has_room_for_filling(const struct exchange *x, const struct schema_c
                                  struct error *error) {
   struct bytes text = {0};
   inspection_append_schema(&c->inspection, &text);
-  const uint64_t schema_bytes = growth_bytes_of(x, c->collection, slice_of_bytes(&text));
+  const uint64_t schema_bytes =
+      growth_bytes_of(x, c->collection, slice_of_bytes(&text), c->inspection.freed_bytes);
   bytes_close(&text);
   return filling_has_room(x, &c->inspection, schema_bytes, continues_filling(x, c), error);
 }
@@ -607,8 +618,8 @@ static enum api_action propose(struct exchange *x, struct schema_change *c) {
     inspection_append_schema(&c->inspection, &unfinished);
   }
   const struct slice text = must_fill(c) ? slice_of_bytes(&unfinished) : c->text;
-  const bool is_proposed =
-      schema_declaration_propose(x, &c->job, c->collection, text, c->inspection.greatest_id, &error);
+  const bool is_proposed = propose_schema(x, &c->job, c->collection, text, c->inspection.greatest_id,
+                                          c->inspection.freed_bytes, &error);
   bytes_close(&unfinished);
   if (!is_proposed) return respond_error(&x->response, &error);
   c->stage = STAGE_PROPOSED;
@@ -622,8 +633,10 @@ static enum api_action start(struct exchange *x, struct schema_change *c) {
   const bool awaits_equal = may_fill && filling_is_requested(x, c->collection, c->text);
   const bool awaits_room = c->fills && !is_declared && filling_must_pause(x);
   if (awaits_equal || awaits_room) return job_await_next_entry(x, &c->job, PAUSE_MS);
-  /* A declaration that cannot be proposed is refused before it reads a document. */
-  if (!c->is_dry_run && !is_declared && !may_declare(x, c->collection, c->text, &error))
+  /* A declaration that cannot be proposed is refused before it reads a document. How much a filling frees is
+   * not known yet. */
+  const uint64_t freed_bytes_max = may_fill ? UINT64_MAX : 0;
+  if (!c->is_dry_run && !is_declared && !may_declare(x, c->collection, c->text, freed_bytes_max, &error))
     return respond_error(&x->response, &error);
   if (!references_allow_schema(x, c->collection, c->schema, &error)) {
     /* A dry run only warns, since a deployment may replace the reference first. */

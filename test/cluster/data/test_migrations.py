@@ -254,6 +254,33 @@ def test_an_undo_uses_the_new_names(users: Table) -> None:
     assert users.all() == AFTER
 
 
+@pytest.mark.parametrize("form", ["--change", "--to"])
+def test_an_undo_filters_by_either_name(node: Node, form: str) -> None:
+    for number, where in enumerate(["mail:eq=a@x", "email:eq=a@x", "email:ne=b@x", '{"fax":"1","email":"a@x"}']):
+        users = Table(node, f"either{form}{number}")
+        users.set(OLD)
+        users.add_all(BEFORE)
+        undo = json.loads(users.command("delete", users.name, "--where", "team:eq=t", "--yes").stdout)["undo"].split()
+        revision = int(undo[undo.index("--change") + 1])
+        users.set(NEW)
+        users.command("undo", users.name, form, revision if form == "--change" else revision - 1, "--where", where,
+                      "--keep-timestamps", "--yes", "--data-dir", node.data_dir)
+        assert users.all() == AFTER[:1], where
+
+
+def test_a_full_store_can_remove_a_field(make_cluster: Maker) -> None:
+    users = Table(make_cluster(1, ["--max-data-bytes", "3000"]).start().wait_formed()[0], "users")
+    users.set(OLD)
+    users.add_all(BEFORE)
+    excess = users.send("PATCH", "/a", {"fax": "1" * 3000}).json()
+    assert users.send("PATCH", "/a", {"fax": "1" * (3000 - excess["data_bytes"])}).status == 200
+    assert users.set(OLD | {"x-removed": ["unused"]}).status == 507
+    assert users.set(NEW | {"title": "x" * 3000}).status == 507
+    assert "no_room" not in users.set(NEW, "dry_run=true").json()
+    assert users.set(NEW).json()["filled"] == 2
+    assert users.send("PATCH", "/a", {"note": "x" * 1000}).status == 200
+
+
 def test_a_file_removes_and_renames(users: Table) -> None:
     users.add_dependents()
     stale = users.dump() | {"schema": NEW}

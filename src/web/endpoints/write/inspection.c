@@ -69,6 +69,7 @@ static void read_whole_collection(const struct exchange *x, struct inspection *s
   s->document = NULL;
   s->checked_n = 0;
   s->incomplete_n = 0;
+  s->freed_bytes = 0;
   s->growth = (struct store_growth){0};
   unique_forecast_clear(&s->forecast);
 }
@@ -205,6 +206,8 @@ static void end_document(const struct exchange *x, struct inspection *s, bool is
     count_violation(s, &error);
   } else if (is_incomplete) {
     s->incomplete_n++;
+    if (completed.text.n < s->document->body_bytes)
+      s->freed_bytes += s->document->body_bytes - completed.text.n;
     budget_spend(budget, store_growth_add(&s->growth, replica_store(x->replica), s->document,
                                           slice_of_bytes(&completed.text)));
     check_unique_values(x, s, slice_of_bytes(&completed.text), budget);

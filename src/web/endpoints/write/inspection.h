@@ -47,6 +47,7 @@ struct inspection {
   struct bytes violations;                   /* the beginning of a JSON array; owned */
   uint64_t incomplete_n;                     /* likewise */
   struct store_growth growth;                /* by the completion of those documents */
+  uint64_t freed_bytes;                      /* by those that get shorter */
   struct changed_paths changes;              /* of those, and of the writes during the trial */
   uint64_t greatest_id;                      /* as a serial number, of all documents and those writes */
   uint64_t old_values[SCHEMA_OLD_NAMES_MAX]; /* in those documents, by the number of the old name */
