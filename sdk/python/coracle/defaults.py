@@ -288,6 +288,8 @@ def _problems_of_field(field: _DeclaredField, is_timestamp: bool) -> Iterator[st
             yield "is a secret, which pydantic would store as asterisks. Give the field a serializer."
     if not is_timestamp and _is_filled_by_sql(field.owner, field.name):
         advice = "Give the field a default, or the type CreatedAt or UpdatedAt. DefaultNow is SQL's DEFAULT now()."
+        if classes == [int] and field.owner.__mapper__.columns[field.name].primary_key:
+            advice = 'A table numbers only "id", so rename the field to that, or set it yourself.'
         yield f"is set by SQL, which Coracle does not run. {advice}"
 
 

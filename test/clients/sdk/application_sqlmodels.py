@@ -54,7 +54,7 @@ class Workspace(SQLModel, table=True):
     owner_id: Optional[UUID] = Field(default=None, foreign_key="account.id")
 
 
-@example(warns="Course.course_id is set by SQL")
+@example(warns="Course.course_id is set by SQL, which Coracle does not run. A table numbers only")
 class Course(SQLModel, table=True):
     course_id: Optional[int] = Field(default=None, primary_key=True)
     credits: int = Field(default=5, ge=1)

@@ -43,6 +43,7 @@ def test_the_command_declares_lists_and_removes(node: Node) -> None:
     assert "Orphans: 5" in misspelt and "Check its name" in misspelt and "delete" not in misspelt
     command(node, "reference", "cards", "list", "--to", "lists", "--dry-run")
     command(node, "reference", "cards", "list", status=MISSING)
+    assert 'collection "list" has no' in command(node, "reference", "list", "--output", "text").stdout
     command(node, "reference", "cards", "list", "--to", "lists", "--on-delete", "null")
     assert json.loads(command(node, "reference").stdout) == send(node, "GET", "cards/references/list", 200)
     listed = command(node, "reference", "cards", "--output", "text").stdout

@@ -186,6 +186,15 @@ static enum outcome remove_reference(struct client *client, const struct documen
   return OUTCOME_DONE;
 }
 
+/* This names the collection, since the user may have meant the argument as a verb, as in 'index list'. */
+static void print_none(const struct option_arguments *arguments) {
+  if (arguments->n == 0)
+    puts("No references.");
+  else
+    printf("The collection \"%s\" has no references. 'coracle reference' lists those of all collections.\n",
+           arguments->at[0]);
+}
+
 /* Lists, verifies or removes those of the cluster's references that the arguments name. */
 static enum outcome act_on_existing(struct client *client, const struct document_options *options,
                                     const struct reference_set *set) {
@@ -203,7 +212,7 @@ static enum outcome act_on_existing(struct client *client, const struct document
     list = (struct reference_list){&named, 1};
   }
   if (list.n == 0 && options->client.output == CLIENT_TEXT)
-    puts("No references.");
+    print_none(arguments);
   else if (options->verify)
     return verify(client, options, list);
   else if (options->client.output == CLIENT_JSON)

@@ -546,9 +546,14 @@ static void record_outcomes(struct import *import, const struct import_batch *ba
     bytes_printf(&import->reasons, "  line %" PRIu64 ": ", item->line);
     const size_t begin = import->reasons.n;
     terminal_show(import_slice(batch, item->why), SIZE_MAX, &import->reasons);
-    /* If the schema wanted a string, the column was probably read as numbers or booleans. */
-    if (import->source.form == IMPORT_CSV && strstr(bytes_text(&import->reasons) + begin, "must be a string"))
-      bytes_append_string(&import->reasons, " To read a column as text, pass --text=COLUMN.");
+    /* If the schema wanted a string, the column was probably read as numbers or booleans. But serial ids
+     * cannot be text. */
+    const char *why = bytes_text(&import->reasons) + begin;
+    const bool is_about_id = strstr(why, "an id must be") == why;
+    if (import->source.form == IMPORT_CSV && strstr(why, "must be a string") &&
+        !(is_about_id && import->ids.are_serial))
+      bytes_printf(&import->reasons, "%s To read a column as text, pass --text=COLUMN.",
+                   is_about_id ? "." : "");
     bytes_append_string(&import->reasons, "\n");
   }
 }

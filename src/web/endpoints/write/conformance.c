@@ -474,14 +474,20 @@ static void explain_missing_id(const struct schema *schema, struct slice id, str
   size_t budget = SIZE_MAX;
   uint64_t ms;
   if (error->problem != PROBLEM_SCHEMA_VIOLATED || document_id_spells_integer(id)) return;
-  if (schema_is_serial(schema))
+  const bool is_generated = ulid_read_ms(id.at, id.n, &ms);
+  if (schema_is_serial(schema) && !is_generated)
+    refuse_id("x-serial",
+              "This table has serial ids, so an id must be an integer, without a plus sign or leading zeros. "
+              "Correct the id, or add the document without one.",
+              error);
+  else if (schema_is_serial(schema))
     refuse_id("x-serial",
               "This table has serial ids, so an id must be an integer. POST the document without an id, or "
               "reserve numbers with POST /v1/collections/NAME/ids/next. In a client's transaction, use "
               "tx.insert.",
               error);
-  else if (slice_is((struct slice){error->path, error->path_bytes}, "/id") &&
-           ulid_read_ms(id.at, id.n, &ms) && schema_id_type(schema, &budget) == ID_TYPE_INTEGER)
+  else if (slice_is((struct slice){error->path, error->path_bytes}, "/id") && is_generated &&
+           schema_id_type(schema, &budget) == ID_TYPE_INTEGER)
     refuse_id(error->rule,
               "The document needs an integer as its \"id\", but generated ids are strings. Give it an id, or "
               "let a table number its documents: add \"x-serial\": true to the id's schema. That is serial() "
