@@ -16,7 +16,7 @@ SCHEMA = {"properties": {"id": {"type": "integer", "x-serial": True}, "name": {"
 
 
 def command(node: Node, *words: Any, status: int = 0, **more: Any) -> CompletedProcess[str]:
-    return run(node.folder, *words, status=status, CORACLE_NODE=node.address, **more)
+    return run(node.folder, *words, status=status, cwd=node.folder, CORACLE_NODE=node.address, **more)
 
 
 def declare(node: Node, name: str) -> str:
