@@ -90,10 +90,12 @@ def test_a_terminal_asks_before_one_delete_cascades(node: Node) -> None:
 
 def test_matches_that_go_with_another_match_cost_few_requests(node: Node) -> None:
     store(node, "cards", [{"id": n, "after": 0 if n % 2 else None} for n in range(1500)])
+    command(node, "drop", "cards", "--dry-run")  # children in the same collection refuse no drop
     start = revision_of(node)
     report = json.loads(command(node, "delete", "cards", "--where", "id:exists=true", "--yes").stdout)
     assert report["changed"] + report["skipped"] == 1500 and documents_of(node) == {}
     assert revision_of(node) - start < 20
+    assert "cascaded" not in report, "each child is a match, and counts only as that"
 
 
 def test_a_refusing_child_stops_the_command_before_any_delete(node: Node) -> None:
@@ -104,6 +106,7 @@ def test_a_refusing_child_stops_the_command_before_any_delete(node: Node) -> Non
     for words in (["2"], ["2", "--dry-run"], ["--where", "id:exists=true", "--yes"]):
         assert "unpaid" in command(node, "delete", "walls", *words, status=CONFLICT).stderr
     command(node, "drop", "walls", "--yes", status=CONFLICT)
+    assert "4 documents of lists" in command(node, "drop", "walls", "--dry-run", status=CONFLICT).stderr
     command(node, "put", "cards", "7", '{"list":77}', status=CONFLICT)
     assert documents_of(node) == before
 

@@ -85,7 +85,8 @@ static void find_outlook(struct bulk *bulk) {
 }
 
 static enum outcome count_cascade(struct bulk *bulk) {
-  const enum outcome outcome = cascade_count_request(bulk->client, bulk->options, &bulk->cascade);
+  const enum outcome outcome =
+      cascade_count_request(bulk->client, bulk->options, bulk->matched_n, &bulk->cascade);
   if (outcome != OUTCOME_DONE) client_fail(bulk->client, "nothing was changed: %s", bulk->client->error);
   if (bulk->cascade.text.n == 0) return outcome;
   /* The descendants need room in the history too, and they may be in tables. */
@@ -108,9 +109,11 @@ static enum outcome prepare(struct bulk *bulk) {
   if (bulk->outlook.is_referenced && bulk->patch == NULL && !bulk->is_drop && bulk->matched_n > 0)
     return count_cascade(bulk);
 
-  /* With --yes, the first write finds an unknown field as soon. */
-  const bool checks_fields = bulk->patch != NULL && bulk->outlook.is_strict && bulk->matched_n > 0 &&
-                             (options->dry_run || !options->yes);
+  /* With --yes, the first write finds a child or an unknown field as soon. */
+  const bool checks_first = bulk->matched_n > 0 && (options->dry_run || !options->yes);
+  if (checks_first && bulk->is_drop && bulk->outlook.is_referenced)
+    return check_drop_of_parents(bulk->client, options);
+  const bool checks_fields = checks_first && bulk->patch != NULL && bulk->outlook.is_strict;
   return checks_fields && !check_patch_fields(bulk->client, options, bulk->patch) ? OUTCOME_CONFLICT
                                                                                   : OUTCOME_DONE;
 }

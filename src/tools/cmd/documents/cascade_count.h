@@ -13,9 +13,12 @@ struct cascade_count {
 };
 
 /* Asks the leader for a dry run of deleting the selected documents. Fails if that delete would be refused. */
-enum outcome cascade_count_request(struct client *, const struct document_options *, struct cascade_count *);
+enum outcome cascade_count_request(struct client *, const struct document_options *, uint64_t matched_n,
+                                   struct cascade_count *);
 void cascade_count_close(struct cascade_count *);
 /* Reports that a delete needs --atomic=false. */
 enum outcome fail_on_large_cascade(struct client *);
+/* Fails if a child that the token may read would refuse the drop of the collection. */
+enum outcome check_drop_of_parents(struct client *, const struct document_options *);
 
 #endif
