@@ -97,6 +97,16 @@ def test_orphans_stay_and_are_reported_until_they_are_corrected(node: Node) -> N
     assert "unverified" not in command(node, "status", status=None).stdout
 
 
+def test_orphans_of_one_reference_do_not_stop_the_verification_of_others(node: Node) -> None:
+    send(node, "PUT", "cards/references/owner?to=users", 201)
+    orphan = {"collection": "cards", "document": {"id": 5, "list": 7, "owner": 8}}
+    command(node, "restore", "-", "--existing", "replace", input=backup_with(references("cascade"), orphan))
+    assert command(node, "reference", "--verify", status=CONFLICT).stderr.count("Orphans: 5") == 2
+    send(node, "PUT", "users/8", 201, {})
+    command(node, "reference", "--verify", status=CONFLICT)
+    assert [each.get("unverified") for each in node.get("/v1/references").json()] == [True, None]
+
+
 def test_a_restore_replaces_a_reference_together_with_its_schema(node: Node) -> None:
     outcomes = []
     for on_delete, types in (("null", ["integer", "null"]), ("cascade", "integer")) * 2:

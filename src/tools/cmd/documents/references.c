@@ -162,12 +162,24 @@ static enum outcome declare_given(struct client *client, const struct document_o
   return OUTCOME_DONE;
 }
 
+/* The orphans of one reference do not keep the others unverified. */
 static enum outcome verify(struct client *client, const struct document_options *options,
                            struct reference_list list) {
+  size_t failed_n = 0;
   for (size_t i = 0; i < list.n; i++) {
+    if (!list.at[i]->is_unverified) continue;
     const enum outcome outcome = declare(client, options, list.at[i]);
-    if (outcome != OUTCOME_DONE) return outcome;
+    if (outcome == OUTCOME_DONE) continue;
+    if (outcome != OUTCOME_CONFLICT || list.n == 1) return outcome;
+    client_print_error(client);
+    failed_n++;
   }
+  if (failed_n > 0) {
+    client_fail(client, "%zu %s still unverified", failed_n,
+                failed_n == 1 ? "reference is" : "references are");
+    return OUTCOME_CONFLICT;
+  }
+  if (options->client.output == CLIENT_TEXT) puts("Nothing is left to verify.");
   return OUTCOME_DONE;
 }
 
