@@ -11,6 +11,8 @@ from client import Answer
 from cluster import Maker
 from node import Node
 from referring import Database
+from related import backup_of
+from test_tables import restore
 
 
 @pytest.fixture(scope="module")
@@ -64,7 +66,18 @@ def test_a_default_and_a_filling_need_their_parent(db: Database) -> None:
     db.put("cards/b", {})
     schema = {"type": "object", "properties": {"list": {"type": "integer", "default": 9}}}
     declaration = "cards/schema/current?table=true&existing=fill"
-    assert b"reference_missing" in db.send("PUT", declaration, schema).body
+    for query, status in (("&dry_run=true", 200), ("", 409)):
+        answer = db.send("PUT", declaration + query, schema)
+        assert answer.status == status
+        assert [(each["id"], each["rule"]) for each in answer.json()["documents"]] == [("b", "reference")]
+    assert db.send("GET", "cards/schema/current").status == 404
+
+    # Only a restore declares a table without starting its filling.
+    first, *_, last = backup_of(db.node)
+    table = {"collection": "cards", "strict": True, "table": "unfinished", "schema": json.dumps(schema)}
+    backup = "".join(json.dumps(line) + "\n" for line in (first, table, last))
+    assert restore(db.node, backup, "existing=replace&edited=true").json()["unfinished_tables"] == ["cards"]
+    assert db.send("PUT", declaration, schema).status == 409
     assert db.send("POST", "cards", {}).code == "reference_missing"
     assert db.delete("lists/1").code == "field_being_filled"
     db.put("lists/9", {})

@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "api/outcomes.h"
+#include "endpoints/integrity/parents.h"
 #include "endpoints/migration/dependents.h"
 #include "store/counters.h"
 
@@ -190,6 +191,36 @@ static void check_planned_indexes(const struct exchange *x, struct inspection *s
   }
 }
 
+/* Returns false, and counts a violation, if the completion would make the document an orphan. */
+static bool check_parents(const struct exchange *x, struct inspection *s, struct slice completed,
+                          size_t *budget) {
+  if (x->call->write_origin.kind == ORIGIN_RESTORE) return true; /* parents may follow */
+  const struct reference_list references =
+      references_from(replica_newest_references(x->replica), s->collection);
+  const struct reference *broken = NULL;
+  struct bytes id = {0};
+  for (size_t i = 0; i < references.n && broken == NULL; i++) {
+    const struct reference *r = references.at[i];
+    const struct slice value = reference_read(r, completed, budget);
+    const enum reference_value kind = reference_id_of_value(value, &id);
+    if (kind == REFERENCE_EMPTY ||
+        slice_equal(value, reference_read(r, store_record_body(s->document), budget)))
+      continue;
+    if (kind == REFERENCE_INVALID || store_get(replica_store(x->replica), r->to, slice_of_bytes(&id)) == NULL)
+      broken = r;
+  }
+  bytes_close(&id);
+  if (broken == NULL) return true;
+  struct error error;
+  error_set(&error, PROBLEM_REFERENCE_MISSING,
+            "Once completed, the field %.*s would not be the id of a document in %.*s. Create that parent "
+            "first, or choose another default.",
+            (int)broken->field.n, broken->field.at, (int)broken->to.n, broken->to.at);
+  error.rule = "reference";
+  count_violation(s, &error);
+  return false;
+}
+
 static void end_document(const struct exchange *x, struct inspection *s, bool is_valid, size_t *budget) {
   struct completed_document completed = {0};
   struct error error;
@@ -210,7 +241,8 @@ static void end_document(const struct exchange *x, struct inspection *s, bool is
       s->freed_bytes += s->document->body_bytes - completed.text.n;
     budget_spend(budget, store_growth_add(&s->growth, replica_store(x->replica), s->document,
                                           slice_of_bytes(&completed.text)));
-    check_unique_values(x, s, slice_of_bytes(&completed.text), budget);
+    if (check_parents(x, s, slice_of_bytes(&completed.text), budget))
+      check_unique_values(x, s, slice_of_bytes(&completed.text), budget);
   }
   if (ends_declaration) schema_trial_end(&s->trial);
   bytes_close(&completed.text);
