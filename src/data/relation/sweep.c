@@ -83,6 +83,7 @@ bool sweep_step(struct part *part, size_t *budget) {
   }
   while (run->sweep == NULL || !run->sweep->is_narrowed) {
     if (*budget == 0 || sweep_prepare(part, budget) == NULL) return false;
+    assert(run->sweep != NULL);
     run->sweep->is_narrowed = part_narrow(part, &run->sweep->scan, 0, budget) == NARROWING_NONE;
   }
   const bool is_optional = part->is_has && part_can_probe(part, budget);
