@@ -79,7 +79,8 @@ def resolve(document, thing):
 def parameters_of(document, item, operation):
     """Those in the table of parameters. Lists read some more with their filters, whose names the client chooses."""
     every = [resolve(document, p) for p in item.get("parameters", []) + operation.get("parameters", [])]
-    with_filters = {"where", "filter", "collation", "search", "expand", "group", "buckets", "sum", "min", "max", "avg"}
+    with_filters = {"where", "filter", "collation", "search", "join", "expand",
+                    "group", "buckets", "sum", "min", "max", "avg"}
     with_filters |= {"match", "words"}
     names = {p["name"] for p in every if p["in"] == "query"}
     return names - with_filters if names & {"where", "filter"} else names
