@@ -13,8 +13,10 @@ const JOIN_KINDS = ['one', 'many', 'first', 'count'];
 /** @type {Kind} */
 export const JOINS = {
   takes: "an object with a name for each join, such as { author: { one: 'users', by: 'authorId' } }",
-  test: (value) => !value || (isPlainObject(value) && givenJoins(value).every(([, part]) => isPlainObject(part))),
+  test: (value) => !value || isPlainObject(value),
 };
+/** @type {Kind} */
+const JOIN = { takes: "an object such as { one: 'users', by: 'authorId' }", test: isPlainObject };
 /** optionsOf() would make `filter` an option that drop() and deleteAll() pass over if it is undefined.
  *  @type {Signature} */
 const JOIN_OPTIONS = {
@@ -33,6 +35,7 @@ const targetOf = ({ one, many, first, count }) => one ?? many ?? first ?? count;
 
 /** @param {string} name @param {Joins[string]} part */
 function encodeJoin(name, part) {
+  check(`The join "${name}"`, JOIN, part);
   const kinds = JOIN_KINDS.filter((kind) => kind in part);
   if (kinds.length !== 1) {
     throw new TypeError(`The join "${name}" must name its collection in exactly one of one, many, first and count.`);

@@ -87,6 +87,7 @@ test('joined documents have the Dates of their models', async () => {
   const joined = { up: null, down: [{ due: AT.toJSON(), up: { due: AT } }], child: { due: AT } };
   assert.deepEqual(results, Array(5).fill({ ...(await plain.get(1)), ...joined }));
   await assert.rejects(entries.put(1, results[0]), { code: 'schema_violated' });
+  await assert.rejects(entries.get(1, { join: { replies: true } }), /The join "replies" is true, but must/);
   // An unset variable must not widen a check of permissions.
   await assert.rejects(entries.count({ $has: { ...filter.$has, filter: undefined } }), TypeError);
   await assert.rejects(entries.drop({ filter: undefined }), TypeError);
