@@ -237,6 +237,13 @@ static void advise_for_children(const struct part *part, struct advised_fields *
     fields->n = 0;
 }
 
+static bool can_declare(const struct store *store, struct slice collection, struct slice name) {
+  struct store_index index;
+  return name.n > 0 && name.n <= MEMBER_BYTES_MAX && !store_find_index(store, collection, name, &index) &&
+         !store_collection_index_at(store, collection, STORE_INDEXES_OF_ONE_MAX - 1, &index) &&
+         !store_index_at(store, STORE_INDEXES_MAX - 1, &index);
+}
+
 struct slice part_advise_index(const struct part *part, struct bytes *name) {
   const struct part_run *run = part->run;
   const bool has_collected = part_report(part).has_collected;
@@ -258,9 +265,6 @@ struct slice part_advise_index(const struct part *part, struct bytes *name) {
     path_append_with_stars(&fields.paths[i], 0, name);
     if (strcspn(bytes_text(name) + from, ",") < name->n - from) can_be_named = false;
   }
-  struct store_index declared;
-  if (!can_be_named || name->n > MEMBER_BYTES_MAX ||
-      (name->n > 0 && store_find_index(part->all->run->store, collection, slice_of_bytes(name), &declared)))
-    name->n = 0;
+  if (!can_be_named || !can_declare(part->all->run->store, collection, slice_of_bytes(name))) name->n = 0;
   return collection;
 }

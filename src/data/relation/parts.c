@@ -255,6 +255,50 @@ static bool add_joins(struct part *outer, struct slice joins, struct bytes *faul
   return true;
 }
 
+/* ---- Paths that lead into a join ---- */
+
+const struct part *part_find_join(const struct part *part, const struct json_path *path) {
+  if (part == NULL || path->n == 0) return NULL;
+  const struct part *join = part->joins;
+  while (join != NULL && !slice_equal(slice_of_bytes(&join->name), path->steps[0].name))
+    join = join->next_join;
+  return join;
+}
+
+static bool check_paths(const struct part *part, struct bytes *fault) {
+  const struct query *query = &part->selection->query;
+  for (size_t i = 0; i < query->paths.n; i++) {
+    const struct part *join = part_find_join(part, &query->paths.paths[i]);
+    if (join != NULL)
+      return refuse(join, fault,
+                    "cannot be used to filter, search or sort the outer documents. Filter them with $has, or "
+                    "copy the value into them. If you mean a stored field, give the join another name.");
+  }
+  for (size_t i = 0; i < part->parent_paths.n; i++) {
+    const struct part *join = part_find_join(part, &part->parent_paths.paths[i]);
+    if (join != NULL)
+      return refuse(join, fault,
+                    "cannot be used in the by of another join. Put the other join inside it. If you mean a "
+                    "stored field, give the join another name.");
+  }
+  for (size_t i = 0; i < query->fields.n; i++) {
+    const struct part *join = part_find_join(part, &query->fields.paths[i]);
+    if (join != NULL && query->fields.paths[i].n > 1)
+      return refuse(join, fault,
+                    "is not limited by the outer fields. Give the join its own fields, as in "
+                    "{\"one\":\"users\",\"by\":\"ownerId\",\"fields\":\"name\"}.");
+  }
+  return true;
+}
+
+bool relations_check_paths(const struct relations *all, struct bytes *fault) {
+  for (size_t i = 0; all != NULL && i < all->n; i++)
+    if (!check_paths(all->parts[i], fault)) return false;
+  return true;
+}
+
+/* ---- The whole read ---- */
+
 struct relations *relations_new(struct slice collection, struct selection *selection, const uint8_t *seed) {
   struct relations *all = memory_zalloc(sizeof *all);
   all->seed = seed;

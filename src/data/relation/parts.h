@@ -57,6 +57,12 @@ void relations_free(struct relations *); /* accepts NULL */
 /* These take JSON that json_check() has accepted. They do not validate the names of collections. */
 bool relations_add_filter(struct relations *, struct slice filter, struct bytes *fault);
 bool relations_add_joins(struct relations *, struct slice joins, struct bytes *fault);
+/* Refuses a path that leads into a join's result, since paths see only the stored document. Call it once the
+ * root's query is complete. Accepts NULL. */
+bool relations_check_paths(const struct relations *, struct bytes *fault);
+
+/* Returns the part's join whose name begins the path, or NULL. The part may be NULL. */
+const struct part *part_find_join(const struct part *, const struct json_path *);
 
 /* Accepts NULL. */
 static inline bool relations_have_joins(const struct relations *all) {

@@ -135,6 +135,8 @@ bool parameter_reject_unknown(const struct exchange *x, struct slice name, const
   if (advice == NULL && slice_is(name, "expires_in"))
     specific = "expires_in is only valid for writes of documents (PUT, PATCH, and POST to a collection). Its "
                "value must be " EXPIRES_IN_ALLOWED ".";
+  if (x->route->method == HTTP_GET_ && x->id.at != NULL && slice_is(name, "join"))
+    specific = "To join to one document, use POST /v1/reads, or query its collection with id:eq=ID and join.";
   const char *similar = specific == NULL ? similar_name(x, name) : NULL;
   if (similar != NULL)
     return reject_request(x, PROBLEM_INVALID_PARAMETER,

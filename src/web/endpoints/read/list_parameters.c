@@ -582,6 +582,7 @@ bool list_parse_parameters(struct exchange *x) {
   if (sort_fields.at != NULL &&
       !reject_unless_valid(x, query_set_plain_order(&s->query, sort_fields, directions, &message), &message))
     return false;
+  if (!reject_unless_valid(x, relations_check_paths(listing->relations, &message), &message)) return false;
   if (x->media == MEDIA_NDJSON && s->query.keys_n > 0)
     return reject_parameter(
         x, "An NDJSON export cannot be sorted. Leave out sort, or request pages with Accept: "

@@ -10,6 +10,7 @@
 #include "endpoints/strict/id_operands.h"
 #include "endpoints/strict/related_parts.h"
 #include "endpoints/strict/unfinished.h"
+#include "relation/parts.h"
 #include "schema/completion.h"
 
 /* These amounts of work are rough estimates. */
@@ -223,11 +224,13 @@ static bool check_part(const struct list_parameters *listing, const struct path_
   const struct field_type *document = schema_document_type(p->schema);
   size_t i = b->at;
   if (is_among(&i, b->leaves.n))
-    *fits = leaf_fits(p, b->leaves.at, b->leaves.n, i, seed, budget);
+    *fits = related_condition_fits(p, b->leaves.at[i].condition) &&
+            leaf_fits(p, b->leaves.at, b->leaves.n, i, seed, budget);
   else if (is_among(&i, q->keys_n))
     *fits = path_follow(p, document, q->paths.paths[q->keys[i].path], false)->kinds != 0;
   else if (is_among(&i, q->fields.n))
-    *fits = path_follow(p, document, q->fields.paths[i], true)->kinds != 0;
+    *fits = part_find_join(listing->part, &q->fields.paths[i]) != NULL ||
+            path_follow(p, document, q->fields.paths[i], true)->kinds != 0;
   else if (is_among(&i, q->searched_n))
     *fits =
         path_follow(p, document, path_joined(&q->paths.paths[q->searched[i].path], q->searched[i].rest), true)

@@ -1,14 +1,27 @@
 #include "endpoints/strict/related_parts.h"
 
+#include <stdio.h>
+
 #include "endpoints/read/related.h"
 #include "endpoints/read/serial_order.h"
 #include "endpoints/strict/binding.h"
 #include "endpoints/strict/unfinished.h"
 #include "store/references.h"
 
+/* An unknown `by` often means that one and many are mixed up. */
+static void explain_direction(struct error *error) {
+  if (error == NULL) return;
+  const size_t n = strlen(error->detail);
+  snprintf(error->detail + n, sizeof error->detail - n,
+           " If by names a field of the other collection, swap one and many.");
+}
+
 static bool holds_ids(const struct path_check *p, struct json_path path) {
   const unsigned kinds = path_follow(p, schema_document_type(p->schema), path, true)->kinds;
-  if (kinds == 0) return false; /* path_follow() has refused the path. */
+  if (kinds == 0) { /* path_follow() has refused the path. */
+    explain_direction(p->error);
+    return false;
+  }
   if ((kinds & (KIND_STRING | KIND_NUMBER)) != 0) return true;
   const char *text = PATH_TEXT(path);
   if ((kinds & KIND_ARRAY) == 0) return path_refuse(p, path, kinds, "Give by a field with ids.");
@@ -27,13 +40,13 @@ static bool join_fits(const struct path_check *p, const struct part *join) {
          holds_ids(p, path_joined(&join->outer->parent_paths.paths[join->parent.path], join->parent.rest));
 }
 
+bool related_condition_fits(const struct path_check *p, const struct condition *condition) {
+  return condition->test == NULL || holds_ids(p, condition->field);
+}
+
 bool related_part_fits(const struct path_check *p, const struct part *part) {
-  if (part->refers.condition != NULL && !holds_ids(p, part->refers.condition->field)) return false;
-  for (size_t i = 1; i < part->all->n; i++) {
-    const struct part *inner = part->all->parts[i];
-    if (inner->outer != part) continue;
-    if (!(inner->is_has ? holds_ids(p, inner->has.condition->field) : join_fits(p, inner))) return false;
-  }
+  for (const struct part *join = part->joins; join != NULL; join = join->next_join)
+    if (!join_fits(p, join)) return false;
   return true;
 }
 

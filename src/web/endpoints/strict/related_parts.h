@@ -8,7 +8,9 @@
 /* Checks the permissions first, since the other errors tell something about a collection. */
 enum schema_result related_parts_bind(struct list_parameters *, const struct exchange *, size_t *budget,
                                       struct error *);
-/* Checks that the part's schema has ids in the referring fields, and no field with a join's name. */
+/* If the condition stands for a $has, or for the `by` of children, checks that its field holds ids. */
+bool related_condition_fits(const struct path_check *, const struct condition *);
+/* Checks that the part's schema has ids in the `by` of each `one`, and no field with a join's name. */
 bool related_part_fits(const struct path_check *, const struct part *);
 /* Frees the list's parts with their bindings, if it has any. */
 void related_parts_free(struct list_parameters *);

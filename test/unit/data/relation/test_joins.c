@@ -151,6 +151,13 @@ TEST(mistakes_are_explained) {
       {JOIN(CARDS ",'limit':-1"), "whole number"},
       {JOIN(CARDS ",'fields':[1]"), "array of strings"},
       {JOIN(CARDS ",'filter':null"), "JSON object"},
+      {JOIN(LIST) ",'sort':'-j.name'", "sort the outer"},
+      {JOIN(LIST) ",'filter':{'$or':[{'n':1},{'j.name':{'ne':'done'}}]}", "with $has"},
+      {JOIN(CARDS) ",'where':'j.*.n:eq=1'", "with $has"},
+      {JOIN(LIST) ",'q':'todo','search':'j'", "with $has"},
+      {JOIN(CARDS ",'sort':'j'," JOIN("'count':'cards','by':'list'")), "sort the outer"},
+      {JOIN(LIST) ",'fields':'n,j.name'", "its own fields"},
+      {"'join':{'j':{" LIST "},'k':{'one':'boards','by':'j.board'}}", "inside it"},
       {JOIN(LIST) ",'group':'n'", "not for groups"},
       {JOIN(LIST) ",'expand':'list:lists'", "cannot be combined"},
       {JOIN(LIST) ",'overlay':[{'path':'lists/7','document':null}]", "Read before you write"},
@@ -183,7 +190,7 @@ TEST(each_route_takes_or_refuses_them) {
        "{'n':2}\n{}\n"},
       {"GET", COLLECTIONS "cards?join={}", "Accept: text/csv\r\n", "", 400, "exports"},
       {"GET", COLLECTIONS "cards?join=lists", NULL, "", 400, "must be JSON"},
-      {"GET", COLLECTIONS "cards/a?join={}", NULL, "", 400, "join"},
+      {"GET", COLLECTIONS "cards/a?join={}", NULL, "", 400, "POST /v1/reads"},
       {"GET", "/v1/changes?collection=cards&filter=" ORPHANS, NULL, "", 400, "only in queries"},
       {"DELETE", COLLECTIONS "cards?limit=all&filter=" ORPHANS, NULL, "", 400, "only in queries"},
       {"PATCH", COLLECTIONS "cards?limit=1&filter=body", JSON, "{'patch':{},'filter':" ORPHANS "}", 400,
@@ -238,6 +245,9 @@ TEST(each_strict_schema_checks_its_part) {
       {"'path':'cards/2'," JOIN(LIST ",'fields':'nmae'"), "schema of lists"},
       {"'path':'lists'," JOIN(CARDS ",'sort':'name'"), "schema of cards"},
       {"'path':'cards'," HAS(LIST ",'filter':{'name':5}"), "schema of lists"},
+      {"'path':'lists'," JOIN("'one':'cards','by':'list'"), "swap one and many"},
+      {"'path':'cards'," HAS("'many':'lists','by':'list'"), "swap one and many"},
+      {"'path':'cards/2','fields':'j.name'," JOIN(LIST), "its own fields"},
       {"'path':'lists','join':{'name':{" CARDS "}}", "another name"},
       {"'path':'lists'," HAS("'many':'crads','by':'list'"), "neither documents nor declarations"},
   };
@@ -259,6 +269,8 @@ TEST(each_strict_schema_checks_its_part) {
   send_read(&c, "'path':'lists'," JOIN(CARDS ",'fields':'id','filter':{'due':'2030-01-01T02:00:00+02:00'}"));
   assert_answer(&c, 200, "[{'id':2},{'id':10}]");
   assert_answer(&c, 200, "'tables':['lists','cards']");
+  send_read(&c, "'path':'cards/2','fields':'id,j'," JOIN(LIST));
+  assert_answer(&c, 200, "{'id':2,'j':{'id':'a'}}");
   client_close(&c);
 }
 
@@ -345,6 +357,19 @@ TEST(parts_read_few_documents) {
     if (i == COUNT(cases)) declare_index(&c, "cards", "list,n");
     send_read(&c, quoted("%s,'explain':true", cases[k].read));
     assert_answer(&c, 200, i == k ? cases[k].without_index : cases[k].with_index);
+  }
+  client_close(&c);
+}
+
+TEST(a_collection_with_the_most_indexes_gets_no_advice) {
+  struct client c;
+  open_board(&c);
+  replica_raise_protocol_version(c.replica, PROTOCOL_VERSION);
+  for (int i = 1; i <= STORE_INDEXES_OF_ONE_MAX; i++) {
+    ask(&c, "PUT", quoted(COLLECTIONS "cards/indexes/other%d", i), NULL, "");
+    send_read(&c, "'path':'lists','explain':true," JOIN(CARDS));
+    assert_answer(&c, 200,
+                  i < STORE_INDEXES_OF_ONE_MAX ? "cards/indexes/list'" : "'collected':false,'advice':null");
   }
   client_close(&c);
 }
