@@ -254,6 +254,7 @@ static const struct slice_request indexes[] = {
     {204, "DELETE", ITEMS "/search/current?wait_ms=5", NULL, NULL},
     {204, "DELETE", ITEMS "/indexes/n?wait_ms=5", NULL, NULL},
     {409, "PUT", ITEMS "/references/title?to=lists&on_delete=refuse&dry_run=true", NULL, NULL},
+    {200, "PUT", ITEMS "/references/parent?to=lists&on_delete=refuse&dry_run=true", NULL, NULL},
     {201, "PUT", ITEMS "/references/parent?to=lists&on_delete=null&wait_ms=5", NULL, NULL},
     {200, "PUT", ITEMS "/references/parent?to=lists&on_delete=cascade", NULL, NULL},
     GET(200, ITEMS "/references/parent?" READ),
