@@ -172,7 +172,7 @@ static const struct access_method by_ranges = {open_ranges, next_in_ranges, are_
 static void begin_pass(struct scan *scan, enum scan_stage stage, const struct source *source, bool counts) {
   const struct query *query = &scan->report.selection->query;
   const uint64_t left = scan->report.goal.first - scan->report.given;
-  assert(!scan->is_evaluating && scan->report.given <= scan->report.goal.first);
+  assert(source != NULL && !scan->is_evaluating && scan->report.given <= scan->report.goal.first);
   scan->stage = stage;
   scan->report.source = source;
   scan->is_counting = counts;
