@@ -66,6 +66,9 @@ TRIED = {
     "Writes of a transaction": lambda size: transaction(size, method="put", body={}),
     "Checks of a transaction": lambda size: transaction(size, method="check", path="none/a", if_none_match="*"),
     "Reads of a request": lambda size: reads(*[{"path": "items/a"}] * size),
+    "Joins and `$has` of one read": lambda size: reads(
+        {"path": "items", "join": {f"j{n}": {"count": "items", "by": "parent"} for n in range(size)}}
+    ),
     "Fields of `expand`": lambda size: reads({"path": "items", "expand": [f"f{n}:items" for n in range(size)]}),
     "`*` in a field of `expand`": lambda size: reads({"path": "items", "expand": "a" + ".*" * size + ":items"}),
     "Operations of a JSON patch": patch,
@@ -123,6 +126,8 @@ CONSTANTS = {
     "Indexes of a cluster": ("STORE_INDEXES_MAX", 1),
     "Indexes of a collection in an upgraded cluster, until `coracle upgrade --finish`":
         ("STORE_OLD_INDEXES_OF_ONE_MAX", 1),
+    "A delete or transaction with the actions of its references": ("COMMAND_CASCADE_MAX", 1),
+    "Documents that the joins of one read return": ("RELATION_DOCUMENTS_MAX", 1),
     "References": ("REFERENCES_MAX", 1),
     "Collections with a search": ("SEARCHES_MAX", 1),
     "Bytes of a transaction's documents, after patches": ("CORACLE_RAFT_ENTRY_BYTES_MAX", 1),
@@ -156,7 +161,7 @@ CONSTANTS = {
     "`offset` of a query with an overlay": ("READ_LIMIT_MAX", 1),
     "Groups of a read with an overlay; with `avg`, its matches": ("CHECKS_EXAMINED_MAX", 1),
     "Values that a request expands": ("READING_LOOKUPS_MAX", 1),
-    "Bytes of the results of reads, or of a page with `expand`": ("READING_BYTES_MAX", 1),
+    "Bytes of the results of reads, or of a page with `join` or `expand`": ("READING_BYTES_MAX", 1),
     "Documents that a transaction's checks examine": ("CHECKS_EXAMINED_MAX", 1),
     "Attempts of a transaction's checks": ("CHECK_ATTEMPTS_MAX", 1),
     "Levels of a filter as JSON": ("FILTER_DEPTH_MAX", 1),
@@ -170,6 +175,7 @@ CONSTANTS = {
 }
 # Limits outside the first number of a row: the words before the number, and its constant.
 IN_TEXT = {
+    "32 together, in ": "RELATION_LEVELS_MAX",
     "a page also ends at ": "PAGE_BYTES_MAX",
     "A sort compares the first ": "ORDER_STRING_BYTES_MAX",
     "bytes of a string, or ": "ORDER_CASELESS_BYTES_MAX",

@@ -93,14 +93,16 @@ def shown(text):
 def test_statements(user):
     """Goal: the parameters and patches in the table do what the SQL beside them does."""
     user.store("customers", {"id": 1})
+    user.store("lines", {"orderId": 7})
     user.store(
         "orders",
-        {"id": 7, "total": 30, "note": "Rope", "city": "Rye", "customer": 1, "n": 1, "tags": ["new"],
+        {"id": 7, "total": 30, "note": "Rope", "city": "Rye", "customerId": 1, "n": 1, "tags": ["new"],
          "lines": [{"sku": "oar", "n": 2}]},
-        {"id": 8, "total": 20, "note": "rope", "city": "Rye", "customer": 3,
+        {"id": 8, "total": 20, "note": "rope", "city": "Rye", "customerId": 3,
          "lines": [{"sku": "oar", "n": 1}, {"sku": "sail", "n": 2}]},
     )
-    for query in ("total:gt=20", 'filter={"total":{"gt":20}}', "note:prefix=Ro", "customer:in=1,2",
+    for query in ("total:gt=20", 'filter={"total":{"gt":20}}', "note:prefix=Ro",
+                  'filter={"$has":{"many":"lines","by":"orderId"}}',
                   'filter={"lines":{"any":{"sku":"oar","n":2}}}'):
         assert user.ids(shown(query)) == [7], query
     assert user.ids(shown("note:contains=ro")) == [7, 8]
@@ -108,8 +110,8 @@ def test_statements(user):
     assert user.get("orders?" + shown("fields=id,total"))[0] == {"id": 7, "total": 30}
     assert user.get("orders?" + shown("group=city")) == [{"group": {"city": "Rye"}, "count": 2}]
     assert user.get("orders?" + shown("group=city&sum=total"))[0]["sum"] == {"total": 50}
-    joined = user.get("orders?" + shown("expand=customer:customers"))
-    assert [row["expanded"]["customer"] for row in joined] == [{"id": 1}, None]
+    joined = user.get("orders?" + shown('join={"customer":{"one":"customers","by":"customerId"}}'))
+    assert [row["customer"] for row in joined] == [{"id": 1}, None]
     assert "advice" in user.get("orders?" + shown("explain=true"))
     for patch in ('{"paid":true,"note":null}', '[{"op":"increment","path":"/n","value":1}]',
                   '[{"op":"add","path":"/tags/-","value":"new"}]'):
@@ -120,6 +122,8 @@ def test_statements(user):
     assert user.send("PUT", "orders/9", {"id": 9}).json() == {"id": 9}
     assert user.send("PATCH", "orders/9", [{"op": "increment", "path": "/n", "value": 1, "from": 0}]).json()["n"] == 1
     assert user.get("orders?id:eq=9&sum=total")[0]["sum"] == {"total": 0}
+    user.store("orders", {"id": 10, "city": "Rome"})
+    assert user.ids(shown("city:in=Oslo,Rome")) == [10]
 
 
 def test_differences(user):
@@ -171,8 +175,9 @@ def test_modelling(user):
     user.store("teams", {"id": "red"})
     user.store("users", {"name": "first", "teams": ["red", "blue"]}, {"name": "second", "teams": ["blue"]})
     assert user.get(f"users?{shown('sort=-id')}&fields=name") == [{"name": "second"}, {"name": "first"}]
-    (found,) = user.get(f"users?{shown('teams:contains=red')}&{shown('expand=teams.*:teams')}")
-    assert list(found["expanded"].values()) == [[{"id": "red"}, None]]
+    join = json.dumps({"joined": {"one": "teams", "by": shown("teams.*")}})
+    (found,) = user.get(f"users?{shown('teams:contains=red')}&join={join}")
+    assert found["joined"] == [{"id": "red"}]
     assert user.send("PUT", f"memberships/indexes/{shown('user,team')}?unique=true").status == 201
     user.store("memberships", {"user": 1, "team": "red"}, {"user": 1, "team": "blue"})
     assert user.send("POST", "memberships", {"user": 1, "team": "red"}).code == "not_unique"

@@ -1,6 +1,6 @@
 #include "endpoints/bulk/postponed_lines.h"
 
-enum { POSTPONED_BYTES_MAX = 64 * 1024 * 1024, LINE_OVERHEAD_BYTES = 96 };
+enum { KEPT_LINES_BYTES_MAX = 64 * 1024 * 1024, LINE_OVERHEAD_BYTES = 96 };
 
 struct postponed_line {
   enum { LINE_WAITING, LINE_BEGUN, LINE_DONE } state;
@@ -31,7 +31,7 @@ bool postponed_has_id(const struct postponed_lines *p, const struct exchange *x,
 
 bool postponed_add(struct postponed_lines *p, const struct exchange *x, const struct write *write) {
   const size_t bytes = sizeof(struct postponed_line) + write->id.n + write->text.n;
-  if (p->bytes + bytes > smaller_of(POSTPONED_BYTES_MAX, job_bytes_max(x) / 4)) return false;
+  if (p->bytes + bytes > smaller_of(KEPT_LINES_BYTES_MAX, job_bytes_max(x) / 4)) return false;
   p->bytes += bytes + LINE_OVERHEAD_BYTES;
   struct postponed_line *line = memory_alloc(bytes);
   *line = (struct postponed_line){.kind = write->kind,
