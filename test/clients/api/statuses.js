@@ -29,6 +29,7 @@ const UNSEEN = {
   'DELETE /v1/collections/{collection} 507': 'takes a full disk whose reserve is used up (test_node_full has one)',
   'DELETE /v1/collections/{collection}/{id} 507': 'likewise',
   'DELETE /v1/collections/{collection}/schema/current 507': 'takes a used-up reserve too',
+  'DELETE /v1/collections/{collection}/references/{field} 507': 'likewise',
   'DELETE /v1/tokens/{id} 507': 'tokens use the reserve of a full disk (test_node_rights has a disk that is gone)',
   'POST /v1/tokens 507': 'likewise',
   'PUT /v1/tokens/{id} 507': 'likewise',

@@ -30,7 +30,6 @@ WRITES = [
     ("PUT", "/v1/collections/items/search/current", '{"fields":{"n":1}}'),
     ("DELETE", "/v1/collections/items/search/current", None),
     ("PUT", "/v1/collections/items/references/parent?to=items", None),
-    ("DELETE", "/v1/collections/items/references/parent", None),
     ("POST", "/v1/transactions",
      '{"operations":[{"method":"delete","path":"items/{id}"},{"method":"put","path":"items/other","body":{}}]}'),
 ]
