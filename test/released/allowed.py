@@ -119,6 +119,10 @@ ALLOWED = [
         "routes", "coracle (declarations|undo)|^@undo", new_route("GET /v1/references"),
     ),
     Allowed(
+        "0.6.0 0.7.0", "A browser may read the header of extended tables.",
+        "returned/headers/access-control-expose-headers/coracle-extended$", applies=is_addition,
+    ),
+    Allowed(
         "0.7.0", "A dry run now counts what would go with one document, and still changes nothing.",
         "status", "^coracle delete c a --dry-run", lambda each: each.was == "exit 2",
     ),
