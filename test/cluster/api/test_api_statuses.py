@@ -336,6 +336,7 @@ def test_what_a_reservation_refuses(shared_trio):
     table = '{"properties":{"id":{"type":"integer","x-serial":true}}}'
     assert leader.request("PUT", "/v1/collections/numbered/schema/current?table=true", table).status == 201
     assert leader.request("POST", NEXT_IDS, headers={"Origin": "https://example.org"}).status == 403
+    assert leader.request("OPTIONS", NEXT_IDS, headers={"Host": "example.org"}).status == 403
     assert followers[0].request("POST", NEXT_IDS).status == 307
     key = {"Idempotency-Key": "numbers"}
     assert [leader.request("POST", f"{NEXT_IDS}?count={n}", None, key).status for n in range(3)] == [400, 200, 422]
@@ -391,7 +392,8 @@ def test_members_and_tokens_without_others(make_cluster):
     wait_until("it is out", lambda: follower.request("DELETE", MEMBERS + leader.name).status == 200)
     other.kill()
     wait_until("no leader", lambda: follower.request("PUT", REFERENCE + "?to=parents&wait_ms=0").status == 503)
-    for method, path, body in [*changes, ("PUT", SCHEMA, "true"), ("GET", TOKENS, None), ("HEAD", TOKENS, None)]:
+    reads = [(method, path, None) for method in ("GET", "HEAD") for path in (TOKENS, REFERENCE, "/v1/references")]
+    for method, path, body in [*changes, ("PUT", SCHEMA, "true"), *reads]:
         wait_until("no leader", lambda r=(method, path + "?wait_ms=0", body): follower.request(*r).status == 503)
 
 
