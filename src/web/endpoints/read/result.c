@@ -50,6 +50,7 @@ static bool write_joined_document(struct read_result *result, struct reading *r,
                                   size_t *budget) {
   const struct named_read *read = result->read;
   struct document_result *d = &result->document;
+  assert(read->listing != NULL); /* only a read with parameters has joins */
   if (!d->joined.has_begun) {
     related_begin(read->listing, x, r->view, r);
     relations_add_row(read->listing->relations, d->record);
