@@ -1,5 +1,6 @@
 #include "endpoints/read/result.h"
 
+#include <assert.h>
 #include <stdlib.h>
 
 #include "base/memory.h"
