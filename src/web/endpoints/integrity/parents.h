@@ -19,7 +19,7 @@ enum integrity_verdict {
   INTEGRITY_GIVES_UP, /* the error says nothing about documents, and needs no read */
 };
 
-/* What the other writes of the same transaction or batch do to a parent. */
+/* A parent may be written or deleted by the same transaction or batch as its child. */
 enum parent_fate {
   PARENT_UNTOUCHED,
   PARENT_WRITTEN,       /* it exists whenever the child's write takes effect */

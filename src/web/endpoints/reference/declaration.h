@@ -67,7 +67,7 @@ struct reference_suspension {
 
 void reference_suspension_add(struct reference_suspension *, const struct exchange *,
                               const struct reference *);
-void reference_suspension_end(
-    struct reference_suspension *); /* accepts an all-zero struct, and leaves it so */
+/* Accepts an all-zero struct, and leaves it so. */
+void reference_suspension_end(struct reference_suspension *);
 
 #endif

@@ -1,4 +1,4 @@
-/* What a reference requires of schemas, indexes and parents. Its declaration checks these, and so does each
+/* A reference sets rules for schemas, indexes and parents. Its declaration checks these, and so does each
  * later change of a schema or an index. A function that returns false sets *error. */
 #ifndef CORACLE_ENDPOINTS_REFERENCE_REQUIREMENTS_H
 #define CORACLE_ENDPOINTS_REFERENCE_REQUIREMENTS_H

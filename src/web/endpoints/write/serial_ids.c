@@ -4,7 +4,7 @@
 
 enum { LOGGED_WRITE_UNITS = 16 }; /* the cost of decoding one write of the log */
 
-/* What the leader knows of a table's numbers beyond the store's counter. */
+/* A sequence tracks the numbers of a table that are taken, but not yet in the store's counter. */
 struct sequence {
   uint64_t order;      /* replica_proposal_order() for the next two fields */
   uint64_t read_index; /* the log and the queue are read up to this entry */
