@@ -39,7 +39,9 @@ coracle_find_library(jansson 2.13 libjansson-dev)
 coracle_find_library(libsodium 1.0.18 libsodium-dev)
 coracle_find_library(libxxhash 0.8 libxxhash-dev)
 coracle_find_library(libutf8proc 2.5 libutf8proc-dev)
-coracle_find_library(libssl 3.0 libssl-dev) # for its headers; the program loads it when it needs it
+# The build needs only the headers of these two. The program loads each when it needs it.
+coracle_find_library(libssl 3.0 libssl-dev)
+coracle_find_library(sqlite3 3.37 libsqlite3-dev)
 
 # libstemmer has no file for pkg-config.
 find_path(Stemmer_INCLUDE_DIR libstemmer.h)

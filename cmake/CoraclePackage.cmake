@@ -30,9 +30,9 @@ if(CORACLE_STATIC)
   get_filename_component(CPACK_DEBIAN_PACKAGE_ARCHITECTURE ${CORACLE_STATIC} NAME)
 else()
   set(CPACK_DEBIAN_PACKAGE_SHLIBDEPS ON)
-  # shlibdeps does not see OpenSSL, since it is loaded at run time.
+  # shlibdeps does not see OpenSSL and SQLite, since they are loaded at run time.
   string(REGEX MATCH "^[0-9]+" ssl "${libssl_VERSION}")
-  string(APPEND CPACK_DEBIAN_PACKAGE_DEPENDS ", libssl${ssl} | libssl${ssl}t64")
+  string(APPEND CPACK_DEBIAN_PACKAGE_DEPENDS ", libssl${ssl} | libssl${ssl}t64, libsqlite3-0")
 endif()
 set(CPACK_DEBIAN_PACKAGE_CONTROL_STRICT_PERMISSION ON)
 set(CPACK_DEBIAN_PACKAGE_CONTROL_EXTRA

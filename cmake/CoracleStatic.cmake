@@ -1,9 +1,11 @@
 # What the static program needs beyond the ordinary one. packaging/dist/program.sh configures such a build, with
 # CORACLE_STATIC set to the folder of musl and the libraries.
 
-# OpenSSL is linked, where the ordinary program loads it.
+# OpenSSL and SQLite are linked, where the ordinary program loads them.
 target_compile_definitions(coracle_tls PRIVATE CORACLE_STATIC)
 target_link_libraries(coracle_tls PRIVATE ${libssl_STATIC_LDFLAGS})
+target_compile_definitions(coracle_cmd PRIVATE CORACLE_STATIC)
+target_link_libraries(coracle_cmd PRIVATE ${sqlite3_STATIC_LDFLAGS})
 
 set(dist ${PROJECT_SOURCE_DIR}/packaging/dist)
 set(tables ${PROJECT_BINARY_DIR}/include/iconv_tables.h)

@@ -43,6 +43,7 @@ libxxhash-dev
 libutf8proc-dev
 libstemmer-dev
 libssl-dev
+libsqlite3-dev
 curl
 '
 tests='
@@ -201,7 +202,7 @@ fi
 not_found() {
   compiler=${CC:-cc}
   tools="${compiler%% *} cmake pkg-config"
-  libraries='libuv jansson libsodium libxxhash libutf8proc libssl'
+  libraries='libuv jansson libsodium libxxhash libutf8proc libssl sqlite3'
   if [ "$what" != program ]; then
     tools="$tools bash curl jq python3"
     libraries="$libraries cmocka"
@@ -223,11 +224,11 @@ if ! command -v apt-get >/dev/null || ! command -v dpkg-query >/dev/null; then
 This system has no apt, so make cannot install what is missing:$missing
 To build the program on Fedora:
   sudo dnf install gcc make cmake ninja-build pkgconf-pkg-config libuv-devel jansson-devel llhttp-devel \\
-    libsodium-devel xxhash-devel utf8proc-devel libstemmer-devel openssl-devel curl
+    libsodium-devel xxhash-devel utf8proc-devel libstemmer-devel openssl-devel sqlite-devel curl
   sudo dnf install libcmocka-devel python3-pytest python3-pynacl python3-cryptography python3-pyyaml jq sqlite  # for tests
 On Alpine, as root:
   apk add build-base linux-headers cmake samurai pkgconf libuv-dev jansson-dev llhttp-dev \\
-    libsodium-dev xxhash-dev utf8proc-dev libstemmer-dev openssl-dev curl
+    libsodium-dev xxhash-dev utf8proc-dev libstemmer-dev openssl-dev sqlite-dev curl
   apk add cmocka-dev py3-pytest py3-pynacl py3-cryptography py3-yaml jq sqlite bash  # for tests
 Install them, and run make again. SETUP=no skips this check.
 END
