@@ -149,7 +149,12 @@ def test_a_cascade_works_on_a_full_node_without_its_index(make_cluster: Maker) -
     assert node.stop() == 0
     full_nodes.cap(node, 76)
     cluster.start().wait_formed()
-    wait_until("the index is evicted", lambda: db.get("cards/indexes/after,title")["state"] == "memory_short")
-    assert db.send("POST", "cards", {}).status in (503, 507)
+
+    def is_evicted() -> bool:
+        return db.get("cards/indexes/after,title")["state"] == "memory_short"
+
+    wait_until("the index is evicted", is_evicted)
+    full_nodes.fill(node)  # the eviction may have left room for documents
+    wait_until("the index stays evicted", is_evicted)
     assert db.delete(f"cards/{chain[0]}").status == 204
     assert (db.count("cards"), db.get("notes/n")["card"]) == (105_000, None)
