@@ -56,7 +56,7 @@ class Operators(unittest.TestCase):
         self.assertEqual(words(r"^  (\w+)\?:", part_of("sdk/js/coracle.d.ts", "interface Operators<", "\n}")), ALL)
 
     def test_console(self):
-        path = "src/web/console/conditions.js"
+        path = "src/web/console/grid/conditions.js"
         self.assertEqual(words(r"\['(\w+)", part_of(path, "const OPERATORS", "];")), IN_URL)
         self.assertEqual(words(r"'(\w+)'", part_of(path, "const takesList", ";")), having("OP_LIST"))
 

@@ -1,9 +1,12 @@
-# Every picture and style sheet in this folder is part of the program, and every module that main.js or documents.js
+# Each view has a folder. shared/ has what several views use, and imports from none of them.
+#
+# Every picture and style sheet here is part of the program, and every module that main.js or documents.js
 # needs: a new file needs no line here. The modules come in three files: what the first view needs, documents, and some
 # dialogs. The style sheets come as one. A browser shows nothing before it has that, so index.html has it inside too.
 file(GLOB files CONFIGURE_DEPENDS *.svg)
-file(GLOB sheets CONFIGURE_DEPENDS RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} *.css)
-list(PREPEND sheets style.css) # the others build on it
+file(GLOB sheets CONFIGURE_DEPENDS RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} */*.css)
+list(SORT sheets COMPARE FILE_BASENAME)
+list(PREPEND sheets shared/style.css) # the others build on it
 list(REMOVE_DUPLICATES sheets)
 set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS index.html ${sheets})
 set(style "")

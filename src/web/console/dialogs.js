@@ -1,7 +1,7 @@
 // The dialogs for imports and changes of many documents, the Schema tab, and the editor's links. They are loaded when a
 // collection is opened.
 
-export { ChangeDialog } from './change_dialog.js';
-export { linksOf } from './document_links.js';
-export { ImportDialog } from './import_dialog.js';
-export { SchemaTab } from './schema.js';
+export { ChangeDialog } from './bulk/change_dialog.js';
+export { linksOf } from './editor/document_links.js';
+export { ImportDialog } from './transfer/import_dialog.js';
+export { SchemaTab } from './schema/schema.js';

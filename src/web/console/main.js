@@ -1,23 +1,23 @@
 // Puts the page together: one view at a time, as the URL says, and over it at most one document.
 
-import { showAccount } from './account.js';
-import { clusterId, watchCluster } from './cluster.js';
-import { ClusterView } from './cluster_view.js';
-import { countOf, markCollection, watchCollections } from './collections.js';
-import { curl } from './curl.js';
-import { CurlLine } from './curl_line.js';
-import { ignoreRepeats } from './dialog.js';
-import { byId, fill } from './dom.js';
-import { showHealth, withHealth } from './health_view.js';
-import { showNavigation, VIEWS } from './navigation.js';
-import { here, onMove } from './nodes.js';
-import { hush, tell } from './notices.js';
-import { keepUpWithMembers } from './policy.js';
-import { pause } from './request.js';
-import { onRights } from './rights.js';
-import { go, hashOf, route, viewOf } from './route.js';
-import { afterSignIn } from './sign_in.js';
-import { onToken } from './token.js';
+import { showAccount } from './frame/account.js';
+import { clusterId, watchCluster } from './shared/cluster.js';
+import { ClusterView } from './cluster/cluster_view.js';
+import { countOf, markCollection, watchCollections } from './shared/collections.js';
+import { curl } from './shared/curl.js';
+import { CurlLine } from './shared/curl_line.js';
+import { ignoreRepeats } from './shared/dialog.js';
+import { byId, fill } from './shared/dom.js';
+import { showHealth, withHealth } from './frame/health_view.js';
+import { showNavigation, VIEWS } from './frame/navigation.js';
+import { here, onMove } from './shared/nodes.js';
+import { hush, tell } from './shared/notices.js';
+import { keepUpWithMembers } from './shared/policy.js';
+import { pause } from './shared/request.js';
+import { onRights } from './shared/rights.js';
+import { go, hashOf, route, viewOf } from './shared/route.js';
+import { afterSignIn } from './shared/sign_in.js';
+import { onToken } from './shared/token.js';
 
 const REST_MS = 300; // after the first view
 const PATIENCE_MS = 2500;
@@ -28,12 +28,12 @@ const line = new CurlLine();
 const clusterView = withHealth(new ClusterView().element);
 /** @type {Promise<typeof import('./documents.js')> | undefined} */
 let loading;
-/** @type {import('./collection_view.js').CollectionView | undefined} */
+/** @type {import('./grid/collection_view.js').CollectionView | undefined} */
 let list;
 /** The view that is shown, unless that is the cluster or a collection. @type {View | undefined} */
 let panel;
 /** The document over the list, and where it was opened.
- * @type {{editor: import('./editor.js').Editor, collection: string, id?: string} | undefined} */
+ * @type {{editor: import('./editor/editor.js').Editor, collection: string, id?: string} | undefined} */
 let opened;
 let current = route();
 
@@ -78,7 +78,7 @@ function newList(name, { CollectionView, Editor, openDrop, openExport, openImpor
   });
 }
 
-/** @param {import('./editor.js').Editor} editor */
+/** @param {import('./editor/editor.js').Editor} editor */
 function edit(editor) {
   const { collection, id } = editor;
   opened = { editor, collection, id };

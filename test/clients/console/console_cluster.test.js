@@ -5,7 +5,7 @@ import assert from 'node:assert/strict';
 import http from 'node:http';
 import { test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { mergeHealth } from '../../../src/web/console/health.js';
+import { mergeHealth } from '../../../src/web/console/shared/health.js';
 import { ask } from '../lib/client.js';
 import { withCluster } from '../lib/cluster.js';
 import { editor, health, LIMIT_MS, open, press, row, shows, whole } from './browser.js';

@@ -3,8 +3,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { z } from 'zod';
-import { Rules } from '../../../src/web/console/form_schema.js';
-import { read, withField } from '../../../src/web/console/json.js';
+import { Rules } from '../../../src/web/console/shared/form_schema.js';
+import { read, withField } from '../../../src/web/console/shared/json.js';
 import { ask } from '../lib/client.js';
 import { withCluster } from '../lib/cluster.js';
 import { examine } from './axe.js';

@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { test } from 'node:test';
-import { JsonFile } from '../../../src/web/console/json_file.js';
+import { JsonFile } from '../../../src/web/console/transfer/json_file.js';
 import { ask } from '../lib/client.js';
 import { withCluster } from '../lib/cluster.js';
 import { LIMIT_MS, open, pick, press, type } from './browser.js';

@@ -1,6 +1,7 @@
 // For the page's modules; types are checked by tsc (tsconfig.json).
 
 const MARKUP = 'Users’ text stays text: use textContent, or make() of dom.js.';
+const SHARED = 'Shared parts import from no view.';
 const markup = ['innerHTML', 'outerHTML', 'insertAdjacentHTML', 'setHTMLUnsafe', 'srcdoc'];
 
 export default [
@@ -32,6 +33,12 @@ export default [
       'no-var': 'error',
       'prefer-const': ['error', { destructuring: 'all' }],
       'require-atomic-updates': 'off',
+    },
+  },
+  {
+    files: ['**/console/shared/*.js'],
+    rules: {
+      'no-restricted-imports': ['error', { patterns: [{ group: ['../*'], message: SHARED }] }],
     },
   },
 ];

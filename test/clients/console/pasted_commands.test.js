@@ -5,7 +5,7 @@ import assert from 'node:assert/strict';
 import { execFileSync, spawnSync } from 'node:child_process';
 import { test } from 'node:test';
 
-import { quote } from '../../../src/web/console/curl.js';
+import { quote } from '../../../src/web/console/shared/curl.js';
 
 const SHELLS = [['sh'], ['bash'], ['zsh', '--no-rcs'], ['fish', '--no-config']];
 const OFFERS_AT_ONCE = 5;

@@ -1,0 +1,48 @@
+// The dialog that downloads a backup.
+
+import { ActionDialog } from '../shared/action_dialog.js';
+import { curl } from '../shared/curl.js';
+import { make } from '../shared/dom.js';
+import { here } from '../shared/nodes.js';
+import { tell } from '../shared/notices.js';
+import { may, rights } from '../shared/rights.js';
+import { fetched, NDJSON, save } from '../transfer/transfer.js';
+import { sizeOf, counted } from '../shared/written.js';
+
+const LINE_BYTES = 1024; // more than the first and the last line of a backup have
+
+/** The date and time are in UTC, such as coracle-2026-12-26-170312.ndjson. @param {boolean} isPartial */
+function fileName(isPartial) {
+  const time = new Date().toISOString().slice(0, 19).replaceAll(':', '').replace('T', '-');
+  return `coracle-${isPartial ? 'partial-' : ''}${time}.ndjson`;
+}
+
+export function openBackup() {
+  const { name, collections } = rights();
+  const withTokens = make('input', { type: 'checkbox', checked: may('manage') });
+  const path = () => `/v1/collections${withTokens.checked ? '?tokens=true' : ''}`;
+  const options = ['--fail', '--remove-on-error', '-o', fileName(collections !== undefined)];
+  const line = () => curl(here().url + path(), { headers: { Accept: NDJSON }, options });
+
+  /** @param {ActionDialog} dialog */
+  const act = async (dialog) => {
+    const backup = await fetched(path(), NDJSON, dialog.closing.signal, (text) => dialog.say(text));
+    // A proxy may end a response properly that the node has broken off.
+    const end = /\n\{"end":true,"documents":(\d+).*\n?$/.exec(await backup.slice(-LINE_BYTES).text());
+    if (!end) throw new Error('The backup was cut short, so nothing was saved. Try again.');
+    const isPartial = /^.*"partial":true/.test(await backup.slice(0, LINE_BYTES).text());
+    const file = fileName(isPartial);
+    save(backup, file);
+    dialog.close();
+    tell(`Saving ${file}: ${counted(Number(end[1]), 'document')}, ${sizeOf(backup.size)}.`);
+  };
+  const noTokens = 'A new cluster that is restored from a backup without tokens is open to everybody.';
+  new ActionDialog(collections ? 'Download a partial backup' : 'Download a backup', 'Download', { line, act }).open(
+    collections
+      ? make('p', { class: 'warning' }, `This backup has only what ${name} may read: ${collections.join(', ')}.`)
+      : make('p', {}, 'A backup has all documents and indexes as of one moment.'),
+    make('p', {}, "The file is saved when all of it has arrived. 'coracle restore' reads it."),
+    may('manage') && make('label', { class: 'check' }, withTokens, 'Include the tokens, as hashes'),
+    make('small', {}, may('manage') ? noTokens : `Only a token that manages can include the tokens. ${noTokens}`),
+  );
+}

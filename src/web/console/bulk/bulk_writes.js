@@ -1,0 +1,176 @@
+// The two ways to change or delete many documents.
+//
+// A change by filter is one request, and is fast. But if it is interrupted, nobody knows which documents it has
+// reached, and it may even continue. So the console uses it only for edits that do no harm when they are repeated.
+//
+// Chosen rows, and edits such as an increment, go in transactions. Each write is conditional on a revision, and each
+// transaction has an idempotency key. So every document is changed once, whichever node dies. The matches of a ranked
+// search go in transactions too, because a change by filter refuses `match`.
+
+import { curl } from '../shared/curl.js';
+import { valueAt } from '../shared/fields.js';
+import { askList, filterFor, rowsOf } from '../shared/list.js';
+import { here } from '../shared/nodes.js';
+import { ask, newKey, pathOf, Problem, write } from '../shared/request.js';
+import { queryText } from '../shared/route.js';
+import { hasMatch } from '../shared/search.js';
+
+const OPERATIONS_MAX = 128; // of a transaction
+const LISTED_MAX = 1000; // documents of a page
+const TRIES_MAX = 8; // for a document that others keep changing
+const PATCHES_LENGTH_MAX = 30000; // in one curl command, whose body must fit into an argument
+
+/** The transactions here are only batches, so an undo need not keep them whole. @param {string} changeId */
+const preferences = (changeId) => ({ Prefer: `return=minimal, change=${changeId}, change-kind=batch` });
+
+/** The limit is the count that the user has seen, so that no more documents are changed.
+ * @param {string} collection @param {Pairs} filters @param {number} limit @param {Edit} edit */
+function requestByFilter(collection, filters, limit, { json, seconds, needs }) {
+  /** @type {Pairs} */
+  const query = [...filters, ['limit', String(limit)]];
+  if (needs) query.unshift([`${needs}:exists`, 'true']);
+  if (seconds) query.push(['expires_in', seconds]);
+  return { path: pathOf(collection) + queryText(query), method: json ? 'PATCH' : 'DELETE' };
+}
+
+/** @param {string} collection @param {Pairs} filters @param {number} limit @param {Edit} edit */
+export function curlByFilter(collection, filters, limit, edit) {
+  const { path, method } = requestByFilter(collection, filters, limit, edit);
+  return curl(here().url + path, { method, json: edit.json });
+}
+
+/** Sends the change once. @param {string} collection @param {Pairs} filters @param {number} limit @param {Edit} edit
+ * @param {string} changeId @returns {Promise<{changed: number, headers: Headers}>} */
+export async function changeByFilter(collection, filters, limit, edit, changeId) {
+  const { path, method } = requestByFilter(collection, filters, limit, edit);
+  const headers = { ...preferences(changeId), ...(edit.json && { 'Content-Type': 'application/json' }) };
+  const response = await ask(path, { method, body: edit.json, headers, isOnce: true });
+  return { changed: (await response.json()).changed, headers: response.headers };
+}
+
+/** @param {Row[]} rows @param {Edit} edit */
+const concerned = (rows, { needs }) => rows.filter((row) => !needs || valueAt(row, needs));
+
+/** @param {string} collection @param {Row[]} rows @param {Edit} edit */
+function transactionOf(collection, rows, { json, seconds }) {
+  const rest = (json ? `,"body":${json}` : '') + (seconds ? `,"expires_in":${seconds}` : '');
+  const operations = rows.map(({ id, revision }) => {
+    const path = `${collection}/${encodeURIComponent(id)}`;
+    return `{"method":"${json ? 'patch' : 'delete'}","path":"${path}","if_match":"\\"${revision}\\""${rest}}`;
+  });
+  return `{"operations":[${operations.join(',')}]}`;
+}
+
+/** @param {string} collection @param {Row[]} chosen @param {Edit} edit */
+export function curlForRows(collection, chosen, edit) {
+  const rows = concerned(chosen, edit);
+  const size = Math.min(OPERATIONS_MAX, Math.ceil(PATCHES_LENGTH_MAX / (edit.json?.length ?? 1)));
+  const lines = [];
+  for (let n = 0; n < rows.length; n += size) {
+    const json = transactionOf(collection, rows.slice(n, n + size), edit);
+    lines.push(curl(`${here().url}/v1/transactions`, { method: 'POST', json }));
+  }
+  return lines.join('; ');
+}
+
+/** Changes documents in transactions. After an error, step() continues where it has stopped. */
+export class Transactions {
+  /** @param {string} collection @param {Target} target @param {number} limit @param {Edit} edit
+   * @param {string} changeId */
+  constructor(collection, { rows = [], filters }, limit, edit, changeId) {
+    this.headers = preferences(changeId);
+    this.collection = collection;
+    /** @type {Pairs | undefined} */
+    this.filters = filters && edit.needs ? [...filters, [`${edit.needs}:exists`, 'true']] : filters;
+    this.limit = limit;
+    this.edit = edit;
+    this.queue = concerned(rows, edit);
+    /** The id after which the list continues; undefined at its end. @type {string | undefined} */
+    this.after = filters && '';
+    /** Matches that somebody else has written since they were listed. @type {Row[]} */
+    this.contested = [];
+    /** How often that has happened, by id. @type {Map<string, number>} */
+    this.tries = new Map();
+    this.size = OPERATIONS_MAX;
+    this.sent = { json: '', key: '' };
+    /** That transaction has no result yet, so it may have taken effect. */
+    this.isUnsure = false;
+    this.changed = 0;
+    /** The ids that were left out because somebody else has written them. @type {string[]} */
+    this.conflicts = [];
+    /** The ids whose change the node has rejected. @type {string[]} */
+    this.rejected = [];
+    /** The revision before the first write. @type {number | undefined} */
+    this.before = undefined;
+    /** That of the last write. @type {number | undefined} */
+    this.last = undefined;
+  }
+
+  get isDone() {
+    const hasMore = this.queue.length > 0 || this.contested.length > 0 || this.after !== undefined;
+    return !hasMore || this.changed >= this.limit;
+  }
+
+  async step() {
+    if (this.queue.length > 0) return this.commit();
+    if (this.contested.length > 0) {
+      this.queue = (await this.list([filterFor(this.contested.slice(0, 1))])).rows;
+      return void this.contested.shift();
+    }
+    if (this.filters && hasMatch(this.filters)) return this.queueAll(this.filters);
+    const { rows, next } = await this.list(this.after ? [['after', this.after]] : []);
+    this.queue = rows;
+    this.after = next ? rows.at(-1)?.id : undefined;
+    return undefined;
+  }
+
+  /** Lists all matches at one moment. A change moves a document in the ranking, so pages could have it twice.
+   * @param {Pairs} filters */
+  async queueAll(filters) {
+    const headers = { Accept: 'application/x-ndjson' };
+    const { text } = await askList(this.collection, [...filters, ['fields', 'id'], ['with', 'revision']], { headers });
+    this.queue = rowsOf(`[${text.trim().replaceAll('\n', ',')}]`);
+    this.after = undefined;
+  }
+
+  /** @param {Pairs} more */
+  async list(more) {
+    /** @type {Pairs} */
+    const how = [['limit', String(LISTED_MAX)], ['count', 'false'], ['fields', 'id'], ['with', 'revision']];
+    const { text, next } = await askList(this.collection, [...(this.filters ?? []), ...more, ...how]);
+    return { rows: rowsOf(text), next };
+  }
+
+  async commit() {
+    const n = Math.min(this.size, this.queue.length, this.limit - this.changed);
+    const json = transactionOf(this.collection, this.queue.slice(0, n), this.edit);
+    // If the answer was lost, the same transaction is sent again with the same key.
+    if (this.sent.json !== json) this.sent = { json, key: newKey() };
+    try {
+      const { headers } = await write('POST', '/v1/transactions', { ...this.sent, headers: this.headers });
+      this.isUnsure = false;
+      this.last = Number(headers.get('ETag')?.replace(/\D/g, ''));
+      this.before ??= this.last - 1;
+      this.changed += this.queue.splice(0, n).length;
+    } catch (error) {
+      if (!(error instanceof Problem)) throw error;
+      // Only the transaction's own result says what became of an earlier try.
+      this.isUnsure ||= error.status === 0 || error.status >= 500;
+      if (error.status === 413 && n > 1) this.size = Math.ceil(n / 2);
+      else if (error.code === 'transaction_failed') this.leaveOut(error.body);
+      else throw error;
+    }
+  }
+
+  /** Takes the document that has failed out of the queue. @param {{operation: number, problem: any}} failure */
+  leaveOut({ operation, problem }) {
+    this.isUnsure = false;
+    const [row] = this.queue.splice(operation, 1);
+    const isConflict = ['precondition_failed', 'document_not_found'].includes(problem.code);
+    const tries = (this.tries.get(row.id) ?? 0) + 1;
+    this.tries.set(row.id, tries);
+    if (isConflict && this.filters && tries < TRIES_MAX) this.contested.push(row);
+    else (isConflict ? this.conflicts : this.rejected).push(row.id);
+    if (!isConflict) throw new Error(`The document ${row.id} cannot be changed. ${problem.detail}`);
+  }
+}

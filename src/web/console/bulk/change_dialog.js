@@ -1,0 +1,277 @@
+// The dialog that changes or deletes the chosen rows, or all documents that match. It shows their count first. Its
+// filters are fixed when it opens, so the count, the curl line and the request always have the same ones.
+
+import { changeByFilter, curlByFilter, curlForRows, Transactions } from './bulk_writes.js';
+import { countOf, documents } from '../shared/collections.js';
+import { clausesOf, sentenceOf } from '../grid/conditions.js';
+import { CurlLine } from '../shared/curl_line.js';
+import { Dialog } from '../shared/dialog.js';
+import { button, fill, make, say, set } from '../shared/dom.js';
+import { count } from '../shared/list.js';
+import { PatchForm } from './patch_form.js';
+import { leaderLink, mayHaveHappened, messageOf, newKey, Problem } from '../shared/request.js';
+import { hasMatch } from '../shared/search.js';
+import { lastRevision, revisionBefore, tellUndo } from '../shared/undo_line.js';
+import { UndoOutlook } from '../shared/undo_outlook.js';
+import { written } from '../shared/written.js';
+
+const NAMED_MAX = 8; // ids in a sentence
+
+/** @param {string[]} ids */
+const named = (ids) =>
+  ids.slice(0, NAMED_MAX).join(', ') + (ids.length > NAMED_MAX ? ` and ${written(ids.length - NAMED_MAX)} more` : '');
+
+export class ChangeDialog {
+  /**
+   * @param {import('../shared/fields.js').Fields} fields
+   * @param {'change' | 'delete'} action
+   * @param {Target} target
+   * @param {{begin: () => void, end: (skipped: string[], rest: Row[]) => void}} listener is told of the first write,
+   *   and later that the dialog has closed, with the chosen rows that were left out or not reached
+   */
+  constructor(fields, action, target, listener) {
+    this.collection = fields.collection;
+    this.target = target;
+    this.listener = listener;
+    this.form = action === 'change' ? new PatchForm(fields) : undefined;
+    this.verb = this.form ? 'Change' : 'Delete';
+    this.done = this.form ? 'changed' : 'deleted';
+    this.outlook = new UndoOutlook(this.collection, this.form ? 'patch' : 'delete');
+    /** The count that the user sees. */
+    this.count = target.rows?.length;
+    /** By requests by filter; after an interruption it is a lower bound. */
+    this.changed = 0;
+    /** The number of matches beyond that count. */
+    this.excess = 0;
+    /** The revision before the first write. @type {number | undefined} */
+    this.before = undefined;
+    /** That of the last write, if it is known. @type {number | undefined} */
+    this.last = undefined;
+    /** All requests of this dialog pass it, so that one undo takes them back. */
+    this.changeId = newKey();
+    /** The revision before a write that is surely one of ours. @type {number | undefined} */
+    this.beforeOwn = undefined;
+    /** @type {Transactions | undefined} */
+    this.transactions = undefined;
+    this.hasRecounted = this.hasBegun = this.isInterrupted = this.isBusy = this.shallStop = false;
+
+    this.window = new Dialog(`${this.verb} documents in ${this.collection}`, 'change');
+    this.window.mayLeave = () => !this.isBusy;
+    this.window.hasUnsaved = () => this.isBusy;
+    this.scope = make('p', { role: 'status' });
+    this.state = make('p', { class: 'about', role: 'status' });
+    this.submit = make('button', { class: this.form ? 'main' : 'danger' });
+    this.stop = button('Stop', () => (this.shallStop = true), { hidden: true });
+    this.cancel = this.window.cancelButton();
+    this.line = new CurlLine();
+    const clauses = clausesOf(target.filters ?? []).map((clause) => clause.map((pair) => sentenceOf(pair, fields)));
+    const chips = clauses.map((clause) => make('li', {}, make('span', {}, clause.join(' or '))));
+    const onsubmit = (/** @type {Event} */ event) => {
+      event.preventDefault();
+      this.act(() => this.confirm());
+    };
+    const footer = make('footer', { class: 'actions' }, this.submit, this.stop, this.cancel);
+    this.window.open(
+      this.scope,
+      chips.length > 0 && make('ul', { class: 'chips', 'aria-label': 'The filters' }, ...chips),
+      this.outlook.element,
+      make('form', { onsubmit, oninput: () => this.preview() }, this.form?.element, this.state, footer),
+      this.line.element,
+    );
+    const { signal } = this.window.closing;
+    // A browser can close a busy dialog by force. The work then stops, and act() reports it.
+    signal.addEventListener('abort', () => (this.isBusy ? (this.shallStop = true) : this.end()));
+    this.preview();
+    if (target.filters) this.recount().catch((error) => say(this.state, messageOf(error)));
+  }
+
+  /** The API takes no change without a filter. @returns {Pairs} */
+  get filters() {
+    return this.target.filters?.length ? this.target.filters : [['id:exists', 'true']];
+  }
+
+  /** @returns {Edit} @throws {Error} if the form is incomplete */
+  edit() {
+    return this.form?.read() ?? { isRepeatable: true, words: '' };
+  }
+
+  /** Whether one request by filter makes the change, and not a series of transactions. */
+  isByFilter() {
+    return !this.target.rows && this.edit().isRepeatable && !hasMatch(this.filters);
+  }
+
+  /** Returns the revision at which the matches were counted. */
+  async recount() {
+    const { total, revision } = await count(this.collection, this.filters, { signal: this.window.closing.signal });
+    this.count = total;
+    this.show();
+    return revision;
+  }
+
+  /** Says what the form would do. */
+  preview() {
+    this.transactions = undefined;
+    this.show();
+    try {
+      say(this.state, this.edit().words);
+    } catch (error) {
+      say(this.state, messageOf(error));
+    }
+  }
+
+  /** @throws {Error} if the form is incomplete */
+  updateOutlook() {
+    if (!this.count || this.hasBegun) return;
+    this.outlook.update({ count: this.count, isBatch: !this.isByFilter(), patch: this.edit().json });
+  }
+
+  show() {
+    const { collection, count: n, target } = this;
+    const number = make('b', {}, documents(n ?? 0));
+    if (target.rows) fill(this.scope, number, ` chosen: ${named(target.rows.map(({ id }) => id))}`);
+    else if (n === undefined) fill(this.scope, 'Counting the documents…');
+    else if (n > 0 && n === countOf(collection)) fill(this.scope, number, ': the whole collection');
+    else fill(this.scope, number, n === 1 ? ' matches:' : ' match:');
+    say(this.submit, this.isInterrupted ? 'Continue' : `${this.verb} ${n === undefined ? 'documents' : documents(n)}`);
+    set(this.submit, { 'aria-disabled': this.isBusy || !n }); // a disabled button would lose the focus
+    this.cancel.hidden = this.isBusy || this.isInterrupted; // it would take no write back
+    if (this.form) this.form.element.disabled = this.isInterrupted;
+    let line = '';
+    try {
+      this.updateOutlook();
+      if (target.rows) line = curlForRows(collection, target.rows, this.edit());
+      else if (n && !hasMatch(this.filters)) line = curlByFilter(collection, this.filters, n, this.edit());
+    } catch {
+      // The form is incomplete, which preview() says.
+    }
+    // Running an increment's line after an interruption would count twice.
+    this.line.element.hidden = line === '' || (this.isInterrupted && this.transactions !== undefined);
+    this.line.show(line);
+  }
+
+  /** @param {() => Promise<void>} work */
+  async act(work) {
+    if (this.isBusy) return;
+    this.isBusy = true;
+    this.show();
+    await work().catch((error) => fill(this.state, messageOf(error), leaderLink(error)));
+    if (this.form) this.form.element.inert = false;
+    this.isBusy = false;
+    if (this.window.closing.signal.aborted) this.end();
+    else this.show();
+  }
+
+  async confirm() {
+    const edit = this.edit();
+    this.submit.focus();
+    if (this.form) this.form.element.inert = true;
+    await this.outlook.ready;
+    if (this.transactions || this.target.rows) return this.runTransactions(edit, this.count ?? 0);
+    const seen = this.count;
+    const revision = await this.recount();
+    if (!this.count) return say(this.state, 'No document matches.');
+    if (seen === undefined) return say(this.state, 'Check the count, and confirm.');
+    // The count of a busy collection never stands still, so the dialog asks only once.
+    if (seen !== this.count && (!this.hasRecounted || seen === 0)) {
+      this.hasRecounted = true;
+      return say(this.state, `The count has changed from ${written(seen)} to ${written(this.count)}. Confirm again.`);
+    }
+    this.excess = Math.max(0, this.count - seen);
+    this.count = seen;
+    if (this.isByFilter()) return this.runByFilter(edit, seen, revision);
+    return this.runTransactions(edit, seen);
+  }
+
+  /** @param {number | undefined} before the revision before a request's first write, if it is known */
+  noteFirstWrite(before) {
+    this.before ??= before;
+    this.beforeOwn ??= before;
+  }
+
+  begin() {
+    if (!this.hasBegun) this.listener.begin();
+    this.hasBegun = true;
+  }
+
+  /** @param {Edit} edit @param {number} limit @param {number} revision at which the matches were counted */
+  async runByFilter(edit, limit, revision) {
+    this.begin();
+    say(this.state, `Waiting until ${documents(limit)} are ${this.done}…`);
+    try {
+      const { changed, headers } = await changeByFilter(this.collection, this.filters, limit, edit, this.changeId);
+      this.noteFirstWrite(revisionBefore(headers));
+      this.last = lastRevision(headers);
+      this.outcome = `${this.verb}d ${documents(changed)}${this.isInterrupted ? ' after the interruption' : ''}.`;
+      this.window.close();
+    } catch (error) {
+      const problem = error instanceof Problem ? error : new Problem(0, '');
+      const { changed = 0, id, problem: cause } = problem.body;
+      const isUnknown = mayHaveHappened(problem);
+      const reason = (id === undefined ? '' : `The document ${id}: `) + (cause?.detail ?? messageOf(problem));
+      if (!isUnknown && changed === 0) throw id === undefined ? problem : new Error(`Nothing was changed. ${reason}`);
+      this.noteFirstWrite(revisionBefore(problem.headers));
+      this.before ??= revision;
+      this.changed += changed;
+      this.isInterrupted = true;
+      this.outcome = `The request was interrupted. Some documents may be ${this.done}.`;
+      const news = isUnknown ? 'The request was interrupted, because a node was lost.' : reason;
+      say(this.state, `${news} Some documents may be ${this.done}.`);
+      const progress = await this.progressOf(edit, limit).catch(() => 'The cluster cannot count the rest yet.');
+      const advice = isUnknown ? 'It is safe to continue.' : 'Correct that, and continue.';
+      say(this.state, `${news} ${progress} ${this.count === 0 ? '' : advice}`);
+    }
+  }
+
+  /** Finds out how far an interrupted change has come. @param {Edit} edit @param {number} total */
+  async progressOf({ json, pending }, total) {
+    await this.recount();
+    if (json && !pending) return `At least ${written(this.changed)} of ${documents(total)} are changed.`;
+    const rest = pending ? (await count(this.collection, [...this.filters, pending], {})).total : (this.count ?? 0);
+    return `${written(Math.max(0, total - rest))} of ${documents(total)} are ${this.done}, and ${written(rest)} remain.`;
+  }
+
+  /** @param {Edit} edit @param {number} limit */
+  async runTransactions(edit, limit) {
+    this.begin();
+    const job = (this.transactions ??= new Transactions(this.collection, this.target, limit, edit, this.changeId));
+    const progress = () => `${this.verb}d ${written(job.changed)} of ${documents(job.limit)}.`;
+    /** @type {unknown} */
+    let error;
+    this.shallStop = this.stop.hidden = false;
+    while (!job.isDone && !this.shallStop && !error) {
+      say(this.state, progress());
+      await job.step().catch((thrown) => (error = thrown));
+    }
+    this.stop.hidden = true;
+    this.submit.focus();
+    this.noteFirstWrite(job.before);
+    this.last = job.isUnsure ? undefined : job.last;
+    this.isInterrupted ||= job.changed > 0 || job.isUnsure;
+    const sentences = [
+      job.changed === job.limit ? `${this.verb}d ${documents(job.changed)}.` : progress(),
+      job.isUnsure && 'One more transaction may have taken effect.',
+      job.conflicts.length > 0 && `Left out, because they have changed meanwhile: ${named(job.conflicts)}.`,
+      job.rejected.length > 0 && `Left out, because the change does not fit: ${named(job.rejected)}.`,
+    ];
+    this.outcome = sentences.filter(Boolean).join(' ');
+    if (job.isDone && !error) return this.window.close();
+    const hint = 'Only this dialog can continue without changing a document twice.';
+    const news = `${error ? messageOf(error) : 'Stopped.'} ${this.outcome} ${this.target.rows ? '' : hint}`;
+    return fill(this.state, news, leaderLink(error));
+  }
+
+  end() {
+    if (!this.hasBegun) return;
+    const { collection, outcome, before, beforeOwn, last, target, outlook } = this;
+    const job = target.rows && this.transactions;
+    const expires = target.expires || this.form?.action.value === 'expire';
+    const more = this.excess > 0 ? ` ${written(this.excess)} more had begun to match.` : '';
+    const id = target.rows?.length === 1 ? target.rows[0].id : undefined;
+    const isBulk = !this.transactions && !this.isInterrupted;
+    const change = { collection, id, before, beforeOwn, last, isBulk, onlyMissing: !this.form, expires, outlook };
+    if (outcome) tellUndo(outcome + more, change);
+    // Rows that may be changed already do not stay chosen, so that nobody changes them twice.
+    if (job?.isUnsure) this.listener.end([], []);
+    else this.listener.end(job ? [...job.conflicts, ...job.rejected] : [], job?.queue ?? target.rows ?? []);
+  }
+}

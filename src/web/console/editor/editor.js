@@ -1,0 +1,389 @@
+// One document, new or old: changed as JSON or in a form, and compared with the stored version if somebody else has
+// changed the same fields.
+
+import { curl } from '../shared/curl.js';
+import { CurlLine } from '../shared/curl_line.js';
+import { Dialog } from '../shared/dialog.js';
+import { formFor, uniqueFields } from './document_form.js';
+import { button, fill, make, refresh } from '../shared/dom.js';
+import { conflictsOf, editsOf, withEdits, withLineBreaks } from './edits.js';
+import { onChange } from '../shared/feed.js';
+import { compact, inLines, inLongLines, read, withField } from '../shared/json.js';
+import { JsonField } from '../shared/json_field.js';
+import { count } from '../shared/list.js';
+import { here } from '../shared/nodes.js';
+import { tell } from '../shared/notices.js';
+import { hasCode, leaderLink, messageOf, pathOf, Problem } from '../shared/request.js';
+import { may, onRights } from '../shared/rights.js';
+import { Saver } from './saving.js';
+import { remove, restore, revision, stored } from '../shared/stored.js';
+import { TheirVersion } from '../shared/their_version.js';
+import { tellUndo } from '../shared/undo_line.js';
+import { UndoOutlook } from '../shared/undo_outlook.js';
+
+const NEW = '{\n  \n}';
+const WAITING_MS = 1500; // without a word
+const ROUNDING_MS = 2000; // a node tells the time to live in whole seconds
+const LARGE_LENGTH = 50000; // the form follows a longer text only after a pause in typing
+const LINES_MAX = 10000; // a browser's work for each key grows with the lines of a text area
+const CONFLICTS_NAMED_MAX = 5;
+
+/** As it is edited. @param {string} text */
+function inField(text) {
+  if (text.includes('\n')) return text;
+  const document = read(text);
+  const usual = inLines(document);
+  return usual.split('\n', LINES_MAX).length < LINES_MAX ? usual : inLongLines(document);
+}
+
+/** @param {number} ms */
+const timeText = (ms) => new Date(ms).toLocaleString('en-GB');
+
+export class Editor {
+  /** @param {string} collection @param {string | undefined} id undefined: a new document
+   * @param {string} [copy] the text with which a new document begins */
+  constructor(collection, id, copy) {
+    this.collection = collection;
+    this.id = id;
+    /** What the text in the field was made of. @type {Stored | undefined} */
+    this.base = undefined;
+    this.opened = NEW;
+    /** The document in its own bytes. It is saved like this as long as the field has the text `shown`. */
+    this.exact = { json: '{}', shown: NEW };
+    /** The field that the form has set last, and the document before that.
+     * @type {{key: string, json: string} | undefined} */
+    this.lastSet = undefined;
+    /** @type {import('./document_form.js').DocumentForm | undefined} */
+    this.form = undefined;
+    /** @type {(copy: Editor) => void} */
+    this.onDuplicate = () => {};
+    this.linking = new AbortController();
+    this.saver = new Saver(collection, id);
+    this.window = new Dialog(id === undefined ? `New document in ${collection}` : `${collection} / ${id}`, 'editor');
+    this.window.mayLeave = () => this.mayLeave();
+    this.window.hasUnsaved = () => this.isDirty;
+    this.field = new JsonField('The document as JSON', () => this.look());
+    this.field.text.addEventListener('input', () => this.followTyping());
+    this.isFormBehind = false;
+    this.links = make('ul', { class: 'links', 'aria-label': 'Documents that this one names' });
+    this.about = make('p', { class: 'about', role: 'status' });
+    /** Apart from `about`, since a busy document would replace each message there at once. */
+    this.news = make('p', { role: 'status' });
+    this.theirs = new TheirVersion('The document as it is now', this.field);
+    this.curl = new CurlLine();
+    this.save = button(id === undefined ? 'Create' : 'Save', () => this.act(() => this.write()), {
+      class: 'main',
+    });
+    this.remove = id !== undefined && button('Delete', () => this.act(() => this.delete()), {
+      class: 'danger',
+    });
+    const duplicate = id !== undefined && button('Duplicate', () => this.act(async () => this.duplicate()));
+    const cancel = this.window.cancelButton();
+    this.actions = make('footer', { class: 'actions' }, this.save, cancel, duplicate, this.remove);
+    this.isLoaded = false;
+    this.window.open(
+      this.about,
+      this.news,
+      make('div', { class: 'sides' }, this.field.element, this.theirs.element),
+      this.links,
+      this.actions,
+      this.curl.element,
+    );
+    this.window.element.addEventListener('keydown', (event) => {
+      if (event.key !== 'Enter' || !(event.ctrlKey || event.metaKey) || this.actions.hidden) return;
+      event.preventDefault();
+      // Pressing the shortcut twice must not overrule somebody else's write.
+      if (['Save', 'Create'].includes(this.save.textContent ?? '')) this.save.click();
+      else this.save.focus();
+    });
+    onChange((change) => this.hear(change), this.window.closing.signal);
+    onRights(() => this.showRights(), this.window.closing.signal);
+    this.act(() => this.begin(copy));
+  }
+
+  /** Changes that are not saved keep their button, which asks for another token if this one has ended. */
+  showRights() {
+    this.actions.hidden = !may('write', this.collection) && !this.isDirty;
+    this.field.text.readOnly = this.actions.hidden || !this.isLoaded; // what is typed too early would be lost
+    if (this.form?.isReadOnly !== this.field.text.readOnly) this.form?.show();
+  }
+
+  get isDirty() {
+    return this.isLoaded && (this.field.value !== this.opened || Boolean(this.form?.mistyped.size));
+  }
+
+  /** Does something, and says what went wrong. @param {() => Promise<void>} work */
+  async act(work) {
+    if (this.isBusy) return;
+    this.isBusy = true;
+    const waiting = setTimeout(() => this.say('Still waiting for the cluster to respond.'), WAITING_MS);
+    try {
+      await work();
+    } catch (error) {
+      this.say(messageOf(error), leaderLink(error));
+    } finally {
+      clearTimeout(waiting);
+      this.isBusy = false;
+    }
+  }
+
+  /** @param {Child[]} children */
+  say(...children) {
+    fill(this.about, ...children);
+  }
+
+  /** @param {string} [copy] */
+  async begin(copy) {
+    this.showCurl();
+    this.showRights();
+    const loading = this.id === undefined ? Promise.resolve(undefined) : stored(this.collection, this.id);
+    const opened = loading.then((found) => found?.text ?? copy, () => undefined);
+    // The JSON can be edited without a form.
+    const [seen, form] = await Promise.all([loading, formFor(this, opened).catch(() => undefined)]);
+    const unique = form && !seen && !copy ? await uniqueFields(this).catch(() => []) : [];
+    this.form = form;
+    if (form) this.field.element.before(form.element);
+    this.isLoaded = true;
+    if (seen) this.show(seen);
+    else if (copy) {
+      this.showText(form?.withoutTimestamps(copy) ?? copy);
+      this.say('This copy is not saved yet, and has no time to live. If you leave out "id", an id is generated.');
+    } else this.showNew(unique);
+    this.showRights();
+    this.showForm();
+    if (form && matchMedia('(width < 48rem)').matches) form.element.focus(); // it is above the JSON
+    else this.field.text.focus();
+    this.look();
+  }
+
+  /** @param {string[][]} unique the steps to each field of a unique index */
+  showNew(unique) {
+    const template = this.form?.template(unique) ?? '{}';
+    if (template === '{}') this.field.value = NEW;
+    else this.opened = this.showText(template);
+    // The caret waits in the first empty string, or else before the first field.
+    const empty = this.opened.indexOf(': ""');
+    const caret = empty >= 0 ? empty + ': "'.length : '{\n  '.length;
+    this.field.text.setSelectionRange(caret, caret);
+    const fields = this.form?.origin === 'sample' && 'These fields come from other documents. ';
+    if (this.id === undefined) this.say(fields, 'If you leave out "id", an id is generated.');
+    else this.say('This document does not exist. Save creates it.');
+  }
+
+  followTyping() {
+    if (!this.form || this.field.value.length <= LARGE_LENGTH) return this.showForm();
+    this.isFormBehind = true;
+    this.form.mistyped.clear();
+    this.form.fields.disabled = true; // it must not write its old values into the text
+    return undefined;
+  }
+
+  /** After the text has changed in another way than by the form. */
+  showForm() {
+    this.isFormBehind = false;
+    this.lastSet = undefined;
+    this.form?.mistyped.clear();
+    this.form?.show();
+  }
+
+  /** Returns the text as the field shows it. @param {string} json */
+  showText(json) {
+    this.field.value = inField(json);
+    this.field.text.setSelectionRange(0, 0);
+    this.exact = { json, shown: this.field.value };
+    return this.field.value;
+  }
+
+  /** For the form. Each key that is typed into one input starts from the same document, so a field that was empty for a
+   * moment keeps its place. @param {string[]} steps @param {string | undefined} value */
+  setField(steps, value) {
+    const key = JSON.stringify(steps);
+    const { scrollTop } = this.field.text;
+    if (this.lastSet?.key !== key) this.lastSet = { key, json: this.json() ?? '' };
+    this.showText(withField(this.lastSet.json, steps, value));
+    this.field.text.scrollTop = scrollTop;
+    this.field.afterPause();
+  }
+
+  async showLinks() {
+    this.linking.abort();
+    this.linking = new AbortController();
+    const signal = AbortSignal.any([this.linking.signal, this.window.closing.signal]);
+    const { linksOf } = await import('../dialogs.js');
+    refresh(this.links, ...(await linksOf(this.collection, this.field.read(), signal)));
+  }
+
+  /** The copy takes the changes that are not saved, and this document stays as it is stored. */
+  duplicate() {
+    const json = this.checkedJson();
+    if (json === undefined) return;
+    this.window.close();
+    this.onDuplicate(new Editor(this.collection, undefined, withField(json, ['id'], undefined)));
+  }
+
+  /** @param {Stored} seen @param {string} json that version, perhaps with the user's edits */
+  show(seen, json = seen.text) {
+    this.base = seen;
+    this.opened = this.showText(seen.text);
+    if (json !== seen.text) this.showText(json);
+    this.theirs.hide();
+    this.save.textContent = 'Save';
+    fill(this.news);
+    this.showForm();
+    this.look();
+    const end = seen.expires ? `, to be deleted at ${timeText(seen.expires)}` : '';
+    this.say(`As of ${revision(seen)}${end}.${this.isDirty ? ' Your changes are not saved yet.' : ''}`);
+  }
+
+  /** The text to store. What was not edited keeps its bytes, so a document that was on one line stays on one. */
+  json() {
+    const document = this.field.document();
+    const { json, shown } = this.exact;
+    if (this.field.value === shown) return json;
+    if (document && json.includes('\n')) return withLineBreaks(json, this.field.value);
+    const before = read(json);
+    return document && withEdits(before, read(compact(document)), before);
+  }
+
+  /** Returns the text to store, or goes to the mistake in the JSON or the form. */
+  checkedJson() {
+    const json = this.json();
+    if (json === undefined) this.field.goToMistake();
+    else if (this.form?.check() === false) return undefined;
+    return json;
+  }
+
+  /** After each pause in typing. */
+  look() {
+    if (this.isFormBehind) this.showForm();
+    this.showCurl();
+    this.showLinks().catch(() => {}); // the last links stay
+    this.theirs.mark();
+  }
+
+  showCurl() {
+    const json = this.isDirty || (this.isLoaded && this.id === undefined) ? this.json() : undefined;
+    const request = json === undefined ? undefined : this.saver.request(this.base, json);
+    this.curl.show(curl(here().url + (request?.path ?? pathOf(this.collection, this.id)), request));
+  }
+
+  async write() {
+    const json = this.checkedJson();
+    if (json === undefined) return undefined;
+    if (this.base && (!this.isDirty || json === this.base.text)) return this.done('Nothing was changed.');
+    try {
+      if (this.id === undefined) {
+        const { headers } = await this.saver.send(this.saver.request(undefined, json));
+        return this.done(`Created ${decodeURIComponent((headers.get('Location') ?? '').split('/').pop() ?? '')}.`);
+      }
+      const clash = await this.saver.save(this.base, json);
+      return clash ? this.compare(clash.theirs, 'Not saved. ') : this.done(`Saved ${this.id}.${this.ignored(json)}`);
+    } catch (error) {
+      if (error instanceof Problem && error.code === 'schema_violated') return this.showViolation(error, json);
+      if (!hasCode(error, 'document_exists')) throw error;
+      return this.say('Not created: another document has this id. Choose a different "id", or leave it out.');
+    }
+  }
+
+  /** Returns a sentence about edited timestamps, which a table does not take. @param {string} json */
+  ignored(json) {
+    const { base, form } = this;
+    if (!base || !form?.timestamps.length) return '';
+    const edits = editsOf(read(base.text), read(json)).filter(({ steps, after }) => after && form.isFixed(steps[0]));
+    if (edits.length === 0) return '';
+    return ` Your change to ${edits.map(({ steps }) => steps[0]).join(' and ')} was ignored: the table sets that time.`;
+  }
+
+  /** @param {Problem} problem @param {string} json the text that the schema has rejected */
+  showViolation({ body, message }, json) {
+    if (body.path === undefined || json !== this.json()) return this.say(message);
+    this.say("Not saved: the document does not fit the collection's schema.");
+    this.field.showRefusal(body.path, message);
+    const isTyped = this.field.value !== this.exact.shown;
+    return isTyped ? this.form?.showError(body.path, message) : this.form?.showRefusal(body.path, message);
+  }
+
+  /** @param {string} news */
+  done(news) {
+    tell(news);
+    this.window.close();
+  }
+
+  /** Moves the user's edits into a newer version. If that has other values in the same fields, it is shown beside them.
+   * @param {Stored | undefined} theirs @param {string} outcome of the request that has found it */
+  compare(theirs, outcome = '') {
+    if (!theirs) return this.showMissing();
+    const json = this.isDirty ? this.checkedJson() : theirs.text;
+    if (json === undefined) return this.say('Somebody else has changed this document. Correct your mistake first.');
+    const [before, mine, now] = [this.base && read(this.base.text), read(json), read(theirs.text)];
+    const conflicts = this.isDirty ? conflictsOf(before, mine, now) : [];
+    this.show(theirs, this.isDirty ? withEdits(before, mine, now) : json);
+    if (conflicts.length === 0)
+      return outcome ? this.say(outcome, 'Somebody else has changed this document.') : undefined;
+    this.save.textContent = 'Save mine';
+    this.theirs.show(`Theirs, ${revision(theirs)}`, inField(theirs.text));
+    const names = conflicts.slice(0, CONFLICTS_NAMED_MAX).map((steps) => steps.join('.') || 'this document');
+    if (conflicts.length > names.length) names.push('…');
+    const take = button('take theirs', () => this.show(theirs), { class: 'link' });
+    const text = `Somebody else has also changed ${names.join(', ')}. Save your version, or `;
+    return this.say(outcome, text, take, '.');
+  }
+
+  /** Says whether the document would expire if it were created again. */
+  showMissing() {
+    const expires = this.base ? this.base.expires : this.saver.expires;
+    const hasExpired = expires !== undefined && expires < Date.now() + ROUNDING_MS;
+    this.saver.expires = hasExpired ? undefined : expires;
+    this.base = undefined;
+    this.theirs.hide();
+    fill(this.news);
+    this.save.textContent = hasExpired ? 'Save as permanent' : 'Save mine';
+    this.look();
+    this.field.text.focus(); // so that a second Enter does not create it
+    const cause = hasExpired ? 'This document has expired' : 'Somebody has deleted this document';
+    const end = expires && !hasExpired ? `to be deleted at ${timeText(expires)}` : 'without a time to live';
+    this.say(`${cause}. "${this.save.textContent}" creates it again, ${end}.`);
+  }
+
+  /** @param {Change} change */
+  hear(change) {
+    const { id } = this;
+    const isThis = change.dropped || (change.id === id && `"${change.revision}"` !== this.base?.etag);
+    if (!isThis || this.isBusy || id === undefined || this.news.hasChildNodes()) return;
+    const look = async () => this.compare(await stored(this.collection, id));
+    const show = button('Show it', () => this.act(look), { class: 'link' });
+    fill(this.news, 'This document has changed since you opened it. ', show);
+  }
+
+  /** @param {boolean} isForced also deletes a version that the user has not seen, as a busy document needs */
+  async delete(isForced = false) {
+    const { id = '', base, collection } = this;
+    if (!base) return this.window.close();
+    const outlook = new UndoOutlook(collection, 'delete');
+    await outlook.update({ count: 1 });
+    // The document's own revision may be older than the history.
+    const before = (await count(collection, [], {})).revision;
+    try {
+      await remove(collection, id, isForced ? undefined : base);
+    } catch (error) {
+      if (!(error instanceof Problem && error.status === 412)) throw error;
+      const force = button('Delete it anyway', () => this.act(() => this.delete(true)), { class: 'link' });
+      this.field.text.focus(); // so that a second Enter does not delete it
+      this.compare(await stored(collection, id), 'Not deleted. ');
+      return this.base && this.about.append(' ', force);
+    }
+    this.window.close();
+    const back = () =>
+      restore(collection, id, base, outlook.keepsTimestamps).then(
+        () => tell(`Restored ${id}.`),
+        (error) => tell(error.message),
+      );
+    const change = { collection, id, before, onlyMissing: true, outlook };
+    // The button could bring back only the version that was shown.
+    return tellUndo(`Deleted ${id}.`, change, isForced ? '' : 'Undo', back);
+  }
+
+  mayLeave() {
+    return !this.isDirty || this.window.askToDiscard(this.about);
+  }
+}

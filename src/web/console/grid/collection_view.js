@@ -1,0 +1,391 @@
+// A collection: its actions, its tabs, and its documents with their filters, pages and live changes.
+
+import { ActionBar } from './action_bar.js';
+import { Advice } from './advice.js';
+import { clusterId } from '../shared/cluster.js';
+import { CollectionTabs } from './collection_tabs.js';
+import { countOf, documents, onCounts } from '../shared/collections.js';
+import { ColumnChooser } from './column_chooser.js';
+import { listOf, TTL } from '../shared/columns.js';
+import { conditionOf, fitted, pairOf } from './conditions.js';
+import { button, fill, make, say, set } from '../shared/dom.js';
+import { follow, publish } from '../shared/feed.js';
+import { Fields, itemsOf, unquoted } from '../shared/fields.js';
+import { Filters } from './filters.js';
+import { iconButton } from '../shared/icons.js';
+import { askRows, changedRow, count, filterFor, firstForFilter, load, ROWS, withFound } from '../shared/list.js';
+import { Menu } from '../shared/menu.js';
+import { couldShow, showPages } from './pages.js';
+import { Refresher } from './refresher.js';
+import { remember, withRemembered } from './remembered.js';
+import { isRefusal, messageOf, needsNewerNode, pathOf, pause, Problem } from '../shared/request.js';
+import { may, onRights } from '../shared/rights.js';
+import { conditionsOf, go, hashOf, queryText, rowsKey, sorted, valueOf, withValue } from '../shared/route.js';
+import { hasMatch, withoutMatch } from '../shared/search.js';
+import { Selection } from './selection.js';
+import { Summary } from './summary.js';
+import { DocumentTable } from './table.js';
+import { withDialogs } from '../transfer/transfer.js';
+import { written } from '../shared/written.js';
+
+const AGAIN_MS = 2000;
+const CASELESS = 'Ignore case when sorting';
+const NO_NUMBER = 'No document matches. The search finds ids and text. For a number in another field, add a filter.';
+
+/** The list follows no changes behind another tab, where filling a new field may change every document. An open
+ * document needs them. @param {Route} route */
+const isPaused = ({ query, id }) => valueOf(query, 'tab') !== undefined && id === undefined;
+
+export class CollectionView {
+  /** @param {string} name @param {Record<'create' | 'import' | 'export' | 'drop' | 'showCurl', () => void>} acts */
+  constructor(name, acts) {
+    this.name = name;
+    this.acts = acts;
+    this.closing = new AbortController();
+    this.loading = new AbortController();
+    /** @type {Page | undefined} */
+    this.page = undefined;
+    /** @type {number | undefined} */
+    this.matches = undefined;
+    /** The rowsKey() of that page. @type {string | undefined} */
+    this.shown = undefined;
+    this.unseen = 0;
+    this.wasOpened = false;
+    /** Changes of documents that a ranked search may or may not find, by id. @type {Map<string, Change>} */
+    this.unchecked = new Map();
+    /** @type {Route} */
+    this.route = { collection: name, query: [] };
+    this.fields = new Fields(name);
+    this.counter = new Refresher((signal) => this.recount(signal));
+
+    const goTo = (/** @type {Pairs} */ query, isSmall = false) => go({ collection: name, query }, isSmall);
+    this.filters = new Filters(this.fields, goTo);
+    this.chooser = new ColumnChooser(this.fields, (list) => goTo(withValue(this.route.query, 'columns', list), true));
+    this.selection = new Selection(() => this.showActions(), (action) => this.openChange(action, false));
+    this.bar = new ActionBar(this.selection);
+    this.advice = new Advice(name);
+    this.summary = new Summary(this.fields, goTo);
+    const inAddress = (/** @type {string} */ parameter) => valueOf(this.route.query, parameter);
+    const sort = (/** @type {string | undefined} */ order, collation = inAddress('collation')) => {
+      remember(name, 'sort', order);
+      remember(name, 'collation', order && collation);
+      goTo(sorted(this.route.query, order, collation));
+    };
+    const flipCase = () => sort(inAddress('sort'), inAddress('collation') ? '' : 'caseless');
+    this.caseless = button('Aa', flipCase, { class: 'square toggle', title: CASELESS, 'aria-label': CASELESS });
+    this.table = new DocumentTable(this.fields, this.selection, {
+      sort,
+      chooseColumns: (columns) => this.chooser.choose(listOf(columns)),
+      hrefOf: (id) => hashOf({ ...this.route, id }),
+    });
+
+    // The keyboard reaches the links above the table without passing every row.
+    this.pages = ['above', 'below'].map((side) =>
+      make('nav', { class: 'pages', 'aria-label': `Pages, ${side}`, hidden: true }));
+    this.filters.tools.append(this.caseless, this.summary.toggle, this.chooser.element, this.pages[0]);
+    const region = { class: 'scroll', role: 'region', tabindex: 0, 'aria-label': 'The documents' };
+    this.scroll = make('div', region, this.table.element);
+    this.message = make('p', { class: 'empty' });
+    this.firstSteps = make(
+      'span',
+      { class: 'actions' },
+      iconButton('plus', 'Add a document', acts.create),
+      iconButton('upload', 'Import a file', acts.import),
+    );
+    this.news = button('', () => this.reload(), { class: 'news', hidden: true });
+    const above = [this.filters.element, this.advice.element, this.summary.element, this.bar.element, this.message];
+    const list = make('div', { class: 'documents' }, ...above, this.scroll, this.news, this.pages[1]);
+    this.tabs = new CollectionTabs(name, list);
+
+    this.total = make('p', { class: 'total', role: 'status' });
+    this.create = iconButton('plus', 'New', acts.create, { class: 'main' });
+    this.menu = new Menu('More actions');
+    this.actions = make('div', { class: 'actions' }, this.create, this.menu.element);
+    const head = make('header', {}, make('h1', { title: name }, name), this.total, this.actions);
+    this.element = make('section', { class: 'collection', tabindex: -1 }, head, this.tabs.links, list, this.tabs.other);
+    onCounts(() => this.showTotal(), this.closing.signal);
+    onRights(() => this.showActions(), this.closing.signal);
+    this.table.countDown(name, this.closing.signal);
+  }
+
+  close() {
+    this.closing.abort();
+    this.loading.abort();
+    this.summary.loading.abort();
+    this.tabs.close();
+  }
+
+  /** The filters of the list, as they are sent. */
+  get conditions() {
+    return withFound(conditionsOf(this.route.query), this.page?.found);
+  }
+
+  /** Only the loaded list tells how a search is sent, so an action on its matches waits. A second click replaces
+   * the first, and another list cancels it. @param {() => void} act */
+  afterSearch(act) {
+    if (!valueOf(this.route.query, 'q') || this.shown === rowsKey(this.route.query)) act();
+    else this.waiting = { act, signal: this.loading.signal };
+  }
+
+  get fieldList() {
+    return listOf(this.table.columns.filter((column) => column !== TTL));
+  }
+
+  /** @returns {ExportedView} */
+  exported() {
+    const { query } = this.route;
+    // An export sorts only so many documents, so a large one is in the order of numeric ids only on request.
+    const { page } = this;
+    const sort = page?.order.isSmall && this.shown === rowsKey(query) ? page.query : query;
+    const order = sorted([], valueOf(sort, 'sort'), valueOf(sort, 'collation'));
+    return { filters: this.conditions, order, fields: this.fieldList, areChosen: Boolean(valueOf(query, 'columns')) };
+  }
+
+  /** Returns the request that lists what is shown, from /v1 on. The schema's tab has a curl line of its own. */
+  path() {
+    if (this.tabs.current) return this.tabs.current === 'indexes' ? '/v1/indexes' : '';
+    const { query } = this.route;
+    const { columns } = this.table;
+    const list = this.page && this.shown === rowsKey(query) ? this.page.query : undefined;
+    let pairs = list ?? sorted(this.conditions, valueOf(query, 'sort'), valueOf(query, 'collation'));
+    pairs = withValue(pairs, 'offset', valueOf(query, 'offset'));
+    if (valueOf(query, 'columns')) pairs = withValue(pairs, 'fields', this.fieldList);
+    return pathOf(this.name) + queryText(withValue(pairs, 'with', columns.includes(TTL) ? 'expires_in' : ''));
+  }
+
+  /** @param {Route} route */
+  show(route) {
+    // Remembered choices go into the address, so that it shows the same to others. The order is added only when the
+    // collection is opened, so that Back and a shared link lead to the rows that they had.
+    const parameters = !this.wasOpened && route.query.length === 0 ? ['sort', 'collation', 'columns'] : ['columns'];
+    const query = parameters.reduce((pairs, name) => withRemembered(this.name, pairs, name), route.query);
+    this.wasOpened = true;
+    if (query !== route.query) {
+      go({ ...route, query }, true);
+      return;
+    }
+    const before = this.route.query;
+    const wasPaused = isPaused(this.route);
+    this.route = route;
+    if (queryText(conditionsOf(before)) !== queryText(conditionsOf(route.query))) {
+      this.matches = undefined;
+      this.selection.reset();
+    }
+    this.tabs.show(route.query);
+    this.showTotal();
+    this.filters.show(route.query);
+    this.showTools();
+    if (wasPaused) this.summary.refresh();
+    if (isPaused(route)) this.loading.abort();
+    else if (wasPaused || !this.page || rowsKey(route.query) !== rowsKey(before)) this.reload();
+    else if (queryText(route.query) !== queryText(before) && this.shown === rowsKey(before)) this.showTable();
+  }
+
+  async reload() {
+    this.loading.abort();
+    this.loading = new AbortController();
+    this.unchecked.clear();
+    const { signal } = this.loading;
+    const { query } = this.route;
+    set(this.scroll, { 'aria-busy': true });
+    this.showTotal();
+    try {
+      const page = await load(this.name, query, signal);
+      this.showPage(page);
+      if (this.waiting?.signal === signal) this.waiting.act();
+      this.advice.showCost(page.query, page.cost, signal);
+      if (page.total === undefined) this.counter.request(signal);
+      this.fitFilters(signal);
+      const since = `${await clusterId()}-${page.revision}`;
+      const filters = withoutMatch(conditionsOf(page.query));
+      await follow([['collection', this.name], ...filters], since, signal, (change) => this.take(change));
+    } catch (error) {
+      if (signal.aborted) return;
+      // The old rows stay, and the foot of the page says how old they are. They go if the token has ended, or if the
+      // console has moved to a node that is too old for this list.
+      if (isRefusal(error) || needsNewerNode(error)) this.page = this.shown = undefined;
+      if (this.shown !== rowsKey(query)) this.say(messageOf(error));
+      if (error instanceof Problem && error.status > 0 && error.status < 500) return;
+      await pause(AGAIN_MS);
+      if (!signal.aborted) this.reload();
+    }
+  }
+
+  /** An address with tags:eq=bug finds nothing if tags is an array. Corrects it. @param {AbortSignal} signal */
+  async fitFilters(signal) {
+    const { query } = this.route;
+    const fit = async (/** @type {Pair} */ pair) =>
+      /:(eq|in|ne)(:or)?$/.test(pair[0]) ? pairOf(await fitted(conditionOf(pair), this.fields)) : pair;
+    const better = await Promise.all(query.map(fit));
+    if (!signal.aborted && queryText(better) !== queryText(query)) go({ ...this.route, query: better }, true);
+  }
+
+  /** Shows a text in place of the table. @param {string} text @param {Child} [offer] */
+  say(text, offer) {
+    fill(this.message, text, offer);
+    this.message.hidden = text === '';
+    this.scroll.hidden = text !== '';
+    set(this.scroll, { 'aria-busy': undefined });
+    if (this.shown !== rowsKey(this.route.query)) {
+      this.advice.say('');
+      this.filters.showFound();
+      this.summary.element.hidden = true;
+    }
+    this.showTotal();
+  }
+
+  /** @param {Page} page */
+  showPage(page) {
+    const { query } = this.route;
+    // Rows of the former list may have been chosen while this one was loading.
+    if (queryText(conditionsOf(this.page?.query ?? [])) !== queryText(conditionsOf(page.query))) this.selection.reset();
+    if (this.shown !== rowsKey(query)) this.scroll.scrollTop = 0;
+    this.page = page;
+    this.shown = rowsKey(query);
+    this.matches = page.total;
+    this.unseen = 0;
+    this.news.hidden = true;
+    this.fields.learn(page.rows);
+    this.filters.show(query);
+    this.filters.showFound(page);
+    this.showTools();
+    this.showTable(page);
+    this.advice.showOrder(page);
+    if (page.rows.length > 0) this.say('');
+    else if (page.offset > 0) this.say('This page of the list has no documents any more.');
+    else if (!page.found?.isId && /^[-\d.,\s]+$/.test(valueOf(query, 'q') ?? '')) this.say(NO_NUMBER);
+    else if (this.conditions.length > 0) this.say('No document matches the filters.');
+    else this.say('This collection has no documents.', this.firstSteps);
+  }
+
+  /** @param {Page} [page] without it, the table keeps its rows */
+  showTable(page) {
+    const { query } = this.route;
+    this.table.show(page, query);
+    this.chooser.show(this.table.columns, valueOf(query, 'columns') !== undefined);
+    this.summary.show(query, this.conditions);
+    if (this.page) for (const links of this.pages) showPages(links, this.page, this.route);
+    this.acts.showCurl();
+  }
+
+  /** Hides the tools that would do nothing. One that is switched on stays, so that it can be switched off. */
+  showTools() {
+    const { page, route: { query } } = this;
+    const paths = itemsOf(valueOf(query, 'sort')?.replace(/(^|,)-/g, '$1') ?? '').map(unquoted);
+    const sortsText = paths.some((path) => this.fields.has(path, 'string') || !this.fields.known.get(path)?.kinds.size);
+    const isCaseless = paths.length > 0 && Boolean(valueOf(query, 'collation'));
+    set(this.caseless, { hidden: !sortsText && !isCaseless, 'aria-pressed': String(isCaseless) });
+    const isEmpty = this.shown === rowsKey(query) && page?.rows.length === 0 && page.offset === 0;
+    this.filters.element.hidden = isEmpty && this.conditions.length === 0 && valueOf(query, 'group') === undefined;
+  }
+
+  showTotal() {
+    const all = countOf(this.name);
+    const matches = this.matches === undefined ? '…' : written(this.matches);
+    const total = all === undefined ? '' : documents(all);
+    say(this.total, this.conditions.length > 0 && !this.tabs.current ? `${matches} of ${total}` : total);
+    this.showActions();
+    this.summary.showLine(); // the console may have moved to another node
+  }
+
+  showActions() {
+    const mayWrite = may('write', this.name);
+    const isFiltered = this.conditions.length > 0;
+    const total = isFiltered ? this.matches : countOf(this.name) || this.matches;
+    const canChange = mayWrite && this.page !== undefined && !this.scroll.hidden && total !== 0;
+    this.actions.hidden = this.tabs.current !== ''; // they depend on filters that other tabs do not show
+    this.create.hidden = this.firstSteps.hidden = this.advice.offer.hidden = !mayWrite;
+    this.table.element.classList.toggle('choosable', mayWrite);
+    this.bar.show(canChange);
+
+    // While rows are chosen, "all" could be taken for all chosen rows.
+    const offersAll = canChange && this.selection.chosen.size === 0;
+    const all = `all ${total === undefined ? 'matches' : written(total)}`;
+    const exportAll = () => this.afterSearch(this.acts.export);
+    const changeAll = () => this.afterSearch(() => this.openChange('change', true));
+    const deleteAll = () => this.afterSearch(() => this.openChange('delete', true));
+    this.menu.show([
+      mayWrite && { key: 'import', icon: 'upload', text: 'Import', act: this.acts.import },
+      may('read', this.name) && { key: 'export', icon: 'download', text: 'Export', act: exportAll },
+      offersAll && { key: 'change', icon: 'edit', text: `Change ${all}`, act: changeAll },
+      offersAll && isFiltered &&
+        { key: 'delete', icon: 'trash', text: `Delete ${all}`, act: deleteAll, isDanger: true },
+      // With a filter, Drop would also take the documents that are not shown.
+      mayWrite && !isFiltered && { key: 'drop', icon: 'trash', text: 'Drop', act: this.acts.drop, isDanger: true },
+    ]);
+  }
+
+  /** @param {'change' | 'delete'} action @param {boolean} isForAll */
+  openChange(action, isForAll) {
+    const rows = [...this.selection.chosen.values()];
+    const expires = (isForAll ? (this.page?.rows ?? []) : rows).some((row) => row.expires);
+    const target = isForAll ? { filters: this.conditions, expires } : { rows, expires };
+    withDialogs(({ ChangeDialog }) => new ChangeDialog(this.fields, action, target, {
+      begin: () => isForAll && this.loading.abort(), // a million change events would keep the page busy
+      end: (skipped, rest) => {
+        if (this.closing.signal.aborted) return;
+        this.selection.reset(skipped, rest);
+        // The button that had the focus is gone, or goes with the rows.
+        this.element.focus({ preventScroll: true });
+        this.summary.reload();
+        this.reload();
+      },
+    }));
+  }
+
+  /** @param {Change} change @returns {boolean} false if the list is loaded again */
+  take(change) {
+    publish(change);
+    this.summary.outdate();
+    if (change.dropped) this.selection.reset();
+    if (change.reset || change.dropped) {
+      this.reload();
+      return false;
+    }
+    const { id = '' } = change;
+    const { signal } = this.loading;
+    this.unchecked.delete(id);
+    if (!change.document || !hasMatch(this.conditions)) this.showChange(change);
+    else if (this.unchecked.size < ROWS || this.table.shown.has(id)) this.unchecked.set(id, change);
+    else this.countUnseen();
+    if (this.conditions.length > 0 || change.deleted) this.counter.request(signal);
+    return !signal.aborted;
+  }
+
+  /** @param {Change} change */
+  showChange(change) {
+    if (change.document && this.page?.rows.length === 0) this.reload();
+    else if (!this.table.take(change) && this.page && couldShow(this.page, change.id ?? '')) this.countUnseen();
+  }
+
+  countUnseen() {
+    this.unseen++;
+    say(this.news, `Show ${written(this.unseen)} more ${this.unseen === 1 ? 'change' : 'changes'}`);
+    this.news.hidden = false;
+  }
+
+  /** /v1/changes refuses `match`, so a list tells which of the changed documents match. @param {AbortSignal} signal */
+  async checkMatches(signal) {
+    const rest = Array.from(this.unchecked.values(), changedRow);
+    while (rest.length > 0) {
+      const asked = rest.splice(0, firstForFilter(rest).length);
+      const request = { signal, isQuiet: true };
+      const { rows } = await askRows(this.name, [...this.conditions, filterFor(asked), ['fields', 'id']], request);
+      for (const { id, revision } of asked) {
+        const change = this.unchecked.get(id);
+        if (change?.revision !== revision) continue; // it has changed again, or the list is another one
+        this.unchecked.delete(id);
+        this.showChange(rows.some((row) => row.id === id) ? change : { id, revision, left: true });
+      }
+    }
+  }
+
+  /** @param {AbortSignal} signal */
+  async recount(signal) {
+    await this.checkMatches(signal);
+    const { total, cost } = await count(this.name, this.conditions, { signal, isQuiet: true });
+    this.matches = total;
+    this.showTotal();
+    if (this.page) this.advice.showCost(this.page.query, cost, signal);
+  }
+}

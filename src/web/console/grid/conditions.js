@@ -1,0 +1,135 @@
+// Filters as the API writes them, FIELD:OPERATOR=VALUE, and as people read them.
+
+import { itemsOf, labelOf, looksLikeJson, pathTo, stepsOf } from '../shared/fields.js';
+
+/** Each operator with its words, and the kinds of values that it fits. An array has other words for some.
+ * @type {[operator: string, words: string, kinds: string][]} */
+const OPERATORS = [
+  ['contains', 'has', 'array'],
+  ['containsAny', 'has any of', 'array'],
+  ['notContains', 'does not have', 'array'],
+  ['prefix', 'is on or in', 'date'],
+  ['eq', 'is', 'string number boolean date'],
+  ['ne', 'is not', 'string number boolean date'],
+  ['in', 'is any of', 'string number'],
+  ['notIn', 'is none of', 'string number'],
+  ['eqCaseless', 'is, ignoring case,', 'string'],
+  ['inCaseless', 'is, ignoring case, any of', 'string'],
+  ['lt', 'is before', 'date'],
+  ['gte', 'is from', 'date'],
+  ['lt', 'is less than', 'number string'],
+  ['lte', 'is at most', 'number string'],
+  ['gt', 'is more than', 'number string'],
+  ['gte', 'is at least', 'number string'],
+  ['contains', 'contains', 'string'],
+  ['containsAny', 'contains any of', 'string'],
+  ['notContains', 'does not contain', 'string'],
+  ['startsWith', 'starts with', 'string'],
+  ['endsWith', 'ends with', 'string'],
+  ['exists=true', 'exists', 'string number boolean date array object'],
+  ['exists=false', 'does not exist', 'string number boolean date array object'],
+  ['isNull=true', 'is null or missing', 'string number boolean date array object'],
+  ['isNull=false', 'has a value', 'string number boolean date array object'],
+];
+
+/** No array equals a single value, so these operators are meant for its elements. @type {Record<string, string>} */
+const FOR_ARRAYS = { eq: 'contains', in: 'containsAny', ne: 'notContains' };
+
+/** The operators that can be typed into the search box. @type {Record<string, string>} */
+const SIGNS = { '=': 'eq', '==': 'eq', '!=': 'ne', '<': 'lt', '<=': 'lte', '>': 'gt', '>=': 'gte', '~': 'contains' };
+
+/** Reads a text such as "price >= 5". It is a condition only if it begins with a known field.
+ * @param {string} text @param {import('../shared/fields.js').Fields} fields @returns {Condition | undefined} */
+export function typedCondition(text, fields) {
+  const [, name, sign, value] = /^([^=!<>~]+)([=!<>~]+)\s*(.*)$/.exec(text.trim()) ?? [];
+  if (!value || !SIGNS[sign]) return undefined;
+  const exact = fields.pathFor(name.trim());
+  const alike = [...fields.known.keys()].filter((path) => labelOf(path).toLowerCase() === exact.toLowerCase());
+  const path = fields.known.has(exact) ? exact : alike.length === 1 && alike[0];
+  return path ? { path, operator: SIGNS[sign], value, isAlternative: false } : undefined;
+}
+
+const AS_TEXT = 'If you mean this text, put it in double quotes.';
+const QUOTED = /^"([^"\\]|\\.)*"$/;
+
+/** A node compares with any value as a text, so with "is not" each of these mistakes would match all documents.
+ * @param {string} value @param {string} path @param {import('../shared/fields.js').Fields} fields */
+export function mistakeInValue(value, path, fields) {
+  if (QUOTED.test(value) || looksLikeJson(value)) return undefined;
+  if (/^("|['‘“„].*['’”“]$)/.test(value)) return 'Put a text between two double quotes ("), or use no quotes.';
+  if (fields.hasOnly(path, 'number')) return `${value} is not a number. Write it like 1234.50. ${AS_TEXT}`;
+  return fields.hasOnly(path, 'boolean') ? `Write true or false. ${AS_TEXT}` : undefined;
+}
+
+/** In the search box, a second condition would become a part of the value.
+ * @param {Condition} condition @param {import('../shared/fields.js').Fields} fields */
+export function mistakeInTyped({ path, value }, fields) {
+  const hasSecond = !QUOTED.test(value) && /(\s(and|or)\s|[&|,;]).*[=<>~]/i.test(value);
+  return hasSecond ? `Enter one condition at a time. ${AS_TEXT}` : mistakeInValue(value, path, fields);
+}
+
+/** Returns the operators that fit a field, with their words. An unknown field gets those of strings.
+ * @param {Field | undefined} field @returns {Map<string, string>} */
+export function operatorsFor(field) {
+  const kinds = field?.kinds.size ? [...field.kinds] : ['string'];
+  const operators = new Map();
+  for (const [operator, words, fitting] of OPERATORS)
+    if (!operators.has(operator) && kinds.some((kind) => fitting.includes(kind))) operators.set(operator, words);
+  return operators;
+}
+
+/** @param {Pair} pair @returns {Condition} */
+export function conditionOf([name, value]) {
+  const [, path = name, operator = '', or] = /^(.*?):([^:]*)(:or)?$/s.exec(name) ?? [];
+  return { path, operator, value, isAlternative: or !== undefined };
+}
+
+/** @param {Condition} condition @returns {Pair} */
+export const pairOf = ({ path, operator, value, isAlternative }) => [
+  `${path}:${operator}${isAlternative ? ':or' : ''}`,
+  value,
+];
+
+/** @param {Pair} pair @param {boolean} isAlternative */
+export const asAlternative = (pair, isAlternative) => pairOf({ ...conditionOf(pair), isAlternative });
+
+/** Turns "tags is bug" into "tags has bug" if the field holds only arrays.
+ * @param {Condition} condition @param {import('../shared/fields.js').Fields} fields @returns {Promise<Condition>} */
+export async function fitted(condition, fields) {
+  const { path, operator, value } = condition;
+  if (!Object.hasOwn(FOR_ARRAYS, operator) || value === 'null' || path.includes('*')) return condition;
+  await fields.lookUp(path);
+  return fields.hasOnly(path, 'array') ? { ...condition, operator: FOR_ARRAYS[operator] } : condition;
+}
+
+/** @param {string} operator */
+export const takesList = (operator) => ['in', 'notIn', 'inCaseless', 'containsAny'].includes(operator);
+
+/** Rewrites what the user has typed as the API wants it. @param {string} operator @param {string} typed */
+export function operandFor(operator, typed) {
+  if (!takesList(operator)) return typed.trim();
+  return itemsOf(typed).map((item) => (/^[([{']/.test(item) ? JSON.stringify(item) : item)).join(',');
+}
+
+/** @param {Pair} pair @param {import('../shared/fields.js').Fields} fields */
+export function sentenceOf(pair, fields) {
+  if (pair[0] === 'q') return `some text contains ${pair[1]}`;
+  if (pair[0] === 'match') return `the search finds ${pair[1]}`;
+  const { path, operator, value } = conditionOf(pair);
+  const steps = stepsOf(path);
+  const array = steps.length > 1 && steps.at(-1) === '0' && pathTo(...steps.slice(0, -1));
+  if (array && operator === 'exists' && value === 'false') return `${labelOf(array)} is empty`;
+  const isYesOrNo = operator === 'exists' || operator === 'isNull';
+  const key = isYesOrNo ? `${operator}=${value}` : operator;
+  const words = operatorsFor(fields.known.get(path)).get(key) ?? operatorsFor(undefined).get(key);
+  if (words && isYesOrNo) return `${fields.nameOf(path)} ${words}`;
+  const operand = takesList(operator) ? itemsOf(value).join(', ') : value;
+  return `${fields.nameOf(path)} ${words ?? (operator === 'prefix' ? 'begins with' : operator)} ${operand || '""'}`;
+}
+
+/** Groups filters into those that must all match. The alternatives are one group. @param {Pairs} filters */
+export function clausesOf(filters) {
+  const alternatives = filters.filter((pair) => conditionOf(pair).isAlternative);
+  const others = filters.filter((pair) => !alternatives.includes(pair) && pair[0] !== 'words').map((pair) => [pair]);
+  return alternatives.length > 0 ? [...others, alternatives] : others;
+}

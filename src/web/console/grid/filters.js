@@ -1,0 +1,235 @@
+// The bar with the search and the conditions of a list. A condition is typed into the search box, or put together in a
+// form, which offers the operators and values that fit the chosen field.
+
+import { asAlternative, clausesOf, conditionOf, fitted, pairOf, sentenceOf } from './conditions.js';
+import { mistakeInTyped, mistakeInValue, operandFor, operatorsFor, takesList, typedCondition } from './conditions.js';
+import { button, fill, make, renew, set } from '../shared/dom.js';
+import { itemsOf } from '../shared/fields.js';
+import { icon, iconButton } from '../shared/icons.js';
+import { changed, sorted, valueOf } from '../shared/route.js';
+
+const TYPING_MS = 250;
+
+/** @param {string} label @param {string} list the id of its suggestions */
+const input = (label, list) =>
+  make('input', {
+    list,
+    'aria-label': label,
+    placeholder: label.toLowerCase(),
+    required: true,
+    autocomplete: 'off',
+    spellcheck: 'false',
+  });
+
+/** @param {HTMLDataListElement} list @param {Iterable<string>} values */
+export const suggest = (list, values) => fill(list, ...Array.from(values, (value) => make('option', { value })));
+
+export class Filters {
+  /** @param {import('../shared/fields.js').Fields} fields @param {(query: Pairs, isSmall: boolean) => void} onQuery */
+  constructor(fields, onQuery) {
+    this.fields = fields;
+    this.onQuery = onQuery;
+    /** @type {Pairs} */
+    this.query = [];
+    this.search = make('input', {
+      type: 'search',
+      'aria-label': 'Search for an id or text',
+      placeholder: 'Search, or filter: field = value',
+      autocapitalize: 'off',
+      onkeydown: (/** @type {KeyboardEvent} */ event) => {
+        if (event.key === 'Enter' && !event.isComposing) this.addTyped(event);
+      },
+      onfocus: () => this.offerTyped(),
+      onchange: () => this.applySearch(), // before a button acts on the list
+      oninput: () => {
+        clearTimeout(this.typing);
+        if (!this.offerTyped()) this.typing = setTimeout(() => this.applySearch(), TYPING_MS);
+      },
+    });
+    this.joint = make('select', { 'aria-label': 'And or or' }, make('option', {}, 'and'), make('option', {}, 'or'));
+    this.field = input('Field', 'fields');
+    this.names = make('datalist', { id: 'fields' });
+    this.operator = make('select', { 'aria-label': 'Operator', onchange: () => this.offerValues() });
+    this.value = input('Value', 'values');
+    this.values = make('datalist', { id: 'values' });
+    this.field.addEventListener('input', () => this.offerOperators());
+    const onsubmit = (/** @type {Event} */ event) => {
+      event.preventDefault();
+      this.addFromForm();
+    };
+    const parts = [this.joint, this.field, this.names, this.operator, this.value, this.values];
+    const about = { class: 'condition', 'aria-label': 'A condition', hidden: true, onsubmit };
+    const form = make('form', about, ...parts, make('button', {}, 'Add'));
+    this.chips = make('ul', { class: 'chips', 'aria-label': 'Conditions' });
+    const flip = () => {
+      form.hidden = !form.hidden;
+      set(toggle, { 'aria-expanded': String(!form.hidden) });
+      this.field.focus();
+    };
+    const toggle = iconButton('filter', 'Filter', flip, { class: 'quiet toggle', 'aria-expanded': 'false' });
+    // The search box keeps the focus. Leaving it would search for the condition as a text.
+    const onmousedown = (/** @type {Event} */ event) => event.preventDefault();
+    this.offer = make('p', { class: 'typed', role: 'status', onmousedown });
+    this.offer.addEventListener('click', (event) => this.addTyped(event));
+    const box = make('div', { class: 'search-box' }, icon('search'), this.chips, this.search, this.offer, toggle);
+    /** The view puts its buttons here, beside the search. */
+    this.tools = make('div', { class: 'actions' });
+    this.found = make('p', { class: 'found', role: 'status' });
+    this.element = make('div', { class: 'filters', role: 'search' }, box, this.tools, form, this.found);
+    this.offerOperators();
+  }
+
+  applySearch() {
+    clearTimeout(this.typing);
+    const words = this.search.value.trim();
+    if (words !== (valueOf(this.query, 'q') ?? '')) this.onQuery(changed(this.query, 'q', words), true);
+  }
+
+  /** Shows the condition that the search box holds, and returns whether it holds one. */
+  offerTyped() {
+    const condition = typedCondition(this.search.value, this.fields);
+    const sentence = condition && make('b', {}, sentenceOf(pairOf(condition), this.fields));
+    fill(this.offer, sentence && 'Press Enter to filter: ', sentence);
+    return condition !== undefined;
+  }
+
+  /** @param {Event} event */
+  addTyped(event) {
+    const condition = typedCondition(this.search.value, this.fields);
+    if (!condition) return;
+    event.preventDefault(); // Enter would search for it as a text
+    const mistake = mistakeInTyped(condition, this.fields);
+    fill(this.offer, mistake);
+    if (mistake) return;
+    this.search.value = '';
+    this.add(condition);
+  }
+
+  /** Says how the search was understood. Words in quotes are no id, so they find the text. @param {Page} [page] */
+  showFound(page) {
+    if (!page?.found?.isId) {
+      this.showSearched(page?.searched ?? []);
+      return page && this.warnOfText();
+    }
+    const searchText = () => {
+      this.search.value = page.found?.search.replace(/[^\s"]+/g, '"$&"') ?? '';
+      this.search.focus();
+      this.applySearch();
+    };
+    const isLeftOut = page.rows.length === 0 && page.offset === 0;
+    const text = isLeftOut ? 'A document has this id, but does not match the filters. ' : 'Found by its id. ';
+    return fill(this.found, text, button('Search the text instead', searchText, { class: 'link' }));
+  }
+
+  /** The search box may look like a filter while the rows are those of a search. */
+  warnOfText() {
+    const words = valueOf(this.query, 'q') ?? '';
+    if (!/^[^"=<>~]+[=<>~]/.test(words)) return;
+    const remedy = typedCondition(words, this.fields)
+      ? 'To filter, press Enter in the search box.'
+      : 'A filter needs a known field, one of = != < <= > >= ~, and a value.';
+    this.found.prepend(`This is a search for text. ${remedy} `);
+  }
+
+  /** @param {string[]} fields of the collection's declared search */
+  showSearched(fields) {
+    if (fields.length === 0) return fill(this.found);
+    const offer = (/** @type {string} */ text, /** @type {() => Pairs} */ query) =>
+      button(text, () => this.onQuery(query(), false), { class: 'link', 'data-key': 'search' });
+    if (valueOf(this.query, 'text'))
+      return renew(this.found, 'Searched in all text. ', offer('Use ranked search', () => changed(this.query, 'text')));
+    const all = offer('Search all text instead', () => changed(this.query, 'text', 'all'));
+    const rank = valueOf(this.query, 'sort') && offer('Show the best first', () => sorted(this.query, '', ''));
+    return renew(this.found, `Searched for words in ${fields.join(', ')}. `, all, rank && ' · ', rank);
+  }
+
+  get conditions() {
+    return this.query.filter(([name]) => name.includes(':'));
+  }
+
+  get typedField() {
+    return this.fields.known.get(this.fields.pathFor(this.field.value));
+  }
+
+  offerOperators() {
+    const operators = operatorsFor(this.typedField);
+    const words = this.operator.selectedOptions[0]?.text;
+    const option = (/** @type {[string, string]} */ [value, text]) =>
+      make('option', { value, selected: text === words && this.operator.selectedIndex > 0 }, text);
+    fill(this.operator, ...Array.from(operators, option));
+    this.offerValues();
+  }
+
+  offerValues() {
+    const operator = this.operator.value;
+    const example = operator === 'prefix' ? '2026-12-01, 2026-12' : 'value';
+    this.value.hidden = this.value.disabled = operator.includes('=');
+    set(this.value, { placeholder: takesList(operator) ? 'one, another' : example });
+    suggest(this.values, operator === 'prefix' ? [] : (this.typedField?.values ?? []));
+  }
+
+  /** Checks the value as the user wrote it, since operandFor() may add quotes. @param {Condition} condition */
+  mistakeInForm({ path, operator }) {
+    const values = takesList(operator) ? itemsOf(this.value.value) : [this.value.value.trim()];
+    return values.map((value) => mistakeInValue(value, path, this.fields)).find(Boolean);
+  }
+
+  addFromForm() {
+    const path = this.fields.pathFor(this.field.value);
+    const [operator, fixed] = this.operator.value.split('=');
+    const value = fixed ?? operandFor(operator, this.value.value);
+    if (!path || !value) {
+      const blank = path ? this.value : this.field;
+      blank.value = '';
+      blank.reportValidity();
+      return;
+    }
+    const condition = { path, operator, value, isAlternative: this.joint.value === 'or' && this.conditions.length > 0 };
+    const mistake = !fixed && this.mistakeInForm(condition);
+    if (mistake) {
+      fill(this.found, make('span', { class: 'wrong' }, mistake));
+      return;
+    }
+    this.value.value = '';
+    this.field.focus();
+    this.add(condition);
+  }
+
+  /** @param {Condition} condition */
+  async add(condition) {
+    const { isAlternative } = condition;
+    const added = pairOf(await fitted(condition, this.fields));
+    // "Or" joins the alternatives that exist, or else the last condition.
+    const { conditions } = this;
+    const partner = isAlternative && !conditions.some((pair) => conditionOf(pair).isAlternative) && conditions.at(-1);
+    const query = this.query.map((pair) => (pair === partner ? asAlternative(pair, true) : pair));
+    this.onQuery([...changed(query, 'q', this.search.value.trim()), added], false);
+  }
+
+  /** @param {Pair} pair @param {Pairs} clause */
+  remove(pair, clause) {
+    const lone = clause.length === 2 && clause.find((other) => other !== pair);
+    const rest = this.query.filter((other) => other !== pair);
+    this.onQuery(changed(rest.map((other) => (other === lone ? asAlternative(other, false) : other)), ''), false);
+    this.search.focus();
+  }
+
+  /** @param {Pairs} clause */
+  chip(clause) {
+    const parts = clause.map((pair, n) => {
+      const text = sentenceOf(pair, this.fields);
+      const remove = button('×', () => this.remove(pair, clause), { 'aria-label': `Remove: ${text}` });
+      return make('div', {}, n > 0 && make('b', {}, 'or'), make('span', { title: text }, text), remove);
+    });
+    return make('li', {}, ...parts);
+  }
+
+  /** @param {Pairs} query */
+  show(query) {
+    this.query = query;
+    if (document.activeElement !== this.search) this.search.value = valueOf(query, 'q') ?? '';
+    suggest(this.names, Array.from(this.fields.known.keys(), (path) => this.fields.nameOf(path)));
+    fill(this.chips, ...clausesOf(this.conditions).map((clause) => this.chip(clause)));
+    this.chips.hidden = this.joint.hidden = this.conditions.length === 0;
+  }
+}

@@ -1,0 +1,99 @@
+// Requests for the groups of a list, and the filters that select the documents of one group.
+
+import { conditionOf } from './conditions.js';
+import { itemOf, itemsOf, operandOf, pathTo, stepsOf, unquoted } from '../shared/fields.js';
+import { read } from '../shared/json.js';
+import { askList, count } from '../shared/list.js';
+import { valueOf, withValue } from '../shared/route.js';
+
+const VALUES_MAX = 100; // the largest groups are shown
+const DAYS_MAX = 366; // the latest are shown
+
+/** Reads the summary of an address. @param {Pairs} query @returns {Grouping | undefined} */
+export function groupingOf(query) {
+  const [group] = itemsOf(valueOf(query, 'group') ?? '');
+  const [sum] = itemsOf(valueOf(query, 'sum') ?? '');
+  const [, item, characters] = /^(.*?)(?::(\d+))?$/s.exec(group ?? '') ?? [];
+  return item ? { path: unquoted(item), characters: Number(characters ?? 0), sum: sum && unquoted(sum) } : undefined;
+}
+
+/** Writes the parameter `group`. @param {string} path @param {number} characters 0 for whole values */
+export const groupItem = (path, characters) => itemOf(path) + (characters ? `:${characters}` : '');
+
+/** Beside groups, a node takes count:gt=1 for a filter on the totals, unless the field is a JSON pointer.
+ * @param {Pairs} filters @returns {Pairs} */
+const ofDocuments = (filters) =>
+  filters.map(([name, value]) => [/^(count:|sum\.)/.test(name) ? `/${name.replaceAll('.', '/')}` : name, value]);
+
+/** Returns the query for the groups that the console shows. @param {Pairs} filters @param {Grouping} grouping
+ * @returns {Pairs} */
+export function groupsQuery(filters, { path, characters, sum }) {
+  const column = characters ? `group.${path}` : sum ? `sum.${sum}` : 'count';
+  return [
+    ...ofDocuments(filters),
+    ...withValue([['group', groupItem(path, characters)]], 'sum', sum && itemOf(sum)),
+    ['sort', `-${/[,:]/.test(column) ? `"${column}"` : column}`], // the node decodes no escapes here
+    ['limit', String(characters ? DAYS_MAX : VALUES_MAX)],
+  ];
+}
+
+/** Numbers stay text, so that no digit is lost. @param {string} text @returns {Group[]} */
+const groupsOf = (text) =>
+  (read(text, 3).items ?? []).map(({ members }) => {
+    const only = (/** @type {string} */ name) => [...(members?.get(name)?.members?.values() ?? [])][0];
+    return { value: only('group'), count: Number(members?.get('count')?.source), sum: only('sum')?.source };
+  });
+
+/** @param {string} collection @param {Pairs} query @param {AbortSignal} signal */
+export async function loadGroups(collection, query, signal) {
+  const { text, total = 0 } = await askList(collection, query, { signal, isQuiet: true });
+  return { groups: groupsOf(text), total };
+}
+
+/** Returns the count and the sum of all matches. An array's groups overlap, so they cannot be added up.
+ * @param {string} collection @param {Pairs} filters @param {string} sum @param {AbortSignal} signal */
+export const loadTotal = async (collection, filters, sum, signal) =>
+  (await loadGroups(collection, [...ofDocuments(filters), ['sum', itemOf(sum)]], signal)).groups[0];
+
+/** No filter selects the group of objects. @param {Group} group */
+export const canFilter = ({ value }) => !value?.members;
+
+/** Returns the ways to select a group, the likeliest first. A field may be an array in only some documents. Each way
+ * selects either a part of the group or more than the group, so the one with the group's count is exact.
+ * @param {Grouping} grouping @param {Value | undefined} value @param {Group[]} groups all that are shown
+ * @param {boolean} isArray the field is known to hold only arrays @returns {Pairs[]} */
+function candidatesFor({ path, characters }, value, groups, isArray) {
+  const element = (/** @type {string} */ step) => pathTo(...stepsOf(path), step);
+  const hasGroup = (/** @type {string} */ source) => groups.some((group) => group.value?.source === source);
+  if (!value) {
+    /** @type {Pairs} */
+    const empty = [[`${element('0')}:exists`, 'false']];
+    if (hasGroup('null')) empty.push([`${path}:ne`, 'null']);
+    return isArray ? [empty] : [[[`${path}:exists`, 'false']], empty];
+  }
+  const operand = operandOf(value);
+  const operator = characters > 0 && [...(value.text ?? '')].length === characters ? 'prefix' : 'eq';
+  // Without quotes, 10 also finds the string "10".
+  const hasTwin = value.text === undefined && hasGroup(`"${operand}"`);
+  /** @type {(field: string, name: string) => Pairs} */
+  const on = (field, name) => withValue([[`${field}:${name}`, operand]], `${field}:ne`, hasTwin ? `"${operand}"` : '');
+  const ways = [on(path, operator), on(element('*'), operator)];
+  ways.push([...on(path, `${operator}:or`), ...on(element('*'), `${operator}:or`)]);
+  return isArray && operator === 'eq' && !hasTwin ? [on(path, 'contains'), ...ways] : ways;
+}
+
+/** Returns the filters with those added that select as many documents as the group has. If documents have changed
+ * meanwhile, none may fit, and the likeliest are taken.
+ * @param {import('../shared/fields.js').Fields} fields @param {Pairs} filters
+ * @param {Grouping} grouping @param {Group} group
+ * @param {Group[]} groups @param {AbortSignal} signal @returns {Promise<Pairs>} */
+export async function filtersFor(fields, filters, grouping, group, groups, signal) {
+  const hasAlternatives = (/** @type {Pairs} */ pairs) => pairs.some((pair) => conditionOf(pair).isAlternative);
+  const isNew = (/** @type {Pair} */ pair) => !filters.some((other) => other.join('=') === pair.join('='));
+  const candidates = candidatesFor(grouping, group.value, groups, fields.hasOnly(grouping.path, 'array'))
+    .filter((added) => !hasAlternatives(added) || !hasAlternatives(filters)) // a list has only one set of them
+    .map((added) => [...filters, ...added.filter(isNew)]);
+  for (const candidate of candidates)
+    if ((await count(fields.collection, candidate, { signal })).total === group.count) return candidate;
+  return candidates[0];
+}

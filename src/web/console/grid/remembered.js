@@ -1,0 +1,24 @@
+// The columns and the order that were last chosen for each collection in this browser.
+
+import { valueOf, withValue } from '../shared/route.js';
+
+/** @param {string} collection @param {string} parameter of the address @param {string} [value] none forgets it */
+export function remember(collection, parameter, value) {
+  try {
+    localStorage.removeItem(`${parameter} ${collection}`);
+    if (value) localStorage.setItem(`${parameter} ${collection}`, value);
+  } catch {
+    // The browser keeps nothing for this page. The address still has the choice.
+  }
+}
+
+/** Adds the remembered value of a parameter, unless the query has its own.
+ * @param {string} collection @param {Pairs} query @param {string} parameter */
+export function withRemembered(collection, query, parameter) {
+  try {
+    const value = !valueOf(query, parameter) && localStorage.getItem(`${parameter} ${collection}`);
+    return value ? withValue(query, parameter, value) : query;
+  } catch {
+    return query;
+  }
+}

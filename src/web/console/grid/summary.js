@@ -1,0 +1,177 @@
+// The summary of a list: counts and sums by a field, or by day. The address says which, as `group` and `sum`.
+
+import { tableOf, timelineOf } from './chart.js';
+import { curl } from '../shared/curl.js';
+import { CurlLine } from '../shared/curl_line.js';
+import { fill, make, renew, say, set } from '../shared/dom.js';
+import { itemOf, labelOf } from '../shared/fields.js';
+import { filtersFor, groupingOf, groupItem, groupsQuery, loadGroups, loadTotal } from './groups.js';
+import { iconButton } from '../shared/icons.js';
+import { here } from '../shared/nodes.js';
+import { Refresher } from './refresher.js';
+import { messageOf, pathOf, Problem } from '../shared/request.js';
+import { conditionsOf, queryText, withValue } from '../shared/route.js';
+import { asInAddress } from '../shared/search.js';
+import { written } from '../shared/written.js';
+
+const DAY = 10; // characters of an ISO 8601 time
+const PERIODS = new Map([[DAY, 'day'], [7, 'month']]);
+const FEW_VALUES_MAX = 12;
+
+/** @param {HTMLSelectElement} select @param {Map<string, string>} options texts by value @param {string} chosen */
+function offer(select, options, chosen) {
+  if (!options.has(chosen)) options.set(chosen, chosen);
+  fill(select, ...Array.from(options, ([value, text]) => make('option', { value, selected: value === chosen }, text)));
+}
+
+export class Summary {
+  /** @param {import('../shared/fields.js').Fields} fields @param {(query: Pairs, isSmall: boolean) => void} onQuery */
+  constructor(fields, onQuery) {
+    this.fields = fields;
+    this.onQuery = onQuery;
+    /** As in the address. @type {Pairs} */
+    this.query = [];
+    /** The filters of the list. @type {Pairs} */
+    this.filters = [];
+    /** The query of the groups that are shown or loading, and the response that is shown. */
+    this.asked = this.drawn = '';
+    this.loading = new AbortController();
+    this.refresher = new Refresher((signal) => this.load(signal));
+    const choose = () => this.go(this.by.value, this.sum.value);
+    this.by = make('select', { id: 'summary-by', onchange: choose });
+    this.sum = make('select', { id: 'summary-sum', onchange: choose });
+    this.state = make('p', { role: 'status' });
+    this.outdated = make('p', { hidden: true }, 'Documents have changed since.');
+    this.table = make('div', { class: 'scroll', role: 'region', tabindex: 0, 'aria-label': 'The groups' });
+    this.timeline = make('div');
+    this.charts = make('div', { class: 'charts', hidden: true }, this.timeline, this.table);
+    this.line = new CurlLine('The summary with curl');
+    const toggle = () => this.go(groupingOf(this.query) ? '' : this.likelyGroup(), '');
+    this.toggle = iconButton('chart', 'Summary', toggle, { class: 'toggle', 'aria-expanded': 'false' });
+    const labelled = (/** @type {string} */ text, /** @type {HTMLElement} */ select) =>
+      make('div', {}, make('label', { for: select.id }, text), select);
+    const choices = [labelled('Group by', this.by), labelled('Sum of', this.sum)];
+    const head = make('div', { class: 'actions' }, ...choices, this.state, this.outdated);
+    const about = { class: 'card summary', 'aria-label': 'Summary', hidden: true };
+    this.element = make('section', about, head, this.charts, this.line.element);
+  }
+
+  /** @param {string} group @param {string} sum */
+  go(group, sum) {
+    this.onQuery(withValue(withValue(this.query, 'group', group), 'sum', sum), true);
+  }
+
+  /** Returns a field with few values, or else the days of a date. */
+  likelyGroup() {
+    const { fields } = this;
+    const paths = fields.plainPaths().filter((path) => !fields.has(path, 'object'));
+    const size = (/** @type {string} */ path) => fields.known.get(path)?.values.size ?? 0;
+    const few = paths.filter((path) => size(path) > 1 && size(path) <= FEW_VALUES_MAX);
+    few.sort((a, b) => size(a) - size(b));
+    const path = few[0] ?? paths.find((one) => fields.has(one, 'date')) ?? paths[0] ?? 'id';
+    return groupItem(path, fields.has(path, 'date') ? DAY : 0);
+  }
+
+  /** @param {Grouping} grouping */
+  showChoices(grouping) {
+    const groups = new Map();
+    const sums = new Map([['', 'nothing']]);
+    for (const [path, { kinds }] of this.fields.known) {
+      if (path === 'id' || this.fields.hasOnly(path, 'object')) continue;
+      if (kinds.has('number')) sums.set(itemOf(path), labelOf(path));
+      if (!this.fields.hasOnly(path, 'date')) groups.set(groupItem(path, 0), labelOf(path));
+      if (!kinds.has('date')) continue;
+      for (const [n, unit] of PERIODS) groups.set(groupItem(path, n), `${labelOf(path)}, by ${unit}`);
+    }
+    offer(this.by, groups, groupItem(grouping.path, grouping.characters));
+    offer(this.sum, sums, grouping.sum ? itemOf(grouping.sum) : '');
+  }
+
+  /** @param {Pairs} query as in the address @param {Pairs} filters */
+  show(query, filters) {
+    const grouping = groupingOf(query);
+    const asked = grouping ? queryText(groupsQuery(filters, grouping)) : '';
+    this.filters = filters;
+    this.query = query;
+    this.element.hidden = !grouping;
+    set(this.toggle, { 'aria-expanded': String(Boolean(grouping)) });
+    if (asked === this.asked) return;
+    this.asked = asked;
+    if (grouping) this.showChoices(grouping);
+    else this.charts.hidden = true;
+    say(this.state, 'Counting…');
+    this.reload();
+  }
+
+  reload() {
+    this.loading.abort();
+    this.loading = new AbortController();
+    this.drawn = '';
+    set(this.charts, { 'aria-busy': true });
+    this.refresh();
+  }
+
+  showLine() {
+    this.line.show(this.asked && curl(here().url + pathOf(this.fields.collection) + this.asked));
+  }
+
+  /** Is called when a document has changed. A costly summary waits a while before it is computed again. */
+  outdate() {
+    this.outdated.hidden = false;
+    this.refresh();
+  }
+
+  refresh() {
+    if (this.asked) this.refresher.request(this.loading.signal);
+  }
+
+  /** @param {AbortSignal} signal */
+  async load(signal) {
+    const { collection } = this.fields;
+    const { filters } = this;
+    const grouping = /** @type {Grouping} */ (groupingOf(this.query));
+    this.showLine();
+    this.outdated.hidden = true;
+    try {
+      const [{ groups, total }, all] = await Promise.all([
+        loadGroups(collection, groupsQuery(filters, grouping), signal),
+        grouping.sum ? loadTotal(collection, filters, grouping.sum, signal) : undefined,
+      ]);
+      const part = `The ${groups.length} ${grouping.characters ? 'latest' : 'largest'} of ${written(total)} groups.`;
+      const hint = `The bars show the ${grouping.sum ? 'sum' : 'count'}. Click one to filter.`;
+      say(this.state, groups.length === 0 ? '' : total > groups.length ? `${part} ${hint}` : hint);
+      if (this.drawn !== JSON.stringify([groups, all])) this.draw(groups, grouping, all);
+    } catch (error) {
+      if (signal.aborted) return;
+      say(this.state, messageOf(error));
+      this.charts.hidden = true;
+      this.drawn = '';
+      if (!(error instanceof Problem && error.status >= 400 && error.status < 500)) this.refresh();
+    }
+  }
+
+  /** @param {Group[]} groups @param {Grouping} grouping @param {Group | undefined} all */
+  draw(groups, grouping, all) {
+    const choose = (/** @type {Group} */ group) => this.filterBy(group, groups, grouping);
+    this.drawn = JSON.stringify([groups, all]);
+    this.charts.hidden = groups.length === 0;
+    set(this.charts, { 'aria-busy': undefined });
+    fill(this.timeline, timelineOf(groups, grouping, choose));
+    renew(this.table, tableOf(groups, grouping, all, choose));
+  }
+
+  /** @param {Group} group @param {Group[]} groups @param {Grouping} grouping */
+  async filterBy(group, groups, grouping) {
+    if (this.charts.hasAttribute('aria-busy')) return; // the bars belong to other filters
+    const { signal } = this.loading;
+    set(this.charts, { 'aria-busy': true });
+    try {
+      const filters = await filtersFor(this.fields, this.filters, grouping, group, groups, signal);
+      const rest = this.query.filter((pair) => !conditionsOf([pair]).length && pair[0] !== 'offset');
+      this.onQuery([...asInAddress(filters), ...rest], false);
+    } catch (error) {
+      if (!signal.aborted) say(this.state, messageOf(error));
+    }
+    if (!signal.aborted) set(this.charts, { 'aria-busy': undefined });
+  }
+}

@@ -1,0 +1,18 @@
+// Suggests the names of a collection's fields, for the dialogs that declare an index or a search.
+
+import { fill, make } from '../shared/dom.js';
+import { pathTo } from '../shared/fields.js';
+import { askText, pathOf } from '../shared/request.js';
+
+const SAMPLE = 20; // documents whose fields are suggested
+
+/** Returns a list for the attribute `list` of inputs. It fills itself. @param {string} collection */
+export function suggestFields(collection) {
+  const suggestions = make('datalist', { id: 'index-fields' });
+  const suggest = (/** @type {{text: string}} */ { text }) => {
+    const names = new Set(JSON.parse(text).flatMap(Object.keys));
+    fill(suggestions, ...[...names].slice(0, 200).map((name) => make('option', { value: pathTo(name) })));
+  };
+  askText(`${pathOf(collection)}?limit=${SAMPLE}`, { isQuiet: true }).then(suggest, () => {});
+  return suggestions;
+}

@@ -1,0 +1,91 @@
+// The dialogs that declare, change and remove a collection's ranked search.
+
+import { ActionDialog, VERBATIM } from '../shared/action_dialog.js';
+import { curl } from '../shared/curl.js';
+import { make } from '../shared/dom.js';
+import { suggestFields } from './field_suggestions.js';
+import { here } from '../shared/nodes.js';
+import { tell } from '../shared/notices.js';
+import { ask, hasCode } from '../shared/request.js';
+import { searchPath } from '../shared/search.js';
+
+const FIELDS_MAX = 16;
+const WEIGHT_MAX = 100;
+
+/** The inputs for the fields and their weights. The next row appears when the last one is filled.
+ * @param {string} collection @param {[string, number][]} given */
+function weightInputs(collection, given) {
+  const suggestions = suggestFields(collection);
+  const rows = Array.from({ length: FIELDS_MAX }, (_, n) => {
+    const [value, weighs] = given[n] ?? ['', 1];
+    const path = make('input', {
+      ...{ ...VERBATIM, list: suggestions.id, value },
+      ...{ 'aria-label': `Field ${n + 1}`, placeholder: n === 0 ? 'field' : 'next field' },
+    });
+    const weight = make('input', {
+      ...{ type: 'number', min: 1, max: WEIGHT_MAX, value: weighs, required: true },
+      'aria-label': `Weight ${n + 1}`,
+    });
+    return { path, weight, element: make('div', { class: 'weighted' }, path, weight) };
+  });
+  const reveal = () => {
+    const last = rows.findLastIndex(({ path }) => path.value !== '');
+    for (const [n, { path, weight, element }] of rows.entries()) {
+      element.hidden = n > last + 1;
+      weight.disabled = path.value === '';
+    }
+  };
+  reveal();
+  const element = make(
+    'fieldset',
+    { oninput: reveal },
+    make('legend', {}, 'Fields and weights'),
+    ...rows.map((row) => row.element),
+    suggestions,
+    make('small', {}, 'A word in a field of weight 3 counts three times. Empty a field to remove it.'),
+  );
+  /** @returns {[string, number][]} */
+  const value = () =>
+    rows.flatMap(({ path, weight }) => (path.value.trim() ? [[path.value.trim(), Number(weight.value)]] : []));
+  return { element, value };
+}
+
+/** @param {string} collection @param {Search | undefined} search the one that it has now */
+export function openSearchDeclaration(collection, search) {
+  const path = searchPath(collection);
+  const fields = weightInputs(collection, Object.entries(search?.fields ?? {}));
+  const value = search?.language === 'none' ? '' : search?.language;
+  const language = make('input', { ...VERBATIM, value, placeholder: 'Optional, such as english' });
+  const json = () =>
+    JSON.stringify({
+      fields: Object.fromEntries(fields.value()),
+      language: language.value.trim().toLowerCase() || 'none',
+    });
+  const effect = 'New weights apply at once. With other fields or another language, searches wait for a new index.';
+  new ActionDialog(`Ranked search of ${collection}`, search ? 'Change search' : 'Make search', {
+    line: () => curl(here().url + path, { method: 'PUT', json: json() }),
+    act: async (dialog) => {
+      const repeated = fields.value().find(([name], n, all) => all.findIndex(([other]) => other === name) < n);
+      if (repeated) throw new Error(`The field ${repeated[0]} is named twice. Empty one of the two.`);
+      await ask(path, { method: 'PUT', body: json(), headers: { 'Content-Type': 'application/json' } });
+      dialog.close();
+      tell(search ? 'Changed the ranked search.' : 'Made the ranked search.');
+    },
+  }).open(fields.element, make('label', {}, 'Language', language), search && make('small', {}, effect));
+}
+
+/** @param {string} collection */
+export function openSearchRemoval(collection) {
+  const path = searchPath(collection);
+  new ActionDialog('Remove the ranked search', 'Remove search', {
+    isDanger: true,
+    line: () => curl(here().url + path, { method: 'DELETE' }),
+    act: async (dialog) => {
+      await ask(path, { method: 'DELETE' }).catch((error) => {
+        if (!hasCode(error, 'search_not_found')) throw error; // the response to an earlier try may have been lost
+      });
+      dialog.close();
+      tell('Removed the ranked search.');
+    },
+  }).open(make('p', {}, `From then on, every request that searches ${collection} with match fails.`));
+}

@@ -1,0 +1,248 @@
+// How a file is read before its documents are imported: what the page has found out, what it has to ask, the id, and
+// the first documents as a grid.
+
+import { cell, columnsOf, isNumeric, restOf } from '../shared/columns.js';
+import { button, make, renew } from '../shared/dom.js';
+import { labelOf, valueAt } from '../shared/fields.js';
+import { read } from '../shared/json.js';
+import { JsonFile } from './json_file.js';
+import { CsvFile } from './csv_file.js';
+
+const SHOWN = 10; // documents
+const LOOKED_AT = 1000; // for the id
+const SEPARATORS = ['comma', 'semicolon', 'tab', 'bar'];
+const ENCODINGS = [
+  ...['utf-8', 'utf-16le', 'utf-16be', 'windows-1252', 'windows-1250', 'windows-1251', 'windows-1254', 'cp850'],
+  ...['macintosh', 'shift_jis', 'gbk', 'big5', 'euc-kr'],
+];
+const NO_OR_YES = [['', 'no'], ['true', 'yes']]; // prettier-ignore
+const DATE_ORDERS = [['dmy', 'day/month/year'], ['mdy', 'month/day/year']]; // prettier-ignore
+const ID_NAME = /^(?:_?id|key|sku|ean|gtin|isbn|code|slug|uuid|guid|nr|no|number|nummer)\.?$/i;
+const ID_ENDING = /(?:_id|Id|ID|[-_ ](?:[Nn]r|[Nn]o|[Cc]ode|[Kk]ey))\.?$/;
+const ID_VALUE = /^(?:"[^]+"|\d+|\{\s*"\$oid"[^]+)$/;
+const JSON_NAME = /\.(?:ndjson|jsonl?|geojson)$/i;
+const JSON_TEXT = /^(?:\s*\/\/.*)*\s*(?:\{|\[\s*(?:[{\]]|$))/;
+
+/** @param {File} file @param {string} collection @returns {Promise<Source>} */
+async function sourceOf(file, collection) {
+  const bytes = new Uint8Array(await file.slice(0, 2000).arrayBuffer()).filter((byte) => byte > 0 && byte < 128);
+  const isJson = JSON_NAME.test(file.name) || JSON_TEXT.test(new TextDecoder().decode(bytes));
+  return isJson ? new JsonFile(file) : new CsvFile(file, collection);
+}
+
+/** The member that tells the documents apart: by its name, and since no two have the same. @param {string[]} names
+ * @param {Row[]} rows @returns {string} '' if there is none */
+function proposeId(names, rows) {
+  const isId = (/** @type {string} */ name) => {
+    const values = rows.map(({ members }) => members.get(name)?.source ?? '');
+    return values.every((value) => ID_VALUE.test(value)) && new Set(values).size === values.length;
+  };
+  if (names.includes('id')) return 'id';
+  return names.find((name) => (ID_NAME.test(name) || ID_ENDING.test(name)) && isId(name)) ?? '';
+}
+
+/** @param {string} label @param {string[][]} options values and their texts @param {string | undefined} value
+ * @param {(value: any) => void} onChoice undefined for the value '' */
+function choose(label, options, value = '', onChoice) {
+  const rows = options.map(([name, text]) => make('option', { value: name, selected: name === value }, text ?? name));
+  const select = make('select', { 'data-key': label }, ...rows);
+  select.addEventListener('change', () => onChoice(select.value || undefined));
+  return make('label', {}, label, select);
+}
+
+/** The first documents; one that is wrong is told in the import. @param {Source} source @returns {Row[]} */
+const rowsOf = (source) =>
+  source.items.map((item) => {
+    try {
+      return { id: '', revision: 0, members: read(source.documentOf(item)).members ?? new Map() };
+    } catch {
+      return { id: '', revision: 0, members: new Map() };
+    }
+  });
+
+export class Reading {
+  /** @param {string} collection @param {(isReady: boolean) => void} onChange
+   * @param {(share: number) => void} onRead */
+  constructor(collection, onChange, onRead) {
+    this.element = make('div', { class: 'reading', tabindex: -1 });
+    this.collection = collection;
+    this.onChange = onChange;
+    this.onRead = onRead;
+    /** @type {Source | undefined} */
+    this.source = undefined;
+    /** @type {ReadingOptions} */
+    this.options = {};
+    /** Of the members. @type {string[]} */
+    this.names = [];
+    this.isMerging = false;
+    this.isOpen = false; // the part with how the CSV file is read
+    this.looking = new AbortController();
+  }
+
+  /** Ends the look at a file that is under way, and returns the signal of the next. */
+  restart() {
+    this.looking.abort();
+    this.looking = new AbortController();
+    this.onChange(false);
+    return this.looking.signal;
+  }
+
+  /** @param {File | undefined} file */
+  async take(file) {
+    this.source = undefined;
+    this.options = {};
+    this.element.replaceChildren();
+    this.onRead(1);
+    const signal = this.restart();
+    const source = file && (await sourceOf(file, this.collection));
+    if (signal.aborted) return;
+    this.source = source;
+    this.look({});
+  }
+
+  /** A merge leaves out the empty cells that would otherwise become null. @param {boolean} isMerging */
+  setMerging(isMerging) {
+    if (isMerging === this.isMerging) return;
+    this.isMerging = isMerging;
+    if (this.source instanceof CsvFile) this.look({});
+  }
+
+  /** Reads the file with what was chosen now. @param {ReadingOptions} chosen */
+  async look(chosen) {
+    const signal = this.restart();
+    const { source } = this;
+    if (!source) return;
+    const { id } = this.options;
+    const open = () => source.open(this.options, LOOKED_AT, signal, this.onRead);
+    this.options = { ...this.options, id: undefined, existing: this.isMerging ? 'merge' : undefined, ...chosen };
+    this.onRead(0);
+    /** @type {Question[]} */
+    let questions;
+    try {
+      questions = await open();
+      signal.throwIfAborted();
+      if (questions.length === 0 && this.options.id === undefined) {
+        const rows = rowsOf(source);
+        this.names = [...new Set(rows.flatMap(({ members }) => [...members.keys()]))];
+        const isThere = id === '' || (id !== undefined && this.names.includes(id));
+        this.options.id = isThere ? id : proposeId(this.names, rows);
+        if (this.options.id !== (this.names.includes('id') ? 'id' : '')) questions = await open();
+      }
+      if (questions.length === 0 && source.items.length === 0) throw new Error('The input contains no documents.');
+    } catch (error) {
+      questions = [{ detail: error instanceof Error ? error.message : String(error), choices: [] }];
+    }
+    if (signal.aborted) return;
+    this.options.id ??= id;
+    if (questions.length > 0) this.renew(...this.partsOf(questions), this.ways());
+    else this.show(rowsOf(source));
+    this.onRead(1);
+    this.onChange(questions.length === 0);
+  }
+
+  /** @param {Child[]} children */
+  renew(...children) {
+    const hadFocus = this.element.contains(document.activeElement);
+    renew(this.element, ...children);
+    if (hadFocus && !this.element.contains(document.activeElement)) this.element.focus();
+  }
+
+  /** @param {Choice} choice */
+  offer({ label, parameter, value }) {
+    const text = parameter === 'encoding' && value ? `${label} (${value})` : label;
+    if (value !== undefined) return button(text, () => this.look({ [parameter]: value }));
+    const input = make('input', { autocomplete: 'off', spellcheck: 'false' });
+    input.addEventListener('change', () => this.look({ [parameter]: input.value.trim() || undefined }));
+    return make('label', {}, parameter === 'encoding' ? label : `${label} (${parameter})`, input);
+  }
+
+  /** @param {Question[]} questions */
+  partsOf(questions) {
+    return questions.flatMap(({ detail, choices }) => [
+      make('p', { role: 'alert' }, detail),
+      choices.length > 0 && make('div', { class: 'choices' }, ...choices.map((choice) => this.offer(choice))),
+    ]);
+  }
+
+  /** @param {Row[]} rows */
+  show(rows) {
+    const columns = columnsOf(rows);
+    const hasRest = rows.some((row) => restOf(row, columns) > 0);
+    const isNew = (/** @type {Row} */ { members }) => !members.has('id');
+    const lines = rows.slice(0, SHOWN).map((row) =>
+      make(
+        'tr',
+        {},
+        isNew(row) ? make('td', { class: 'word' }, 'new') : cell(row.members.get('id')),
+        ...columns.map((path) => cell(valueAt(row, path))),
+        hasRest && make('td', { class: 'word' }, `+${restOf(row, columns)}`),
+      ),
+    );
+    const heads = ['id', ...columns].map((path) =>
+      make('th', { scope: 'col', class: isNumeric(rows, path) && 'number' }, labelOf(path)),
+    );
+    const more = hasRest && make('th', { scope: 'col' }, 'more');
+    const head = make('thead', {}, make('tr', {}, ...heads, more));
+    const table = make('table', {}, head, make('tbody', {}, ...lines));
+    const ids = [['', 'generate ids'], ...(this.names ?? []).map((name) => [name])];
+    const report = this.source instanceof CsvFile ? this.source.report : {};
+    const optional = this.source instanceof CsvFile ? this.source.optionalQuestions : [];
+    const signed = report.columns?.filter((column) => column.has_signs) ?? [];
+    const noted = report.columns?.filter(({ name, note }) => note && name !== this.options.id) ?? [];
+    const before = this.options.numbers ? `${this.options.numbers},` : '';
+    this.renew(
+      choose('Field to use as id', ids, this.options.id, (id = '') => this.look({ id })),
+      make('div', { class: 'scroll', role: 'region', tabindex: 0, 'aria-label': 'The first documents' }, table),
+      ...this.partsOf(optional),
+      optional.length > 0 &&
+        make('p', { class: 'about' }, 'Without an answer, only the rows that already fit the schema are stored.'),
+      ...noted.map(({ name, note }) => make('p', { class: 'about' }, `${name}: ${note}.`)),
+      report.looks_exported &&
+        this.offer({ label: 'Read the file as a Coracle export', parameter: 'exported', value: 'true' }),
+      ...signed.map(({ name }) =>
+        this.offer({ label: `Store ${name} as numbers, without units or symbols`, parameter: 'numbers', value: before + name }),
+      ),
+      this.ways(),
+    );
+  }
+
+  /** How the CSV file is read, to be changed. */
+  ways() {
+    const { source, options } = this;
+    if (!(source instanceof CsvFile)) return undefined;
+    const { encoding, separator, decimal, quotes, exported, escapes, dates, header } = options;
+    /** @param {string} label @param {string} name @param {'number' | 'text'} type */
+    const field = (label, name, type, value = options[name]) => {
+      const input = make('input', { type, min: type === 'number' && 1, value, 'data-key': name });
+      input.addEventListener('change', () => this.look({ [name]: input.value || undefined }));
+      return make('label', {}, label, input);
+    };
+    const found = (/** @type {string | undefined} */ what) => ['', what ? `detected: ${what}` : 'detect'];
+    const { report } = source;
+    const encodings = [found(report.encoding), ...ENCODINGS.map((name) => [name])];
+    const separators = [found(report.separator), ...SEPARATORS.map((name) => [name])];
+    const escapings = [found(report.escapes), ['backslash'], ['none']];
+    const decimals = [found(report.decimal), ['comma'], ['point']];
+    return make(
+      'details',
+      { open: this.isOpen, ontoggle: (/** @type {any} */ { target }) => (this.isOpen = target.open) },
+      make('summary', {}, 'CSV options'),
+      make(
+        'div',
+        { class: 'ways' },
+        choose('Encoding', encodings, encoding, (value) => this.look({ encoding: value })),
+        choose('Separator', separators, separator, (value) => this.look({ separator: value })),
+        choose('Decimal separator', decimals, decimal, (value) => this.look({ decimal: value })),
+        choose('Quotes', [found(''), ['double'], ['none']], quotes, (value) => this.look({ quotes: value })),
+        choose('Exported by Coracle', NO_OR_YES, exported, (value) => this.look({ exported: value })),
+        choose('Escapes', escapings, escapes, (value) => this.look({ escapes: value })),
+        choose('Dates', [found(''), ...DATE_ORDERS], dates, (value) => this.look({ dates: value })),
+        field('Time zone', 'timezone', 'text'),
+        field('Two-digit years from', 'century', 'number'),
+        field('Word for no value', 'null', 'text'),
+        field('Header line', 'header', 'number', header ?? report.header?.toString()),
+        field('Last line to import', 'last', 'number'),
+      ),
+    );
+  }
+}

@@ -1,0 +1,157 @@
+// Many documents at once, in batches. A batch that was lost with its node is sent again, so each document
+// has its id before.
+
+import { Mistake, readDocument } from '../shared/json.js';
+import { here } from '../shared/nodes.js';
+import { ask, isRefusal, newKey, pathOf, pause } from '../shared/request.js';
+import { stored } from '../shared/stored.js';
+import { ulid } from './ulid.js';
+
+const BATCH = 2000; // documents
+const BATCH_TEXT = 1 << 20;
+const TRIES = 10;
+const PAUSE_MS = 500;
+const FAULTS_MAX = 100; // that are shown
+const REFUSED_PARTS = 1000;
+const OUTCOME_UNKNOWN = 504;
+
+/** The document with an id. @param {string} text @throws {Mistake} */
+function withId(text) {
+  let document;
+  try {
+    document = JSON.parse(text);
+  } catch {
+    document = undefined;
+  }
+  if (!document || typeof document !== 'object' || Array.isArray(document)) readDocument(text); // says what is wrong
+  if ('id' in document) return text;
+  const rest = text.slice(text.indexOf('{') + 1);
+  return `{"id":"${ulid()}"${Object.keys(document).length > 0 ? ',' : ''}${rest}`;
+}
+
+export class Importer {
+  /** @param {string} collection @param {Existing} existing
+   * @param {(progress: Progress) => void} onProgress */
+  constructor(collection, existing, onProgress) {
+    this.collection = collection;
+    this.existing = existing;
+    this.path = `${pathOf(collection)}?summary=true${existing === 'fail' ? '' : `&existing=${existing}`}`;
+    this.onProgress = onProgress;
+    /** It makes all batches one change for `coracle undo`. */
+    this.changeId = newKey();
+    /** @type {Progress} */
+    this.progress = { share: 0, read: 0, created: 0, replaced: 0, failed: 0, faults: [] };
+    /** The refused ones, as a file that can be corrected and imported again. @type {BlobPart[]} */
+    this.refused = [];
+  }
+
+  /** @param {Source} source @param {AbortSignal} cancel ends it after the batch that is on its way
+   * @param {AbortSignal} closing ends it at once */
+  async take(source, cancel, closing) {
+    /** @type {Item[]} */
+    let batch = [];
+    let length = 0;
+    let sending = Promise.resolve(); // the batch before, while the next one is read
+    const send = async () => {
+      await sending;
+      this.onProgress(this.progress);
+      sending = this.send(batch, cancel, closing);
+      sending.catch(() => {}); // told when it is waited for
+      [batch, length] = [[], 0];
+    };
+    this.source = source;
+    const onRead = (/** @type {number} */ share) => (this.progress.share = share);
+    try {
+      for await (const items of source.documents(cancel, onRead)) {
+        for (const item of items) {
+          if (cancel.aborted) return;
+          if (!this.prepare(item)) continue;
+          batch.push(item);
+          length += item.text.length;
+          if (batch.length >= BATCH || length >= BATCH_TEXT) await send();
+        }
+      }
+      if (!cancel.aborted) await send();
+    } finally {
+      await sending;
+    }
+  }
+
+  /** Gives it its id. False: it is no document. @param {Item} item */
+  prepare(item) {
+    this.progress.read++;
+    try {
+      item.text = withId(this.source?.documentOf(item) ?? item.text);
+      return true;
+    } catch (error) {
+      this.fail(
+        item,
+        error instanceof Mistake ? `${error.message}, at character ${error.offset + 1}` : String(error),
+      );
+      return false;
+    }
+  }
+
+  /** @param {Item} item @param {string} why */
+  fail(item, why) {
+    const { progress, source } = this;
+    progress.failed++;
+    if (progress.faults.length < FAULTS_MAX) progress.faults.push(`${source?.unit} ${item.number}: ${why}`);
+    if (this.refused.length === 0) this.refused.push(source?.refusalHead() ?? '');
+    this.refused.push(source?.refusal(item.source, why) ?? '');
+    if (this.refused.length > REFUSED_PARTS) this.refused = [new Blob(this.refused)]; // which need not be in memory
+  }
+
+  /** @param {Item[]} items @param {AbortSignal} cancel @param {AbortSignal} closing */
+  async send(items, cancel, closing) {
+    let rest = items;
+    let wasLost = false; // an answer
+    for (let turn = 1; rest.length > 0; turn++) {
+      const node = here();
+      const answers = await this.post(rest, closing).catch((error) => {
+        if (closing.aborted || cancel.aborted || turn === TRIES || isRefusal(error)) throw error;
+        return undefined;
+      });
+      wasLost ||= !answers || here() !== node || answers.some(({ status }) => status === OUTCOME_UNKNOWN);
+      if (answers) rest = await this.note(rest, answers, turn === TRIES || cancel.aborted, wasLost);
+      if (rest.length > 0) await pause(PAUSE_MS);
+    }
+  }
+
+  /** @param {Item[]} items @param {AbortSignal} signal @returns {Promise<any[]>} */
+  async post(items, signal) {
+    const headers = { 'Content-Type': 'application/x-ndjson', Prefer: `return=minimal, change=${this.changeId}` };
+    const body = new Blob([items.map(({ text }) => text).join('\n')]); // which takes less time than a text
+    const response = await ask(this.path, { method: 'POST', headers, body, signal, attemptId: this.changeId });
+    const answers = (await response.text())
+      .trim()
+      .split('\n')
+      .map((line) => JSON.parse(line));
+    if (!answers.at(-1)?.summary) throw new Error('The node\'s response to the import was cut off');
+    return answers;
+  }
+
+  /** @param {Item} item @param {string} id
+   * @param {boolean | undefined} equal the node's comparison, if the schema has completed the document */
+  async isStored(item, id, equal) {
+    return equal ?? (await stored(this.collection, id))?.text === item.text;
+  }
+
+  /** Counts what became of the documents. @param {Item[]} items @param {any[]} answers @param {boolean} isEnd
+   * @param {boolean} wasLost they may have come in before, with a request whose answer was lost
+   * @returns {Promise<Item[]>} those that the cluster could not take now */
+  async note(items, answers, isEnd, wasLost) {
+    const { created, replaced } = answers.pop().summary;
+    this.progress.created += created;
+    this.progress.replaced += replaced;
+    const again = [];
+    for (const { line, status, code, id, detail, equal } of answers) {
+      const item = items[line - 1];
+      const exists = code === 'document_exists';
+      if ((status === 503 || status === OUTCOME_UNKNOWN) && !isEnd) again.push(item);
+      else if (exists && wasLost && (await this.isStored(item, id, equal))) this.progress.created++;
+      else this.fail(item, exists ? `${id} exists already` : detail);
+    }
+    return again;
+  }
+}

@@ -1,0 +1,137 @@
+// The windows for what concerns a whole collection: import, export, drop.
+
+import { ActionDialog, VERBATIM } from '../shared/action_dialog.js';
+import { documents, load } from '../shared/collections.js';
+import { curl } from '../shared/curl.js';
+import { CurlLine } from '../shared/curl_line.js';
+import { Dialog } from '../shared/dialog.js';
+import { button, fill, make } from '../shared/dom.js';
+import { here } from '../shared/nodes.js';
+import { tell } from '../shared/notices.js';
+import { ask, messageOf, pathOf, write } from '../shared/request.js';
+import { queryText, route, withValue } from '../shared/route.js';
+import { hasMatch } from '../shared/search.js';
+import { revisionBefore, tellUndo } from '../shared/undo_line.js';
+import { UndoOutlook } from '../shared/undo_outlook.js';
+import { sizeOf } from '../shared/written.js';
+
+export const NDJSON = 'application/x-ndjson';
+const CSV = 'text/csv';
+const PROGRESS_MS = 500;
+
+/** Some dialogs are a file of their own, which comes before anybody needs it: the node that has it may die. */
+const prepare = () => void (route().collection !== undefined && import('../dialogs.js').catch(() => {}));
+addEventListener('hashchange', prepare);
+prepare();
+
+/** @param {(dialogs: typeof import('../dialogs.js')) => void} open */
+export const withDialogs = (open) =>
+  import('../dialogs.js').then(open, () =>
+    tell(`Cannot load this part: the node that served the console is down. Open ${here().url}/ instead.`));
+
+/** @param {string} collection */
+export const openImport = (collection) => withDialogs(({ ImportDialog }) => new ImportDialog(collection).open());
+
+/** @param {string} name @param {string} text @param {Child} start @param {CurlLine} line @param {Child} [option] */
+function formatCard(name, text, start, line, option) {
+  const about = make('div', {}, make('h3', {}, name), make('small', {}, text), option);
+  return make('div', { class: 'card format' }, about, start, line.element);
+}
+
+/** NDJSON has whole documents, so that it can be imported again. CSV is for reading, and follows the table.
+ * @param {string} collection @param {ExportedView} view */
+export function openExport(collection, { filters, order, fields, areChosen }) {
+  const window = new Dialog(`Export ${collection}`, 'transfer');
+  const state = make('p', { class: 'about', role: 'status' });
+  // The default columns come from one page, so they may lack fields of other documents.
+  const asShown = make('input', { type: 'checkbox', checked: areChosen, onchange: () => showLines() });
+  const wholePath = pathOf(collection) + queryText(filters);
+  const tablePath = () =>
+    pathOf(collection) + queryText(withValue([...filters, ...order], 'fields', asShown.checked ? fields : ''));
+  const [wholeLine, tableLine] = [new CurlLine(), new CurlLine('The CSV export with curl')];
+  const showLines = () => {
+    wholeLine.show(curl(here().url + wholePath, { headers: { Accept: NDJSON }, options: ['-o', 'documents.ndjson'] }));
+    tableLine.show(curl(here().url + tablePath(), { headers: { Accept: CSV }, options: ['-o', 'documents.csv'] }));
+  };
+  const download = async (/** @type {string} */ path, /** @type {string} */ type, /** @type {string} */ name) => {
+    for (const start of starts) start.disabled = true;
+    try {
+      save(await fetched(path, type, window.closing.signal, (text) => fill(state, text)), name);
+      window.close();
+      tell(`Downloading ${name}.`);
+    } catch (error) {
+      fill(state, messageOf(error));
+      for (const start of starts) start.disabled = false;
+    }
+  };
+  const starts = [
+    button('Download as NDJSON', () => download(wholePath, NDJSON, `${collection}.ndjson`), { class: 'main' }),
+    button('Download as CSV', () => download(tablePath(), CSV, `${collection}.csv`)),
+  ];
+  const option = make('label', { class: 'check' }, asShown, 'Only the columns of the table');
+  const sequence = hasMatch(filters) ? 'the best match first' : 'in the order of their ids';
+  showLines();
+  window.open(
+    make('p', {}, `The file has all documents${filters.length > 0 ? ' that match the filters' : ''}, as of one moment.`),
+    formatCard('NDJSON', `Whole documents, one per line, ${sequence}.`, starts[0], wholeLine),
+    formatCard('CSV', 'For spreadsheets, sorted like the table.', starts[1], tableLine, option),
+    state,
+  );
+}
+
+/** All of an answer; from the beginning again if its node is lost. The browser keeps a blob outside the page's memory,
+ * and a large one on disk. @param {string} path @param {string} type
+ * @param {AbortSignal} signal @param {(text: string) => void} say @returns {Promise<Blob>} */
+export async function fetched(path, type, signal, say) {
+  for (let turn = 1; ; turn++) {
+    const response = await ask(path, { headers: { Accept: type }, signal });
+    let bytes = 0;
+    const counter = new TransformStream({
+      transform(piece, output) {
+        bytes += piece.length;
+        output.enqueue(piece);
+      },
+    });
+    const progress = setInterval(() => say(`${sizeOf(bytes)} received.`), PROGRESS_MS);
+    try {
+      return await new Response(response.body?.pipeThrough(counter), { headers: { 'Content-Type': type } }).blob();
+    } catch {
+      signal.throwIfAborted();
+      if (turn === 3) throw new Error('The download broke off three times, so nothing was saved.');
+    } finally {
+      clearInterval(progress);
+    }
+  }
+}
+
+/** @param {Blob} blob @param {string} name */
+export function save(blob, name) {
+  const url = URL.createObjectURL(blob);
+  make('a', { href: url, download: name }).click();
+  setTimeout(() => URL.revokeObjectURL(url), 60000);
+}
+
+/** @param {string} collection @param {number | undefined} count */
+export function openDrop(collection, count) {
+  const name = make('input', { ...VERBATIM, required: true });
+  const outlook = new UndoOutlook(collection, 'drop');
+  outlook.update();
+  new ActionDialog(`Drop ${collection}`, 'Drop collection', {
+    isDanger: true,
+    line: () => curl(here().url + pathOf(collection), { method: 'DELETE' }),
+    act: async (dialog) => {
+      if (name.value !== collection) throw new Error(`The name does not match. Type ${collection} to confirm.`);
+      await outlook.ready;
+      const { headers } = await write('DELETE', pathOf(collection));
+      dialog.close();
+      const before = revisionBefore(headers);
+      const change = { collection, before, beforeOwn: before, last: before && before + 1, onlyMissing: true, outlook };
+      tellUndo(`Dropped ${collection}.`, change);
+      await load();
+    },
+  }).open(
+    make('p', {}, `${count === undefined ? 'All documents' : documents(count)} will be deleted.`),
+    outlook.element,
+    make('label', {}, 'Type the collection name to confirm', name),
+  );
+}
