@@ -1,0 +1,67 @@
+// What a collection declares: its schema, the typed columns that follow from it, and the references between
+// collections. Nothing is cached here, so each call gives what the cluster has now.
+
+import { load } from './collections.js';
+import { pathTo } from './fields.js';
+import { Rules } from './form_schema.js';
+import { read } from './json.js';
+import { askText, hasCode, pathOf, Problem } from './request.js';
+
+/** @typedef {{collection: string, field: string, to: string, on_delete: 'refuse' | 'cascade' | 'null',
+ *   unverified?: true}} Reference */
+/** A top-level field of the schema. @typedef {{name: string, path: string, rules: Rules}} Column */
+/** Without a schema, `text` is '' and there are no columns. `references` lead to the collection's parents.
+ * @typedef {{text: string, isTable: boolean, isSerial: boolean, columns: Column[], references: Reference[]}}
+ *   Declarations */
+
+/** @type {Declarations} */
+export const NO_DECLARATIONS = { text: '', isTable: false, isSerial: false, columns: [], references: [] };
+
+const news = new EventTarget();
+
+/** Makes the navigation and the grid load the declarations again. */
+export function announceDeclarations() {
+  news.dispatchEvent(new Event('declared'));
+  load().catch(() => {}); // watchCollections() tries again
+}
+
+/** @param {() => void} listener @param {AbortSignal} signal */
+export const onDeclarations = (listener, signal) => news.addEventListener('declared', listener, { signal });
+
+/** Returns undefined if nothing is declared, the cluster is too old for it, or a proxy hides the path.
+ * @param {string} path @param {Asking} [request] */
+async function askIfPresent(path, request) {
+  try {
+    const answer = await askText(path, request);
+    return answer.headers.get('Content-Type')?.includes('json') ? answer : undefined;
+  } catch (error) {
+    const isAbsent = error instanceof Problem && [400, 403, 404].includes(error.status);
+    if (isAbsent || hasCode(error, 'cluster_too_old')) return undefined;
+    throw error;
+  }
+}
+
+/** Returns the references of all collections that the token may read.
+ * @param {Asking} [request] @returns {Promise<Reference[]>} */
+export async function allReferences(request) {
+  const references = JSON.parse((await askIfPresent('/v1/references', request))?.text ?? '[]');
+  return Array.isArray(references) ? references : [];
+}
+
+/** @param {string} collection @param {Asking} [request] @returns {Promise<Declarations>} */
+export async function declarationsOf(collection, request) {
+  const [schema, all] = await Promise.all([
+    askIfPresent(`${pathOf(collection)}/schema/current`, request),
+    allReferences(request),
+  ]);
+  const references = all.filter((reference) => reference.collection === collection);
+  if (!schema) return { ...NO_DECLARATIONS, references };
+  const root = read(schema.text);
+  return {
+    text: schema.text,
+    isTable: schema.headers.has('Coracle-Table'),
+    isSerial: schema.headers.get('Coracle-Extended') === 'serial',
+    columns: Array.from(new Rules(root, root).fields(), ([name, rules]) => ({ name, path: pathTo(name), rules })),
+    references,
+  };
+}
