@@ -148,8 +148,8 @@ int declarations_command(int argc, char **argv) {
   };
   static const struct option table[] = {
       SWITCH_OPTION("fill", fill,
-                    "With apply: add the defaults of tables to their existing documents, and convert their "
-                    "times. This also finishes an unfinished table."),
+                    "With apply: add the defaults of tables to their existing documents, convert their "
+                    "times, and remove or rename fields. This also finishes an unfinished table."),
       SWITCH_OPTION("prune", prune,
                     "With apply: also remove the indexes, schemas, searches and references that the file "
                     "lacks, and weaken indexes as it says."),

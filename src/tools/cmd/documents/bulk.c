@@ -420,9 +420,10 @@ int drop_command(int argc, char **argv) {
   static const struct option table[] = {CONFIRMATION_OPTIONS, COMMON_OPTIONS};
   static const struct option_command command = {
       .name = "drop",
-      .summary = "Deletes all documents of a collection in one step. It counts them, asks for confirmation, "
-                 "and prints the command that brings them back. The collection's indexes, schema and search "
-                 "stay declared." EXIT_STATUSES_WITH("4 if another collection refers to a document, "),
+      .summary =
+          "Deletes all documents of a collection in one step. It counts them, asks for confirmation, "
+          "and prints the command that brings them back. The collection's indexes, schema, search and "
+          "references stay declared." EXIT_STATUSES_WITH("4 if another collection refers to a document, "),
       OPTION_TABLE(table),
       .argument = "COLLECTION",
       .arguments_max = 1,
