@@ -1,7 +1,7 @@
 // The recipe for `node --test` in docs/recipes.md passes as it stands, and leaves no node behind: a node would keep the
 // runner's stderr open. Its block is marked `javascript`, since the page's `js` blocks are one other program.
 // The commands that rename a collection run here on one that has every kind of declaration.
-// The recipe that renames a field runs while two versions of a program write.
+// The reference's recipe that renames a field runs while two versions of a program write.
 
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
@@ -89,7 +89,8 @@ test('a field is renamed while old and new programs write', { timeout: 60000 }, 
     running = [version];
     await rounds(2);
   }
-  const recipe = /^## Migration: rename a field without downtime\n[^]*?^```js\n([^]*?)^```$/m.exec(page)[1];
+  const reference = readFileSync(new URL('../../../docs/reference/schemas.md', import.meta.url), 'utf8');
+  const recipe = /^## Rename a field without downtime\n[^]*?^```js\n([^]*?)^```$/m.exec(reference)[1];
   const steps = recipe.replace(/^\/\/ Deploy version (\d).*/gm, 'await deploy($1);');
   const migrate = new (async () => {}).constructor('db', 'deploy', steps);
   await Promise.all([runPrograms(), migrate(db, deploy).finally(() => (hasEnded = true))]);
