@@ -124,8 +124,8 @@ static void do_work_of_node(struct client *c) {
  * variable leads to other bytes, also without a sanitizer. */
 __attribute__((noinline)) static bool run_slice(struct client *c) {
   const size_t bytes = 1 + c->slices % 2 * 4096;
-  volatile char *padding = alloca(bytes);
-  for (size_t i = 0; i < bytes; i += 8) padding[i] = 'x';
+  char *volatile padding = alloca(bytes);
+  memset(padding, 'x', bytes);
   const bool has_more = ask_on(c);
   padding[0] = 0;
   return has_more;
@@ -164,7 +164,10 @@ static struct bytes response_of(const struct client *c, bool has_revisions) {
     }
     for (size_t i = 0; !has_revisions && i < sizeof revisions / sizeof *revisions; i++)
       if (*at == revisions[i][0] && skip_prefix(&at, revisions[i])) at += strspn(at, "0123456789abcdef");
-    bytes_append(&out, at++, 1);
+    /* Nothing is left out before the next of these characters. */
+    const size_t run_bytes = smaller_of(1 + strcspn(at + 1, "\n\"EC"), (size_t)(end - at));
+    bytes_append(&out, at, run_bytes);
+    at += run_bytes;
   }
   return out;
 }
@@ -172,7 +175,7 @@ static struct bytes response_of(const struct client *c, bool has_revisions) {
 static void assert_same_response(const struct client *whole, const struct client *sliced,
                                  const struct slice_request *request, bool has_revisions) {
   struct bytes a = response_of(whole, has_revisions), b = response_of(sliced, has_revisions);
-  size_t at = 0;
+  size_t at = slice_equal(slice_of_bytes(&a), slice_of_bytes(&b)) ? a.n : 0;
   while (at < a.n && at < b.n && a.data[at] == b.data[at]) at++;
   const size_t from = at > 100 ? at - 100 : 0;
   if (at < a.n || at < b.n)
