@@ -1,7 +1,6 @@
 /* `coracle import` stores the documents of a file. */
-#include "cmd/import/import.h"
+#include "cmd/import/command.h"
 
-#include "base/shell_word.h"
 #include "cmd/commands.h"
 #include "cmd/csv_options.h"
 #include "store/counters.h"
@@ -16,26 +15,11 @@
 #include <unistd.h>
 
 enum {
-  REASONS_SHOWN = 10,
   KEY_COLUMNS_MAX = 40,
   PROGRESS_AFTER_MS = 300,
 };
 
 /* ---- Options ---- */
-
-struct import_options {
-  struct client_options client;
-  const char *collection;
-  enum import_existing existing;
-  struct csv_options csv; /* its id is that of all files */
-  const char *documents, *keys;
-  bool allow_empty;
-  bool extended_json;
-  bool new_ids;
-  const char *first_id;
-  bool yes;
-  const char *file;
-};
 
 static const char *refuse_collection(const void *field) {
   const char *name = *(const char *const *)field;
@@ -158,7 +142,7 @@ static const struct option OPTIONS[] = {
     },
 };
 
-static const struct option_command COMMAND = {
+const struct option_command IMPORT_COMMAND = {
     .name = "import",
     .summary = "Imports the documents of a file into a collection. FILE is CSV or TSV, JSON (an array of "
                "documents, or one document) or NDJSON (one document per line); - is standard input. Existing "
@@ -173,27 +157,6 @@ static const struct option_command COMMAND = {
 };
 
 /* ---- The import ---- */
-
-struct import {
-  struct import_options options;
-  struct import_reading reading;
-  struct import_source source;
-  struct import_ids ids;
-  struct import_target target;
-  struct schema *schema; /* owned; the collection's, if the file is CSV; may be NULL */
-  struct import_batch batch;
-  struct import_postponed postponed;
-  struct import_refused refused;
-  bool keeps_refused; /* its files are complete */
-  struct client client;
-  bool is_interactive;     /* there is a user who can answer */
-  char *id;                /* owned; what the user has answered */
-  struct bytes collection; /* owned; with a NUL */
-  char first_id[ULID_CHARACTERS + 1];
-  uint64_t outcomes[IMPORT_OUTCOMES]; /* documents that had each */
-  unsigned wrappers;                  /* the kinds that import_find_wrappers() has found */
-  struct bytes reasons;               /* owned; the first lines that were not taken */
-};
 
 static void tell_about_file(const struct import *import, const char *text) {
   struct bytes name = {0};
@@ -542,7 +505,7 @@ static void record_outcomes(struct import *import, const struct import_batch *ba
     import_refuse(&import->refused, &import->source, import->target.collection, item->line,
                   import_slice(batch, item->source), import_slice(batch, item->why));
     /* The first few reasons are also kept for the final message. */
-    if (import->refused.n > REASONS_SHOWN) continue;
+    if (import->refused.n > IMPORT_REASONS_SHOWN) continue;
     bytes_printf(&import->reasons, "  line %" PRIu64 ": ", item->line);
     const size_t begin = import->reasons.n;
     terminal_show(import_slice(batch, item->why), SIZE_MAX, &import->reasons);
@@ -575,7 +538,7 @@ static bool check_first_batch(const struct import *import) {
   /* If most ids are missing, invalid or repeated, another field probably has the real ones. */
   const bool has_wrong_id_field = 2 * without_id_n > batch->n;
   /* A few refusals are listed one by one, even if nothing else is in the file. */
-  const bool has_no_documents = refused_n == batch->n && refused_n > REASONS_SHOWN;
+  const bool has_no_documents = refused_n == batch->n && refused_n > IMPORT_REASONS_SHOWN;
   if (!has_wrong_id_field && !has_no_documents) return true;
 
   struct bytes why = {0};
@@ -584,187 +547,6 @@ static bool check_first_batch(const struct import *import) {
   refuse_file(import, bytes_text(&why));
   bytes_close(&why);
   return false;
-}
-
-/* ---- The end ---- */
-
-/* Appends a command line for a shell, with each option that differs from its default. */
-static void append_command(const struct import_options *options, struct bytes *out) {
-  bytes_append_string(out, "  coracle import ");
-  shell_word_append(out, slice_of(options->file));
-  for (size_t i = 0; i < COMMAND.options_n; i++) {
-    const struct option *option = &OPTIONS[i];
-    const void *field = (const char *)options + option->offset;
-    struct bytes value = {0};
-    bool is_set = false;
-    /* The option's kind gives the type of its field. A flag has no value, and the number 0 means unset. */
-    if (option->kind == OPTION_FLAG) {
-      is_set = *(const bool *)field;
-    } else if (option->kind == OPTION_NUMBER) {
-      is_set = *(const uint64_t *)field > 0;
-      bytes_append_u64(&value, *(const uint64_t *)field);
-    } else if (option->kind == OPTION_CHOICE) {
-      /* The field is an index into a list such as "fail|replace|merge", whose first word is the default. */
-      const char *choice = option->choices;
-      for (unsigned c = *(const unsigned *)field; c > 0; c--) choice = strchr(choice, '|') + 1;
-      is_set = choice != option->choices;
-      bytes_append(&value, choice, strcspn(choice, "|"));
-    } else {
-      /* All other kinds are strings. */
-      const char *text = *(const char *const *)field;
-      is_set = text != NULL && (option->initial == NULL || strcmp(text, option->initial) != 0);
-      if (is_set) bytes_append_string(&value, text);
-    }
-    if (is_set) bytes_printf(out, " --%s%s", option->name, value.n > 0 ? "=" : "");
-    if (is_set && value.n > 0) shell_word_append(out, slice_of_bytes(&value));
-    bytes_close(&value);
-  }
-  bytes_append_string(out, "\n");
-}
-
-/* Adds the column to a comma-separated list, which ends with a NUL unless it is empty. `place` counts from 1.
- */
-static void append_column(const struct csv_column *column, size_t place, struct bytes *list) {
-  /* A name that is empty, or has a comma or a control character, is replaced by its place, as in #3. */
-  bool is_plain = column->name.n > 0;
-  for (size_t i = 0; i < column->name.n; i++)
-    is_plain = is_plain && column->name.data[i] != ',' && column->name.data[i] >= ' ';
-  /* The comma replaces the previous item's NUL. */
-  if (list->n > 0) list->data[list->n - 1] = ',';
-  if (is_plain)
-    bytes_append_slice(list, slice_of_bytes(&column->name));
-  else
-    bytes_printf(list, "#%zu", place);
-  bytes_append(list, "", 1);
-}
-
-/* Appends the command that imports the file of refused documents. Its few rows prove less than the whole file
- * did, so options must state what was detected there. */
-static void append_command_for_refused(const struct import *import, struct bytes *out) {
-  const struct csv_columns *columns = &import->source.csv.columns;
-  struct import_options options = import->options;
-  struct bytes text = {0}; /* columns that could be taken for numbers */
-  options.file = import->refused.documents.name;
-  options.collection = import->target.collection;
-  options.new_ids = import->ids.generates_ids;
-  /* That file has its documents at the top level, with their keys. The old first id would repeat stored ids.
-   */
-  options.first_id = options.documents = options.keys = NULL;
-  const struct csv_options *reading = &import->reading.csv;
-  struct bytes numbers = {0}, id = {0};
-  /* The options for the meaning of cells stay. Those for the layout go, since that file is UTF-8, has
-   * complete rows, and uses ordinary quotes. */
-  options.csv = (struct csv_options){.missing = reading->missing,
-                                     .null = reading->null,
-                                     .exported = reading->exported,
-                                     .escapes = import->source.csv.options.escapes,
-                                     .timezone = reading->timezone,
-                                     .dates = columns->dates,
-                                     .century = reading->century};
-  if (reading->null == NULL) options.csv.null = import->source.csv.null_word;
-  /* A header that needed confirming needs it again, and is now in line 1. */
-  options.csv.header = reading->header > 0 ? 1 : 0;
-  if (reading->quotes != CSV_QUOTES_AUTO) options.csv.quotes = CSV_QUOTES_DOUBLE;
-  /* Each column keeps its role and type. Text that could pass for numbers or booleans is listed as text. */
-  for (size_t i = 0, place = 1; i < columns->n; i++) {
-    const struct csv_column *column = &columns->all[i];
-    if (column->is_left_out) continue;
-    place++; /* the reasons are the first column there */
-    if (column->kind == CSV_NUMBERS) options.csv.decimal = columns->decimal;
-    if (column->is_id && reading->id != NULL) append_column(column, place, &id);
-    if (column->has_numbers || (column->is_id && column->kind == CSV_NUMBERS))
-      append_column(column, place, &numbers);
-    if (column->stays_text || column->could_be_values) append_column(column, place, &text);
-  }
-  options.csv.id = (const char *)id.data;
-  options.csv.numbers = (const char *)numbers.data;
-  options.csv.text = (const char *)text.data;
-  /* JSON has no columns, so its id field is passed on as it was given. */
-  if (import->source.form != IMPORT_CSV) options.csv.id = reading->id;
-  append_command(&options, out);
-  bytes_close(&text);
-  bytes_close(&numbers);
-  bytes_close(&id);
-}
-
-/* If documents were refused: completes their file, and prints the first reasons and how to import them after
- * a correction. */
-static void report_refused(struct import *import) {
-  struct import_refused *refused = &import->refused;
-  struct bytes text = {0};
-  if (refused->n == 0) return;
-  bytes_printf(&text, "coracle import: %s document%s refused:\n", GROUPED(refused->n),
-               refused->n == 1 ? " was" : "s were");
-  bytes_append_slice(&text, slice_of_bytes(&import->reasons));
-  if (refused->n > REASONS_SHOWN) bytes_append_string(&text, "  …\n");
-  if (import->source.csv.optional_questions_n > 0) {
-    bytes_append_string(&text, "No cells were converted for the schema, because ");
-    csv_explain(&import->source.csv, &text);
-    bytes_append_string(&text, "\n");
-  }
-  /* An incomplete file is removed at the end. The user must then repeat the whole import. */
-  import->keeps_refused = import_refused_finish(refused);
-  if (import->keeps_refused) {
-    bytes_append_string(&text, "The refused documents are in ");
-    terminal_show(slice_of(refused->documents.name), SIZE_MAX, &text);
-    if (refused->reasons.name != NULL) {
-      bytes_append_string(&text, ", the reasons in ");
-      terminal_show(slice_of(refused->reasons.name), SIZE_MAX, &text);
-    }
-    bytes_append_string(&text, ". Correct the documents in that file, and import it with:\n");
-    append_command_for_refused(import, &text);
-  } else {
-    terminal_show(slice_of(refused->documents.name), SIZE_MAX, &text);
-    bytes_printf(&text,
-                 " cannot be written: %s. Free some disk space, or copy the input file to another directory, "
-                 "and import it again: stored documents stay unchanged\n",
-                 strerror(refused->error));
-  }
-  fwrite(text.data, 1, text.n, stderr);
-  bytes_close(&text);
-}
-
-/* Says how to go on with an import that has stopped. */
-static void print_resume_command(const struct import *import) {
-  struct import_options options = import->options;
-  struct bytes text = {0};
-  options.collection = import->target.collection;
-  options.csv = import->reading.csv;
-  options.new_ids = false;
-  options.first_id = import->ids.generates_ids ? import->first_id : NULL;
-  bytes_append_string(
-      &text, "The import is not complete. This command resumes it, and leaves stored documents unchanged:\n");
-  append_command(&options, &text);
-  fwrite(text.data, 1, text.n, stderr);
-  bytes_close(&text);
-}
-
-/* Prints the count of each outcome to standard output, as a line of text or a JSON object. */
-static void print_summary(const struct import *import) {
-  const bool is_json = import->options.client.output == CLIENT_JSON;
-  /* JSON has the same field names for every import, so only the text says "merged". */
-  const char *replaced = import->options.existing == IMPORT_MERGE && !is_json ? "merged" : "replaced";
-  const char *const names[] = {[IMPORT_CREATED] = "created",
-                               [IMPORT_REPLACED] = replaced,
-                               [IMPORT_UNCHANGED] = "unchanged",
-                               [IMPORT_REFUSED] = "refused"};
-  struct bytes line = {0};
-  for (size_t i = IMPORT_CREATED; i < IMPORT_OUTCOMES; i++) {
-    const bool is_first = i == IMPORT_CREATED;
-    if (is_json)
-      bytes_printf(&line, "%s\"%s\":%" PRIu64, is_first ? "{" : ",", names[i], import->outcomes[i]);
-    else
-      bytes_printf(&line, "%s%s %s", is_first ? "" : ", ", GROUPED(import->outcomes[i]), names[i]);
-  }
-  /* Times that lost digits are mentioned only if there are any. */
-  const uint64_t times_cut = csv_times_cut(&import->source.csv);
-  if (times_cut > 0 && is_json)
-    bytes_printf(&line, ",\"times_cut\":%" PRIu64, times_cut);
-  else if (times_cut > 0)
-    bytes_printf(&line, "; %s time%s cut to milliseconds", GROUPED(times_cut), times_cut == 1 ? "" : "s");
-  bytes_append_string(&line, is_json ? "}\n" : "\n");
-  client_print(&line);
-  bytes_close(&line);
 }
 
 /* Stores the file batch by batch, and prints the result. Returns the exit status: 0 only if every document is
@@ -793,9 +575,9 @@ static int store_file(struct import *import) {
   /* At a terminal, this warning came before the confirmation. */
   if (!import->is_interactive) warn_of_extended_json(import);
   /* An unfinished import reports no refusals, since resuming it will refuse those documents again. */
-  if (is_whole) report_refused(import);
-  print_summary(import);
-  if (!is_whole) print_resume_command(import);
+  if (is_whole) import_report_refused(import);
+  import_print_summary(import);
+  if (!is_whole) import_print_resume_command(import);
   const bool is_written = client_flush_stdout(&import->client);
   if (!is_written) client_print_error(&import->client);
   return is_written && is_whole && import->refused.n == 0 ? 0 : 1;
@@ -806,11 +588,11 @@ static int store_file(struct import *import) {
 int import_command(int argc, char **argv) {
   struct import import = {.reading.answers = QUEUE_OF(char *)};
   bool has_id;
-  int status = options_read(&COMMAND, argc, argv, &import.options);
+  int status = options_read(&IMPORT_COMMAND, argc, argv, &import.options);
   if (status != OPTIONS_GO_ON) return status;
   status = 1;
   setlocale(LC_CTYPE, "C.UTF-8"); /* for the width of letters in the preview */
-  client_open(&import.client, COMMAND.name, &import.options.client);
+  client_open(&import.client, IMPORT_COMMAND.name, &import.options.client);
   client_choose_node(&import.client);
   /* `reading` begins as a copy of the options. The user's answers change it later. */
   import.reading.csv = import.options.csv;

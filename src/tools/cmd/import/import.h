@@ -9,6 +9,7 @@
  *     postponed.c  repeats the documents that refer to later ones
  *     refused.c    writes the documents that were not taken to a file
  *     questions.c  shows the documents at a terminal, and asks what the file leaves open
+ *     report.c     prints the result
  *     import.c     the command
  *
  * The command checks each document itself, and sends only objects with an id. So a document whose answer was

@@ -1,0 +1,55 @@
+/* The options and the state of one run of `coracle import`, which import.c and report.c share. */
+#ifndef CORACLE_CMD_IMPORT_COMMAND_H
+#define CORACLE_CMD_IMPORT_COMMAND_H
+
+#include "cmd/import/import.h"
+#include "terminal/options.h"
+
+enum { IMPORT_REASONS_SHOWN = 10 };
+
+struct import_options {
+  struct client_options client;
+  const char *collection;
+  enum import_existing existing;
+  struct csv_options csv; /* its id is that of all files */
+  const char *documents, *keys;
+  bool allow_empty;
+  bool extended_json;
+  bool new_ids;
+  const char *first_id;
+  bool yes;
+  const char *file;
+};
+
+extern const struct option_command IMPORT_COMMAND;
+
+struct import {
+  struct import_options options;
+  struct import_reading reading;
+  struct import_source source;
+  struct import_ids ids;
+  struct import_target target;
+  struct schema *schema; /* owned; the collection's, if the file is CSV; may be NULL */
+  struct import_batch batch;
+  struct import_postponed postponed;
+  struct import_refused refused;
+  bool keeps_refused; /* its files are complete */
+  struct client client;
+  bool is_interactive;     /* there is a user who can answer */
+  char *id;                /* owned; what the user has answered */
+  struct bytes collection; /* owned; with a NUL */
+  char first_id[ULID_CHARACTERS + 1];
+  uint64_t outcomes[IMPORT_OUTCOMES]; /* documents that had each */
+  unsigned wrappers;                  /* the kinds that import_find_wrappers() has found */
+  struct bytes reasons;               /* owned; the first lines that were not taken */
+};
+
+/* If documents were refused: completes their file, and prints the first reasons and how to import them after
+ * a correction. */
+void import_report_refused(struct import *);
+/* Says how to go on with an import that has stopped. */
+void import_print_resume_command(const struct import *);
+/* Prints the count of each outcome to standard output, as a line of text or a JSON object. */
+void import_print_summary(const struct import *);
+
+#endif

@@ -1,0 +1,182 @@
+/* Prints the result of an import, and the commands that resume it or import its refused documents. */
+#include "cmd/import/command.h"
+
+#include "base/shell_word.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+/* Appends a command line for a shell, with each option that differs from its default. */
+static void append_command(const struct import_options *options, struct bytes *out) {
+  bytes_append_string(out, "  coracle import ");
+  shell_word_append(out, slice_of(options->file));
+  for (size_t i = 0; i < IMPORT_COMMAND.options_n; i++) {
+    const struct option *option = &IMPORT_COMMAND.options[i];
+    const void *field = (const char *)options + option->offset;
+    struct bytes value = {0};
+    bool is_set = false;
+    /* The option's kind gives the type of its field. A flag has no value, and the number 0 means unset. */
+    if (option->kind == OPTION_FLAG) {
+      is_set = *(const bool *)field;
+    } else if (option->kind == OPTION_NUMBER) {
+      is_set = *(const uint64_t *)field > 0;
+      bytes_append_u64(&value, *(const uint64_t *)field);
+    } else if (option->kind == OPTION_CHOICE) {
+      /* The field is an index into a list such as "fail|replace|merge", whose first word is the default. */
+      const char *choice = option->choices;
+      for (unsigned c = *(const unsigned *)field; c > 0; c--) choice = strchr(choice, '|') + 1;
+      is_set = choice != option->choices;
+      bytes_append(&value, choice, strcspn(choice, "|"));
+    } else {
+      /* All other kinds are strings. */
+      const char *text = *(const char *const *)field;
+      is_set = text != NULL && (option->initial == NULL || strcmp(text, option->initial) != 0);
+      if (is_set) bytes_append_string(&value, text);
+    }
+    if (is_set) bytes_printf(out, " --%s%s", option->name, value.n > 0 ? "=" : "");
+    if (is_set && value.n > 0) shell_word_append(out, slice_of_bytes(&value));
+    bytes_close(&value);
+  }
+  bytes_append_string(out, "\n");
+}
+
+/* Adds the column to a comma-separated list, which ends with a NUL unless it is empty. `place` counts from 1.
+ */
+static void append_column(const struct csv_column *column, size_t place, struct bytes *list) {
+  /* A name that is empty, or has a comma or a control character, is replaced by its place, as in #3. */
+  bool is_plain = column->name.n > 0;
+  for (size_t i = 0; i < column->name.n; i++)
+    is_plain = is_plain && column->name.data[i] != ',' && column->name.data[i] >= ' ';
+  /* The comma replaces the previous item's NUL. */
+  if (list->n > 0) list->data[list->n - 1] = ',';
+  if (is_plain)
+    bytes_append_slice(list, slice_of_bytes(&column->name));
+  else
+    bytes_printf(list, "#%zu", place);
+  bytes_append(list, "", 1);
+}
+
+/* Appends the command that imports the file of refused documents. Its few rows prove less than the whole file
+ * did, so options must state what was detected there. */
+static void append_command_for_refused(const struct import *import, struct bytes *out) {
+  const struct csv_columns *columns = &import->source.csv.columns;
+  struct import_options options = import->options;
+  struct bytes text = {0}; /* columns that could be taken for numbers */
+  options.file = import->refused.documents.name;
+  options.collection = import->target.collection;
+  options.new_ids = import->ids.generates_ids;
+  /* That file has its documents at the top level, with their keys. The old first id would repeat stored ids.
+   */
+  options.first_id = options.documents = options.keys = NULL;
+  const struct csv_options *reading = &import->reading.csv;
+  struct bytes numbers = {0}, id = {0};
+  /* The options for the meaning of cells stay. Those for the layout go, since that file is UTF-8, has
+   * complete rows, and uses ordinary quotes. */
+  options.csv = (struct csv_options){.missing = reading->missing,
+                                     .null = reading->null,
+                                     .exported = reading->exported,
+                                     .escapes = import->source.csv.options.escapes,
+                                     .timezone = reading->timezone,
+                                     .dates = columns->dates,
+                                     .century = reading->century};
+  if (reading->null == NULL) options.csv.null = import->source.csv.null_word;
+  /* A header that needed confirming needs it again, and is now in line 1. */
+  options.csv.header = reading->header > 0 ? 1 : 0;
+  if (reading->quotes != CSV_QUOTES_AUTO) options.csv.quotes = CSV_QUOTES_DOUBLE;
+  /* Each column keeps its role and type. Text that could pass for numbers or booleans is listed as text. */
+  for (size_t i = 0, place = 1; i < columns->n; i++) {
+    const struct csv_column *column = &columns->all[i];
+    if (column->is_left_out) continue;
+    place++; /* the reasons are the first column there */
+    if (column->kind == CSV_NUMBERS) options.csv.decimal = columns->decimal;
+    if (column->is_id && reading->id != NULL) append_column(column, place, &id);
+    if (column->has_numbers || (column->is_id && column->kind == CSV_NUMBERS))
+      append_column(column, place, &numbers);
+    if (column->stays_text || column->could_be_values) append_column(column, place, &text);
+  }
+  options.csv.id = (const char *)id.data;
+  options.csv.numbers = (const char *)numbers.data;
+  options.csv.text = (const char *)text.data;
+  /* JSON has no columns, so its id field is passed on as it was given. */
+  if (import->source.form != IMPORT_CSV) options.csv.id = reading->id;
+  append_command(&options, out);
+  bytes_close(&text);
+  bytes_close(&numbers);
+  bytes_close(&id);
+}
+
+void import_report_refused(struct import *import) {
+  struct import_refused *refused = &import->refused;
+  struct bytes text = {0};
+  if (refused->n == 0) return;
+  bytes_printf(&text, "coracle import: %s document%s refused:\n", GROUPED(refused->n),
+               refused->n == 1 ? " was" : "s were");
+  bytes_append_slice(&text, slice_of_bytes(&import->reasons));
+  if (refused->n > IMPORT_REASONS_SHOWN) bytes_append_string(&text, "  …\n");
+  if (import->source.csv.optional_questions_n > 0) {
+    bytes_append_string(&text, "No cells were converted for the schema, because ");
+    csv_explain(&import->source.csv, &text);
+    bytes_append_string(&text, "\n");
+  }
+  /* An incomplete file is removed at the end. The user must then repeat the whole import. */
+  import->keeps_refused = import_refused_finish(refused);
+  if (import->keeps_refused) {
+    bytes_append_string(&text, "The refused documents are in ");
+    terminal_show(slice_of(refused->documents.name), SIZE_MAX, &text);
+    if (refused->reasons.name != NULL) {
+      bytes_append_string(&text, ", the reasons in ");
+      terminal_show(slice_of(refused->reasons.name), SIZE_MAX, &text);
+    }
+    bytes_append_string(&text, ". Correct the documents in that file, and import it with:\n");
+    append_command_for_refused(import, &text);
+  } else {
+    terminal_show(slice_of(refused->documents.name), SIZE_MAX, &text);
+    bytes_printf(&text,
+                 " cannot be written: %s. Free some disk space, or copy the input file to another directory, "
+                 "and import it again: stored documents stay unchanged\n",
+                 strerror(refused->error));
+  }
+  fwrite(text.data, 1, text.n, stderr);
+  bytes_close(&text);
+}
+
+void import_print_resume_command(const struct import *import) {
+  struct import_options options = import->options;
+  struct bytes text = {0};
+  options.collection = import->target.collection;
+  options.csv = import->reading.csv;
+  options.new_ids = false;
+  options.first_id = import->ids.generates_ids ? import->first_id : NULL;
+  bytes_append_string(
+      &text, "The import is not complete. This command resumes it, and leaves stored documents unchanged:\n");
+  append_command(&options, &text);
+  fwrite(text.data, 1, text.n, stderr);
+  bytes_close(&text);
+}
+
+void import_print_summary(const struct import *import) {
+  const bool is_json = import->options.client.output == CLIENT_JSON;
+  /* JSON has the same field names for every import, so only the text says "merged". */
+  const char *replaced = import->options.existing == IMPORT_MERGE && !is_json ? "merged" : "replaced";
+  const char *const names[] = {[IMPORT_CREATED] = "created",
+                               [IMPORT_REPLACED] = replaced,
+                               [IMPORT_UNCHANGED] = "unchanged",
+                               [IMPORT_REFUSED] = "refused"};
+  struct bytes line = {0};
+  for (size_t i = IMPORT_CREATED; i < IMPORT_OUTCOMES; i++) {
+    const bool is_first = i == IMPORT_CREATED;
+    if (is_json)
+      bytes_printf(&line, "%s\"%s\":%" PRIu64, is_first ? "{" : ",", names[i], import->outcomes[i]);
+    else
+      bytes_printf(&line, "%s%s %s", is_first ? "" : ", ", GROUPED(import->outcomes[i]), names[i]);
+  }
+  /* Times that lost digits are mentioned only if there are any. */
+  const uint64_t times_cut = csv_times_cut(&import->source.csv);
+  if (times_cut > 0 && is_json)
+    bytes_printf(&line, ",\"times_cut\":%" PRIu64, times_cut);
+  else if (times_cut > 0)
+    bytes_printf(&line, "; %s time%s cut to milliseconds", GROUPED(times_cut), times_cut == 1 ? "" : "s");
+  bytes_append_string(&line, is_json ? "}\n" : "\n");
+  client_print(&line);
+  bytes_close(&line);
+}
