@@ -493,6 +493,7 @@ int replica_restore(struct replica *r, const struct coracle_raft_restored *resto
   newest_references_drop(r);
 
   const uint64_t last = n > 0 ? entries[n - 1]->index : r->applied;
+  r->last_index = last > r->applied ? last : r->applied;
   r->restored_to_end = restored->commit_index == 0 && last > r->applied;
   r->restored_index = r->restored_to_end ? last : r->applied;
   if (restored->commit_index > r->restored_index) r->restored_index = restored->commit_index;

@@ -137,6 +137,22 @@ TEST(the_parsed_references_follow_the_queue_the_log_and_snapshots) {
   scene_free(s);
 }
 
+TEST(a_restarted_node_has_the_references_of_its_log_before_it_applies_them) {
+  const struct command declaration = {.type = COMMAND_DECLARE_REFERENCES,
+                                      .collection = slice_of("notes"),
+                                      .body = slice_of("{\"user\":{\"to\":\"users\"}}")};
+  struct scene *s = scene_new();
+  struct coracle_raft_entry *entries[] = {coracle_raft_entry_at(replica_raft(s->replicas[1]), 1),
+                                          entry_of(declaration, 2, 1)};
+  const struct coracle_raft_restored restored = {.term = 1, .entries = entries, .entries_n = 2};
+  const struct coracle_raft_effects *effects;
+  s->replicas[2] = new_replica(2);
+  assert_int_equal(replica_restore(s->replicas[2], &restored, NULL, s->now_ms, &effects), 0);
+  assert_int_equal(count_references(s->replicas[2]), 1);
+  coracle_raft_entry_unref(entries[1]);
+  scene_free(s);
+}
+
 TEST(a_schema_is_in_the_hash_only_while_it_exists_and_is_no_document) {
   struct store *store = store_new(test_hash_key);
   const struct command raise = {.type = COMMAND_RAISE_PROTOCOL, .protocol = PROTOCOL_SCHEMAS};
