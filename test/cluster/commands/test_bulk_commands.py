@@ -204,6 +204,23 @@ def test_a_malformed_patch_is_refused_before_the_question(node: Node) -> None:
     assert script(node, "patch", "items", *ALL, json.dumps(valid))["changed"] == 3
 
 
+@pytest.mark.parametrize("selection", [["a"], ["--where=id:eq=a"]])
+def test_a_lost_forecast_hides_no_cascade(node: Node, fake_node: MakeFake, selection: list[str]) -> None:
+    outages = [(503, "{}", {})]
+
+    class WithOutage(Proxy):
+        def get(self, request: tuple[str, str], default: Any) -> tuple[int, str, dict[str, str]]:
+            return outages.pop() if outages and "/undo/forecast" in request[1] else super().get(request, default)
+
+    node.put("a", "{}")
+    node.put("b", '{"item":"a"}', "notes")
+    assert node.request("PUT", "/v1/collections/notes/references/item?to=items&on_delete=cascade").status == 201
+    proxy = WithOutage(fake_node("p"), node, lambda _: False)
+    terminal = Terminal(node.folder, "delete", "items", *selection, "--node", proxy.address)
+    terminal.wait(QUESTION)
+    assert terminal.end(b"n\n")[0] == FAILED and "1 document of notes" in terminal.text
+
+
 def test_it_needs_no_forecast(node: Node, fake_node: MakeFake) -> None:
     """An older node has no such route. It gets a patch instead, with filters on the prefixes of these ids."""
 

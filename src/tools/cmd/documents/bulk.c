@@ -100,12 +100,17 @@ static enum outcome count_cascade(struct bulk *bulk) {
  */
 static enum outcome prepare(struct bulk *bulk) {
   const struct document_options *options = bulk->options;
-  const enum outcome outcome = read_cluster(bulk);
+  enum outcome outcome = read_cluster(bulk);
   if (outcome != OUTCOME_DONE) return outcome;
   if (bulk->patch != NULL && !check_patch_size(bulk->client, &bulk->cluster, bulk->patch))
     return OUTCOME_FAILED;
   find_outlook(bulk);
-  if (!bulk->outlook.has_forecast) return check_permission_by_write(bulk);
+  if (!bulk->outlook.has_forecast) {
+    outcome = check_permission_by_write(bulk);
+    /* The node may have just died. That check has waited for another, which may know of references. */
+    if (outcome == OUTCOME_DONE) find_outlook(bulk);
+    if (!bulk->outlook.has_forecast) return outcome;
+  }
   if (bulk->outlook.is_referenced && bulk->patch == NULL && !bulk->is_drop && bulk->matched_n > 0)
     return count_cascade(bulk);
 

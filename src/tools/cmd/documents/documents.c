@@ -363,7 +363,7 @@ static enum outcome count_and_delete(struct client *client, const struct documen
 static enum outcome delete_document(struct client *client, const struct document_options *options) {
   if (is_by_filter(options)) return bulk_change(client, options, NULL);
   if (options->dry_run || options->atomic == ATOMIC_FALSE ||
-      (bulk_would_ask(options) && forecast_says_referenced(client, options->arguments.at[0])))
+      (bulk_would_ask(options) && may_be_referenced(client, options->arguments.at[0])))
     return count_and_delete(client, options);
   const enum outcome outcome = request_document(client, options, "DELETE", NULL);
   if (reply_has_error_code(&client->reply, "cascade_too_large")) return fail_on_large_cascade(client);

@@ -55,7 +55,7 @@ static struct forecast ask_own_node(struct client *client, const char *path) {
   return parse_forecast(slice_of_bytes(&client->reply.body));
 }
 
-bool forecast_says_referenced(struct client *client, const char *collection) {
+bool may_be_referenced(struct client *client, const char *collection) {
   struct bytes path = {0};
   append_path(&(struct bulk_plan){.collection = collection, .documents_n = 1}, &path);
   struct forecast forecast = ask_own_node(client, bytes_text(&path));
@@ -65,7 +65,7 @@ bool forecast_says_referenced(struct client *client, const char *collection) {
     forecast = ask_own_node(client, bytes_text(&path));
   }
   bytes_close(&path);
-  return forecast.is_referenced;
+  return forecast.is_referenced || reply_is_unavailable(&client->reply);
 }
 
 static struct forecasts ask_all_nodes(const struct client *client, const char *path) {

@@ -28,7 +28,7 @@ struct undo_outlook {
 /* A node before 0.8.0, or a proxy, may give no forecast. That is no error. */
 void undo_outlook_find(struct client *, const struct bulk_plan *, const struct cluster_view *,
                        struct undo_outlook *);
-/* Asks only whether references lead to the collection. Returns false if the node does not tell. */
-bool forecast_says_referenced(struct client *, const char *collection);
+/* Asks only whether references lead to the collection. Returns true also if no node is available. */
+bool may_be_referenced(struct client *, const char *collection);
 
 #endif
