@@ -1,15 +1,15 @@
 #include "endpoints/write/serial_ids.h"
 
 #include "base/hash_table.h"
+#include "endpoints/integrity/unapplied.h"
 
 enum { LOGGED_WRITE_UNITS = 16 }; /* the cost of decoding one write of the log */
 
 /* A sequence tracks the numbers of a table that are taken, but not yet in the store's counter. */
 struct sequence {
-  uint64_t order;      /* replica_proposal_order() for the next two fields */
-  uint64_t read_index; /* the log and the queue are read up to this entry */
-  uint64_t logged;     /* the greatest number in those entries */
-  uint64_t held;       /* no job holds a greater number */
+  struct log_cursor log; /* behind the entries that were read */
+  uint64_t logged;       /* the greatest number in those entries */
+  uint64_t held;         /* no job holds a greater number */
   size_t holders_n;
   char collection[]; /* with a NUL */
 };
@@ -52,24 +52,20 @@ static void note_command(struct sequence *s, const struct command *c) {
 /* Reads the entries that are not applied yet, also those of earlier leaders. Each is read once. Returns false
  * if the budget ran out. */
 static bool read_log(struct sequence *s, const struct replica *replica, size_t *budget) {
-  if (s->order != replica_proposal_order(replica) || s->read_index <= replica_applied(replica)) {
-    s->order = replica_proposal_order(replica);
-    s->read_index = replica_applied(replica);
+  const struct log_cursor start = log_cursor_open(replica);
+  if (s->log.order != start.order || s->log.index <= start.index) {
+    s->log = start;
     s->logged = 0;
   }
-  while (s->read_index < replica_last_proposal(replica)) {
+  while (s->log.index < replica_last_proposal(replica)) {
     if (*budget == 0) return false;
-    s->read_index++;
-    const struct coracle_raft_entry *entry = replica_entry_or_proposal(replica, s->read_index);
-    struct command command, write;
-    struct command_once once;
-    bool has_once;
-    if (entry == NULL || entry->type != CORACLE_RAFT_COMMAND ||
-        command_decode(entry->data, entry->bytes, &command, &once, &has_once) != 0)
-      continue;
-    note_command(s, &command);
-    while (command_next(&command.encoded_operations, &write)) note_command(s, &write);
-    budget_spend(budget, (1 + command.operations_n) * LOGGED_WRITE_UNITS);
+    /* Each entry is read whole, so that an idle sequence keeps none in memory. */
+    do {
+      struct command command;
+      if (log_cursor_next(&s->log, replica, &command) == LOG_COMMAND) note_command(s, &command);
+      budget_spend(budget, LOGGED_WRITE_UNITS);
+    } while (s->log.operations.n > 0);
+    log_cursor_close(&s->log);
   }
   return true;
 }
@@ -132,8 +128,8 @@ enum serial_result serial_id_take(struct serial_id *id, const struct exchange *x
   s->holders_n++;
   *id = (struct serial_id){.sequence = s,
                            .number = number,
-                           .order = s->order,
-                           .last_proposal = s->read_index,
+                           .order = s->log.order,
+                           .last_proposal = s->log.index,
                            .next_deletion = store_deletions(replica_store(x->replica))->end};
   return SERIAL_FOUND;
 }
