@@ -5,3 +5,4 @@ export { ChangeDialog } from './bulk/change_dialog.js';
 export { linksOf } from './editor/document_links.js';
 export { ImportDialog } from './transfer/import_dialog.js';
 export { SchemaTab } from './schema/schema.js';
+export { openTablePanel } from './schema/table_panel.js';

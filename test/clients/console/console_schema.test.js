@@ -32,7 +32,7 @@ const importLines = (name, lines) => send('POST', `/${name}`, `${lines.join('\n'
 
 function command(...words) {
   const all = ['schema', '--node', cluster.leader.url, ...words];
-  return execFileSync(process.env.CORACLE_BIN, all, { encoding: 'utf8', timeout: LIMIT_MS });
+  return execFileSync(process.env.CORACLE_BIN, all, { encoding: 'utf8', timeout: LIMIT_MS, stdio: 'pipe' });
 }
 
 /** Restores a backup that was made during a filling, which leaves what an interruption leaves. */
@@ -47,12 +47,14 @@ test('the proposal is that of the command, also at its limits', options, async (
   const wide = (count, prefix, value = 1) =>
     Object.fromEntries(Array.from({ length: count }, (_, n) => [`${prefix}${n}`, value]));
   const times = ['2024-02-29', '2026-02-29', '0000-01-01', '2026-13-01', '2026-03-01T24:00:00.000Z',
-    '2026-03-01T11:00:00.000Z', '2026-03-01T11:00:00Z', '2026-03-01T11:00:60.000Z'];
+    '2026-03-01T11:00:00.000Z', '2026-03-01T11:00:00Z', '2026-03-01T11:00:60.000Z', '2026-03-01 11:00+01',
+    '2026-03-01t11:00:00.123456z', '2026-03-01T11:00:00', '2026-03-01T11:00-0530', '2026-03-01T11:00+24:00',
+    '2026-03-01T11:00+23:60', '2026-02-30T11:00Z', '0000-01-01T00:00+01', '9999-12-31T23:59-01:00'];
   const random = fc.dictionary(fc.constantFrom('a', 'b', 'c', 'd'), fc.jsonValue({ maxDepth: 3 }));
   const samples = [
     ['{"a":12345678901234567890123,"b":1.0,"c":1e2,"d":-0,"\\u00e9":{},"__proto__":[],"e":"\\u0032026-03-01"}',
       '{"a":null,"b":1,"é":{},"in":{"id":[[1],"x"]}}'],
-    [{ ...times, mixed: [times[0], times[5]], some: [times[5], null] }],
+    [{ ...times, mixed: [times[0], times[5]], some: [times[5], null], none: null, nulls: [null] }],
     [`${'{"a":['.repeat(10)}1${']}'.repeat(10)}`, `${'{"b":'.repeat(15)}1${'}'.repeat(15)}`],
     [{ map: { kept: 1, ...wide(150, 'a') } }, { map: { kept: 2, ...wide(150, 'b') }, later: wide(250, 'c') }],
     [wide(30, 'größe', wide(30, '日本', [1]))],
@@ -64,6 +66,7 @@ test('the proposal is that of the command, also at its limits', options, async (
     const exported = await send('GET', `/sample${n}`, undefined, { accept: NDJSON });
     for (const line of exported.trim().split('\n')) proposal.add(read(line));
     assert.equal(compact(read(proposal.json())), compact(read(command(`sample${n}`, '--propose'))));
+    assert.equal(compact(read(proposal.json(true))), compact(read(command(`sample${n}`, '--propose', '--table'))));
   }
 });
 
@@ -88,70 +91,104 @@ test('a change to a field keeps its other rules, with all their digits', () => {
     `{"properties":{"a":{${big}},"b":{}},"required":["b"]}`);
 });
 
-test('a table is proposed, changed in the form, declared and filled', options, async (t) => {
-  await importLines('tasks', ['{"id":"a","due":"2026-03-01T12:00:00+01:00","<b>n":9007199254740993}', '{"id":"b"}']);
+test('a table is proposed, declared and filled', options, async (t) => {
+  await importLines('tasks', ['{"id":"a","due":"2026-03-01T12:00:00+01:00","<b>n":9007199254740993}',
+    '{"id":"b","note":null}']);
   const page = await view(t, 'tasks');
   await press(page, 'Propose a table');
   await heading(page, 'Draft schema');
   await see(page, 'It fits the 2 documents.');
-  assert.deepEqual(JSON.parse(await label(page, JSON_FIELD).inputValue()), JSON.parse(command('tasks', '--propose')));
+  assert.deepEqual(JSON.parse(await label(page, JSON_FIELD).inputValue()),
+    JSON.parse(command('tasks', '--propose', '--table')));
   await page.getByRole('rowheader', { name: '<b>n' }).waitFor();
-  await press(page, 'Edit due');
-  await label(page, 'Type').selectOption('Date and time');
-  await press(page, 'Continue');
-  await see(page, 'in 1 document: due.');
-
-  await press(page, 'Add field');
-  await label(page, 'Type').selectOption('Integer');
-  await type(page, 'Default', '1,5');
-  for (const [name, error] of [['due', 'exists already'], ['quota', 'The default must fit the type']]) {
-    await type(page, 'Name', name);
-    await press(page, 'Continue');
-    await see(page, error);
-  }
-  await examine(page, 'the form for a field');
-  await type(page, 'Default', '18446744073709551615');
-  await press(page, 'Continue');
-  await press(page, 'Add field');
-  await type(page, 'Name', 'made');
-  await label(page, 'Type').selectOption('Time of creation');
-  await press(page, 'Continue');
+  await see(page, 'note has only nulls');
 
   // The draft outlasts a look at the documents.
   await tab(page, 'Documents');
   await page.getByRole('link', { name: 'a', exact: true }).waitFor();
   await tab(page, 'Schema');
   await press(page, 'Check the documents');
-  await see(page, 'in 2 documents');
+  await see(page, 'in 1 document: due.');
   await examine(page, 'a checked table');
   assert.equal(await statusOf('tasks/schema/current'), 404);
   await press(page, 'Declare and fill');
   await see(page, 'Declared the table tasks, and filled its documents.');
   assert.equal(await send('GET', '/tasks/a'),
-    '{"id":"a","due":"2026-03-01T11:00:00.000Z","<b>n":9007199254740993,"quota":18446744073709551615,"made":null}');
+    '{"id":"a","due":"2026-03-01T11:00:00.000Z","<b>n":9007199254740993}');
+});
 
-  // A field leaves the schema only when no document has it.
-  await press(page, 'Edit quota');
-  assert.equal(await label(page, 'Default').inputValue(), '18446744073709551615');
-  await press(page, 'Remove field');
-  await see(page, 'It rejects 2 of 2 documents.');
-  await see(page, 'To remove a field that documents have');
-  await press(page, 'Discard');
-  await button(page, 'Edit quota').waitFor();
+test('the panel makes two tables, links them, and renames and removes a field', options, async (t) => {
+  const hostile = '<img src=x onerror="alert(1)">';
+  const page = await view(t, 'customers');
+  const field = (name) => page.getByRole('group', { name: `Field ${name}`, exact: true });
+  async function startTable(...names) {
+    await page.evaluate(() => import('/page/dialogs.js').then(({ openTablePanel }) => openTablePanel()));
+    await label(page, 'Table name').focus();
+    for (const name of names) {
+      await page.keyboard.insertText(name);
+      await page.keyboard.press('Enter');
+    }
+  }
+  await startTable('customers', 'name');
+  await press(page, 'Create table');
+  await see(page, 'Created the table customers.');
+  await send('POST', '/customers', { name: 'Ada' });
+  await page.locator('#collections').getByText('customers').waitFor();
+  await startTable('orders', 'customer_id', 'item', hostile);
+  await label(field('customer_id'), 'Type').selectOption('reference');
+  await label(page, 'When its document there is deleted').selectOption('cascade');
+  await field('item').locator('.grip').dragTo(field('customer_id'));
+  await press(page, 'Add created and updated times');
+  await press(page, 'Create table');
+  await see(page, 'Created the table orders.');
+  for (let n = 0; n < 2; n++) await send('POST', '/orders', { customer_id: 1, item: 'oar', [hostile]: 'x' });
+
+  await tab(page, 'Schema');
+  await label(page, 'Parents').getByRole('link', { name: 'customers' }).click();
+  await label(page, 'Children').getByRole('link', { name: 'orders' }).click();
+  await label(page, 'Parents').getByText('by customer_id, deletes cascade').waitFor();
+  await press(page, 'Edit table');
+  await type(field('customer_id'), 'Name', 'buyer');
+  await press(field(hostile), 'Remove field');
+  await label(field('item'), 'Unique').check();
+  await press(page, 'Save table');
+  await see(field('item'), '2 has the same value as 1');
+  await see(page, 'Nothing was changed.');
+  await examine(page, 'the table panel');
+
+  // A duplicate that comes after the checks stops the save halfway.
+  await send('PATCH', '/orders/2', { item: 'tar' });
+  await press(page, 'Save table');
+  await see(page, `Remove ${hostile}`);
+  await see(page, 'This deletes 2 values.');
+  await send('PATCH', '/orders/2', { item: 'oar' });
+  await press(page, 'Remove and save');
+  await see(page, 'Already stored: the fields.');
+  await send('DELETE', '/orders/2');
+  await press(page, 'Save table');
+  await see(page, 'Saved the table orders.');
+  await see(page, 'by buyer, deletes cascade');
+  await page.getByRole('rowheader', { name: 'buyer' }).waitFor();
+  await examine(page, 'a table with its parent');
+  const { properties } = JSON.parse(await send('GET', '/orders/schema/current'));
+  assert.deepEqual(Object.keys(properties), ['id', 'item', 'buyer', 'created', 'updated']);
 });
 
 test('the keyboard adds a field with a default to a collection without a schema', options, async (t) => {
   await send('PUT', '/notes/a', { text: 'Tar' });
   const page = await view(t, 'notes', { viewport: { width: 390, height: 800 } });
   const { use, enter, select } = HANDS.keyboard(page);
+  await use(button(page, 'Choose the fields'));
   await use(button(page, 'Add field'));
-  await enter(label(page, 'Name'), 'status');
-  await select(label(page, 'Type'), 'Choice');
+  await enter(label(page, 'Name').last(), 'status');
+  await select(label(page, 'Type').last(), 'Choice');
   await enter(label(page, 'Choices, one per line'), 'open\ndone');
-  await select(label(page, 'Default'), 'done');
-  await use(button(page, 'Continue'));
-  await use(button(page, 'Declare and fill'));
+  await select(label(page, 'Default').last(), 'done');
+  await use(button(page, 'Description and order').last());
+  await use(button(page, 'Move up'));
+  await use(button(page, 'Save table'));
   await heading(page, 'Table');
+  assert.deepEqual(await page.locator('.schema-fields th code').allTextContents(), ['status', 'text']);
   assert.equal(await send('GET', '/notes/a'), '{"id":"a","text":"Tar","status":"done"}');
   assert.equal(await page.evaluate(() => document.documentElement.scrollWidth), 390);
 });
@@ -187,18 +224,25 @@ test('an interrupted filling is shown as unfinished, until somebody finishes it'
   await heading(page, 'Table');
 });
 
-test('a schema changes its kind', options, async (t) => {
+test('a plain schema gets a field, and changes its kind', options, async (t) => {
   await send('PUT', '/boats/schema/current', { properties: { name: true } });
   const page = await view(t, 'boats');
   const radio = await page.getByRole('radio', { name: /^Strict/ }).boundingBox();
   const words = await page.getByText('Strict Also refuses').boundingBox();
   assert.ok(radio.x < words.x && radio.y >= words.y, 'the radio button is beside its label');
+  await press(page, 'Add field');
+  await type(page, 'Name', 'name');
+  await press(page, 'Continue');
+  await see(page, 'exists already');
+  await type(page, 'Name', 'port');
+  await press(page, 'Continue');
   for (const title of ['Table', 'Strict schema', 'Plain schema']) {
     await page.getByRole('radio', { name: new RegExp(`^${title.split(' ')[0]}`) }).check();
     await press(page, 'Declare schema');
     await heading(page, title);
     assert.equal(await statusOf('boats?nmae:eq=Ada'), title === 'Plain schema' ? 200 : 400);
   }
+  assert.equal(await send('GET', '/boats/schema/current'), '{"properties":{"name":true,"port":{"type":"string"}}}');
 });
 
 test('a schema is checked, declared, enforced and removed', options, async (t) => {

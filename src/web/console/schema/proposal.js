@@ -2,12 +2,14 @@
 // always there, and forbids all others. An object with too many different names is taken for a map.
 //
 // The rules and limits are those of `coracle schema --propose` (tools/cmd/schema/proposal.c). A test compares the two.
+// A table converts times when it is filled, so its proposal also takes those that are not in the stored form.
 
 const LEVELS_MAX = 12; // objects and arrays below this level are described only by their type
 const FIELDS_MAX = 200; // of one object
 const TEXT_BYTES_MAX = 60000; // of the schema, which leaves a margin to what a node takes
 const SHAPE_BYTES = 160; // the most text that one shape needs, apart from its name and the shapes in it
 const TYPES = ['string', 'integer', 'number', 'boolean', 'array', 'object', 'null'];
+const TIME = /^(\d{4}-\d\d-\d\d)[Tt ](\d\d:\d\d)(?:(:\d\d)(?:\.\d+)?)?(?:[Zz]|([+-]\d\d)(?::?(\d\d))?)$/;
 
 /** @param {Value} value */
 function typeOf({ kind, source }) {
@@ -22,6 +24,15 @@ function formatOf({ source }) {
   const whole = day + (time ?? 'T00:00:00.000Z');
   if (new Date(whole).toJSON() !== whole) return ''; // such as 30 February
   return time ? 'date-time' : 'date';
+}
+
+/** Whether a table can convert this text to a time. @param {string} text */
+function isTime(text) {
+  const [, day, minute, seconds = ':00', zoneHours = '+00', zoneMinutes = '00'] = TIME.exec(text) ?? [];
+  const local = `${day}T${minute}${seconds}.000`;
+  if (!day || new Date(`${local}Z`).toJSON() !== `${local}Z`) return false;
+  const year = new Date(`${local}${zoneHours}:${zoneMinutes}`).getUTCFullYear();
+  return year >= 0 && year <= 9999;
 }
 
 /** Returns a field's name as it is written, with quotes and escapes. @param {Value} object @param {Value} field */
@@ -41,6 +52,9 @@ class Shape {
     this.formats = new Set();
     this.values = 0;
     this.objects = 0;
+    this.strings = 0;
+    this.times = 0;
+    this.timesWithoutZone = 0;
     /** @type {Map<string, Shape>} */
     this.fields = new Map();
     /** @type {Shape | undefined} */
@@ -59,18 +73,48 @@ class Shape {
     return bytes;
   }
 
-  /** @returns {string} */
-  json() {
-    const types = TYPES.filter((type) => this.types.has(type) && !(type === 'integer' && this.types.has('number')));
+  /** @param {Value} string */
+  addString(string) {
+    const text = string.source.slice(1, -1);
+    this.formats.add(formatOf(string));
+    this.strings++;
+    if (isTime(text)) this.times++;
+    else if (isTime(`${text}Z`)) this.timesWithoutZone++;
+  }
+
+  /** Nulls say nothing about the values to come, so such a field allows any type. */
+  get hasOnlyNulls() {
+    return this.types.size === 1 && this.types.has('null');
+  }
+
+  /** @param {string[]} path @param {boolean} isTable @returns {Generator<string>} */
+  *warnings(path, isTable) {
+    const name = path.join('.');
+    if (this.hasOnlyNulls) yield `${name} has only nulls, so it allows any type. Choose its type.`;
+    if (2 * (this.times + this.timesWithoutZone) > this.strings) {
+      const outcome = `${name} stays text, and will not compare as a time`;
+      if (this.timesWithoutZone > 0) yield `${outcome}: it has times without a zone. Import them with their zone.`;
+      else if (this.times < this.strings) yield `${outcome}: some of its values are no times.`;
+      else if (!isTable && this.formats.has('')) yield `${outcome}: only a table converts its times.`;
+    }
+    for (const [step, field] of this.fields) yield* field.warnings([...path, step], isTable);
+    if (this.elements) yield* this.elements.warnings([...path, '*'], isTable);
+  }
+
+  /** @param {boolean} isTable @returns {string} */
+  json(isTable) {
+    const allowed = this.hasOnlyNulls ? new Set(TYPES) : this.types;
+    const types = TYPES.filter((type) => allowed.has(type) && !(type === 'integer' && allowed.has('number')));
     const [format] = this.formats;
     const fields = [...this.fields.values()];
     const required = fields.filter(({ values }) => values === this.objects).map(({ name }) => name);
     const keywords = [`"type":${JSON.stringify(types.length === 1 ? types[0] : types)}`];
-    if (format && this.formats.size === 1) keywords.push(`"format":"${format}"`);
-    if (this.elements) keywords.push(`"items":${this.elements.json()}`);
+    if (isTable && this.times > 0 && this.times === this.strings) keywords.push('"format":"date-time"');
+    else if (format && this.formats.size === 1) keywords.push(`"format":"${format}"`);
+    if (this.elements) keywords.push(`"items":${this.elements.json(isTable)}`);
     // Objects that were always empty say nothing about their fields.
     if (fields.length > 0) {
-      keywords.push(`"properties":{${fields.map((field) => `${field.name}:${field.json()}`).join(',')}}`);
+      keywords.push(`"properties":{${fields.map((field) => `${field.name}:${field.json(isTable)}`).join(',')}}`);
       if (required.length > 0) keywords.push(`"required":[${required.join(',')}]`);
       keywords.push(`"additionalProperties":${this.hasAnyFields}`);
     }
@@ -94,8 +138,13 @@ export class Proposal {
   }
 
   /** Returns the schema on one line. It needs at least one document. */
-  json() {
-    return this.documents.json();
+  json(isTable = false) {
+    return this.documents.json(isTable);
+  }
+
+  /** Returns a sentence for each field whose type the user should look at. */
+  warnings(isTable = false) {
+    return [...this.documents.warnings([], isTable)];
   }
 
   /** Returns undefined if the schema has no space for another shape. @param {string} name @param {number} level */
@@ -110,7 +159,7 @@ export class Proposal {
   addValue(shape, value, level) {
     shape.types.add(typeOf(value));
     shape.values++;
-    if (value.kind === 'string') shape.formats.add(formatOf(value));
+    if (value.kind === 'string') shape.addString(value);
     if (value.members) this.addFields(shape, value, level);
     for (const item of value.items ?? []) {
       if (shape.hasAnyElements) break;

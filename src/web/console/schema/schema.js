@@ -1,14 +1,13 @@
 // The Schema tab of a collection. The JSON is the draft: a proposal and the form for a field only change that text. A
 // draft is declared only after a dry run has shown how the documents fit it. The heading shows any schema that is
-// stored, so a filling that was interrupted stays visible until somebody finishes it.
+// stored, so a filling that was interrupted stays visible until somebody finishes it. A table's fields are edited in
+// the table panel, which saves them itself.
 
 import { ActionDialog, radios } from '../shared/action_dialog.js';
-import { countOf } from '../shared/collections.js';
 import { curl } from '../shared/curl.js';
 import { CurlLine } from '../shared/curl_line.js';
+import { allReferences, announceDeclarations, onDeclarations } from '../shared/declarations.js';
 import { button, fill, make, renew, say, set } from '../shared/dom.js';
-import { FieldDialog } from './field_dialog.js';
-import { fieldList } from './field_list.js';
 import { compact, inLines, read } from '../shared/json.js';
 import { JsonField } from '../shared/json_field.js';
 import { Menu } from '../shared/menu.js';
@@ -16,11 +15,15 @@ import { here } from '../shared/nodes.js';
 import { tell } from '../shared/notices.js';
 import { askText, hasCode, leaderLink, mayHaveHappened, messageOf, Problem, rest, write } from '../shared/request.js';
 import { may, onRights } from '../shared/rights.js';
+import { TheirVersion } from '../shared/their_version.js';
+import { written } from '../shared/written.js';
+import { FieldDialog } from './field_dialog.js';
+import { fieldList } from './field_list.js';
+import { relationDiagram } from './relation_diagram.js';
 import { CHECK, FILL, filledFields, KEEP, reportOf, stepAfter } from './schema_check.js';
 import { withProposed } from './schema_fields.js';
 import { declaredOf, proposalFor, schemaPath } from './schema_requests.js';
-import { TheirVersion } from '../shared/their_version.js';
-import { written } from '../shared/written.js';
+import { openTablePanel } from './table_panel.js';
 
 /** @typedef {import('./schema_requests.js').Declared} Declared */
 /** @typedef {import('./schema_check.js').Step} Step */
@@ -76,6 +79,8 @@ export class SchemaTab {
     /** Whether there is a schema or a draft to show. */
     this.hasText = false;
     this.isWriting = false;
+    /** Whether the table panel has taken the draft over. What it saves replaces the draft. */
+    this.isInPanel = false;
     this.closing = new AbortController();
     /** Of a dry run or a proposal. Any change to the draft aborts it. */
     this.reading = new AbortController();
@@ -83,12 +88,13 @@ export class SchemaTab {
     this.title = make('h2', { tabindex: -1 }, 'Schema');
     this.about = make('p', { role: 'status' });
     this.finish = button('Finish filling', () => this.writing(() => this.finishFilling()), { class: 'main' });
-    this.add = button('Add field', () => this.addField());
+    this.add = button('Add field', () => this.openField(this.checkedJson()));
+    this.edit = button('Edit table', () => this.openPanel().catch((error) => this.showError(error)));
     this.complete = button('Add fields from the data', () => this.proposeAndCheck());
     this.menu = new Menu('Schema actions');
     const act = () => this.openRemoval();
     this.menu.show([{ key: 'remove', text: 'Remove schema', icon: 'trash', act, isDanger: true }]);
-    this.tools = make('div', { class: 'actions' }, this.finish, this.add, this.complete, this.menu.element);
+    this.tools = make('div', { class: 'actions' }, this.finish, this.edit, this.add, this.complete, this.menu.element);
     this.head = make('div', { class: 'schema-head' }, make('div', {}, this.title, this.about), this.tools);
     this.start = make('div', { class: 'schema-start empty' },
       make('h3', {}, 'Make this collection a table'),
@@ -96,8 +102,10 @@ export class SchemaTab {
         'Coracle can propose its fields from your documents. Nothing changes until you declare it.'),
       make('div', { class: 'actions' },
         button('Propose a table', () => this.proposeAndCheck(), { class: 'main' }),
+        button('Choose the fields', () => openTablePanel(collection)),
         button('Write a JSON Schema', () => this.startEmpty())));
 
+    this.diagram = make('div', { class: 'relation-diagram', role: 'group', 'aria-label': 'Parents and children' });
     this.kinds = radios('Kind of schema', KINDS, 'table');
     set(this.kinds.element, { class: 'schema-kinds', onchange: () => this.checkChange() });
     this.list = make('div', { class: 'schema-fields', role: 'region', 'aria-label': 'Fields', tabindex: 0 });
@@ -114,12 +122,15 @@ export class SchemaTab {
     this.actions = make('div', { class: 'actions' }, this.send, this.again, button('Discard', () => this.discard()));
     const review = make('div', { class: 'schema-review' }, this.result, this.nullableLabel, this.actions);
     this.curl = new CurlLine();
-    const parts = [this.head, this.start, this.kinds.element, this.sides, review, this.curl.element];
+    const parts = [this.head, this.diagram, this.start, this.kinds.element, this.sides, review, this.curl.element];
     this.element = make('div', { class: 'schema' }, ...parts);
 
     onRights(() => (this.declared ? this.look() : this.load()), this.closing.signal);
+    onRights(() => this.loadDiagram(), this.closing.signal);
+    onDeclarations(() => this.reload(), this.closing.signal);
     this.look();
     this.load();
+    this.loadDiagram();
     this.watchFilling();
   }
 
@@ -143,6 +154,22 @@ export class SchemaTab {
       if (this.closing.signal.aborted || this.declared) return;
       this.showError(error, ' ', button('Try again', () => this.load(), { class: 'link' }));
     }
+  }
+
+  async loadDiagram() {
+    const request = { signal: this.closing.signal, isQuiet: true };
+    const references = await allReferences(request).catch(() => undefined); // load() shows the error
+    if (references) renew(this.diagram, ...relationDiagram(this.collection, references));
+  }
+
+  /** Shows what the table panel has stored. */
+  async reload() {
+    if (this.isWriting) return;
+    this.loadDiagram();
+    const before = this.declared;
+    const now = await declaredOf(this.collection, { signal: this.closing.signal }).catch(() => undefined);
+    if (!now || this.isWriting || this.declared !== before) return;
+    if (!this.isDirty || (this.isInPanel && !isSame(now, this.base))) this.take(now);
   }
 
   /** Shows a declaration in place of the draft. @param {Declared} declared */
@@ -225,6 +252,7 @@ export class SchemaTab {
 
   /** What was checked is no longer the draft. */
   changed() {
+    this.isInPanel = false;
     this.reading.abort();
     this.offer(CHECK, this.isDirty && make('p', {}, 'Your changes are not declared yet.'));
     if (this.closing.signal.aborted) return; // a newer tab may have a draft of its own
@@ -243,7 +271,7 @@ export class SchemaTab {
     return this.reading.signal;
   }
 
-  /** Returns the schema that the documents have; undefined if reading them has failed or was stopped. */
+  /** Returns the proposal for the documents; undefined if reading them has failed or was stopped. */
   async propose() {
     const signal = this.startReading();
     const count = make('span', { 'aria-hidden': true }); // screen readers would read each number
@@ -255,7 +283,7 @@ export class SchemaTab {
     try {
       const proposal = await proposalFor(this.collection, signal, (n) => say(count, `${written(n)} so far. `));
       this.changed();
-      return proposal.count > 0 ? proposal.json() : EMPTY_SCHEMA;
+      return proposal;
     } catch (error) {
       if (!signal.aborted) this.showError(error);
       return undefined;
@@ -268,24 +296,33 @@ export class SchemaTab {
     if (this.isWriting || json === undefined) return;
     const proposal = await this.propose();
     if (!proposal) return;
-    const next = json ? withProposed(json, proposal) : proposal;
-    if (proposal === EMPTY_SCHEMA)
-      this.offer(CHECK, make('p', {}, 'There are no documents to propose fields from. Use "Add field" instead.'));
-    else if (next === json) this.offer(CHECK, make('p', {}, 'The documents have no other fields at their top level.'));
-    else this.review(next, this.kind);
+    if (proposal.count === 0) {
+      this.offer(CHECK, make('p', {}, 'There are no documents to propose fields from. Choose the fields yourself.'));
+      return;
+    }
+    const isTable = this.kind === 'table';
+    const next = json ? withProposed(json, proposal.json(isTable)) : proposal.json(isTable);
+    if (next === json) this.offer(CHECK, make('p', {}, 'The documents have no other fields at their top level.'));
+    else await this.review(next);
+    if (!json && this.field.value === shown(next))
+      this.result.append(...proposal.warnings(isTable).map((warning) => make('p', { class: 'warning' }, warning)));
   }
 
-  /** A table refuses unknown fields, so a first schema needs those of the documents too. */
-  async addField() {
-    this.openField(this.hasText ? this.checkedJson() : await this.propose());
+  /** The panel begins with the draft, if there is one. */
+  async openPanel() {
+    const text = this.checkedJson();
+    if (text === undefined || this.isWriting) return;
+    if (this.isDirty && (await this.isOutdated({ text, kind: 'table' }))) return;
+    if (document.querySelector('dialog')) return; // a double click has opened it
+    this.isInPanel = true;
+    await openTablePanel(this.collection, this.isDirty ? text : undefined);
   }
 
   /** @param {string | undefined} text @param {import('./schema_fields.js').SchemaField} [field] */
   openField(text, field) {
     if (text === undefined || this.isWriting) return;
-    const schema = { text, isTable: this.kind === 'table', hasDocuments: countOf(this.collection) !== 0 };
-    const dialog = new FieldDialog(schema, field, async (json, needsTable, place) => {
-      await this.review(json, needsTable ? 'table' : this.kind);
+    const dialog = new FieldDialog(text, field, async (json, place) => {
+      await this.review(json);
       // Only now, since the result has made the list shorter.
       this.list.querySelector(`[data-key="${CSS.escape(place)}"]`)?.closest('tr')?.scrollIntoView({ block: 'nearest' });
     });
@@ -294,9 +331,9 @@ export class SchemaTab {
     this.closing.signal.addEventListener('abort', () => window.close(), { signal: window.closing.signal });
   }
 
-  /** @param {string} json @param {string} kind */
-  async review(json, kind) {
-    this.setDraft(shown(json), kind);
+  /** @param {string} json */
+  async review(json) {
+    this.setDraft(shown(json), this.kind);
     if (this.isDirty) await this.checkFromButton();
   }
 
@@ -311,7 +348,7 @@ export class SchemaTab {
       if (text === this.field.value) this.openField(json, field);
     };
     const base = this.base.text ? read(this.base.text) : undefined;
-    if (schema) renew(this.list, fieldList(schema, base, this.mayEdit ? edit : undefined));
+    if (schema) renew(this.list, fieldList(schema, base, this.kind === 'table', this.mayEdit ? edit : undefined));
     this.showState();
     this.showCurl();
     this.theirs.mark();
@@ -320,9 +357,7 @@ export class SchemaTab {
   showState() {
     const { declared, hasText, mayEdit, isWriting } = this;
     this.tools.hidden = !mayEdit;
-    this.finish.hidden = !declared?.filling;
-    this.complete.hidden = !hasText || (this.base.kind ?? 'plain') !== 'plain'; // a strict schema knows all fields
-    this.menu.element.hidden = !declared?.text;
+    this.showTools();
     this.start.hidden = hasText || !mayEdit;
     this.sides.hidden = !hasText;
     this.kinds.element.hidden = !hasText || !mayEdit;
@@ -331,9 +366,19 @@ export class SchemaTab {
     this.field.text.readOnly = isWriting || !mayEdit;
     this.kinds.element.disabled = this.nullable.disabled = isWriting;
     // A disabled button would lose the focus.
-    for (const one of [this.finish, this.add, this.complete, ...this.actions.children])
+    for (const one of [this.finish, this.edit, this.add, this.complete, ...this.actions.children])
       set(one, { 'aria-disabled': isWriting });
     if (declared) this.showHeading(declared);
+  }
+
+  showTools() {
+    const { declared, hasText } = this;
+    this.finish.hidden = !declared?.filling;
+    this.edit.hidden = !hasText || this.kind !== 'table';
+    this.edit.classList.toggle('main', !this.isDirty && this.finish.hidden);
+    this.add.hidden = !hasText || this.kind === 'table';
+    this.complete.hidden = !hasText || (this.base.kind ?? 'plain') !== 'plain'; // a strict schema knows all fields
+    this.menu.element.hidden = !declared?.text;
   }
 
   /** @param {Declared} declared */
@@ -400,7 +445,7 @@ export class SchemaTab {
 
   checkChange() {
     this.changed();
-    this.showCurl();
+    this.look();
     if (this.isDirty) this.check();
   }
 
@@ -435,6 +480,8 @@ export class SchemaTab {
     this.isWriting = true;
     this.showState();
     await work().catch((error) => this.showError(error));
+    announceDeclarations();
+    this.loadDiagram();
     this.isWriting = false;
     this.showState();
   }
@@ -509,6 +556,7 @@ export class SchemaTab {
         dialog.close();
         this.declared = { text: '' };
         this.endDraft();
+        announceDeclarations();
         return tell(`Removed the schema of ${this.collection}.`);
       },
     }).open(make('p', {}, `Without its schema, ${this.collection} takes any document. The documents stay.`));

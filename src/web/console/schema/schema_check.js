@@ -7,17 +7,30 @@ import { counted, written } from '../shared/written.js';
 
 /** @typedef {{collection: string, strict?: true, table?: true, checked: number, violations: number,
  *   documents: {id: string, rule: string, detail: string}[], incomplete?: number, filling?: string[],
- *   ignored?: string[], warnings?: string[]}} SchemaCheck */
+ *   removed_values?: Record<string, number>, ignored?: string[], warnings?: string[]}} SchemaCheck */
 /** The text of a button, and the query with which it sends the schema. @typedef {{verb: string, query: string}} Step */
 
 export const CHECK = { verb: 'Check the documents', query: 'dry_run=true' };
 export const FILL = { verb: 'Declare and fill', query: 'existing=fill' };
 export const KEEP = { verb: 'Declare it anyway', query: 'existing=keep' };
 const DECLARE = { verb: 'Declare schema', query: '' };
+const REMOVAL_FROM_TABLE = 'To remove or rename a field with its values, discard this draft, and use "Edit table".';
+const REMOVAL_FROM_SCHEMA = 'To remove a field that documents have, first declare it as optional. ' +
+  'Then remove it from the documents with "Change all", and last from the schema.';
 
 /** @param {string[]} pointers of the fields that a filling changes */
 export const filledFields = (pointers) =>
   pointers.map((pointer) => stepsIn(pointer).join('.') || 'any field').join(', ');
+
+/** @param {string} collection @param {{id: string, other_id?: string, detail?: string}[]} documents */
+export function documentList(collection, documents) {
+  // Another window keeps this list in view. With an opener it inherits the token.
+  const link = (/** @type {string} */ id) =>
+    make('a', { href: hashOf({ collection, id, query: [] }), target: '_blank', rel: 'opener' }, id);
+  const items = documents.map(({ id, other_id, detail = '' }) =>
+    make('li', {}, link(id), ...(other_id && !detail ? [' has the same value as ', link(other_id)] : [` ${detail}`])));
+  return make('ul', { class: 'refused-documents' }, ...items);
+}
 
 /** @param {SchemaCheck} check @param {boolean} mayKeep false if the node has refused that already */
 export function stepAfter({ violations, incomplete, strict, table, documents }, mayKeep) {
@@ -34,8 +47,7 @@ function adviceOn({ table, documents }, next, hasRemovals) {
   const advice = [];
   if (table && breaks('required')) advice.push('A new field needs a default, or must be nullable or optional.');
   if (hasRemovals && breaks('additionalProperties'))
-    advice.push('To remove a field that documents have, first declare it as optional and without a default.',
-      'Then remove it from the documents with "Change all", and last from the schema.');
+    advice.push(table ? REMOVAL_FROM_TABLE : REMOVAL_FROM_SCHEMA);
   if (next === KEEP) advice.push('If you declare it anyway, they stay, and each must fit when it is next written.');
   return advice.join(' ') || 'Correct them, or the schema.';
 }
@@ -45,18 +57,17 @@ function adviceOn({ table, documents }, next, hasRemovals) {
 export function reportOf(check, next, hasRemovals) {
   const { collection, checked, violations, documents, incomplete, filling = [], warnings = [] } = check;
   const all = counted(checked, 'document');
-  const notes = warnings.map((warning) => make('p', { class: 'warning' }, warning));
+  const losses = Object.entries(check.removed_values ?? {})
+    .map(([name, count]) => `Filling deletes ${counted(count, 'value')} of ${name}. That has no undo.`);
+  const notes = [...losses, ...warnings].map((warning) => make('p', { class: 'warning' }, warning));
   if (violations > 0) {
-    // Another window keeps this list in view. With an opener it inherits the token.
-    const link = (/** @type {string} */ id) =>
-      make('a', { href: hashOf({ collection, id, query: [] }), target: '_blank', rel: 'opener' }, id);
-    const list = make('ul', {}, ...documents.map(({ id, detail }) => make('li', {}, link(id), ` ${detail}`)));
+    const list = documentList(collection, documents);
     const summary = make('b', { class: 'wrong' }, `It rejects ${written(violations)} of ${all}.`);
     return [make('p', {}, summary, ` ${adviceOn(check, next, hasRemovals)}`), ...notes, list];
   }
   const fit = checked > 0 ? `It fits the ${all}.` : 'It is valid.';
   const change = incomplete
-    ? ` Filling adds defaults or converts times in ${counted(incomplete, 'document')}: ${filledFields(filling)}.`
+    ? ` Filling changes fields in ${counted(incomplete, 'document')}: ${filledFields(filling)}.`
     : '';
   return [make('p', {}, make('b', {}, 'The schema is not declared yet.'), ` ${fit}${change}`), ...notes];
 }
