@@ -2,7 +2,7 @@
 // collection is opened.
 
 export { ChangeDialog } from './bulk/change_dialog.js';
-export { linksOf } from './editor/document_links.js';
+export { declaredLinks, guessedLinks } from './relations/document_links.js';
 export { ImportDialog } from './transfer/import_dialog.js';
 export { SchemaTab } from './schema/schema.js';
 export { openTablePanel } from './schema/table_panel.js';

@@ -5,7 +5,8 @@ import { BackupsView } from './backups/backups_view.js';
 import { DataOverview } from './grid/data_view.js';
 import { TokensView } from './tokens/tokens_view.js';
 
+export { openDrop } from './bulk/drop_dialog.js';
 export { CollectionView } from './grid/collection_view.js';
 export { Editor } from './editor/editor.js';
-export { openDrop, openExport, openImport } from './transfer/transfer.js';
+export { openExport, openImport } from './transfer/transfer.js';
 export const PANELS = { data: DataOverview, activity: ActivityView, tokens: TokensView, backups: BackupsView };

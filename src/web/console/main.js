@@ -82,7 +82,7 @@ function newList(name, { CollectionView, Editor, openDrop, openExport, openImpor
 function edit(editor) {
   const { collection, id } = editor;
   opened = { editor, collection, id };
-  editor.onDuplicate = edit;
+  editor.onOpen = edit;
   editor.window.closing.signal.addEventListener('abort', () => {
     opened = undefined;
     const now = route();

@@ -215,6 +215,27 @@ test('New stores no "" in a unique field, and keeps ids numeric', { timeout: LIM
   }
 });
 
+test('no time is stored as "", which is before every date', { timeout: LIMIT_MS }, async (t) => {
+  const times = { ends: '2031-03-01T11:00:00Z', seen: '2031-03-01 11:00', shop: { opens: '09:00', since: '1/3/2031' } };
+  await send('PUT', 'coupons/spring', { name: 'spring', ...times });
+  const page = await open(t, `${cluster.leader.url}/#/c/coupons/spring`);
+  const blanks = async () => (await editor(page).inputValue()).match(/\w+(?=": "")/g);
+  await input(page, 'since').fill('');
+  assert.equal(await blanks(), null);
+  await press(page, 'Cancel');
+  await press(page, 'Discard them');
+  await press(page, 'New');
+  await input(page, 'ends').waitFor();
+  assert.deepEqual(await blanks(), ['name']);
+  await press(page, 'Cancel');
+
+  const properties = { name: { type: 'string' }, ends: { type: 'string' } };
+  await send('PUT', 'coupons/schema/current', { properties, required: ['name', 'ends'] });
+  await press(page, 'New');
+  await press(page.getByRole('dialog').filter({ has: label(page, 'ends') }), 'Create');
+  await page.locator('.form [data-key="/ends"][aria-invalid]').waitFor();
+});
+
 test('in a table, the form shows defaults, and leaves timestamps to the cluster', { timeout: LIMIT_MS }, async (t) => {
   const time = { type: ['string', 'null'], format: 'date-time' };
   const stamps = { made: { ...time, 'x-timestamp': 'created' }, seen: { ...time, 'x-timestamp': 'updated' } };
@@ -253,7 +274,7 @@ test('in a table, the form shows defaults, and leaves timestamps to the cluster'
   assert.ok((await stored('copy')).made > past);
   await press(page, 'New');
   await see(page, 'Set by every write.');
-  assert.deepEqual(JSON.parse(await editor(page).inputValue()), { hours: 8 });
+  assert.deepEqual(JSON.parse(await editor(page).inputValue()), {});
 });
 
 test('on a phone, a reader sees the form and follows a link', { timeout: LIMIT_MS }, async (t) => {

@@ -14,6 +14,8 @@ import { here } from '../shared/nodes.js';
 import { ask, newKey, pathOf, Problem, write } from '../shared/request.js';
 import { queryText } from '../shared/route.js';
 import { hasMatch } from '../shared/search.js';
+import { stored } from '../shared/stored.js';
+import { lastRevision, revisionBefore } from '../shared/undo_line.js';
 
 const OPERATIONS_MAX = 128; // of a transaction
 const LISTED_MAX = 1000; // documents of a page
@@ -25,11 +27,12 @@ const preferences = (changeId) => ({ Prefer: `return=minimal, change=${changeId}
 
 /** The limit is the count that the user has seen, so that no more documents are changed.
  * @param {string} collection @param {Pairs} filters @param {number} limit @param {Edit} edit */
-function requestByFilter(collection, filters, limit, { json, seconds, needs }) {
+function requestByFilter(collection, filters, limit, { json, seconds, needs, isInParts }) {
   /** @type {Pairs} */
   const query = [...filters, ['limit', String(limit)]];
   if (needs) query.unshift([`${needs}:exists`, 'true']);
   if (seconds) query.push(['expires_in', seconds]);
+  if (isInParts) query.push(['atomic', 'false']);
   return { path: pathOf(collection) + queryText(query), method: json ? 'PATCH' : 'DELETE' };
 }
 
@@ -63,6 +66,7 @@ function transactionOf(collection, rows, { json, seconds }) {
 
 /** @param {string} collection @param {Row[]} chosen @param {Edit} edit */
 export function curlForRows(collection, chosen, edit) {
+  if (edit.isInParts) return curlByFilter(collection, [filterFor(chosen)], chosen.length, edit);
   const rows = concerned(chosen, edit);
   const size = Math.min(OPERATIONS_MAX, Math.ceil(PATCHES_LENGTH_MAX / (edit.json?.length ?? 1)));
   const lines = [];
@@ -73,11 +77,20 @@ export function curlForRows(collection, chosen, edit) {
   return lines.join('; ');
 }
 
+/** Lists all matches of a ranked search at one moment. A change moves a document in the ranking, so pages could have it
+ * twice. @param {string} collection @param {Pairs} filters */
+export async function allMatches(collection, filters) {
+  const headers = { Accept: 'application/x-ndjson' };
+  const { text } = await askList(collection, [...filters, ['fields', 'id'], ['with', 'revision']], { headers });
+  return rowsOf(`[${text.trim().replaceAll('\n', ',')}]`);
+}
+
 /** Changes documents in transactions. After an error, step() continues where it has stopped. */
 export class Transactions {
   /** @param {string} collection @param {Target} target @param {number} limit @param {Edit} edit
    * @param {string} changeId */
   constructor(collection, { rows = [], filters }, limit, edit, changeId) {
+    this.changeId = changeId;
     this.headers = preferences(changeId);
     this.collection = collection;
     /** @type {Pairs | undefined} */
@@ -124,12 +137,9 @@ export class Transactions {
     return undefined;
   }
 
-  /** Lists all matches at one moment. A change moves a document in the ranking, so pages could have it twice.
-   * @param {Pairs} filters */
+  /** @param {Pairs} filters */
   async queueAll(filters) {
-    const headers = { Accept: 'application/x-ndjson' };
-    const { text } = await askList(this.collection, [...filters, ['fields', 'id'], ['with', 'revision']], { headers });
-    this.queue = rowsOf(`[${text.trim().replaceAll('\n', ',')}]`);
+    this.queue = await allMatches(this.collection, filters);
     this.after = undefined;
   }
 
@@ -157,15 +167,37 @@ export class Transactions {
       // Only the transaction's own result says what became of an earlier try.
       this.isUnsure ||= error.status === 0 || error.status >= 500;
       if (error.status === 413 && n > 1) this.size = Math.ceil(n / 2);
-      else if (error.code === 'transaction_failed') this.leaveOut(error.body);
+      else if (error.code === 'cascade_too_large' && this.edit.isInParts) await this.deleteInParts();
+      else if (error.code === 'transaction_failed') await this.leaveOut(error.body);
       else throw error;
     }
   }
 
-  /** Takes the document that has failed out of the queue. @param {{operation: number, problem: any}} failure */
-  leaveOut({ operation, problem }) {
+  /** Deletes the next document, whose cascade fits no transaction. After an error, the same request finishes it. */
+  async deleteInParts() {
+    this.isUnsure = true;
+    const filters = [filterFor(this.queue.slice(0, 1))];
+    const { headers } = await changeByFilter(this.collection, filters, 1, this.edit, this.changeId).catch((error) => {
+      if (error instanceof Problem) this.before ??= revisionBefore(error.headers);
+      throw error;
+    });
     this.isUnsure = false;
+    this.before ??= revisionBefore(headers);
+    this.last = lastRevision(headers);
+    this.changed += this.queue.splice(0, 1).length;
+  }
+
+  /** Takes the document that has failed out of the queue. @param {{operation: number, problem: any}} failure */
+  async leaveOut({ operation, problem }) {
+    this.isUnsure = false;
+    // The cascade of an earlier transaction may have deleted it.
+    const mayBeGone = this.edit.mayCascade && this.changed > 0;
+    const isGone = mayBeGone && !(await stored(this.collection, this.queue[operation].id));
     const [row] = this.queue.splice(operation, 1);
+    if (isGone) {
+      this.changed++;
+      return;
+    }
     const isConflict = ['precondition_failed', 'document_not_found'].includes(problem.code);
     const tries = (this.tries.get(row.id) ?? 0) + 1;
     this.tries.set(row.id, tries);

@@ -1,19 +1,21 @@
 // The dialog that changes or deletes the chosen rows, or all documents that match. It shows their count first. Its
 // filters are fixed when it opens, so the count, the curl line and the request always have the same ones.
+// A delete also says what references take with it.
 
-import { changeByFilter, curlByFilter, curlForRows, Transactions } from './bulk_writes.js';
-import { countOf, documents } from '../shared/collections.js';
 import { clausesOf, sentenceOf } from '../grid/conditions.js';
+import { countOf, documents } from '../shared/collections.js';
 import { CurlLine } from '../shared/curl_line.js';
 import { Dialog } from '../shared/dialog.js';
 import { button, fill, make, say, set } from '../shared/dom.js';
 import { count } from '../shared/list.js';
-import { PatchForm } from './patch_form.js';
 import { leaderLink, mayHaveHappened, messageOf, newKey, Problem } from '../shared/request.js';
 import { hasMatch } from '../shared/search.js';
 import { lastRevision, revisionBefore, tellUndo } from '../shared/undo_line.js';
 import { UndoOutlook } from '../shared/undo_outlook.js';
 import { written } from '../shared/written.js';
+import { changeByFilter, curlByFilter, curlForRows, Transactions } from './bulk_writes.js';
+import { DeleteEffects } from './delete_effects.js';
+import { PatchForm } from './patch_form.js';
 
 const NAMED_MAX = 8; // ids in a sentence
 
@@ -26,8 +28,8 @@ export class ChangeDialog {
    * @param {import('../shared/fields.js').Fields} fields
    * @param {'change' | 'delete'} action
    * @param {Target} target
-   * @param {{begin: () => void, end: (skipped: string[], rest: Row[]) => void}} listener is told of the first write,
-   *   and later that the dialog has closed, with the chosen rows that were left out or not reached
+   * @param {{begin: () => void, end: (skipped: string[], rest: Row[]) => void}} [listener] is told of the first
+   *   write, and later that the dialog has closed, with the chosen rows that were left out or not reached
    */
   constructor(fields, action, target, listener) {
     this.collection = fields.collection;
@@ -58,6 +60,9 @@ export class ChangeDialog {
     this.window = new Dialog(`${this.verb} documents in ${this.collection}`, 'change');
     this.window.mayLeave = () => !this.isBusy;
     this.window.hasUnsaved = () => this.isBusy;
+    const { signal } = this.window.closing;
+    this.effects = new DeleteEffects(this.collection, this.window, () => this.show());
+    this.hasRecountedEffects = false;
     this.scope = make('p', { role: 'status' });
     this.state = make('p', { class: 'about', role: 'status' });
     this.submit = make('button', { class: this.form ? 'main' : 'danger' });
@@ -74,15 +79,16 @@ export class ChangeDialog {
     this.window.open(
       this.scope,
       chips.length > 0 && make('ul', { class: 'chips', 'aria-label': 'The filters' }, ...chips),
+      this.effects.element,
       this.outlook.element,
       make('form', { onsubmit, oninput: () => this.preview() }, this.form?.element, this.state, footer),
       this.line.element,
     );
-    const { signal } = this.window.closing;
     // A browser can close a busy dialog by force. The work then stops, and act() reports it.
     signal.addEventListener('abort', () => (this.isBusy ? (this.shallStop = true) : this.end()));
     this.preview();
-    if (target.filters) this.recount().catch((error) => say(this.state, messageOf(error)));
+    const counting = target.filters ? this.recount() : Promise.resolve();
+    counting.then(() => this.countEffects(), (error) => say(this.state, messageOf(error)));
   }
 
   /** The API takes no change without a filter. @returns {Pairs} */
@@ -92,7 +98,8 @@ export class ChangeDialog {
 
   /** @returns {Edit} @throws {Error} if the form is incomplete */
   edit() {
-    return this.form?.read() ?? { isRepeatable: true, words: '' };
+    const { mayCascade, isInParts } = this.effects;
+    return this.form?.read() ?? { isRepeatable: true, words: '', mayCascade, isInParts };
   }
 
   /** Whether one request by filter makes the change, and not a series of transactions. */
@@ -106,6 +113,28 @@ export class ChangeDialog {
     this.count = total;
     this.show();
     return revision;
+  }
+
+  async countEffects() {
+    if (this.form) return;
+    const rows = this.target.rows && (this.transactions?.queue ?? this.target.rows);
+    await this.effects.update(rows, this.filters, rows?.length ?? this.count ?? 0);
+  }
+
+  /** Counts again what goes with a delete, and returns whether the user has agreed to that. */
+  async agreesToEffects() {
+    const { effects } = this;
+    const seen = effects.shown;
+    await this.countEffects();
+    if (!effects.allowsDelete) {
+      say(this.state, effects.error ? '' : 'Choose "Delete in parts" first.');
+      return false;
+    }
+    // Busy children never stand still either.
+    if (effects.shown === seen || (seen !== '' && (this.hasRecountedEffects || this.isInterrupted))) return true;
+    this.hasRecountedEffects = true;
+    say(this.state, 'The count of other documents has changed. Check it, and confirm again.');
+    return false;
   }
 
   /** Says what the form would do. */
@@ -122,7 +151,8 @@ export class ChangeDialog {
   /** @throws {Error} if the form is incomplete */
   updateOutlook() {
     if (!this.count || this.hasBegun) return;
-    this.outlook.update({ count: this.count, isBatch: !this.isByFilter(), patch: this.edit().json });
+    const total = this.count + this.effects.count;
+    this.outlook.update({ count: total, isBatch: !this.isByFilter(), patch: this.edit().json });
   }
 
   show() {
@@ -133,9 +163,15 @@ export class ChangeDialog {
     else if (n > 0 && n === countOf(collection)) fill(this.scope, number, ': the whole collection');
     else fill(this.scope, number, n === 1 ? ' matches:' : ' match:');
     say(this.submit, this.isInterrupted ? 'Continue' : `${this.verb} ${n === undefined ? 'documents' : documents(n)}`);
-    set(this.submit, { 'aria-disabled': this.isBusy || !n }); // a disabled button would lose the focus
+    // A disabled button would lose the focus.
+    set(this.submit, { 'aria-disabled': this.isBusy || !n || this.effects.isBlocked });
     this.cancel.hidden = this.isBusy || this.isInterrupted; // it would take no write back
     if (this.form) this.form.element.disabled = this.isInterrupted;
+    this.showLine();
+  }
+
+  showLine() {
+    const { collection, count: n, target } = this;
     let line = '';
     try {
       this.updateOutlook();
@@ -162,6 +198,7 @@ export class ChangeDialog {
   }
 
   async confirm() {
+    if (!this.form && !(await this.agreesToEffects())) return undefined;
     const edit = this.edit();
     this.submit.focus();
     if (this.form) this.form.element.inert = true;
@@ -189,7 +226,7 @@ export class ChangeDialog {
   }
 
   begin() {
-    if (!this.hasBegun) this.listener.begin();
+    if (!this.hasBegun) this.listener?.begin();
     this.hasBegun = true;
   }
 
@@ -208,7 +245,9 @@ export class ChangeDialog {
       const { changed = 0, id, problem: cause } = problem.body;
       const isUnknown = mayHaveHappened(problem);
       const reason = (id === undefined ? '' : `The document ${id}: `) + (cause?.detail ?? messageOf(problem));
-      if (!isUnknown && changed === 0) throw id === undefined ? problem : new Error(`Nothing was changed. ${reason}`);
+      // A delete in parts may have deleted only children so far.
+      const hasWritten = changed > 0 || (edit.isInParts && revisionBefore(problem.headers));
+      if (!isUnknown && !hasWritten) throw id === undefined ? problem : new Error(`Nothing was changed. ${reason}`);
       this.noteFirstWrite(revisionBefore(problem.headers));
       this.before ??= revision;
       this.changed += changed;
@@ -234,6 +273,7 @@ export class ChangeDialog {
   async runTransactions(edit, limit) {
     this.begin();
     const job = (this.transactions ??= new Transactions(this.collection, this.target, limit, edit, this.changeId));
+    job.edit = edit; // the user may have allowed parts since an interruption
     const progress = () => `${this.verb}d ${written(job.changed)} of ${documents(job.limit)}.`;
     /** @type {unknown} */
     let error;
@@ -263,15 +303,24 @@ export class ChangeDialog {
   end() {
     if (!this.hasBegun) return;
     const { collection, outcome, before, beforeOwn, last, target, outlook } = this;
-    const job = target.rows && this.transactions;
     const expires = target.expires || this.form?.action.value === 'expire';
     const more = this.excess > 0 ? ` ${written(this.excess)} more had begun to match.` : '';
     const id = target.rows?.length === 1 ? target.rows[0].id : undefined;
     const isBulk = !this.transactions && !this.isInterrupted;
     const change = { collection, id, before, beforeOwn, last, isBulk, onlyMissing: !this.form, expires, outlook };
-    if (outcome) tellUndo(outcome + more, change);
+    if (outcome) tellUndo(outcome + more, { ...change, mayCascade: this.effects.mayCascade && this.mayHaveWritten });
+    this.tellListener();
+  }
+
+  get mayHaveWritten() {
+    return this.before !== undefined || this.isInterrupted;
+  }
+
+  tellListener() {
+    const { target } = this;
+    const job = target.rows && this.transactions;
     // Rows that may be changed already do not stay chosen, so that nobody changes them twice.
-    if (job?.isUnsure) this.listener.end([], []);
-    else this.listener.end(job ? [...job.conflicts, ...job.rejected] : [], job?.queue ?? target.rows ?? []);
+    if (job?.isUnsure) this.listener?.end([], []);
+    else this.listener?.end(job ? [...job.conflicts, ...job.rejected] : [], job?.queue ?? target.rows ?? []);
   }
 }

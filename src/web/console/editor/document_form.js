@@ -1,21 +1,28 @@
 // A form for a document, made from the collection's schema, or else from its first documents. The JSON stays the
 // document: each input changes one value in that text, and the form is drawn again when the text changes otherwise.
 
+import { idIn, WHOLE_NUMBER } from '../relations/names.js';
+import { parentLink } from '../relations/parent_names.js';
+import { ParentPicker } from '../relations/parent_picker.js';
+import { Proposal } from '../schema/proposal.js';
+import { askSchema, firstDocuments } from '../schema/schema_requests.js';
 import { cell } from '../shared/columns.js';
 import { button, make, renew, say, set } from '../shared/dom.js';
-import { withLineBreaks } from './edits.js';
 import { stepsOf } from '../shared/fields.js';
 import { Rules } from '../shared/form_schema.js';
 import { compact, isNumber, Mistake, partAt, pointerTo, read, withField } from '../shared/json.js';
-import { Proposal } from '../schema/proposal.js';
 import { askText } from '../shared/request.js';
-import { askSchema, firstDocuments } from '../schema/schema_requests.js';
+import { may } from '../shared/rights.js';
+import { withLineBreaks } from './edits.js';
 
 const FIELDS_MAX = 200;
 /** Each key in a form rewrites the whole text. Without a schema, a longer document therefore gets no form. */
 const GUESSED_LENGTH_MAX = 50000;
 const NO_NUMBER = 'Enter a number, such as 12 or 1234.50.';
 const NO_TIME = 'Complete this date or time, or clear all its parts.';
+const NO_PARENT = 'Choose a document from the list, or press Escape.';
+/** A date, a time, or both, also in forms that are no standard. */
+const ANY_TIME = /^(\d{4}[-/]\d\d([-/]\d\d)?($|[T ]\d)|\d\d?[./]\d\d?[./]\d{4}($|,? \d)|\d{8}T\d|\d\d:\d\d[\d:.Z+-]*$)/;
 /** By format: the type of the input, the part of a string that it shows, and what follows that part in a new value.
  * A new time has the form in which the clients store times, so that they compare as strings. */
 const TIMES = new Map([
@@ -25,8 +32,10 @@ const TIMES = new Map([
 ]);
 const TIME_END = /^(?:\.\d+)?(Z|[+-]\d\d(?::?\d\d)?)?$/;
 
+/** @typedef {import('../shared/declarations.js').Reference} Reference */
 /** @typedef {{steps: string[], rules: Rules, value: Value | undefined}} FormField */
 /** @typedef {import('./editor.js').Editor} Editor */
+/** @typedef {{field: string, parent: {id: string, json: string}}} NewChild */
 
 /** Returns undefined if no fields are known.
  * @param {Editor} editor @param {Promise<string | undefined>} opened the document, while it is being loaded */
@@ -35,19 +44,25 @@ export async function formFor(editor, opened) {
   const found = await askSchema(editor.collection, request);
   const schema = read(found?.text ?? 'true');
   const rules = new Rules(schema, schema);
-  const origin = found?.headers.has('Coracle-Table') ? 'table' : 'schema';
-  if (found) return rules.properties?.size ? new DocumentForm(rules, origin, editor) : undefined;
-
   const text = await opened;
+  await editor.referencesLoaded;
+  const own = text ? [read(text)] : [];
+  const hasReferences = editor.references.length > 0;
+  if (found) {
+    if (!rules.properties?.size && !hasReferences) return undefined;
+    const origin = found.headers.has('Coracle-Table') ? 'table' : 'schema';
+    const sample = text ? own : await firstDocuments(editor.collection, request).catch(() => []);
+    return new DocumentForm(rules, origin, editor, sample, found.headers.get('Coracle-Extended'));
+  }
+
   if (text && text.length > GUESSED_LENGTH_MAX) return undefined;
-  const others = await firstDocuments(editor.collection, request);
+  // The opened document comes first, so that the form has its order.
+  const sample = [...own, ...(await firstDocuments(editor.collection, request))];
   const proposal = new Proposal();
-  if (text) proposal.add(read(text)); // first, so that the form has its order
-  for (const other of others) proposal.add(other);
+  for (const one of sample) proposal.add(one);
   const guess = read(proposal.count > 0 ? proposal.json() : 'true');
-  if (!guess.members?.has('properties')) return undefined;
-  const hasNumericIds = others.length > 0 && others.every((other) => partAt(other, ['id'])?.kind === 'number');
-  return new DocumentForm(new Rules(guess, guess), 'sample', editor, hasNumericIds);
+  if (!guess.members?.has('properties') && !hasReferences) return undefined;
+  return new DocumentForm(new Rules(guess, guess), 'sample', editor, sample);
 }
 
 /** Returns the steps to each field of the collection's unique indexes. @param {Editor} editor */
@@ -75,10 +90,12 @@ function localTimeOf(text) {
   return `Your time: ${time.toLocaleString('en-GB', { dateStyle: 'medium', timeStyle: 'short' })}. `;
 }
 
-/** Returns the JSON for an empty input; undefined removes the field. @param {Rules} rules */
-function emptyOf({ isNullable, isRequired, mayBeEmpty }) {
-  if (isNullable) return 'null';
-  return isRequired && mayBeEmpty ? '""' : undefined;
+/** Returns a parent's id in the type of the field, or else as the parent has it.
+ * @param {Rules} rules @param {{id: string, json: string}} parent */
+function idAs({ types }, { id, json }) {
+  const takesNumber = types.includes('integer') || types.includes('number');
+  if (takesNumber === types.includes('string')) return json;
+  return takesNumber && WHOLE_NUMBER.test(id) ? id : JSON.stringify(id);
 }
 
 /** @param {string} end what follows the seconds of a time */
@@ -94,9 +111,14 @@ function textInput(text = '') {
 }
 
 export class DocumentForm {
-  /** @param {Rules} rules @param {import('../shared/form_schema.js').Origin} origin @param {Editor} editor */
-  constructor(rules, origin, editor, hasNumericIds = false) {
-    this.hasNumericIds = hasNumericIds;
+  /** @param {Rules} rules @param {import('../shared/form_schema.js').Origin} origin @param {Editor} editor
+   * @param {Value[]} sample some documents @param {string | null} extended the schema's header Coracle-Extended */
+  constructor(rules, origin, editor, sample, extended = null) {
+    const ids = origin === 'sample' ? sample.flatMap((one) => partAt(one, ['id']) ?? []) : [];
+    this.hasNumericIds = ids.length > 0 && ids.every(({ kind }) => kind === 'number');
+    this.sample = sample;
+    this.isExtended = extended !== null;
+    this.isSerial = extended === 'serial';
     this.origin = origin;
     /** The names of the fields that the table sets. */
     this.timestamps = [...rules.fields()].flatMap(([name, { timestamp }]) =>
@@ -107,23 +129,77 @@ export class DocumentForm {
     this.count = 0;
     /** By JSON pointer. @type {Map<string, {input: HTMLElement, error: HTMLElement}>} */
     this.inputs = new Map();
-    /** What is typed into inputs, and is no number or time, by JSON pointer. @type {Map<string, string>} */
+    /** What is typed into inputs, and is no number, time or parent, by JSON pointer. @type {Map<string, string>} */
     this.mistyped = new Map();
+    /** By JSON pointer. @type {Map<string, ParentPicker>} */
+    this.pickers = new Map();
+    /** The references whose parents the form shows. @type {Set<Reference>} */
+    this.linked = new Set();
     this.fields = make('fieldset');
     this.element = make('section', { class: 'form', tabindex: 0, 'aria-label': 'The document as a form' }, this.fields);
   }
 
-  /** Returns the text of a new document. No unique field begins as "", which only one document can have.
-   * @param {string[][]} unique */
+  /** Returns the text of a new document. No unique field begins as "", which only one document can have. A table
+   * adds its defaults itself. @param {string[][]} unique */
   template(unique) {
-    let json = this.origin === 'sample' ? this.rules.blank() : (this.rules.template() ?? '{}');
+    const isGuessed = this.origin === 'sample' && this.rules.properties;
+    let json = this.withoutFalseBlanks([], isGuessed ? this.rules.blank() : (this.rules.template() ?? '{}'));
     for (const steps of unique) if (partAt(read(json), steps)?.text === '') json = withField(json, steps, undefined);
+    for (const [name, rules] of this.rules.fields())
+      if (this.origin === 'table' && rules.default !== undefined) json = withField(json, [name], undefined);
     return this.withoutTimestamps(withField(json, ['id'], undefined));
   }
 
-  /** A new document would keep the time of creation that it brings. @param {string} json */
+  /** Removes each "" that stands for a time or a parent. @param {string[]} steps of a new value @param {string} json
+   * @returns {string} */
+  withoutFalseBlanks(steps, json) {
+    let result = json;
+    for (const [name, { text, members, source }] of read(json).members ?? []) {
+      if (members) result = withField(result, [name], this.withoutFalseBlanks([...steps, name], source));
+      else if (text === '' && !this.isText([...steps, name])) result = withField(result, [name], undefined);
+    }
+    return result;
+  }
+
+  /** Whether "" is a harmless value. It names no parent, and as a time it would be before every date. Many times have
+   * no format in the schema, so the documents tell. @param {string[]} steps */
+  isText(steps) {
+    return !this.referenceAt(steps) && !this.sample.some((one) => ANY_TIME.test(partAt(one, steps)?.text ?? ''));
+  }
+
+  /** Returns the JSON for an empty input; undefined removes the field. @param {string[]} steps @param {Rules} rules */
+  emptyOf(steps, { isNullable, isRequired, mayBeEmpty }) {
+    if (isNullable) return 'null';
+    return isRequired && mayBeEmpty && this.isText(steps) ? '""' : undefined;
+  }
+
+  /** @param {string[]} steps */
+  referenceAt(steps) {
+    return this.editor.references.find(({ field }) => pointerTo(stepsOf(field)) === pointerTo(steps));
+  }
+
+  /** Returns a new document that refers to this parent. @param {string} json @param {NewChild} child */
+  withParent(json, { field, parent }) {
+    const steps = stepsOf(field);
+    let [result, rules] = [json, this.rules];
+    for (const [n, name] of steps.entries()) {
+      const path = steps.slice(0, n + 1);
+      rules = new Rules(rules.root, rules.properties?.get(name));
+      if (path.length === steps.length) result = withField(result, path, idAs(rules, parent));
+      else if (!partAt(read(result), path)?.members) result = withField(result, path, '{}');
+    }
+    return result;
+  }
+
+  /** A new document would keep the times that it brings. @param {string} json */
   withoutTimestamps(json) {
-    return this.timestamps.reduce((text, name) => withField(text, [name], undefined), json);
+    const defaults = [...this.rules.fields()].flatMap(([name, rules]) => (this.isNow([name], rules) ? [name] : []));
+    return [...this.timestamps, ...defaults].reduce((text, name) => withField(text, [name], undefined), json);
+  }
+
+  /** Whether the table sets this time if it is missing. @param {string[]} steps @param {Rules} rules */
+  isNow(steps, rules) {
+    return this.isExtended && steps.length === 1 && rules.defaultsToNow;
   }
 
   /** Whether the table ignores what a write says for this field. An old document without a time of creation can be
@@ -138,15 +214,21 @@ export class DocumentForm {
   /** Says what an empty input stands for. @param {FormField} field @param {string} [json] undefined: it is missing */
   placeholderOf({ steps, rules }, json) {
     if (json !== undefined) return json === '""' ? '' : json;
+    if (this.isNow(steps, rules)) return 'default: now';
+    if (pointerTo(steps) === '/id' && this.isSerial) return 'the next number';
     if (pointerTo(steps) === '/id') return rules.isRequired ? '' : 'generated';
     if (this.origin !== 'table' || rules.default === undefined) return 'not set';
     return `default: ${read(rules.default).text || rules.default}`;
   }
 
-  /** Whether the user has to give a value. @param {Rules} rules */
-  needsValue({ isRequired, isNullable, default: initial }) {
-    if (this.origin === 'sample' || (this.origin === 'table' && initial !== undefined)) return false;
-    return isRequired && !isNullable;
+  /** Whether the user has to give a value. @param {FormField} field */
+  needsValue({ steps, rules }) {
+    return this.origin !== 'sample' && !this.hasDefault(steps, rules) && rules.isRequired && !rules.isNullable;
+  }
+
+  /** Whether the node gives a missing field a value. @param {string[]} steps @param {Rules} rules */
+  hasDefault(steps, rules) {
+    return this.origin === 'table' && (rules.default !== undefined || this.isNow(steps, rules));
   }
 
   /** Draws the editor's text. While that is no document, the inputs are disabled. */
@@ -162,19 +244,33 @@ export class DocumentForm {
     this.isReadOnly = this.editor.field.text.readOnly;
     this.count = 0;
     this.inputs.clear();
+    this.pickers.clear();
+    this.linked.clear();
     const rows = [this.editor.id === undefined && this.idRow(whole), ...this.rowsOf([], this.rules, whole)];
     renew(this.fields, ...rows);
     for (const pointer of this.mistyped.keys()) if (!this.inputs.has(pointer)) this.mistyped.delete(pointer);
   }
 
-  /** The cluster generates an id that is left out, but only as a string. @param {Value} whole */
+  /** The cluster generates an id that is left out, but a number only for serial ids. @param {Value} whole */
   idRow(whole) {
     const rules = new Rules(this.rules.root, this.rules.properties?.get('id'));
+    const takesBoth = this.hasNumericIds || (!rules.type && this.referenceAt(['id']));
     rules.type ??= 'string';
-    rules.types = this.hasNumericIds ? ['string', 'integer'] : [rules.type];
+    rules.types = takesBoth ? ['string', 'integer'] : [rules.type];
     rules.isNullable = false;
-    rules.isRequired = rules.type !== 'string';
+    rules.isRequired = (rules.type !== 'string' && !this.isSerial) || this.referenceAt(['id']) !== undefined;
     return this.row({ steps: ['id'], rules, value: whole.members?.get('id') });
+  }
+
+  /** Returns an object's fields. A reference needs no schema, so it may add one.
+   * @param {string[]} steps @param {Rules} rules */
+  fieldsOf(steps, rules) {
+    const fields = new Map(rules.fields());
+    for (const { field } of this.editor.references) {
+      const name = stepsOf(field)[steps.length];
+      if (name && !fields.has(name) && this.referenceAt([...steps, name])) fields.set(name, new Rules(rules.root));
+    }
+    return fields;
   }
 
   /** @param {string[]} steps of an object @param {Rules} rules @param {Value} object @returns {HTMLElement[]} */
@@ -182,7 +278,7 @@ export class DocumentForm {
     const rest = new Set(members?.keys());
     const rows = [];
     if (steps.length === 0) rest.delete('id');
-    for (const [name, inner] of rules.fields()) {
+    for (const [name, inner] of this.fieldsOf(steps, rules)) {
       if (this.count >= FIELDS_MAX) break;
       if (steps.length === 0 && name === 'id') continue;
       rest.delete(name);
@@ -209,25 +305,71 @@ export class DocumentForm {
   /** @param {FormField} field */
   row(field) {
     const { steps, rules, value } = field;
-    const id = `form-${++this.count}`;
+    this.count++;
     const name = steps.at(-1)?.trim() || JSON.stringify(steps.at(-1));
     const hint = make('small', {}, rules.description);
     if (rules.properties?.size && value?.members) {
       const canGo = rules.isNullable || !rules.isRequired;
-      const legend = make('legend', {}, name, ' ', canGo && this.setter('Remove', steps, () => emptyOf(rules)));
+      const remove = canGo && this.setter('Remove', steps, () => this.emptyOf(steps, rules));
+      const legend = make('legend', {}, name, ' ', remove);
       return make('fieldset', {}, legend, hint, ...this.rowsOf(steps, rules, value));
     }
-    const required = this.needsValue(rules);
+    return this.inputRow(field, name, hint);
+  }
+
+  /** @param {FormField} field @param {string} name @param {HTMLElement} hint */
+  inputRow(field, name, hint) {
+    const id = `form-${this.count}`;
+    const required = this.needsValue(field);
     const mark = required && make('small', {}, ' required');
-    const input = this.selectFor(field) ?? this.timeInputFor(field, hint) ?? this.inputFor(field);
+    const parent = this.parentFor(field);
+    if (parent instanceof HTMLElement) return make('div', {}, make('div', {}, name, mark), parent, hint);
+    const input = parent?.input ?? this.selectFor(field) ?? this.timeInputFor(field, hint) ?? this.inputFor(field);
     if (!input) return make('div', {}, make('div', {}, name, mark), this.outlineOf(field), hint);
-    const pointer = pointerTo(steps);
+    const pointer = pointerTo(field.steps);
+    // An input for a time shows no placeholder.
+    if (input.matches('[type]') && !field.value && this.hasDefault(field.steps, field.rules))
+      hint.prepend(`If empty, it gets its ${this.placeholderOf(field)}. `);
     const error = make('small', { class: 'wrong', 'aria-live': 'polite' });
     set(input, { id, 'data-key': pointer, 'aria-required': required, 'aria-describedby': `${id}-notes` });
     this.inputs.set(pointer, { input, error });
     this.showError(pointer);
     const notes = make('p', { id: `${id}-notes` }, error, hint);
-    return make('div', {}, make('div', {}, make('label', { for: id }, name), mark), input, notes);
+    return make('div', {}, make('div', {}, make('label', { for: id }, name), mark), parent?.element ?? input, notes);
+  }
+
+  /** Returns the search for a reference's parent, or only its link for a reader. If the token may not read the parents,
+   * the field keeps its plain input. @param {FormField} field */
+  parentFor(field) {
+    const { steps, rules, value } = field;
+    const [reference, id, pointer] = [this.referenceAt(steps), idIn(value), pointerTo(steps)];
+    if (!reference || !may('read', reference.to) || (value && value.source !== 'null' && !id)) return undefined;
+    this.linked.add(reference);
+    if (this.isReadOnly) return id ? make('p', {}, parentLink(reference.to, id)) : undefined;
+    const picker = new ParentPicker(reference.to, id, {
+      name: steps.join('.'),
+      isOptional: !this.needsValue(field),
+      onChoose: (parent) => {
+        this.mistyped.delete(pointer);
+        if (parent?.id === id) this.change(steps, value?.source);
+        else this.change(steps, parent ? idAs(rules, parent) : this.emptyOf(steps, rules));
+      },
+      onType: (text) => {
+        if (text === undefined) this.mistyped.delete(pointer);
+        else this.mistyped.set(pointer, text);
+        this.showError(pointer);
+      },
+    });
+    if (!value && this.hasDefault(steps, rules)) picker.input.placeholder = this.placeholderOf(field);
+    this.pickers.set(pointer, picker);
+    const typed = this.mistyped.get(pointer);
+    if (typed) picker.type(typed);
+    return picker;
+  }
+
+  /** Waits until each typed id or name has been looked up. */
+  async finishSearches() {
+    await Promise.all(Array.from(this.pickers.values(), (picker) => picker.finish()));
   }
 
   /** Returns a button that sets a whole object or array.
@@ -243,10 +385,13 @@ export class DocumentForm {
 
   /** Shows a value that has no input: an array, a union, or a value of another type than the schema's.
    * @param {FormField} field */
-  outlineOf({ steps, rules, value }) {
-    const text = make('span', { class: 'cut' }, value ? cell(value).textContent : 'not set');
+  outlineOf(field) {
+    const { steps, rules, value } = field;
+    const text = make('span', { class: 'cut' }, value ? cell(value).textContent : this.placeholderOf(field));
+    const initial = !value && rules.default !== 'null' ? rules.default : undefined;
+    const added = () => initial ?? this.withoutFalseBlanks(steps, rules.template() ?? 'null');
     if (!value || (value.source === 'null' && rules.template() !== undefined))
-      return make('p', { class: 'outline' }, text, this.setter('Add', steps, () => rules.template() ?? 'null'));
+      return make('p', { class: 'outline' }, text, this.setter('Add', steps, added));
     const about = { class: 'link', 'aria-label': `Go to the JSON of ${steps.join('.')}`, 'data-key': pointerTo(steps) };
     const go = button('Go to the JSON', () => this.editor.field.goTo(pointerTo(steps)), about);
     return make('p', { class: 'outline' }, text, go);
@@ -297,7 +442,7 @@ export class DocumentForm {
       if (typed === undefined) this.mistyped.set(pointer, '');
       else this.mistyped.delete(pointer);
       if (typed === undefined || typed === first) this.change(steps, value?.source);
-      else if (!typed) this.change(steps, emptyOf(rules));
+      else if (!typed) this.change(steps, this.emptyOf(steps, rules));
       else this.change(steps, JSON.stringify(time));
     };
     this.mistyped.delete(pointer); // a new input cannot show half a date
@@ -317,7 +462,7 @@ export class DocumentForm {
     input.value = isEmpty ? '' : (value.text ?? value.source);
     const first = input.value; // with line breaks as the browser writes them
     input.value = this.mistyped.get(pointer) ?? first;
-    input.placeholder = this.placeholderOf(field, first ? emptyOf(rules) : value?.source);
+    input.placeholder = this.placeholderOf(field, first ? this.emptyOf(steps, rules) : value?.source);
     let exact = value?.text ?? '';
     const oninput = () => {
       const typed = kind === 'number' ? input.value.trim() : input.value;
@@ -325,7 +470,7 @@ export class DocumentForm {
       this.mistyped.delete(pointer);
       if (kind === 'number' && typed && !isNumber(typed)) this.mistyped.set(pointer, typed);
       if (typed === first || this.mistyped.has(pointer)) this.change(steps, value?.source);
-      else if (!typed) this.change(steps, emptyOf(rules));
+      else if (!typed) this.change(steps, this.emptyOf(steps, rules));
       else this.change(steps, kind !== 'string' && isNumber(typed) ? typed : JSON.stringify(exact));
     };
     set(input, { oninput, readonly: this.isReadOnly, autocomplete: 'off', autocapitalize: 'off', spellcheck: 'false' });
@@ -340,7 +485,7 @@ export class DocumentForm {
 
   /** @param {string} pointer @param {string} [objection] of a node */
   showError(pointer, objection) {
-    const typed = this.mistyped.get(pointer);
+    const typed = this.pickers.has(pointer) ? undefined : this.mistyped.get(pointer);
     const isWrong = typed !== undefined && !isNumber(`${typed}0`); // "12." is a number that is still being typed
     const text = objection ?? (isWrong ? NO_NUMBER : '');
     const shown = this.inputs.get(pointer);
@@ -358,7 +503,8 @@ export class DocumentForm {
   /** Returns whether the JSON has all that is typed. If not, it goes to the input that needs a correction. */
   check() {
     const [pointer] = this.mistyped.keys();
-    if (pointer) this.showRefusal(pointer, this.mistyped.get(pointer) ? NO_NUMBER : NO_TIME);
+    if (this.pickers.has(pointer)) this.showRefusal(pointer, NO_PARENT);
+    else if (pointer) this.showRefusal(pointer, this.mistyped.get(pointer) ? NO_NUMBER : NO_TIME);
     return !pointer;
   }
 }

@@ -1,25 +1,30 @@
 // One document, new or old: changed as JSON or in a form, and compared with the stored version if somebody else has
 // changed the same fields.
 
+import { childrenRoute, referencesTo, showChildren } from '../relations/children.js';
 import { curl } from '../shared/curl.js';
 import { CurlLine } from '../shared/curl_line.js';
+import { allReferences } from '../shared/declarations.js';
 import { Dialog } from '../shared/dialog.js';
-import { formFor, uniqueFields } from './document_form.js';
 import { button, fill, make, refresh } from '../shared/dom.js';
-import { conflictsOf, editsOf, withEdits, withLineBreaks } from './edits.js';
 import { onChange } from '../shared/feed.js';
-import { compact, inLines, inLongLines, read, withField } from '../shared/json.js';
+import { Fields, stepsOf } from '../shared/fields.js';
+import { compact, inLines, inLongLines, partAt, pointerTo, read, withField } from '../shared/json.js';
 import { JsonField } from '../shared/json_field.js';
-import { count } from '../shared/list.js';
+import { count, filterFor, rowOf } from '../shared/list.js';
 import { here } from '../shared/nodes.js';
 import { tell } from '../shared/notices.js';
 import { hasCode, leaderLink, messageOf, pathOf, Problem } from '../shared/request.js';
 import { may, onRights } from '../shared/rights.js';
-import { Saver } from './saving.js';
+import { go } from '../shared/route.js';
 import { remove, restore, revision, stored } from '../shared/stored.js';
 import { TheirVersion } from '../shared/their_version.js';
 import { tellUndo } from '../shared/undo_line.js';
 import { UndoOutlook } from '../shared/undo_outlook.js';
+import { withDialogs } from '../transfer/transfer.js';
+import { formFor, uniqueFields } from './document_form.js';
+import { conflictsOf, editsOf, withEdits, withLineBreaks } from './edits.js';
+import { Saver } from './saving.js';
 
 const NEW = '{\n  \n}';
 const WAITING_MS = 1500; // without a word
@@ -27,6 +32,14 @@ const ROUNDING_MS = 2000; // a node tells the time to live in whole seconds
 const LARGE_LENGTH = 50000; // the form follows a longer text only after a pause in typing
 const LINES_MAX = 10000; // a browser's work for each key grows with the lines of a text area
 const CONFLICTS_NAMED_MAX = 5;
+/** The errors that are shown at their field. */
+const AT_FIELD = new Map([
+  ['schema_violated', "Not saved: the document does not fit the collection's schema."],
+  ['reference_missing', 'Not saved: a field refers to a document that does not exist.'],
+]);
+
+/** @typedef {import('../shared/declarations.js').Reference} Reference */
+/** @typedef {import('./document_form.js').NewChild} NewChild */
 
 /** As it is edited. @param {string} text */
 function inField(text) {
@@ -41,8 +54,8 @@ const timeText = (ms) => new Date(ms).toLocaleString('en-GB');
 
 export class Editor {
   /** @param {string} collection @param {string | undefined} id undefined: a new document
-   * @param {string} [copy] the text with which a new document begins */
-  constructor(collection, id, copy) {
+   * @param {{copy?: string, child?: NewChild}} start a new document begins as this text, or with this parent */
+  constructor(collection, id, { copy, child } = {}) {
     this.collection = collection;
     this.id = id;
     /** What the text in the field was made of. @type {Stored | undefined} */
@@ -55,8 +68,12 @@ export class Editor {
     this.lastSet = undefined;
     /** @type {import('./document_form.js').DocumentForm | undefined} */
     this.form = undefined;
-    /** @type {(copy: Editor) => void} */
-    this.onDuplicate = () => {};
+    /** Is told of an editor that takes this one's place. @type {(next: Editor) => void} */
+    this.onOpen = () => {};
+    /** From this collection to its parents. @type {Reference[]} */
+    this.references = [];
+    /** From its children. @type {Reference[]} */
+    this.referrers = [];
     this.linking = new AbortController();
     this.saver = new Saver(collection, id);
     this.window = new Dialog(id === undefined ? `New document in ${collection}` : `${collection} / ${id}`, 'editor');
@@ -65,7 +82,9 @@ export class Editor {
     this.field = new JsonField('The document as JSON', () => this.look());
     this.field.text.addEventListener('input', () => this.followTyping());
     this.isFormBehind = false;
+    this.parents = make('ul', { class: 'links', 'aria-label': 'Parents of this document' });
     this.links = make('ul', { class: 'links', 'aria-label': 'Documents that this one names' });
+    this.children = make('section', { class: 'children', hidden: true });
     this.about = make('p', { class: 'about', role: 'status' });
     /** Apart from `about`, since a busy document would replace each message there at once. */
     this.news = make('p', { role: 'status' });
@@ -77,7 +96,7 @@ export class Editor {
     this.remove = id !== undefined && button('Delete', () => this.act(() => this.delete()), {
       class: 'danger',
     });
-    const duplicate = id !== undefined && button('Duplicate', () => this.act(async () => this.duplicate()));
+    const duplicate = id !== undefined && button('Duplicate', () => this.act(() => this.duplicate()));
     const cancel = this.window.cancelButton();
     this.actions = make('footer', { class: 'actions' }, this.save, cancel, duplicate, this.remove);
     this.isLoaded = false;
@@ -85,7 +104,9 @@ export class Editor {
       this.about,
       this.news,
       make('div', { class: 'sides' }, this.field.element, this.theirs.element),
+      this.parents,
       this.links,
+      this.children,
       this.actions,
       this.curl.element,
     );
@@ -98,7 +119,44 @@ export class Editor {
     });
     onChange((change) => this.hear(change), this.window.closing.signal);
     onRights(() => this.showRights(), this.window.closing.signal);
-    this.act(() => this.begin(copy));
+    onRights(() => this.showRelations(), this.window.closing.signal);
+    this.referencesLoaded = this.loadReferences();
+    this.act(() => this.begin(copy, child));
+  }
+
+  /** The document can be edited without them. */
+  async loadReferences() {
+    const all = await allReferences({ signal: this.window.closing.signal, isQuiet: true }).catch(() => []);
+    this.references = all.filter(({ collection }) => collection === this.collection);
+    this.referrers = all.filter(({ to }) => to === this.collection);
+  }
+
+  /** Draws the parts that depend on the permissions for other collections. */
+  showRelations() {
+    if (!this.isLoaded) return;
+    if (this.references.length > 0) this.form?.show();
+    this.showChildren();
+    this.look();
+  }
+
+  showChildren() {
+    const referrers = this.base ? this.referrers : [];
+    showChildren(this.children, referrers, this.id ?? '', (one) => this.addChild(one), this.window.closing.signal);
+  }
+
+  /** The new document opens over the list of its siblings, where it then appears. @param {Reference} reference */
+  addChild(reference) {
+    const { id = '', base } = this;
+    if (!base || !this.mayLeave()) return;
+    const parent = { id, json: partAt(read(base.text), ['id'])?.source ?? JSON.stringify(id) };
+    go(childrenRoute(reference, id));
+    this.window.close();
+    this.onOpen(new Editor(reference.collection, undefined, { child: { field: reference.field, parent } }));
+  }
+
+  get idAdvice() {
+    if (this.form?.referenceAt(['id'])) return 'Its id is that of its parent.';
+    return this.form?.isSerial ? 'It gets the next number as its id.' : 'If you leave out "id", an id is generated.';
   }
 
   /** Changes that are not saved keep their button, which asks for another token if this one has ended. */
@@ -132,8 +190,8 @@ export class Editor {
     fill(this.about, ...children);
   }
 
-  /** @param {string} [copy] */
-  async begin(copy) {
+  /** @param {string} [copy] @param {NewChild} [child] */
+  async begin(copy, child) {
     this.showCurl();
     this.showRights();
     const loading = this.id === undefined ? Promise.resolve(undefined) : stored(this.collection, this.id);
@@ -147,8 +205,8 @@ export class Editor {
     if (seen) this.show(seen);
     else if (copy) {
       this.showText(form?.withoutTimestamps(copy) ?? copy);
-      this.say('This copy is not saved yet, and has no time to live. If you leave out "id", an id is generated.');
-    } else this.showNew(unique);
+      this.say('This copy is not saved yet, and has no time to live. ', this.idAdvice);
+    } else this.showNew(unique, child);
     this.showRights();
     this.showForm();
     if (form && matchMedia('(width < 48rem)').matches) form.element.focus(); // it is above the JSON
@@ -156,17 +214,19 @@ export class Editor {
     this.look();
   }
 
-  /** @param {string[][]} unique the steps to each field of a unique index */
-  showNew(unique) {
-    const template = this.form?.template(unique) ?? '{}';
+  /** @param {string[][]} unique the steps to each field of a unique index @param {NewChild} [child] */
+  showNew(unique, child) {
+    let template = this.form?.template(unique) ?? '{}';
+    if (this.form && child) template = this.form.withParent(template, child);
     if (template === '{}') this.field.value = NEW;
     else this.opened = this.showText(template);
     // The caret waits in the first empty string, or else before the first field.
     const empty = this.opened.indexOf(': ""');
     const caret = empty >= 0 ? empty + ': "'.length : '{\n  '.length;
     this.field.text.setSelectionRange(caret, caret);
-    const fields = this.form?.origin === 'sample' && 'These fields come from other documents. ';
-    if (this.id === undefined) this.say(fields, 'If you leave out "id", an id is generated.');
+    const isGuessed = this.form?.origin === 'sample' && this.form.sample.length > 0;
+    const fields = isGuessed && 'These fields come from other documents. ';
+    if (this.id === undefined) this.say(fields, this.idAdvice);
     else this.say('This document does not exist. Save creates it.');
   }
 
@@ -209,16 +269,19 @@ export class Editor {
     this.linking.abort();
     this.linking = new AbortController();
     const signal = AbortSignal.any([this.linking.signal, this.window.closing.signal]);
-    const { linksOf } = await import('../dialogs.js');
-    refresh(this.links, ...(await linksOf(this.collection, this.field.read(), signal)));
+    const { declaredLinks, guessedLinks } = await import('../dialogs.js');
+    const [document, { references, form }] = [this.field.read(), this];
+    fill(this.parents, ...declaredLinks(document, references.filter((one) => !form?.linked.has(one))));
+    refresh(this.links, ...(await guessedLinks(this.collection, document, references, signal)));
   }
 
   /** The copy takes the changes that are not saved, and this document stays as it is stored. */
-  duplicate() {
+  async duplicate() {
+    await this.form?.finishSearches();
     const json = this.checkedJson();
     if (json === undefined) return;
     this.window.close();
-    this.onDuplicate(new Editor(this.collection, undefined, withField(json, ['id'], undefined)));
+    this.onOpen(new Editor(this.collection, undefined, { copy: withField(json, ['id'], undefined) }));
   }
 
   /** @param {Stored} seen @param {string} json that version, perhaps with the user's edits */
@@ -230,6 +293,7 @@ export class Editor {
     this.save.textContent = 'Save';
     fill(this.news);
     this.showForm();
+    this.showChildren();
     this.look();
     const end = seen.expires ? `, to be deleted at ${timeText(seen.expires)}` : '';
     this.say(`As of ${revision(seen)}${end}.${this.isDirty ? ' Your changes are not saved yet.' : ''}`);
@@ -268,6 +332,7 @@ export class Editor {
   }
 
   async write() {
+    await this.form?.finishSearches();
     const json = this.checkedJson();
     if (json === undefined) return undefined;
     if (this.base && (!this.isDirty || json === this.base.text)) return this.done('Nothing was changed.');
@@ -279,7 +344,7 @@ export class Editor {
       const clash = await this.saver.save(this.base, json);
       return clash ? this.compare(clash.theirs, 'Not saved. ') : this.done(`Saved ${this.id}.${this.ignored(json)}`);
     } catch (error) {
-      if (error instanceof Problem && error.code === 'schema_violated') return this.showViolation(error, json);
+      if (error instanceof Problem && AT_FIELD.has(error.code)) return this.showViolation(error, json);
       if (!hasCode(error, 'document_exists')) throw error;
       return this.say('Not created: another document has this id. Choose a different "id", or leave it out.');
     }
@@ -294,13 +359,14 @@ export class Editor {
     return ` Your change to ${edits.map(({ steps }) => steps[0]).join(' and ')} was ignored: the table sets that time.`;
   }
 
-  /** @param {Problem} problem @param {string} json the text that the schema has rejected */
-  showViolation({ body, message }, json) {
-    if (body.path === undefined || json !== this.json()) return this.say(message);
-    this.say("Not saved: the document does not fit the collection's schema.");
-    this.field.showRefusal(body.path, message);
+  /** @param {Problem} problem @param {string} json the text that the node has rejected */
+  showViolation({ body, code, message }, json) {
+    const path = body.reference ? pointerTo(stepsOf(body.reference.field)) : body.path;
+    if (path === undefined || json !== this.json()) return this.say(message);
+    this.say(AT_FIELD.get(code));
+    this.field.showRefusal(path, message);
     const isTyped = this.field.value !== this.exact.shown;
-    return isTyped ? this.form?.showError(body.path, message) : this.form?.showRefusal(body.path, message);
+    return isTyped ? this.form?.showError(path, message) : this.form?.showRefusal(path, message);
   }
 
   /** @param {string} news */
@@ -335,6 +401,7 @@ export class Editor {
     const hasExpired = expires !== undefined && expires < Date.now() + ROUNDING_MS;
     this.saver.expires = hasExpired ? undefined : expires;
     this.base = undefined;
+    this.showChildren();
     this.theirs.hide();
     fill(this.news);
     this.save.textContent = hasExpired ? 'Save as permanent' : 'Save mine';
@@ -359,6 +426,8 @@ export class Editor {
   async delete(isForced = false) {
     const { id = '', base, collection } = this;
     if (!base) return this.window.close();
+    const referrers = await referencesTo(collection, this.window.closing.signal);
+    if (referrers.length > 0) return this.deleteParent(base, isForced);
     const outlook = new UndoOutlook(collection, 'delete');
     await outlook.update({ count: 1 });
     // The document's own revision may be older than the history.
@@ -367,10 +436,7 @@ export class Editor {
       await remove(collection, id, isForced ? undefined : base);
     } catch (error) {
       if (!(error instanceof Problem && error.status === 412)) throw error;
-      const force = button('Delete it anyway', () => this.act(() => this.delete(true)), { class: 'link' });
-      this.field.text.focus(); // so that a second Enter does not delete it
-      this.compare(await stored(collection, id), 'Not deleted. ');
-      return this.base && this.about.append(' ', force);
+      return this.offerForcedDelete(await stored(collection, id));
     }
     this.window.close();
     const back = () =>
@@ -381,6 +447,29 @@ export class Editor {
     const change = { collection, id, before, onlyMissing: true, outlook };
     // The button could bring back only the version that was shown.
     return tellUndo(`Deleted ${id}.`, change, isForced ? '' : 'Undo', back);
+  }
+
+  /** @param {Stored | undefined} theirs the version that has kept the document from being deleted */
+  offerForcedDelete(theirs) {
+    const force = button('Delete it anyway', () => this.act(() => this.delete(true)), { class: 'link' });
+    this.field.text.focus(); // so that a second Enter does not delete it
+    this.compare(theirs, 'Not deleted. ');
+    if (this.base) this.about.append(' ', force);
+  }
+
+  /** A child may come at any moment, and an Undo button would leave it out. So the delete of any possible parent asks
+   * first, and shows the command that undoes it. @param {Stored} base @param {boolean} isForced */
+  deleteParent(base, isForced) {
+    const row = rowOf(read(base.text), Number(base.etag.replace(/\D/g, '')));
+    const target = isForced ? { filters: [filterFor([row])], expires: false } : { rows: [row], expires: false };
+    const end = () => this.act(async () => {
+      const now = await stored(this.collection, row.id);
+      if (!now) this.window.close();
+      else if (now.etag === base.etag) this.showChildren();
+      else this.offerForcedDelete(now);
+    });
+    const fields = new Fields(this.collection);
+    return withDialogs(({ ChangeDialog }) => new ChangeDialog(fields, 'delete', target, { begin: () => {}, end }));
   }
 
   mayLeave() {

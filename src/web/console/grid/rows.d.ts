@@ -96,6 +96,10 @@ interface Edit {
   pending?: Pair;
   /** The path of a field without which a document is not patched. */
   needs?: string;
+  /** References may delete or change other documents with a delete. */
+  mayCascade?: boolean;
+  /** A delete that is too large for one step goes in parts. */
+  isInParts?: boolean;
   /** A sentence that describes it. */
   words: string;
 }

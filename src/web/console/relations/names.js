@@ -48,7 +48,7 @@ export const lettersOf = (name) => name.toLowerCase().replace(/[-_. ]/g, '');
  * @param {string} collection */
 function usualNames(collection) {
   const plural = lettersOf(collection);
-  const nouns = [...new Set([plural, plural.replace(/s$/, ''), plural.replace(/es$/, ''), plural.replace(/ies$/, 'y')])];
+  const nouns = [plural, plural.replace(/s$/, ''), plural.replace(/es$/, ''), plural.replace(/ies$/, 'y')];
   return [
     ['name'],
     ['displayname'],

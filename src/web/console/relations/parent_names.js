@@ -17,7 +17,7 @@ const BETWEEN_MS = 300; // so that a busy list causes few requests
 
 /** By collection and id. @type {Map<string, Map<string, NameListener[]>>} */
 const waiting = new Map();
-/** The last names, by readPath(). They keep a row from flickering when it is drawn again. @type {Map<string, string>} */
+/** The last names, by readPath(). Without them, a row would flicker at each change. @type {Map<string, string>} */
 const remembered = new Map();
 
 /** @param {string} collection @param {Map<string, NameListener[]>} queue @param {string[]} ids */

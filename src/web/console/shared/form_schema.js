@@ -65,6 +65,8 @@ export class Rules {
     this.format = keywords.get('format')?.text;
     /** It counts only at the top level of a table. */
     this.timestamp = ['created', 'updated'].find((name) => name === keywords.get('x-timestamp')?.text);
+    /** It counts only in an extended table. */
+    this.defaultsToNow = keywords.get('x-timestamp')?.text === 'default';
   }
 
   /** Whether an empty input can stand for "". That is no date, address or other string with a format. */

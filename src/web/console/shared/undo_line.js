@@ -14,7 +14,7 @@ export const revisionBefore = (headers) => Number(headers.get('Coracle-Revision-
 export const lastRevision = (headers) => Number(headers.get('Coracle-Revision')) || undefined;
 
 /** The command has no sudo: the page cannot know how the node was started, and sudo would hide a user's own node.
- * @param {string[]} names @param {string[]} selection @param {Undoable['outlook']} outlook */
+ * @param {string[]} names @param {string[]} selection @param {{keepsTimestamps: boolean}} outlook */
 function undoCommand(names, selection, { keepsTimestamps }) {
   const options = keepsTimestamps ? [...selection, '--keep-timestamps'] : selection;
   const words = names.some((name) => name.startsWith('-')) ? [...options, '--', ...names] : [...names, ...options];
@@ -32,6 +32,7 @@ function undoCommand(names, selection, { keepsTimestamps }) {
  * @property {boolean} [isBulk] it was one change by filter
  * @property {boolean} [onlyMissing] existing documents are to stay as they are
  * @property {boolean} [expires] changed documents have a time to live
+ * @property {boolean} [mayCascade] references may have deleted or changed other documents
  */
 
 /** Returns the command that takes back a range of revisions, and what else it may take back.
@@ -51,13 +52,28 @@ function undoOfRange(before, { collection, id, last, isBulk, onlyMissing, expire
   return { command: undoCommand(names, options, outlook), warning: warning || doubt };
 }
 
+/** Only --change takes back a delete in all its collections. Children may be in a table although the parent is not.
+ * @param {Undoable} change */
+function undoOfCascade({ beforeOwn }) {
+  if (!beforeOwn)
+    return { command: 'coracle history', warning: ' Then pass the revision of the delete to "coracle undo --change".' };
+  const command = undoCommand([], ['--change', String(beforeOwn + 1)], { keepsTimestamps: true });
+  return { command, warning: ' It also restores all that references have deleted or set to null.' };
+}
+
+/** @param {Undoable} change */
+function undoOf(change) {
+  if (change.mayCascade) return undoOfCascade(change);
+  if (!change.before) return undefined;
+  if (!change.beforeOwn || !logNamesRequests()) return undoOfRange(change.before, change);
+  return { command: undoCommand([], ['--change', String(change.beforeOwn + 1)], change.outlook), warning: '' };
+}
+
 /** @param {string} text what has happened @param {Undoable} change
  * @param {string} [action] @param {() => void} [act] as for tell() */
 export function tellUndo(text, change, action, act) {
-  if (!change.before) return tell(text, action, act);
-  const { command, warning } = change.beforeOwn && logNamesRequests()
-    ? { command: undoCommand([], ['--change', String(change.beforeOwn + 1)], change.outlook), warning: '' }
-    : undoOfRange(change.before, change);
+  const { command, warning } = undoOf(change) ?? {};
+  if (!command) return tell(text, action, act);
   const line = new CurlLine('The command that undoes it');
   line.show(command);
   const how = 'Put "sudo" first if it runs as a service, or "docker exec -it CONTAINER" if it runs in a container.';

@@ -1,18 +1,14 @@
-// The windows for what concerns a whole collection: import, export, drop.
+// The windows for what concerns a whole collection: import and export.
 
-import { ActionDialog, VERBATIM } from '../shared/action_dialog.js';
-import { documents, load } from '../shared/collections.js';
 import { curl } from '../shared/curl.js';
 import { CurlLine } from '../shared/curl_line.js';
 import { Dialog } from '../shared/dialog.js';
 import { button, fill, make } from '../shared/dom.js';
 import { here } from '../shared/nodes.js';
 import { tell } from '../shared/notices.js';
-import { ask, messageOf, pathOf, write } from '../shared/request.js';
+import { ask, messageOf, pathOf } from '../shared/request.js';
 import { queryText, route, withValue } from '../shared/route.js';
 import { hasMatch } from '../shared/search.js';
-import { revisionBefore, tellUndo } from '../shared/undo_line.js';
-import { UndoOutlook } from '../shared/undo_outlook.js';
 import { sizeOf } from '../shared/written.js';
 
 export const NDJSON = 'application/x-ndjson';
@@ -109,29 +105,4 @@ export function save(blob, name) {
   const url = URL.createObjectURL(blob);
   make('a', { href: url, download: name }).click();
   setTimeout(() => URL.revokeObjectURL(url), 60000);
-}
-
-/** @param {string} collection @param {number | undefined} count */
-export function openDrop(collection, count) {
-  const name = make('input', { ...VERBATIM, required: true });
-  const outlook = new UndoOutlook(collection, 'drop');
-  outlook.update();
-  new ActionDialog(`Drop ${collection}`, 'Drop collection', {
-    isDanger: true,
-    line: () => curl(here().url + pathOf(collection), { method: 'DELETE' }),
-    act: async (dialog) => {
-      if (name.value !== collection) throw new Error(`The name does not match. Type ${collection} to confirm.`);
-      await outlook.ready;
-      const { headers } = await write('DELETE', pathOf(collection));
-      dialog.close();
-      const before = revisionBefore(headers);
-      const change = { collection, before, beforeOwn: before, last: before && before + 1, onlyMissing: true, outlook };
-      tellUndo(`Dropped ${collection}.`, change);
-      await load();
-    },
-  }).open(
-    make('p', {}, `${count === undefined ? 'All documents' : documents(count)} will be deleted.`),
-    outlook.element,
-    make('label', {}, 'Type the collection name to confirm', name),
-  );
 }

@@ -1,17 +1,21 @@
-// Links to the documents that a document names by their ids. Nothing declares such references, so the console looks
-// the values up, and links only to documents that exist.
+// Links to the documents that a document names by their ids. The form shows most declared references, and the rest are
+// here. In other fields, the console looks the values up, and links only to documents that exist.
 
 import { collectionNames, load } from '../shared/collections.js';
 import { make } from '../shared/dom.js';
-import { read } from '../shared/json.js';
+import { labelOf, stepsOf } from '../shared/fields.js';
+import { partAt } from '../shared/json.js';
 import { rowOf } from '../shared/list.js';
-import { askText } from '../shared/request.js';
+import { may } from '../shared/rights.js';
 import { hashOf } from '../shared/route.js';
+import { askReads, documentsIn, idIn, lettersOf, WHOLE_NUMBER } from './names.js';
+import { parentLink } from './parent_names.js';
+
+/** @typedef {import('../shared/declarations.js').Reference} Reference */
 
 const VALUES_MAX = 100;
 const COLLECTIONS_MAX = 20;
 const ID_LENGTH_MAX = 128;
-const WHOLE_NUMBER = /^-?(0|[1-9]\d*)$/;
 
 /** Reduces the name of a field or collection to its noun: categoryId, category_ids and categories have the same.
  * @param {string} name */
@@ -22,9 +26,6 @@ const nounOf = (name) =>
     .replace(/^|[-. ]/g, '_')
     .replace(/_ids?$/, '')
     .replace(/(ie|y|s*e)?s*$/, '');
-
-/** @param {string} name */
-const lettersOf = (name) => name.toLowerCase().replace(/[-_. ]/g, '');
 
 /** Whether a number in this field is an id in that collection, and no quantity such as `max_users` or `sort_order`.
  * @param {string} field @param {boolean} isInArray @param {string} collection */
@@ -61,10 +62,12 @@ function candidatesOf(own, document) {
   return candidates;
 }
 
-/** Returns the items of a list of links. @param {string} own @param {Value} document @param {AbortSignal} signal */
-export async function linksOf(own, document, signal) {
+/** Returns the items of a list of links, for the fields without a reference.
+ * @param {string} own @param {Value} document @param {Reference[]} references @param {AbortSignal} signal */
+export async function guessedLinks(own, document, references, signal) {
+  const declared = references.map(({ field }) => labelOf(field));
   if (collectionNames().length === 0) await load();
-  const candidates = candidatesOf(own, document);
+  const candidates = candidatesOf(own, document).filter(({ field }) => !declared.includes(field));
   const names = [...new Set(candidates.flatMap(({ collections }) => collections))];
   if (names.length === 0) return [];
   const reads = names.map((path) => {
@@ -72,11 +75,7 @@ export async function linksOf(own, document, signal) {
     const operands = ids.map((id) => (WHOLE_NUMBER.test(id) ? `${id},"${id}"` : JSON.stringify(id)));
     return { path, where: [`id:in=${operands.join(',')}`], fields: 'id', limit: VALUES_MAX };
   });
-  // The values go in a body, since proxies write URLs to their logs.
-  const request = { method: 'POST', body: JSON.stringify({ reads }), headers: { 'Content-Type': 'application/json' } };
-  const { text } = await askText('/v1/reads', { ...request, signal, isQuiet: true });
-  const results = read(text).members?.get('results')?.items ?? [];
-  const existing = results.map(({ members }) => members?.get('documents')?.items?.map((one) => rowOf(one, 0).id));
+  const existing = (await askReads(reads, signal)).map((result) => documentsIn(result).map((one) => rowOf(one, 0).id));
   const links = new Map();
   for (const { field, id, collections } of candidates) {
     for (const collection of collections.filter((name) => existing[names.indexOf(name)]?.includes(id))) {
@@ -87,3 +86,10 @@ export async function linksOf(own, document, signal) {
   }
   return [...links.values()];
 }
+
+/** Returns the items of a list of links. @param {Value} document @param {Reference[]} references */
+export const declaredLinks = (document, references) =>
+  references.flatMap(({ field, to }) => {
+    const id = may('read', to) && idIn(partAt(document, stepsOf(field)));
+    return id ? make('li', {}, make('small', {}, `${labelOf(field)} `), parentLink(to, id)) : [];
+  });

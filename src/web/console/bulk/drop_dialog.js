@@ -1,0 +1,86 @@
+// The dialog that drops a collection. A drop has no actions, so any child in another collection refuses it.
+
+import { referencesTo } from '../relations/children.js';
+import { askReads } from '../relations/names.js';
+import { ActionDialog, VERBATIM } from '../shared/action_dialog.js';
+import { documents, load } from '../shared/collections.js';
+import { curl } from '../shared/curl.js';
+import { button, fill, make } from '../shared/dom.js';
+import { Fields, labelOf } from '../shared/fields.js';
+import { here } from '../shared/nodes.js';
+import { hasCode, pathOf, write } from '../shared/request.js';
+import { may } from '../shared/rights.js';
+import { hashOf } from '../shared/route.js';
+import { revisionBefore, tellUndo } from '../shared/undo_line.js';
+import { UndoOutlook } from '../shared/undo_outlook.js';
+import { withDialogs } from '../transfer/transfer.js';
+
+/** @typedef {import('../shared/declarations.js').Reference} Reference */
+
+/** Returns the references that have children, with their number. @param {string} name @param {AbortSignal} signal */
+async function obstaclesOf(name, signal) {
+  const references = (await referencesTo(name, signal)).filter(({ collection }) => collection !== name);
+  if (references.length === 0) return [];
+  const reads = references.map(({ collection, field }) =>
+    ({ path: collection, filter: { $has: { one: name, by: field } }, limit: 0 }));
+  return (await askReads(reads, signal))
+    .map(({ members }, n) => ({ ...references[n], count: Number(members?.get('count')?.source) }))
+    .filter(({ count }) => count > 0);
+}
+
+/** @param {string} name @param {(Reference & {count: number})[]} obstacles @param {ActionDialog} dialog */
+function dropRefusal(name, obstacles, dialog) {
+  const lines = obstacles.map(({ collection, field, count }) => {
+    const href = hashOf({ collection, query: [[`${field}:isNull`, 'false']] });
+    const link = make('a', { href, onclick: () => dialog.close() }, `${documents(count)} of ${collection}`);
+    return make('li', {}, link, ` by ${labelOf(field)}`);
+  });
+  const deleteAll = () => {
+    dialog.close();
+    withDialogs(({ ChangeDialog }) => new ChangeDialog(new Fields(name), 'delete', { filters: [], expires: false }));
+  };
+  const canDelete = obstacles.every((one) => one.on_delete !== 'refuse' && may('write', one.collection));
+  const offer = canDelete ? [', or ', button('delete all documents instead', deleteAll, { class: 'link' })] : [];
+  return make(
+    'div',
+    { class: 'effects warning', role: 'alert' },
+    make('p', {}, make('b', {}, `${name} cannot be dropped`), ', because these refer to it:'),
+    make('ul', {}, ...lines),
+    make('p', {}, 'A drop never changes other collections. Delete or change them first', ...offer, '.'),
+  );
+}
+
+/** @param {string} collection @param {number | undefined} count */
+export function openDrop(collection, count) {
+  const name = make('input', { ...VERBATIM, required: true });
+  const scope = make('div', {}, `${count === undefined ? 'All documents' : documents(count)} will be deleted.`);
+  const question = make('label', {}, 'Type the collection name to confirm', name);
+  const outlook = new UndoOutlook(collection, 'drop');
+  const showObstacles = async () => {
+    const obstacles = await obstaclesOf(collection, dialog.closing.signal).catch(() => []); // the node still decides
+    if (obstacles.length === 0) return;
+    fill(scope, dropRefusal(collection, obstacles, dialog));
+    question.hidden = dialog.button.hidden = dialog.curl.element.hidden = true;
+    dialog.cancel.focus();
+  };
+  const dialog = new ActionDialog(`Drop ${collection}`, 'Drop collection', {
+    isDanger: true,
+    line: () => curl(here().url + pathOf(collection), { method: 'DELETE' }),
+    act: async () => {
+      if (name.value !== collection) throw new Error(`The name does not match. Type ${collection} to confirm.`);
+      await outlook.ready;
+      const { headers } = await write('DELETE', pathOf(collection)).catch((error) => {
+        if (hasCode(error, 'still_referenced')) showObstacles();
+        throw error;
+      });
+      dialog.close();
+      const before = revisionBefore(headers);
+      const change = { collection, before, beforeOwn: before, last: before && before + 1, onlyMissing: true, outlook };
+      tellUndo(`Dropped ${collection}.`, change);
+      await load();
+    },
+  });
+  outlook.update();
+  showObstacles();
+  dialog.open(scope, outlook.element, question);
+}

@@ -1,0 +1,217 @@
+// References in the editor and in deletes, at a follower: parents by name, children, and what goes with a delete. Each
+// undo that the console shows is run, and must bring all back.
+
+import assert from 'node:assert/strict';
+import { execFileSync } from 'node:child_process';
+import { test } from 'node:test';
+import { ask } from '../lib/client.js';
+import { withCluster } from '../lib/cluster.js';
+import { examine } from './axe.js';
+import { button, dialog, editor, fillWith, label, LIMIT_MS, link, open, pick, press, see, shows } from './browser.js';
+
+const cluster = withCluster();
+const OPTIONS = { timeout: LIMIT_MS };
+const HOSTILE = '<img src=x onerror=alert(1)> "a"';
+const LARGE_ID = '9007199254740993';
+const SERIAL = { type: 'integer', 'x-serial': true };
+
+async function send(method, path, body, headers) {
+  const answer = await ask(cluster.leader, method, `/v1/collections/${path}`, { body, headers });
+  assert.ok(answer.status < 300, answer.text);
+  return answer.text;
+}
+
+const get = async (path) => JSON.parse(await send('GET', path));
+const exported = (...names) =>
+  Promise.all(names.map((name) => send('GET', name, undefined, { accept: 'application/x-ndjson' })));
+const refer = (child, field, to, action) => send('PUT', `${child}/references/${field}?to=${to}&on_delete=${action}`);
+const urlOf = (path) => `${cluster.followers[0].url}/#/c/${path}`;
+const picker = (page, name) => page.getByRole('combobox', { name, exact: true });
+const option = (page, name) => page.getByRole('option', { name });
+const closed = (page) => dialog(page).first().waitFor({ state: 'detached' });
+
+async function hasValue(input, value) {
+  await input.page().waitForFunction(([one, wanted]) => one.value === wanted, [await input.elementHandle(), value]);
+}
+
+async function undo(page) {
+  const line = await label(page, 'The command that undoes it').textContent();
+  assert.equal(await button(page, 'Undo').count(), 0);
+  const { url, data } = cluster.leader;
+  const words = [...line.split(' ').slice(1), '--yes', '--node', url, '--data-dir', data];
+  execFileSync(process.env.CORACLE_BIN, words, { timeout: LIMIT_MS, stdio: 'pipe' });
+  await press(page, 'Close this message');
+}
+
+test('a parent is chosen by name or id, and lists its children', OPTIONS, async (t) => {
+  await fillWith(cluster.leader, 'people', 30, (id) => ({ id, FirstName: 'Adam', LastName: `No${id}`, Title: 'Cook' }));
+  await send('POST', 'people', { id: 31, FirstName: 'Luís', LastName: 'Gonçalves' });
+  await send('POST', 'people', `{"id":${LARGE_ID},"LastName":${JSON.stringify(HOSTILE)}}`);
+  const properties = {
+    id: SERIAL,
+    buyer: { type: 'integer' },
+    seller: { type: ['string', 'null'] },
+    state: { type: 'string', default: 'open' },
+    at: { type: 'string', format: 'date-time', 'x-timestamp': 'default' },
+  };
+  await send('PUT', 'sales/schema/current?table=true', { properties, required: ['buyer', 'state', 'at'] });
+  await refer('sales', 'buyer', 'people', 'cascade');
+  await refer('sales', 'seller', 'people', 'null');
+  const past = '2020-01-01T00:00:00.000Z';
+  await fillWith(cluster.leader, 'sales', 6, () => ({ buyer: 31, at: past }));
+
+  const page = await open(t, urlOf('people/31'));
+  await link(dialog(page), '6 documents').waitFor();
+  assert.deepEqual(await page.locator('.children .first a').allTextContents(), ['1', '2', '3', '4', '5']);
+  await press(page, 'Add to sales by buyer');
+  await hasValue(picker(page, 'buyer'), 'Luís Gonçalves');
+  assert.deepEqual(JSON.parse(await editor(page).inputValue()), { buyer: 31 });
+  assert.equal(await button(page, 'Clear buyer').count(), 0);
+  await picker(page, 'seller').fill('no/body ..');
+  await see(page, 'Nothing in people has this name or id.');
+  await press(page, 'Create');
+  await see(page, 'Choose a document from the list');
+  await picker(page, 'seller').fill('ADAM no2');
+  await option(page, 'Adam No20').waitFor();
+  await examine(page, 'the search for a parent');
+  for (const key of ['ArrowDown', 'Enter']) await page.keyboard.press(key);
+  await hasValue(picker(page, 'seller'), 'Adam No20');
+  await picker(page, 'seller').fill('x');
+  await page.keyboard.press('Escape');
+  await hasValue(picker(page, 'seller'), 'Adam No20');
+
+  // The first response is lost, and the retry must not take another number.
+  await page.route('**/v1/collections/sales', (route) => route.fetch().then(() => route.abort()), { times: 1 });
+  await press(page, 'Create');
+  await see(page, 'Created 7.');
+  const { at, ...made } = await get('sales/7');
+  assert.deepEqual([made, at > past], [{ id: 7, buyer: 31, seller: '20', state: 'open' }, true]);
+  await shows(page, ['1', '2', '3', '4', '5', '6', '7']);
+
+  await page.goto(urlOf('sales/7'));
+  await press(page, 'Clear seller');
+  await picker(page, 'buyer').fill('<IMG "a');
+  await option(page, HOSTILE).click();
+  await press(page, 'Save');
+  await see(page, 'Saved 7.');
+  assert.match(await send('GET', 'sales/7'), new RegExp(`"buyer":${LARGE_ID},"seller":null`));
+
+  await page.goto(urlOf('sales/1'));
+  await link(page, 'Open people / 31').waitFor();
+  await press(page, 'Duplicate');
+  await see(page, 'It gets the next number');
+  await editor(page).fill((await editor(page).inputValue()).replace('31', '99'));
+  await hasValue(picker(page, 'buyer'), '99 (missing)');
+  await press(page, 'Create');
+  await page.locator('.form [data-key="/buyer"][aria-invalid]').waitFor();
+  await picker(page, 'buyer').fill('3');
+  await page.keyboard.press('Control+Enter');
+  await closed(page);
+  assert.equal((await get(`sales?buyer:eq=3&at:gt=${past}`)).length, 1);
+});
+
+test('a delete says what goes with it, and its undo brings all back', OPTIONS, async (t) => {
+  await fillWith(cluster.leader, 'boards', 3, (id) => ({ id, title: `Board ${id}` }));
+  await fillWith(cluster.leader, 'cards', 6, (id) => ({ id, board: Math.ceil(id / 2) }));
+  await send('PUT', '__proto__/n', { about: { card: '1' } });
+  await send('PUT', 'bills/b', { card: 5 });
+  await refer('cards', 'board', 'boards', 'cascade');
+  await refer('__proto__', 'about.card', 'cards', 'null');
+  await refer('bills', 'card', 'cards', 'refuse');
+  const effects = () => page.locator('.effects li').allTextContents();
+  const all = () => exported('boards', 'cards', '__proto__');
+
+  const page = await open(t, urlOf('boards/1'));
+  await link(dialog(page), '2 documents').waitFor();
+  await examine(page, 'the children');
+  await press(page, 'Delete');
+  await see(page, 'This sets a reference to null in:');
+  assert.deepEqual(await effects(), ['2 documents of cards', '1 document of __proto__']);
+  await send('PUT', 'cards/late', { board: 1 });
+  await press(page, 'Delete 1 document');
+  await see(page, 'confirm again');
+  await send('PATCH', 'boards/1', { title: 'Unseen' });
+  const before = await all();
+  await press(page, 'Delete 1 document');
+  await press(page, 'Delete it anyway');
+  await see(page, '3 documents of cards');
+  await press(page, 'Delete 1 document');
+  await closed(page);
+  assert.deepEqual([(await get('cards')).length, (await get('__proto__/n')).about], [4, { card: null }]);
+  await undo(page);
+  assert.deepEqual(await all(), before);
+
+  await page.goto(urlOf('boards?id:lt=3'));
+  await shows(page, ['1', '2']);
+  await page.locator('thead [type=checkbox]').check();
+  await press(page, 'Delete 2 chosen');
+  await see(page, '5 documents of cards');
+  await press(page, 'Delete 2 documents');
+  await undo(page);
+  assert.deepEqual(await all(), before);
+
+  await page.goto(urlOf('boards'));
+  await pick(page, 'Drop');
+  await link(page, '7 documents of cards').waitFor();
+  await press(page, 'delete all documents instead');
+  await see(page, 'still refer to cards / 5 by card.');
+  assert.ok(await button(page, 'Delete 3 documents').isDisabled());
+  await link(page, 'Documents of bills').click();
+  await shows(page, ['b']);
+  await closed(page);
+});
+
+test('a large delete goes in parts, if the user allows that', OPTIONS, async (t) => {
+  await fillWith(cluster.leader, 'albums', 2, (id) => ({ id }));
+  // A document that gets a null counts with its whole size.
+  await fillWith(cluster.leader, 'photos', 10, (id) => ({ id, album: id === 1 ? 1 : 2, data: 'x'.repeat(500000) }));
+  await refer('photos', 'album', 'albums', 'null');
+  const page = await open(t, urlOf('albums?id:gt=0'));
+  const chosen = async () => {
+    await page.locator('thead [type=checkbox]').check();
+    await press(page, 'Delete 2 chosen');
+  };
+  for (const begin of [chosen, () => pick(page, 'Delete all 2')]) {
+    await shows(page, ['1', '2']);
+    await begin();
+    await see(page, '10 documents of photos');
+    assert.ok(await button(page, 'Delete 2 documents').isDisabled());
+    await page.getByLabel('Delete in parts').check();
+    await see(dialog(page), '&atomic=false');
+    await press(page, 'Delete 2 documents');
+    await see(page, 'Deleted 2 documents.');
+    assert.deepEqual(await get('photos?album:gt=0&fields=id'), []);
+    await undo(page);
+    assert.equal((await get('photos?album:gt=0&fields=id')).length, 10);
+    await page.reload();
+  }
+});
+
+test('a limited token is offered only what it may use', OPTIONS, async (t) => {
+  await send('PUT', 'owners/ada', { name: 'Ada' });
+  await send('PUT', 'ports/kiel', { name: 'Kiel' });
+  await send('PUT', 'boats/b', { owner: 'ada', port: 'kiel' });
+  await send('PUT', 'trips/t', { boat: 'b' });
+  for (const field of ['owner', 'port']) await refer('boats', field, `${field}s`, 'refuse');
+  await refer('trips', 'boat', 'boats', 'cascade');
+  const boss = await ask(cluster.leader, 'POST', '/v1/tokens', { body: { name: 'boss', may: 'manage' } });
+  const headers = { authorization: `Bearer ${boss.json().token}` };
+  const allow = (body) => ask(cluster.leader, 'PUT', '/v1/tokens/anyone', { body, headers });
+  const body = { name: 'clerk', may: 'write', collections: ['boats', 'ports'] };
+  const { token } = (await ask(cluster.leader, 'POST', '/v1/tokens', { body, headers })).json();
+  await allow({ may: 'watch' });
+
+  const url = `${cluster.leader.url}/#/c/boats/b`;
+  const page = await open(t, url, { extraHTTPHeaders: { authorization: `Bearer ${token}` } });
+  await hasValue(picker(page, 'port'), 'Kiel');
+  assert.equal(await page.getByRole('textbox', { name: 'owner' }).inputValue(), 'ada');
+  assert.ok(await page.locator('.children').isHidden());
+  await press(page, 'Delete');
+  await see(page, 'a collection that the token may not write');
+
+  await allow({ may: 'read' });
+  const reader = await open(t, url);
+  await link(dialog(reader), 'Ada').click();
+  await link(reader.getByRole('dialog', { name: 'owners / ada' }), '1 document').waitFor();
+  assert.equal(await button(reader, 'Add to boats by owner').count(), 0);
+});
