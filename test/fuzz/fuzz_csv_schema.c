@@ -4,7 +4,7 @@
  * An input is one byte for the options, and bytes that choose the pieces of the cells. */
 #include "fuzz.h"
 
-#include "csv/csv.h"
+#include "csv/json_rows.h"
 #include "disk/zone_file.h"
 #include "schema/completion.h"
 
@@ -33,15 +33,35 @@ static struct slice berlin(void) {
 /* Each row has one cell of up to four pieces, repeated in all columns. */
 static void append_row(struct fuzz_input *in, struct bytes *file) {
   static const char *const pieces[] = {
-      "0000-01-01", "9999-12-31", "1/13/", "29.2.", "1 Mar ", "26", "2050", " 2:30", ":59.9999", " PM",
-      "+14",        "-",          "0",     "1.250", ",",      "e",  "€",    "{",     "}",        "[]",
-      "\"",         "\\",         "N",     "NULL",  "'",      "t",  " ",    "\n",    ""};
+      "0000-01-01", "9999-12-31", "1/13/", "29.2.",   "1 Mar ",     "26",   "2050", " 2:30", ":59.9999",
+      " PM",        "+14",        "-",     "0",       "1.250",      ",",    "e",    "€",     "{",
+      "}",          "[]",         "\"",    "\\",      "N",          "NULL", "'",    "t",     " ",
+      "\n",         "",           ".0",    "checked", "1772362800", "NA"};
   enum { PIECES_N = sizeof pieces / sizeof *pieces, COLUMNS = 9 };
   struct bytes cell = {0};
   for (int n = 1 + fuzz_byte(in) % 4; n > 0; n--)
     bytes_append_string(&cell, pieces[fuzz_byte(in) % PIECES_N]);
   for (int i = 0; i < COLUMNS; i++) bytes_printf(file, "%c%s", i == 0 ? '\n' : ';', bytes_text(&cell));
   bytes_close(&cell);
+}
+
+/* Without a schema, the rows have the strings and numbers that a JSON file could have. */
+static void convert_as_json(struct slice file, const struct csv_options *options) {
+  struct csv csv;
+  struct json_rows rows;
+  struct bytes row = {0};
+  csv_read(&csv, file, &(struct csv_options){0});
+  json_rows_open(&rows, options);
+  for (; csv_next(&csv, &row, &(size_t){SIZE_MAX}) == CSV_DOCUMENT; row.n = 0) {
+    struct json_error error;
+    json_rows_begin(&rows, json_trim(slice_of_bytes(&row)), csv.row.line);
+    while (!json_rows_step(&rows, &(size_t){1})) continue;
+    FUZZ_CHECK(json_check(slice_of_bytes(&rows.document), seed, &error));
+  }
+  json_rows_append_warnings(&rows, &row);
+  json_rows_close(&rows);
+  csv_close(&csv);
+  bytes_close(&row);
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n) {
@@ -56,11 +76,12 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n) {
       .quotes = choice & 8 ? CSV_QUOTES_NONE : CSV_QUOTES_AUTO,
       .is_merge = choice & 16,
       .exported = choice & 32,
+      .id = choice & 128 ? "s" : NULL,
   };
   struct bytes file = {0}, out = {0};
   struct csv csv;
   uint64_t documents = 0;
-  bytes_append_string(&file, "id;n;s;b;o;d;t;a;j");
+  bytes_append_string(&file, "id;n;S;b;o;d;t;a;j");
   while (in.at < in.end) append_row(&in, &file);
   csv_open(&csv, slice_of_bytes(&file), &options);
   while (csv_check(&csv, &(size_t){1}) == CSV_MORE) continue;
@@ -72,6 +93,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n) {
     documents++;
   }
   FUZZ_CHECK(documents == csv.documents);
+  convert_as_json(slice_of_bytes(&file), &options);
   csv_close(&csv);
   bytes_close(&file);
   bytes_close(&out);

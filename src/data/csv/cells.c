@@ -301,8 +301,10 @@ bool csv_boolean(struct slice text, bool *is_true) {
 bool csv_declared_boolean(struct slice text, bool *is_true) {
   static const struct {
     const char *yes, *no;
-  } words[] = {{"t", "f"},    {"1", "0"},     {"yes", "no"},      {"y", "n"},
-               {"on", "off"}, {"ja", "nein"}, {"wahr", "falsch"}, {"oui", "non"}};
+  } words[] = {{"t", "f"},         {"1", "0"},     {"yes", "no"},
+               {"y", "n"},         {"on", "off"},  {"ja", "nein"},
+               {"wahr", "falsch"}, {"oui", "non"}, {"checked", "unchecked"},
+               {"1.0", "0.0"}};
   text = trim(text);
   for (size_t i = 0; i < sizeof words / sizeof *words; i++) {
     *is_true = slice_is_caseless(text, words[i].yes);

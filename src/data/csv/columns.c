@@ -15,12 +15,12 @@ enum {
 
 /* Statistics about the cells of one column so far. The arrays of three are indexed by enum csv_decimal. */
 struct csv_stats {
-  uint64_t copies; /* number of later columns with the same name */
   uint64_t missing, codes, booleans, words;
   uint64_t numbers[3];
   struct csv_example no_number[3];
   struct csv_example proof[3];      /* a number that is valid only with this decimal separator */
   struct csv_example ambiguous;     /* a cell whose value depends on the decimal separator, such as 1.234 */
+  struct csv_example thousands;     /* such a cell, which has thousands by the option `decimal` */
   struct csv_example shortened;     /* see csv_is_shortened() */
   struct slice distinct[WORDS_MAX]; /* the first distinct words */
   size_t distinct_n;                /* number of distinct words, capped at WORDS_MAX + 1 */
@@ -35,114 +35,11 @@ struct csv_stats {
   bool is_filled_last;
 };
 
-/* ---- Names of columns ---- */
-
-/* Returns the column of that name, or NULL. */
-static struct csv_column *find_name(const struct csv_columns *columns, struct slice name) {
-  for (size_t i = 0; i < columns->n && name.n > 0; i++)
-    if (slice_equal(slice_of_bytes(&columns->all[i].name), name)) return &columns->all[i];
-  return NULL;
-}
-
-/* Returns the column that an option refers to, by name or by position as in #3, or NULL. */
-static struct csv_column *find_column(const struct csv_columns *columns, struct slice name) {
-  struct csv_column *column = find_name(columns, name);
-  uint64_t n;
-  if (column != NULL || name.n < 2 || *name.at != '#') return column;
-  const bool is_there = slice_to_u64((struct slice){name.at + 1, name.n - 1}, &n) && n > 0 && n <= columns->n;
-  return is_there ? &columns->all[n - 1] : NULL;
-}
-
-static void refuse_name(struct csv *csv, const char *option, struct slice name) {
-  const struct csv_columns *columns = &csv->columns;
-  if (csv->check->asks_encoding) return; /* the name may match once the encoding is right */
-  struct bytes *sentence =
-      &csv_ask(csv, 0, "%s%s names the unknown column %s; line %" PRIu64 " has these columns: ",
-               csv->options.is_request ? "the parameter " : "--", option, csv_show(name).text, columns->line)
-           ->sentence;
-  for (size_t i = 0; i < columns->n; i++)
-    bytes_printf(sentence, "%s%s", i > 0 ? ", " : "", csv_show(slice_of_bytes(&columns->all[i].name)).text);
-}
-
-/* Marks the columns that the option `text` or `numbers` lists. The whole list may be one name with commas. */
-static void mark_listed(struct csv *csv, const char *list, bool is_text) {
-  struct slice name;
-  struct csv_column *whole = list == NULL ? NULL : find_name(&csv->columns, slice_of(list));
-  while (csv_next_item(&list, &name)) {
-    struct csv_column *column = whole != NULL ? whole : find_column(&csv->columns, name);
-    if (column == NULL) {
-      refuse_name(csv, is_text ? "text" : "numbers", name);
-      return;
-    }
-    column->stays_text = column->stays_text || is_text;
-    column->has_numbers = !column->stays_text && !column->is_id;
-    column->wants_integers = !column->stays_text && column->is_id;
-  }
-}
-
-/* Names column i. A duplicate name gets a number as a suffix. */
-static void name_column(struct csv *csv, size_t i, struct bytes *name) {
-  struct csv_columns *columns = &csv->columns;
-  if (name->n == 0) bytes_printf(name, "column %zu", i + 1);
-  const size_t name_n = name->n;
-  const struct csv_column *first = find_name(columns, slice_of_bytes(name));
-  while (first != NULL && find_name(columns, slice_of_bytes(name)) != NULL) {
-    name->n = name_n;
-    struct csv_stats *stats = &csv->check->stats[first - columns->all];
-    stats->copies++;
-    bytes_printf(name, " %" PRIu64, stats->copies + 1);
-  }
-  bytes_append_slice(&columns->all[i].name, slice_of_bytes(name));
-  name_quote(slice_of_bytes(name), &columns->all[i].member);
-}
-
-/* True if the user should be asked about the header: only once, and not if the option `header` is set. */
-static bool should_ask_header(struct csv *csv) {
-  const bool is_first = csv->options.header == 0 && !csv->check->asks_header;
-  csv->check->asks_header = true;
-  return is_first;
-}
-
-static void offer_header(struct csv_question *question, const char *effect) {
-  char digits[U64_DIGITS_MAX];
-  csv_offer(question, "header", CSV_SETS, slice_of_u64(question->line, digits), "%s", effect);
-  csv_offer(question, "header", CSV_ASKS, slice_of("LINE"), "the column names are in a later line");
-}
-
-/* Gives the column with the ids the field name "id". Another column named id then becomes "id 2". Returns
- * false after a question if that name is taken. */
-static bool choose_id_column(struct csv *csv) {
-  const struct csv_columns *columns = &csv->columns;
-  const char *option = csv->options.id;
-  struct csv_column *named_id = find_name(columns, slice_of("id"));
-  struct csv_column *id = option == NULL ? named_id : find_column(columns, slice_of(option));
-  const bool has_none = option != NULL && *option == '\0';
-  if (id == NULL && option != NULL && !has_none) refuse_name(csv, "id", slice_of(option));
-  if ((id != NULL || has_none) && named_id != NULL && id != named_id) {
-    const struct csv_column *other = find_name(columns, slice_of("id 2"));
-    if (other != NULL && other != id) {
-      csv_ask(csv, columns->line,
-              "has “id” and “id 2” as well as the column chosen for the ids, so “id” cannot be kept as “id "
-              "2”. Rename one of these two columns");
-      return false;
-    }
-    named_id->member.n = 0;
-    name_quote(slice_of("id 2"), &named_id->member);
-  }
-  if (id != NULL) {
-    id->is_id = true;
-    id->member.n = 0;
-    name_quote(slice_of("id"), &id->member);
-  }
-  return true;
-}
-
 bool csv_columns_open(struct csv *csv) {
   assert(csv->check->stage == CSV_FINDING_NAMES);
   struct csv_columns *columns = &csv->columns;
   struct csv_check *check = csv->check;
   const struct csv_row *names = &csv->row;
-  struct bytes *name = &csv->cell;
   size_t names_bytes = 0; /* limited, because all pairs of names are compared in one step */
   for (size_t i = 0; i < names->cells_n; i++) names_bytes += names->cells[i].text.n;
   if (csv->options.is_request && names_bytes > CSV_NAMES_BYTES_MAX) {
@@ -162,32 +59,7 @@ bool csv_columns_open(struct csv *csv) {
   while (columns->named_n > 0 && names->cells[columns->named_n - 1].text.n == 0) columns->named_n--;
   columns->all = memory_zalloc(columns->n * sizeof *columns->all);
   check->stats = memory_zalloc(columns->n * sizeof *check->stats);
-  for (size_t i = 0; i < columns->n; i++) {
-    const struct slice text = names->cells[i].text;
-    const bool is_number =
-        csv_number(text, CSV_DECIMAL_COMMA, false, name) || csv_number(text, CSV_DECIMAL_POINT, false, name);
-    name->n = 0;
-    csv_cell_append(&names->cells[i], name);
-    if (csv->options.exported && name->n > 0 && name->data[0] == '\'') bytes_consume(name, 1);
-    if (is_number && should_ask_header(csv))
-      offer_header(
-          csv_ask(
-              csv, names->line,
-              "should have the column names, but has the number %s. If the sheet has no header line, add one",
-              csv_show(text).text),
-          "use this line as the header");
-    if (find_name(columns, slice_of_bytes(name)) != NULL && should_ask_header(csv))
-      offer_header(
-          csv_ask(csv, names->line, "should have the column names, but has %s twice", csv_show(text).text),
-          "use this line as the header, and number the duplicate names");
-    /* A user who sets `header` has confirmed the line, so unnamed columns get default names. */
-    if (name->n > 0 || csv->options.header > 0) name_column(csv, i, name);
-    columns->all[i].is_left_out = slice_is(slice_of_bytes(&columns->all[i].name), CSV_REFUSED);
-  }
-
-  if (!choose_id_column(csv)) return false;
-  mark_listed(csv, csv->options.text, true);
-  mark_listed(csv, csv->options.numbers, false);
+  csv_name_columns(csv);
   return true;
 }
 
@@ -215,7 +87,8 @@ const char *csv_null_word(const struct csv *csv, const struct csv_cell *cell) {
 }
 
 static bool is_empty(const struct csv_column *column, struct slice text) {
-  return text.n == 0 || column->is_left_out || (column->has_numbers && csv_is_word(text));
+  return text.n == 0 || column->is_left_out || column->is_skipped ||
+         (column->has_numbers && csv_is_word(text));
 }
 
 bool csv_is_left_out(const struct csv *csv, const struct csv_column *column, struct slice text) {
@@ -279,6 +152,9 @@ static void count_cell(struct csv *csv, const struct csv_column *column, struct 
   } else if (comma_n != point_n) {
     /* The readings differ, as with 1.234, or the only one has thousands separators, as with 1.234.567. */
     note(&stats->ambiguous, line, text);
+    const enum csv_decimal chosen = csv->options.decimal;
+    if (n[chosen] > 0 && comma_n > 0 && point_n > 0 && n[chosen] == smaller_of(comma_n, point_n))
+      note(&stats->thousands, line, text);
     stats->needs_groups = stats->needs_groups || point_n == 0 || memchr(text.at, ',', text.n) != NULL;
   } else if (json->n == 0 && csv_is_word(text)) {
     count_word(stats, text);
@@ -386,14 +262,7 @@ void csv_columns_add_row(struct csv *csv) {
     if (is_empty(column, text) || csv_is_null(csv, &row->cells[i])) continue;
     const char *null_word = csv_null_word(csv, &row->cells[i]);
     if (null_word != NULL) column->null_word = null_word;
-    if (column->name.n == 0) {
-      if (should_ask_header(csv))
-        offer_header(csv_ask(csv, columns->line, "has no name for column %zu, which has %s in line %" PRIu64,
-                             i + 1, csv_show(text).text, row->line),
-                     "use this line as the header, and name unnamed columns by their position");
-      csv->cell.n = 0;
-      if (column->member.n == 0) name_column(csv, i, &csv->cell);
-    }
+    if (column->name.n == 0) csv_name_unnamed_column(csv, i);
     if (filled_n == 0) check->last_first = text;
     filled_n++;
     if (is_missing(csv, column, text)) {
@@ -409,6 +278,7 @@ void csv_columns_add_row(struct csv *csv) {
     stats->is_filled_last = true;
     if (row->cells[i].is_quoted) stats->has_quoted_cells = true;
     column->filled++;
+    if (csv->options.schema != NULL) csv_inspect_for_advice(csv, i);
     if (csv->options.exported && is_exported_code(text)) column->has_codes = true;
     if (column->is_declared) csv_check_declared_cell(csv, i);
     if (column->may_be_json) csv_check_json_cell(csv, i);
@@ -443,6 +313,8 @@ void csv_append_column_name(const struct csv *csv, size_t i, struct bytes *out) 
   const struct slice name = slice_of_bytes(&csv->columns.all[i].name);
   if (name.n > 0 && can_be_listed(csv, name))
     bytes_append_slice(out, name);
+  else if (csv->check->is_json)
+    bytes_append_string(out, "COLUMN");
   else
     bytes_printf(out, "#%zu", i + 1);
 }
@@ -573,6 +445,12 @@ static enum csv_decimal other_decimal(enum csv_decimal decimal) {
   return decimal == CSV_DECIMAL_COMMA ? CSV_DECIMAL_POINT : CSV_DECIMAL_COMMA;
 }
 
+static bool shows_decimal(const struct csv *csv, enum csv_decimal decimal) {
+  for (size_t i = 0; i < csv->columns.n; i++)
+    if (csv->check->stats[i].proof[decimal].line > 0) return true;
+  return false;
+}
+
 /* True if the user chose a decimal separator, and a declared column has a number with the other one. */
 static bool contradicts_decimal(const struct csv *csv, size_t i) {
   const enum csv_decimal decimal = csv->options.decimal;
@@ -586,10 +464,13 @@ static bool fallback_keeps_null_word(const struct csv *csv) {
 }
 
 /* No option converts 1,5 among numbers with a point, so the schema refuses its row, and nothing is asked. But
- * if most cells fail, the chosen separator is probably wrong, and 1,250 would be misread. */
+ * if most cells fail, or none shows the chosen separator, that is probably wrong, and 1,250 would be misread.
+ */
 static bool refuses_odd_cells(const struct csv *csv, size_t i) {
+  const struct csv_stats *stats = &csv->check->stats[i];
+  if (stats->thousands.line > 0 && stats->proof[csv->options.decimal].line == 0) return false;
   return contradicts_decimal(csv, i) && !fallback_keeps_null_word(csv) &&
-         csv->check->stats[i].numbers[csv->options.decimal] * 2 >= csv->columns.all[i].filled;
+         stats->numbers[csv->options.decimal] * 2 >= csv->columns.all[i].filled;
 }
 
 /* True if the word is one of the first in a column that has no numbers. */
@@ -713,13 +594,20 @@ void csv_columns_decide(struct csv *csv) {
   columns->decimal = csv->options.decimal;
   bool is_settled = true;
   if (columns->decimal == CSV_DECIMAL_AUTO) is_settled = find_decimal(csv);
+  const bool is_decimal_doubtful = csv->options.decimal != CSV_DECIMAL_AUTO &&
+                                   !shows_decimal(csv, columns->decimal) &&
+                                   shows_decimal(csv, other_decimal(columns->decimal));
   const bool has_total = is_total(csv, is_settled);
   for (size_t i = 0; i < columns->n; i++) {
     struct csv_column *column = &columns->all[i];
     struct csv_stats *stats = &check->stats[i];
     const enum csv_decimal decimal = decimal_of(csv, i, is_settled);
+    /* An empty column of another spelling does not replace the field's default. */
+    if (column->filled == 0 && column->is_matched) column->field = (struct field_summary){0};
     if (column->filled == 0) continue;
     filled_n++;
+    if (is_decimal_doubtful && is_numeric(csv, i, decimal))
+      column->doubtful_thousands = stats->thousands.text;
     stats->needs_question =
         is_numeric(csv, i, decimal) && stats->no_number[decimal].line > 0 && !refuses_odd_cells(csv, i);
     if (column->is_declared) continue;
@@ -731,7 +619,7 @@ void csv_columns_decide(struct csv *csv) {
   for (size_t i = 0; i < columns->n && csv->questions_n < CSV_QUESTIONS_MAX; i++)
     if (check->stats[i].needs_question) ask_about_words(csv, i, is_settled);
   ask_about_shortened(csv);
-  if (csv->options.schema != NULL) csv_decide_declared_columns(csv);
+  if (csv->options.schema != NULL || csv->options.times != NULL) csv_decide_declared_columns(csv);
   for (size_t i = 0; i < columns->n; i++) {
     struct csv_column *column = &columns->all[i];
     const struct csv_stats *stats = &check->stats[i];

@@ -7,6 +7,7 @@
 #include "base/array.h"
 #include "base/memory.h"
 #include "base/shell_word.h"
+#include "csv/dates.h"
 #include "csv/internal.h"
 
 enum {
@@ -359,7 +360,8 @@ static enum csv_found take_row(struct csv *csv, size_t *budget) {
   if (csv->columns.n > 0 && csv->options.last > 0 && csv->reader.line > csv->options.last) return CSV_NO_ROW;
   const enum csv_found found = read_row(&csv->reader, &csv->row);
   const size_t byte_units =
-      csv->options.numbers != NULL || csv->options.schema != NULL ? SIGNS_UNITS : BYTE_UNITS;
+      csv->options.numbers != NULL || csv->options.times != NULL || csv->options.schema != NULL ? SIGNS_UNITS
+                                                                                                : BYTE_UNITS;
   budget_spend(budget, byte_units * (size_t)(csv->reader.at - begin) + CELL_UNITS * csv->row.cells_n);
   return found;
 }
@@ -407,6 +409,14 @@ static void check_quotes(struct csv *csv, enum csv_found found, const char *begi
   csv->check->asks_quotes = true;
 }
 
+static void restart_without_quotes(struct csv *csv) {
+  struct csv first = *csv;
+  struct csv_options options = first.check->given_options;
+  options.quotes = CSV_QUOTES_NONE;
+  csv_open(csv, first.check->file, &options);
+  csv_close(&first);
+}
+
 /* Checks the next row, which may be a title, the header, or data. */
 static void check_row(struct csv *csv, size_t *budget) {
   struct csv_check *check = csv->check;
@@ -432,6 +442,7 @@ static void check_row(struct csv *csv, size_t *budget) {
   } else {
     check_quotes(csv, found, begin);
     csv_inspect_text(csv);
+    csv_inspect_quotes(csv);
     if (has_names) {
       /* Even a short row updates every column. An eighth of a cell's work is a rough estimate for that. */
       budget_spend(budget, csv->columns.n * (CELL_UNITS / 8));
@@ -441,16 +452,33 @@ static void check_row(struct csv *csv, size_t *budget) {
     } else {
       budget_spend(budget, csv->row.cells_n * csv->row.cells_n); /* all pairs of names are compared */
       check->has_quoted_names = csv->row.cells[0].is_quoted;
-      check->stage = csv_columns_open(csv) ? CSV_READING_SCHEMA : CSV_DONE;
-      if (check->stage != CSV_DONE) csv->first = csv->reader;
+      check->stage = csv_columns_open(csv) ? CSV_MATCHING_NAMES : CSV_DONE;
     }
     csv->row.is_apart = false;
     return;
   }
   /* The sheet has ended, or cannot be read any further. */
+  if (csv_quotes_are_text(csv)) {
+    restart_without_quotes(csv);
+    return;
+  }
   if (has_names) csv_columns_decide(csv);
   check->stage = CSV_DONE;
-  csv_begin_fallback(csv);
+  if (csv->questions_n == 0)
+    csv_advise(csv, budget);
+  else
+    csv_begin_fallback(csv);
+}
+
+static void match_name(struct csv *csv, size_t *budget) {
+  struct csv_check *check = csv->check;
+  if (csv->options.schema != NULL && check->matched_n < csv->columns.n) {
+    csv_match_name(csv, &csv->columns.all[check->matched_n++], budget);
+    return;
+  }
+  budget_spend(budget, csv->columns.n * csv->columns.n); /* an option may list all columns */
+  check->stage = csv_mark_columns(csv) ? CSV_READING_SCHEMA : CSV_DONE;
+  if (check->stage != CSV_DONE) csv->first = csv->reader;
 }
 
 static void look_up_column(struct csv *csv, size_t *budget) {
@@ -482,6 +510,8 @@ static void check_until(struct csv *csv, enum csv_stage stage, size_t *budget) {
       csv_convert(csv, budget);
     else if (csv->check->stage == CSV_FINDING_SEPARATOR)
       find_layout(csv, budget);
+    else if (csv->check->stage == CSV_MATCHING_NAMES)
+      match_name(csv, budget);
     else if (csv->check->stage == CSV_READING_SCHEMA)
       look_up_column(csv, budget);
     else
@@ -510,7 +540,7 @@ bool csv_decode(struct csv *csv, struct slice file) {
 }
 
 size_t csv_bytes(const struct csv *csv) {
-  enum { COLUMN_BYTES = 640 }; /* estimate for one column and its statistics */
+  enum { COLUMN_BYTES = 896 }; /* estimate for one column and its statistics */
   size_t n = csv->decoded.capacity + csv->zone_file.capacity + csv->cell.capacity +
              csv->row.capacity * sizeof *csv->row.cells;
   for (size_t i = 0; i < csv->columns.n; i++)
@@ -532,6 +562,7 @@ void csv_close(struct csv *csv) {
   free(csv->check);
   free(csv->questions);
   free(csv->columns.all);
+  bytes_close(&csv->columns.kept_id);
   free(csv->row.cells);
   bytes_close(&csv->decoded);
   bytes_close(&csv->encoding);
@@ -633,11 +664,26 @@ static void note_values(const struct csv *csv, const struct csv_column *column, 
   }
 }
 
+/* Returns a static note on how the column's checkboxes or Unix times are read, or NULL. */
+static const char *note_on_spelling(const struct csv *csv, const struct csv_column *column) {
+  if (csv_is_checkbox(csv, column)) return "an empty cell is false";
+  if (column->has_checked && !column->has_false) return "an empty cell changes nothing in a merge";
+  if (column->unix_time.line == 0) return NULL;
+  const enum csv_unix_unit unit = csv_unix_unit_of(csv, column);
+  if (unit == CSV_UNIX_AUTO) return NULL;
+  return unit == CSV_UNIX_SECONDS ? "numbers are seconds since 1970" : "numbers are milliseconds since 1970";
+}
+
 void csv_append_note(const struct csv *csv, const struct csv_column *column, struct bytes *out) {
   const size_t begin = out->n;
+  struct bytes warning = {0};
   note_values(csv, column, out);
-  const char *text_note = csv_text_note(csv, column);
-  if (text_note != NULL) bytes_printf(out, "%s%s", out->n > begin ? "; " : "", text_note);
+  csv_append_warning(csv, column, &warning);
+  const char *const notes[] = {csv_text_note(csv, column), note_on_spelling(csv, column),
+                               warning.n > 0 ? bytes_text(&warning) : NULL};
+  for (size_t i = 0; i < sizeof notes / sizeof *notes; i++)
+    if (notes[i] != NULL) bytes_printf(out, "%s%s", out->n > begin ? "; " : "", notes[i]);
+  bytes_close(&warning);
 }
 
 void csv_describe(const struct csv *csv, struct bytes *out) {
@@ -650,6 +696,7 @@ void csv_describe(const struct csv *csv, struct bytes *out) {
     bytes_printf(out, " with %ss", csv_separator_name(csv));
   if (csv->reader.reads_escapes)
     bytes_append_string(out, ", in which a backslash escapes the next character");
+  if (csv->reader.ignores_quotes) bytes_append_string(out, "; quotes are part of the text");
   if (csv->has_title)
     bytes_printf(out, "\nLine %" PRIu64 " has the column names. The text above it is skipped.",
                  csv->columns.line);
@@ -663,6 +710,10 @@ void csv_describe(const struct csv *csv, struct bytes *out) {
     if (csv->options.exported && !column->is_declared) continue; /* each cell has its own type */
     if (column->filled == 0 && csv_text_note(csv, column) == NULL) continue;
     bytes_printf(out, "\n  %s %s", csv_show(slice_of_bytes(&column->name)).text, kinds[column->kind]);
+    if (column->is_matched || column->is_renamed)
+      bytes_printf(
+          out, ", as the field %s",
+          csv_show((struct slice){(const char *)column->member.data + 1, column->member.n - 2}).text);
     if (column->has_signs)
       bytes_printf(out, " (use %s to import them as numbers)",
                    csv->options.is_request ? "numbers=" : "--numbers");
@@ -714,6 +765,8 @@ void csv_append_row(const struct csv *csv, struct bytes *out) {
       csv_cell_append(cell, &text);
       csv_quote(csv, slice_of_bytes(&text), out);
       bytes_close(&text);
+    } else if (cell->text.n == 0 && i < csv->columns.n && csv_is_checkbox(csv, &csv->columns.all[i])) {
+      bytes_append_string(out, "unchecked"); /* the rejected rows may have no "checked" that explains a gap */
     } else {
       bytes_append_slice(out, cell->text);
     }

@@ -33,6 +33,7 @@ enum csv_quotes { CSV_QUOTES_AUTO, CSV_QUOTES_DOUBLE, CSV_QUOTES_NONE };
 enum csv_short { CSV_SHORT_REFUSE, CSV_SHORT_ALLOW };
 enum csv_escapes { CSV_ESCAPES_AUTO, CSV_ESCAPES_BACKSLASH, CSV_ESCAPES_NONE };
 enum csv_dates { CSV_DATES_AUTO, CSV_DAY_FIRST, CSV_MONTH_FIRST };
+enum csv_unix_unit { CSV_UNIX_AUTO, CSV_UNIX_SECONDS, CSV_UNIX_MILLISECONDS };
 
 /* The values of these options, in the order of their enums. */
 #define CSV_SEPARATORS "auto|comma|semicolon|tab|bar"
@@ -41,6 +42,7 @@ enum csv_dates { CSV_DATES_AUTO, CSV_DAY_FIRST, CSV_MONTH_FIRST };
 #define CSV_SHORTS "refuse|allow"
 #define CSV_ESCAPES "auto|backslash|none"
 #define CSV_DATE_ORDERS "auto|dmy|mdy"
+#define CSV_UNIX_UNITS "auto|seconds|milliseconds"
 
 enum { CSV_CENTURY_MIN = 1000, CSV_CENTURY_MAX = 9900, CSV_TIMEZONE_BYTES_MAX = 64 };
 
@@ -63,15 +65,19 @@ struct csv_options {
   const char *missing;       /* list of the words that mean "no value" among numbers or booleans */
   const char *null;          /* the word that means "no value" in any column, unless it is in quotes */
   const char *id;            /* the column that becomes the field "id"; NULL: the column named id; "": none */
+  const char *skip;          /* list of the columns that are not imported */
+  const char *rename;        /* list of COLUMN=FIELD */
+  const char *times;         /* list of the columns that have times, whatever the schema says */
   bool exported;             /* Coracle exported the sheet, so types are per cell instead of per column */
   uint8_t seed[JSON_SEED_BYTES]; /* hash seed for json_check() of cells; secret in a request */
 
   const struct schema *schema; /* the collection's, compiled; lives like the strings; may be NULL */
   bool is_merge; /* the documents are merged into stored ones, so an empty cell must change nothing */
-  /* These three apply to the dates and times of a strict schema. */
-  const char *timezone; /* of times without one: UTC, an offset, or a name such as Europe/Berlin */
-  enum csv_dates dates; /* the order of day and month in 01/03/2026 and 01-03-2026 */
-  uint64_t century;     /* the first of the hundred years that two digits can mean; 0: unknown */
+  /* These four apply to the dates and times of a strict schema, and to the columns in `times`. */
+  enum csv_unix_unit unix_unit; /* the option `unix`: the unit of times that are numbers */
+  const char *timezone;         /* of times without one: UTC, an offset, or a name such as Europe/Berlin */
+  enum csv_dates dates;         /* the order of day and month in 01/03/2026 and 01-03-2026 */
+  uint64_t century;             /* the first of the hundred years that two digits can mean; 0: unknown */
 
   struct slice zone_file; /* see csv_needs_zone_file(); empty: no such zone. csv_open() copies it */
 
@@ -83,6 +89,8 @@ struct csv_options {
 /* Sets the option `name`, which is named like its field above. Returns false for an unknown option or an
  * invalid value; the allowed values are then appended to `why`, such as "one of auto|comma|point". */
 bool csv_set_option(struct csv_options *, const char *name, const char *value, struct bytes *why);
+/* Returns the value of an option that is a list, or NULL. */
+const char *csv_list_option(const struct csv_options *, const char *name);
 
 /* ---- Questions ---- */
 
@@ -159,7 +167,11 @@ struct csv_example {
 
 struct csv_column {
   struct bytes name;   /* owned; empty for a column without a name and without values */
-  struct bytes member; /* owned; the field name as a JSON string; "id" for the id column */
+  struct bytes member; /* owned; the field name as a JSON string; "id" for the id column; empty if skipped */
+  uint64_t copies;     /* number of later columns with the same name */
+  bool is_skipped, is_renamed, has_times; /* the option `skip`, `rename` or `times` lists the column */
+  bool is_matched; /* the schema spells the column's name differently, and `member` follows the schema */
+  struct csv_example first; /* its first cell with a value */
   enum csv_kind kind;
   uint64_t filled;           /* number of cells that become a field of their document */
   const char *null_word;     /* NULL or \N, if a cell has that without the option `null`; static */
@@ -182,12 +194,25 @@ struct csv_column {
   bool has_local_times; /* a time has no zone of its own */
   struct csv_example either_order; /* a date whose meaning depends on the order of day and month */
   bool proves_order;               /* such a date is valid in only one order */
+  struct csv_example unix_time;    /* the first number among its times */
+  unsigned unix_units;             /* has the bit 1 << csv_likely_unix_unit() of each such number */
+  bool has_unix_proof;             /* one of them is no date with an hour, as 2026030111 is */
+  bool has_checked, has_false;     /* a boolean is Airtable's "checked"; a boolean is false */
+  unsigned null_words;             /* advice.c: the words for "no value" that its unquoted cells have */
+  struct csv_example refused_word; /* the first such word that its field refuses */
+  bool is_word_quoted;
+
+  bool has_unusual_uuids;
+  bool has_unread_times; /* the option `times` lists the column, but a value stays as it is */
+  bool has_needless_quotes, has_bare_text; /* see tab_quotes.c */
+  struct slice doubtful_thousands;         /* such as 1.125, if the option `decimal` contradicts the file */
 
   /* The rest is only set for a table. */
-  bool has_padding;      /* an unquoted cell has spaces around it */
-  bool has_empty_quotes; /* a cell is "" */
-  bool may_be_json;      /* the field allows arrays or objects among other types, so the cells decide */
-  bool has_json;         /* a cell of such a column is JSON, and no number */
+  const struct field_type *enum_type; /* of its field, if that lists the allowed strings; or NULL */
+  bool has_padding;                   /* an unquoted cell has spaces around it */
+  bool has_empty_quotes;              /* a cell is "" */
+  bool may_be_json; /* the field allows arrays or objects among other types, so the cells decide */
+  bool has_json;    /* a cell of such a column is JSON, and no number */
   struct csv_example container, not_json; /* its first array or object, and its first cell that is not JSON */
 };
 
@@ -197,6 +222,8 @@ struct csv_columns {
   uint64_t line;          /* line number of the header */
   enum csv_decimal decimal;
   enum csv_dates dates; /* CSV_DATES_AUTO if no date depends on it */
+  struct bytes kept_id; /* owned; see csv_find_kept_id(); may be empty */
+  unsigned kept_id_kinds;
 };
 
 /* ---- The sheet ---- */
@@ -206,9 +233,10 @@ struct csv {
   struct csv_options options;
   struct csv_question *questions; /* owned */
   size_t questions_n;             /* at most CSV_QUESTIONS_MAX */
-  /* If questions_n is 0, `questions` has this many that stop nothing. Until they are answered, the file is
-   * read without the schema, which refuses the rows that need a conversion. */
+  /* If questions_n is 0, `questions` has this many that stop nothing. Until they are answered, the schema
+   * refuses some rows. */
   size_t optional_questions_n;
+  bool is_fallback; /* until then, the file is also read without the schema */
 
   /* While questions are open, the fields below are only a guess, for use in a preview. */
   struct slice text;     /* UTF-8; the file itself, or `decoded` */
@@ -267,6 +295,12 @@ void csv_explain(const struct csv *, struct bytes *out);
 void csv_describe(const struct csv *, struct bytes *out);
 /* Appends advice on the column's ids, times or NULLs, as a sentence in lower case, if there is any. */
 void csv_append_note(const struct csv *, const struct csv_column *, struct bytes *out);
+/* Appends a line for each column whose values may not be stored as the user expects. The notes say that too.
+ */
+void csv_append_warnings(const struct csv *, struct bytes *out);
+/* The column with the ids loses its name, unless the schema requires that field too. Then this appends the
+ * field's name as a JSON string, and returns its kinds. Otherwise it returns 0. The schema may be NULL. */
+unsigned csv_find_kept_id(const struct schema *, struct slice column, struct bytes *out);
 /* Returns the number of times in the file that lose digits beyond their milliseconds. */
 uint64_t csv_times_cut(const struct csv *);
 /* Returns "comma", "semicolon", "tab" or "bar"; "other" if the file has named another with sep=. */

@@ -140,3 +140,64 @@ bool csv_date_append(const struct csv *csv, enum csv_kind kind, struct slice tex
   name_quote(slice_of(ISO_TEXT(utc_s * 1000 + date.time_ms % 1000)), out);
   return true;
 }
+
+/* ---- Unix times ---- */
+
+/* Reads a number in thousandths, which are milliseconds if it counts seconds. */
+static bool read_thousandths(struct slice cell, int64_t *thousandths, bool *is_cut) {
+  enum { DIGITS_MAX = 15 };
+  char text[DATE_CELL_BYTES_MAX + 1] = {0};
+  const char *at = text;
+  uint64_t whole;
+  if (cell.n == 0 || cell.n > DATE_CELL_BYTES_MAX) return false;
+  memcpy(text, cell.at, cell.n);
+  const bool is_negative = csv_take(&at, '-');
+  const size_t digits = strspn(at, "0123456789");
+  if (digits > DIGITS_MAX || !slice_to_u64((struct slice){at, digits}, &whole)) return false;
+  at += digits;
+  csv_take(&at, '.');
+  const char *fraction = at;
+  *thousandths = (int64_t)whole * 1000 + calendar_take_fraction_ms(&at);
+  *is_cut = at - fraction > 3 && fraction + 3 + strspn(fraction + 3, "0") < at;
+  if (is_negative) *thousandths = -*thousandths;
+  return at == text + cell.n;
+}
+
+static bool has_four_digit_year(int64_t ms) {
+  return ms >= calendar_days(0, 1, 1) * DAY_S * 1000 && ms < calendar_days(10000, 1, 1) * DAY_S * 1000;
+}
+
+bool csv_is_unix_time(struct slice text, bool *is_cut) {
+  int64_t thousandths;
+  if (!read_thousandths(text, &thousandths, is_cut)) return false;
+  return has_four_digit_year(thousandths % 1000 == 0 && !*is_cut ? thousandths / 1000 : thousandths);
+}
+
+enum csv_unix_unit csv_likely_unix_unit(struct slice text) {
+  enum { FIRST_S = 1000000000, LAST_S = INT32_MAX };
+  int64_t thousandths;
+  if (!read_thousandths(text, &thousandths, &(bool){false})) return CSV_UNIX_AUTO;
+  const int64_t number = thousandths / 1000;
+  if (number >= FIRST_S && number <= LAST_S) return CSV_UNIX_SECONDS;
+  return number / 1000 >= FIRST_S && number / 1000 <= LAST_S ? CSV_UNIX_MILLISECONDS : CSV_UNIX_AUTO;
+}
+
+enum csv_unix_unit csv_unix_unit_of(const struct csv *csv, const struct csv_column *column) {
+  if (csv->options.unix_unit != CSV_UNIX_AUTO || !column->has_unix_proof) return csv->options.unix_unit;
+  if (column->unix_units == 1U << CSV_UNIX_SECONDS) return CSV_UNIX_SECONDS;
+  return column->unix_units == 1U << CSV_UNIX_MILLISECONDS ? CSV_UNIX_MILLISECONDS : CSV_UNIX_AUTO;
+}
+
+bool csv_unix_append(enum csv_unix_unit unit, enum csv_kind kind, struct slice text, struct bytes *out) {
+  int64_t ms;
+  bool is_cut;
+  if (unit == CSV_UNIX_AUTO || !read_thousandths(text, &ms, &is_cut)) return false;
+  if (unit == CSV_UNIX_MILLISECONDS) {
+    if (ms % 1000 != 0 || is_cut) return false;
+    ms /= 1000;
+  }
+  const bool is_midnight = ms % ((int64_t)DAY_S * 1000) == 0 && !is_cut;
+  if (!has_four_digit_year(ms) || (kind == CSV_DATES && !is_midnight)) return false;
+  name_quote(slice_of(kind == CSV_DATES ? UTC_TEXT(ms, "YYYY-MM-DD") : ISO_TEXT(ms)), out);
+  return true;
+}

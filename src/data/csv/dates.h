@@ -24,4 +24,16 @@ bool csv_date_parse(struct slice, struct csv_date *);
  * that does not exist is appended like a date, for the schema to refuse. */
 bool csv_date_append(const struct csv *, enum csv_kind, struct slice, struct bytes *out);
 
+/* ---- Unix times: an integer, or seconds with a fraction after a point ---- */
+
+/* True for a number that is a time in some unit. *is_cut: as seconds, it has digits beyond milliseconds. */
+bool csv_is_unix_time(struct slice, bool *is_cut);
+/* Returns the unit in which the number is a time from September 2001 to January 2038, or CSV_UNIX_AUTO. */
+enum csv_unix_unit csv_likely_unix_unit(struct slice);
+/* Returns the unit of the option `unix`, or that on which all the column's numbers agree, or CSV_UNIX_AUTO.
+ */
+enum csv_unix_unit csv_unix_unit_of(const struct csv *, const struct csv_column *);
+/* Like csv_date_append(). Returns false for CSV_UNIX_AUTO. */
+bool csv_unix_append(enum csv_unix_unit, enum csv_kind, struct slice, struct bytes *out);
+
 #endif

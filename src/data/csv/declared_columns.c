@@ -4,6 +4,7 @@
  * A file that the schema accepts when it is read without the schema must give the same documents with it. So
  * doubts about text, which any spelling fits, are only raised where that is not the case: see
  * `relies_on_schema`. */
+#include "base/calendar.h"
 #include "csv/dates.h"
 #include "csv/internal.h"
 #include "schema/times.h"
@@ -18,7 +19,7 @@ bool csv_needs_zone_file(const struct csv_options *options) {
   return options->timezone != NULL && !csv_read_offset(options->timezone, &offset_s);
 }
 
-static void offer_timezones(struct csv_question *question) {
+void csv_offer_timezones(struct csv_question *question) {
   csv_offer(question, "timezone", CSV_SETS, slice_of("UTC"), "the times are in UTC");
   csv_offer(question, "timezone", CSV_ASKS, slice_of("ZONE"),
             "the times are in a zone such as Europe/Berlin, or at an offset such as -05:00");
@@ -34,7 +35,7 @@ static void open_timezone(struct csv *csv) {
   }
   if (csv_timezone_read(&csv->timezone, slice_of_bytes(&csv->zone_file))) return;
   csv->timezone = (struct csv_timezone){0};
-  offer_timezones(csv_ask(
+  csv_offer_timezones(csv_ask(
       csv, 0, "the time zone %s is unknown. Check its spelling, and that the package tzdata is installed%s",
       csv_show(slice_of(name)).text,
       csv->options.is_request ? " at the leader. In a URL, write + as %2B" : ""));
@@ -42,15 +43,20 @@ static void open_timezone(struct csv *csv) {
 
 void csv_check_date_options(struct csv *csv) {
   const struct csv_options *options = &csv->options;
-  if (options->timezone == NULL && options->dates == CSV_DATES_AUTO && options->century == 0) return;
+  if (options->timezone == NULL && options->dates == CSV_DATES_AUTO && options->century == 0 &&
+      options->unix_unit == CSV_UNIX_AUTO)
+    return;
   open_timezone(csv);
+  if (options->times != NULL) return;
   /* A script may give these options for all files of a database, though some have no dates. But where the
    * schema knows no times at all, the user would wrongly trust that they were converted. */
   if (options->schema == NULL || !schema_has_field_types(options->schema))
     csv_ask(csv, 0,
-            "dates and times are only converted for a table or a strict schema. Declare one first, or leave "
-            "out %s",
-            options->is_request ? "timezone, dates and century" : "--timezone, --dates and --century");
+            "dates and times are only converted for a table or a strict schema. Declare one first, name "
+            "their columns in %stimes, or leave out %s",
+            csv_dashes(csv),
+            options->is_request ? "timezone, dates, century and unix"
+                                : "--timezone, --dates, --century and --unix");
 }
 
 void csv_declare_column(struct csv *csv, struct csv_column *column, size_t *budget) {
@@ -68,11 +74,18 @@ void csv_declare_column(struct csv *csv, struct csv_column *column, size_t *budg
   column->field = schema_summarize_field(csv->options.schema, slice_of_bytes(&csv->cell), budget);
   const unsigned kinds = column->field.kinds & ~(unsigned)KIND_NULL;
   /* The user's options come before the schema. */
+  if (column->has_times) return;
   if (column->stays_text || ((column->has_numbers || column->wants_integers) && kinds != KIND_NUMBER)) return;
   for (size_t i = 0; i < sizeof readings / sizeof *readings; i++) {
     if (readings[i].field_kinds != kinds) continue;
     column->is_declared = true;
     column->kind = readings[i].kind;
+  }
+  if (kinds == KIND_TEXT && csv_is_for_table(csv)) {
+    const struct schema *schema = csv->options.schema;
+    const struct field_type *type =
+        field_type_of_field(schema, schema_document_type(schema), slice_of_bytes(&csv->cell));
+    if ((type->listed_types & KIND_TEXT) != 0) column->enum_type = type;
   }
   if (column->is_declared || column->is_id || csv->options.exported) return;
   column->may_be_json = csv_is_for_table(csv) && (kinds & (KIND_ARRAY | KIND_OBJECT)) != 0;
@@ -99,13 +112,34 @@ static void check_day_and_month(struct csv *csv, size_t i, const struct csv_date
   if (needs_day_first || needs_month_first) column->proves_order = true;
 }
 
+/* True for digits such as 2026030111. */
+static bool may_be_date_with_hour(struct slice text) {
+  uint64_t n;
+  return text.n == strlen("YYYYMMDDhh") && slice_to_u64(text, &n) && n / 1000000 >= 1900 && n % 100 < 24 &&
+         calendar_has_day((int)(n / 1000000), (int)(n / 10000 % 100), (int)(n / 100 % 100));
+}
+
+static void check_unix_time(struct csv *csv, size_t i, struct slice text) {
+  struct csv_column *column = &csv->columns.all[i];
+  bool is_cut;
+  if (!csv_is_unix_time(text, &is_cut)) return; /* the schema will refuse this row */
+  const enum csv_unix_unit unit = csv_likely_unix_unit(text);
+  note_cell(csv, &column->unix_time, i);
+  column->unix_units |= 1U << unit;
+  if (!may_be_date_with_hour(text)) column->has_unix_proof = true;
+  if (is_cut && (unit == CSV_UNIX_SECONDS || csv->options.unix_unit == CSV_UNIX_SECONDS)) column->times_cut++;
+}
+
 static void check_date(struct csv *csv, size_t i, struct slice text) {
   struct csv_doubts *doubts = &csv->check->doubts;
   struct csv_column *column = &csv->columns.all[i];
   struct csv_date date;
   if (column->kind == CSV_TIMES ? time_is_stored(text) : time_is_date(text)) return;
   doubts->relies_on_schema = true;
-  if (!csv_date_parse(text, &date)) return; /* the schema will refuse this row */
+  if (!csv_date_parse(text, &date)) {
+    check_unix_time(csv, i, text);
+    return;
+  }
   check_day_and_month(csv, i, &date);
   if (date.has_short_year) note_cell(csv, &doubts->short_year, i);
   if (column->kind != CSV_TIMES) return;
@@ -141,6 +175,8 @@ void csv_check_declared_cell(struct csv *csv, size_t i) {
     break;
   case CSV_BOOLEANS:
     if (!csv_boolean(cell->text, &is_true)) doubts->relies_on_schema = true;
+    if (slice_is_caseless(cell->text, "checked")) column->has_checked = true;
+    if (!column->has_false && csv_declared_boolean(cell->text, &is_true)) column->has_false = !is_true;
     break;
   case CSV_DATES:
   case CSV_TIMES:
@@ -267,7 +303,7 @@ void csv_decide_declared_columns(struct csv *csv) {
               "such dates end with a year from 1930 to 2029");
   }
   if (doubts->local_time.line > 0 && csv->options.timezone == NULL)
-    offer_timezones(ask_because(csv, doubts->local_time, ", which has no time zone"));
+    csv_offer_timezones(ask_because(csv, doubts->local_time, ", which has no time zone"));
   const bool relies_on_schema = doubts->relies_on_schema || csv->null_word != NULL || csv_is_for_table(csv);
   if (relies_on_schema && !csv->options.exported) ask_about_text(csv);
 }

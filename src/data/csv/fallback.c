@@ -16,6 +16,7 @@ static bool may_fall_back(const struct csv *csv) {
   if (csv->questions_n == 0 || options->schema == NULL || csv_is_for_table(csv)) return false;
   /* With these options, the user has asked for conversions. */
   if (options->timezone != NULL || options->dates != CSV_DATES_AUTO || options->century != 0) return false;
+  if (options->unix_unit != CSV_UNIX_AUTO || options->times != NULL) return false;
   return csv->documents > 0 && !csv->check->asks_encoding;
 }
 
@@ -60,7 +61,7 @@ static bool document_fits(const struct csv *csv, struct slice document) {
       return false;
     }
   }
-  return true;
+  return !has_field; /* A field is left over if only the schema gives its column the right name. */
 }
 
 /* Replaces the first reading by the fallback, which takes over its text and its questions. */
@@ -72,6 +73,7 @@ static void adopt_fallback(struct csv *csv) {
   csv->encoding = first.encoding;
   csv->questions = first.questions;
   csv->optional_questions_n = first.questions_n;
+  csv->is_fallback = true;
   first.decoded = first.encoding = (struct bytes){0};
   first.questions = NULL;
   /* Advice to keep a declared column as text would get its rows refused again. */
@@ -84,7 +86,9 @@ void csv_continue_fallback(struct csv *csv, size_t *budget) {
   struct csv *fallback = csv->check->fallback;
   if (fallback->check->stage != CSV_DONE) {
     csv_check(fallback, budget);
-    if (fallback->questions_n > 0) csv_end_fallback(csv);
+    /* A reading that has started again no longer shares the text. */
+    if (fallback->questions_n > 0 || fallback->text.at != csv->text.at || fallback->encoding.n > 0)
+      csv_end_fallback(csv);
     return;
   }
   struct bytes document = {0};

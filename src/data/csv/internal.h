@@ -4,7 +4,11 @@
  *     csv.c               splits the text into rows, and turns them into documents
  *     cells.c             parses a cell as a number or a boolean
  *     dates.c             parses a cell as a date or a time, with timezone.c
- *     columns.c           names the columns, and decides their types
+ *     names.c             names the columns, and finds their fields
+ *     columns.c           decides the types of the columns
+ *     tab_quotes.c        tells whether the quotes in a file with tabs are text
+ *     advice.c            names the options that would save refused rows, and warns of doubtful values
+ *     json_rows.c         converts the documents of a JSON file by the same rules
  *     declared_columns.c  checks the columns whose type the schema gives
  *     fallback.c          reads the file without the schema, if only the schema raises questions
  *     table_text.c        keeps the spaces and empty strings of text for a table
@@ -22,6 +26,7 @@ enum csv_stage {
   CSV_DECODING,
   CSV_FINDING_SEPARATOR,
   CSV_FINDING_NAMES,
+  CSV_MATCHING_NAMES, /* matches the name of one column with the schema in each step */
   CSV_READING_SCHEMA, /* looks up the field of one column in each step */
   CSV_READING_ROWS,
   CSV_DONE,
@@ -63,6 +68,12 @@ struct csv_check {
   uint64_t block_line;             /* line number of the row before the latest empty row */
   bool is_block_thin;              /* every row after `block_line` has just one value */
 
+  /* names.c */
+  size_t matched_n; /* columns whose names were compared with the schema */
+
+  /* tab_quotes.c */
+  bool needs_quotes; /* a name is quoted, or a cell that could not do without */
+
   /* declared_columns.c */
   size_t looked_up_n; /* columns whose fields are known */
   struct csv_doubts doubts;
@@ -71,6 +82,7 @@ struct csv_check {
   struct csv_options given_options; /* without what the check has detected */
   struct csv *fallback;             /* owned; the reading without the schema while it is tried, or NULL */
 
+  bool is_json;          /* the columns are fields of json_rows.c, which have no positions */
   bool has_quoted_names; /* the first column name is in quotes */
 
   /* table_text.c; these stay false without a table */
@@ -80,6 +92,11 @@ struct csv_check {
   /* Each flag is set once its question has been asked, so that the question is not repeated. */
   bool asks_encoding, asks_quotes, asks_header, asks_short_row, asks_long_row;
 };
+
+/* Returns what stands before an option's name in a message. */
+static inline const char *csv_dashes(const struct csv *csv) {
+  return csv->options.is_request ? "" : "--";
+}
 
 /* ---- encoding.c: each call processes one chunk of the file, and may advance the stage ---- */
 
@@ -121,6 +138,46 @@ bool csv_boolean(struct slice, bool *is_true);
 /* Likewise for a cell that must be a boolean, so that t, 1 and yes count too. */
 bool csv_declared_boolean(struct slice, bool *is_true);
 
+/* ---- names.c ---- */
+
+/* Names the columns after the cells of csv->row, and applies the options `skip` and `rename`. */
+void csv_name_columns(struct csv *);
+/* Asks about column i, which has no name but a value in csv->row, and names it by its position. */
+void csv_name_unnamed_column(struct csv *, size_t i);
+/* Gives the column the schema's spelling of its name, unless another column has that field. */
+void csv_match_name(struct csv *, struct csv_column *, size_t *budget);
+/* Applies the other options that name columns. Returns false after a question that prevents reading the rows.
+ */
+bool csv_mark_columns(struct csv *);
+/* Returns the column of that name, or NULL. */
+struct csv_column *csv_find_name(const struct csv_columns *, struct slice name);
+/* Returns the column that becomes this field, or NULL. */
+struct csv_column *csv_find_field(const struct csv_columns *, struct slice field);
+void csv_set_field(struct csv_column *, struct slice field);
+/* Splits an item of the option `rename`. Returns false after a question if it is malformed. */
+bool csv_split_renaming(struct csv *, struct slice item, struct slice *column, struct slice *field);
+
+/* ---- tab_quotes.c ---- */
+
+/* Records how csv->row, which is the header or has data, uses quotes. */
+void csv_inspect_quotes(struct csv *);
+/* True if the column's quotes may be part of its text. */
+bool csv_has_doubtful_quotes(const struct csv *, const struct csv_column *);
+/* After the last row: true if the file must be read again, with quotes as text. */
+bool csv_quotes_are_text(const struct csv *);
+
+/* ---- advice.c ---- */
+
+/* Collects what the advice on cell i of csv->row depends on. The cell has a value. */
+void csv_inspect_for_advice(struct csv *, size_t i);
+void csv_inspect_uuid(struct csv_column *, struct slice text);
+/* Adds the optional questions, after a check that has raised no other. */
+void csv_advise(struct csv *, size_t *budget);
+void csv_ask_about_unknown_column(struct csv *, size_t i, size_t *budget);
+void csv_ask_about_unix_time(struct csv *, size_t i);
+/* Appends a sentence in lower case if the column's values may not be stored as the user expects. */
+void csv_append_warning(const struct csv *, const struct csv_column *, struct bytes *out);
+
 /* ---- columns.c ---- */
 
 /* Reads the column names from csv->row. Returns false after a question that prevents reading the rows. */
@@ -143,6 +200,7 @@ void csv_append_column_name(const struct csv *, size_t column, struct bytes *out
 
 /* ---- declared_columns.c ---- */
 
+void csv_offer_timezones(struct csv_question *);
 /* Sets csv->timezone, or asks. The columns have been declared. */
 void csv_check_date_options(struct csv *);
 /* Looks the column's field up in the schema. */
@@ -179,6 +237,13 @@ const char *csv_text_note(const struct csv *, const struct csv_column *);
 bool csv_has_word_for_null(const struct csv *);
 /* True if a row without a value for the field would be refused. */
 bool csv_needs_value(const struct field_summary *);
+/* True if an empty cell of the column means false, as it does in Airtable's files. */
+bool csv_is_checkbox(const struct csv *, const struct csv_column *);
+/* Appends the value that the text has in that column. Returns false if the text, which is not empty, stays as
+ * it is. A part may be appended then. */
+bool csv_append_converted(const struct csv *, const struct csv_column *, struct slice, struct bytes *out);
+/* Returns 2 for the JSON number 2.0, and any number with another fraction or an exponent as it is. */
+struct slice csv_without_zero_fraction(struct slice number);
 /* Appends csv->row as a JSON object. */
 void csv_append_document(struct csv *, struct bytes *out);
 

@@ -81,6 +81,9 @@ bool csv_set_option(struct csv_options *options, const char *name, const char *v
   }
   if (strcmp(name, "text") == 0) return set_text(&options->text, value, LIST_BYTES_MAX, why);
   if (strcmp(name, "numbers") == 0) return set_text(&options->numbers, value, LIST_BYTES_MAX, why);
+  if (strcmp(name, "skip") == 0) return set_text(&options->skip, value, LIST_BYTES_MAX, why);
+  if (strcmp(name, "rename") == 0) return set_text(&options->rename, value, LIST_BYTES_MAX, why);
+  if (strcmp(name, "times") == 0) return set_text(&options->times, value, LIST_BYTES_MAX, why);
   if (strcmp(name, "missing") == 0) return set_text(&options->missing, value, MISSING_BYTES_MAX, why);
   if (strcmp(name, "null") == 0) return set_text(&options->null, value, MISSING_BYTES_MAX, why);
   if (strcmp(name, "timezone") == 0) return set_text(&options->timezone, value, CSV_TIMEZONE_BYTES_MAX, why);
@@ -110,8 +113,21 @@ bool csv_set_option(struct csv_options *options, const char *name, const char *v
   } else if (strcmp(name, "dates") == 0) {
     is_right = choose(CSV_DATE_ORDERS, value, &chosen, why);
     options->dates = chosen;
+  } else if (strcmp(name, "unix") == 0) {
+    is_right = choose(CSV_UNIX_UNITS, value, &chosen, why);
+    options->unix_unit = chosen;
   }
   return is_right;
+}
+
+const char *csv_list_option(const struct csv_options *options, const char *name) {
+  if (strcmp(name, "text") == 0) return options->text;
+  if (strcmp(name, "numbers") == 0) return options->numbers;
+  if (strcmp(name, "missing") == 0) return options->missing;
+  if (strcmp(name, "skip") == 0) return options->skip;
+  if (strcmp(name, "rename") == 0) return options->rename;
+  if (strcmp(name, "times") == 0) return options->times;
+  return NULL;
 }
 
 /* ---- Text of the file in messages ---- */
@@ -179,7 +195,7 @@ struct csv_answer *csv_offer(struct csv_question *question, const char *option, 
 
 void csv_offer_escapes(struct csv_question *question) {
   csv_offer(question, "escapes", CSV_SETS, slice_of("backslash"),
-            "a backslash escapes the next character, as MySQL writes it");
+            "a backslash escapes the next character, as MySQL and PostgreSQL's COPY write it");
 }
 
 bool csv_answer_is_flag(const struct csv_answer *answer) {
@@ -226,8 +242,9 @@ void csv_explain(const struct csv *csv, struct bytes *out) {
     }
     if (adds) additions++;
   }
-  const bool has_list =
-      csv->options.text != NULL || csv->options.numbers != NULL || csv->options.missing != NULL;
+  const bool has_list = csv->options.text != NULL || csv->options.numbers != NULL ||
+                        csv->options.missing != NULL || csv->options.skip != NULL ||
+                        csv->options.rename != NULL;
   if (additions > 1 || (additions == 1 && has_list))
     bytes_append_string(out, "\n"
                              "Give each option only once; separate several values with commas.");

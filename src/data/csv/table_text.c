@@ -40,6 +40,7 @@ void csv_restore_spaces(struct csv *csv) {
 
 const char *csv_text_note(const struct csv *csv, const struct csv_column *column) {
   if (column->kind != CSV_TEXT || (column->field.kinds & KIND_TEXT) == 0) return NULL;
+  if (column->has_padding && column->enum_type != NULL) return NULL;
   if (column->has_padding && keeps_spaces(csv, column)) return "spaces around the text are kept";
   if (column->has_padding) return "spaces around the text are dropped; to keep them, put the cell in quotes";
 

@@ -76,21 +76,53 @@ static bool append_postgresql_array(const struct csv *csv, unsigned element_kind
   return is_valid;
 }
 
-/* Returns false if the text, which is not empty, stays text. A part may be appended then. */
-static bool append_converted(const struct csv *csv, const struct csv_column *column, struct slice text,
-                             struct bytes *out) {
+/* Drops the spaces around a text, if the enum has it only without them. */
+static bool append_trimmed_enum(const struct schema *schema, const struct field_type *type, struct slice text,
+                                struct bytes *out) {
+  struct slice trimmed = csv_without_last_spaces(text);
+  for (size_t n; (n = csv_space(trimmed)) > 0;) trimmed = (struct slice){trimmed.at + n, trimmed.n - n};
+  if (trimmed.n == text.n || field_type_allows(schema, type, JSON_STRING, text) ||
+      !field_type_allows(schema, type, JSON_STRING, trimmed))
+    return false;
+  name_quote(trimmed, out);
+  return true;
+}
+
+struct slice csv_without_zero_fraction(struct slice number) {
+  size_t n = number.n;
+  while (n > 0 && number.at[n - 1] == '0') n--;
+  return n > 0 && n < number.n && number.at[n - 1] == '.' ? (struct slice){number.at, n - 1} : number;
+}
+
+/* pandas writes 2.0 in a column of integers that has a gap. */
+static bool append_number(const struct csv *csv, const struct csv_column *column, struct slice text,
+                          struct bytes *out) {
+  if (column->is_id) {
+    /* An id keeps any other spelling, or it would name another document: 1.000 may be a thousand. */
+    if (csv_without_zero_fraction(text).n + strlen(".0") == text.n) text.n -= strlen(".0");
+    return text.n > 0 && strchr("-0123456789", *text.at) != NULL && append_json(csv, text, out);
+  }
+  const size_t begin = out->n;
+  if (!csv_column_number(column, text, csv->columns.decimal, out)) return false;
+  const struct slice number = {(const char *)out->data + begin, out->n - begin};
+  if (column->field.is_integer) out->n = begin + csv_without_zero_fraction(number).n;
+  return true;
+}
+
+bool csv_append_converted(const struct csv *csv, const struct csv_column *column, struct slice text,
+                          struct bytes *out) {
   switch (column->kind) {
   case CSV_TEXT:
-    return false;
+    return column->enum_type != NULL &&
+           append_trimmed_enum(csv->options.schema, column->enum_type, text, out);
   case CSV_NUMBERS:
-    /* An id keeps its spelling, or it would name another document. */
-    if (column->is_id) return strchr("-0123456789", *text.at) != NULL && append_json(csv, text, out);
-    return csv_column_number(column, text, csv->columns.decimal, out);
+    return append_number(csv, column, text, out);
   case CSV_BOOLEANS:
     return append_boolean(text, out);
   case CSV_DATES:
   case CSV_TIMES:
-    return csv_date_append(csv, column->kind, text, out);
+    return csv_date_append(csv, column->kind, text, out) ||
+           csv_unix_append(csv_unix_unit_of(csv, column), column->kind, text, out);
   case CSV_JSON:
     if (*text.at == '{' && (column->field.kinds & KIND_OBJECT) == 0)
       return append_postgresql_array(csv, column->field.element_kinds, text, out);
@@ -134,7 +166,7 @@ static void append_exported(struct csv *csv, const struct csv_column *column, co
   name_quote(text, out);
 }
 
-static void append_value(struct csv *csv, const struct csv_column *column, const struct csv_cell *cell,
+static void append_value(struct csv *csv, struct csv_column *column, const struct csv_cell *cell,
                          struct bytes *out) {
   /* A spreadsheet that saves an export again may change the spelling of these kinds. */
   const bool is_converted =
@@ -146,7 +178,8 @@ static void append_value(struct csv *csv, const struct csv_column *column, const
   const size_t out_n = out->n;
   csv->cell.n = 0;
   csv_cell_append(cell, &csv->cell);
-  if (append_converted(csv, column, slice_of_bytes(&csv->cell), out)) return;
+  if (csv_append_converted(csv, column, slice_of_bytes(&csv->cell), out)) return;
+  if (column->has_times) column->has_unread_times = true;
   out->n = out_n;
   name_quote(slice_of_bytes(&csv->cell), out);
 }
@@ -171,6 +204,10 @@ bool csv_needs_value(const struct field_summary *field) {
   return field->is_required && !field->is_nullable && !field->has_default;
 }
 
+bool csv_is_checkbox(const struct csv *csv, const struct csv_column *column) {
+  return column->has_checked && !column->has_false && !csv->options.is_merge;
+}
+
 static bool holds_text(const struct csv *csv, const struct csv_column *column) {
   const unsigned kinds = column->field.kinds & ~(unsigned)KIND_NULL;
   if (kinds == KIND_TEXT) return true;
@@ -181,6 +218,9 @@ static bool holds_text(const struct csv *csv, const struct csv_column *column) {
 static bool is_empty_string(const struct csv *csv, const struct csv_column *column,
                             const struct csv_cell *cell, bool is_all_quoted) {
   if (cell->text.at == NULL || cell->text.n > 0 || !holds_text(csv, column)) return false;
+  if (column->enum_type != NULL &&
+      !field_type_allows(csv->options.schema, column->enum_type, JSON_STRING, cell->text))
+    return false;
   if (csv_has_word_for_null(csv)) return true;
   /* A program that quotes every cell writes "" for both. Then it is a string only if nothing else fits. */
   if (is_all_quoted) return csv_needs_value(&column->field);
@@ -192,6 +232,7 @@ static const char *value_of_empty_cell(const struct csv *csv, const struct csv_c
                                        const struct csv_cell *cell, bool is_all_quoted) {
   const struct field_summary *field = &column->field;
   if (csv->options.schema == NULL || csv->options.is_merge || column->is_id) return NULL;
+  if (cell->text.n == 0 && csv_is_checkbox(csv, column)) return "false";
   /* Outside tables, a row that is valid without the field is stored as it is without a schema. */
   if (!field->is_required && !csv_is_for_table(csv)) return NULL;
   if (is_empty_string(csv, column, cell, is_all_quoted)) return "\"\"";
@@ -202,6 +243,20 @@ static const char *value_of_empty_cell(const struct csv *csv, const struct csv_c
 
 /* ---- The row ---- */
 
+/* Repeats the id, which `out` has from `id_begin` on, in the field that its column would have without it. */
+static void append_kept_id(struct csv *csv, size_t id_begin, struct bytes *out) {
+  const unsigned kinds = csv->columns.kept_id_kinds;
+  struct slice id = {(const char *)out->data + id_begin, out->n - id_begin};
+  if (json_type(id) != JSON_STRING && json_type(id) != JSON_NUMBER) return;
+  if (json_type(id) == JSON_STRING) id = (struct slice){id.at + 1, id.n - 2};
+  const bool is_integer = id.n > 0 && json_check(id, csv->options.seed, &(struct json_error){0}) &&
+                          json_type(json_trim(id)) == JSON_NUMBER && json_is_integer(json_trim(id));
+  const char *quote = is_integer && (kinds & KIND_STRING) == 0 ? "" : "\"";
+  csv->cell.n = 0;
+  bytes_printf(&csv->cell, ",%s:%s%.*s%s", bytes_text(&csv->columns.kept_id), quote, (int)id.n, id.at, quote);
+  bytes_append_slice(out, slice_of_bytes(&csv->cell));
+}
+
 void csv_append_document(struct csv *csv, struct bytes *out) {
   static const struct csv_cell missing_cell = {0};
   const struct csv_row *row = &csv->row;
@@ -210,7 +265,7 @@ void csv_append_document(struct csv *csv, struct bytes *out) {
   bytes_append_string(out, "{");
   const size_t begin = out->n;
   for (size_t i = 0; i < csv->columns.n; i++) {
-    const struct csv_column *column = &csv->columns.all[i];
+    struct csv_column *column = &csv->columns.all[i];
     const struct csv_cell *cell = i < row->cells_n ? &row->cells[i] : &missing_cell;
     if (column->is_left_out || column->member.n == 0) continue;
     const char *empty_value = NULL;
@@ -221,10 +276,12 @@ void csv_append_document(struct csv *csv, struct bytes *out) {
     if (out->n > begin) bytes_append_string(out, ",");
     bytes_append_slice(out, slice_of_bytes(&column->member));
     bytes_append_string(out, ":");
+    const size_t value_begin = out->n;
     if (empty_value != NULL)
       bytes_append_string(out, empty_value);
     else
       append_value(csv, column, cell, out);
+    if (column->is_id && csv->columns.kept_id.n > 0) append_kept_id(csv, value_begin, out);
   }
   bytes_append_string(out, "}");
 }

@@ -282,8 +282,35 @@ enum schema_result completer_run(struct completer *c, uint64_t pause) {
   return check_size(c) ? SCHEMA_VALID : SCHEMA_INVALID;
 }
 
+/* Compares byte by byte, but lets `other` have a fraction of zeros where the document has an integer. */
+static bool equals_without_zero_fractions(const struct completed_document *document, struct slice other) {
+  enum { ZEROS_MAX = 40 };
+  const struct slice text = slice_of_bytes(&document->text);
+  const char *at = other.at, *const end = other.at + other.n;
+  bool is_in_string = false, is_escaped = false;
+  for (size_t i = 0, times_n = 0; i < text.n; i++) {
+    if (times_n < document->clock_offsets_n && i == document->clock_offsets[times_n]) {
+      if (end - at < TIME_BYTES || !time_is_stored((struct slice){at, TIME_BYTES})) return false;
+      at += TIME_BYTES;
+      i += TIME_BYTES;
+      times_n++;
+    }
+    const char c = text.at[i];
+    if (!is_in_string && at < end && *at == '.' && strchr(",} \t", c) != NULL) {
+      const char *point = at++;
+      while (at < end && *at == '0' && at - point <= ZEROS_MAX) at++;
+    }
+    if (at == end || *at++ != c) return false;
+    if (c == '"' && !is_escaped) is_in_string = !is_in_string;
+    is_escaped = c == '\\' && !is_escaped;
+  }
+  return at == end;
+}
+
 bool completed_document_equals(const struct completed_document *document, struct slice other) {
   const struct slice text = slice_of_bytes(&document->text);
+  /* An import stores 2.0 in an integer field as 2, but must recognise a document that has 2.0. */
+  if (text.n < other.n) return equals_without_zero_fractions(document, other);
   if (text.n != other.n) return false;
   size_t from = 0;
   for (uint32_t i = 0; i < document->clock_offsets_n; i++) {

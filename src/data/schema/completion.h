@@ -82,7 +82,8 @@ void schema_validator_begin_completing_value(struct schema_validator *, const st
                                              const struct completion *);
 /* After SCHEMA_VALID. Returns false, and leaves *completed empty, if the document needed no change. */
 bool schema_validator_take_completed(struct schema_validator *, struct completed_document *completed);
-/* Returns true if the other document has the same bytes, apart from the times that the clock has given. */
+/* Returns true if the other document has the same bytes, apart from the times that the clock has given, and
+ * from its 2.0 in place of 2. */
 bool completed_document_equals(const struct completed_document *, struct slice other);
 
 #endif

@@ -4,6 +4,7 @@
 #include "schema/internal.h"
 
 #include <assert.h>
+#include <ctype.h>
 
 enum { SUMMARY_UNITS_MAX = 128 * 1024, SUBSCHEMA_UNITS = 32 };
 
@@ -19,6 +20,7 @@ struct field_search {
   const struct schema *schema;
   struct slice name;
   size_t units;
+  bool has_uuid_format;
 };
 
 /* The value that a subschema applies to. */
@@ -68,6 +70,9 @@ static struct field_facts own_facts_of_field(struct field_search *search, uint32
   struct field_facts facts = facts_of_types(schema_node(s, subschema)->types);
   facts.has_default = schema_find(s, subschema, slice_of("default")) != 0 ||
                       schema_find(s, subschema, slice_of("x-timestamp")) != 0;
+  const uint32_t format = schema_keyword(s, subschema, "format");
+  if (format != 0 && (schema_string_is(s, format, "uuid") || schema_string_is(s, format, "uuid4")))
+    search->has_uuid_format = true;
   if (constant != 0) facts = both(facts, facts_of_types(1U << tape_type(tape, constant + 1)));
   if (values == 0) return facts;
   const uint32_t list = values + 1;
@@ -125,6 +130,7 @@ struct field_summary schema_summarize_field(const struct schema *s, struct slice
       .kinds = facts.types & TYPE_ANY,
       .is_integer = (facts.types & (TYPE_NUMBER | TYPE_INTEGER)) == TYPE_INTEGER,
       .is_required = facts.is_required,
+      .is_uuid = search.has_uuid_format,
       .has_default = facts.has_default && schema_is_table(s),
   };
   if (summary.is_integer) summary.kinds |= KIND_NUMBER;
@@ -137,6 +143,45 @@ struct field_summary schema_summarize_field(const struct schema *s, struct slice
   const bool allows_all = (summary.kinds & TYPE_ANY) == TYPE_ANY;
   summary.is_nullable = (summary.kinds & KIND_NULL) != 0 && (schema_is_table(s) || !allows_all);
   return summary;
+}
+
+/* Takes the next byte that separates no words, in lower case. Returns -1 at the end. */
+static int take_letter(struct slice *rest, size_t *budget) {
+  while (rest->n > 0) {
+    const uint8_t c = (uint8_t)*rest->at;
+    *rest = (struct slice){rest->at + 1, rest->n - 1};
+    budget_spend(budget, 1);
+    if (c != ' ' && c != '_' && c != '-') return tolower(c);
+  }
+  return -1;
+}
+
+static bool has_letters(struct slice name, struct slice letters, size_t *budget) {
+  for (size_t i = 0; i < letters.n; i++)
+    if (take_letter(&name, budget) != (uint8_t)letters.at[i]) return false;
+  return take_letter(&name, budget) < 0;
+}
+
+struct slice schema_match_field(const struct schema *s, struct slice name, size_t *budget) {
+  if (!s->is_strict) return name;
+  const struct field_type *document = schema_document_type(s);
+  if (field_type_of_field(s, document, name)->kinds != 0) return name;
+  /* A name that the schema forbids or has removed is no misspelling. */
+  if (field_type_lists_field(s, document, name) || schema_find_old_name(s, name, &(struct old_name){0}))
+    return name;
+
+  struct bytes letters = {0};
+  struct slice rest = name, match = slice_of("id"); /* which the schema need not list */
+  for (int c; (c = take_letter(&rest, budget)) >= 0;) bytes_append(&letters, &(char){(char)c}, 1);
+  size_t matches_n = has_letters(match, slice_of_bytes(&letters), budget) ? 1 : 0;
+  for (uint32_t i = 0; i < document->n_fields; i++) {
+    const struct slice field = tape_text(&s->tape, s->edges.at[document->first_edge + i].name);
+    if (slice_is(field, "id") || !has_letters(field, slice_of_bytes(&letters), budget)) continue;
+    match = field;
+    matches_n++;
+  }
+  bytes_close(&letters);
+  return matches_n == 1 ? match : name;
 }
 
 enum id_type schema_id_type(const struct schema *s, size_t *budget) {

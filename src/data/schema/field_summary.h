@@ -13,6 +13,7 @@ struct field_summary {
   bool is_integer;        /* its numbers have no fraction */
   bool is_nullable;       /* it allows null; outside tables, it must not allow every type */
   bool is_required;
+  bool is_uuid;     /* a subschema has that format */
   bool has_default; /* a table gives a missing field a default or a timestamp */
 };
 
@@ -20,6 +21,9 @@ struct field_summary {
 bool schema_has_field_types(const struct schema *);
 /* The schema has compiled as valid. The work is bounded, and is taken off the budget. */
 struct field_summary schema_summarize_field(const struct schema *, struct slice name, size_t *budget);
+/* Returns the name, unless a strict schema refuses it, and has exactly one field that differs only in spaces,
+ * _, - and the case of ASCII letters. Then it returns that field, which lives as long as the schema. */
+struct slice schema_match_field(const struct schema *, struct slice name, size_t *budget);
 
 /* A path does not say whether the id 7 is a string or an integer. The schema allows it as: */
 enum id_type {

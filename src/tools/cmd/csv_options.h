@@ -22,6 +22,18 @@
                   "numbers if all are integers.",                                                            \
       },                                                                                                     \
       {                                                                                                      \
+          TEXT_OPTION("skip", "COLUMN,...", offsetof(type, csv.skip)),                                       \
+          .initial_help = "none",                                                                            \
+          .max = 64 * 1024,                                                                                  \
+          .help = "Columns to leave out. An import also takes top-level fields of JSON.",                    \
+      },                                                                                                     \
+      {                                                                                                      \
+          TEXT_OPTION("rename", "COLUMN=FIELD,...", offsetof(type, csv.rename)),                             \
+          .initial_help = "none",                                                                            \
+          .max = 64 * 1024,                                                                                  \
+          .help = "Columns to store under other names. An import also takes top-level fields of JSON.",      \
+      },                                                                                                     \
+      {                                                                                                      \
           TEXT_OPTION("missing", "WORD,...", offsetof(type, csv.missing)),                                   \
           .initial_help = "none",                                                                            \
           .max = 256,                                                                                        \

@@ -1,8 +1,8 @@
 #include "terminal/options.h"
 
-#include "base/printable.h"
 #include "base/address.h"
 #include "base/memory.h"
+#include "base/printable.h"
 #include "terminal/manual.h"
 
 #include <assert.h>
@@ -13,7 +13,7 @@
 #include <unistd.h>
 
 enum {
-  OPTIONS_MAX = 32,     /* in one table */
+  OPTIONS_MAX = 64,     /* in one table */
   NAME_BYTES_MAX = 40,  /* of an option */
   SHOWN_BYTES_MAX = 80, /* of a bad value in an error */
   PATH_BYTES_MAX = 4000,

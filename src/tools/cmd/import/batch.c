@@ -3,6 +3,7 @@
 #include "base/array.h"
 #include "cmd/documents/index.h"
 #include "http/response.h"
+#include "schema/completion.h"
 #include "terminal/clock.h"
 #include "terminal/signals.h"
 
@@ -193,7 +194,13 @@ static void compare_stored_document(struct import_target *target, struct slice s
     struct import_item *item = &batch->items[i];
     if (!needs_comparison(target, item) || !slice_equal(import_slice(batch, item->id), slice_of_bytes(&id)))
       continue;
-    take_comparison(target, item, slice_equal(import_slice(batch, item->text), stored));
+    /* A replacement stores its own spelling. Otherwise the node's comparison applies, in which 2 equals 2.0.
+     */
+    const struct completed_document sent = {
+        .text = {.data = batch->text.data + item->text.at, .n = item->text.n}};
+    take_comparison(target, item,
+                    target->existing == IMPORT_REPLACE ? slice_equal(import_slice(batch, item->text), stored)
+                                                       : completed_document_equals(&sent, stored));
     break;
   }
   bytes_close(&id);

@@ -29,7 +29,7 @@ struct import {
   struct import_source source;
   struct import_ids ids;
   struct import_target target;
-  struct schema *schema; /* owned; the collection's, if the file is CSV; may be NULL */
+  struct schema *schema; /* owned; the collection's; may be NULL */
   struct import_batch batch;
   struct import_postponed postponed;
   struct import_refused refused;
@@ -51,5 +51,7 @@ void import_report_refused(struct import *);
 void import_print_resume_command(const struct import *);
 /* Prints the count of each outcome to standard output, as a line of text or a JSON object. */
 void import_print_summary(const struct import *);
+/* Warns of values that may not be stored as the user expects. */
+void import_print_warnings(const struct import *);
 
 #endif

@@ -58,6 +58,7 @@ void import_ids_open(struct import_ids *ids, const char *member, const char *fir
 void import_ids_close(struct import_ids *ids) {
   hash_table_close(&ids->seen);
   bytes_close(&ids->member);
+  bytes_close(&ids->kept);
 }
 
 /* ---- Documents ---- */
@@ -118,7 +119,6 @@ bool import_field_is_unique(struct import_source *source, struct slice quoted) {
 void import_count_ids(struct import_ids *ids, struct import_source *source) {
   struct import_document document;
   struct bytes id = {0}, ignored = {0};
-  source->keeps_begin = !source->is_file;
   for (; import_next(source, &document, &ignored); id.n = ignored.n = 0) {
     struct slice name, value;
     if (document.object.n == 0) continue;
@@ -206,6 +206,10 @@ bool import_identify(struct import_ids *ids, const struct import_document *docum
     bytes_append_slice(&id_json, decoded);
   else
     name_quote(decoded, &id_json);
+  const struct slice kept = slice_of_bytes(&ids->kept);
+  if (has_id && kept.n > 0 &&
+      (slice_equal(kept, member) || !import_member(object, kept, &other_name, &other)))
+    bytes_printf(&id_json, ",%s:%.*s", bytes_text(&ids->kept), (int)value.n, value.at);
   struct slice old_field = {0};
   if (has_member) old_field = (struct slice){name.at, (size_t)(value.at + value.n - name.at)};
   append_with_id(object, old_field, slice_of_bytes(&id_json), text);

@@ -117,8 +117,22 @@ static const struct option OPTIONS[] = {
         TEXT_OPTION("timezone", "ZONE", offsetof(struct import_options, csv.timezone)),
         .initial_help = "asked for",
         .max = CSV_TIMEZONE_BYTES_MAX,
-        .help = "The zone of a CSV file's times that have none: UTC, a name such as Europe/Berlin, or an "
+        .help = "The zone of the file's times that have none: UTC, a name such as Europe/Berlin, or an "
                 "offset such as -05:00. It applies to the times of a table or a strict schema.",
+    },
+    {
+        CHOICE_OPTION("unix", offsetof(struct import_options, csv.unix_unit)),
+        .choices = CSV_UNIX_UNITS,
+        .initial = "auto",
+        .help = "The unit of times that are numbers since 1970. With auto, they are taken only if their size "
+                "leaves no doubt.",
+    },
+    {
+        TEXT_OPTION("times", "COLUMN,...", offsetof(struct import_options, csv.times)),
+        .initial_help = "the times of a table or a strict schema",
+        .max = 64 * 1024,
+        .help =
+            "Columns or top-level JSON fields to store as times in UTC, although no schema declares them.",
     },
     {
         CHOICE_OPTION("dates", offsetof(struct import_options, csv.dates)),
@@ -193,13 +207,20 @@ static bool check_csv(struct import *import) {
   return is_clear;
 }
 
-/* True if any option that applies only to CSV differs from its default. --id applies to JSON too. */
+static bool convert_json(struct import *import) {
+  struct bytes why = {0};
+  const bool is_clear = import_convert_json(&import->source, &why) || refuse_file(import, bytes_text(&why));
+  bytes_close(&why);
+  return is_clear;
+}
+
+/* True if any option that applies only to CSV differs from its default. */
 static bool has_csv_options(const struct csv_options *csv) {
   return csv->text != NULL || csv->numbers != NULL || csv->encoding != NULL || csv->header > 0 ||
          csv->last > 0 || csv->decimal != CSV_DECIMAL_AUTO || csv->separator != CSV_SEPARATOR_AUTO ||
          csv->missing != NULL || csv->null != NULL || csv->short_rows != CSV_SHORT_REFUSE || csv->exported ||
-         csv->quotes != CSV_QUOTES_AUTO || csv->escapes != CSV_ESCAPES_AUTO || csv->timezone != NULL ||
-         csv->dates != CSV_DATES_AUTO || csv->century > 0;
+         csv->quotes != CSV_QUOTES_AUTO || csv->escapes != CSV_ESCAPES_AUTO || csv->dates != CSV_DATES_AUTO ||
+         csv->century > 0;
 }
 
 /* Refuses options for the other file format, since they would silently do nothing. */
@@ -213,7 +234,7 @@ static bool check_options_fit_form(const struct import *import) {
   return !has_csv_options(&import->options.csv) ||
          refuse_file(import,
                      "this file is JSON, but --text, --numbers, --missing, --null, --decimal, --separator, "
-                     "--quotes, --escapes, --timezone, --dates, --century, --header, --last, --short, "
+                     "--quotes, --escapes, --dates, --century, --header, --last, --short, "
                      "--exported and --encoding apply only to CSV");
 }
 
@@ -323,19 +344,37 @@ static bool choose_collection(struct import *import) {
 static bool find_target(struct import *import) {
   if (!choose_collection(import)) return false;
   bool is_found = import_find_cluster(&import->target);
-  if (is_found && import->source.form == IMPORT_CSV)
-    is_found = import_fetch_schema(&import->target, &import->schema);
+  if (is_found && !import_fetch_schema(&import->target, &import->schema)) {
+    /* JSON has its own types, so it can do without the schema. */
+    const bool needs_schema =
+        import->source.form == IMPORT_CSV || json_rows_have_options(&import->reading.csv);
+    is_found = !needs_schema && import_find_cluster(&import->target);
+  }
   if (!is_found) client_print_error(&import->client);
   import->reading.csv.schema = import->schema;
   return is_found;
 }
 
-/* Finds the collection, and the mistakes that concern the whole file. Only CSV needs the schema for that. */
+/* Finds the collection, and the mistakes that concern the whole file. */
 static bool check_file_and_find_target(struct import *import, bool *has_id) {
   if (!check_options_fit_form(import)) return false;
   if (import->source.form == IMPORT_CSV)
     return find_target(import) && check_csv(import) && check_first_document(import, has_id);
-  return check_first_document(import, has_id) && find_target(import);
+  if (!check_first_document(import, has_id) || !find_target(import) || !convert_json(import)) return false;
+  /* Another field may have become the id, so that the user need not be asked. */
+  if (import->is_interactive && import->source.converts_json) return check_first_document(import, has_id);
+  return true;
+}
+
+/* New numbers lie above all ids of the file, so it is read twice. */
+static bool count_serial_ids(struct import *import) {
+  struct bytes why = {0};
+  const bool is_spooled = import_spool(&import->source, &why) || refuse_file(import, bytes_text(&why));
+  bytes_close(&why);
+  if (!is_spooled) return false;
+  import_count_ids(&import->ids, &import->source);
+  import->ids.generates_ids = import->ids.missing_n > 0;
+  return import->source.error == 0 || refuse_file(import, strerror(import->source.error));
 }
 
 /* Decides which field has the ids, or that ids are generated, and opens import->ids. `has_id`: the file has a
@@ -359,20 +398,20 @@ static bool choose_ids(struct import *import, bool has_id) {
     import->reading.csv.id = id = import->id;
     generates_ids = id == NULL;
     /* A column of ids is not converted like other columns, so the file is checked again. */
-    if (id != NULL && import->source.form == IMPORT_CSV && !check_csv(import)) return false;
+    if (id != NULL && !(import->source.form == IMPORT_CSV ? check_csv(import) : convert_json(import)))
+      return false;
   }
   /* The CSV reader has already renamed the chosen column to "id". */
   import_ids_open(&import->ids, import->source.form == IMPORT_CSV ? NULL : id, options->first_id);
+  if (id != NULL && import->source.form != IMPORT_CSV)
+    csv_find_kept_id(import->schema, slice_of(id), &import->ids.kept);
   import->ids.generates_ids = generates_ids;
   /* Several lines may be merged into one document. */
   import->ids.may_repeat = options->existing == IMPORT_MERGE;
   /* With this id, an interrupted import can generate the same ids again. */
   memcpy(import->first_id, import->ids.next, sizeof import->first_id);
   import->ids.are_serial = is_serial;
-  if (!is_serial || !generates_ids) return true;
-  import_count_ids(&import->ids, &import->source);
-  import->ids.generates_ids = import->ids.missing_n > 0;
-  return import->source.error == 0 || refuse_file(import, strerror(import->source.error));
+  return !is_serial || !generates_ids || count_serial_ids(import);
 }
 
 /* Serial ids are reserved only once the user has agreed, since unused ones leave a gap. */
@@ -574,6 +613,7 @@ static int store_file(struct import *import) {
   if (import->source.error != 0) refuse_file(import, strerror(import->source.error));
   /* At a terminal, this warning came before the confirmation. */
   if (!import->is_interactive) warn_of_extended_json(import);
+  if (is_whole) import_print_warnings(import);
   /* An unfinished import reports no refusals, since resuming it will refuse those documents again. */
   if (is_whole) import_report_refused(import);
   import_print_summary(import);

@@ -4,7 +4,7 @@
  *     extended_json.c  unwraps the values of a file from MongoDB
  *     ids.c        finds or makes their ids
  *     numbers.c    reserves the ids for a serial table
- *     target_schema.c  fetches the collection's schema, by which a CSV file is read
+ *     target_schema.c  fetches the collection's schema, by which the file is read
  *     batch.c      stores them, a batch at a time, also when a node dies meanwhile
  *     postponed.c  repeats the documents that refer to later ones
  *     refused.c    writes the documents that were not taken to a file
@@ -20,7 +20,7 @@
 #include "base/hash_table.h"
 #include "base/ulid.h"
 #include "client/retry.h"
-#include "csv/csv.h"
+#include "csv/json_rows.h"
 #include "json/text.h"
 
 /* ---- The file: source.c ---- */
@@ -45,13 +45,16 @@ struct import_reading {
 struct import_source {
   const char *name; /* "-": standard input */
   int fd;
-  int error;    /* of the last read; 0: none */
-  bool is_file; /* it can be read again */
+  int error;       /* of the last read; 0: none */
+  bool is_file;    /* it can be read again */
+  bool is_spooled; /* `fd` is a temporary copy of a pipe */
   enum import_form form;
   uint8_t seed[JSON_SEED_BYTES];
 
-  struct csv csv;           /* CSV */
-  bool has_byte_order_mark; /* a byte order mark */
+  struct csv csv;             /* CSV */
+  bool has_byte_order_mark;   /* a byte order mark */
+  struct json_rows json_rows; /* JSON, if `converts_json` */
+  bool converts_json;
 
   struct bytes text;                    /* all of the file; of LINES what was read last; owned */
   size_t at;                            /* of the next value or line */
@@ -81,6 +84,11 @@ bool import_open(struct import_source *, const char *name, const struct import_r
 /* Checks an open CSV file with the options that source->reading has now. That must succeed before the first
  * document is read. False: `why` has the questions. */
 bool import_check_csv(struct import_source *, struct bytes *why);
+/* Converts the documents of an open JSON file from now on, if the options or the schema ask for it. False:
+ * `why` says what is wrong with the options. */
+bool import_convert_json(struct import_source *, struct bytes *why);
+/* Lets a pipe be read twice. Its beginning must still be in memory. False: `why` has the reason. */
+bool import_spool(struct import_source *, struct bytes *why);
 void import_close(struct import_source *);
 /* Finds the next document, which lives until the next call. If it is no object, `why` gets the reason. False:
  * there is none, or the file could not be read: source->error. */
@@ -103,6 +111,7 @@ void import_describe_wrappers(unsigned kinds, struct bytes *out);
 
 struct import_ids {
   struct bytes member; /* owned; its name in quotes */
+  struct bytes kept;   /* owned; the quoted field that gets the id too (csv_find_kept_id()); may be empty */
   bool generates_ids;  /* for documents that have none */
   struct ulids ulids;  /* each new id is the one before plus one, so a repeated import finds them */
   char next[ULID_CHARACTERS + 1]; /* the id that is made next */
@@ -123,7 +132,7 @@ void import_ids_close(struct import_ids *);
  * False: it has no id, or that of an earlier document; `why` has the reason. */
 bool import_identify(struct import_ids *, const struct import_document *, struct bytes *id,
                      struct bytes *text, struct bytes *why);
-/* Sets missing_n and greatest_given. Leaves the file rewound, so a pipe stays in memory. */
+/* Sets missing_n and greatest_given. Leaves the file rewound, for which a pipe needs import_spool(). */
 void import_count_ids(struct import_ids *, struct import_source *);
 /* Tells whether a document behind that line has had the same id. */
 bool import_id_comes_again(const struct import_ids *, struct slice id, uint64_t line);

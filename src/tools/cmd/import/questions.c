@@ -23,13 +23,9 @@ enum {
  */
 static bool apply_answer(struct import_reading *reading, const struct csv_answer *answer,
                          struct slice value) {
-  const struct csv_options *options = &reading->csv;
-  /* Three options are comma-separated lists. An answer of the kind CSV_ADDS extends the current list. */
-  const char *list = strcmp(answer->option, "text") == 0      ? options->text
-                     : strcmp(answer->option, "numbers") == 0 ? options->numbers
-                                                              : options->missing;
+  const char *list = csv_list_option(&reading->csv, answer->option);
   struct bytes text = {0}, allowed = {0};
-  if (answer->kind == CSV_ADDS && list != NULL) bytes_printf(&text, "%s,", list);
+  if (answer->kind != CSV_SETS && list != NULL) bytes_printf(&text, "%s,", list);
   bytes_append_slice(&text, value);
   /* The option will point into the text, so `reading` owns it from now on. */
   *(char **)queue_push(&reading->answers) = bytes_text(&text);
@@ -101,7 +97,7 @@ static void list_field_names(struct import_source *source, struct bytes *names) 
   struct bytes why = {0};
   /* CSV has a field for each named column that is imported. JSON has no columns. */
   for (size_t i = 0; i < columns->n; i++) {
-    if (columns->all[i].name.n == 0 || columns->all[i].is_left_out) continue;
+    if (columns->all[i].name.n == 0 || columns->all[i].is_left_out || columns->all[i].is_skipped) continue;
     bytes_append_slice(names, slice_of_bytes(&columns->all[i].member));
     bytes_append(names, "", 1);
   }

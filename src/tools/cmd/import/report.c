@@ -56,6 +56,16 @@ static void append_column(const struct csv_column *column, size_t place, struct 
   bytes_append(list, "", 1);
 }
 
+/* Likewise adds COLUMN=FIELD. */
+static void append_renaming(const struct csv_columns *columns, const struct csv_column *column, size_t place,
+                            struct bytes *list) {
+  append_column(column, place, list);
+  list->data[list->n - 1] = '=';
+  json_decode(slice_of_bytes(column->is_id && columns->kept_id.n > 0 ? &columns->kept_id : &column->member),
+              list);
+  bytes_append(list, "", 1);
+}
+
 /* Appends the command that imports the file of refused documents. Its few rows prove less than the whole file
  * did, so options must state what was detected there. */
 static void append_command_for_refused(const struct import *import, struct bytes *out) {
@@ -69,7 +79,7 @@ static void append_command_for_refused(const struct import *import, struct bytes
    */
   options.first_id = options.documents = options.keys = NULL;
   const struct csv_options *reading = &import->reading.csv;
-  struct bytes numbers = {0}, id = {0};
+  struct bytes numbers = {0}, id = {0}, skip = {0}, renamings = {0}, times = {0};
   /* The options for the meaning of cells stay. Those for the layout go, since that file is UTF-8, has
    * complete rows, and uses ordinary quotes. */
   options.csv = (struct csv_options){.missing = reading->missing,
@@ -77,12 +87,14 @@ static void append_command_for_refused(const struct import *import, struct bytes
                                      .exported = reading->exported,
                                      .escapes = import->source.csv.options.escapes,
                                      .timezone = reading->timezone,
+                                     .unix_unit = reading->unix_unit,
                                      .dates = columns->dates,
                                      .century = reading->century};
   if (reading->null == NULL) options.csv.null = import->source.csv.null_word;
   /* A header that needed confirming needs it again, and is now in line 1. */
   options.csv.header = reading->header > 0 ? 1 : 0;
-  if (reading->quotes != CSV_QUOTES_AUTO) options.csv.quotes = CSV_QUOTES_DOUBLE;
+  if (reading->quotes != CSV_QUOTES_AUTO || import->source.csv.reader.ignores_quotes)
+    options.csv.quotes = CSV_QUOTES_DOUBLE;
   /* Each column keeps its role and type. Text that could pass for numbers or booleans is listed as text. */
   for (size_t i = 0, place = 1; i < columns->n; i++) {
     const struct csv_column *column = &columns->all[i];
@@ -93,16 +105,25 @@ static void append_command_for_refused(const struct import *import, struct bytes
     if (column->has_numbers || (column->is_id && column->kind == CSV_NUMBERS))
       append_column(column, place, &numbers);
     if (column->stays_text || column->could_be_values) append_column(column, place, &text);
+    if (column->is_skipped) append_column(column, place, &skip);
+    if (column->has_times) append_column(column, place, &times);
+    if (column->is_renamed) append_renaming(columns, column, place, &renamings);
   }
   options.csv.id = (const char *)id.data;
   options.csv.numbers = (const char *)numbers.data;
   options.csv.text = (const char *)text.data;
-  /* JSON has no columns, so its id field is passed on as it was given. */
-  if (import->source.form != IMPORT_CSV) options.csv.id = reading->id;
+  options.csv.skip = (const char *)skip.data;
+  options.csv.rename = (const char *)renamings.data;
+  options.csv.times = (const char *)times.data;
+  /* JSON has no columns, so its options are passed on as they were given. */
+  if (import->source.form != IMPORT_CSV) options.csv = *reading;
   append_command(&options, out);
   bytes_close(&text);
   bytes_close(&numbers);
   bytes_close(&id);
+  bytes_close(&skip);
+  bytes_close(&renamings);
+  bytes_close(&times);
 }
 
 void import_report_refused(struct import *import) {
@@ -113,9 +134,11 @@ void import_report_refused(struct import *import) {
                refused->n == 1 ? " was" : "s were");
   bytes_append_slice(&text, slice_of_bytes(&import->reasons));
   if (refused->n > IMPORT_REASONS_SHOWN) bytes_append_string(&text, "  …\n");
-  if (import->source.csv.optional_questions_n > 0) {
-    bytes_append_string(&text, "No cells were converted for the schema, because ");
-    csv_explain(&import->source.csv, &text);
+  const struct csv *csv = import->source.converts_json ? &import->source.json_rows.csv : &import->source.csv;
+  if (csv->optional_questions_n > 0) {
+    bytes_append_string(&text, csv->is_fallback ? "No cells were converted for the schema, because "
+                                                : "An option may help:\n");
+    csv_explain(csv, &text);
     bytes_append_string(&text, "\n");
   }
   /* An incomplete file is removed at the end. The user must then repeat the whole import. */
@@ -179,4 +202,13 @@ void import_print_summary(const struct import *import) {
   bytes_append_string(&line, is_json ? "}\n" : "\n");
   client_print(&line);
   bytes_close(&line);
+}
+
+void import_print_warnings(const struct import *import) {
+  struct bytes lines = {0};
+  csv_append_warnings(&import->source.csv, &lines);
+  json_rows_append_warnings(&import->source.json_rows, &lines);
+  for (const char *line = bytes_text(&lines); *line != '\0'; line = strchr(line, '\n') + 1)
+    fprintf(stderr, "coracle import: warning: %.*s\n", (int)strcspn(line, "\n"), line);
+  bytes_close(&lines);
 }

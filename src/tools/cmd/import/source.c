@@ -2,6 +2,7 @@
 
 #include "base/shell_word.h"
 #include "cmd/documents/index.h"
+#include "disk/files.h"
 #include "disk/zone_file.h"
 #include "store/command.h"
 
@@ -10,6 +11,7 @@
 #include <fcntl.h>
 #include <inttypes.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <sys/random.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -20,6 +22,8 @@ enum {
   OFFER_DEPTH_MAX = 3,
   JSON_BYTES_MAX = INT32_MAX, /* that json_check() takes */
 };
+
+static const char UTF_8_MARK[] = "\xEF\xBB\xBF"; /* the byte order mark */
 
 /* ---- Reading ---- */
 
@@ -386,6 +390,21 @@ bool import_check_csv(struct import_source *source, struct bytes *why) {
   return false;
 }
 
+bool import_convert_json(struct import_source *source, struct bytes *why) {
+  struct csv_options chosen = source->reading->csv;
+  source->converts_json =
+      json_rows_have_options(&chosen) || (chosen.schema != NULL && schema_has_field_types(chosen.schema));
+  if (!source->converts_json) return true;
+  struct bytes zone_file = {0};
+  if (csv_needs_zone_file(&chosen)) zone_file_read(chosen.timezone, &zone_file);
+  chosen.zone_file = slice_of_bytes(&zone_file);
+  json_rows_close(&source->json_rows);
+  const bool is_clear = json_rows_open(&source->json_rows, &chosen);
+  bytes_close(&zone_file);
+  if (!is_clear) csv_explain(&source->json_rows.csv, why);
+  return is_clear;
+}
+
 /* Makes UTF-8 of JSON that is UTF-16. */
 static bool decode_utf_16(struct import_source *source, struct bytes *why) {
   struct csv csv;
@@ -438,7 +457,6 @@ static bool check_whole_json(struct import_source *source, struct bytes *why) {
  * false with the reason in `why`. */
 bool import_open(struct import_source *source, const char *name, const struct import_reading *reading,
                  struct bytes *why) {
-  static const char mark[] = "\xEF\xBB\xBF"; /* UTF-8's byte order mark */
   struct stat status;
   *source = (struct import_source){.name = name, .reading = reading, .fd = STDIN_FILENO, .line = 1};
   if (!open_input(source, &status, why)) return false;
@@ -447,8 +465,8 @@ bool import_open(struct import_source *source, const char *name, const struct im
   while (source->text.n < READ_BYTES && read_more(source, &source->text)) continue;
   const char *advice = advise_on_other_format(&source->text);
   if (advice != NULL) return refuse(why, advice);
-  source->has_byte_order_mark = begins(&source->text, mark, sizeof mark - 1);
-  if (source->has_byte_order_mark) bytes_consume(&source->text, sizeof mark - 1);
+  source->has_byte_order_mark = begins(&source->text, UTF_8_MARK, strlen(UTF_8_MARK));
+  if (source->has_byte_order_mark) bytes_consume(&source->text, strlen(UTF_8_MARK));
   /* UTF-16 has its own byte order mark, or zero bytes in its first characters. */
   const bool is_utf_16 = begins(&source->text, "\xFF\xFE", 2) ||
                          memchr(source->text.data, '\0', smaller_of(source->text.n, 4)) != NULL;
@@ -475,6 +493,43 @@ bool import_open(struct import_source *source, const char *name, const struct im
   return source->form == IMPORT_LINES || check_whole_json(source, why);
 }
 
+bool import_spool(struct import_source *source, struct bytes *why) {
+  if (source->is_file || source->has_ended) return true;
+  const char *folder = getenv("TMPDIR");
+  if (folder == NULL || *folder == '\0') folder = "/var/tmp"; /* /tmp is often in memory */
+  struct bytes path = {0};
+  bytes_printf(&path, "%s/coracle-import-XXXXXX", folder);
+  const int fd = mkostemp(bytes_text(&path), O_CLOEXEC);
+  if (fd >= 0) unlink(bytes_text(&path));
+  bytes_close(&path);
+  if (fd < 0) {
+    /* A container may have no folder to write to. */
+    fprintf(stderr,
+            "coracle import: warning: the input is held in memory, since no file can be made in %s. Set "
+            "TMPDIR to another folder\n",
+            folder);
+    source->keeps_begin = true;
+    return true;
+  }
+  int error;
+  do {
+    error = files_write_all(fd, source->text.data, source->text.n);
+    source->text.n = 0;
+  } while (error == 0 && read_more(source, &source->text));
+  if (source->fd > STDIN_FILENO) close(source->fd);
+  source->fd = fd;
+  source->is_spooled = source->has_dropped = true;
+  import_rewind(source);
+  if (error != 0)
+    bytes_printf(why,
+                 "serial ids need a temporary copy of the input in %s: %s. Set TMPDIR to another folder, or "
+                 "import from a file",
+                 folder, strerror(error));
+  else if (source->error != 0)
+    bytes_printf(why, "cannot be read: %s", strerror(source->error));
+  return error == 0 && source->error == 0;
+}
+
 void import_close(struct import_source *source) {
   if (source->fd > STDIN_FILENO) close(source->fd);
   csv_close(&source->csv);
@@ -482,6 +537,7 @@ void import_close(struct import_source *source) {
   bytes_close(&source->document);
   bytes_close(&source->row);
   bytes_close(&source->unwrapped);
+  json_rows_close(&source->json_rows);
   *source = (struct import_source){.fd = -1};
 }
 
@@ -492,7 +548,9 @@ void import_rewind(struct import_source *source) {
   source->has_keys = false;
   /* Streamed NDJSON may have dropped its beginning from memory. A file is then read again, and a pipe stays
    * where it is. */
-  if (source->has_dropped && source->is_file && lseek(source->fd, 0, SEEK_SET) == 0) {
+  const off_t begin = source->is_file && source->has_byte_order_mark ? (off_t)strlen(UTF_8_MARK) : 0;
+  if (source->has_dropped && (source->is_file || source->is_spooled) &&
+      lseek(source->fd, begin, SEEK_SET) == begin) {
     source->text.n = 0;
     source->has_dropped = source->has_ended = false;
   }
@@ -636,16 +694,22 @@ bool import_next(struct import_source *source, struct import_document *document,
     }
     break;
   }
-  if (json_type(document->object) == JSON_OBJECT) {
-    if (!source->reading->is_extended_json) return true;
+  if (json_type(document->object) != JSON_OBJECT) {
+    document->object.n = 0;
+    bytes_append_string(why, "a document must be a JSON object, such as {\"name\": \"oar\"}");
+    return true;
+  }
+  if (source->reading->is_extended_json) {
     /* MongoDB's wrappers, such as {"$date": …}, become plain values. One that has no such value makes the
      * document invalid. */
     source->unwrapped.n = 0;
     if (!import_unwrap(document->object, &source->unwrapped, why)) source->unwrapped.n = 0;
     document->object = slice_of_bytes(&source->unwrapped);
-    return true;
   }
-  document->object.n = 0;
-  bytes_append_string(why, "a document must be a JSON object, such as {\"name\": \"oar\"}");
+  if (source->converts_json && document->object.n > 0) {
+    json_rows_begin(&source->json_rows, document->object, document->line);
+    json_rows_step(&source->json_rows, &(size_t){SIZE_MAX});
+    document->object = slice_of_bytes(&source->json_rows.document);
+  }
   return true;
 }

@@ -1,9 +1,12 @@
 #include "cmd/schema/proposal.h"
 
 #include "base/memory.h"
+#include "base/shell_word.h"
 #include "schema/times.h"
+#include "terminal/terminal.h"
 #include "json/text.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 
 enum {
@@ -23,11 +26,12 @@ struct shape {
   struct bytes name; /* of the field, as JSON with quotes; empty for the documents and for elements */
   bool has_type[TYPES];
   uint64_t values_n, objects_n, strings_n, times_n, dates_n;
-  struct shape *fields;   /* the first field of the objects */
-  struct shape *next;     /* the next field of the parent */
-  struct shape *elements; /* of the arrays; NULL if they are not described */
-  bool has_any_fields;    /* the objects have fields that are not described */
-  bool has_any_elements;  /* the arrays have elements that are not described */
+  uint64_t zoned_n, local_n; /* times in any spelling that a table takes, and those that lack only a zone */
+  struct shape *fields;      /* the first field of the objects */
+  struct shape *next;        /* the next field of the parent */
+  struct shape *elements;    /* of the arrays; NULL if they are not described */
+  bool has_any_fields;       /* the objects have fields that are not described */
+  bool has_any_elements;     /* the arrays have elements that are not described */
 };
 
 struct proposal {
@@ -112,6 +116,14 @@ static void forget_optional_fields(struct proposal *proposal, struct shape *obje
   }
 }
 
+static bool is_local_time(struct slice text) {
+  char zoned[2 * TIME_BYTES], converted[TIME_BYTES + 1];
+  if (text.n >= sizeof zoned) return false;
+  memcpy(zoned, text.at, text.n);
+  zoned[text.n] = 'Z';
+  return time_convert((struct slice){zoned, text.n + 1}, converted) > 0;
+}
+
 static void add_value(struct proposal *proposal, struct shape *shape, struct slice value, unsigned level) {
   const enum type type = type_of(value);
   struct slice name, part;
@@ -122,6 +134,8 @@ static void add_value(struct proposal *proposal, struct shape *shape, struct sli
     shape->strings_n++;
     shape->times_n += time_is_stored(text);
     shape->dates_n += time_is_date(text);
+    shape->zoned_n += time_convert(text, (char[TIME_BYTES + 1]){0}) > 0;
+    shape->local_n += is_local_time(text);
   }
   if (type == OBJECT) {
     struct shape *field = NULL;
@@ -149,7 +163,22 @@ void proposal_add(struct proposal *proposal, struct slice document) {
 
 /* ---- Writing the schema ---- */
 
+static bool has_only_nulls(const struct shape *shape) {
+  for (enum type type = 0; type < NOTHING; type++)
+    if (shape->has_type[type]) return false;
+  return true;
+}
+
+static bool has_only_times(const struct shape *shape, bool is_table) {
+  return shape->strings_n > 0 && (is_table ? shape->zoned_n : shape->times_n) == shape->strings_n;
+}
+
 static void write_types(const struct shape *shape, struct bytes *out) {
+  if (has_only_nulls(shape)) {
+    /* A table gives a missing field null only if its type names null, so the type cannot be left out. */
+    bytes_append_string(out, "\"type\":[\"string\",\"number\",\"boolean\",\"array\",\"object\",\"null\"]");
+    return;
+  }
   struct bytes list = {0};
   size_t n = 0;
   for (enum type type = 0; type < TYPES; type++)
@@ -159,21 +188,22 @@ static void write_types(const struct shape *shape, struct bytes *out) {
   bytes_close(&list);
 }
 
-static void write_shape(const struct shape *shape, struct bytes *out) {
+static void write_shape(const struct shape *shape, bool is_table, struct bytes *out) {
   struct bytes required = {0};
   bytes_append_string(out, "{");
   write_types(shape, out);
-  if (shape->strings_n > 0 && (shape->times_n == shape->strings_n || shape->dates_n == shape->strings_n))
-    bytes_printf(out, ",\"format\":\"%s\"", shape->times_n > 0 ? "date-time" : "date");
+  if (has_only_times(shape, is_table)) bytes_append_string(out, ",\"format\":\"date-time\"");
+  if (shape->strings_n > 0 && shape->dates_n == shape->strings_n)
+    bytes_append_string(out, ",\"format\":\"date\"");
   if (shape->elements != NULL) {
     bytes_append_string(out, ",\"items\":");
-    write_shape(shape->elements, out);
+    write_shape(shape->elements, is_table, out);
   }
   for (const struct shape *field = shape->fields; field != NULL; field = field->next) {
     bytes_append_string(out, field == shape->fields ? ",\"properties\":{" : ",");
     bytes_append_slice(out, slice_of_bytes(&field->name));
     bytes_append_string(out, ":");
-    write_shape(field, out);
+    write_shape(field, is_table, out);
     if (field->next == NULL) bytes_append_string(out, "}");
     if (field->values_n < shape->objects_n) continue;
     if (required.n > 0) bytes_append_string(&required, ",");
@@ -187,6 +217,68 @@ static void write_shape(const struct shape *shape, struct bytes *out) {
   bytes_close(&required);
 }
 
-void proposal_write(const struct proposal *proposal, struct bytes *out) {
-  write_shape(&proposal->documents, out);
+void proposal_write(const struct proposal *proposal, bool is_table, struct bytes *out) {
+  write_shape(&proposal->documents, is_table, out);
+}
+
+/* ---- Warnings ---- */
+
+struct review {
+  bool is_table;
+  const char *collection;
+  struct bytes path; /* of the current shape, with dots; owned */
+};
+
+static void advise_on_times(struct review *review, const struct shape *shape, unsigned level,
+                            struct bytes *out) {
+  bytes_append_string(out, " has times that would be compared as text");
+  if (has_only_times(shape, true)) {
+    bytes_append_string(out, ". To convert them, use --propose --table, and then --set with --table --fill.");
+  } else if (shape->zoned_n + shape->local_n < shape->strings_n) {
+    bytes_append_string(out, ", since some of its strings are no times. Correct those, and propose again.");
+  } else if (level > 1 || strpbrk(bytes_text(&review->path), ".,") != NULL) {
+    bytes_append_string(out, ", since they have no zone. Add Z or an offset, and propose again.");
+  } else {
+    struct bytes field = {0};
+    shell_word_append(&field, slice_of_bytes(&review->path));
+    const char *word = bytes_text(&field);
+    bytes_printf(
+        out,
+        ", since they have no zone. Stop your writers, run this with the times' zone, and propose again:\n"
+        "  coracle export %s --fields=id,%s | coracle import - --collection=%s --existing=merge --times=%s "
+        "--timezone=ZONE",
+        review->collection, word, review->collection, word);
+    bytes_close(&field);
+  }
+}
+
+static void review_shape(struct review *review, const struct shape *shape, unsigned level) {
+  struct bytes *path = &review->path, name = {0}, advice = {0};
+  const size_t parent_n = path->n;
+  if (level > 1) bytes_append_string(path, ".");
+  json_decode(shape->name.n > 0 ? slice_of_bytes(&shape->name) : slice_of("\"*\""), &name);
+  terminal_show(slice_of_bytes(&name), SIZE_MAX, path);
+  const char *shown = bytes_text(path);
+
+  if (has_only_nulls(shape))
+    bytes_append_string(
+        &advice, " has only been null, so the proposal allows any type. Narrow it to the one that you mean.");
+  else if (2 * (shape->zoned_n + shape->local_n) > shape->strings_n &&
+           !has_only_times(shape, review->is_table))
+    advise_on_times(review, shape, level, &advice);
+  if (advice.n > 0) fprintf(stderr, "coracle schema: warning: the field %s%s\n", shown, bytes_text(&advice));
+  bytes_close(&name);
+  bytes_close(&advice);
+
+  if (shape->elements != NULL) review_shape(review, shape->elements, level + 1);
+  for (const struct shape *field = shape->fields; field != NULL; field = field->next)
+    review_shape(review, field, level + 1);
+  path->n = parent_n;
+}
+
+void proposal_warn(const struct proposal *proposal, bool is_table, const char *collection) {
+  struct review review = {.is_table = is_table, .collection = collection};
+  for (const struct shape *field = proposal->documents.fields; field != NULL; field = field->next)
+    review_shape(&review, field, 1);
+  bytes_close(&review.path);
 }

@@ -2,7 +2,7 @@
  *
  *     struct proposal *proposal = proposal_new();
  *     for (...) proposal_add(proposal, document);
- *     proposal_write(proposal, &schema);
+ *     proposal_write(proposal, false, &schema);
  *     proposal_free(proposal);
  *
  * The schema has the types of each field, requires the fields that are always there, and forbids all others.
@@ -19,7 +19,10 @@ void proposal_free(struct proposal *);
 /* `document` is a JSON object that json_check() has accepted. Adding it again changes nothing. */
 void proposal_add(struct proposal *, struct slice document);
 
-/* Appends the schema as JSON on one line. */
-void proposal_write(const struct proposal *, struct bytes *out);
+/* Appends the schema as JSON on one line. A table converts its stored times, so there a time may have any
+ * offset. */
+void proposal_write(const struct proposal *, bool is_table, struct bytes *out);
+/* Warns on standard error of fields whose type is unknown, and of times that this schema leaves as text. */
+void proposal_warn(const struct proposal *, bool is_table, const char *collection);
 
 #endif

@@ -524,7 +524,8 @@ static enum outcome propose_schema(struct client *client, const struct schema_op
     outcome = OUTCOME_MISSING;
   }
   if (outcome == OUTCOME_DONE) {
-    proposal_write(reader.proposal, &schema);
+    proposal_write(reader.proposal, options->request.table, &schema);
+    proposal_warn(reader.proposal, options->request.table, options->arguments.at[0]);
     print_json(client, slice_of_bytes(&schema));
   }
   proposal_free(reader.proposal);
@@ -549,11 +550,12 @@ static const char *find_wrong_options(const struct schema_options *options) {
       return "--dry-run and --keep-existing need --set";
     if (request->nullable) return "--nullable needs --set";
     if (request->strict || request->no_strict) return "--strict and --no-strict need --set";
-    if (request->table || request->no_table) return "--table and --no-table need --set";
+    if ((request->table && !options->propose) || request->no_table)
+      return "--table and --no-table need --set";
   }
 
   /* Some contradict each other. */
-  if (request->extended && !request->table) return "--extended needs --set and --table";
+  if (request->extended && (!request->table || options->propose)) return "--extended needs --set and --table";
   if (request->strict && request->no_strict) return "--strict and --no-strict exclude each other";
   if ((request->table || request->fill) && (request->no_table || request->no_strict))
     return "--no-table and --no-strict end a table, so they exclude --table and --fill";
@@ -596,7 +598,8 @@ int schema_command(int argc, char **argv) {
       },
       ACTION_FLAG("table", request.table,
                   "With --set: declare a table, which is a strict schema that also stores defaults and "
-                  "timestamps. Later schemas stay tables."),
+                  "timestamps. Later schemas stay tables. With --propose: also mark the times that --fill "
+                  "can convert."),
       ACTION_FLAG("no-table", request.no_table, "With --set: end --table. The schema stays strict."),
       ACTION_FLAG("extended", request.extended,
                   "With --table: let x-serial, x-removed and x-renamed-from act in a table that has had them "
@@ -622,7 +625,8 @@ int schema_command(int argc, char **argv) {
       "Without options, the command also names the schema's kind on standard error. Without a terminal, it "
       "does so only for a table.",
       "A proposal marks a field as a time or a date if all its strings have the form that a strict schema "
-      "needs. It describes up to 12 levels of nesting and about 300 fields. If an object has over 200 "
+      "needs. With --table, a time may have any offset. It describes up to 12 levels of nesting and about "
+      "300 fields. If an object has over 200 "
       "different field names, the proposal allows any name there.",
       "With --fill, the command waits as long as its node responds, and --timeout limits only the retries "
       "after an interruption. It continues through a change of leader if --node names a node that survives. "

@@ -66,8 +66,11 @@ struct import {
   bool has_begun;          /* the answer has */
   bool is_over;            /* this node does not lead any more: no further line is tried */
   struct import_reader reader;
-  struct import_csv *csv; /* is read instead of `reader`; owned; NULL: the body is JSON */
-  uint64_t number;        /* of the line that is dealt with */
+  struct import_csv *csv;       /* is read instead of `reader`; owned; NULL: the body is JSON */
+  struct import_csv *converter; /* of JSON; owned; NULL: the lines are stored as they are */
+  enum { LINE_AS_SENT, LINE_CONVERTING, LINE_CONVERTED } line_state;
+  bool may_offer_conversion; /* the schema is strict, and no result has named that parameter yet */
+  uint64_t number;           /* of the line that is dealt with */
   struct bulk_writer writer;
   struct postponed_lines postponed;
   bool has_read; /* a linearizable read has completed */
@@ -86,6 +89,11 @@ struct failure {
   uint64_t line;
   struct bytes result; /* owned */
 };
+
+/* Returns the reader of CSV or the converter of JSON, or NULL if the import has neither. */
+static struct import_csv *file_reader(const struct import *i) {
+  return i->csv != NULL ? i->csv : i->converter;
+}
 
 /* ---- Results ---- */
 
@@ -108,7 +116,12 @@ static void append_failure(struct import *i, struct bytes *out, uint64_t number,
   if (error->has_offset) field_u64(out, "offset", error->offset);
   if (error->has_equal) field_bool(out, "equal", error->is_equal);
   error_append_violation(error, out);
-  if (i->csv != NULL && error->problem == PROBLEM_SCHEMA_VIOLATED) import_csv_append_advice(i->csv, out);
+  if (error->problem == PROBLEM_SCHEMA_VIOLATED) {
+    if (file_reader(i) != NULL)
+      import_csv_append_advice(file_reader(i), out);
+    else if (i->may_offer_conversion)
+      i->may_offer_conversion = !import_json_offer_conversion(error, out);
+  }
   bytes_append_string(out, "}\n");
 }
 
@@ -264,6 +277,11 @@ static void take_document(struct exchange *x, struct import *i, struct slice tex
     fail(i, &error);
     return;
   }
+  if (i->converter != NULL && i->line_state == LINE_AS_SENT && json_type(json_trim(json)) == JSON_OBJECT) {
+    import_json_begin_line(i->converter, json_trim(json), i->number);
+    i->line_state = LINE_CONVERTING;
+    return;
+  }
   if (new_document_prepare(x, json_trim(json), own_id, collection, (struct slice){0}, &document, &error)) {
     const bool is_new =
         (i->kind == WRITE_PATCH && document.has_generated_id) || import_numbers_contain(&i->ids, document.id);
@@ -283,11 +301,24 @@ static void take_document(struct exchange *x, struct import *i, struct slice tex
   new_document_close(&document);
 }
 
+/* Checks and takes a short line at once. For a long one, it only begins the check. */
+static void check_line(struct exchange *x, struct import *i, struct slice text, size_t *budget) {
+  struct json_error syntax;
+  if (text.n > BODY_SMALL_BYTES) {
+    i->large.n = 0;
+    bytes_append_slice(&i->large, text);
+    i->checker = body_checker_new(x->api, body_without_bom(slice_of_bytes(&i->large)));
+  } else {
+    budget_spend(budget, text.n);
+    const struct slice own_id = body_validate_and_find_id(x->api, body_without_bom(text), &syntax);
+    take_document(x, i, text, own_id, &syntax);
+  }
+}
+
 /* Takes a line from the reader, which has found it. */
 static void take_line(struct exchange *x, struct import *i, enum import_found found, struct slice text,
                       size_t *budget) {
   const struct slice json = body_without_bom(text);
-  struct json_error syntax;
   struct error error;
   if (i->csv == NULL) import_reader_take(&i->reader);
   i->number = i->csv != NULL ? import_csv_consume_row(i->csv) : i->reader.number;
@@ -309,14 +340,9 @@ static void take_line(struct exchange *x, struct import *i, enum import_found fo
     return; /* a blank line has no result, but counts */
   } else if (!may_continue(x, i, &error)) {
     fail(i, &error);
-  } else if (text.n > BODY_SMALL_BYTES) {
-    i->large.n = 0;
-    bytes_append_slice(&i->large, text);
-    i->checker = body_checker_new(x->api, body_without_bom(slice_of_bytes(&i->large)));
   } else {
-    budget_spend(budget, text.n);
-    const struct slice own_id = body_validate_and_find_id(x->api, json, &syntax);
-    take_document(x, i, text, own_id, &syntax);
+    i->line_state = LINE_AS_SENT;
+    check_line(x, i, text, budget);
   }
 }
 
@@ -408,7 +434,7 @@ static enum api_action finish(struct exchange *x, struct import *i) {
     field_u64(&text, "created", i->created);
     field_u64(&text, "replaced", i->replaced);
     field_u64(&text, "failed", i->failed);
-    if (i->csv != NULL) import_csv_append_summary(i->csv, &text);
+    if (file_reader(i) != NULL) import_csv_append_summary(file_reader(i), &text);
     bytes_append_string(&text, "}}\n");
     response_write_chunk(&x->response, &text);
   }
@@ -418,6 +444,12 @@ static enum api_action finish(struct exchange *x, struct import *i) {
 /* Continues to read the next line, or proposes the batch if it is full or no further line has come. */
 static enum api_action read_line(struct exchange *x, struct import *i, size_t *budget) {
   struct slice text;
+  if (i->line_state == LINE_CONVERTING) {
+    if (!import_json_convert_line(i->converter, budget, &text)) return API_WORKING;
+    i->line_state = LINE_CONVERTED;
+    check_line(x, i, text, budget);
+    return API_WORKING;
+  }
   if (i->checker != NULL) {
     struct json_error syntax;
     if (json_checker_step(i->checker, budget, &syntax) == JSON_CHECK_MORE) return API_WORKING;
@@ -530,8 +562,12 @@ static enum api_action write_lines(struct exchange *x, struct import *i, size_t 
 
 static enum api_action step(struct exchange *x, struct job *job, size_t *budget) {
   struct import *i = CONTAINER_OF(job, struct import, job);
-  enum api_action action;
-  if (i->csv == NULL || import_csv_check_body(x, i->csv, slice_of_bytes(&i->collection), budget, &action)) {
+  const struct slice collection = slice_of_bytes(&i->collection);
+  enum api_action action = API_WORKING;
+  bool is_ready = true;
+  if (i->csv != NULL) is_ready = import_csv_check_body(x, i->csv, collection, budget, &action);
+  if (i->converter != NULL) is_ready = import_json_prepare(x, i->converter, collection, budget, &action);
+  if (is_ready) {
     /* A client that reads no results must not stop in the middle of a patch, for which others wait. */
     const size_t output_max = x->response.out->n + (i->kind == WRITE_PATCH ? 0 : API_STREAM_BYTES);
     action = API_WORKING;
@@ -541,7 +577,7 @@ static enum api_action step(struct exchange *x, struct job *job, size_t *budget)
   if (i->csv == NULL) import_reader_make_room(&i->reader, x->call, action == API_NEEDS_BODY);
   job->bytes = writer_memory_bytes(&i->writer) + i->failures_bytes + i->large.capacity + i->postponed.bytes;
   job->bytes += ARRAY_BYTES(i->ids.given);
-  if (i->csv != NULL) job->bytes += import_csv_memory_bytes(i->csv);
+  if (file_reader(i) != NULL) job->bytes += import_csv_memory_bytes(file_reader(i));
   return action;
 }
 
@@ -553,7 +589,7 @@ static void release(struct job *job) {
   queue_close(&i->failures);
   postponed_close(&i->postponed);
   ARRAY_CLOSE(i->ids.given);
-  import_csv_free(i->csv);
+  import_csv_free(file_reader(i));
   json_checker_free(i->checker);
   bytes_close(&i->collection);
   bytes_close(&i->large);
@@ -575,14 +611,17 @@ enum api_action collection_import(struct exchange *x) {
   if (!require_protocol_version(x, command_protocol(&put), &error))
     return respond_error(&x->response, &error);
   const bool is_csv = content_type_is_one_of(x->request, API_CSV_TYPE);
-  struct import_csv *csv = is_csv ? import_csv_new(x) : NULL;
-  if (is_csv && csv == NULL) return API_RESPONDED;
+  const bool is_converted = is_csv || import_json_is_converted(x);
+  struct import_csv *csv = is_converted ? import_csv_new(x) : NULL;
+  if (is_converted && csv == NULL) return API_RESPONDED;
   if (!import_admit_request(x, is_csv ? API_CSV_BYTES_MAX : x->api->document_bytes_max)) {
     import_csv_free(csv);
     return API_RESPONDED;
   }
   struct import *i = memory_zalloc(sizeof *i);
-  i->csv = csv;
+  i->csv = is_csv ? csv : NULL;
+  i->converter = is_csv ? NULL : csv;
+  i->may_offer_conversion = newest_strict_schema_hash(x, x->collection) != 0;
   i->kind = parameter_equals(x, "existing", "replace") ? WRITE_REPLACE : WRITE_CREATE;
   if (parameter_equals(x, "existing", "merge")) i->kind = WRITE_PATCH;
   i->writer.patch_kind = JSON_MERGE_PATCH;

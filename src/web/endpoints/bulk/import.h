@@ -27,7 +27,8 @@ struct import_csv *import_csv_new(struct exchange *);
 void import_csv_free(struct import_csv *); /* accepts NULL */
 /* Returns the bytes that the CSV reader has allocated, not counting the request body. */
 size_t import_csv_memory_bytes(const struct import_csv *);
-/* Appends any optional questions to the result of a row that the schema refuses, but only to the first. */
+/* Appends any optional questions to the result of a row that the schema refuses, unless an earlier row had
+ * them all. */
 void import_csv_append_advice(struct import_csv *, struct bytes *out);
 /* Appends the fields that only the summary of a CSV import has. */
 void import_csv_append_summary(const struct import_csv *, struct bytes *out);
@@ -40,5 +41,23 @@ enum import_found import_csv_peek_row(struct import_csv *, size_t bytes_max, siz
                                       struct slice *text);
 /* Consumes the row that import_csv_peek_row() returned, and returns its line number. */
 uint64_t import_csv_consume_row(struct import_csv *);
+
+/* ---- JSON that is read like CSV (csv/json_rows.h): import_csv.c ----
+ *
+ * Programs rely on the refusals of their bulk inserts, so lines are only converted if a parameter asks for
+ * it. The body is still streamed. The converter comes from import_csv_new(). */
+
+bool import_json_is_converted(const struct exchange *);
+/* Like import_csv_check_body(), but checks only the parameters. */
+bool import_json_prepare(struct exchange *, struct import_csv *, struct slice collection, size_t *budget,
+                         enum api_action *action);
+/* The object is checked and trimmed, and is copied. */
+void import_json_begin_line(struct import_csv *, struct slice object, uint64_t line);
+/* Returns true once *text is the converted line, which needs a new check. It lives until the next line
+ * begins. */
+bool import_json_convert_line(struct import_csv *, size_t *budget, struct slice *text);
+/* Names the parameter `convert` in a line's result, and returns true, if it might help against this
+ * violation. */
+bool import_json_offer_conversion(const struct error *, struct bytes *out);
 
 #endif

@@ -7,7 +7,7 @@
 #include "api/zones.h"
 #include "base/memory.h"
 #include "base/protocol.h"
-#include "csv/csv.h"
+#include "csv/json_rows.h"
 #include "endpoints/bulk/bulk.h"
 
 enum { DRY_RUN_ROWS = 10 };
@@ -21,8 +21,10 @@ struct import_csv {
   struct schema *schema; /* the collection's, when the body was complete; owned; may be NULL */
   struct zone_request zone;
   struct csv csv;
+  struct json_rows json_rows; /* is used in place of `csv` if `is_json` */
+  bool is_json;
   bool is_dry_run;
-  bool has_advised;      /* the result of a row has had the optional questions */
+  size_t advised_n;      /* optional questions that the result of a row has had */
   uint64_t rows_left;    /* that a dry run still shows */
   struct bytes document; /* of the row that was found, with a line end; owned; empty: it was taken */
 };
@@ -32,6 +34,8 @@ struct import_csv {
 #define ONLY_FOR_CSV                                                                                         \
   .body_types = API_CSV_TYPE,                                                                                \
   .wrong_type = "is only valid for a CSV import (Content-Type: text/csv). Nothing was stored."
+
+#define FOR_ANY_FILE .body_types = API_STREAMED_TYPES, .wrong_type = ONLY_FOR_IMPORTS
 
 /* The rows of kind PARAMETER_TEXT are the options of csv/csv.h, which validates their values. */
 const struct parameter csv_parameters[] = {
@@ -51,9 +55,14 @@ const struct parameter csv_parameters[] = {
     {"encoding", ONLY_FOR_CSV},
     {"exported", ONLY_FOR_CSV},
     {"escapes", ONLY_FOR_CSV},
-    {"timezone", ONLY_FOR_CSV},
     {"dates", ONLY_FOR_CSV},
     {"century", ONLY_FOR_CSV},
+    {"timezone", FOR_ANY_FILE},
+    {"unix", FOR_ANY_FILE},
+    {"times", FOR_ANY_FILE},
+    {"skip", FOR_ANY_FILE},
+    {"rename", FOR_ANY_FILE},
+    {"convert", PARAMETER_BOOLEAN, .body_types = API_STREAMED_TYPE, .wrong_type = ONLY_FOR_IMPORTS},
     {0},
 };
 
@@ -117,10 +126,18 @@ static bool set_option(struct exchange *x, struct import_csv *t, const char *nam
 }
 
 struct import_csv *import_csv_new(struct exchange *x) {
+  if (parameter_equals(x, "convert", "false")) {
+    reject_request(
+        x, PROBLEM_INVALID_PARAMETER,
+        "The parameters skip, rename, times, timezone and unix convert the lines; leave convert=false out.");
+    return NULL;
+  }
   struct slice charset = type_parameter(x->request, "charset");
   if (slice_is_caseless(charset, "us-ascii")) charset.n = 0; /* every detected encoding reads ASCII too */
   struct import_csv *t = memory_zalloc(sizeof *t);
   t->options.is_request = true;
+  t->is_json = !content_type_is_one_of(x->request, API_CSV_TYPE);
+  if (t->is_json) charset.n = 0;
   t->options.is_merge = parameter_equals(x, "existing", "merge");
   memcpy(t->options.seed, x->api->secret, sizeof t->options.seed);
   t->is_dry_run = parameter_equals(x, "dry_run", "true");
@@ -142,6 +159,7 @@ struct import_csv *import_csv_new(struct exchange *x) {
 void import_csv_free(struct import_csv *t) {
   if (t == NULL) return;
   csv_close(&t->csv);
+  json_rows_close(&t->json_rows);
   zone_request_close(&t->zone);
   schema_release(t->schema);
   bytes_close(&t->values);
@@ -152,24 +170,32 @@ void import_csv_free(struct import_csv *t) {
 size_t import_csv_memory_bytes(const struct import_csv *t) {
   const size_t schema_bytes = t->schema != NULL ? schema_memory(t->schema) : 0;
   return t->values.capacity + schema_bytes + t->zone.file.capacity + csv_bytes(&t->csv) +
-         t->document.capacity;
+         t->document.capacity + csv_bytes(&t->json_rows.csv) + t->json_rows.document.capacity;
 }
 
 void import_csv_append_summary(const struct import_csv *t, struct bytes *out) {
   const uint64_t times_cut = csv_times_cut(&t->csv);
   if (times_cut > 0) field_u64(out, "times_cut", times_cut);
+  struct bytes lines = {0};
+  csv_append_warnings(&t->csv, &lines);
+  json_rows_append_warnings(&t->json_rows, &lines);
+  if (lines.n == 0) return;
+  field_name(out, "warnings");
+  const char *separator = "[";
+  for (const char *line = bytes_text(&lines); *line != '\0'; line = strchr(line, '\n') + 1) {
+    bytes_append_string(out, separator);
+    json_append_string(out, (struct slice){line, strcspn(line, "\n")});
+    separator = ",";
+  }
+  bytes_append_string(out, "]");
+  bytes_close(&lines);
 }
 
 /* ---- Questions, and how the CSV file was read ---- */
 
 /* A choice has the whole new value of its parameter, so a client need not know which ones are lists. */
 static void append_choice(const struct csv *csv, const struct csv_answer *answer, struct bytes *out) {
-  const struct csv_options *given = &csv->options;
-  const char *list = given->missing;
-  if (strcmp(answer->option, "text") == 0)
-    list = given->text;
-  else if (strcmp(answer->option, "numbers") == 0)
-    list = given->numbers;
+  const char *list = csv_list_option(&csv->options, answer->option);
   struct bytes value = {0};
   if (answer->kind == CSV_ADDS && list != NULL) bytes_printf(&value, "%s,", list);
   bytes_append_slice(&value, slice_of_bytes(&answer->value));
@@ -208,8 +234,9 @@ static void field_optional_questions(struct bytes *out, const struct csv *csv) {
 }
 
 void import_csv_append_advice(struct import_csv *t, struct bytes *out) {
-  if (!t->has_advised) field_optional_questions(out, &t->csv);
-  t->has_advised = true;
+  const struct csv *csv = t->is_json ? &t->json_rows.csv : &t->csv;
+  if (t->advised_n < csv->optional_questions_n) field_optional_questions(out, csv);
+  t->advised_n = csv->optional_questions_n;
 }
 
 static void reject_questions(const struct response *a, const struct csv *csv) {
@@ -315,13 +342,23 @@ static enum api_action show(struct exchange *x, struct import_csv *t, size_t *bu
   return response_end_stream(&x->response);
 }
 
-/* Opens the file once the schema is compiled. If that is invalid, each row's write will report it. */
-static void compile_schema(struct import_csv *t, struct slice file, size_t *budget) {
+/* Takes the zone's file and the collection's schema. Returns false if the job must sleep first. */
+static bool load_zone_and_schema(struct exchange *x, struct import_csv *t, struct slice collection) {
+  if (csv_needs_zone_file(&t->options) &&
+      !zone_request_step(&t->zone, x->api, x->call->job, t->options.timezone))
+    return false;
+  t->options.zone_file = slice_of_bytes(&t->zone.file);
+  const struct document_version schema = replica_newest_schema(x->replica, collection);
+  if (schema.revision != 0) t->schema = schema_of_stored(schema.body);
+  t->state = SHEET_COMPILING;
+  return true;
+}
+
+/* Returns true once the schema is compiled. If it is invalid, each row's write will report that. */
+static bool compile_schema(struct import_csv *t, size_t *budget) {
   const enum schema_result result = t->schema != NULL ? schema_compile(t->schema, budget) : SCHEMA_VALID;
-  if (result == SCHEMA_MORE) return;
   if (result == SCHEMA_VALID) t->options.schema = t->schema;
-  csv_open(&t->csv, file, &t->options);
-  t->state = SHEET_CHECKING;
+  return result != SCHEMA_MORE;
 }
 
 bool import_csv_check_body(struct exchange *x, struct import_csv *t, struct slice collection, size_t *budget,
@@ -336,22 +373,20 @@ bool import_csv_check_body(struct exchange *x, struct import_csv *t, struct slic
     return false;
   }
   if (t->state == SHEET_RECEIVING && call->body_ended) {
-    if (csv_needs_zone_file(&t->options) &&
-        !zone_request_step(&t->zone, x->api, call->job, t->options.timezone)) {
+    if (!load_zone_and_schema(x, t, collection)) {
       *action = API_SLEEPING;
       return false;
     }
-    t->options.zone_file = slice_of_bytes(&t->zone.file);
-    t->state = SHEET_COMPILING;
     /* The node's bound counts the capacity, which may be twice the length. */
     if (call->body.n > 0) {
       call->body.data = memory_realloc(call->body.data, call->body.n);
       call->body.capacity = call->body.n;
     }
-    const struct document_version schema = replica_newest_schema(x->replica, collection);
-    if (schema.revision != 0) t->schema = schema_of_stored(schema.body);
   }
-  if (t->state == SHEET_COMPILING) compile_schema(t, slice_of_bytes(&call->body), budget);
+  if (t->state == SHEET_COMPILING && compile_schema(t, budget)) {
+    csv_open(&t->csv, slice_of_bytes(&call->body), &t->options);
+    t->state = SHEET_CHECKING;
+  }
   if (t->state == SHEET_RECEIVING) {
     *action = API_NEEDS_BODY;
   } else if (t->state == SHEET_COMPILING ||
@@ -366,4 +401,54 @@ bool import_csv_check_body(struct exchange *x, struct import_csv *t, struct slic
     call->streams = true;
   }
   return t->state == SHEET_STORING;
+}
+
+/* ---- JSON that is read like CSV ---- */
+
+bool import_json_is_converted(const struct exchange *x) {
+  for (const struct parameter *option = csv_parameters; option->name != NULL; option++)
+    if (option->kind == PARAMETER_TEXT && parameter_is_given(x, option->name)) return true;
+  return parameter_equals(x, "convert", "true");
+}
+
+bool import_json_prepare(struct exchange *x, struct import_csv *t, struct slice collection, size_t *budget,
+                         enum api_action *action) {
+  if (t->state == SHEET_STORING) return true;
+  if (t->state == SHEET_RECEIVING && !load_zone_and_schema(x, t, collection)) {
+    *action = API_SLEEPING;
+  } else if (!compile_schema(t, budget)) {
+    *action = API_WORKING;
+  } else if (!json_rows_open(&t->json_rows, &t->options)) {
+    x->call->keep_alive = false; /* the rest of the body is not waited for */
+    x->response.keep_alive = false;
+    reject_questions(&x->response, &t->json_rows.csv);
+    *action = API_RESPONDED;
+  } else {
+    t->state = SHEET_STORING;
+  }
+  return t->state == SHEET_STORING;
+}
+
+void import_json_begin_line(struct import_csv *t, struct slice object, uint64_t line) {
+  t->document.n = 0;
+  bytes_append_slice(&t->document, object); /* the body may move */
+  json_rows_begin(&t->json_rows, slice_of_bytes(&t->document), line);
+}
+
+bool import_json_convert_line(struct import_csv *t, size_t *budget, struct slice *text) {
+  const bool is_complete = json_rows_step(&t->json_rows, budget);
+  *text = slice_of_bytes(&t->json_rows.document);
+  return is_complete;
+}
+
+bool import_json_offer_conversion(const struct error *error, struct bytes *out) {
+  const struct slice rule = slice_of(error->rule != NULL ? error->rule : "");
+  if (!slice_is(rule, "type") && !slice_is(rule, "format") && !slice_is(rule, "additionalProperties"))
+    return false;
+  field_name(out, "optional_questions");
+  bytes_append_string(out,
+                      "[{\"detail\":\"Another database may write booleans, times and names in its own way.\","
+                      "\"choices\":[{\"label\":\"convert them for the "
+                      "schema\",\"parameter\":\"convert\",\"value\":\"true\"}]}]");
+  return true;
 }

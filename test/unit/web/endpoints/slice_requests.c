@@ -318,7 +318,10 @@ static const struct slice_request schemas[] = {
     {201, "PUT", VISITS "/schema/current?strict=true", JSON,
      "{\"properties\":{\"at\":{\"type\":\"string\",\"format\":\"date-time\"},\"note\":{\"type\":\"string\"}}"
      "}"},
-    {200, "POST", VISITS "?dry_run=true&dates=auto&escapes=auto", CSV, VISIT},
+    {200, "POST", VISITS "?dry_run=true&dates=auto&escapes=auto&unix=auto", CSV, VISIT},
+    {200, "POST", VISITS "?convert=true&unix=seconds&skip=body&rename=t=at", NDJSON,
+     "{" LARGE ",\"t\":1,\"Note\":\"x\"}\n"},
+    {200, "POST", VISITS "?unix=milliseconds&times=at", NDJSON, "{$SPACE\"at\":1}\n"},
     {200, "POST", VISITS "?dates=dmy&century=2000&timezone=UTC&escapes=none", CSV, VISIT},
     {200, "POST", VISITS "?dry_run=true&dates=mdy&century=1930&timezone=-05:00&escapes=backslash", CSV,
      VISIT},
