@@ -2,8 +2,6 @@
 
 import json
 import shlex
-import shutil
-import subprocess
 
 import pytest
 from process import run
@@ -65,14 +63,6 @@ def test_null_over_http(shared_trio):
     node = shared_trio.wait_leader()
     node.request("POST", "/v1/collections/staff?null=NULL", "id,name\na,NULL\nb,Bo\n", {"Content-Type": "text/csv"})
     assert node.get("/v1/collections/staff").json() == [{"id": "a"}, {"id": "b", "name": "Bo"}]
-
-
-@pytest.mark.skipif(shutil.which("sqlite3") is None, reason="not installed: sqlite3")
-def test_the_advice_for_sqlite_keeps_prices(tmp_path):
-    subprocess.run(["sqlite3", tmp_path / "FILE", "CREATE TABLE t AS SELECT 1 AS id, 0.99 AS price"], check=True)
-    advice = run(tmp_path, "import", tmp_path / "FILE", status=1).stderr.partition("as in: ")[2].partition("|")[0]
-    rows = subprocess.check_output(shlex.split(advice.replace("TABLE", "t")), cwd=tmp_path)
-    assert rows == b'{"id":1,"price":0.99}\n'
 
 
 def test_rejected_rows_keep_the_type_of_their_ids(tmp_path, shared_trio):

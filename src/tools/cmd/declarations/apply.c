@@ -430,3 +430,22 @@ enum outcome plan_apply(struct client *client, const struct document_options *op
   bytes_close(&a.title);
   return outcome;
 }
+
+static enum outcome end_part(struct applier *a, enum outcome outcome) {
+  if (outcome != OUTCOME_DONE) client_fail(a->client, "%s: %s", bytes_text(&a->title), a->client->error);
+  bytes_close(&a->path);
+  bytes_close(&a->title);
+  return outcome;
+}
+
+enum outcome plan_try_schemas(struct client *client, const struct document_options *options,
+                              const struct plan *plan) {
+  struct applier a = {.client = client, .options = options, .plan = plan};
+  return end_part(&a, try_schemas(&a));
+}
+
+enum outcome plan_run_phase(struct client *client, const struct document_options *options,
+                            const struct plan *plan, enum phase phase) {
+  struct applier a = {.client = client, .options = options, .plan = plan};
+  return end_part(&a, run_phase(&a, phase));
+}

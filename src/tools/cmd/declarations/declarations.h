@@ -156,5 +156,9 @@ static inline const struct declared *step_subject(const struct step *step) {
 void step_describe_filling(struct client *, const struct document_options *, const struct step *,
                            struct bytes *out);
 enum outcome plan_apply(struct client *, const struct document_options *, struct plan *);
+/* Two parts of plan_apply(), without its report, for an import that stores documents between the phases. */
+enum outcome plan_try_schemas(struct client *, const struct document_options *, const struct plan *);
+enum outcome plan_run_phase(struct client *, const struct document_options *, const struct plan *,
+                            enum phase);
 
 #endif

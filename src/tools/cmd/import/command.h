@@ -17,11 +17,16 @@ struct import_options {
   bool extended_json;
   bool new_ids;
   const char *first_id;
+  const char *tables;
+  bool uuid_hyphens, dry_run;
   bool yes;
   const char *file;
 };
 
 extern const struct option_command IMPORT_COMMAND;
+
+/* Returns true if the option differs from its default. `value` then has its text. */
+bool import_option_is_set(const struct import_options *, const struct option *, struct bytes *value);
 
 struct import {
   struct import_options options;

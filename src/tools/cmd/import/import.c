@@ -3,6 +3,7 @@
 
 #include "cmd/commands.h"
 #include "cmd/csv_options.h"
+#include "cmd/sqlite/sqlite.h"
 #include "store/counters.h"
 #include "terminal/clock.h"
 #include "terminal/question.h"
@@ -150,6 +151,24 @@ static const struct option OPTIONS[] = {
                 "01.03.29 is in 2029, and 01.03.30 in 1930.",
     },
     {
+        TEXT_OPTION("tables", "TABLE,...", offsetof(struct import_options, tables)),
+        .initial_help = "all ordinary tables",
+        .max = 64 * 1024,
+        .has_no_variable = true,
+        .help = "The tables to import from a SQLite database. References to other tables are left behind.",
+    },
+    {
+        FLAG_OPTION("uuid-hyphens", offsetof(struct import_options, uuid_hyphens)),
+        .has_no_variable = true,
+        .help = "Add hyphens to the UUIDs of a SQLite database. Django and SQLAlchemy store them without, "
+                "but Python's models look for them with hyphens.",
+    },
+    {
+        FLAG_OPTION("dry-run", offsetof(struct import_options, dry_run)),
+        .has_no_variable = true,
+        .help = "Show and check the plan for a SQLite database, and change nothing.",
+    },
+    {
         FLAG_OPTION("yes", offsetof(struct import_options, yes)),
         .help = "Do not ask questions. Without a terminal the command never asks; pass the answers as "
                 "options instead.",
@@ -162,7 +181,15 @@ const struct option_command IMPORT_COMMAND = {
                "documents, or one document) or NDJSON (one document per line); - is standard input. Existing "
                "documents stay unchanged by default, so an interrupted import can be repeated. Rejected "
                "documents are written to a new file next to FILE, which you can correct and import. Exit "
-               "status: 0 if all documents are stored, otherwise 1.",
+               "status: 0 if all documents are stored, otherwise 1. FILE may also be a SQLite database, "
+               "whose tables then move whole.",
+    .notes =
+        (const char *const[]){"Each table of a SQLite database becomes a table, with its types, defaults, "
+                              "indexes and references. The command first shows its plan, with all that it "
+                              "converts or leaves behind. It never writes to the database, and stops if a "
+                              "collection holds other data. Beside the options for the connection and the "
+                              "output, only --tables, --timezone, --uuid-hyphens, --dry-run and --yes apply.",
+                              NULL},
     OPTION_TABLE(OPTIONS),
     .argument = "FILE",
     .argument_offset = offsetof(struct import_options, file),
@@ -225,6 +252,10 @@ static bool has_csv_options(const struct csv_options *csv) {
 
 /* Refuses options for the other file format, since they would silently do nothing. */
 static bool check_options_fit_form(const struct import *import) {
+  if (import->options.tables != NULL || import->options.uuid_hyphens || import->options.dry_run)
+    return refuse_file(
+        import,
+        "--tables, --uuid-hyphens and --dry-run apply only to a SQLite database, and this file is none");
   if (import->source.is_empty) return true; /* an empty file has no format */
   if (import->source.form == IMPORT_CSV && import->options.extended_json)
     return refuse_file(import, "this file is CSV, but --extended-json applies only to JSON");
@@ -623,6 +654,32 @@ static int store_file(struct import *import) {
   return is_written && is_whole && import->refused.n == 0 ? 0 : 1;
 }
 
+/* Refuses the options for files of documents, and hands over to cmd/sqlite. Returns the exit status. */
+static int import_database(struct import *import) {
+  const struct import_options *given = &import->options;
+  struct import_options others = *given;
+  others.client = (struct client_options){0};
+  others.tables = others.csv.timezone = NULL;
+  others.uuid_hyphens = others.dry_run = others.yes = false;
+  for (size_t i = 0; i < IMPORT_COMMAND.options_n; i++) {
+    struct bytes value = {0};
+    const bool is_set = import_option_is_set(&others, &OPTIONS[i], &value);
+    bytes_close(&value);
+    if (!is_set) continue;
+    terminal_error("coracle import: %s: --%s does not apply to a SQLite database. Its options are --tables, "
+                   "--timezone, --uuid-hyphens, --dry-run and --yes",
+                   given->file, OPTIONS[i].name);
+    return 1;
+  }
+  const struct sqlite_options options = {.file = given->file,
+                                         .tables = given->tables,
+                                         .timezone = given->csv.timezone,
+                                         .uuid_hyphens = given->uuid_hyphens,
+                                         .dry_run = given->dry_run,
+                                         .is_interactive = import->is_interactive};
+  return sqlite_import(&import->client, &options);
+}
+
 /* Runs the command: opens and checks the file, finds the collection, confirms, and stores. Returns the exit
  * status. */
 int import_command(int argc, char **argv) {
@@ -645,6 +702,10 @@ int import_command(int argc, char **argv) {
   /* Questions need a terminal, and a standard input that does not carry the file. */
   import.is_interactive = !import.options.yes && strcmp(import.options.file, "-") != 0 &&
                           isatty(STDIN_FILENO) && isatty(STDERR_FILENO);
+  if (sqlite_is_database(import.options.file)) {
+    status = import_database(&import);
+    goto done;
+  }
   if (!open_file(&import)) goto done;
   if (import.source.is_empty && !import.options.allow_empty)
     tell_about_file(

@@ -6,33 +6,39 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+bool import_option_is_set(const struct import_options *options, const struct option *option,
+                          struct bytes *value) {
+  const void *field = (const char *)options + option->offset;
+  bool is_set = false;
+  /* The option's kind gives the type of its field. A flag has no value, and the number 0 means unset. */
+  if (option->kind == OPTION_FLAG) {
+    is_set = *(const bool *)field;
+  } else if (option->kind == OPTION_NUMBER) {
+    is_set = *(const uint64_t *)field > 0;
+    bytes_append_u64(value, *(const uint64_t *)field);
+  } else if (option->kind == OPTION_CHOICE) {
+    /* The field is an index into a list such as "fail|replace|merge", whose first word is the default. */
+    const char *choice = option->choices;
+    for (unsigned c = *(const unsigned *)field; c > 0; c--) choice = strchr(choice, '|') + 1;
+    is_set = choice != option->choices;
+    bytes_append(value, choice, strcspn(choice, "|"));
+  } else {
+    /* All other kinds are strings. */
+    const char *text = *(const char *const *)field;
+    is_set = text != NULL && (option->initial == NULL || strcmp(text, option->initial) != 0);
+    if (is_set) bytes_append_string(value, text);
+  }
+  return is_set;
+}
+
 /* Appends a command line for a shell, with each option that differs from its default. */
 static void append_command(const struct import_options *options, struct bytes *out) {
   bytes_append_string(out, "  coracle import ");
   shell_word_append(out, slice_of(options->file));
   for (size_t i = 0; i < IMPORT_COMMAND.options_n; i++) {
     const struct option *option = &IMPORT_COMMAND.options[i];
-    const void *field = (const char *)options + option->offset;
     struct bytes value = {0};
-    bool is_set = false;
-    /* The option's kind gives the type of its field. A flag has no value, and the number 0 means unset. */
-    if (option->kind == OPTION_FLAG) {
-      is_set = *(const bool *)field;
-    } else if (option->kind == OPTION_NUMBER) {
-      is_set = *(const uint64_t *)field > 0;
-      bytes_append_u64(&value, *(const uint64_t *)field);
-    } else if (option->kind == OPTION_CHOICE) {
-      /* The field is an index into a list such as "fail|replace|merge", whose first word is the default. */
-      const char *choice = option->choices;
-      for (unsigned c = *(const unsigned *)field; c > 0; c--) choice = strchr(choice, '|') + 1;
-      is_set = choice != option->choices;
-      bytes_append(&value, choice, strcspn(choice, "|"));
-    } else {
-      /* All other kinds are strings. */
-      const char *text = *(const char *const *)field;
-      is_set = text != NULL && (option->initial == NULL || strcmp(text, option->initial) != 0);
-      if (is_set) bytes_append_string(&value, text);
-    }
+    const bool is_set = import_option_is_set(options, option, &value);
     if (is_set) bytes_printf(out, " --%s%s", option->name, value.n > 0 ? "=" : "");
     if (is_set && value.n > 0) shell_word_append(out, slice_of_bytes(&value));
     bytes_close(&value);

@@ -66,8 +66,8 @@ static const char *advise_on_other_format(const struct bytes *text) {
        "7zXZ",
        5, "this file is compressed. Use: unxz -c FILE | coracle import - --collection NAME"},
       {"SQLite format 3", 15,
-       "this file is an SQLite database. Name a table and its columns, as in: sqlite3 -list -noheader FILE "
-       "\"SELECT json_object('id', id, 'price', price) FROM TABLE\" | coracle import - --collection NAME"},
+       "this file is an SQLite database, which cannot be read from a pipe. Save it, and use: coracle import "
+       "FILE"},
   };
   for (size_t i = 0; i < sizeof strangers / sizeof *strangers; i++)
     if (begins(text, strangers[i].bytes, strangers[i].n)) return strangers[i].reason;

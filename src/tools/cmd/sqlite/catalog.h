@@ -1,0 +1,105 @@
+/* The tables of a database, and what becomes of them in the cluster. The steps below fill it in, in their
+ * order. They leave their errors in the struct database. */
+#ifndef CORACLE_CMD_SQLITE_CATALOG_H
+#define CORACLE_CMD_SQLITE_CATALOG_H
+
+#include "base/hash_table.h"
+#include "cmd/declarations/declarations.h"
+#include "cmd/sqlite/conversion.h"
+#include "cmd/sqlite/database.h"
+#include "cmd/sqlite/notes.h"
+#include "cmd/sqlite/sqlite.h"
+
+/* What a column's values and its default have in common. */
+struct value_summary {
+  unsigned types;         /* a set of enum sql_type */
+  double least, greatest; /* of the numbers other than 0; both are 0 without any */
+  bool has_empty_text, has_huge_integer;
+  bool has_submillis[UNIT_JULIAN_DAYS + 1]; /* in that unit, an integer has digits beyond milliseconds */
+  bool has_invalid_id;                      /* the default does not count */
+
+  /* One value rules a reading out, so later ones need no test. */
+  bool has_non_boolean, has_non_json, has_non_time, has_non_uuid;
+
+  bool has_json_null, has_unversioned_uuid;
+  /* Of the texts that are times. */
+  bool has_full_time, has_bare_date, has_time_of_day, has_time_out_of_range, lacks_zone, has_ambiguous_time,
+      has_cut_time;
+};
+
+struct sql_column {
+  char *name, *type, *default_sql; /* owned; as declared; may be empty */
+  int key_position;                /* in the primary key, from 1; otherwise 0 */
+  bool is_not_null;
+  bool is_reference; /* it is a whole foreign key */
+  bool is_declared_boolean, is_declared_json;
+
+  enum { DEFAULT_NONE, DEFAULT_CONSTANT, DEFAULT_NOW, DEFAULT_FORMULA } default_kind;
+  sqlite3_value *default_value; /* owned; of a constant */
+  struct value_summary seen;
+  struct conversion conversion;
+  char *field;         /* owned; its name in the documents */
+  struct bytes prefix; /* owned; the JSON before its value, as in ,"name": */
+};
+
+struct sql_table {
+  char *name, *collection; /* owned */
+  ARRAY_OF(struct sql_column) columns;
+  int key_columns_n;
+  const char *rowid;     /* a name that selects it, or NULL */
+  struct sql_column *id; /* NULL: the ids are the rowids, or else count the rows in the key's order */
+  bool is_serial;
+  uint64_t counter; /* the last serial id that is used up */
+  uint64_t rows_n;
+  uint64_t row_bytes_max, bytes_max; /* upper bounds for one document, and for all */
+
+  uint64_t stored_n;         /* rows that the cluster has already */
+  struct hash_table missing; /* if there are any: the hashes of the other documents */
+};
+
+struct catalog {
+  struct database *db;
+  const struct sqlite_options *options;
+  const struct csv_timezone *zone;
+  uint8_t seed[JSON_SEED_BYTES];
+
+  ARRAY_OF(struct sql_table) tables; /* the chosen ones, by name */
+  struct declarations declarations;
+  struct notes notes;
+};
+
+#define FOR_EACH_TABLE(table, catalog)                                                                       \
+  for (struct sql_table *table = (catalog)->tables.at; (table) - (catalog)->tables.at < (catalog)->tables.n; \
+       (table)++)
+#define FOR_EACH_COLUMN(column, table)                                                                       \
+  for (struct sql_column *column = (table)->columns.at; (column) - (table)->columns.at < (table)->columns.n; \
+       (column)++)
+
+/* ---- The steps ---- */
+
+void catalog_read(struct catalog *);                           /* catalog.c */
+void evaluate_defaults(struct catalog *, struct sql_table *);  /* column_defaults.c */
+void summarize_values(struct catalog *, struct sql_table *);   /* column_types.c */
+void choose_row_ids(struct catalog *, struct sql_table *);     /* rows.c */
+void name_fields(struct catalog *, struct sql_table *);        /* catalog.c */
+void choose_conversions(struct catalog *, struct sql_table *); /* column_types.c */
+void add_table_schema(struct catalog *, struct sql_table *);   /* table_schema.c */
+/* This step needs the earlier ones of all tables. */
+void add_constraints(struct catalog *, struct sql_table *); /* constraints.c */
+
+/* Frees the results of the steps. They can then run again. */
+void catalog_clear(struct catalog *);
+
+/* ---- Looking up. Like SQL, these ignore the case of names. ---- */
+
+struct sql_table *catalog_find_table(const struct catalog *, const char *name);
+struct sql_column *catalog_find_column(const struct sql_table *, const char *name);
+/* Returns true if the declared type contains the word. */
+bool column_type_has(const struct sql_column *, const char *word);
+/* Returns the types that SQLite converts the column's values to, if it can. That is 0 for a BLOB or no type.
+ */
+unsigned column_affinity(const struct sql_column *);
+/* Returns true if its field allows null. */
+bool column_is_nullable(const struct sql_table *, const struct sql_column *);
+
+#endif

@@ -1,0 +1,98 @@
+/* Finds out whether a default is a constant, the current time, or another formula.
+ *
+ * Frameworks spell "now" in many ways, such as cast((julianday('now') - 2440587.5) * 86400000 as integer).
+ * So SQLite evaluates the default, and the result is compared with the clock. Only the words below may occur
+ * in SQL that is evaluated. */
+#include "cmd/sqlite/catalog.h"
+#include "cmd/sqlite/sql_tokens.h"
+
+#include <time.h>
+
+static const char *const LITERALS[] = {"NULL",         "TRUE",         "FALSE", "CURRENT_TIMESTAMP",
+                                       "CURRENT_DATE", "CURRENT_TIME", NULL};
+static const char *const CONSTANT_WORDS[] = {
+    "NULL", "TRUE",  "FALSE", "CAST",   "AS",   "INT",        "INTEGER",     "BIGINT", "REAL",
+    "TEXT", "round", "floor", "substr", "json", "json_array", "json_object", NULL};
+/* Older schemas have "now" in double quotes. */
+static const char *const CLOCK_WORDS[] = {"CURRENT_TIMESTAMP", "datetime", "julianday", "strftime",
+                                          "unixepoch",         "\"now\"",  NULL};
+
+static bool is_one_of(struct slice token, const char *const *words) {
+  while (*words != NULL && !slice_is_caseless(token, *words)) words++;
+  return *words != NULL;
+}
+
+/* Returns the value as the column would store it, or NULL if the expression fails. That is no error of the
+ * import: this host's library may lack a function. */
+static sqlite3_value *evaluate(struct database *db, const struct sql_column *column, const char *expression) {
+  const unsigned affinity = column_affinity(column);
+  struct bytes sql = {0};
+  /* The expression may end with a comment. */
+  sql_append(&sql, "SELECT iif(%d AND typeof(v) <> 'blob', CAST(v AS TEXT), v) FROM (SELECT (%s\n) AS v)",
+             affinity == SQL_TEXT, expression);
+  sqlite3_stmt *row = NULL;
+  sqlite3_value *value = NULL;
+  if (sqlite.prepare_v2(db->connection, bytes_text(&sql), -1, &row, NULL) == SQLITE_OK &&
+      sqlite.step(row) == SQLITE_ROW)
+    value = sqlite.value_dup(sqlite.column_value(row, 0));
+  if (value != NULL && (affinity & SQL_NUMBERS)) sqlite.value_numeric_type(value); /* '0' becomes 0 */
+  sqlite.finalize(row);
+  bytes_close(&sql);
+  return value;
+}
+
+static bool is_now(struct database *db, const struct sql_column *column) {
+  enum { ROUNDING_S = 2 };
+  const time_t begin = time(NULL);
+  sqlite3_value *result = evaluate(db, column, column->default_sql);
+  if (result == NULL) return false;
+  const struct sql_value value = sql_value_of(result);
+  struct sql_time parsed;
+  double ms = time_unit_to_ms(time_unit_of(value.number, value.number, value.type == SQL_REAL), value.number);
+  if (sql_read_time(value.text, &(struct csv_timezone){0}, &parsed) && parsed.is_full) ms = (double)parsed.ms;
+  sqlite.value_free(result);
+
+  struct tm local = {0};
+  if (strcasestr(column->default_sql, "'localtime'") != NULL) localtime_r(&begin, &local);
+  const double utc_s = ms / 1000 - (double)local.tm_gmtoff;
+  return utc_s >= (double)(begin - ROUNDING_S) && utc_s <= (double)(time(NULL) + ROUNDING_S);
+}
+
+static void evaluate_default(struct database *db, struct sql_column *column) {
+  struct slice last = {0};
+  size_t tokens_n = 0;
+  bool uses_clock = false, has_other_word = false;
+  const char *rest = column->default_sql;
+  for (struct slice token = sql_take_token(&rest); token.n > 0; token = sql_take_token(&rest)) {
+    if (slice_is(token, "(") || slice_is(token, ")")) continue;
+    last = token;
+    tokens_n++;
+    if (is_one_of(token, CLOCK_WORDS))
+      uses_clock = true;
+    else if (sql_is_word(token) && !is_one_of(token, CONSTANT_WORDS))
+      has_other_word = true;
+  }
+  if (tokens_n == 0 || (tokens_n == 1 && slice_is_caseless(last, "NULL"))) return;
+  if (tokens_n == 1 && (slice_is_caseless(last, "TRUE") || slice_is_caseless(last, "FALSE")))
+    column->is_declared_boolean = true;
+
+  column->default_kind = DEFAULT_FORMULA;
+  if (slice_is(last, column->default_sql) && sql_is_word(last) && !is_one_of(last, LITERALS)) {
+    /* A lone name is a string, as in DEFAULT "open". */
+    struct bytes string = {0};
+    char *text = sql_unquote(last);
+    sql_append(&string, "%Q", text);
+    column->default_value = evaluate(db, column, bytes_text(&string));
+    free(text);
+    bytes_close(&string);
+  } else if (uses_clock && !has_other_word) {
+    if (is_now(db, column)) column->default_kind = DEFAULT_NOW;
+  } else if (!has_other_word) {
+    column->default_value = evaluate(db, column, column->default_sql);
+  }
+  if (column->default_value != NULL) column->default_kind = DEFAULT_CONSTANT;
+}
+
+void evaluate_defaults(struct catalog *catalog, struct sql_table *table) {
+  FOR_EACH_COLUMN (column, table) evaluate_default(catalog->db, column);
+}

@@ -1,0 +1,26 @@
+/* The functions of libsqlite3, without their prefix: sqlite.step() is sqlite3_step(). */
+#ifndef CORACLE_CMD_SQLITE_LIBRARY_H
+#define CORACLE_CMD_SQLITE_LIBRARY_H
+
+#include <sqlite3.h>
+
+/* clang-format off */
+#define LIBSQLITE_FUNCTIONS(X) \
+  X(bind_pointer) X(busy_timeout) X(close) X(column_int64) X(column_text) X(column_value) X(create_function) \
+  X(errmsg) X(extended_errcode) X(finalize) X(free) X(libversion_number) X(open_v2) X(prepare_v2) \
+  X(result_text) X(step) X(value_blob) X(value_bytes) X(value_double) X(value_dup) \
+  X(value_free) X(value_int64) X(value_numeric_type) X(value_pointer) X(value_text) X(value_type) X(vmprintf)
+/* clang-format on */
+
+struct sqlite_functions {
+#define X(name) __typeof__(sqlite3_##name) *(name);
+  LIBSQLITE_FUNCTIONS(X)
+#undef X
+};
+
+extern struct sqlite_functions sqlite;
+
+/* Fills `sqlite`. Returns NULL, or a static message. */
+const char *sqlite_load(void);
+
+#endif

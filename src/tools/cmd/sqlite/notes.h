@@ -1,0 +1,78 @@
+/* The remarks of a plan. They are printed by topic, so that many tables still give few lines:
+ *
+ *     Left behind:
+ *       references: orders (coupon: 2 orphans, shop+till: several columns), visits (user: 1 orphan)
+ */
+#ifndef CORACLE_CMD_SQLITE_NOTES_H
+#define CORACLE_CMD_SQLITE_NOTES_H
+
+#include "base/array.h"
+#include "base/bytes.h"
+
+#define NOTE_TOPICS(X)                                                                                       \
+  /* Converted */                                                                                            \
+  X(NOTE_RENAMED, "names")                                                                                   \
+  X(NOTE_BOOLEANS, "booleans")                                                                               \
+  X(NOTE_JSON, "JSON")                                                                                       \
+  X(NOTE_DATES, "dates")                                                                                     \
+  X(NOTE_TIMES, "times")                                                                                     \
+  X(NOTE_SECONDS, "times from seconds")                                                                      \
+  X(NOTE_MILLISECONDS, "times from milliseconds")                                                            \
+  X(NOTE_MICROSECONDS, "times from microseconds")                                                            \
+  X(NOTE_NANOSECONDS, "times from nanoseconds")                                                              \
+  X(NOTE_JULIAN_DAYS, "times from Julian days")                                                              \
+  X(NOTE_CUT_TIMES, "cut to milliseconds")                                                                   \
+  X(NOTE_ROUNDED_TIMES, "rounded to milliseconds")                                                           \
+  X(NOTE_AMBIGUOUS_TIMES, "times within a change of the clocks, to the earlier moment")                      \
+  X(NOTE_EMPTY_TIMES, "'' to null")                                                                          \
+  X(NOTE_UUIDS, "UUIDs, with hyphens")                                                                       \
+  X(NOTE_BLOBS, "blobs to base64")                                                                           \
+  X(NOTE_INVALID_TEXTS, "texts that are not UTF-8 to base64")                                                \
+  X(NOTE_INFINITIES, "infinity to 9e999")                                                                    \
+  /* Not converted */                                                                                        \
+  X(NOTE_BARE_UUIDS, "UUIDs without hyphens (Python's models need --uuid-hyphens)")                          \
+  X(NOTE_UNFIT_KEYS, "keys whose values are not distinct, valid ids")                                        \
+  X(NOTE_MISFITS, "some values do not fit the type")                                                         \
+  X(NOTE_MIXED, "both numbers and text")                                                                     \
+  X(NOTE_HUGE_INTEGERS, "integers beyond 2^53, which JavaScript's numbers round")                            \
+  /* Left behind */                                                                                          \
+  X(LEFT_UNIQUENESS, "uniqueness")                                                                           \
+  X(LEFT_REFERENCES, "references")                                                                           \
+  X(LEFT_ACTIONS, "actions on delete")                                                                       \
+  X(LEFT_CHECKS, "checks")                                                                                   \
+  X(LEFT_DEFAULTS, "defaults")                                                                               \
+  X(LEFT_FORMULAS, "formulas of generated columns")                                                          \
+  X(LEFT_TRIGGERS, "triggers")                                                                               \
+  X(LEFT_INDEXES, "indexes")                                                                                 \
+  X(LEFT_VIEWS, "views")                                                                                     \
+  X(LEFT_VIRTUAL_TABLES, "virtual tables")                                                                   \
+  X(LEFT_SHADOW_TABLES, "shadow tables")                                                                     \
+  /* Already in the cluster */                                                                               \
+  X(NOTE_COMPLETE, "all rows")                                                                               \
+  X(NOTE_INCOMPLETE, "some rows (the others are added, even if they were deleted there)")
+
+enum note_topic {
+#define X(topic, title) topic,
+  NOTE_TOPICS(X)
+#undef X
+      NOTE_TOPICS_N
+};
+
+struct note {
+  const char *collection; /* not owned; NULL if the text stands alone */
+  char *text;             /* owned; fit for a terminal */
+};
+
+/* All zero: none. */
+struct notes {
+  ARRAY_OF(struct note) of[NOTE_TOPICS_N];
+};
+
+__attribute__((format(printf, 4, 5))) void notes_add(struct notes *, enum note_topic, const char *collection,
+                                                     const char *format, ...);
+void notes_append_text(const struct notes *, struct bytes *out);
+/* Appends a JSON array with a string for each thing that is left behind. */
+void notes_append_left_behind(const struct notes *, struct bytes *out);
+void notes_close(struct notes *);
+
+#endif

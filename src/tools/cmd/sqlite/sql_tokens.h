@@ -1,0 +1,14 @@
+/* Splits SQL that SQLite has accepted into words, quoted texts and single other characters. */
+#ifndef CORACLE_CMD_SQLITE_SQL_TOKENS_H
+#define CORACLE_CMD_SQLITE_SQL_TOKENS_H
+
+#include "base/bytes.h"
+
+/* Takes the next token off the text, and skips comments. The token is empty at the end. */
+struct slice sql_take_token(const char **sql);
+/* Returns true for a keyword or a name, also a quoted one, and false for literals and operators. */
+bool sql_is_word(struct slice token);
+/* Returns the token without any quotes. The caller frees it. */
+char *sql_unquote(struct slice token);
+
+#endif

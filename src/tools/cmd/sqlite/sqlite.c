@@ -1,0 +1,236 @@
+/* Makes the plan for a database, shows it, and carries it out. */
+#include "cmd/sqlite/sqlite.h"
+
+#include "base/protocol.h"
+#include "cmd/import/import.h"
+#include "cmd/sqlite/destination.h"
+#include "cmd/sqlite/rows.h"
+#include "disk/zone_file.h"
+#include "terminal/question.h"
+
+#include <inttypes.h>
+#include <sodium.h>
+#include <stdio.h>
+
+enum { ID_COLUMNS_MAX = 24 };
+
+struct database_import {
+  const struct sqlite_options *options;
+  struct client *client;
+  struct database db;
+  struct catalog catalog;
+  struct destination destination;
+  struct bytes zone_name, zone_file; /* owned; empty while no zone is chosen */
+  struct csv_timezone zone;
+};
+
+/* ---- Making the plan ---- */
+
+static bool open_zone(struct database_import *import) {
+  const char *name = bytes_text(&import->zone_name);
+  int offset_s;
+  if (csv_read_offset(name, &offset_s)) {
+    import->zone = (struct csv_timezone){.standard_s = offset_s, .summer_s = offset_s};
+    return true;
+  }
+  zone_file_read(name, &import->zone_file);
+  return csv_timezone_read(&import->zone, slice_of_bytes(&import->zone_file)) ||
+         client_fail(
+             import->client,
+             "the time zone %s is unknown. Check its spelling, and that the package tzdata is installed",
+             name);
+}
+
+static bool analyze(struct catalog *catalog) {
+  struct database *db = catalog->db;
+  catalog_read(catalog);
+  if (!database_is_ok(db)) return false;
+  FOR_EACH_TABLE (table, catalog) {
+    evaluate_defaults(catalog, table);
+    summarize_values(catalog, table);
+    choose_row_ids(catalog, table);
+    name_fields(catalog, table);
+    choose_conversions(catalog, table);
+    add_table_schema(catalog, table);
+    if (database_is_ok(db)) continue;
+    bytes_printf(&db->error, ". This concerns the table \"%s\"; --tables can choose the others", table->name);
+    return false;
+  }
+  FOR_EACH_TABLE (table, catalog) add_constraints(catalog, table);
+  declarations_sort(&catalog->declarations);
+  return database_is_ok(db);
+}
+
+static bool open_and_analyze(struct database_import *import) {
+  if (import->options->timezone != NULL) {
+    bytes_append_string(&import->zone_name, import->options->timezone);
+    if (!open_zone(import)) return false;
+  }
+  if (!database_open(&import->db, import->options->file)) return false;
+  define_comparisons(&import->db);
+  return analyze(&import->catalog);
+}
+
+/* Returns the first column with times that have no zone, or NULL. */
+static const struct sql_column *find_local_times(const struct catalog *catalog, const char **collection) {
+  FOR_EACH_TABLE (table, catalog) {
+    *collection = table->collection;
+    FOR_EACH_COLUMN (column, table)
+      if (column->conversion.kind == CONVERT_TIME && column->seen.lacks_zone) return column;
+  }
+  return NULL;
+}
+
+static bool require_zone(struct database_import *import) {
+  const char *collection;
+  const struct sql_column *column = find_local_times(&import->catalog, &collection);
+  if (column == NULL || import->zone_name.n > 0) return true;
+  if (import->options->is_interactive) {
+    terminal_error("Times such as %s.%s have no zone. SQLite and most frameworks write UTC.", collection,
+                   column->field);
+    question_ask("Which zone are they in (UTC, Europe/Berlin, -05:00)? ", &import->zone_name);
+  }
+  if (import->zone_name.n == 0)
+    return client_fail(
+        import->client,
+        "times such as %s.%s have no zone. Pass --timezone=UTC, which SQLite and most frameworks write, "
+        "or a zone such as Europe/Berlin",
+        collection, column->field);
+  if (!open_zone(import)) return false;
+  /* The analysis has assumed UTC. In another zone, other times may be equal, ambiguous or out of range. */
+  if (slice_is(slice_of_bytes(&import->zone_name), "UTC")) return true;
+  catalog_clear(&import->catalog);
+  return analyze(&import->catalog);
+}
+
+/* ---- Showing the plan ---- */
+
+static void add_overview_row(const struct catalog *catalog, const struct sql_table *table,
+                             struct table *grid) {
+  size_t counts[DECLARED_KINDS] = {0}, unique_n = 0;
+  for (size_t i = 0; i < catalog->declarations.items.n; i++) {
+    const struct declared *item = &catalog->declarations.items.at[i];
+    if (strcmp(item->collection, table->collection) != 0) continue;
+    counts[item->kind]++;
+    unique_n += item->unique != UNIQUE_NONE;
+  }
+  const char *numbering = table->rowid != NULL ? "(rowid)" : "(key order)";
+  table_cell(grid, "%s", table->collection);
+  table_cell(grid, "%s", GROUPED(table->rows_n));
+  table_text(grid, slice_of(table->id != NULL ? table->id->name : numbering), ID_COLUMNS_MAX);
+  table_cell(grid, "%s", table->is_serial ? GROUPED(table->counter + 1) : "-");
+  table_cell(grid, "%zu", counts[DECLARED_INDEX]);
+  table_cell(grid, "%zu", unique_n);
+  table_cell(grid, "%zu", counts[DECLARED_REFERENCE]);
+}
+
+static bool raises_protocol(const struct destination *destination) {
+  const struct declarations *wanted = &destination->catalog->declarations;
+  for (size_t i = 0; i < wanted->items.n; i++)
+    if (wanted->items.at[i].is_extended || wanted->items.at[i].kind == DECLARED_REFERENCE)
+      return destination->present.protocol_version < PROTOCOL_REFERENCES;
+  return false;
+}
+
+static void print_plan(struct database_import *import, bool is_possible) {
+  static const char *const titles[] = {"TABLE",   "ROWS",   "ID FROM",   "NEXT ID",
+                                       "INDEXES", "UNIQUE", "REFERENCES"};
+  const struct catalog *catalog = &import->catalog;
+  struct bytes text = {0};
+  struct table grid = {.columns = sizeof titles / sizeof *titles, .right = "0101111"};
+  for (size_t i = 0; i < grid.columns; i++) table_cell(&grid, "%s", titles[i]);
+  FOR_EACH_TABLE (table, catalog) add_overview_row(catalog, table, &grid);
+  table_end(&grid, &text);
+  notes_append_text(&catalog->notes, &text);
+  bytes_append_string(&text, "\n");
+  if (is_possible) {
+    if (find_local_times(catalog, &(const char *){NULL}) != NULL)
+      bytes_printf(&text, "Times without a zone are read with --timezone=%s\n",
+                   bytes_text(&import->zone_name));
+    if (raises_protocol(&import->destination))
+      bytes_append_string(&text, "After this import, the cluster cannot go back to Coracle 0.7.0\n");
+    if (!import->options->dry_run)
+      bytes_printf(&text, "Importing into the cluster at %s\n", import->client->current);
+  }
+  if (import->options->dry_run && import->client->options->output == CLIENT_TEXT)
+    client_print(&text);
+  else
+    fputs(bytes_text(&text), stderr);
+  bytes_close(&text);
+}
+
+static void print_summary(const struct database_import *import) {
+  const bool is_dry_run = import->options->dry_run;
+  const uint64_t unchanged_n = import->destination.unchanged_n, tables_n = import->catalog.tables.n;
+  uint64_t rows_n = 0;
+  FOR_EACH_TABLE (table, &import->catalog) rows_n += table->rows_n;
+  const uint64_t created_n = is_dry_run ? rows_n - unchanged_n : import->destination.created_n;
+  struct bytes line = {0};
+  if (import->client->options->output == CLIENT_JSON) {
+    bytes_printf(&line,
+                 "{\"created\":%" PRIu64 ",\"unchanged\":%" PRIu64 ",\"tables\":%" PRIu64 ",\"left_behind\":",
+                 created_n, unchanged_n, tables_n);
+    notes_append_left_behind(&import->catalog.notes, &line);
+    bytes_append_string(&line, is_dry_run ? ",\"dry_run\":true}\n" : "}\n");
+  } else {
+    bytes_printf(&line, "%s %screated, %s unchanged, in %s table%s\n", GROUPED(created_n),
+                 is_dry_run ? "would be " : "", GROUPED(unchanged_n), GROUPED(tables_n),
+                 tables_n == 1 ? "" : "s");
+  }
+  client_print(&line);
+  bytes_close(&line);
+}
+
+/* ---- The command ---- */
+
+static void print_error(struct database_import *import) {
+  if (import_is_interrupted()) return;
+  if (import->db.error.n > 0)
+    terminal_error("coracle import: %s: %s", import->options->file, bytes_text(&import->db.error));
+  else
+    client_print_error(import->client);
+}
+
+static bool plan_and_confirm(struct database_import *import) {
+  const struct sqlite_options *options = import->options;
+  if (!open_and_analyze(import)) return false;
+  const bool is_possible = require_zone(import) && destination_check(&import->destination);
+  /* A dry run shows what it knows, even without a cluster. */
+  if (is_possible || (options->dry_run && database_is_ok(&import->db))) print_plan(import, is_possible);
+  if (!is_possible || import_is_interrupted()) return false;
+  import->client->error[0] = '\0'; /* of a request that was repeated */
+  if (options->dry_run || !options->is_interactive) return true;
+  return question_confirm("Import these tables?", QUESTION_DEFAULT_YES);
+}
+
+static bool run(struct database_import *import) {
+  if (!plan_and_confirm(import)) {
+    print_error(import);
+    fputs("Nothing was changed.\n", stderr);
+    return false;
+  }
+  const bool is_done = import->options->dry_run || destination_transfer(&import->destination);
+  if (!is_done) print_error(import);
+  print_summary(import);
+  if (!is_done) fputs("The import is not complete. Repeat the command to finish it.\n", stderr);
+  if (client_flush_stdout(import->client)) return is_done;
+  client_print_error(import->client);
+  return false;
+}
+
+int sqlite_import(struct client *client, const struct sqlite_options *options) {
+  struct database_import import = {.options = options, .client = client};
+  import.catalog = (struct catalog){
+      .db = &import.db, .options = options, .zone = &import.zone, .declarations.path = options->file};
+  import.destination = (struct destination){.client = client, .catalog = &import.catalog};
+  randombytes_buf(import.catalog.seed, sizeof import.catalog.seed);
+  /* Even before the first write, Ctrl+C must let database_close() remove SQLite's files. */
+  import_catch_signals();
+  const bool is_done = run(&import);
+  destination_close(&import.destination);
+  catalog_clear(&import.catalog);
+  database_close(&import.db);
+  bytes_close(&import.zone_name);
+  bytes_close(&import.zone_file);
+  return is_done ? 0 : 1;
+}
