@@ -5,7 +5,7 @@
 target_compile_definitions(coracle_tls PRIVATE CORACLE_STATIC)
 target_link_libraries(coracle_tls PRIVATE ${libssl_STATIC_LDFLAGS})
 target_compile_definitions(coracle_cmd PRIVATE CORACLE_STATIC)
-target_link_libraries(coracle_cmd PRIVATE ${sqlite3_STATIC_LDFLAGS})
+target_link_libraries(coracle_cmd PRIVATE ${sqlite3_LDFLAGS})
 
 set(dist ${PROJECT_SOURCE_DIR}/packaging/dist)
 set(tables ${PROJECT_BINARY_DIR}/include/iconv_tables.h)

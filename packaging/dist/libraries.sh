@@ -96,6 +96,19 @@ build_libsodium() {
   make install-pkgconfigDATA DESTDIR="$root"
 }
 
+# An import tells a virtual table's shadow tables from ordinary ones only if its module is here. Generated columns may
+# call the mathematical functions. Tcl and some tools that run on this machine join the sources into one file.
+build_sqlite3() {
+  ./configure CC=gcc CFLAGS= --prefix=/usr --disable-tcl --disable-readline
+  make sqlite3.c
+  # shellcheck disable=SC2086 # one argument per word
+  "$CC" $CFLAGS -c sqlite3.c -DSQLITE_OMIT_LOAD_EXTENSION -DSQLITE_ENABLE_COLUMN_METADATA -DSQLITE_ENABLE_MATH_FUNCTIONS \
+    -DSQLITE_ENABLE_FTS3 -DSQLITE_ENABLE_FTS4 -DSQLITE_ENABLE_FTS5 -DSQLITE_ENABLE_RTREE
+  "$AR" rcs "$root/usr/lib/libsqlite3.a" sqlite3.o
+  cp sqlite3.h "$root/usr/include"
+  install -D -m 644 sqlite3.pc "$root/usr/lib/pkgconfig/sqlite3.pc"
+}
+
 # Left out is what TLS 1.2 and 1.3 with the usual certificates do not need. The system's openssl.cnf is not read, since
 # it is written for the system's own OpenSSL. The security level is Debian's.
 build_openssl() {

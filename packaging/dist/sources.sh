@@ -9,8 +9,10 @@ set -eu
 
 # The libraries are those of Debian 12, on any machine: these versions are the tested ones, and only that release has
 # llhttp as C. OpenSSL is Debian 13's, which upstream supports for longer. So is musl, whose resolver there also takes
-# long answers. Debian's build of musl is used as it is.
-libraries='jansson/bookworm libsodium/bookworm libuv1/bookworm openssl/trixie snowball/bookworm utf8proc/bookworm xxhash/bookworm'
+# long answers, and SQLite, which must read the files of newer applications.
+# Debian's build of musl is used as it is.
+libraries='jansson/bookworm libsodium/bookworm libuv1/bookworm openssl/trixie snowball/bookworm sqlite3/trixie utf8proc/bookworm
+  xxhash/bookworm'
 binaries='node-llhttp/bookworm linux-libc-dev/trixie musl-dev:amd64/trixie musl-dev:arm64/trixie'
 
 mkdir -p "$1/sources"
