@@ -33,6 +33,7 @@ install(SCRIPT cmake/InstallLinks.cmake COMPONENT program)
 if(CORACLE_PROGRAM)
   install(TARGETS coracle RUNTIME COMPONENT program)
   install(DIRECTORY ${PROJECT_BINARY_DIR}/man/ DESTINATION ${CMAKE_INSTALL_MANDIR}/man1 COMPONENT program OPTIONAL)
+  install(FILES packaging/from-postgres.sql DESTINATION ${CMAKE_INSTALL_DATADIR}/coracle COMPONENT program)
   # Where the rest goes, and what is written into it, is known when it is installed: see there.
   foreach(name BINDIR DATADIR SYSCONFDIR)
     install(CODE "set(CMAKE_INSTALL_${name} \"${CMAKE_INSTALL_${name}}\")" COMPONENT program)

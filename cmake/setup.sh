@@ -70,6 +70,7 @@ libfaketime
 all='
 g++
 gcovr
+postgresql
 spin
 systemd
 wrk
@@ -89,6 +90,7 @@ pkg-config pkgconf
 autoconf
 automake
 libtool
+tcl
 dpkg-dev
 debian-archive-keyring
 python3

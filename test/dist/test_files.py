@@ -10,7 +10,8 @@ import pytest
 
 SOURCE = Path(__file__).resolve().parents[2]
 LICENSES = {
-    "jansson", "libsodium", "libuv1", "llhttp", "musl", "openssl", "snowball", "utf8proc", "xxhash", "Apache-2.0",
+    "jansson", "libsodium", "libuv1", "llhttp", "musl", "openssl", "snowball", "sqlite3", "utf8proc", "xxhash",
+    "Apache-2.0",
 }
 both = pytest.mark.parametrize("architecture", ["amd64", "arm64"])
 
@@ -37,6 +38,7 @@ def test_archive(unpack, architecture, tmp_path):
     assert (tmp_path / "share/man/man1/coracle-serve.1").read_text().startswith(".TH ")
     assert "ExecStart=/usr/local/bin/coracle serve\n" in (tmp_path / "lib/systemd/system/coracle.service").read_text()
     assert (tmp_path / "lib/systemd/system/coracle-backup.timer").is_file()
+    assert (tmp_path / "share/coracle/from-postgres.sql").is_file()
     assert not (tmp_path / "etc").exists(), "an upgrade would replace the configuration"
 
 

@@ -124,6 +124,7 @@ def test_all_is_there(stage):
         "usr/lib/systemd/system/coracle-backup.timer",
         "usr/lib/sysusers.d/coracle.conf",
         "usr/share/bash-completion/completions/coracle",
+        "usr/share/coracle/from-postgres.sql",
         "usr/share/doc/coracle/LICENSE",
         "usr/share/fish/vendor_completions.d/coracle.fish",
         "usr/share/man/man1/coracle-serve.1",

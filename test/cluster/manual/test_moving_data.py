@@ -1,12 +1,12 @@
 """The pages for people who know SQL or MongoDB: their statements and differences hold on a node, and their commands
 move untidy data in from the real programs, and out again.
 
-The set-up installs neither server: Debian's PostgreSQL starts a service, and Debian has no MongoDB. Their cases run
-where PostgreSQL is installed, and where `mongod` and MongoDB's tools are on the PATH."""
+Debian has no MongoDB, so its case runs only where `mongod` and MongoDB's tools are on the PATH."""
 
 import contextlib
 import json
 import re
+import shlex
 import shutil
 import socket
 import sqlite3
@@ -23,7 +23,6 @@ from process import BINARY, Process, clean_environment, free_port
 ROOT = Path(__file__).resolve().parents[3]
 sys.path.append(str(ROOT / "test/bench"))
 
-from measure import Failure  # noqa: E402
 from postgres import find_postgres, running_postgres  # noqa: E402
 
 PAGES = ("sql-and-mongodb.md", "import-export.md", "reference/moving-data.md")
@@ -186,13 +185,11 @@ def test_modelling(user):
 @pytest.fixture
 def psql(user):
     """Runs SQL on a new server, whose time zone is not UTC."""
-    try:
-        user.add_to_path(find_postgres())
-    except Failure:
-        pytest.skip("optional, and missing: PostgreSQL")
+    user.add_to_path(find_postgres())
     with running_postgres() as server:
         user.environment |= {f"PG{name.upper()}": str(value) for name, value in server.connection.items()}
-        user.environment["PGTZ"] = "Asia/Kolkata"
+        user.run("createdb", "shop")
+        user.environment |= {"PGDATABASE": "shop", "PGTZ": "Asia/Kolkata"}
         yield lambda sql: user.run("psql", "-XAtq", "-v", "ON_ERROR_STOP=1", "-c", sql)
 
 
@@ -202,17 +199,16 @@ def test_postgresql(user, psql):
     psql("""CREATE TABLE orders (id bigint GENERATED ALWAYS AS IDENTITY PRIMARY KEY, note text, total numeric,
             ratio float8, paid boolean, created timestamptz, day date, photo bytea, details jsonb, raw json,
             tags text[])""")
-    assert user.follow("Import from PostgreSQL").startswith("0 created")
     psql(f"""INSERT INTO orders OVERRIDING SYSTEM VALUE VALUES
              ({LARGE}, $${TEXT}$$, 12345678901234567890.10, 0.30000000000000004, true, '2026-03-02 01:30:00.123456+02',
               '2026-03-01', '\\x00ff', $${json.dumps(NESTED)}$$, $${json.dumps(NESTED, indent=1)}$$,
               ARRAY['a,"b', NULL]),
              (2, '', 'NaN', 1e300, false, NULL, NULL, '', 'null', '"text"', '{{}}')""")
     psql("INSERT INTO orders DEFAULT VALUES")
-    user.follow("Import from PostgreSQL")
+    user.follow("Import from PostgreSQL", "/usr/share/coracle", shlex.quote(str(ROOT / "packaging")))
     assert user.get(f"orders/{LARGE}") == {
         "id": LARGE, "note": TEXT, "total": Decimal("12345678901234567890.10"), "ratio": Decimal("0.30000000000000004"),
-        "paid": True, "created": TIME, "day": "2026-03-01", "photo": "\\x00ff", "details": NESTED, "raw": NESTED,
+        "paid": True, "created": TIME, "day": "2026-03-01", "photo": "AP8=", "details": NESTED, "raw": NESTED,
         "tags": ['a,"b', None]}
     assert user.get("orders/2")["total"] == "NaN"
     assert set(user.get("orders/1").values()) == {1, None}
@@ -220,15 +216,15 @@ def test_postgresql(user, psql):
     psql("""CREATE TABLE expected AS TABLE orders; TRUNCATE orders;
             UPDATE expected SET created = date_trunc('milliseconds', created), details = nullif(details, 'null'),
               raw = raw::jsonb""")
-    user.send("PATCH", "orders/1", {"note": None, "no_column": 1})
+    user.send("DELETE", "orders/schema/current")
+    assert user.send("PATCH", "orders/1", {"note": None, "no_column": 1}).status == 200
     user.follow("Export to PostgreSQL")
+    psql(shown("UPDATE orders SET photo = decode(encode(photo, 'escape'), 'base64')"))
     assert psql("SELECT t::text FROM orders t ORDER BY id") == psql("SELECT t::text FROM expected t ORDER BY id")
 
     # The export's temporary table must not hide the user's, and a time without a zone must not move.
-    psql("CREATE TABLE lines (id int, created timestamp); INSERT INTO lines VALUES (1, '2026-03-01 23:30:00.123')")
-    user.follow("Import from PostgreSQL", "orders", "lines")
-    assert user.get("lines") == [{"id": 1, "created": TIME}]
-    psql("TRUNCATE lines")
+    psql("CREATE TABLE lines (id int, created timestamp)")
+    user.store("lines", {"id": 1, "created": TIME})
     user.follow("Export to PostgreSQL", "orders", "lines")
     assert psql("TABLE lines") == "1|2026-03-01 23:30:00.123\n"
 

@@ -1,0 +1,373 @@
+"""packaging/from-postgres.sql moves a database with its rules, names all that it loses, and never loses a row.
+
+Method: a real PostgreSQL, which `make setup-all` installs, and a real node. The script runs as a role that may only
+read, and whose settings differ from the usual ones."""
+
+import contextlib
+import json
+import os
+import subprocess
+import sys
+from collections.abc import Iterator
+from decimal import Decimal
+from pathlib import Path
+from typing import Any
+
+import pytest
+from client import DEADLINE_S, Answer, request, wait_until
+from cluster import Maker
+from process import run
+
+ROOT = Path(__file__).resolve().parents[3]
+sys.path.append(str(ROOT / "test/bench"))
+
+from postgres import find_postgres, running_postgres  # noqa: E402
+
+pytestmark = pytest.mark.long
+
+TEXT = 'C:\\new \\. \\N "double" \'single\' :keep %s a,b\ttab\nline\r\n\x01\x02 Zoë 🚣 \u2028 \uffff '
+LARGE = 2**53 + 1
+TIME = "2026-03-01T23:30:00.123Z"
+READER = {
+    "PGUSER": "reader", "PGTZ": "Asia/Kolkata", "PGDATESTYLE": "German", "PGCLIENTENCODING": "LATIN1",
+    "PGOPTIONS": "-c default_transaction_read_only=on -c extra_float_digits=0 -c standard_conforming_strings=off",
+}
+
+
+class Database:
+    def __init__(self, connection: dict[str, object]) -> None:
+        self.psql = find_postgres() / "psql"
+        self.environment = {f"PG{name.upper()}": str(value) for name, value in connection.items()}
+
+    @contextlib.contextmanager
+    def start(self, *arguments: str | Path, **variables: str) -> Iterator[subprocess.Popen[str]]:
+        with subprocess.Popen([self.psql, "-X", *arguments], env=self.environment | variables, encoding="utf-8",
+                              stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.PIPE) as psql:
+            try:
+                yield psql
+            finally:
+                psql.kill()
+
+    def sql(self, statements: str) -> str:
+        with self.start("-Atq", "-c", statements) as psql:
+            output, errors = psql.communicate(timeout=DEADLINE_S)
+        assert psql.returncode == 0, errors
+        return output
+
+    def script(self, *options: str) -> contextlib.AbstractContextManager[subprocess.Popen[str]]:
+        return self.start("-f", ROOT / "packaging/from-postgres.sql", *(f"-v{option}" for option in options), **READER)
+
+    def refusal(self, *options: str) -> str:
+        with self.script(*options) as script:
+            backup, errors = script.communicate(timeout=DEADLINE_S)
+        assert (script.returncode, backup) == (3, ""), errors
+        return errors
+
+
+class Target:
+    """The node that receives the database."""
+
+    def __init__(self, database: Database, folder: Path, node: Any) -> None:
+        self.database, self.folder, self.node = database, folder, node
+
+    def restore(self, backup: str, *options: str, status: int = 0) -> str:
+        file = self.folder / "shop.backup"
+        file.write_text(backup, encoding="utf-8")
+        return run(self.folder, "restore", file, "--node", self.node.address, *options, status=status).stderr
+
+    def move(self, *options: str) -> str:
+        """Returns the script's report."""
+        with self.database.script(*options) as script:
+            self.backup, report = script.communicate(timeout=DEADLINE_S)
+        assert script.returncode == 0, report
+        assert self.restore(self.backup) == ""
+        return report
+
+    def send(self, method: str, path: str, body: object = None) -> Answer:
+        return request(self.node.port, method, f"/v1/collections/{path}", None if body is None else json.dumps(body))
+
+    def post(self, collection: str, **document: object) -> Any:
+        """Returns the stored document, or the error's code."""
+        answer = self.send("POST", collection, document)
+        return answer.json() if answer.status == 201 else answer.code
+
+    def get(self, path: str) -> Any:
+        answer = self.send("GET", path)
+        assert answer.status == 200, answer
+        return json.loads(answer.body, parse_float=Decimal)
+
+    def declarations(self) -> Any:
+        dump = run(self.folder, "declarations", "dump", "--node", self.node.address, status=0)
+        return json.loads(dump.stdout)["collections"]
+
+
+@pytest.fixture(scope="module")
+def server() -> Iterator[Database]:
+    with running_postgres() as postgres:
+        database = Database(postgres.connection)
+        database.sql(f"""CREATE ROLE reader LOGIN PASSWORD '{postgres.connection["password"]}';
+            ALTER DEFAULT PRIVILEGES GRANT USAGE ON SCHEMAS TO reader;
+            ALTER DEFAULT PRIVILEGES GRANT SELECT ON TABLES TO reader;
+            ALTER DEFAULT PRIVILEGES GRANT SELECT ON SEQUENCES TO reader""")
+        yield database
+
+
+@pytest.fixture
+def database(server: Database) -> Database:
+    server.sql("DROP SCHEMA IF EXISTS public, audit CASCADE; CREATE SCHEMA public; CREATE SCHEMA audit")
+    return server
+
+
+@pytest.fixture
+def target(database: Database, make_cluster: Maker, tmp_path: Path) -> Target:
+    node, _ = make_cluster(1).start().wait_formed()
+    return Target(database, tmp_path, node)
+
+
+# A column's type, a constant of that type, and its JSON.
+VALUES = [
+    ("text", f"$${TEXT}$$", TEXT),
+    ("char(5)", "'ab'", "ab"),
+    ("bigint", str(-LARGE), -LARGE),
+    ("numeric", "12345678901234567890.10", Decimal("12345678901234567890.10")),
+    ("numeric(4,1)", "1.26", Decimal("1.3")),
+    ("numeric(9)", "'NaN'", "NaN"),
+    ("float8", "0.30000000000000004", Decimal("0.30000000000000004")),
+    ("float4", "'-Infinity'", "-Infinity"),
+    ("money", "1234.5", Decimal("1234.50")),
+    ("boolean", "false", False),
+    ("timestamptz", "'2026-03-02 01:30:00.123999+02'", TIME),
+    ("timestamp", "'2026-03-02 00:30:00.123'", TIME),
+    ("timestamptz", "'0001-01-01 00:00Z'", "0001-01-01T00:00:00.000Z"),
+    ("timestamptz", "'0044-03-15 12:00Z BC'", "0044-03-15T12:00:00.000Z BC"),
+    ("timestamp", "'infinity'", "infinity"),
+    ("date", "'2026-03-01'", "2026-03-01"),
+    ("date", "'-infinity'", "-infinity"),
+    ("time", "'11:00'", "11:00:00"),
+    ("interval", "'1 day 2 hours'", "P1DT2H"),
+    ("uuid", f"'{'A' * 32}'", "aaaaaaaa-aaaa-aaaa-aaaa-aaaaaaaaaaaa"),
+    ("inet", "'192.0.2.1'", "192.0.2.1"),
+    ("int4range", "'[1,2]'", "[1,3)"),
+    ("point", "'(1,2)'", "(1,2)"),
+    ("bytea", f"'\\x{'ff' * 90}'", "/" * 120),
+    ("json", """'{"a": 1,\n"a": {"b": null}}'""", {"a": {"b": None}}),
+    ("jsonb", f"'[{LARGE}]'", [LARGE]),
+    ("hstore", "'a=>1'", {"a": "1"}),
+    ("pair", "'(1,x)'", {"n": 1, "word": "x"}),
+    ("mood", "'glad'", "glad"),
+    ("moment", f"'{TIME}'", TIME),
+    ("mood[]", "'{sad,NULL}'", ["sad", None]),
+    ("moments", f"'{{{TIME},NULL}}'", [TIME, None]),
+    ("moments[]", """'{"{}"}'""", [[]]),
+    ("varchar(3)[]", "ARRAY['a,b']", ["a,b"]),
+    ("int[]", "'{{1,2},{3,4}}'", [[1, 2], [3, 4]]),
+    ("float8[]", "'{1,NaN}'", [1, "NaN"]),
+    ("bytea[]", "'{}'", []),
+    ("json[]", "ARRAY['[\n]'::json]", [[]]),
+]
+
+
+def test_values(database: Database, target: Target) -> None:
+    """Goal: each type arrives as a value, as null and as a default, in the order of the columns."""
+    columns = ", ".join(f"c{n} {kind} DEFAULT {constant}" for n, (kind, constant, _) in enumerate(VALUES))
+    database.sql(f"""CREATE EXTENSION hstore;
+        CREATE TYPE mood AS ENUM ('sad', 'glad'); CREATE TYPE pair AS (n int, word text);
+        CREATE DOMAIN moment AS timestamptz; CREATE DOMAIN moments AS moment[];
+        CREATE TABLE full_of (id serial PRIMARY KEY, gone int, {columns}); ALTER TABLE full_of DROP gone;
+        CREATE TABLE empty (LIKE full_of INCLUDING DEFAULTS); CREATE TABLE nulls (LIKE full_of);
+        INSERT INTO full_of DEFAULT VALUES; INSERT INTO nulls VALUES (1)""")
+    assert "-v timezone=UTC" in database.refusal()
+    report = target.move("timezone=Europe/Berlin")
+    assert "Left behind" not in report and "full_of: c10 is cut to milliseconds" in report
+
+    row = {"id": 1} | {f"c{n}": value for n, (_, _, value) in enumerate(VALUES)}
+    assert list(target.get("full_of/1").items()) == list(row.items())
+    assert list(target.get("full_of/schema/current")["properties"]) == list(row)
+    assert target.get(f"empty/{target.post('empty')['id']}") == row | {"id": 2}
+    assert target.get("nulls/1") | {"id": 2} == target.post("nulls") == dict.fromkeys(row) | {"id": 2}
+    assert len(target.get("full_of?c10:eq=2026-03-01T18:30:00.123-05:00&c24.a.b:isNull=true")) == 1
+
+
+def test_rules(database: Database, target: Target) -> None:
+    """Goal: later writes meet the same defaults, counters, types, unique values and references."""
+    database.sql("""CREATE TYPE state AS ENUM ('open', 'paid'); CREATE DOMAIN code AS varchar(2) NOT NULL DEFAULT 'de';
+        CREATE TABLE users (user_no int GENERATED ALWAYS AS IDENTITY PRIMARY KEY, email varchar NOT NULL, country code,
+          boss int REFERENCES users ON DELETE SET NULL);
+        CREATE UNIQUE INDEX ON users (lower(email)); CREATE INDEX ON users (country, email DESC) INCLUDE (boss);
+        CREATE TABLE profiles (user_no int PRIMARY KEY REFERENCES users ON DELETE CASCADE,
+          seen timestamptz DEFAULT now());
+        CREATE TABLE orders (id serial PRIMARY KEY, buyer int REFERENCES users, state state, tags text[], slip int,
+          a timestamp(3) DEFAULT CURRENT_TIMESTAMP(3), b timestamp DEFAULT (now() AT TIME ZONE 'utc'));
+        CREATE INDEX ON orders USING gin (tags); CREATE UNIQUE INDEX ON orders (slip) WHERE slip IS NOT NULL;
+        ALTER SEQUENCE orders_id_seq RESTART 1000;
+        INSERT INTO users (email, boss) VALUES ('ann', 2), ('bob', 1), ('cy', NULL);
+        DELETE FROM users WHERE user_no = 3""")
+    assert target.move().startswith("Converted:")
+    assert target.post("users", email="di") == {"id": 4, "email": "di", "country": "de", "boss": None}
+    assert target.post("users", email="ANN") == "not_unique"
+    order = target.post("orders", buyer=1, slip=1)
+    assert order["id"] == 1000 and order["a"] == order["b"] <= target.post("profiles", id=2)["seen"]
+    assert target.post("orders", slip=1) == "not_unique"
+    assert target.post("orders", buyer=3) == "reference_missing"
+    for wrong in ({"email": None}, {"email": 1}, {"country": None}, {"country": "deu"}, {"unknown": 1}):
+        assert target.post("users", **{"email": "ed"} | wrong) == "schema_violated"
+    assert target.post("orders", state="lost") == target.post("orders", tags=[1]) == "schema_violated"
+    assert target.send("DELETE", "users/1").code == "still_referenced"
+    target.send("DELETE", "users/2")
+    assert target.get("profiles") == [] and target.get("users/1")["boss"] is None
+    declared = target.declarations()
+    assert "country,email" in declared["users"]["indexes"] and "tags" in declared["orders"]["indexes"]
+    assert declared["profiles"]["schema"]["properties"]["id"] == {"type": "integer"}
+
+
+def test_keys_and_names(database: Database, target: Target) -> None:
+    odd = '"Order ""%s\' $$ \\ :keep\x1b"'
+    database.sql(f"""
+        CREATE TABLE large (id bigserial PRIMARY KEY); INSERT INTO large VALUES (-1), (setval('large_id_seq', {LARGE}));
+        CREATE TABLE whole (n numeric PRIMARY KEY); INSERT INTO whole VALUES (7), (1e30);
+        CREATE TABLE halves (n numeric PRIMARY KEY); INSERT INTO halves VALUES (0.5);
+        CREATE TABLE goods (sku text PRIMARY KEY, id int); INSERT INTO goods VALUES ('a/b', 7);
+        CREATE TABLE blank (id text PRIMARY KEY); INSERT INTO blank VALUES ('');
+        CREATE TABLE twice (id int); INSERT INTO twice VALUES (7), (7);
+        CREATE TABLE pairs (r int, d int, PRIMARY KEY (d, r)); INSERT INTO pairs VALUES (1, 2), (2, 1);
+        CREATE TABLE bare (); INSERT INTO bare DEFAULT VALUES;
+        CREATE TABLE audit.goods (id int); INSERT INTO audit.goods VALUES (7);
+        CREATE TABLE {odd} ({odd} float8 UNIQUE, "a.b,c" text REFERENCES goods, "*" int UNIQUE, "lower(é)" int UNIQUE,
+          element bytea[], value date);
+        INSERT INTO {odd} VALUES (1, 'a/b', 2, 3, '{{abc}}');
+        CREATE TABLE parts (id int PRIMARY KEY, up int REFERENCES parts) PARTITION BY RANGE (id);
+        CREATE TABLE low PARTITION OF parts FOR VALUES FROM (0) TO (5);
+        CREATE TABLE audit.high PARTITION OF parts DEFAULT;
+        INSERT INTO parts VALUES (1, 9), (9, 1);
+        CREATE TABLE heirs () INHERITS (audit.goods); INSERT INTO heirs VALUES (8)""")
+    report = target.move()
+    assert "\x1b" not in report and "parts" not in report and "Uniqueness" not in report
+    assert "large: the sequence of id" in report and "heirs: its place in audit.goods" in report
+    assert {name: target.get(name) for name in target.declarations()} == {
+        "large": [{"id": -1}, {"id": LARGE}],
+        "whole": [{"id": 7}, {"id": 10**30}],
+        "halves": [{"id": 1, "n": 0.5}],
+        "goods": [{"id": "a/b", "id_": 7}],
+        "blank": [{"id": 1, "id_": ""}],
+        "twice": [{"id": 1, "id_": 7}, {"id": 2, "id_": 7}],
+        "pairs": [{"id": 1, "r": 2, "d": 1}, {"id": 2, "r": 1, "d": 2}],
+        "bare": [{"id": 1}],
+        "audit.goods": [{"id": 7}],
+        "Order___s________keep_": [{"id": 1, 'Order "%s\' $$ \\ :keep_': 1, "a_b_c": "a/b", "_": 2, "lower(é)": 3,
+                                    "element": ["YWJj"], "value": None}],
+        "parts": [{"id": 1, "up": 9}, {"id": 9, "up": 1}],
+        "heirs": [{"id": 8}],
+    }
+    assert target.post("pairs", r=3, d=3)["id"] == 3
+    assert target.post("pairs", r=1, d=2) == target.post("blank", id_="") == "not_unique"
+    assert target.post("parts", up=2) == "reference_missing"
+
+
+def test_what_is_left_behind(database: Database, target: Target) -> None:
+    database.sql(f"""CREATE EXTENSION citext; CREATE DOMAIN positive AS int CONSTRAINT above CHECK (VALUE > 0);
+        CREATE TABLE words (id citext PRIMARY KEY, n int UNIQUE, UNIQUE (id, n)); INSERT INTO words VALUES ('oar', 1);
+        CREATE TABLE t (id serial PRIMARY KEY, at timestamptz UNIQUE, tags int[] UNIQUE, word citext REFERENCES words,
+          n int REFERENCES words (n), up int REFERENCES t ON DELETE SET DEFAULT, size positive CHECK (size < 9),
+          double int GENERATED ALWAYS AS (n * 2) STORED, day date DEFAULT CURRENT_DATE, ticket serial, note text,
+          span int4range, EXCLUDE USING gist (span WITH &&), FOREIGN KEY (word, n) REFERENCES words (id, n),
+          CONSTRAINT five UNIQUE (id, n, up, size, day), CONSTRAINT mixed UNIQUE (word, note));
+        CREATE UNIQUE INDEX partial ON t (n) WHERE n > 1; CREATE UNIQUE INDEX bound ON t (lower(span));
+        CREATE INDEX sum ON t ((n + 1)); CREATE VIEW seen AS TABLE t; REVOKE ALL ON t_id_seq FROM reader;
+        CREATE TRIGGER same BEFORE UPDATE ON t FOR EACH ROW EXECUTE FUNCTION suppress_redundant_updates_trigger();
+        INSERT INTO t (at, tags, word, n) VALUES ('2026-03-01 00:00:00.0001Z', '{{1,2}}', 'OAR', 1),
+          ('2026-03-01 00:00:00.0002Z', '{{2,3}}', NULL, 1);
+        CREATE TABLE wide (id int PRIMARY KEY, a int, z int UNIQUE,
+          {", ".join(f"r{n:02} int REFERENCES t" for n in range(15))},
+          {", ".join(f"t{n} timestamptz DEFAULT now()" for n in range(9))});
+        CREATE INDEX ON wide (a)""")
+    assert target.move() == """\
+Uniqueness that is lost:
+  t: the index bound: it has an expression
+  t: the index five: it has more than four columns
+  t: the index mixed: values that differ in case or accents no longer conflict
+  t: the index partial: it has a condition
+  t: the index t_at_key: some values are equal after their conversion
+  t: the index t_span_excl: its method is gist
+  t: the index t_tags_key: Coracle would compare the elements of arrays
+Left behind:
+  seen: a view
+  t: the action of the foreign key t_up_fkey: it now refuses the delete
+  t: the check above of the domain of size
+  t: the check t_size_check
+  t: the default of day: CURRENT_DATE
+  t: the default of ticket: nextval('public.t_ticket_seq'::regclass)
+  t: the foreign key t_n_fkey: it names no id
+  t: the foreign key t_word_fkey: it has orphans
+  t: the foreign key t_word_n_fkey: it has several columns
+  t: the formula of double: (n * 2)
+  t: the index sum: it has an expression
+  t: the sequence of id: this role may not read it, or it is out of range. Ids continue behind the greatest
+  t: the trigger same
+  wide: the default of t8: now()
+  wide: the foreign key wide_r14_fkey: the collection has 16 other indexes
+  wide: the index wide_a_idx: the collection has 16 other indexes
+Converted:
+  t: at is cut to milliseconds
+Tables: 3. Rows: 3.
+"""
+    assert target.get("t?fields=double") == [{"double": 2}] * 2
+    assert target.post("words", id="Oar") == "not_unique"
+
+
+def test_refusals(database: Database, target: Target) -> None:
+    """Goal: the script prints nothing unless all chosen rows can move, and the restore spares other data."""
+    assert "No table was found" in database.refusal()
+    database.sql(r"""CREATE TABLE "a b" AS SELECT '"\u0000"'::json; CREATE TABLE a_b ("x.y" int, x_y int);
+        CREATE TABLE hidden (); ALTER TABLE hidden ENABLE ROW LEVEL SECURITY;
+        CREATE TABLE closed (); REVOKE ALL ON closed FROM reader;
+        CREATE TABLE huge AS SELECT repeat('é', 600000); CREATE TABLE audit.log AS SELECT 1 AS id""")
+    errors = database.refusal("timezone=+02")
+    for cause in ("share the collection a_b", "hide rows of hidden", "may not read closed", "name of a time zone"):
+        assert cause in errors
+    assert 'no ordinary table "typo"' in database.refusal("tables=audit.log,typo")
+    assert "share the field x_y" in database.refusal("tables=a_b")
+    assert r"a b.json has \u0000" in database.refusal("tables=a b")
+    assert "A row of huge has 1200020 bytes" in database.refusal("tables=huge")
+
+    target.move("schema=audit", "max_document_bytes=8")
+    other = target.post("other")
+    assert "already has documents" in target.restore(target.backup, status=1)
+    target.restore(target.backup, "--existing=replace")
+    assert (target.get("log"), target.get("other")) == ([{"id": 1}], [other])
+
+
+@pytest.mark.parametrize("change", ["UPDATE t SET id = 2", "TRUNCATE t"])
+def test_one_snapshot(database: Database, change: str) -> None:
+    """Method: a writer commits while the script, which has taken its snapshot, waits for its lock."""
+
+    def wait_for_lock(condition: str) -> None:
+        query = f"SELECT 1 FROM pg_locks WHERE relation = 't'::regclass AND {condition}"
+        wait_until(condition, lambda: database.sql(query) != "")
+
+    database.sql("CREATE TABLE t AS SELECT 1 AS id")
+    with database.start("-c", "BEGIN; LOCK t", "-f", "-") as writer:
+        wait_for_lock("mode = 'AccessExclusiveLock'")
+        with database.script() as script:
+            wait_for_lock("NOT granted")
+            assert writer.communicate(f"{change}; COMMIT;", timeout=DEADLINE_S)[1] == ""
+            backup, errors = script.communicate(timeout=DEADLINE_S)
+    if change.startswith("UPDATE"):
+        assert '"document":{"id":1}' in backup
+    else:
+        assert backup == "" and "Run the script again" in errors
+
+
+def test_failure_midway(database: Database, target: Target) -> None:
+    """Method: the server ends the connection while a full pipe holds the script in the middle of a table."""
+    database.sql("CREATE TABLE t AS SELECT repeat('x', 1000) FROM generate_series(1, 2000)")
+    with database.script() as script:
+        beginning = b""
+        while b"xxx" not in beginning:
+            piece = os.read(script.stdout.fileno(), 4096)
+            assert piece
+            beginning += piece
+        database.sql("SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE usename = 'reader'")
+        rest, _ = script.communicate(timeout=DEADLINE_S)
+    assert script.returncode != 0
+    assert "is truncated" in target.restore(beginning.decode() + rest, status=1)
+    assert target.get("t") == [] and target.declarations() == {}
