@@ -72,6 +72,7 @@ mkdir "$root/packages"
 cp "$folder/$release.deb" "$root/packages/new.deb"
 cp "$folder/$release-old.deb" "$root/packages/old.deb"
 cp "$here/in_debian.sh" "$root/packages/"
+sqlite3 "$root/packages/shop.db" "CREATE TABLE goods AS SELECT 1 AS id, 'rope' AS name"
 run_in "$root" bash /packages/in_debian.sh install
 run_alone_in "$root" bash /packages/in_debian.sh use
 check_service "$root"

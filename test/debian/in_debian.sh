@@ -129,6 +129,8 @@ use_package() {
   sleep 1
   echo "$(coracle --version): $(stat -c %s /usr/bin/coracle) bytes of program, $start_ms ms until it answers," \
     "$(awk '/^VmRSS/ {print $2}' /proc/$node/status) kB resident"
+  quietly coracle import /packages/shop.db --node 127.0.0.1:8001 --yes # the package must have brought libsqlite3
+  expect '"name":"rope"' GET /v1/collections/goods/1
   stop_node
 
   # Removed, it leaves what is the user's; installed again, it goes on with that.

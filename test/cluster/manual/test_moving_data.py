@@ -242,8 +242,7 @@ def test_sqlite(user):
             return database.execute(statement, values).fetchall()
 
     for file in ("shop.db", "copy.db"):
-        sql(file, "CREATE TABLE orders (id INTEGER PRIMARY KEY, note TEXT, total REAL, details TEXT, created, photo)")
-    assert user.follow("Import from SQLite").startswith("0 created")
+        sql(file, "CREATE TABLE orders (id INTEGER PRIMARY KEY, note TEXT, total REAL, details JSON, created, photo)")
     nested = json.dumps(NESTED, separators=(",", ":"))
     rows = [(1, None, None, None, None, None), (2, "", 1e300, '"text"', None, b""),
             (LARGE, TEXT, 19.99, nested, "2026-03-02 01:30:00.123+02:00", b"\0\xff")]
@@ -251,13 +250,14 @@ def test_sqlite(user):
         sql("shop.db", "INSERT INTO orders VALUES (?, ?, ?, ?, ?, ?)", *row)
     user.follow("Import from SQLite")
     assert user.get(f"orders/{LARGE}") == {
-        "id": LARGE, "note": TEXT, "total": Decimal("19.99"), "details": NESTED, "created": TIME, "photo": "00FF"}
+        "id": LARGE, "note": TEXT, "total": Decimal("19.99"), "details": NESTED, "created": TIME, "photo": "AP8="}
 
     user.follow("Export to SQLite")
-    assert sql("copy.db", "SELECT * FROM orders") == [rows[0], (*rows[1][:5], ""), (*rows[2][:4], TIME, "00FF")]
+    assert sql("copy.db", "SELECT * FROM orders") == [rows[0], (*rows[1][:5], ""), (*rows[2][:4], TIME, "AP8=")]
     if tuple(map(int, user.run("sqlite3", "-version").split(".")[:2])) >= (3, 41):
         sql("copy.db", "DELETE FROM orders")
-        user.follow("Export to SQLite", "doc->>'photo'", shown("unhex(doc->>'photo')"))
+        blob = shown("iif(doc->>'photo' NOT NULL, base64(doc->>'photo'), NULL)")
+        user.follow("Export to SQLite", "doc->>'photo'", blob)
         assert sql("copy.db", "SELECT photo FROM orders") == [(row[5],) for row in rows]
 
 
