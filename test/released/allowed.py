@@ -75,7 +75,7 @@ ALLOWED = [
         "status|returned|stored", r'\{"model": ', is_released,
     ),
     Allowed(
-        "0.6.0", "An import converts cells and times for which a schema refused the row.",
+        "0.6.0 0.7.0", "An import converts cells and times for which a schema refused the row.",
         "status|returned|stored", IMPORT, concerns_refused_rows,
     ),
     Allowed(
@@ -92,7 +92,15 @@ ALLOWED = [
     ),
     Allowed(
         "0.6.0 0.7.0", "An import names the options that would save its refused rows.",
-        r"returned/body/\d+/optional_questions$", applies=is_addition,
+        "returned/.*/optional_questions$", applies=is_addition,
+    ),
+    Allowed(
+        "0.7.0", "An import of JSON asks for the schema too, but works without an answer.",
+        "routes", "coracle import", new_route(r"GET (/v1/schemas|.*/schema/current)"),
+    ),
+    Allowed(
+        "0.6.0 0.7.0", "An import stored 2.0 in an integer field, where `expand` found no document for it.",
+        "stored|returned/body", "coracle import|text/csv", lambda each: repr(each.was) == f"{each.now!r}.0",
     ),
     Allowed(
         "0.6.0 0.7.0", "An undo tells whether it replaces timestamps.",

@@ -197,6 +197,7 @@ struct csv_column {
   struct csv_example unix_time;    /* the first number among its times */
   unsigned unix_units;             /* has the bit 1 << csv_likely_unix_unit() of each such number */
   bool has_unix_proof;             /* one of them is no date with an hour, as 2026030111 is */
+  bool has_written_dates;          /* among these, a number is more likely a mistake than a Unix time */
   bool has_checked, has_false;     /* a boolean is Airtable's "checked"; a boolean is false */
   unsigned null_words;             /* advice.c: the words for "no value" that its unquoted cells have */
   struct csv_example refused_word; /* the first such word that its field refuses */

@@ -183,7 +183,8 @@ enum csv_unix_unit csv_likely_unix_unit(struct slice text) {
 }
 
 enum csv_unix_unit csv_unix_unit_of(const struct csv *csv, const struct csv_column *column) {
-  if (csv->options.unix_unit != CSV_UNIX_AUTO || !column->has_unix_proof) return csv->options.unix_unit;
+  if (csv->options.unix_unit != CSV_UNIX_AUTO) return csv->options.unix_unit;
+  if (!column->has_unix_proof || column->has_written_dates) return CSV_UNIX_AUTO;
   if (column->unix_units == 1U << CSV_UNIX_SECONDS) return CSV_UNIX_SECONDS;
   return column->unix_units == 1U << CSV_UNIX_MILLISECONDS ? CSV_UNIX_MILLISECONDS : CSV_UNIX_AUTO;
 }

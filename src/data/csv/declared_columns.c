@@ -134,12 +134,16 @@ static void check_date(struct csv *csv, size_t i, struct slice text) {
   struct csv_doubts *doubts = &csv->check->doubts;
   struct csv_column *column = &csv->columns.all[i];
   struct csv_date date;
-  if (column->kind == CSV_TIMES ? time_is_stored(text) : time_is_date(text)) return;
+  if (column->kind == CSV_TIMES ? time_is_stored(text) : time_is_date(text)) {
+    column->has_written_dates = true;
+    return;
+  }
   doubts->relies_on_schema = true;
   if (!csv_date_parse(text, &date)) {
     check_unix_time(csv, i, text);
     return;
   }
+  column->has_written_dates = true;
   check_day_and_month(csv, i, &date);
   if (date.has_short_year) note_cell(csv, &doubts->short_year, i);
   if (column->kind != CSV_TIMES) return;

@@ -142,7 +142,8 @@ def test_unusual_uuids_get_a_warning(table: Table, form: Form) -> None:
 
 
 @pytest.mark.parametrize("field, cells, values", [
-    (TIME, [UNIX_S, f"{UNIX_S}.0"], [MOMENT, MOMENT]), (TIME, [UNIX_S, UNIX_S * 1000, MOMENT], [MOMENT]),
+    (TIME, [UNIX_S, f"{UNIX_S}.0"], [MOMENT, MOMENT]), (TIME, [UNIX_S, UNIX_S * 1000], []),
+    (TIME, [UNIX_S, MOMENT], [MOMENT]),
     (BOOLEAN | {"default": True}, ["checked", ""], [True, False]),
     (BOOLEAN, ["Checked", "unchecked", ""], [True, False, None]),
 ])
