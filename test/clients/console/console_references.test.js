@@ -146,6 +146,7 @@ test('a delete says what goes with it, and its undo brings all back', OPTIONS, a
   await page.locator('thead [type=checkbox]').check();
   await press(page, 'Delete 2 chosen');
   await see(page, '5 documents of cards');
+  await see(page, 'Unseen (1), Board 2 (2)');
   await press(page, 'Delete 2 documents');
   await undo(page);
   assert.deepEqual(await all(), before);
@@ -185,6 +186,33 @@ test('a large delete goes in parts, if the user allows that', OPTIONS, async (t)
     assert.equal((await get('photos?album:gt=0&fields=id')).length, 10);
     await page.reload();
   }
+});
+
+test('references need no schema, and may be the id or lead to their own collection', OPTIONS, async (t) => {
+  // The first transaction of the delete takes the documents of the second with it.
+  await fillWith(cluster.leader, 'staff', 140, (id) => ({ id, name: 'Rower', boss: id > 1 ? 1 : null }));
+  await send('PUT', 'staff/search/current', { fields: { name: 1 } });
+  await ask(cluster.followers[0], 'GET', '/v1/collections/staff?match=rower'); // it waits for the index
+  await refer('staff', 'boss', 'staff', 'cascade');
+  await refer('badges', 'id', 'staff', 'cascade');
+  const page = await open(t, urlOf('staff/2'));
+  await press(page, 'Add to badges by id');
+  await hasValue(picker(page, 'id'), 'Rower');
+  await press(page, 'Create');
+  await see(page, 'Created 2.');
+  await page.goto(urlOf('badges/2'));
+  await link(label(page, 'Parents of this document'), 'Rower').waitFor();
+
+  const before = await exported('staff', 'badges');
+  await page.goto(urlOf('staff?q=rower'));
+  await see(page, 'Searched for words in name.');
+  await pick(page, 'Delete all 140');
+  await see(page, 'This also deletes:');
+  assert.deepEqual(await page.locator('.effects li').allTextContents(), ['1 document of badges']);
+  await press(page, 'Delete 140 documents');
+  await see(page, 'Deleted 140 documents.');
+  await undo(page);
+  assert.deepEqual(await exported('staff', 'badges'), before);
 });
 
 test('a limited token is offered only what it may use', OPTIONS, async (t) => {

@@ -3,6 +3,7 @@
 // A delete also says what references take with it.
 
 import { clausesOf, sentenceOf } from '../grid/conditions.js';
+import { Naming } from '../relations/names.js';
 import { countOf, documents } from '../shared/collections.js';
 import { CurlLine } from '../shared/curl_line.js';
 import { Dialog } from '../shared/dialog.js';
@@ -155,10 +156,17 @@ export class ChangeDialog {
     this.outlook.update({ count: total, isBatch: !this.isByFilter(), patch: this.edit().json });
   }
 
+  /** A parent is known by its name elsewhere, so its delete shows that too. @param {Row[]} rows */
+  labelsOf(rows) {
+    if (!this.effects.mayCascade) return rows.map(({ id }) => id);
+    const naming = new Naming(this.collection, rows);
+    return rows.map((row) => naming.named(row)).map(({ id, name }) => (name ? `${name} (${id})` : id));
+  }
+
   show() {
     const { collection, count: n, target } = this;
     const number = make('b', {}, documents(n ?? 0));
-    if (target.rows) fill(this.scope, number, ` chosen: ${named(target.rows.map(({ id }) => id))}`);
+    if (target.rows) fill(this.scope, number, ` chosen: ${named(this.labelsOf(target.rows))}`);
     else if (n === undefined) fill(this.scope, 'Counting the documents…');
     else if (n > 0 && n === countOf(collection)) fill(this.scope, number, ': the whole collection');
     else fill(this.scope, number, n === 1 ? ' matches:' : ' match:');

@@ -62,7 +62,7 @@ function usualNames(collection) {
 
 /** How the documents of one collection are named. */
 export class Naming {
-  /** @param {string} collection @param {Value[]} sample */
+  /** @param {string} collection @param {(Value | Row)[]} sample */
   constructor(collection, sample) {
     const strings = sample.flatMap(({ members }) => [...(members ?? [])]).filter(([, { kind }]) => kind === 'string');
     const byLetters = new Map(strings.map(([name]) => [lettersOf(name), name]));
@@ -76,9 +76,9 @@ export class Naming {
     this.hasTextIds = strings.some(([name]) => name === 'id');
   }
 
-  /** @param {Value} document @returns {Named} */
+  /** @param {Value | Row} document @returns {Named} */
   named(document) {
-    const { id, members } = rowOf(document, 0);
+    const { id, members } = 'id' in document ? document : rowOf(document, 0);
     const names = this.choices.map((fields) =>
       fields.flatMap((field) => members.get(field) ?? []).filter(({ text }) => text?.trim()).map(textOf).join(' '));
     return { id, json: members.get('id')?.source ?? '', name: names.find(Boolean) ?? '' };

@@ -4,6 +4,7 @@
 import { VERBATIM } from '../shared/action_dialog.js';
 import { countOf } from '../shared/collections.js';
 import { button, fill, make, say, set } from '../shared/dom.js';
+import { pathTo } from '../shared/fields.js';
 import { icon } from '../shared/icons.js';
 import { hasCode, messageOf, pause } from '../shared/request.js';
 import { hashOf } from '../shared/route.js';
@@ -18,21 +19,25 @@ const TYPING_MS = 150;
 
 let pickers = 0;
 
-/** Returns the first matches. An exact id or name comes first, since many longer names may contain it.
+/** Returns the first matches, the best first: the id, the whole name, its beginning, a part of it, and a part of another
+ * field such as the email.
  * @param {string} collection @param {string} text @param {AbortSignal} signal */
 const findParents = (collection, text, signal) =>
   withNaming(collection, async (naming) => {
-    const { fields, paths } = naming;
+    const { choices, fields, paths } = naming;
     const isSorted = paths.length > 0 && (countOf(collection) ?? Infinity) <= SORTED_MAX;
     const order = isSorted && { sort: [paths[0]], collation: 'caseless' };
     const list = { path: collection, fields, limit: OPTIONS_MAX + 1, count: false, ...order };
     if (!text) return (await askReads([list], signal)).flatMap(documentsIn).map((parent) => naming.named(parent));
 
     const search = naming.hasTextIds ? fields : paths;
+    const shown = choices[0]?.map((name) => pathTo(name)) ?? [];
     const words = text.replaceAll('"', ' ').trim();
     const reads = [];
     if (paths.length > 0) reads.push({ ...list, filter: { [paths[0]]: { eqCaseless: text } } });
-    if (search.length > 0 && words) reads.push({ ...list, q: words, search });
+    if (isSorted) reads.push({ ...list, filter: { [paths[0]]: { startsWith: text } } });
+    if (words && shown.length > 0) reads.push({ ...list, q: words, search: shown });
+    if (words && search.length > shown.length) reads.push({ ...list, q: words, search });
     // A text that cannot be an id would fail the whole request, so this read has its own.
     const byId = askReads([{ path: readPath(collection, text), fields }], signal).catch((error) => {
       if (!hasCode(error, 'invalid_id')) throw error;
@@ -146,7 +151,7 @@ export class ParentPicker {
       const found = await findParents(this.collection, text, signal);
       signal.throwIfAborted();
       const none = text ? `Nothing in ${this.collection} has this name or id.` : `${this.collection} has no documents.`;
-      const more = found.length > OPTIONS_MAX ? 'There are more. Type a name or an id.' : '';
+      const more = found.length > OPTIONS_MAX ? 'There are more. Type to find them.' : '';
       this.showOptions(found.slice(0, OPTIONS_MAX), found.length === 0 ? none : more);
       if (text) this.activate(0);
     } catch (error) {
