@@ -206,13 +206,13 @@ export class ChangeDialog {
   }
 
   async confirm() {
+    const seen = this.count; // a count that arrives after the click is not confirmed
     if (!this.form && !(await this.agreesToEffects())) return undefined;
     const edit = this.edit();
     this.submit.focus();
     if (this.form) this.form.element.inert = true;
     await this.outlook.ready;
     if (this.transactions || this.target.rows) return this.runTransactions(edit, this.count ?? 0);
-    const seen = this.count;
     const revision = await this.recount();
     if (!this.count) return say(this.state, 'No document matches.');
     if (seen === undefined) return say(this.state, 'Check the count, and confirm.');

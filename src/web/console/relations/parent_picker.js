@@ -19,8 +19,8 @@ const TYPING_MS = 150;
 
 let pickers = 0;
 
-/** Returns the first matches, the best first: the id, the whole name, its beginning, a part of it, and a part of another
- * field such as the email.
+/** Returns the first matches, the best first: the id, the whole name, its beginning, a part of it, and a part of
+ * another field such as the email.
  * @param {string} collection @param {string} text @param {AbortSignal} signal */
 const findParents = (collection, text, signal) =>
   withNaming(collection, async (naming) => {
