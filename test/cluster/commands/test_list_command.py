@@ -137,6 +137,28 @@ def test_hints_about_fields(coracle, tmp_path, node):
     assert (terminal.end(b"")[0], terminal.text.strip()) == (0, hint)
 
 
+def test_a_terminal_also_lists_tables_without_documents(coracle, tmp_path, node):
+    (tmp_path / "schema.json").write_text('{"properties": {"name": {"type": "string"}}}')
+    for table in "A", "order", "orders-old", "users", "zones":
+        coracle("schema", table, "--set", str(tmp_path / "schema.json"), "--table")
+    piped = {row["name"]: str(row["count"]) for row in rows(coracle("list"))}
+    assert "zones" not in piped and "zones" not in coracle("list", "--output", "text").stdout
+    wanted = sorted({"A": "0", "order": "0", "orders-old": "0", "zones": "0", **piped}.items())
+    for limit in 2, 100:
+        terminal = Terminal(tmp_path, "list", "--limit", str(limit), "--node", node)
+        assert terminal.end(b"")[0] == 0
+        assert [tuple(line.split()) for line in terminal.text.splitlines()[1:]] == wanted[:limit]
+    coracle("schema", "--remove", "users")
+
+
+def test_a_terminal_lists_collections_if_the_schemas_are_hidden(tmp_path, fake_node):
+    node = fake_node("a")
+    node.replies["GET", "/v1/collections"] = ok([{"name": "oars", "count": 2}])
+    node.replies["GET", "/v1/schemas"] = problem(404, "not_found", "No such path.")
+    terminal = Terminal(tmp_path, "list", "--node", node.address)
+    assert (terminal.end(b"")[0], terminal.text.split()[2:]) == (0, ["oars", "2"])
+
+
 def test_a_hint_that_fails_changes_nothing(coracle, fake_node):
     node, path = fake_node("a"), "/v1/collections/a?limit=1&count=false"
     node.replies["GET", path] = ok([])

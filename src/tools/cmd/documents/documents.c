@@ -2,6 +2,7 @@
 #include "cmd/commands.h"
 #include "cmd/documents/bulk.h"
 #include "cmd/documents/cascade_count.h"
+#include "cmd/documents/collection_list.h"
 #include "cmd/documents/command.h"
 #include "cmd/documents/hints.h"
 #include "cmd/documents/output.h"
@@ -468,10 +469,7 @@ static enum outcome explain_list(struct client *client, const struct document_op
 
 static void print_empty_list(const struct document_options *options) {
   const bool has_filter = filter_at(options, 0) != NULL || options->search != NULL || options->match != NULL;
-  if (options->arguments.n == 0)
-    puts("There are no collections. 'coracle add' or 'coracle import' makes one.");
-  else
-    puts(has_filter ? "No documents match." : "There are no documents.");
+  puts(has_filter ? "No documents match." : "There are no documents.");
 }
 
 /* Appends --fields, and a path into each join, so that a table has a column for each field of a joined
@@ -488,6 +486,8 @@ static void append_column_paths(const struct document_options *options, struct b
 
 static enum outcome list_documents(struct client *client, const struct document_options *options) {
   if (options->explain) return explain_list(client, options);
+  if (options->arguments.n == 0 && is_text_at_terminal(options))
+    return print_collection_list(client, options);
   enum output_rows kind = asks_for_wrappers(options) ? OUTPUT_WRAPPED : OUTPUT_DOCUMENTS;
   if (asks_for_groups(options)) kind = OUTPUT_GROUPS;
   const uint64_t limit = options->limit != 0 ? options->limit : UINT64_MAX;
