@@ -43,12 +43,14 @@ export class BackupsView {
     this.actions = make('div', { class: 'actions' });
     this.figures = make('div', { class: 'cards' });
     this.backup = new CurlLine('The command that makes a backup');
+    this.daily = new CurlLine('The command for a daily job');
     this.check = new CurlLine('The command that checks a backup');
     this.restore = new CurlLine('The command that restores a backup');
     const steps = make(
       'ul',
       { class: 'entries' },
-      step('Back up', 'For a daily job, or for gigabytes of data.', this.backup),
+      step('Back up', 'Saves one file, even with gigabytes of data.', this.backup),
+      step('Back up every day', 'For a daily job. It keeps the last seven files.', this.daily),
       step('Check a file', 'Reads the whole backup, and changes nothing.', this.check),
       step('Restore', 'Loads the backup into a cluster that has no documents.', this.restore),
     );
@@ -69,7 +71,9 @@ export class BackupsView {
     refresh(this.actions, may('read') && iconButton('download', offer, openBackup, { class: 'main' }));
     refresh(this.figures, lastBackup(now), dataSize(now));
     const { url } = now.leader ?? here(); // the console's own address may be a path at a proxy
-    this.backup.show(`coracle backup --node '${url}' backup.ndjson`);
+    const backup = `coracle backup --node '${url}'${may('manage') ? ' --tokens' : ''}`;
+    this.backup.show(`${backup} backup.ndjson`);
+    this.daily.show(`mkdir -p backups && ${backup} --keep 7 backups`);
     this.check.show('coracle restore --check backup.ndjson');
     this.restore.show(`coracle restore --node '${url}' backup.ndjson`);
   }
