@@ -2,7 +2,9 @@
 #
 # Every picture and style sheet here is part of the program, and every module that main.js or documents.js
 # needs: a new file needs no line here. The modules come in three files: what the first view needs, documents, and some
-# dialogs. The style sheets come as one. A browser shows nothing before it has that, so index.html has it inside too.
+# dialogs. The style sheets come as one. A browser shows nothing before it has that, so index.html has it inside too,
+# except for the later sheets. The first view does without those, and documents.js has them inside.
+set(later_sheets relations/relations.css grid/rows.css schema/schema.css grid/summary.css schema/table_panel.css)
 file(GLOB files CONFIGURE_DEPENDS *.svg)
 file(GLOB sheets CONFIGURE_DEPENDS RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} */*.css)
 list(SORT sheets COMPARE FILE_BASENAME)
@@ -10,11 +12,16 @@ list(PREPEND sheets shared/style.css) # the others build on it
 list(REMOVE_DUPLICATES sheets)
 set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS index.html ${sheets})
 set(style "")
+set(later_style "")
 foreach(sheet IN LISTS sheets)
   file(READ ${sheet} text)
-  string(APPEND style "${text}")
+  if(sheet IN_LIST later_sheets)
+    string(APPEND later_style "${text}")
+  else()
+    string(APPEND style "${text}")
+  endif()
 endforeach()
-file(CONFIGURE OUTPUT style.css CONTENT "${style}" @ONLY)
+file(CONFIGURE OUTPUT style.css CONTENT "${style}${later_style}" @ONLY)
 file(READ index.html page)
 string(REPLACE "<link rel=\"stylesheet\" href=\"./style.css\">" "<style>${style}</style>" page "${page}")
 file(CONFIGURE OUTPUT index.html CONTENT "${page}" @ONLY)

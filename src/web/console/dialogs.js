@@ -1,5 +1,5 @@
-// The dialogs for imports and changes of many documents, the Schema tab, and the editor's links. They are loaded when a
-// collection is opened.
+// The dialogs for imports and changes of many documents, the Schema tab, the table panel, and the editor's links. They
+// are loaded when Data or a collection is opened.
 
 export { ChangeDialog } from './bulk/change_dialog.js';
 export { declaredLinks, guessedLinks } from './relations/document_links.js';

@@ -10,3 +10,8 @@ export { CollectionView } from './grid/collection_view.js';
 export { Editor } from './editor/editor.js';
 export { openExport, openImport } from './transfer/transfer.js';
 export const PANELS = { data: DataOverview, activity: ActivityView, tokens: TokensView, backups: BackupsView };
+
+// CMakeLists.txt fills in the style sheets that the first view does not need.
+const laterStyle = new CSSStyleSheet();
+laterStyle.replaceSync(String.raw`@later_style@`);
+document.adoptedStyleSheets = [laterStyle];

@@ -3,13 +3,14 @@
 import { showAccount } from './frame/account.js';
 import { clusterId, watchCluster } from './shared/cluster.js';
 import { ClusterView } from './cluster/cluster_view.js';
-import { countOf, markCollection, watchCollections } from './shared/collections.js';
+import { countOf, markCollection, newCollectionForm, watchCollections } from './shared/collections.js';
 import { curl } from './shared/curl.js';
 import { CurlLine } from './shared/curl_line.js';
 import { ignoreRepeats } from './shared/dialog.js';
 import { byId, fill } from './shared/dom.js';
 import { showHealth, withHealth } from './frame/health_view.js';
 import { showNavigation, VIEWS } from './frame/navigation.js';
+import { newTableButton } from './frame/with_dialogs.js';
 import { here, onMove } from './shared/nodes.js';
 import { hush, tell } from './shared/notices.js';
 import { keepUpWithMembers } from './shared/policy.js';
@@ -129,6 +130,7 @@ async function show() {
   return showCurl();
 }
 
+byId('collection-list').append(newTableButton(), newCollectionForm());
 byId('curl').append(line.element);
 byId('skip').addEventListener('click', (event) => {
   event.preventDefault();

@@ -32,7 +32,7 @@ test('on a phone, each view is one link away, and Data leads to the collections'
     assert.equal(await page.title(), `${name} · Coracle`);
     assert.ok(await hasFocus(link(page, name)));
   }
-  await see(main, 'Name your first collection');
+  await see(main, 'Create your first table');
   await type(main, 'New collection', 'canoes');
   await page.keyboard.press('Enter');
   await button(page, 'Import a file').waitFor();

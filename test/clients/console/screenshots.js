@@ -11,7 +11,7 @@ import { join, parse } from 'node:path';
 import { test } from 'node:test';
 import { ask } from '../lib/client.js';
 import { withCluster } from '../lib/cluster.js';
-import { button, health, label, open, pick, press, see, tab, type } from './browser.js';
+import { button, fillWith, health, label, open, pick, press, see, tab, type } from './browser.js';
 import { fillHelpDesk } from './help_desk.js';
 import { fillOrders } from './orders.js';
 
@@ -33,6 +33,30 @@ const REPLY_SCHEMA = {
   required: ['ticket_id', 'text'],
 };
 
+const SERIAL = { type: 'integer', 'x-serial': true };
+const TABLES = {
+  sailors: { id: SERIAL, name: { type: 'string' }, email: { type: 'string' } },
+  rentals: {
+    id: SERIAL,
+    sailor_id: { type: 'integer' },
+    boat: { enum: ['canoe', 'dinghy'] },
+    price: { type: 'number' },
+    paid: { type: 'boolean', default: false },
+    created: { type: 'string', format: 'date-time', 'x-timestamp': 'created' },
+  },
+  repairs: { id: SERIAL, rental_id: { type: 'integer' }, damage: { type: 'string' }, cost: { type: 'number' } },
+};
+
+async function fillTables(node) {
+  const put = (path, body) => ask(node, 'PUT', `/v1/collections/${path}`, { body });
+  for (const [name, properties] of Object.entries(TABLES))
+    await put(`${name}/schema/current?table=true`, { properties });
+  await put('rentals/references/sailor_id?to=sailors&on_delete=cascade');
+  await put('repairs/references/rental_id?to=rentals');
+  await fillWith(node, 'sailors', 3, (n) => ({ name: ['Ada Lund', 'Ben Okoro', 'Cleo Marsh'][n - 1] }));
+  await fillWith(node, 'rentals', 12, (n) => ({ sailor_id: 1 + (n % 3), boat: 'canoe', price: 15 * n }));
+}
+
 const toEnd = (element) => element.scrollTo(0, element.scrollHeight);
 
 /** By name: the view's address behind #, and what is done there before the picture is taken. */
@@ -42,6 +66,21 @@ const VIEWS = {
   health: ['/c/orders', (page) => see(page, 'Mast & More').then(() => page.locator('#health').click())],
   data: ['/data', (page) => see(page, '4,000 documents')],
   empty: ['/c/invoices', (page) => see(page, 'Add a document')],
+  table: ['/c/rentals', (page) => see(page, 'Ada Lund')],
+  'empty-table': ['/c/repairs', (page) => see(page, 'Add a document')],
+  'new-table': ['/data', (page) => press(page, 'New table').then(() => see(page, 'Add field'))],
+  'edit-table': ['/c/rentals', (page) => press(page, 'Edit table').then(() => see(page, 'Save table'))],
+  relations: ['/c/rentals?tab=schema', (page) => see(page.getByRole('main'), 'repairs')],
+  parent: ['/c/rentals/1', (page) => page.getByRole('combobox', { name: 'sailor_id' }).click()],
+  children: ['/c/sailors/1', (page) => see(page.getByRole('dialog'), 'rentals')],
+  cascade: [
+    '/c/sailors/1',
+    async (page) => {
+      await see(page, 'As of revision');
+      await press(page, 'Delete');
+      await see(page.locator('dialog.change'), 'rentals');
+    },
+  ],
   menu: ['/c/orders', (page) => see(page, 'Mast & More').then(() => press(page, 'More actions'))],
   typed: [
     '/c/orders?status:eq=paid',
@@ -133,12 +172,13 @@ const VIEWS = {
 for (const { name } of files.map(parse))
   VIEWS[`own-${name}`] = [`/c/${name}`, (page) => page.locator('.rows tbody tr').first().waitFor()];
 
-photograph({ 'first-steps': ['/data', (page) => see(page, 'your first collection')] }, 'healthy');
+photograph({ 'first-steps': ['/data', (page) => see(page, 'your first table')] }, 'healthy');
 
 test('the data', async () => {
   mkdirSync(folder, { recursive: true });
   await fillHelpDesk(cluster.leader);
   await fillOrders(cluster.leader, 4000);
+  await fillTables(cluster.leader);
   for (const file of files) {
     const words = ['import', '--new-ids', '--node', cluster.leader.url, '--collection', parse(file).name];
     execFileSync(process.env.CORACLE_BIN, [...words, join(process.env.DATA, file)]);

@@ -13,7 +13,7 @@ import { may } from '../shared/rights.js';
 import { hashOf } from '../shared/route.js';
 import { revisionBefore, tellUndo } from '../shared/undo_line.js';
 import { UndoOutlook } from '../shared/undo_outlook.js';
-import { withDialogs } from '../transfer/transfer.js';
+import { withDialogs } from '../frame/with_dialogs.js';
 
 /** @typedef {import('../shared/declarations.js').Reference} Reference */
 

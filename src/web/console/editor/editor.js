@@ -21,7 +21,7 @@ import { remove, restore, revision, stored } from '../shared/stored.js';
 import { TheirVersion } from '../shared/their_version.js';
 import { tellUndo } from '../shared/undo_line.js';
 import { UndoOutlook } from '../shared/undo_outlook.js';
-import { withDialogs } from '../transfer/transfer.js';
+import { withDialogs } from '../frame/with_dialogs.js';
 import { formFor, uniqueFields } from './document_form.js';
 import { conflictsOf, editsOf, withEdits, withLineBreaks } from './edits.js';
 import { Saver } from './saving.js';

@@ -3,7 +3,7 @@
 import { fill, make, refresh } from '../shared/dom.js';
 import { IndexesTab } from '../indexes/indexes.js';
 import { hashOf, valueOf, withValue } from '../shared/route.js';
-import { withDialogs } from '../transfer/transfer.js';
+import { withDialogs } from '../frame/with_dialogs.js';
 
 /** By the value of `tab` in the address. */
 const TITLES = { '': 'Documents', indexes: 'Indexes', schema: 'Schema' };

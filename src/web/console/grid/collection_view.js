@@ -4,10 +4,11 @@ import { ActionBar } from './action_bar.js';
 import { Advice } from './advice.js';
 import { clusterId } from '../shared/cluster.js';
 import { CollectionTabs } from './collection_tabs.js';
-import { countOf, documents, onCounts } from '../shared/collections.js';
+import { countOf, documents, listedSchema, onCounts } from '../shared/collections.js';
 import { ColumnChooser } from './column_chooser.js';
 import { listOf, TTL } from '../shared/columns.js';
 import { conditionOf, fitted, pairOf } from './conditions.js';
+import { declarationsOf, onDeclarations } from '../shared/declarations.js';
 import { button, fill, make, say, set } from '../shared/dom.js';
 import { follow, publish } from '../shared/feed.js';
 import { Fields, itemsOf, unquoted } from '../shared/fields.js';
@@ -15,17 +16,18 @@ import { Filters } from './filters.js';
 import { iconButton } from '../shared/icons.js';
 import { askRows, changedRow, count, filterFor, firstForFilter, load, ROWS, withFound } from '../shared/list.js';
 import { Menu } from '../shared/menu.js';
+import { withCurrentNames } from './old_names.js';
 import { couldShow, showPages } from './pages.js';
 import { Refresher } from './refresher.js';
 import { remember, withRemembered } from './remembered.js';
-import { isRefusal, messageOf, needsNewerNode, pathOf, pause, Problem } from '../shared/request.js';
+import { hasCode, isRefusal, messageOf, needsNewerNode, pathOf, pause, Problem } from '../shared/request.js';
 import { may, onRights } from '../shared/rights.js';
 import { conditionsOf, go, hashOf, queryText, rowsKey, sorted, valueOf, withValue } from '../shared/route.js';
 import { hasMatch, withoutMatch } from '../shared/search.js';
 import { Selection } from './selection.js';
 import { Summary } from './summary.js';
 import { DocumentTable } from './table.js';
-import { withDialogs } from '../transfer/transfer.js';
+import { editTable, withDialogs } from '../frame/with_dialogs.js';
 import { written } from '../shared/written.js';
 
 const AGAIN_MS = 2000;
@@ -35,6 +37,9 @@ const NO_NUMBER = 'No document matches. The search finds ids and text. For a num
 /** The list follows no changes behind another tab, where filling a new field may change every document. An open
  * document needs them. @param {Route} route */
 const isPaused = ({ query, id }) => valueOf(query, 'tab') !== undefined && id === undefined;
+
+/** @param {unknown} error */
+const isAboutField = (error) => hasCode(error, 'invalid_field') || hasCode(error, 'field_being_filled');
 
 export class CollectionView {
   /** @param {string} name @param {Record<'create' | 'import' | 'export' | 'drop' | 'showCurl', () => void>} acts */
@@ -51,6 +56,8 @@ export class CollectionView {
     this.shown = undefined;
     this.unseen = 0;
     this.wasOpened = false;
+    /** The revision of the schema that was last compared with the grid's. @type {number | undefined} */
+    this.schemaRevision = listedSchema(name)?.revision;
     /** Changes of documents that a ranked search may or may not find, by id. @type {Map<string, Change>} */
     this.unchecked = new Map();
     /** @type {Route} */
@@ -93,17 +100,20 @@ export class CollectionView {
       iconButton('upload', 'Import a file', acts.import),
     );
     this.news = button('', () => this.reload(), { class: 'news', hidden: true });
-    const above = [this.filters.element, this.advice.element, this.summary.element, this.bar.element, this.message];
-    const list = make('div', { class: 'documents' }, ...above, this.scroll, this.news, this.pages[1]);
+    const above = [this.filters.element, this.advice.element, this.summary.element, this.bar.element];
+    const list = make('div', { class: 'documents' }, ...above, this.scroll, this.message, this.news, this.pages[1]);
     this.tabs = new CollectionTabs(name, list);
 
     this.total = make('p', { class: 'total', role: 'status' });
     this.create = iconButton('plus', 'New', acts.create, { class: 'main' });
+    this.edit = iconButton('table', 'Edit table', () => editTable(name), { class: 'edit-table' });
     this.menu = new Menu('More actions');
-    this.actions = make('div', { class: 'actions' }, this.create, this.menu.element);
+    this.actions = make('div', { class: 'actions' }, this.edit, this.create, this.menu.element);
     const head = make('header', {}, make('h1', { title: name }, name), this.total, this.actions);
     this.element = make('section', { class: 'collection', tabindex: -1 }, head, this.tabs.links, list, this.tabs.other);
     onCounts(() => this.showTotal(), this.closing.signal);
+    onCounts(() => this.followSchema(), this.closing.signal);
+    onDeclarations(() => isPaused(this.route) || this.reload(), this.closing.signal);
     onRights(() => this.showActions(), this.closing.signal);
     this.table.countDown(name, this.closing.signal);
   }
@@ -190,7 +200,9 @@ export class CollectionView {
     set(this.scroll, { 'aria-busy': true });
     this.showTotal();
     try {
-      const page = await load(this.name, query, signal);
+      const declaring = this.loadDeclarations(signal);
+      const page = await load(this.name, query, signal).finally(() => declaring);
+      signal.throwIfAborted();
       this.showPage(page);
       if (this.waiting?.signal === signal) this.waiting.act();
       this.advice.showCost(page.query, page.cost, signal);
@@ -201,14 +213,49 @@ export class CollectionView {
       await follow([['collection', this.name], ...filters], since, signal, (change) => this.take(change));
     } catch (error) {
       if (signal.aborted) return;
-      // The old rows stay, and the foot of the page says how old they are. They go if the token has ended, or if the
-      // console has moved to a node that is too old for this list.
-      if (isRefusal(error) || needsNewerNode(error)) this.page = this.shown = undefined;
-      if (this.shown !== rowsKey(query)) this.say(messageOf(error));
+      // The old rows stay, and the foot of the page says how old they are. They go if the token has ended, if the
+      // console has moved to a node that is too old for this list, or if a new schema refuses the list.
+      if (isRefusal(error) || needsNewerNode(error) || isAboutField(error)) this.page = this.shown = undefined;
+      if (this.shown !== rowsKey(query)) this.say(messageOf(error), this.remedyFor(error));
       if (error instanceof Problem && error.status > 0 && error.status < 500) return;
       await pause(AGAIN_MS);
       if (!signal.aborted) this.reload();
     }
+  }
+
+  /** The list works without the declarations, so a failure returns undefined. @param {AbortSignal} signal */
+  askDeclarations(signal) {
+    return declarationsOf(this.name, { signal, isQuiet: true, isOptional: true }).catch(() => {
+      this.schemaRevision = undefined; // followSchema() asks again
+      return undefined;
+    });
+  }
+
+  /** @param {AbortSignal} signal */
+  async loadDeclarations(signal) {
+    const declared = await this.askDeclarations(signal);
+    if (!declared || signal.aborted) return;
+    this.fields.declare(declared);
+    const query = withCurrentNames(this.route.query, declared.newNames);
+    if (queryText(query) !== queryText(this.route.query)) go({ ...this.route, query }, true);
+  }
+
+  /** Loads the list again if somebody else has changed the schema. */
+  async followSchema() {
+    const revision = listedSchema(this.name)?.revision;
+    const { signal } = this.loading;
+    if (revision === this.schemaRevision || signal.aborted || this.scroll.ariaBusy) return;
+    this.schemaRevision = revision;
+    const declared = await this.askDeclarations(signal);
+    if (!declared || signal.aborted) return;
+    const { text, isTable } = this.fields.declared ?? {};
+    if (declared.text !== text || declared.isTable !== isTable || this.scroll.hidden) this.reload();
+  }
+
+  /** A refused order hides the headings that could change it. @param {unknown} error */
+  remedyFor(error) {
+    if (!isAboutField(error) || !valueOf(this.route.query, 'sort')) return undefined;
+    return make('span', { class: 'actions' }, button('Reset the order', () => this.table.acts.sort('')));
   }
 
   /** An address with tags:eq=bug finds nothing if tags is an array. Corrects it. @param {AbortSignal} signal */
@@ -255,7 +302,9 @@ export class CollectionView {
     else if (page.offset > 0) this.say('This page of the list has no documents any more.');
     else if (!page.found?.isId && /^[-\d.,\s]+$/.test(valueOf(query, 'q') ?? '')) this.say(NO_NUMBER);
     else if (this.conditions.length > 0) this.say('No document matches the filters.');
+    else if (this.fields.declared?.isTable) this.say('This table has no documents yet.', this.firstSteps);
     else this.say('This collection has no documents.', this.firstSteps);
+    if (this.fields.declared?.columns.length) this.scroll.hidden = false; // the headings show what a document needs
   }
 
   /** @param {Page} [page] without it, the table keeps its rows */
@@ -292,12 +341,19 @@ export class CollectionView {
     const mayWrite = may('write', this.name);
     const isFiltered = this.conditions.length > 0;
     const total = isFiltered ? this.matches : countOf(this.name) || this.matches;
-    const canChange = mayWrite && this.page !== undefined && !this.scroll.hidden && total !== 0;
+    const canChange = mayWrite && this.page !== undefined && this.message.hidden && total !== 0;
     this.actions.hidden = this.tabs.current !== ''; // they depend on filters that other tabs do not show
     this.create.hidden = this.firstSteps.hidden = this.advice.offer.hidden = !mayWrite;
+    this.edit.hidden = !mayWrite || !this.fields.declared?.isTable;
     this.table.element.classList.toggle('choosable', mayWrite);
     this.bar.show(canChange);
+    this.showMenu(total, canChange);
+  }
 
+  /** @param {number | undefined} total of the documents that match @param {boolean} canChange */
+  showMenu(total, canChange) {
+    const mayWrite = may('write', this.name);
+    const isFiltered = this.conditions.length > 0;
     // While rows are chosen, "all" could be taken for all chosen rows.
     const offersAll = canChange && this.selection.chosen.size === 0;
     const all = `all ${total === undefined ? 'matches' : written(total)}`;

@@ -1,6 +1,6 @@
 // The popup with a checkbox for each known field, nested ones included.
 
-import { listOf, titleOf, TTL } from '../shared/columns.js';
+import { listOf, titleOf, TTL, typeNameOf } from '../shared/columns.js';
 import { button, make, renew, set } from '../shared/dom.js';
 import { iconButton } from '../shared/icons.js';
 import { Popup } from '../shared/popup.js';
@@ -42,7 +42,7 @@ export class ColumnChooser {
     const wanted = this.search.value.trim().toLowerCase();
     const paths = [...new Set([...this.fields.plainPaths(), TTL, ...this.columns])];
     const found = paths.filter((path) => titleOf(path, this.fields).toLowerCase().includes(wanted));
-    const none = found.length === 0 && make('small', {}, 'No loaded document has such a field.');
+    const none = found.length === 0 && make('small', {}, 'No known field has such a name.');
     renew(this.boxes, ...found.map((path) => this.checkbox(path)), none);
   }
 
@@ -53,6 +53,7 @@ export class ColumnChooser {
     const onchange = () => this.choose(listOf(checked ? others : [...others, path]));
     const box = make('input', { type: 'checkbox', checked, onchange, 'data-key': `column ${path}` });
     const title = titleOf(path, this.fields);
-    return make('label', { title }, box, make('span', {}, title));
+    const type = make('span', { class: 'column-type', 'aria-hidden': true }, typeNameOf(path, this.fields));
+    return make('label', { title }, box, make('span', {}, title), type);
   }
 }

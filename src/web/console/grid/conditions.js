@@ -1,6 +1,7 @@
 // Filters as the API writes them, FIELD:OPERATOR=VALUE, and as people read them.
 
 import { itemsOf, labelOf, looksLikeJson, pathTo, stepsOf } from '../shared/fields.js';
+import { isPeriod, mistakeInTime } from './time_conditions.js';
 
 /** Each operator with its words, and the kinds of values that it fits. An array has other words for some.
  * @type {[operator: string, words: string, kinds: string][]} */
@@ -53,8 +54,11 @@ const AS_TEXT = 'If you mean this text, put it in double quotes.';
 const QUOTED = /^"([^"\\]|\\.)*"$/;
 
 /** A node compares with any value as a text, so with "is not" each of these mistakes would match all documents.
- * @param {string} value @param {string} path @param {import('../shared/fields.js').Fields} fields */
-export function mistakeInValue(value, path, fields) {
+ * @param {Condition} condition @param {import('../shared/fields.js').Fields} fields */
+export function mistakeInValue(condition, fields) {
+  const { path, value } = condition;
+  const inTime = mistakeInTime(condition, fields.known.get(path));
+  if (inTime) return inTime;
   if (QUOTED.test(value) || looksLikeJson(value)) return undefined;
   if (/^("|['‘“„].*['’”“]$)/.test(value)) return 'Put a text between two double quotes ("), or use no quotes.';
   if (fields.hasOnly(path, 'number')) return `${value} is not a number. Write it like 1234.50. ${AS_TEXT}`;
@@ -63,9 +67,10 @@ export function mistakeInValue(value, path, fields) {
 
 /** In the search box, a second condition would become a part of the value.
  * @param {Condition} condition @param {import('../shared/fields.js').Fields} fields */
-export function mistakeInTyped({ path, value }, fields) {
+export function mistakeInTyped(condition, fields) {
+  const { value } = condition;
   const hasSecond = !QUOTED.test(value) && /(\s(and|or)\s|[&|,;]).*[=<>~]/i.test(value);
-  return hasSecond ? `Enter one condition at a time. ${AS_TEXT}` : mistakeInValue(value, path, fields);
+  return hasSecond ? `Enter one condition at a time. ${AS_TEXT}` : mistakeInValue(condition, fields);
 }
 
 /** Returns the operators that fit a field, with their words. An unknown field gets those of strings.
@@ -111,6 +116,12 @@ export function operandFor(operator, typed) {
   return itemsOf(typed).map((item) => (/^[([{']/.test(item) ? JSON.stringify(item) : item)).join(',');
 }
 
+/** @param {string} operator @param {string} value @param {Field | undefined} field */
+function wordsFor(operator, value, field) {
+  if (operator === 'notContains' && field?.kinds.has('date') && isPeriod(value)) return 'is not on or in';
+  return operatorsFor(field).get(operator) ?? operatorsFor(undefined).get(operator);
+}
+
 /** @param {Pair} pair @param {import('../shared/fields.js').Fields} fields */
 export function sentenceOf(pair, fields) {
   if (pair[0] === 'q') return `some text contains ${pair[1]}`;
@@ -121,7 +132,7 @@ export function sentenceOf(pair, fields) {
   if (array && operator === 'exists' && value === 'false') return `${labelOf(array)} is empty`;
   const isYesOrNo = operator === 'exists' || operator === 'isNull';
   const key = isYesOrNo ? `${operator}=${value}` : operator;
-  const words = operatorsFor(fields.known.get(path)).get(key) ?? operatorsFor(undefined).get(key);
+  const words = wordsFor(key, value, fields.known.get(path));
   if (words && isYesOrNo) return `${fields.nameOf(path)} ${words}`;
   const operand = takesList(operator) ? itemsOf(value).join(', ') : value;
   return `${fields.nameOf(path)} ${words ?? (operator === 'prefix' ? 'begins with' : operator)} ${operand || '""'}`;

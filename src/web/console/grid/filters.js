@@ -7,6 +7,7 @@ import { button, fill, make, renew, set } from '../shared/dom.js';
 import { itemsOf } from '../shared/fields.js';
 import { icon, iconButton } from '../shared/icons.js';
 import { changed, sorted, valueOf } from '../shared/route.js';
+import { fittedToTimes } from './time_conditions.js';
 
 const TYPING_MS = 250;
 
@@ -85,10 +86,15 @@ export class Filters {
     if (words !== (valueOf(this.query, 'q') ?? '')) this.onQuery(changed(this.query, 'q', words), true);
   }
 
+  /** @param {Condition} condition */
+  withTimes(condition) {
+    return fittedToTimes(condition, this.fields.known.get(condition.path));
+  }
+
   /** Shows the condition that the search box holds, and returns whether it holds one. */
   offerTyped() {
     const condition = typedCondition(this.search.value, this.fields);
-    const sentence = condition && make('b', {}, sentenceOf(pairOf(condition), this.fields));
+    const sentence = condition && make('b', {}, sentenceOf(pairOf(this.withTimes(condition)), this.fields));
     fill(this.offer, sentence && 'Press Enter to filter: ', sentence);
     return condition !== undefined;
   }
@@ -169,9 +175,9 @@ export class Filters {
   }
 
   /** Checks the value as the user wrote it, since operandFor() may add quotes. @param {Condition} condition */
-  mistakeInForm({ path, operator }) {
-    const values = takesList(operator) ? itemsOf(this.value.value) : [this.value.value.trim()];
-    return values.map((value) => mistakeInValue(value, path, this.fields)).find(Boolean);
+  mistakeInForm(condition) {
+    const values = takesList(condition.operator) ? itemsOf(this.value.value) : [this.value.value.trim()];
+    return values.map((value) => mistakeInValue({ ...condition, value }, this.fields)).find(Boolean);
   }
 
   addFromForm() {
@@ -198,7 +204,7 @@ export class Filters {
   /** @param {Condition} condition */
   async add(condition) {
     const { isAlternative } = condition;
-    const added = pairOf(await fitted(condition, this.fields));
+    const added = pairOf(await fitted(this.withTimes(condition), this.fields));
     // "Or" joins the alternatives that exist, or else the last condition.
     const { conditions } = this;
     const partner = isAlternative && !conditions.some((pair) => conditionOf(pair).isAlternative) && conditions.at(-1);

@@ -23,6 +23,8 @@ interface IdOrder {
   isSmall: boolean;
   /** The state of the index on id, if a large collection has one. */
   index?: string;
+  /** The collection is a table with serial ids. */
+  isSerial?: boolean;
 }
 
 /** A page of a list. */
@@ -58,11 +60,17 @@ interface ExportedView {
 
 type FieldKind = 'string' | 'date' | 'number' | 'boolean' | 'array' | 'object';
 
-/** What the console has seen of a field. */
+/** What the console knows of a field. */
 interface Field {
   kinds: Set<FieldKind>;
   /** Some values or array elements, written as for a filter. */
   values: Set<string>;
+  /** Missing unless the schema declares the field. */
+  rules?: import('../shared/form_schema.js').Rules;
+  /** Its dates have a time of day. */
+  hasTimes?: boolean;
+  /** A value was seen that is no date. */
+  hasOtherValues?: boolean;
 }
 
 /** A parameter of a query. */

@@ -10,7 +10,7 @@ export class Selection {
     this.onAction = onAction;
     /** By id. @type {Map<string, Row>} */
     this.chosen = new Map();
-    /** The rows of the page, in its order. @type {Map<string, {row: Row, box: HTMLInputElement}>} */
+    /** The rows of the page. @type {Map<string, {row: Row, box: HTMLInputElement}>} */
     this.offered = new Map();
     /** The id at which a range begins. */
     this.anchor = '';
@@ -22,9 +22,11 @@ export class Selection {
     });
   }
 
-  /** The rows of the page that can be chosen. */
+  /** The rows of the page that can be chosen, in its order. */
   get ids() {
-    return [...this.offered].filter(([, { box }]) => !box.disabled).map(([id]) => id);
+    const place = (/** @type {HTMLElement} */ box) => box.closest('tr')?.rowIndex ?? 0;
+    const usable = [...this.offered.values()].filter(({ box }) => !box.disabled);
+    return usable.sort((a, b) => place(a.box) - place(b.box)).map(({ row }) => row.id);
   }
 
   /** Returns the checkbox of a row that is new on the page, or has a new version. @param {Row} row */

@@ -68,7 +68,8 @@ export class Summary {
     const size = (/** @type {string} */ path) => fields.known.get(path)?.values.size ?? 0;
     const few = paths.filter((path) => size(path) > 1 && size(path) <= FEW_VALUES_MAX);
     few.sort((a, b) => size(a) - size(b));
-    const path = few[0] ?? paths.find((one) => fields.has(one, 'date')) ?? paths[0] ?? 'id';
+    const choice = few.find((one) => fields.known.get(one)?.rules?.choices);
+    const path = choice ?? few[0] ?? paths.find((one) => fields.has(one, 'date')) ?? paths[0] ?? 'id';
     return groupItem(path, fields.has(path, 'date') ? DAY : 0);
   }
 
@@ -78,7 +79,7 @@ export class Summary {
     const sums = new Map([['', 'nothing']]);
     for (const [path, { kinds }] of this.fields.known) {
       if (path === 'id' || this.fields.hasOnly(path, 'object')) continue;
-      if (kinds.has('number')) sums.set(itemOf(path), labelOf(path));
+      if (kinds.has('number') && this.fields.parentOf(path) === undefined) sums.set(itemOf(path), labelOf(path));
       if (!this.fields.hasOnly(path, 'date')) groups.set(groupItem(path, 0), labelOf(path));
       if (!kinds.has('date')) continue;
       for (const [n, unit] of PERIODS) groups.set(groupItem(path, n), `${labelOf(path)}, by ${unit}`);
@@ -95,8 +96,10 @@ export class Summary {
     this.query = query;
     this.element.hidden = !grouping;
     set(this.toggle, { 'aria-expanded': String(Boolean(grouping)) });
-    if (asked === this.asked) return;
+    const schema = this.fields.declared?.text;
+    if (asked === this.asked && schema === this.schema) return;
     this.asked = asked;
+    this.schema = schema;
     if (grouping) this.showChoices(grouping);
     else this.charts.hidden = true;
     say(this.state, 'Counting…');

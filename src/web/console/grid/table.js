@@ -1,10 +1,11 @@
 // The table of documents. A row that changes stays in its place, so nothing moves while the user reads or chooses.
 
-import { cell, columnsOf, isNumeric, pathsIn, restOf, titleOf, TTL, ttlOf } from '../shared/columns.js';
+import { showParent } from '../relations/parent_names.js';
+import { cell, columnsOf, isNumeric, pathsIn, restOf, titleOf, TTL, ttlOf, typeNameOf } from '../shared/columns.js';
 import { button, make, renew, say, set } from '../shared/dom.js';
 import { itemOf, stepsOf, valueAt } from '../shared/fields.js';
 import { iconButton } from '../shared/icons.js';
-import { askRows, changedRow, filterFor, firstForFilter, ROWS } from '../shared/list.js';
+import { askRows, changedRow, compareDigits, filterFor, firstForFilter, ROWS } from '../shared/list.js';
 import { pause } from '../shared/request.js';
 import { valueOf } from '../shared/route.js';
 import { SECOND } from '../shared/written.js';
@@ -13,6 +14,12 @@ const MARKED_MS = 2500;
 const DOUBLE_CLICK_MS = 300;
 /** A ULID, a UUID, or a long hexadecimal id. The table shows only its end, in which it differs from its neighbours. */
 const GENERATED_ID = /^([0-7][\dA-HJKMNP-TV-Z]{25}|[\da-f]{8}(-[\da-f]{4}){3}-[\da-f]{12}|[\da-f]{24,})$/i;
+
+/** @param {Page} page */
+function directionOf({ order, query }) {
+  const sort = order.isSerial && valueOf(query, 'sort');
+  return sort === 'id' ? 1 : sort === '-id' ? -1 : 0;
+}
 
 export class DocumentTable {
   /**
@@ -36,23 +43,26 @@ export class DocumentTable {
     /** Rows whose time to live may be wrong, because a change event does not have it. @type {Set<Row>} */
     this.unsure = new Set();
     this.isAll = false;
+    /** 1 or -1 if the rows are sorted by their serial ids, and else 0. */
+    this.direction = 0;
   }
 
   /** @param {Page | undefined} page undefined: only the columns have changed @param {Pairs} query as in the address */
   show(page, query) {
     const chosen = valueOf(query, 'columns');
-    const rows = page?.rows ?? [...this.shown.values()].filter(({ line }) => !line.title).map(({ row }) => row);
+    const rows = page?.rows ?? this.inOrder().filter(({ line }) => !line.title).map(({ row }) => row);
     const focused = document.activeElement;
     if (page) {
       this.isAll = page.isLast && page.offset === 0;
+      this.direction = directionOf(page);
       this.unsure.clear();
     }
     this.shown.clear();
     this.selection.offered.clear();
-    this.columns = columnsOf(rows, chosen);
+    this.columns = columnsOf(rows, chosen, this.fields.declared?.columns);
     this.hasRest = !chosen && rows.some((row) => restOf(row, this.columns) > 0);
     this.titles = this.columns.map((path) => titleOf(path, this.fields));
-    this.numeric = new Set(this.columns.filter((path) => path !== TTL && isNumeric(rows, path)));
+    this.numeric = new Set(this.columns.filter((path) => this.hasAmounts(path, rows)));
     const sort = valueOf(query, 'sort');
     const heads = ['id', ...this.columns].map((path) => this.head(path, sort, rows));
     if (this.hasRest) heads.push(make('th', { scope: 'col' }, 'more'));
@@ -61,6 +71,16 @@ export class DocumentTable {
     renew(this.element, make('thead', {}, make('tr', {}, all, ...heads)), this.body);
     if (focused === this.selection.all) this.selection.all.focus(); // it has moved to the new head
     this.selection.show();
+  }
+
+  inOrder() {
+    return [...this.shown.values()].sort((a, b) => a.line.rowIndex - b.line.rowIndex);
+  }
+
+  /** Whether a column is aligned to the right. @param {string} path @param {Row[]} rows */
+  hasAmounts(path, rows) {
+    if (path === TTL || this.fields.parentOf(path) !== undefined) return false;
+    return this.fields.known.get(path)?.rules ? this.fields.hasOnly(path, 'number') : isNumeric(rows, path);
   }
 
   /** @param {string} path @param {string | undefined} sort @param {Row[]} rows */
@@ -79,7 +99,9 @@ export class DocumentTable {
       set(press, { 'aria-label': title });
     }
     const about = { scope: 'col', 'aria-sort': order, class: this.numeric.has(path) && 'numeric' };
-    return make('th', about, press, this.unfoldButton(path, title, pathsIn(rows, path)));
+    const type = typeNameOf(path, this.fields);
+    const unfold = this.unfoldButton(path, title, pathsIn(rows, path));
+    return make('th', about, press, unfold, type !== '' && make('span', { class: 'column-type' }, type));
   }
 
   /** Returns the button that replaces an object's column by its fields.
@@ -99,7 +121,7 @@ export class DocumentTable {
     const onclick = (/** @type {PointerEvent} */ event) => this.handleClick(event, link);
     // While rows are chosen, Enter on a checkbox changes them.
     const onkeydown = (/** @type {KeyboardEvent} */ event) => {
-      if (event.key !== 'Enter' || event.target === link || event.defaultPrevented) return;
+      if (event.key !== 'Enter' || event.target instanceof HTMLAnchorElement || event.defaultPrevented) return;
       event.preventDefault();
       link.click();
     };
@@ -112,6 +134,13 @@ export class DocumentTable {
     this.shown.set(row.id, { row, line });
     this.write(line, row);
     return line;
+  }
+
+  /** A new row goes to the end, or to the place of its serial id. @param {Row} row */
+  insert(row) {
+    const compare = (/** @type {Row} */ { id }) => Number(id) - Number(row.id) || compareDigits(id, row.id);
+    const next = this.inOrder().find((other) => this.direction * compare(other.row) > 0);
+    this.body?.insertBefore(this.add(row), next?.line ?? null);
   }
 
   /** A click on a row opens its document, unless it selects text. @param {PointerEvent} event
@@ -129,10 +158,19 @@ export class DocumentTable {
     else follow();
   }
 
+  /** @param {Row} row @param {string} path */
+  cellOf(row, path) {
+    const value = valueAt(row, path);
+    const element = cell(value);
+    const parent = this.fields.parentOf(path);
+    if (parent !== undefined) showParent(element, parent, value);
+    return element;
+  }
+
   /** The checkbox and the id stay, and with them the focus. @param {HTMLTableRowElement} line @param {Row} row */
   write(line, row) {
     const ttl = () => make('td', { class: row.expires ? 'ttl' : 'ttl word' }, ttlOf(row));
-    const cells = this.columns.map((path) => (path === TTL ? ttl() : cell(valueAt(row, path))));
+    const cells = this.columns.map((path) => (path === TTL ? ttl() : this.cellOf(row, path)));
     for (const [n, one] of cells.entries()) {
       one.dataset.title = this.titles[n]; // a phone shows it before the value
       one.classList.toggle('numeric', this.numeric.has(this.columns[n]));
@@ -168,6 +206,7 @@ export class DocumentTable {
     }
     if (!shown && (!this.isAll || this.shown.size === ROWS)) return false;
     const row = changedRow(change);
+    this.fields.learn([row]);
     if (shown) {
       row.expires = shown.row.expires;
       this.unsure.delete(shown.row);
@@ -175,7 +214,7 @@ export class DocumentTable {
       set(shown.line, { class: undefined, title: undefined });
       this.selection.offer(row);
       this.write(shown.line, row);
-    } else this.body?.append(this.add(row));
+    } else this.insert(row);
     this.unsure.add(row);
     this.selection.show();
     this.mark(this.shown.get(id)?.line);

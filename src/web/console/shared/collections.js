@@ -1,4 +1,4 @@
-// The collections and their counts, beside every view.
+// The collections and their counts, beside every view. A collection with a schema is listed even without documents.
 
 import { button, byId, fill, make, say, set } from './dom.js';
 import { icon } from './icons.js';
@@ -10,7 +10,7 @@ import { counted, written } from './written.js';
 const EVERY_MS = 1500;
 const REFUSED_MS = 15000; // where it needs another token
 const PAGE = 200;
-const NONE = 'No collections yet. A new collection exists once it has a document.';
+const NONE = 'No collections yet.';
 
 const news = new EventTarget();
 const list = byId('collections');
@@ -19,6 +19,8 @@ const none = byId('no-collections');
 const lines = new Map();
 /** @type {Collection[] | undefined} */
 let known;
+/** By collection. @type {Map<string, {revision: number, strict?: true, table?: true}>} */
+let schemas = new Map();
 let pages = 1;
 let hasMore = false;
 let refusal = '';
@@ -31,6 +33,9 @@ export const documents = (n) => counted(n, 'document');
 
 /** How many documents a collection has; undefined before that is known. @param {string} name */
 export const countOf = (name) => known && (known.find((other) => other.name === name)?.count ?? 0);
+
+/** Returns the collection's row of GET /v1/schemas, as last seen. @param {string} name */
+export const listedSchema = (name) => schemas.get(name);
 
 export const collectionNames = () => (known ?? []).map(({ name }) => name);
 
@@ -63,7 +68,27 @@ export function showMore() {
 
 const more = make('li', {}, button('Show more', showMore, { class: 'quiet' }));
 
+/** An old node or a proxy may refuse this list. @returns {Promise<typeof schemas>} */
+async function askSchemas() {
+  try {
+    const { text } = await askText('/v1/schemas', { isQuiet: true, isOptional: true });
+    return new Map(JSON.parse(text).map((/** @type {{collection: string}} */ row) => [row.collection, row]));
+  } catch (error) {
+    return isRefusal(error) ? new Map() : schemas;
+  }
+}
+
+/** Adds the collections that have only a schema, unless they belong on a later page.
+ * @param {Collection[]} found @param {boolean} isAll */
+function addEmpty(found, isAll) {
+  const names = new Set(found.map(({ name }) => name));
+  const last = found.at(-1)?.name ?? '';
+  for (const name of schemas.keys()) if (!names.has(name) && (isAll || name < last)) found.push({ name, count: 0 });
+  found.sort((a, b) => (a.name < b.name ? -1 : 1));
+}
+
 export async function load() {
+  const declared = askSchemas();
   /** @type {Collection[]} */
   const found = [];
   let next = `/v1/collections?limit=${PAGE}`;
@@ -72,6 +97,8 @@ export async function load() {
     found.push(...JSON.parse(text));
     next = nextOf(headers);
   }
+  schemas = await declared;
+  addEmpty(found, next === '');
   const isSame = known?.length === found.length && found.every(({ name }) => lines.has(name));
   known = found;
   hasMore = next !== '';
@@ -129,7 +156,6 @@ export function newCollectionForm(signal) {
 }
 
 export async function watchCollections() {
-  none.after(newCollectionForm());
   for (;;) {
     const problem = document.hidden ? undefined : await load().catch((error) => error);
     if (isRefusal(problem)) refuse(problem.message); // the health tells of other problems

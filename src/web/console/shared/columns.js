@@ -1,11 +1,12 @@
-// Documents have any shape. This file decides which of their fields are columns, and what a cell shows. The user can
-// choose other columns, which the address then names, and the browser remembers.
+// Decides which fields are columns, by the schema or else by the documents, and what a cell shows. The user can choose
+// other columns, which the address then names, and the browser remembers.
 
 import { make } from './dom.js';
 import { itemOf, itemsOf, pathTo, stepsOf, unquoted, valueAt } from './fields.js';
 import { counted, SECOND, spanOf } from './written.js';
 
 const COLUMNS_MAX = 11; // beside the id; all other fields are counted in the last column
+const DECLARED_MAX = 60; // the same for the fields of a schema
 const LEVELS_MAX = 3; // of a nested field that is a column by default
 const TEXT_MAX = 160; // characters of a value; no screen shows more of it in a line
 const UNCUT_MAX = 30; // a longer text may not fit its cell, so it is a tooltip too
@@ -17,6 +18,28 @@ export const TTL = '@ttl';
 
 /** @param {string} column @param {import('./fields.js').Fields} fields */
 export const titleOf = (column, fields) => (column === TTL ? 'time to live' : fields.nameOf(column));
+
+/** By a schema's type or format. */
+const TYPE_NAMES = new Map([
+  ['string', 'text'],
+  ['boolean', 'true or false'],
+  ['date', 'date'],
+  ['date-time', 'date and time'],
+]);
+
+/** Returns a column's declared type in words, or ''.
+ * @param {string} path @param {import('./fields.js').Fields} fields */
+export function typeNameOf(path, fields) {
+  const parent = fields.parentOf(path);
+  const rules = fields.known.get(path)?.rules;
+  if (parent !== undefined) return `→ ${parent}`;
+  if (path === 'id' && fields.declared?.isSerial) return 'serial';
+  if (!rules) return '';
+  if (rules.choices) return 'choice';
+  const nameOf = (/** @type {string} */ type) =>
+    (type === 'string' && TYPE_NAMES.get(rules.format ?? '')) || (TYPE_NAMES.get(type) ?? type);
+  return rules.types.map(nameOf).join(' or ') || (rules.properties ? 'object' : 'JSON');
+}
 
 /** Returns the values of a field that are not null. @param {Row[]} rows @param {string} path */
 const valuesAt = (rows, path) =>
@@ -53,19 +76,35 @@ function unfolded(rows, paths) {
   return columns;
 }
 
-/** Returns the columns of the address. Without them, it returns the time to live if a document has one, and the
- * fields that have a value in most documents.
- * @param {Row[]} rows @param {string} [chosen] @returns {string[]} */
-export function columnsOf(rows, chosen) {
+/** Returns the schema's fields in their order. An object is replaced by its fields if they fit.
+ * @param {import('./declarations.js').Column[]} declared */
+function declaredPaths(declared) {
+  const columns = declared.filter(({ name }) => name !== 'id').slice(0, DECLARED_MAX);
+  let spare = COLUMNS_MAX - columns.length;
+  return columns.flatMap(({ name, path, rules }) => {
+    const inner = [...(rules.properties?.keys() ?? [])];
+    if (inner.length === 0 || inner.length - 1 > spare || inner.includes('*') || rules.types.length > 1) return path;
+    spare -= inner.length - 1;
+    return inner.map((step) => pathTo(name, step));
+  });
+}
+
+/** Returns the columns of the address. Without them, it returns the time to live if a document has one, the declared
+ * fields, and the other fields that have a value in most documents.
+ * @param {Row[]} rows @param {string} [chosen] @param {import('./declarations.js').Column[]} [declared]
+ * @returns {string[]} */
+export function columnsOf(rows, chosen, declared = []) {
   if (chosen) return [...new Set(itemsOf(chosen).map(unquoted))].filter((path) => path !== 'id');
   /** @type {Map<string, number>} */
   const times = new Map();
   for (const { members } of rows)
     for (const [name, { source }] of members) times.set(name, (times.get(name) ?? 0) + (source === 'null' ? 0 : 1));
   times.delete('id');
+  for (const { name } of declared) times.delete(name);
   const often = [...times].sort(([, a], [, b]) => b - a).slice(0, COLUMNS_MAX);
   const kept = new Set(often.map(([name]) => name));
-  const paths = unfolded(rows, [...times.keys()].filter((name) => kept.has(name)).map((name) => pathTo(name)));
+  const others = unfolded(rows, [...times.keys()].filter((name) => kept.has(name)).map((name) => pathTo(name)));
+  const paths = [...declaredPaths(declared), ...others];
   return rows.some(({ expires }) => expires) ? [TTL, ...paths] : paths;
 }
 

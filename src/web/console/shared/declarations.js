@@ -11,11 +11,19 @@ import { askText, hasCode, pathOf, Problem } from './request.js';
  *   unverified?: true}} Reference */
 /** A top-level field of the schema. @typedef {{name: string, path: string, rules: Rules}} Column */
 /** Without a schema, `text` is '' and there are no columns. `references` lead to the collection's parents.
- * @typedef {{text: string, isTable: boolean, isSerial: boolean, columns: Column[], references: Reference[]}}
- *   Declarations */
+ * `newNames` has the new name of each renamed field, and undefined for each removed one.
+ * @typedef {{text: string, isTable: boolean, isSerial: boolean, columns: Column[], references: Reference[],
+ *   newNames: Map<string, string | undefined>}} Declarations */
 
 /** @type {Declarations} */
-export const NO_DECLARATIONS = { text: '', isTable: false, isSerial: false, columns: [], references: [] };
+export const NO_DECLARATIONS = {
+  text: '',
+  isTable: false,
+  isSerial: false,
+  columns: [],
+  references: [],
+  newNames: new Map(),
+};
 
 const news = new EventTarget();
 
@@ -48,6 +56,17 @@ export async function allReferences(request) {
   return Array.isArray(references) ? references : [];
 }
 
+/** @param {Value} root of an extended table's schema @returns {Declarations['newNames']} */
+function newNamesIn({ members }) {
+  const newNames = new Map();
+  for (const old of members?.get('x-removed')?.items ?? []) newNames.set(old.text, undefined);
+  for (const [name, field] of members?.get('properties')?.members ?? []) {
+    const former = field.members?.get('x-renamed-from');
+    if (former) for (const old of former.items ?? [former]) newNames.set(old.text, name);
+  }
+  return newNames;
+}
+
 /** @param {string} collection @param {Asking} [request] @returns {Promise<Declarations>} */
 export async function declarationsOf(collection, request) {
   const [schema, all] = await Promise.all([
@@ -63,5 +82,6 @@ export async function declarationsOf(collection, request) {
     isSerial: schema.headers.get('Coracle-Extended') === 'serial',
     columns: Array.from(new Rules(root, root).fields(), ([name, rules]) => ({ name, path: pathTo(name), rules })),
     references,
+    newNames: schema.headers.has('Coracle-Extended') ? newNamesIn(root) : new Map(),
   };
 }

@@ -1,5 +1,5 @@
-// The fields of a collection: how the API writes their paths, and which kinds of values they have. Documents have no
-// schema, so the console learns the fields from the documents that it loads.
+// The fields of a collection: how the API writes their paths, and which kinds of values they have. The console
+// learns them from the schema, if there is one, and from the documents that it loads.
 
 import { partAt, pointerTo, stepsIn } from './json.js';
 import { sample } from './list.js';
@@ -58,12 +58,53 @@ function kindOf({ kind, text, source }) {
   return kind === 'string' && DATE.test(text ?? '') ? 'date' : kind;
 }
 
+/** @typedef {import('./form_schema.js').Rules} Rules */
+
+/** @param {Rules} rules @returns {Field} */
+function declaredField(rules) {
+  const { types, format, choices = [] } = rules;
+  const kinds = new Set(choices.flatMap((choice) => kindOf(choice) ?? []));
+  for (const type of types) {
+    if (type === 'string' && (format === 'date' || format === 'date-time')) kinds.add('date');
+    else kinds.add(/** @type {FieldKind} */ (type === 'integer' ? 'number' : type));
+  }
+  const values = new Set(rules.type === 'boolean' ? ['true', 'false'] : choices.map(operandOf));
+  return { kinds, values, rules, hasTimes: format === 'date-time' };
+}
+
 export class Fields {
   /** @param {string} collection */
   constructor(collection) {
     this.collection = collection;
-    /** By path, in the order in which they were seen. @type {Map<string, Field>} */
+    /** By path, in the order in which they were declared or seen. @type {Map<string, Field>} */
     this.known = new Map();
+    /** @type {import('./declarations.js').Declarations | undefined} */
+    this.declared = undefined;
+  }
+
+  /** A new schema replaces all that was learnt, since it may have removed fields.
+   * @param {import('./declarations.js').Declarations} declared */
+  declare(declared) {
+    const isSame = declared.text === (this.declared?.text ?? '');
+    this.declared = declared;
+    if (isSame) return;
+    this.known.clear();
+    this.known.set('id', { kinds: new Set(), values: new Set() });
+    for (const { name, rules } of declared.columns) this.declareField([name], rules);
+  }
+
+  /** @param {string[]} steps @param {Rules} rules */
+  declareField(steps, rules) {
+    this.known.set(pathTo(...steps), declaredField(rules));
+    for (const [name, inner] of rules.fields()) {
+      if (steps.length === LEVELS_MAX || this.known.size >= FIELDS_MAX) break;
+      this.declareField([...steps, name], inner);
+    }
+  }
+
+  /** Returns the collection that a field refers to, if it has a reference. @param {string} path */
+  parentOf(path) {
+    return this.declared?.references.find(({ field }) => pathTo(...stepsOf(field)) === path)?.to;
   }
 
   /** @param {Row[]} rows */
@@ -86,10 +127,13 @@ export class Fields {
 
   /** @param {string} path @param {Value} value */
   learnValue(path, value) {
+    /** @type {Field} */
     const field = this.known.get(path) ?? { kinds: new Set(), values: new Set() };
     const kind = kindOf(value);
     this.known.set(path, field);
     if (kind) field.kinds.add(kind);
+    if (kind === 'date') field.hasTimes ||= value.source.includes(':');
+    else if (kind && value.text !== '') field.hasOtherValues = true;
     for (const one of value.items?.slice(0, VALUES_MAX) ?? [value]) {
       const isShort = !one.members && !one.items && one.source.length <= VALUE_LENGTH_MAX;
       if (isShort && field.values.size < VALUES_MAX) field.values.add(operandOf(one));

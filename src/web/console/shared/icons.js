@@ -18,6 +18,7 @@ const PATHS = {
   plus: 'M8 3v10M3 8h10',
   previous: 'M10 4L6 8l4 4',
   search: 'M2.5 7a4.5 4.5 0 0 0 9 0a4.5 4.5 0 0 0-9 0M10.5 10.5L14 14',
+  table: 'M2 2.5h12v11H2zM2 6h12M2 9.75h12M6 6v7.5',
   tokens: 'M2 11a3 3 0 0 0 6 0a3 3 0 0 0-6 0M7.2 8.8L13.5 2.5M11.5 4.5l2 2',
   trash: 'M2.5 4h11M6 4V2h4v2M4 4l.5 10h7L12 4M6.7 7v4M9.3 7v4',
   unfold: 'M5.5 5l-3 3 3 3M10.5 5l3 3-3 3',

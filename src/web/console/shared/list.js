@@ -32,6 +32,7 @@ export async function askList(collection, query, request) {
     next: nextOf(headers),
     total: total === null ? undefined : Number(total),
     revision: Number(headers.get('Coracle-Revision')),
+    isSerial: headers.get('Coracle-Extended') === 'serial',
     cost: { examined, ms: performance.now() - began },
   };
 }
@@ -99,10 +100,12 @@ async function findId(collection, text, signal) {
 /** Finds out whether the ids are numbers or strings of digits, and whether sorting by them is cheap.
  * @param {string} collection @param {AbortSignal} signal @returns {Promise<IdOrder>} */
 async function idOrderOf(collection, signal) {
-  const { text, total = 0 } = await askList(collection, [['limit', String(ROWS)], ['fields', 'id']], { signal });
+  const first = await askList(collection, [['limit', String(ROWS)], ['fields', 'id']], { signal });
+  const { text, total = 0, isSerial } = first;
   /** @type {unknown[]} */
   const ids = JSON.parse(text).map((/** @type {any} */ { id }) => id);
   const isSmall = total <= SMALL_MAX;
+  if (isSerial) return { kind: 'numbers', isSmall, isSerial, index: 'ready' }; // serial ids bring their index
   if (!ids.some((id) => typeof id === 'number'))
     return { kind: ids.length > 0 && ids.every((id) => DIGITS.test(String(id))) ? 'digits' : 'text', isSmall };
   const indexes = isSmall ? [] : JSON.parse((await askText('/v1/indexes', { signal })).text);

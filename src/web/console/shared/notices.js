@@ -1,4 +1,4 @@
-// What has just happened, at the edge of the page. One at a time; it goes by itself unless something can be
+// What has just happened, at the foot of the page. One at a time; it goes by itself unless something can be
 // done about it.
 
 import { button, byId, fill, make } from './dom.js';
@@ -9,6 +9,10 @@ const place = byId('notice');
 let timer;
 /** A notice with details comes back after other notices, until the user closes it. @type {Child[]} */
 let kept = [];
+
+// Other bars at the foot of the window stay above the notice.
+const makeRoom = () => document.documentElement.style.setProperty('--notice', `${place.offsetHeight}px`);
+const sizes = new ResizeObserver(makeRoom);
 
 export function hush() {
   fill(place, ...kept);
@@ -34,5 +38,6 @@ export function tell(text, action = '', act = () => {}, details) {
   ];
   if (details) kept = parts;
   fill(place, ...parts);
+  sizes.observe(place); // not earlier, since it would lay the first view out again
   if (!action && !details) timer = setTimeout(hush, SHOWN_MS);
 }

@@ -109,6 +109,9 @@ export function rest(ms) {
 const givesUp = (request, problem, until) =>
   isRefusal(problem) || performance.now() > until || (request.isOnce && mayHaveHappened(problem));
 
+/** @param {unknown} error of an attempt @param {Asking} request */
+const isFinal = (error, { signal, isOptional }) => error instanceof Problem || signal?.aborted || isOptional;
+
 /** A follower's refusal says nothing about an earlier try at a leader that was lost.
  * @param {Problem} problem @param {Problem[]} earlier the problems of the tries before it */
 function withDoubt(problem, earlier) {
@@ -169,7 +172,7 @@ export async function ask(path, request = {}) {
       }
       if (!AGAIN.includes(problem.code)) throw problem;
     } catch (error) {
-      if (error instanceof Problem || request.signal?.aborted) throw error;
+      if (isFinal(error, request)) throw error;
       problem = new Problem(0, 'No node of the cluster answers. The console keeps trying to reconnect.');
       leave(node);
     }

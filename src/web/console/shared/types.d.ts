@@ -15,6 +15,8 @@ interface Asking extends RequestInit {
   isQuiet?: boolean;
   /** It is not repeated if it may have taken effect. */
   isOnce?: boolean;
+  /** The page works without it. If it gets no answer, it is not repeated, and its node is not given up. */
+  isOptional?: boolean;
   /** Its attempts are numbered with this id, and each ends the earlier ones. */
   attemptId?: string;
 }

@@ -75,12 +75,17 @@ export class ImportDialog {
       this.reading.take(undefined);
     });
     this.showLine();
-    this.window.open(
+    const source = make(
+      'div',
+      { class: 'source' },
       make('p', {}, 'Choose a CSV or JSON file, or drop it here.'),
       this.file,
       make('label', {}, 'Or paste CSV or JSON here', this.text),
       this.reading.element,
       make('label', {}, 'If an id exists already', this.existing),
+    );
+    this.window.open(
+      source,
       this.bar,
       this.state,
       this.faults,
@@ -123,7 +128,7 @@ export class ImportDialog {
   showLine() {
     const { source } = this.reading;
     const existing = this.existing.value;
-    const query = withValue([], 'existing', existing === 'fail' ? '' : existing);
+    const query = withValue(this.reading.conversion(), 'existing', existing === 'fail' ? '' : existing);
     const [path, type, options] =
       source instanceof CsvFile
         ? [source.path(Object.fromEntries(query)), 'text/csv', ['--data-binary', quote(`@${this.name || 'sheet.csv'}`)]]
@@ -132,21 +137,23 @@ export class ImportDialog {
   }
 
   async run() {
-    const { source } = this.reading;
+    const { source, declared } = this.reading;
     if (!source) return;
     const running = new AbortController();
     const existing = /** @type {Existing} */ (this.existing.value);
-    const importer = new Importer(this.collection, existing, (progress) => this.report(progress));
+    const conversion = this.reading.conversion();
+    const importer = new Importer(this.collection, existing, conversion, (progress) => this.report(progress));
     this.running = running;
     this.importer = importer;
     this.setRunning(true);
     const { signal: closing } = this.window.closing;
-    const error = await importer.take(source, running.signal, closing).catch((thrown) => thrown);
+    const error = await importer.take(source, declared.isSerial, running.signal, closing).catch((thrown) => thrown);
     const why = error ? messageOf(error) : '';
     const { created, replaced, failed } = importer.progress;
     const wasStopped = running.signal.aborted;
     if (closing.aborted) tell(`The import was stopped after storing ${documents(created + replaced)}.`);
     else this.report(importer.progress, `${wasStopped ? 'Stopped.' : why || 'Done.'} `);
+    for (const warning of importer.warnings) this.state.append(make('br'), warning);
     this.state.append(leaderLink(error) ?? '');
     this.start.disabled = !wasStopped && !why && failed === 0; // twice would be one time too many
     this.running = undefined;

@@ -1,10 +1,13 @@
 // How a file is read before its documents are imported: what the page has found out, what it has to ask, the id, and
 // the first documents as a grid.
 
+import { listedSchema } from '../shared/collections.js';
 import { cell, columnsOf, isNumeric, restOf } from '../shared/columns.js';
+import { declarationsOf, NO_DECLARATIONS } from '../shared/declarations.js';
 import { button, make, renew } from '../shared/dom.js';
 import { labelOf, valueAt } from '../shared/fields.js';
 import { read } from '../shared/json.js';
+import { withValue } from '../shared/route.js';
 import { JsonFile } from './json_file.js';
 import { CsvFile } from './csv_file.js';
 
@@ -17,23 +20,33 @@ const ENCODINGS = [
 ];
 const NO_OR_YES = [['', 'no'], ['true', 'yes']]; // prettier-ignore
 const DATE_ORDERS = [['dmy', 'day/month/year'], ['mdy', 'month/day/year']]; // prettier-ignore
+const UNIX_UNITS = [['', 'detect'], ['seconds'], ['milliseconds']]; // prettier-ignore
 const ID_NAME = /^(?:_?id|key|sku|ean|gtin|isbn|code|slug|uuid|guid|nr|no|number|nummer)\.?$/i;
 const ID_ENDING = /(?:_id|Id|ID|[-_ ](?:[Nn]r|[Nn]o|[Cc]ode|[Kk]ey))\.?$/;
 const ID_VALUE = /^(?:"[^]+"|\d+|\{\s*"\$oid"[^]+)$/;
 const JSON_NAME = /\.(?:ndjson|jsonl?|geojson)$/i;
 const JSON_TEXT = /^(?:\s*\/\/.*)*\s*(?:\{|\[\s*(?:[{\]]|$))/;
 
-/** @param {File} file @param {string} collection @returns {Promise<Source>} */
-async function sourceOf(file, collection) {
+/** @typedef {import('../shared/declarations.js').Declarations} Declarations */
+
+/** @param {File} file @param {string} collection @param {Declarations} declared @returns {Promise<Source>} */
+async function sourceOf(file, collection, { columns }) {
   const bytes = new Uint8Array(await file.slice(0, 2000).arrayBuffer()).filter((byte) => byte > 0 && byte < 128);
   const isJson = JSON_NAME.test(file.name) || JSON_TEXT.test(new TextDecoder().decode(bytes));
-  return isJson ? new JsonFile(file) : new CsvFile(file, collection);
+  const required = columns.filter(({ rules }) => rules.isRequired).map(({ name }) => name);
+  return isJson ? new JsonFile(file, required) : new CsvFile(file, collection);
 }
 
+/** A node takes "Boss Id" for the declared field boss_id. @param {string} name */
+const lettersOf = (name) => name.toLowerCase().replace(/[-_ ]/g, '');
+
 /** The member that tells the documents apart: by its name, and since no two have the same. @param {string[]} names
- * @param {Row[]} rows @returns {string} '' if there is none */
-function proposeId(names, rows) {
+ * @param {Row[]} rows @param {Declarations} declared @returns {string} '' if there is none */
+function proposeId(names, rows, { isSerial, columns, references }) {
   const isId = (/** @type {string} */ name) => {
+    if (references.some(({ field }) => labelOf(field) === name)) return false;
+    if (isSerial && columns.some((column) => lettersOf(column.name) === lettersOf(name) && column.name !== 'id'))
+      return false;
     const values = rows.map(({ members }) => members.get(name)?.source ?? '');
     return values.every((value) => ID_VALUE.test(value)) && new Set(values).size === values.length;
   };
@@ -74,6 +87,7 @@ export class Reading {
     this.options = {};
     /** Of the members. @type {string[]} */
     this.names = [];
+    this.declared = NO_DECLARATIONS;
     this.isMerging = false;
     this.isOpen = false; // the part with how the CSV file is read
     this.looking = new AbortController();
@@ -94,7 +108,8 @@ export class Reading {
     this.element.replaceChildren();
     this.onRead(1);
     const signal = this.restart();
-    const source = file && (await sourceOf(file, this.collection));
+    if (file) this.declared = await declarationsOf(this.collection, { signal }).catch(() => this.declared);
+    const source = file && (await sourceOf(file, this.collection, this.declared));
     if (signal.aborted) return;
     this.source = source;
     this.look({});
@@ -125,7 +140,7 @@ export class Reading {
         const rows = rowsOf(source);
         this.names = [...new Set(rows.flatMap(({ members }) => [...members.keys()]))];
         const isThere = id === '' || (id !== undefined && this.names.includes(id));
-        this.options.id = isThere ? id : proposeId(this.names, rows);
+        this.options.id = isThere ? id : proposeId(this.names, rows, this.declared);
         if (this.options.id !== (this.names.includes('id') ? 'id' : '')) questions = await open();
       }
       if (questions.length === 0 && source.items.length === 0) throw new Error('The input contains no documents.');
@@ -206,17 +221,34 @@ export class Reading {
     );
   }
 
-  /** How the CSV file is read, to be changed. */
+  /** The parameters with which a node fits JSON to a strict schema. The dry run has done that for CSV.
+   * @returns {Pairs} */
+  conversion() {
+    const isStrict = this.declared.isTable || listedSchema(this.collection)?.strict;
+    if (!isStrict || !(this.source instanceof JsonFile)) return [];
+    return withValue(withValue([['convert', 'true']], 'timezone', this.options.timezone), 'unix', this.options.unix);
+  }
+
+  /** @param {string} label @param {string} name @param {'number' | 'text'} type */
+  field(label, name, type, value = this.options[name]) {
+    const input = make('input', { type, min: type === 'number' && 1, value, 'data-key': name });
+    input.addEventListener('change', () => this.look({ [name]: input.value || undefined }));
+    return make('label', {}, label, input);
+  }
+
+  timeOptions() {
+    const unit = choose('Unix times', UNIX_UNITS, this.options.unix, (unix) => this.look({ unix }));
+    return [this.field('Time zone', 'timezone', 'text'), unit];
+  }
+
+  /** How the file is read, to be changed. */
   ways() {
     const { source, options } = this;
-    if (!(source instanceof CsvFile)) return undefined;
+    if (!(source instanceof CsvFile)) {
+      const hasTimes = this.declared.columns.some(({ rules }) => rules.format === 'date-time');
+      return hasTimes && this.conversion().length > 0 && make('div', { class: 'ways' }, ...this.timeOptions());
+    }
     const { encoding, separator, decimal, quotes, exported, escapes, dates, header } = options;
-    /** @param {string} label @param {string} name @param {'number' | 'text'} type */
-    const field = (label, name, type, value = options[name]) => {
-      const input = make('input', { type, min: type === 'number' && 1, value, 'data-key': name });
-      input.addEventListener('change', () => this.look({ [name]: input.value || undefined }));
-      return make('label', {}, label, input);
-    };
     const found = (/** @type {string | undefined} */ what) => ['', what ? `detected: ${what}` : 'detect'];
     const { report } = source;
     const encodings = [found(report.encoding), ...ENCODINGS.map((name) => [name])];
@@ -237,11 +269,11 @@ export class Reading {
         choose('Exported by Coracle', NO_OR_YES, exported, (value) => this.look({ exported: value })),
         choose('Escapes', escapings, escapes, (value) => this.look({ escapes: value })),
         choose('Dates', [found(''), ...DATE_ORDERS], dates, (value) => this.look({ dates: value })),
-        field('Time zone', 'timezone', 'text'),
-        field('Two-digit years from', 'century', 'number'),
-        field('Word for no value', 'null', 'text'),
-        field('Header line', 'header', 'number', header ?? report.header?.toString()),
-        field('Last line to import', 'last', 'number'),
+        ...this.timeOptions(),
+        this.field('Two-digit years from', 'century', 'number'),
+        this.field('Word for no value', 'null', 'text'),
+        this.field('Header line', 'header', 'number', header ?? report.header?.toString()),
+        this.field('Last line to import', 'last', 'number'),
       ),
     );
   }

@@ -1,11 +1,13 @@
 // Many documents at once, in batches. A batch that was lost with its node is sent again, so each document
 // has its id before.
 
-import { Mistake, readDocument } from '../shared/json.js';
+import { Mistake } from '../shared/json.js';
 import { here } from '../shared/nodes.js';
-import { ask, isRefusal, newKey, pathOf, pause } from '../shared/request.js';
+import { ask, hasCode, isRefusal, newKey, pathOf, pause } from '../shared/request.js';
+import { queryText, withValue } from '../shared/route.js';
 import { stored } from '../shared/stored.js';
-import { ulid } from './ulid.js';
+import { NewIds } from './new_ids.js';
+import { Orphans } from './orphans.js';
 
 const BATCH = 2000; // documents
 const BATCH_TEXT = 1 << 20;
@@ -15,27 +17,18 @@ const FAULTS_MAX = 100; // that are shown
 const REFUSED_PARTS = 1000;
 const OUTCOME_UNKNOWN = 504;
 
-/** The document with an id. @param {string} text @throws {Mistake} */
-function withId(text) {
-  let document;
-  try {
-    document = JSON.parse(text);
-  } catch {
-    document = undefined;
-  }
-  if (!document || typeof document !== 'object' || Array.isArray(document)) readDocument(text); // says what is wrong
-  if ('id' in document) return text;
-  const rest = text.slice(text.indexOf('{') + 1);
-  return `{"id":"${ulid()}"${Object.keys(document).length > 0 ? ',' : ''}${rest}`;
-}
+/** @param {unknown} error */
+const isAboutParameter = (error) => hasCode(error, 'invalid_parameter') || hasCode(error, 'cluster_too_old');
 
 export class Importer {
-  /** @param {string} collection @param {Existing} existing
+  /** @param {string} collection @param {Existing} existing @param {Pairs} conversion parameters of each request
    * @param {(progress: Progress) => void} onProgress */
-  constructor(collection, existing, onProgress) {
+  constructor(collection, existing, conversion, onProgress) {
     this.collection = collection;
     this.existing = existing;
-    this.path = `${pathOf(collection)}?summary=true${existing === 'fail' ? '' : `&existing=${existing}`}`;
+    this.conversion = conversion;
+    /** Of the first batch that has some. @type {string[]} */
+    this.warnings = [];
     this.onProgress = onProgress;
     /** It makes all batches one change for `coracle undo`. */
     this.changeId = newKey();
@@ -43,11 +36,38 @@ export class Importer {
     this.progress = { share: 0, read: 0, created: 0, replaced: 0, failed: 0, faults: [] };
     /** The refused ones, as a file that can be corrected and imported again. @type {BlobPart[]} */
     this.refused = [];
+    this.ids = new NewIds();
+    this.orphans = new Orphans();
   }
 
-  /** @param {Source} source @param {AbortSignal} cancel ends it after the batch that is on its way
+  get path() {
+    const query = withValue([['summary', 'true']], 'existing', this.existing === 'fail' ? '' : this.existing);
+    return pathOf(this.collection) + queryText([...query, ...this.conversion]);
+  }
+
+  /** @param {Source} source @param {boolean} isSerial the collection numbers its documents
+   * @param {AbortSignal} cancel ends it after the batch that is on its way
    * @param {AbortSignal} closing ends it at once */
-  async take(source, cancel, closing) {
+  async take(source, isSerial, cancel, closing) {
+    const { progress, orphans } = this;
+    this.source = source;
+    if (isSerial) await this.ids.reserve(this.collection, source, cancel);
+    try {
+      const documents = source.documents(cancel, (share) => (progress.share = share));
+      await this.sendAll(documents, (item) => this.prepare(item), cancel, closing);
+      // A document with several references may need several rounds.
+      for (let before = Infinity; orphans.waiting.length < before && !cancel.aborted; ) {
+        before = orphans.waiting.length;
+        await this.sendAll([orphans.take()], () => true, cancel, closing);
+      }
+    } finally {
+      for (const { item, why } of orphans.waiting.sort((a, b) => a.item.number - b.item.number)) this.fail(item, why);
+    }
+  }
+
+  /** @param {AsyncIterable<Item[]> | Item[][]} documents @param {(item: Item) => boolean} prepare false skips it
+   * @param {AbortSignal} cancel @param {AbortSignal} closing */
+  async sendAll(documents, prepare, cancel, closing) {
     /** @type {Item[]} */
     let batch = [];
     let length = 0;
@@ -59,13 +79,11 @@ export class Importer {
       sending.catch(() => {}); // told when it is waited for
       [batch, length] = [[], 0];
     };
-    this.source = source;
-    const onRead = (/** @type {number} */ share) => (this.progress.share = share);
     try {
-      for await (const items of source.documents(cancel, onRead)) {
+      for await (const items of documents) {
         for (const item of items) {
           if (cancel.aborted) return;
-          if (!this.prepare(item)) continue;
+          if (!prepare(item)) continue;
           batch.push(item);
           length += item.text.length;
           if (batch.length >= BATCH || length >= BATCH_TEXT) await send();
@@ -81,7 +99,7 @@ export class Importer {
   prepare(item) {
     this.progress.read++;
     try {
-      item.text = withId(this.source?.documentOf(item) ?? item.text);
+      item.text = this.ids.complete(this.source?.documentOf(item) ?? item.text);
       return true;
     } catch (error) {
       this.fail(
@@ -109,7 +127,8 @@ export class Importer {
     for (let turn = 1; rest.length > 0; turn++) {
       const node = here();
       const answers = await this.post(rest, closing).catch((error) => {
-        if (closing.aborted || cancel.aborted || turn === TRIES || isRefusal(error)) throw error;
+        const isFinal = turn === TRIES || isRefusal(error) || isAboutParameter(error);
+        if (closing.aborted || cancel.aborted || isFinal) throw error;
         return undefined;
       });
       wasLost ||= !answers || here() !== node || answers.some(({ status }) => status === OUTCOME_UNKNOWN);
@@ -122,7 +141,13 @@ export class Importer {
   async post(items, signal) {
     const headers = { 'Content-Type': 'application/x-ndjson', Prefer: `return=minimal, change=${this.changeId}` };
     const body = new Blob([items.map(({ text }) => text).join('\n')]); // which takes less time than a text
-    const response = await ask(this.path, { method: 'POST', headers, body, signal, attemptId: this.changeId });
+    const request = { method: 'POST', headers, body, signal, attemptId: this.changeId };
+    const response = await ask(this.path, request).catch((error) => {
+      // Nodes before 0.8.0 convert no JSON. The import goes on without that, unless the user has chosen an option.
+      if (!isAboutParameter(error) || this.conversion.length !== 1) throw error;
+      this.conversion = [];
+      return ask(this.path, request);
+    });
     const answers = (await response.text())
       .trim()
       .split('\n')
@@ -141,16 +166,18 @@ export class Importer {
    * @param {boolean} wasLost they may have come in before, with a request whose answer was lost
    * @returns {Promise<Item[]>} those that the cluster could not take now */
   async note(items, answers, isEnd, wasLost) {
-    const { created, replaced } = answers.pop().summary;
+    const { created, replaced, warnings = [] } = answers.pop().summary;
+    if (this.warnings.length === 0) this.warnings = warnings;
     this.progress.created += created;
     this.progress.replaced += replaced;
     const again = [];
-    for (const { line, status, code, id, detail, equal } of answers) {
+    for (const answer of answers) {
+      const { line, status, code, id, detail, equal } = answer;
       const item = items[line - 1];
       const exists = code === 'document_exists';
       if ((status === 503 || status === OUTCOME_UNKNOWN) && !isEnd) again.push(item);
       else if (exists && wasLost && (await this.isStored(item, id, equal))) this.progress.created++;
-      else this.fail(item, exists ? `${id} exists already` : detail);
+      else if (!this.orphans.keep(item, answer)) this.fail(item, exists ? `${id} exists already` : detail);
     }
     return again;
   }

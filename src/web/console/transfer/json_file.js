@@ -99,9 +99,10 @@ class Outline {
 }
 
 export class JsonFile {
-  /** @param {Blob} file */
-  constructor(file) {
+  /** @param {Blob} file @param {string[]} [required] fields that stay in a document even if they give its id */
+  constructor(file, required = []) {
     this.file = file;
+    this.required = required;
     this.unit = 'Document';
     this.encoding = '';
     this.scanned = ''; // the options that `part` depends on
@@ -196,6 +197,8 @@ export class JsonFile {
       const objectId = name === id ? value.members?.get('$oid') : undefined; // of mongoexport
       return `${JSON.stringify(member)}:${compact(objectId ?? value)}`;
     });
+    const kept = this.required.includes(id) && members.get(id);
+    if (kept) renamed.push(`${JSON.stringify(id)}:${compact(kept)}`);
     return `{${renamed.join(',')}}`;
   }
 

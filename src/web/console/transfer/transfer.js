@@ -1,5 +1,6 @@
 // The windows for what concerns a whole collection: import and export.
 
+import { withDialogs } from '../frame/with_dialogs.js';
 import { curl } from '../shared/curl.js';
 import { CurlLine } from '../shared/curl_line.js';
 import { Dialog } from '../shared/dialog.js';
@@ -7,7 +8,7 @@ import { button, fill, make } from '../shared/dom.js';
 import { here } from '../shared/nodes.js';
 import { tell } from '../shared/notices.js';
 import { ask, messageOf, pathOf } from '../shared/request.js';
-import { queryText, route, withValue } from '../shared/route.js';
+import { queryText, route, viewOf, withValue } from '../shared/route.js';
 import { hasMatch } from '../shared/search.js';
 import { sizeOf } from '../shared/written.js';
 
@@ -16,14 +17,9 @@ const CSV = 'text/csv';
 const PROGRESS_MS = 500;
 
 /** Some dialogs are a file of their own, which comes before anybody needs it: the node that has it may die. */
-const prepare = () => void (route().collection !== undefined && import('../dialogs.js').catch(() => {}));
+const prepare = () => void (viewOf(route()) === 'data' && import('../dialogs.js').catch(() => {}));
 addEventListener('hashchange', prepare);
 prepare();
-
-/** @param {(dialogs: typeof import('../dialogs.js')) => void} open */
-export const withDialogs = (open) =>
-  import('../dialogs.js').then(open, () =>
-    tell(`Cannot load this part: the node that served the console is down. Open ${here().url}/ instead.`));
 
 /** @param {string} collection */
 export const openImport = (collection) => withDialogs(({ ImportDialog }) => new ImportDialog(collection).open());

@@ -1,0 +1,51 @@
+// Conditions on times, as people write them. A day, a month or a year stands for all times in it.
+
+const PERIOD = /^\d{4}(-\d\d){0,2}$/;
+const WITHOUT_ZONE = /^(\d{4}-\d\d-\d\d)[T ](\d\d:\d\d)(:\d\d)?(\.\d{3})?$/;
+const COMPARISONS = ['eq', 'ne', 'lt', 'lte', 'gt', 'gte'];
+const [YEAR, MONTH, DAY] = ['2026', '2026-12', '2026-12-31'].map(({ length }) => length);
+
+/** Whether the calendar has such a day, month or year. @param {string} text */
+export const isPeriod = (text) => PERIOD.test(text) && Boolean(new Date(text).toJSON()?.startsWith(text));
+
+/** @param {string} period */
+function periodAfter(period) {
+  const time = new Date(period);
+  if (period.length === YEAR) time.setUTCFullYear(time.getUTCFullYear() + 1);
+  else if (period.length === MONTH) time.setUTCMonth(time.getUTCMonth() + 1);
+  else time.setUTCDate(time.getUTCDate() + 1);
+  return time.toISOString().slice(0, period.length);
+}
+
+/** Returns the condition as a node takes it. A declared time without a zone is in UTC, as the grid shows it.
+ * @param {Condition} condition @param {Field | undefined} field @returns {Condition} */
+export function fittedToTimes(condition, field) {
+  const { operator, value } = condition;
+  if (!field?.kinds.has('date') || !COMPARISONS.includes(operator)) return condition;
+  const [, day, minute, second = ':00', fraction = '.000'] = WITHOUT_ZONE.exec(value) ?? [];
+  if (day && field.rules?.format === 'date-time')
+    return { ...condition, value: `${day}T${minute}${second}${fraction}Z` };
+  const isExact = value.length === DAY && !field.hasTimes;
+  return !isPeriod(value) || isExact || field.hasOtherValues ? condition : fittedToPeriod(condition, field);
+}
+
+/** A node compares with a period only by lt, gte and prefix. @param {Condition} condition @param {Field} field */
+function fittedToPeriod(condition, field) {
+  const { operator, value } = condition;
+  if (operator === 'eq') return { ...condition, operator: 'prefix' };
+  if (operator === 'ne') return { ...condition, operator: 'notContains' }; // the API has no opposite of prefix
+  if (operator === 'lt' || operator === 'gte') return condition;
+  const next = periodAfter(value);
+  if (!isPeriod(next)) return { ...condition, value: `9999-12-31${field.hasTimes ? 'T23:59:59.999Z' : ''}` };
+  return { ...condition, operator: operator === 'gt' ? 'gte' : 'lt', value: next };
+}
+
+/** Returns advice if a declared date or time is compared with something else.
+ * @param {Condition} condition @param {Field | undefined} field */
+export function mistakeInTime({ operator, value }, field) {
+  const format = field?.rules?.format;
+  if (!COMPARISONS.includes(operator) || field?.hasOtherValues || /^(null$|")/.test(value)) return undefined;
+  if (format === 'date' && !isPeriod(value)) return 'Write a day like 2026-12-31, a month like 2026-12, or a year.';
+  if (format !== 'date-time' || isPeriod(value.replace(/[T ]\d\d:\d\d.*/, ''))) return undefined;
+  return 'Write a day like 2026-12-31, or a time in UTC like 2026-12-31 18:00.';
+}
