@@ -8,6 +8,9 @@ from pathlib import Path
 from typing import Any
 
 import process
+from background import Background
+from client import DEADLINE_S
+from documents import wait_same
 from old_data.make import TABLE_SCHEMA, declare_table, write_until_snapshot
 from old_nodes import COMPACT, OLD_BINARY, compare_states, of_old_nodes, restart_as
 from old_protocol_10 import EITHER, PATIENT, start_mixed
@@ -74,6 +77,40 @@ def test_newer_keywords_are_refused_whoever_leads(make_cluster: Any, tmp_path: P
                     assert done.returncode != 0 and ("0.8.0" in done.stderr or "pgrade" in done.stderr), done.stderr
     assert "0.8.0" in command(old, "patch", "new", "a", "{}", "--create", "--keep-timestamps").stderr
     assert (new.get("/v1/schemas").json(), version(new)) == ([], 14)
+
+
+def test_a_table_under_load_is_upgraded_and_goes_back(make_cluster: Any, monkeypatch: Any) -> None:
+    """Goal: in every mixture of versions, and under leaders of both, a table completes each write, and loses none."""
+    monkeypatch.syspath_prepend(SDK / "python")
+    import coracle
+
+    cluster = of_old_nodes(make_cluster(3, [*PATIENT, *COMPACT, "--follower-writes=forward"])).start()
+    cluster.wait_formed()
+    db = coracle.Coracle([node.url for node in cluster.nodes], retry_seconds=DEADLINE_S)
+    time = {"type": "string", "format": "date-time"}
+    fields = {"n": {"default": 0}, **{name: time | {"x-timestamp": name} for name in ("created", "updated")}}
+    db["visits"].schema({"properties": fields}, table=True)
+    total, added = db["visits"].add({"id": "total"}), []
+
+    def visit() -> None:
+        with db.transaction() as tx:
+            tx.patch("visits", "total", {"n": coracle.increment(1)})
+            new_id = tx.add("visits", {})
+        added.append(new_id)
+
+    with Background([visit] * 2, pause_s=0.01) as load:
+        for binary in (BINARY, OLD_BINARY):
+            for node in cluster.nodes:
+                restart_as(cluster, node, binary)
+                load.wait_for(10, lambda: len(added))
+                cluster.make_leader(node)
+                load.wait_for(10, lambda: len(added))
+                assert version(node) == 14
+
+    stored = {key[1]: json.loads(body) for key, (body, _) in wait_same(cluster.nodes).items() if key[0] == "visits"}
+    assert stored.pop("total").items() >= {"n": len(added), "created": total["created"]}.items()
+    assert sorted(stored) == sorted(added)
+    assert all(each["n"] == 0 and each["updated"] == each["created"] for each in stored.values())
 
 
 def test_tables_go_back(make_cluster, monkeypatch, tmp_path):
