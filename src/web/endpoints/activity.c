@@ -4,6 +4,7 @@
 
 #include "api/parameters.h"
 #include "endpoints/endpoints.h"
+#include "endpoints/reference/requirements.h"
 #include "endpoints/shapes.h"
 #include "endpoints/write/index.h"
 #include "store/unique.h"
@@ -125,9 +126,11 @@ static void append_indexes(const struct exchange *x, struct bytes *out) {
   for (size_t i = 0; store_index_at(store, i, &index); i++) {
     const struct store_unique unique = store_find_unique(store, index.collection, index.member);
     const uint64_t uses = shape_index_uses(x->api, &index);
-    /* A unique index is a constraint. No list can use an index that is not built, or has no documents. */
-    const bool is_unused = uses == 0 && unique.enforced == UNIQUE_NONE && unique.checking == UNIQUE_NONE &&
-                           index.is_ready && index.documents > 0 &&
+    struct error ignored;
+    const bool is_constraint = unique.enforced != UNIQUE_NONE || unique.checking != UNIQUE_NONE ||
+                               !references_allow_index_removal(x, index.collection, index.member, &ignored);
+    /* No list can use an index that is not built, or has no documents. */
+    const bool is_unused = uses == 0 && !is_constraint && index.is_ready && index.documents > 0 &&
                            !activity_index_is_new(x->api->activity, index.collection, index.member, x->view);
     array_begin_object(out);
     field_string(out, "collection", index.collection);

@@ -224,6 +224,7 @@ TEST(an_index_is_unused_until_any_kind_of_request_uses_it) {
   char target[80];
   begin(1, 200);
   ask("PUT", ORDERS "/indexes/total?unique=true", NULL, 201);
+  ask("PUT", ORDERS "/references/buyer?to=users", NULL, 201);
   for (size_t i = 0; i < sizeof uses / sizeof *uses; i++) {
     snprintf(target, sizeof target, ORDERS "/indexes/%s", uses[i].index);
     ask("PUT", target, NULL, 201);
@@ -247,5 +248,6 @@ TEST(an_index_is_unused_until_any_kind_of_request_uses_it) {
   }
   assert_false(is_unused("kind"));
   assert_false(is_unused("total"));
+  assert_false(is_unused("buyer"));
   end();
 }
