@@ -28,7 +28,7 @@ from measure import ClusterMaker, Failure, import_documents, in_turns, parser_of
 from postgres import Postgres, find_postgres, running_postgres
 
 from node import Node
-from referring import Database
+from related import Database
 
 PARENTS = 1000
 CONNECTIONS = 64

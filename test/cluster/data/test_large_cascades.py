@@ -14,7 +14,7 @@ import pytest
 from client import NETWORK_ERRORS, wait_until
 from cluster import Cluster, Maker
 from process import is_sanitized, run
-from referring import Database
+from related import Database
 
 DESCENDANTS = int(os.environ.get("CORACLE_DESCENDANTS", "10000"))
 IN_PARTS = "boards?id:eq=1&limit=all&atomic=false"

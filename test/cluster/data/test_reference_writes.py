@@ -10,8 +10,7 @@ from background import Background
 from client import Answer
 from cluster import Maker
 from node import Node
-from referring import Database
-from related import backup_of
+from related import Database, backup_of
 from test_tables import restore
 
 
