@@ -97,6 +97,8 @@ foreach(file ${files} operations/backup_with_rclone.py operations/behind_nginx.p
   coracle_suite(py_${name} COMMAND ${pytest} ${file})
 endforeach()
 
+coracle_suite(year COMMAND ${pytest} year/test_year.py)
+
 set(observed ${CMAKE_CURRENT_BINARY_DIR}/observed)
 coracle_suite(clear_statuses COMMAND sh -c "rm -rf \"$0\" && mkdir \"$0\"" ${observed})
 set_tests_properties(clients_clear_statuses PROPERTIES FIXTURES_SETUP observed)

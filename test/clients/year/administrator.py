@@ -1,0 +1,122 @@
+"""The administrator types commands, and leaders die while they run. After a failure, the administrator does only what
+the manual says."""
+
+import collections
+import json
+import random
+import signal
+import subprocess
+import time
+from collections.abc import Sequence
+from typing import Any
+
+from client import DEADLINE_S, wait_until
+from cluster import Cluster
+from node import Node
+from process import begin, kill_together, run
+
+INTERRUPTED, INCOMPLETE = (1, 5, -signal.SIGKILL), 4  # exit statuses
+UNDOS_MAX = 50
+FAULTS = {"dead leader": 4, "dead leader and command": 3, "dead cluster": 2, "frozen leader": 1}  # with their weights
+# A fault comes after up to so many changes of progress().
+CHANGES_MAX = {"import": 12, "restore": 6, "undo": 2, "declarations": 2, "delete": 1, "backup": 0, "forget": 0}
+
+
+class Administrator:
+    def __init__(self, cluster: Cluster, dice: random.Random, documents: int) -> None:
+        self.cluster, self.dice, self.documents = cluster, dice, documents
+        self.counts: collections.Counter[str] = collections.Counter()
+
+    def connection(self) -> list[str]:
+        addresses = ",".join(node.address for node in self.dice.sample(self.cluster.nodes, 3))
+        return [f"--node={addresses}", f"--secret-file={self.cluster.folder / 'secret'}"]
+
+    def calmly(self, *words: Any, status: int | None = 0) -> subprocess.CompletedProcess[str]:
+        return run(self.cluster.folder, *words, *self.connection(), status=status)
+
+    def progress(self, node: Node) -> object:
+        """Returns a value that changes as a command proceeds, but seldom by the clerks' few writes."""
+        counts, *declared = (
+            node.get(f"/v1/{name}?consistency=stale").json() for name in ("collections", "schemas", "references")
+        )
+        return 8 * sum(each["count"] for each in counts) // self.documents, declared
+
+    def strike(self, leader: Node, command: subprocess.Popen[str]) -> None:
+        """Takes the leader away in one of several ways, and waits until the cluster is whole again."""
+        (fault,) = self.dice.choices([*FAULTS], [*FAULTS.values()])
+        self.counts[fault] += 1
+        self.counts["during a command"] += command.poll() is None
+        print(f"({fault})")
+        if fault == "frozen leader":
+            leader.pause()
+            self.cluster.wait_leader([node for node in self.cluster.nodes if node is not leader])
+            leader.resume()
+        else:
+            if fault == "dead leader and command":
+                command.kill()
+            victims = self.cluster.nodes if fault == "dead cluster" else [leader]
+            kill_together(victims)
+            for node in victims:
+                node.start()
+        self.cluster.wait_formed()
+
+    def under_fire(self, *words: Any, again_with: Sequence[str] = (), accepted: Sequence[int] = (0,)) -> str:
+        """Strikes during a command, and returns its output. After an interruption, one repetition must do."""
+        print("$ coracle", *words)
+        leader = self.cluster.wait_leader()
+        seen, changes_left = self.progress(leader), self.dice.randint(0, CHANGES_MAX[words[0]])
+        with begin(self.cluster.folder, *words, *self.connection()) as command:
+            try:
+                while changes_left and command.poll() is None:
+                    time.sleep(0.002)
+                    previous, seen = seen, self.progress(leader)
+                    changes_left -= previous != seen
+                time.sleep(0.03 * self.dice.random() ** 3)
+                self.strike(leader, command)
+                output = "".join(command.communicate(timeout=DEADLINE_S))
+            finally:
+                command.kill()
+        status = command.returncode
+        print(f"{output}exit status {status}")
+        if status in INTERRUPTED:
+            self.counts[f"repeated {words[0]}"] += 1
+            again = self.calmly(*words, *again_with, status=None)
+            status, output = again.returncode, again.stdout + again.stderr
+            print(f"$ again\n{output}exit status {status}")
+        assert status in accepted, output
+        return output
+
+    def revision(self) -> int:
+        return self.cluster.wait_leader().view()["applied"]
+
+    def next_id(self, table: str) -> int:
+        path = f"/v1/collections/{table}/ids/next"
+        return wait_until("a number", lambda: self.cluster.wait_leader().request("POST", path).json()["first"])
+
+    def find_history(self, since: int, until: int) -> tuple[Node, list[dict[str, Any]]]:
+        """Returns a node that has these revisions, and their rows. A snapshot from the leader leaves a gap."""
+        for node in self.dice.sample(self.cluster.nodes, 3):
+            words = [f"--data-dir={node.data_dir}", f"--since={since}", f"--until={until}", "--limit=100000"]
+            history = run(self.cluster.folder, "history", *words, "--output=json")
+            rows = json.loads(history.stdout)["changes"] if history.returncode == 0 else []
+            if rows and all(row["kind"] not in ("unknown", "state") or row["last_revision"] <= since for row in rows):
+                return node, rows
+        raise AssertionError(f"no node has the whole history: {history}")
+
+    def undo_bulk_changes(self, since: int, until: int) -> None:
+        """A repeated command has made two changes. The newest is undone first."""
+        node, rows = wait_until("a history", lambda: self.find_history(since, until))
+        for revision in reversed([row["revision"] for row in rows if row["kind"] == "bulk"]):
+            undo = ["undo", f"--change={revision}", f"--data-dir={node.data_dir}", "--yes"]
+            undo += self.dice.choice([[], ["--keep-timestamps"]])
+            # A clerk may write or delete a customer whom the mistake has changed.
+            for _ in range(UNDOS_MAX):
+                if "after the count" not in self.under_fire(*undo, accepted=(0, INCOMPLETE)):
+                    break
+
+    def replace_disks(self, nodes: list[Node]) -> None:
+        kill_together(nodes)
+        for node in nodes:
+            node.wipe()
+            node.start()
+        self.cluster.wait_formed()

@@ -1,0 +1,196 @@
+"""The daily business. In each round, clerks of both languages get a task each, and carry them out at the same time.
+SQLite must then give the same results and refusals for these tasks in some order.
+
+A task is a list of steps, and a transaction if it has several. It reads each value that it overwrites, so all orders
+that explain a round leave the same rows."""
+
+import collections
+import json
+import os
+import random
+import sqlite3
+import subprocess
+import sys
+from pathlib import Path
+from typing import Any, NamedTuple
+
+from books import HIGH_STREET, KEYS, TEXTS, Books, Row
+from cluster import Cluster
+from process import die_with_parent
+
+HERE = Path(__file__).resolve().parent
+CLERKS = [["node", "clerk.mjs"], [sys.executable, "-B", "clerk.py"]] * 2
+NEW = "$new"  # stands for the id of the task's first insert
+REFUSALS = {"reference_missing", "still_referenced", "not_unique", "document_not_found"}
+REFUSALS_IN_MIGRATIONS = {"field_being_filled", "invalid_field", "schema_violated"}
+
+
+class Step(NamedTuple):
+    call: str
+    table: str
+    id: Any = None
+    values: Row = {}  # a new row, a patch or a filter
+    options: Row = {}
+    sql: str = ""  # the same query for SQLite
+
+
+Task = list[Step]
+Outcome = dict[str, Any]  # "results" has one for each step; an error has "code" and "message"
+
+
+def account(customer: int, by: str) -> Step:
+    """Reads a customer with the three latest orders, their lines, and the products of those."""
+    product = {"one": "products", "by": "product", "fields": "id,price"}
+    lines = {"many": "lines", "by": "order_id", "sort": "id", "fields": "id,quantity", "join": {"item": product}}
+    latest = {"many": "orders", "by": by, "sort": "-id", "limit": 3, "fields": "id,status", "join": {"lines": lines}}
+    options = {"fields": "id,last_order", "join": {"latest": latest, "total": {"count": "orders", "by": by}}}
+    return Step("list", "customers", values={"id": customer}, options=options, sql=f"""
+        SELECT json_object('id', id, 'last_order', last_order,
+            'total', (SELECT count(*) FROM orders WHERE {by} = c.id),
+            'latest', (
+                SELECT json_group_array(json_object('id', id, 'status', status, 'lines', (
+                    SELECT json_group_array(json_object('id', id, 'quantity', quantity, 'item', (
+                        SELECT json_object('id', sku, 'price', json(quote(price))) FROM products WHERE sku = product)))
+                    FROM (SELECT rowid AS id, * FROM lines WHERE order_id = o.id ORDER BY rowid))))
+                FROM (SELECT * FROM orders WHERE {by} = c.id ORDER BY id DESC LIMIT 3) o))
+        FROM customers c WHERE id = {customer}""")
+
+
+def owner(order: int, by: str) -> Step:
+    options = {"fields": "id,status", "join": {"owner": {"one": "customers", "by": by, "fields": "id,email"}}}
+    return Step("list", "orders", values={"id": order}, options=options, sql=f"""
+        SELECT json_object('id', o.id, 'status', status, 'owner', json_object('id', c.id, 'email', email))
+        FROM orders o JOIN customers c ON c.id = {by} WHERE o.id = {order}""")
+
+
+def waiting_for(product: str, by: str) -> Step:
+    """Reads the customers who have an open order of a product."""
+    has_product = {"status": "open", "$has": {"many": "lines", "by": "order_id", "filter": {"product": product}}}
+    has_order = {"$has": {"many": "orders", "by": by, "filter": has_product}}
+    return Step("list", "customers", values=has_order, options={"fields": "id,email"}, sql=f"""
+        SELECT json_object('id', id, 'email', email) FROM customers WHERE id IN (
+            SELECT {by} FROM orders JOIN lines ON order_id = id WHERE status = 'open' AND product = '{product}')
+        ORDER BY id""")
+
+
+def without_orders(by: str) -> Step:
+    idle = {"shop_id": HIGH_STREET, "$not": {"$has": {"many": "orders", "by": by}}}
+    return Step("list", "customers", values=idle, options={"fields": "id,email"}, sql=f"""
+        SELECT json_object('id', id, 'email', email) FROM customers c
+        WHERE shop_id = {HIGH_STREET} AND NOT EXISTS (SELECT * FROM orders WHERE {by} = c.id) ORDER BY id""")
+
+
+class Business:
+    def __init__(self, books: Books, dice: random.Random) -> None:
+        self.books, self.dice = books, dice
+        self.clerks: list[subprocess.Popen[str]] = []
+        self.customer_field = "cust"  # of orders, in the deployed version of the application
+        self.is_migrating = False
+        self.counts: collections.Counter[str] = collections.Counter()
+
+    def open(self, cluster: Cluster) -> None:
+        for program in CLERKS:
+            self.clerks.append(subprocess.Popen(
+                [*program, *(node.url for node in self.dice.sample(cluster.nodes, 3))], cwd=HERE, text=True,
+                env=os.environ | {"PYTHONPATH": str(HERE.parents[2] / "sdk/python"), "CORACLE_TOKEN": ""},
+                stdin=subprocess.PIPE, stdout=subprocess.PIPE, preexec_fn=die_with_parent,
+            ))
+
+    def close(self) -> None:
+        while self.clerks:
+            with self.clerks.pop() as clerk:
+                clerk.kill()
+
+    def draw_tasks(self) -> list[Task]:
+        """The tasks of a round are about the same few rows, so that they conflict."""
+        dice, by = self.dice, self.customer_field
+
+        def any_of(query: str) -> Any:
+            return dice.choice(self.books.column(query) or [0])
+
+        # Customers with many orders come more often.
+        customer = any_of(f"SELECT c.id FROM customers c LEFT JOIN orders ON {by} = c.id WHERE shop_id = {HIGH_STREET}")
+        other = any_of(f"SELECT id FROM customers WHERE shop_id = {HIGH_STREET} AND id != {customer}")
+        product = str(any_of(f"SELECT sku FROM products WHERE shop_id = {HIGH_STREET}"))
+        order = any_of(f"SELECT id FROM orders WHERE {by} = {customer}")
+        # A unique value comes only in one round, so it never stands in the way of a restore.
+        number = self.counts["rounds"] + 1
+        email = f"n{number}@example.org"
+        sale = [
+            account(customer, by),
+            Step("insert", "orders", values={by: customer, "number": number, "note": dice.choice(TEXTS)}),
+            Step("insert", "lines", values={"order_id": NEW, "product": product, "quantity": dice.randint(1, 9)}),
+            Step("patch", "customers", customer, {"last_order": NEW}),
+        ]
+        first_sale = [
+            Step("insert", "customers", values={"shop_id": HIGH_STREET, "email": email.upper()}),
+            Step("insert", "orders", values={by: NEW, "number": -10_000 - number}),
+        ]
+        move = [owner(order, by), Step("patch", "orders", order, {by: other})]
+        tasks = [
+            sale, sale, sale, first_sale, move,
+            [Step("insert", "customers", values={"shop_id": HIGH_STREET, "email": email, "invited_by": customer})],
+            [Step("insert", "lines", values={"order_id": order, "product": product})],
+            [waiting_for(product, by), Step("patch", "orders", order, {"status": "sent"})],
+            [Step("delete", "orders", order)],
+            [Step("delete", "products", product)],
+            [account(customer, by)], [waiting_for(product, by)], [without_orders(by)],
+        ]
+        if dice.random() < 0.25:  # or the shop would soon be empty
+            tasks += [[Step("delete", "customers", customer)], [*move, Step("delete", "customers", customer)]] * 2
+        return dice.choices(tasks, k=len(CLERKS))
+
+    def serve_round(self) -> None:
+        tasks = self.draw_tasks()
+        for clerk, task in zip(self.clerks, tasks):
+            print(json.dumps([step._asdict() for step in task]), file=clerk.stdin, flush=True)
+        done = []
+        for clerk, task in zip(self.clerks, tasks):
+            outcome = json.loads(clerk.stdout.readline())
+            self.counts[outcome.get("code", "done")] += 1
+            if self.is_migrating and outcome.get("code") in REFUSALS_IN_MIGRATIONS:
+                continue
+            assert "results" in outcome or outcome["code"] in REFUSALS, (clerk.args, outcome, task)
+            for step, result in zip(task, outcome.get("results", [])):
+                if step.call == "insert":
+                    assert (step.table, result) not in self.books.used_ids, f"{step.table}/{result} came twice"
+                    self.books.used_ids.add((step.table, result))
+            done.append((task, outcome))
+        assert self.replay_in_some_order(done), "SQLite has other outcomes in every order:\n" + "\n".join(
+            f"{[step[:4] for step in task]}\n    gave {outcome}" for task, outcome in done
+        )
+        self.counts["rounds"] += 1
+
+    def replay_in_some_order(self, done: list[tuple[Task, Outcome]]) -> bool:
+        """Leaves the books unchanged if no order fits."""
+        for position, (task, outcome) in enumerate(done):
+            self.books.sql.execute("SAVEPOINT attempt")
+            fits = self.replay(task, outcome) and self.replay_in_some_order(done[:position] + done[position + 1:])
+            if not fits:
+                self.books.sql.execute("ROLLBACK TO attempt")
+            self.books.sql.execute("RELEASE attempt")
+            if fits:
+                return True
+        return not done
+
+    def replay(self, task: Task, outcome: Outcome) -> bool:
+        """Runs a task in SQLite, with the ids that Coracle has given. Tells whether it has the same outcome."""
+        books, first_id = self.books, None
+        try:
+            for step, result in zip(task, outcome.get("results", [None] * len(task))):
+                row = {name: first_id if value == NEW else value for name, value in step.values.items()}
+                if step.call == "list":
+                    if result not in (None, [json.loads(found) for found in books.column(step.sql)]):
+                        return False
+                elif step.call == "insert":
+                    new_id = books.insert(step.table, {KEYS[step.table]: result} | row)
+                    first_id = first_id or new_id
+                elif step.call == "delete":
+                    if not books.delete(step.table, step.id) and len(task) > 1:
+                        raise sqlite3.IntegrityError("a transaction cannot delete a missing row")
+                elif not books.update(step.table, step.id, row):
+                    raise sqlite3.IntegrityError("the patched row is missing")
+        except sqlite3.IntegrityError:
+            books.sql.execute("ROLLBACK TO attempt")
+            return "code" in outcome
+        return "results" in outcome

@@ -1,0 +1,42 @@
+// Carries out the task on each input line with the JavaScript client, and prints its outcome. See business.py.
+
+import { createInterface } from 'node:readline';
+import { Coracle, CoracleError } from '../../../sdk/js/coracle.js';
+
+const db = new Coracle(process.argv.slice(2), { retrySeconds: 120 });
+
+async function inTransaction(tx, steps) {
+  const results = [];
+  let firstId;
+  for (const { call, table, id, values, options } of steps) {
+    const row = JSON.parse(JSON.stringify(values), (_, value) => (value === '$new' ? firstId : value));
+    let result = null;
+    if (call === 'list') result = await tx.list(table, values, options);
+    else if (call === 'patch') tx.patch(table, id, row);
+    else if (call === 'delete') tx.delete(table, id);
+    else {
+      result = (await tx.insert(table, row)).id;
+      firstId ??= result;
+    }
+    results.push(result);
+  }
+  return results;
+}
+
+async function alone({ call, table, id, values, options }) {
+  if (call === 'list') return db.collection(table).list(values, options).toArray();
+  if (call === 'insert') return (await db.collection(table).add(values)).id;
+  await db.collection(table).delete(id);
+  return null;
+}
+
+for await (const line of createInterface({ input: process.stdin })) {
+  const steps = JSON.parse(line);
+  try {
+    const results = steps.length > 1 ? await db.transaction((tx) => inTransaction(tx, steps)) : [await alone(steps[0])];
+    console.log(JSON.stringify({ results }));
+  } catch (error) {
+    if (!(error instanceof CoracleError)) throw error;
+    console.log(JSON.stringify({ code: error.problem?.problem?.code ?? error.code, message: error.message }));
+  }
+}
