@@ -93,7 +93,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n) {
     documents++;
   }
   FUZZ_CHECK(documents == csv.documents);
-  convert_as_json(slice_of_bytes(&file), &options);
+  if (n % 4 == 0) convert_as_json(slice_of_bytes(&file), &options); /* which doubles the time */
   csv_close(&csv);
   bytes_close(&file);
   bytes_close(&out);

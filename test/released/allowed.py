@@ -92,7 +92,7 @@ ALLOWED = [
     ),
     Allowed(
         "0.6.0 0.7.0", "An import names the options that would save its refused rows.",
-        "returned/.*/optional_questions$", applies=is_addition,
+        r"returned/body/(\d+/)?optional_questions$", applies=is_addition,
     ),
     Allowed(
         "0.7.0", "An import of JSON asks for the schema too, but works without an answer.",

@@ -72,6 +72,7 @@ async function sendLines(db, { path, prefer }, lines, signal) {
   // If a proxy has cut the response, its last line is incomplete.
   for (const text of reply.body.split('\n').slice(0, -1)) {
     const result = JSON.parse(text);
+    delete result.optional_questions; // They name parameters for files, which addAll() does not have.
     lines[result.line - 1].result = result;
   }
   for (const line of lines) line.isInDoubt ||= isRepeat || !line.result || line.result.status === 504;

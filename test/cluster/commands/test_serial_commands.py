@@ -53,9 +53,9 @@ def test_an_import_numbers_above_its_own_ids_and_resumes(node: Node, tmp_path: P
 
 
 def test_an_import_explains_misspelt_ids(node: Node, tmp_path: Path) -> None:
-    (file := tmp_path / "untidy.csv").write_text("id,name\n,oar\n2,rope\n3,keel\n007,sail\n8.0,mast\n")
+    (file := tmp_path / "untidy.csv").write_text("id,name\n,oar\n2,rope\n3,keel\n007,sail\n8.000,mast\n")
     refused = command(node, "import", file, "--collection", declare(node, "untidy"), status=1).stderr
-    assert "leading zeros" in refused and "has 8.0\n" in refused and "tx.insert" not in refused
+    assert "leading zeros" in refused and "has 8.000\n" in refused and "tx.insert" not in refused
 
 
 def test_a_first_id_must_suit_the_collection(node: Node) -> None:
