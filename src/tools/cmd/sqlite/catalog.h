@@ -69,11 +69,11 @@ struct catalog {
 };
 
 #define FOR_EACH_TABLE(table, catalog)                                                                       \
-  for (struct sql_table *table = (catalog)->tables.at; (table) - (catalog)->tables.at < (catalog)->tables.n; \
-       (table)++)
+  for (struct sql_table * (table) = (catalog)->tables.at;                                                    \
+       (table) - (catalog)->tables.at < (catalog)->tables.n; (table)++)
 #define FOR_EACH_COLUMN(column, table)                                                                       \
-  for (struct sql_column *column = (table)->columns.at; (column) - (table)->columns.at < (table)->columns.n; \
-       (column)++)
+  for (struct sql_column * (column) = (table)->columns.at;                                                   \
+       (column) - (table)->columns.at < (table)->columns.n; (column)++)
 
 /* ---- The steps ---- */
 
