@@ -136,7 +136,7 @@ test('the panel makes two tables, links them, and renames and removes a field', 
   await page.locator('#collections').getByText('customers').waitFor();
   await startTable('orders', 'customer_id', 'item', hostile);
   await label(field('customer_id'), 'Type').selectOption('reference');
-  await label(page, 'When its document there is deleted').selectOption('cascade');
+  await label(page, 'When the referenced document is deleted').selectOption('cascade');
   await field('item').locator('.grip').dragTo(field('customer_id'));
   await press(page, 'Add created and updated times');
   await press(page, 'Create table');

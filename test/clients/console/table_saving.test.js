@@ -240,6 +240,13 @@ test('another save finishes, whichever request or response was lost', async () =
   assert.deepEqual((await call('GET', 'many/search/current')).fields, { b: 2 });
 });
 
+test("a field that becomes a reference takes the type of its parents' ids, unless it has values", async () => {
+  await declare('staff', { properties: { boss: TEXT, mentor: TEXT } }, [{ boss: '1' }]);
+  const reference = { type: 'reference', to: 'staff' };
+  await save('staff', { boss: reference, mentor: { ...reference, onDelete: 'null' } });
+  assert.deepEqual((await schemaOf('staff')).properties, { boss: TEXT, mentor: { type: ['integer', 'null'] } });
+});
+
 test('a reference keeps an index when its compound one goes', async () => {
   await declare('cards', { properties: { list: TEXT, place: TEXT } }, [], ['indexes/list,place', 'references/list?to=lists']);
   await save('cards', { place: null });

@@ -152,7 +152,7 @@ export class FieldRow {
     const to = selectOf(parents, row.input.to, this.bound('to', () => isLocked && this.draw()));
     return make('div', { class: 'extra' },
       captioned('Refers to', to),
-      captioned('When its document there is deleted', onDelete),
+      captioned('When the referenced document is deleted', onDelete),
       isUnverified && make('label', { class: 'check attention' }, verify, 'This reference is unverified. Verify it.'));
   }
 
@@ -169,7 +169,7 @@ export class FieldRow {
     const { row } = this;
     const { stored, input, otherRules } = row;
     const isCaseless = input.isUnique && this.panel.draft.indexOn(stored?.name)?.unique === 'caseless';
-    const fate = row.hasChanged('type') ? 'Those of the former type are replaced.' : 'They stay as they are.';
+    const fate = row.hasChanged('type') ? 'A new type may replace them.' : 'They stay as they are.';
     set(this.element, { 'aria-label': input.name ? `Field ${input.name}` : 'New field' });
     renew(this.notes,
       stored && row.hasChanged('name') && `Renamed from ${stored.name}. `,

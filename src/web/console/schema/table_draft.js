@@ -81,6 +81,8 @@ export class Row {
     this.stored = undefined;
     this.input = { ...BLANK };
     this.isRemoved = false;
+    /** Whether a document has a value in it. Only a new reference finds that out. */
+    this.hasValues = true;
     /** Whether saving verifies its reference, if that is unverified. */
     this.verifies = false;
     /** The name that it has during a save, while another field still holds its own. */
@@ -308,8 +310,10 @@ export class TableDraft {
   typeOf(row) {
     if (row.input.type !== 'reference') return row.input.type;
     const { type } = row.settings;
-    const holdsIds = row.stored && this.documents > 0 && ['string', 'integer', 'number', 'any', ''].includes(type);
-    return holdsIds || !row.hasChanged('to') ? type : (this.idTypes.get(row.input.to) ?? 'string');
+    const idType = this.idTypes.get(row.input.to);
+    const canHoldIds = row.stored && ['string', 'integer', 'number', 'any', ''].includes(type);
+    const keepsType = !row.hasChanged('to') || (canHoldIds && (row.hasValues || !idType || !type));
+    return keepsType ? type : (idType ?? 'string');
   }
 
   /** @param {Row} row @param {string[]} names of all fields in the new schema @param {string} name the row's */

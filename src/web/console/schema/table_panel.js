@@ -78,7 +78,7 @@ export class TablePanel {
     this.list = make('div');
     this.others = make('small');
     this.add = iconButton('plus', 'Add field', () => this.addField());
-    this.addTimes = button('Add created and updated times', () => this.addTimestamps(), { class: 'quiet' });
+    this.addTimes = button('Add created and updated times', () => this.addTimestamps());
     const headings = make('div', { class: 'field-row headings', 'aria-hidden': true },
       ...HEADINGS.map((text) => make('small', {}, text)));
     this.inputs = make('fieldset', {}, this.notice, this.nameRow,

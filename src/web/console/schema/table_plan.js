@@ -141,10 +141,12 @@ export function planOf(draft) {
   ];
 }
 
-/** Whether an unfinished filling must end before the draft can be checked. Until then, documents have values under old
- * names, which a field that takes such a name would inherit. @param {TableDraft} draft */
+/** Whether an unfinished filling must end before the draft can be checked. Until then, old names have values and
+ * indexes. A field that takes such a name would inherit them, and a removal would miss them.
+ * @param {TableDraft} draft */
 export const mustFinishFirst = (draft) =>
-  draft.stored.isUnfinished && draft.fields.some((row) => draft.reusesName(row));
+  draft.stored.isUnfinished &&
+  draft.rows.some((row) => (row.isRemoved ? row.settings.oldNames.length > 0 : draft.reusesName(row)));
 
 /** @param {TableDraft} draft */
 export const finishingStep = (draft) => schemaStep(draft.stored.text, 'the rest of an earlier filling');

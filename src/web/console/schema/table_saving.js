@@ -125,7 +125,9 @@ export class TableSaving {
       throw new Refused({ place: 'name', text: 'Enter a name of letters, digits, hyphens, underscores and dots.' });
     if (!draft.isDirty && planOf(draft).length + this.cleanup.length === 0) return true;
 
-    await Promise.all([this.checkUnchanged(), this.learnIdTypes()]);
+    await this.checkUnchanged();
+    const linked = draft.fields.filter((row) => row.parent && row.hasChanged('to'));
+    await Promise.all(linked.map((row) => this.learnType(row)));
     const mistakes = draft.mistakes();
     if (mistakes.length > 0) throw new Refused(...mistakes);
     await this.run(this.cleanup, onStep);
@@ -160,15 +162,18 @@ export class TableSaving {
     return this.creation === `${this.draft.name} ${stored.text}`;
   }
 
-  /** Without a rule for them, a collection's ids are taken to be like its first one. */
-  async learnIdTypes() {
+  /** Finds out what decides the type of a new reference. Without a rule for them, a collection's ids are taken to be
+   * like its first one. @param {Row} row */
+  async learnType(row) {
     const { draft, send } = this;
-    const parents = draft.fields.filter((row) => row.parent && row.hasChanged('to')).map((row) => row.parent);
-    await Promise.all([...new Set(parents)].map(async (name) => {
-      const ids = name === draft.name ? draft.ids : idsOf(read((await getSchema(send, name))?.text ?? '{}'));
-      const isInteger = ids ? ids !== 'string' : typeof (await firstIds(send, name))[0]?.id === 'number';
-      draft.idTypes.set(name, isInteger ? 'integer' : 'string');
-    }));
+    const { parent, stored } = row;
+    const ids = parent === draft.name ? draft.ids : idsOf(read((await getSchema(send, parent))?.text ?? '{}'));
+    const kind = ids || typeof (await firstIds(send, parent))[0]?.id;
+    if (kind !== 'undefined') draft.idTypes.set(parent, kind === 'string' ? 'string' : 'integer');
+    if (!stored) return;
+    const path = `${this.path}?${encodeURIComponent(stored.name)}:isNull=false&fields=id&limit=1&count=false`;
+    const found = await getJson(send, path).catch(ignoring('field_being_filled', 'invalid_field'));
+    row.hasValues = found?.length !== 0;
   }
 
   /** Finds all refusals at once. @param {TableStep[]} plan */
