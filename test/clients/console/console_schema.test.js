@@ -122,7 +122,7 @@ test('the panel makes two tables, links them, and renames and removes a field', 
   const page = await view(t, 'customers');
   const field = (name) => page.getByRole('group', { name: `Field ${name}`, exact: true });
   async function startTable(...names) {
-    await page.evaluate(() => import('/page/dialogs.js').then(({ openTablePanel }) => openTablePanel()));
+    await press(page, 'New table');
     await label(page, 'Table name').focus();
     for (const name of names) {
       await page.keyboard.insertText(name);
