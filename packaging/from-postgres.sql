@@ -177,11 +177,20 @@ WITH RECURSIVE layers AS (
   LEFT JOIN pg_attrdef d ON (adrelid, adnum) = (table_id, b.attnum)
   CROSS JOIN coalesce(adbin, typdefaultbin) AS tree
   CROSS JOIN pg_get_expr(tree, table_id) AS default_sql
+), primary_keys AS (
+  -- PostgreSQL demands the partitioning columns in a key, even if a serial column identifies the rows by itself.
+  SELECT conrelid AS table_id, conkey AS whole_key,
+    ARRAY(SELECT unnest(conkey) EXCEPT SELECT unnest(partattrs::int2[])) AS key_within_partition
+  FROM pg_constraint LEFT JOIN pg_partitioned_table ON partrelid = conrelid WHERE contype = 'p'
 ), result AS (
   SELECT *,
-    coalesce((SELECT conkey = ARRAY[attnum] FROM pg_constraint WHERE (conrelid, contype) = (table_id, 'p')),
-      attname = 'id') AND kind NOT IN ('time', 'bool', 'json') AND NOT is_array AS is_key,
+    CASE
+      WHEN kind IN ('time', 'bool', 'json') OR is_array THEN false
+      WHEN whole_key IS NULL THEN attname = 'id'
+      ELSE whole_key = ARRAY[attnum] OR (key_within_partition = ARRAY[attnum] AND sequence_id IS NOT NULL)
+    END AS is_key,
     CASE -- the SQL that converts the value %1$s
+      WHEN is_utc THEN format(conversion, $$(%1$s AT TIME ZONE 'UTC')$$)
       WHEN conversion IS NULL THEN '%1$s'
       WHEN NOT is_array OR kind = 'json' THEN conversion
       ELSE 'CASE WHEN array_ndims(%1$s) = 1 THEN to_json(ARRAY(SELECT ' || format(conversion, 'element')
@@ -189,11 +198,14 @@ WITH RECURSIVE layers AS (
     END AS template
   FROM base_types JOIN kinds USING (kind) JOIN defaults USING (table_id, attnum)
   JOIN (SELECT attrelid AS table_id, attnum, attname FROM pg_attribute) a USING (table_id, attnum)
+  LEFT JOIN primary_keys USING (table_id)
+  -- Such a default has written UTC, whatever zone the other columns have.
+  CROSS JOIN coalesce(typname = 'timestamp' AND defaults_to_now AND default_sql ~* '''utc''', false) AS is_utc
 )
 SELECT format(:'keep', jsonb_agg(result), 'table_id oid, attnum int, attname text, typname text, kind text,
   is_array bool, is_key bool, not_null bool, json_type text, json_format text, max_length int, choices jsonb,
   template text, is_generated bool, default_sql text, constant text, defaults_to_now bool, sequence_id oid,
-  domains oid[]') AS columns
+  is_utc bool, domains oid[]') AS columns
 FROM result \gset
 
 
@@ -482,6 +494,14 @@ WITH lost_indexes AS (
     WHEN default_sql IS NOT NULL OR sequence_id IS NOT NULL THEN 'the default of %s: %s'
   END) AS n (note) WHERE note IS NOT NULL
   UNION
+  SELECT label, format('the step %s of the sequence of %s: ids now rise by 1', seqincrement, attname)
+  FROM :fields f JOIN pg_sequence ON seqrelid = sequence_id
+  WHERE field = 'id' AND seqincrement <> 1 AND table_id IN (SELECT table_id FROM :collections c WHERE is_serial)
+  UNION
+  SELECT label, format('the sharing of the sequence %s: each table now counts by itself', sequence_id::regclass)
+  FROM :fields f
+  WHERE field = 'id' AND sequence_id IN (SELECT sequence_id FROM :columns c GROUP BY sequence_id HAVING count(*) > 1)
+  UNION
   SELECT label, format('the %s %s', thing, name)
   FROM :collections c JOIN :parts p USING (table_id) JOIN (
     SELECT conrelid, 'check', conname FROM pg_constraint WHERE contype = 'c'
@@ -510,6 +530,7 @@ WITH lost_indexes AS (
   SELECT label, attname || ' ' || string_agg(note, ', and ') FROM :fields f, LATERAL (VALUES
     (field <> attname, 'becomes ' || field),
     (kind = 'bytea', 'becomes base64'),
+    (is_utc AND upper(:'timezone') NOT IN ('', 'UTC'), 'is read as UTC, like its default'),
     (kind = 'bpchar' AND max_length IS DISTINCT FROM 1, 'loses its padding'),
     ('microseconds' = ANY (findings), 'is cut to milliseconds'),
     ('special' = ANY (findings) AND json_format IS NULL, 'has NaN or infinity as text'),

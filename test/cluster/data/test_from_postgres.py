@@ -175,6 +175,7 @@ def test_values(database: Database, target: Target) -> None:
         CREATE DOMAIN moment AS timestamptz; CREATE DOMAIN moments AS moment[];
         CREATE TABLE full_of (id serial PRIMARY KEY, gone int, {columns}); ALTER TABLE full_of DROP gone;
         CREATE TABLE empty (LIKE full_of INCLUDING DEFAULTS); CREATE TABLE nulls (LIKE full_of);
+        CREATE SEQUENCE own START 2; ALTER TABLE empty ALTER id SET DEFAULT nextval('own');
         INSERT INTO full_of DEFAULT VALUES; INSERT INTO nulls VALUES (1)""")
     assert "-v timezone=UTC" in database.refusal()
     report = target.move("timezone=Europe/Berlin")
@@ -261,6 +262,29 @@ def test_keys_and_names(database: Database, target: Target) -> None:
     assert target.post("pairs", r=3, d=3)["id"] == 3
     assert target.post("pairs", r=1, d=2) == target.post("blank", id_="") == "not_unique"
     assert target.post("parts", up=2) == "reference_missing"
+
+
+def test_default_in_utc(database: Database, target: Target) -> None:
+    """Goal: the zone of the other columns does not shift the times that a default has written in UTC."""
+    database.sql("""CREATE TABLE t (a timestamp DEFAULT (now() AT TIME ZONE 'utc') UNIQUE,
+          b timestamp DEFAULT timezone('UTC', now()), c timestamp DEFAULT now());
+        INSERT INTO t VALUES ('2026-03-01 23:30:00.123', '2026-03-01 23:30:00.123', '2026-03-02 00:30:00.123')""")
+    assert "t: a is read as UTC" in target.move("timezone=Europe/Berlin")
+    assert target.get("t") == [{"id": 1, "a": TIME, "b": TIME, "c": TIME}]
+
+
+def test_serial_ids_of_partitions(database: Database, target: Target) -> None:
+    """Goal: rows keep their serial ids, although the key has the partitioning column too."""
+    database.sql("""CREATE TABLE events (id serial, year int, PRIMARY KEY (id, year)) PARTITION BY RANGE (year);
+        CREATE TABLE twice (LIKE events INCLUDING ALL) PARTITION BY RANGE (year);
+        CREATE TABLE all_events PARTITION OF events DEFAULT; CREATE TABLE all_twice PARTITION OF twice DEFAULT;
+        INSERT INTO events VALUES (7, 2026); INSERT INTO twice VALUES (7, 2025), (7, 2026);
+        ALTER SEQUENCE events_id_seq RESTART 20 INCREMENT 10""")
+    report = target.move()
+    assert "events: the step 10 of the sequence" in report and "events: the sharing of the sequence" in report
+    assert target.get("events") == [{"id": 7, "year": 2026}]
+    assert target.post("events", year=2026) == {"id": 20, "year": 2026}
+    assert target.get("twice?fields=id,id_") == [{"id": 1, "id_": 7}, {"id": 2, "id_": 7}]
 
 
 def test_what_is_left_behind(database: Database, target: Target) -> None:
