@@ -169,6 +169,9 @@ void csv_append_warning(const struct csv *csv, const struct csv_column *column, 
                  "some values are not converted: they are no times, need %stimezone or %sunix, or fall into "
                  "a change of the clocks",
                  csv_dashes(csv), csv_dashes(csv));
+  } else if (column->has_json_as_text) {
+    bytes_append_string(out, "strings that look like JSON stay text, since the field allows text too; to "
+                             "convert them, allow only objects and arrays there, or import CSV");
   } else if (column->has_unusual_uuids) {
     bytes_append_string(out, "UUIDs are compared as text, so programs will miss these unless you write them "
                              "as usual: in lower case, with hyphens and nothing around them");

@@ -645,8 +645,10 @@ static void note_values(const struct csv *csv, const struct csv_column *column, 
   note_losses(csv, column, out);
   if (column->has_other_times) {
     if (out->n > begin) bytes_append_string(out, "; ");
-    bytes_append_string(out, "these times are compared as text, and sort wrongly among the clients' times; "
-                             "write them in UTC as 2026-03-01T23:30:00.000Z");
+    bytes_printf(out,
+                 "these times are compared as text, and sort wrongly among the clients' times; "
+                 "to store them in UTC, name the column in %stimes",
+                 csv_dashes(csv));
   } else if (column->wants_integers && !column->has_integers && !csv->options.exported) {
     bytes_append_string(
         out, "the ids stay text, since not all are integers of up to 15 digits without leading zeros");

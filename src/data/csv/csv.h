@@ -204,6 +204,7 @@ struct csv_column {
   bool is_word_quoted;
 
   bool has_unusual_uuids;
+  bool has_json_as_text; /* a string of a JSON file looks like JSON, but its field allows text too */
   bool has_unread_times; /* the option `times` lists the column, but a value stays as it is */
   bool has_needless_quotes, has_bare_text; /* see tab_quotes.c */
   struct slice doubtful_thousands;         /* such as 1.125, if the option `decimal` contradicts the file */

@@ -56,13 +56,14 @@ static void describe_column(struct csv *csv, struct csv_column *column, size_t *
   const struct slice name = {bytes_text(&column->name), column->name.n};
   column->is_skipped = find_item(csv, "skip", name, budget).at != NULL;
   if (column->is_skipped) return;
-  column->has_times = find_item(csv, "times", name, budget).at != NULL;
-  if (column->has_times) column->kind = CSV_TIMES;
 
   struct slice field = name;
   const struct slice renaming = find_item(csv, "rename", name, budget);
   column->is_renamed = renaming.at != NULL;
   if (column->is_renamed) field = (struct slice){renaming.at + name.n + 1, renaming.n - name.n - 1};
+  column->has_times = find_item(csv, "times", name, budget).at != NULL ||
+                      (column->is_renamed && find_item(csv, "times", field, budget).at != NULL);
+  if (column->has_times) column->kind = CSV_TIMES;
   column->is_id = options->id != NULL && slice_is(field, options->id);
   if (options->schema != NULL && !column->is_renamed && !column->is_id) {
     field = schema_match_field(options->schema, name, budget);
@@ -153,9 +154,17 @@ static bool convert_date(struct json_rows *rows, struct csv_column *column, stru
   return true;
 }
 
+/* True if the quoted string has braces or brackets around its text. */
+static bool looks_like_json(struct slice string) {
+  const char first = string.at[1], last = string.at[string.n - 2];
+  return (first == '{' && last == '}') || (first == '[' && last == ']');
+}
+
 static bool convert_string(struct json_rows *rows, struct csv_column *column, struct slice string) {
   struct csv *csv = &rows->csv;
   if (csv->options.schema != NULL) csv_inspect_uuid(column, (struct slice){string.at + 1, string.n - 2});
+  if (column->may_be_json && (column->field.kinds & KIND_TEXT) != 0 && looks_like_json(string))
+    column->has_json_as_text = true;
   /* "1.250" would need the whole column, which may show its decimal separator. */
   if (column->kind == CSV_NUMBERS || (column->kind == CSV_TEXT && column->enum_type == NULL)) return false;
   csv->cell.n = 0;
@@ -229,6 +238,8 @@ static void warn_of_unused_item(const struct csv *csv, const char *option, struc
   for (const char *list = csv_list_option(&csv->options, option); csv_next_item(&list, &item);) {
     const struct slice name = column_of_item(option, item);
     if (csv_find_name(&csv->columns, name) != NULL) continue;
+    const struct csv_column *renamed = csv_find_field(&csv->columns, name);
+    if (strcmp(option, "times") == 0 && renamed != NULL && renamed->has_times) continue;
     bytes_printf(out, "%s%s names %s, but no document has that field\n", csv_dashes(csv), option,
                  csv_show(name).text);
   }

@@ -246,6 +246,10 @@ void csv_name_unnamed_column(struct csv *csv, size_t i) {
         csv_ask(csv, csv->columns.line, "has no name for column %zu, which has %s in line %" PRIu64, i + 1,
                 csv_show(csv->row.cells[i].text).text, csv->row.line);
     offer_header(question, "use this line as the header, and name unnamed columns by their position");
+    /* pandas and R write their row numbers into an unnamed first column. */
+    if (i == 0)
+      csv_append_column_name(
+          csv, i, &csv_offer(question, "skip", CSV_ADDS, (struct slice){0}, "leave this column out")->value);
   }
   csv->cell.n = 0;
   if (csv->columns.all[i].member.n == 0) name_column(csv, i, &csv->cell);

@@ -44,7 +44,7 @@ def test_times_that_sort_wrongly_are_pointed_out(convert):
     fine = ["2026-03-01T23:30:00.000Z", "2026-03-01T23:30:00+00:00", "2026-03-01", "2026-03-01 and later"]
     for time in odd + fine:
         documents, told = convert(f"id,at\na,2026-01-01T00:00:00.000Z\nb,{time}\n")
-        assert documents[1]["at"] == time and ("sort wrongly" in told) == (time in odd), time
+        assert documents[1]["at"] == time and ("sort wrongly" in told) == ("--times" in told) == (time in odd), time
 
 
 @pytest.mark.parametrize("word", ["NULL", "\\N"])

@@ -54,7 +54,7 @@ class Table:
             result = self.run("import", self.folder / "rows", "--collection", self.name, *words)
             return str(result.stdout + result.stderr)
         lines = self.post(text, options | {"summary": "true"} | ({"convert": "true"} if text[0] == "{" else {}))
-        questions = [question for line in lines for question in line.get("optional_questions", [])]
+        questions = [each for line in lines for each in line.get("questions", []) + line.get("optional_questions", [])]
         return str([lines, [f"{c['parameter']}={c.get('value')}" for each in questions for c in each["choices"]]])
 
     def documents(self, query: str = "") -> Any:
@@ -124,6 +124,27 @@ def test_options_work_without_a_schema(table: Table, form: Form) -> None:
     assert "“due”: some" in table.load(text, rename="a=b,b=a", skip="c", times="at,due", timezone="Europe/Berlin")
     assert table.documents() == [{"id": "x", "b": 1, "a": 2, "at": MOMENT, "due": "soon"}]
     assert "“typo”" in table.load(text, skip="typo")
+
+
+@in_both_forms
+@pytest.mark.parametrize("name", ["old", "v"])
+def test_times_of_a_renamed_column(table: Table, form: Form, name: str) -> None:
+    told = table.load(form([{"id": "a", "old": UNIX_S}]), rename="old=v", times=name, unix="seconds")
+    assert table.values() == [MOMENT] and "no document has" not in told
+
+
+def test_row_numbers_of_pandas(table: Table) -> None:
+    text = ",id,v\n0,a,x\n"
+    assert "skip=#1" in table.declare(v=TEXT).load(text).replace("'", "")
+    table.load(text, skip="#1")
+    assert table.documents() == [{"id": "a", "v": "x"}]
+
+
+def test_json_that_stays_text_is_pointed_out(table: Table) -> None:
+    row = {"id": "a", "v": '{"n": 1}', "text": "[1]", "plain": ""}
+    told = table.declare(v={}, text=TEXT, plain={}).load(as_json([row]))
+    assert "“v”: strings that look like JSON" in told and told.count("look like JSON") == 1
+    assert table.documents() == [row]
 
 
 @in_both_forms
