@@ -139,6 +139,8 @@ void check_process(struct world *w, int node) {
   WORLD_CHECK(w, status.commit_index >= seen->commit);
   WORLD_CHECK(w, applied >= seen->applied);
   WORLD_CHECK(w, applied <= status.commit_index && status.commit_index <= status.last_index);
+  /* Any request may make the replica cache the declarations of its log, so it must know the log's end. */
+  WORLD_CHECK(w, replica_last_proposal(node_replica(p->node)) >= status.last_index);
   if (w->check_turn != NULL) w->check_turn(w->check_argument, node);
   if (w->forgets_history) return;
 

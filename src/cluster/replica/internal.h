@@ -364,7 +364,7 @@ struct replica {
   struct queue results;               /* of struct replica_result */
   uint64_t flushed_index, flushed_ms; /* the end of the last batch in this term, and when it was proposed */
   uint64_t pending_bytes;             /* growth of the queued and waiting requests */
-  uint64_t last_index;                /* of the leader's log; queued entries have the indexes that follow */
+  uint64_t last_index;                /* of the log; queued entries have the indexes that follow */
   uint64_t proposal_order;            /* see replica_proposal_order() */
   struct pending pending;             /* has the oldest commands of `waiting`, and then of `queued` */
   struct pending_growth pending_growth;

@@ -391,6 +391,16 @@ static void lose_uncommitted(struct replica *r) {
   r->waiting = kept;
 }
 
+/* A restart or a snapshot has changed the log, without appending entries that would show how. */
+static void rescan_log(struct replica *r) {
+  struct coracle_raft_status status;
+  coracle_raft_status(r->raft, 0, &status);
+  r->last_index = status.last_index;
+  protocol_rescan_log(r);
+  schemas_rescan_log(r);
+  newest_references_drop(r);
+}
+
 /* The store of the core's newest snapshot takes the place of the one that serves. */
 static void replace_store(struct replica *r, struct store *store) {
   const struct coracle_raft_snapshot *snapshot = coracle_raft_snapshot(r->raft);
@@ -404,8 +414,7 @@ static void replace_store(struct replica *r, struct store *store) {
   snapshots_keep(r, snapshot);
   states_note(&r->states, r->applied, store);
   note_tokens(r);
-  protocol_rescan_log(r);
-  schemas_rescan_log(r);
+  rescan_log(r);
   r->expiry.applied_term = snapshot->term;
   if (store_clock_ms(store) != 0) expiry_follow(r, snapshot->index, snapshot->term);
 }
@@ -488,12 +497,9 @@ int replica_restore(struct replica *r, const struct coracle_raft_restored *resto
     }
   }
   note_established(r, 0, entries, n);
-  if (restored->snapshot == NULL) protocol_rescan_log(r); /* otherwise replace_store() has done it */
-  if (restored->snapshot == NULL) schemas_rescan_log(r);
-  newest_references_drop(r);
+  if (restored->snapshot == NULL) rescan_log(r); /* otherwise replace_store() has done it */
 
   const uint64_t last = n > 0 ? entries[n - 1]->index : r->applied;
-  r->last_index = last > r->applied ? last : r->applied;
   r->restored_to_end = restored->commit_index == 0 && last > r->applied;
   r->restored_index = r->restored_to_end ? last : r->applied;
   if (restored->commit_index > r->restored_index) r->restored_index = restored->commit_index;
