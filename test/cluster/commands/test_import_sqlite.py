@@ -160,6 +160,48 @@ def test_an_empty_table_has_its_types_and_defaults(move: Move) -> None:
         assert move.send("POST", "fresh", wrong).code == "schema_violated"
 
 
+def test_defaults_as_django_and_drizzle_write_them(move: Move) -> None:
+    move.sql("""CREATE TABLE spelled (total decimal DEFAULT (CAST('1.50' AS NUMERIC)) NOT NULL,
+        a integer DEFAULT (cast(unixepoch('subsecond') * 1000 as integer)) NOT NULL,
+        b text DEFAULT (datetime('now', 'subsec')), later text DEFAULT (datetime('now', '+1 day', 'subsec')))""")
+    assert "defaults: spelled (later)" in move.run()
+    row = move.send("POST", "spelled", {}).json()
+    assert row["total"] == 1.5 and row["a"].endswith("Z") and row["b"].endswith("Z")
+
+
+def test_a_nullable_column_of_any_type_may_be_omitted(move: Move) -> None:
+    move.sql("""CREATE TABLE omitted (a JSON, b JSON DEFAULT NULL, c text, d, e blob, f bool, g date, h datetime);
+        INSERT INTO omitted (c) VALUES ('[]')""")
+    move.run()
+    assert move.send("POST", "omitted", {}).json() == {"id": 2} | dict.fromkeys("abcdefgh")
+
+
+def test_a_text_field_of_django_stays_text(move: Move) -> None:
+    move.sql("""CREATE TABLE admin_log (message text, data text CHECK (JSON_VALID(data)));
+        INSERT INTO admin_log VALUES ('[]', '[]'); CREATE TABLE django_migrations (name text)""")
+    move.run("--tables=admin_log")
+    assert move.rows("admin_log") == [{"id": 1, "message": "[]", "data": []}]
+    assert move.send("POST", "admin_log", {"message": ""}).status == 201
+
+
+def test_integers_become_booleans_and_times_on_request(move: Move) -> None:
+    move.sql(f"""CREATE TABLE vague (id integer PRIMARY KEY, ok integer, ends integer, n integer, unset integer);
+        INSERT INTO vague VALUES (0, 0, {NOON_S}000, 1, NULL), (1, 1, NULL, 1, NULL)""")
+    plan = move.run("--dry-run")
+    assert "--booleans): vague.ok " in plan and "--times): vague.ends " in plan
+    for options, why in [("--times=ends", "TABLE.COLUMN"), ("--booleans=vague.ends", "does not fit"),
+                         ("--times=vague.id", "holds ids"), ("--times=vague.n --booleans=vague.n", "Choose one")]:
+        assert why in move.run_without_change(*options.split())
+    assert "Not converted" not in move.run("--booleans=vague.ok", "--times=vague.ends,Vague.unset")
+    assert repr(move.rows("vague")[0]) == repr({"id": 0, "ok": False, "ends": NOON, "n": 1, "unset": None})
+    assert move.send("POST", "vague", {"ok": True, "unset": NOON}).status == 201
+
+
+def test_checks_are_listed_by_their_columns(move: Move) -> None:
+    move.sql("""CREATE TABLE ruled (a CHECK (a IN ('b')), b, CHECK ("B" > a AND b < 9), CHECK (1))""")
+    assert "checks: ruled (a, a+b, no column)" in move.run("--dry-run")
+
+
 def test_keys_become_ids(move: Move) -> None:
     move.sql("""PRAGMA encoding = 'UTF-16be';
         CREATE TABLE counted (nr integer PRIMARY KEY AUTOINCREMENT, id text) STRICT;
@@ -215,7 +257,7 @@ def test_it_lists_what_it_leaves_behind(move: Move) -> None:
         "uniqueness: users (tags: JSON)", "uniqueness: users (town+mail: only its collation)",
         "uniqueness: users (adults: partial)",
         "references: posts (author: 1 orphan)", "references: posts (mail: names no id of users)",
-        "references: posts (town+mail: several columns)", "checks: 1 of users",
+        "references: posts (town+mail: several columns)", "checks: users (age)",
         "formulas of generated columns: users (next)", "triggers: 1 of users", "indexes: users (lowered: expression)",
         "views: broken", "virtual tables: places", *(f"shadow tables: places_{n}" for n in ("node", "parent", "rowid"))]
     assert move.indexes("users") == {"id": "caseless", "mail": "caseless", "town,mail": True}

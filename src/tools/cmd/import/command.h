@@ -17,7 +17,7 @@ struct import_options {
   bool extended_json;
   bool new_ids;
   const char *first_id;
-  const char *tables;
+  const char *tables, *booleans;
   bool uuid_hyphens, dry_run;
   bool yes;
   const char *file;

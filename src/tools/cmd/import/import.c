@@ -133,7 +133,8 @@ static const struct option OPTIONS[] = {
         .initial_help = "the times of a table or a strict schema",
         .max = 64 * 1024,
         .help =
-            "Columns or top-level JSON fields to store as times in UTC, although no schema declares them.",
+            "Columns or top-level JSON fields to store as times in UTC, although no schema declares them. "
+            "For a SQLite database, write TABLE.COLUMN.",
     },
     {
         CHOICE_OPTION("dates", offsetof(struct import_options, csv.dates)),
@@ -156,6 +157,13 @@ static const struct option OPTIONS[] = {
         .max = 64 * 1024,
         .has_no_variable = true,
         .help = "The tables to import from a SQLite database. References to other tables are left behind.",
+    },
+    {
+        TEXT_OPTION("booleans", "TABLE.COLUMN,...", offsetof(struct import_options, booleans)),
+        .initial_help = "the columns that are declared as booleans",
+        .max = 64 * 1024,
+        .has_no_variable = true,
+        .help = "Further columns of a SQLite database whose 0 and 1 mean false and true.",
     },
     {
         FLAG_OPTION("uuid-hyphens", offsetof(struct import_options, uuid_hyphens)),
@@ -188,7 +196,8 @@ const struct option_command IMPORT_COMMAND = {
                               "indexes and references. The command first shows its plan, with all that it "
                               "converts or leaves behind. It never writes to the database, and stops if a "
                               "collection holds other data. Beside the options for the connection and the "
-                              "output, only --tables, --timezone, --uuid-hyphens, --dry-run and --yes apply.",
+                              "output, only --tables, --booleans, --times, --timezone, --uuid-hyphens, "
+                              "--dry-run and --yes apply.",
                               NULL},
     OPTION_TABLE(OPTIONS),
     .argument = "FILE",
@@ -252,10 +261,10 @@ static bool has_csv_options(const struct csv_options *csv) {
 
 /* Refuses options for the other file format, since they would silently do nothing. */
 static bool check_options_fit_form(const struct import *import) {
-  if (import->options.tables != NULL || import->options.uuid_hyphens || import->options.dry_run)
-    return refuse_file(
-        import,
-        "--tables, --uuid-hyphens and --dry-run apply only to a SQLite database, and this file is none");
+  if (import->options.tables != NULL || import->options.booleans != NULL || import->options.uuid_hyphens ||
+      import->options.dry_run)
+    return refuse_file(import, "--tables, --booleans, --uuid-hyphens and --dry-run apply only to a SQLite "
+                               "database, and this file is none");
   if (import->source.is_empty) return true; /* an empty file has no format */
   if (import->source.form == IMPORT_CSV && import->options.extended_json)
     return refuse_file(import, "this file is CSV, but --extended-json applies only to JSON");
@@ -659,7 +668,7 @@ static int import_database(struct import *import) {
   const struct import_options *given = &import->options;
   struct import_options others = *given;
   others.client = (struct client_options){0};
-  others.tables = others.csv.timezone = NULL;
+  others.tables = others.booleans = others.csv.times = others.csv.timezone = NULL;
   others.uuid_hyphens = others.dry_run = others.yes = false;
   for (size_t i = 0; i < IMPORT_COMMAND.options_n; i++) {
     struct bytes value = {0};
@@ -667,12 +676,14 @@ static int import_database(struct import *import) {
     bytes_close(&value);
     if (!is_set) continue;
     terminal_error("coracle import: %s: --%s does not apply to a SQLite database. Its options are --tables, "
-                   "--timezone, --uuid-hyphens, --dry-run and --yes",
+                   "--booleans, --times, --timezone, --uuid-hyphens, --dry-run and --yes",
                    given->file, OPTIONS[i].name);
     return 1;
   }
   const struct sqlite_options options = {.file = given->file,
                                          .tables = given->tables,
+                                         .booleans = given->booleans,
+                                         .times = given->csv.times,
                                          .timezone = given->csv.timezone,
                                          .uuid_hyphens = given->uuid_hyphens,
                                          .dry_run = given->dry_run,

@@ -157,11 +157,30 @@ static bool take_check(struct sql_table *table, const char **sql) {
   return has_json_valid && !has_more;
 }
 
+static bool mentions(const char *sql, const char *end, const struct sql_column *column) {
+  bool is_found = false;
+  while (sql < end && !is_found) {
+    const struct slice token = sql_take_token(&sql);
+    char *name = sql_unquote(token);
+    is_found = sql_is_word(token) && strcasecmp(name, column->name) == 0;
+    free(name);
+  }
+  return is_found;
+}
+
+/* Few checks have a name, so the plan lists each by its columns. */
 static void read_checks(struct catalog *catalog, struct sql_table *table, const char *sql) {
-  size_t n = 0;
-  while (*sql != '\0')
-    if (slice_is_caseless(sql_take_token(&sql), "CHECK") && !take_check(table, &sql)) n++;
-  if (n > 0) notes_add(&catalog->notes, LEFT_CHECKS, NULL, "%zu of %s", n, table->collection);
+  while (*sql != '\0') {
+    if (!slice_is_caseless(sql_take_token(&sql), "CHECK")) continue;
+    const char *begin = sql;
+    if (take_check(table, &sql)) continue;
+    struct bytes names = {0};
+    FOR_EACH_COLUMN (column, table)
+      if (mentions(begin, sql, column)) bytes_printf(&names, "%s%s", names.n > 0 ? "+" : "", column->name);
+    notes_add(&catalog->notes, LEFT_CHECKS, table->collection, "%s",
+              names.n > 0 ? bytes_text(&names) : "no column");
+    bytes_close(&names);
+  }
 }
 
 static void read_table(struct catalog *catalog, const char *name, const char *sql, bool has_rowid) {
@@ -185,7 +204,7 @@ static void read_table(struct catalog *catalog, const char *name, const char *sq
 
 /* ---- All tables ---- */
 
-/* Takes the next name off the value of --tables, which is NULL after the last one. */
+/* Takes the next name off an option's list, which is NULL after the last one. */
 static struct slice take_choice(const char **list) {
   const struct slice choice = {*list, strcspn(*list, ",")};
   *list = choice.at[choice.n] == ',' ? choice.at + choice.n + 1 : NULL;
@@ -226,6 +245,41 @@ static void check_choices(struct catalog *catalog) {
   }
 }
 
+/* Returns the column that the plan would call TABLE.COLUMN, or NULL. */
+static struct sql_column *find_chosen_column(const struct catalog *catalog, struct slice choice) {
+  struct sql_column *found = NULL;
+  struct bytes name = {0};
+  FOR_EACH_TABLE (table, catalog) {
+    FOR_EACH_COLUMN (column, table) {
+      char *field = replace_forbidden(column->name, fits_field);
+      name.n = 0;
+      bytes_printf(&name, "%s.%s", table->collection, field);
+      free(field);
+      if (slice_is_caseless(choice, bytes_text(&name))) found = column;
+    }
+  }
+  bytes_close(&name);
+  return found;
+}
+
+static void request_conversion(struct catalog *catalog, const char *list, enum conversion_kind kind) {
+  while (list != NULL) {
+    const struct slice choice = take_choice(&list);
+    struct sql_column *column = find_chosen_column(catalog, choice);
+    if (column == NULL) {
+      database_fail(catalog->db, "the imported tables have no column \"%.*s\". Name it as TABLE.COLUMN",
+                    (int)choice.n, choice.at);
+    } else if (column->requested != CONVERT_NOTHING && column->requested != kind) {
+      database_fail(catalog->db, "both --booleans and --times name %.*s. Choose one", (int)choice.n,
+                    choice.at);
+    } else {
+      column->requested = kind;
+      column->is_declared_boolean = kind == CONVERT_BOOLEAN;
+      column->is_declared_json = false;
+    }
+  }
+}
+
 void catalog_read(struct catalog *catalog) {
   enum { NAME, TYPE, HAS_ROWID, SQL };
   const char *sql =
@@ -235,9 +289,7 @@ void catalog_read(struct catalog *catalog) {
   struct database *db = catalog->db;
   for (sqlite3_stmt *row = database_query(db, sql); database_next(db, &row);) {
     const char *name = database_text(row, NAME), *type = database_text(row, TYPE);
-    if (strcmp(name, "django_migrations") == 0)
-      notes_add(&catalog->notes, LEFT_ACTIONS, NULL,
-                "Django's are not in the file; set them with 'coracle reference --on-delete'");
+    if (strcmp(name, "django_migrations") == 0) catalog->is_from_django = true;
     if (!is_chosen(catalog, name)) continue;
     if (strcmp(type, "table") == 0)
       read_table(catalog, name, database_text(row, SQL), sqlite.column_int64(row, HAS_ROWID) != 0);
@@ -247,7 +299,12 @@ void catalog_read(struct catalog *catalog) {
       notes_add(&catalog->notes, strcmp(type, "shadow") == 0 ? LEFT_SHADOW_TABLES : LEFT_VIRTUAL_TABLES, NULL,
                 "%s", name);
   }
+  if (catalog->is_from_django)
+    notes_add(&catalog->notes, LEFT_ACTIONS, NULL,
+              "Django's are not in the file; set them with 'coracle reference --on-delete'");
   check_choices(catalog);
+  request_conversion(catalog, catalog->options->booleans, CONVERT_BOOLEAN);
+  request_conversion(catalog, catalog->options->times, CONVERT_TIME);
   if (catalog->tables.n == 0)
     database_fail(db, "the database has no ordinary tables. If it is a copy, its -wal file may be missing");
 }

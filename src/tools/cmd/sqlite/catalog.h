@@ -14,7 +14,7 @@
 struct value_summary {
   unsigned types;         /* a set of enum sql_type */
   double least, greatest; /* of the numbers other than 0; both are 0 without any */
-  bool has_empty_text, has_huge_integer;
+  bool has_zero, has_empty_text, has_huge_integer;
   bool has_submillis[UNIT_JULIAN_DAYS + 1]; /* in that unit, an integer has digits beyond milliseconds */
   bool has_invalid_id;                      /* the default does not count */
 
@@ -33,6 +33,7 @@ struct sql_column {
   bool is_not_null;
   bool is_reference; /* it is a whole foreign key */
   bool is_declared_boolean, is_declared_json;
+  enum conversion_kind requested; /* by --booleans or --times */
 
   enum { DEFAULT_NONE, DEFAULT_CONSTANT, DEFAULT_NOW, DEFAULT_FORMULA } default_kind;
   sqlite3_value *default_value; /* owned; of a constant */
@@ -66,6 +67,7 @@ struct catalog {
   ARRAY_OF(struct sql_table) tables; /* the chosen ones, by name */
   struct declarations declarations;
   struct notes notes;
+  bool is_from_django;
 };
 
 #define FOR_EACH_TABLE(table, catalog)                                                                       \

@@ -11,8 +11,8 @@
 static const char *const LITERALS[] = {"NULL",         "TRUE",         "FALSE", "CURRENT_TIMESTAMP",
                                        "CURRENT_DATE", "CURRENT_TIME", NULL};
 static const char *const CONSTANT_WORDS[] = {
-    "NULL", "TRUE",  "FALSE", "CAST",   "AS",   "INT",        "INTEGER",     "BIGINT", "REAL",
-    "TEXT", "round", "floor", "substr", "json", "json_array", "json_object", NULL};
+    "NULL",    "TRUE", "FALSE", "CAST",  "AS",     "INT",  "INTEGER",    "BIGINT",      "REAL",
+    "NUMERIC", "TEXT", "round", "floor", "substr", "json", "json_array", "json_object", NULL};
 /* Older schemas have "now" in double quotes. */
 static const char *const CLOCK_WORDS[] = {"CURRENT_TIMESTAMP", "datetime", "julianday", "strftime",
                                           "unixepoch",         "\"now\"",  NULL};
@@ -41,10 +41,28 @@ static sqlite3_value *evaluate(struct database *db, const struct sql_column *col
   return value;
 }
 
+/* The application's library may be newer than this host's, and 'subsec' came with SQLite 3.42. The comparison
+ * with the clock needs only whole seconds. */
+static void append_without_subseconds(const char *sql, struct bytes *out) {
+  bool has_now = false;
+  while (*sql != '\0') {
+    const char *begin = sql;
+    const struct slice token = sql_take_token(&sql);
+    if (slice_is_caseless(token, "'subsec'") || slice_is_caseless(token, "'subsecond'"))
+      bytes_append_string(out, has_now ? "'+0 seconds'" : "'now'");
+    else
+      bytes_append(out, begin, (size_t)(sql - begin));
+    has_now = slice_is_caseless(token, "'now'") || (has_now && !slice_is(token, ")"));
+  }
+}
+
 static bool is_now(struct database *db, const struct sql_column *column) {
   enum { ROUNDING_S = 2 };
   const time_t begin = time(NULL);
-  sqlite3_value *result = evaluate(db, column, column->default_sql);
+  struct bytes expression = {0};
+  append_without_subseconds(column->default_sql, &expression);
+  sqlite3_value *result = evaluate(db, column, bytes_text(&expression));
+  bytes_close(&expression);
   if (result == NULL) return false;
   const struct sql_value value = sql_value_of(result);
   struct sql_time parsed;

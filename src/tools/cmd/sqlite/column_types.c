@@ -8,6 +8,7 @@
 /* ---- The values ---- */
 
 static void see_number(struct value_summary *seen, const struct sql_value *value) {
+  seen->has_zero |= value->number == 0;
   if (value->number == 0) return;
   if (seen->least == 0 || value->number < seen->least) seen->least = value->number;
   if (seen->greatest == 0 || value->number > seen->greatest) seen->greatest = value->number;
@@ -105,7 +106,8 @@ void summarize_values(struct catalog *catalog, struct sql_table *table) {
 /* ---- The choice ---- */
 
 static bool has_time_type(const struct sql_column *column) {
-  return column_type_has(column, "DATETIME") || column_type_has(column, "TIMESTAMP");
+  return column->requested == CONVERT_TIME || column_type_has(column, "DATETIME") ||
+         column_type_has(column, "TIMESTAMP");
 }
 
 static bool has_date_type(const struct sql_column *column) {
@@ -119,9 +121,15 @@ static bool has_time_name(const struct sql_column *column) {
          (strcmp(end - 2, "At") == 0 || strcasecmp(end - 3, "_at") == 0 || strcasecmp(end - 3, "_ts") == 0);
 }
 
+/* Django declares all its JSON. Its other columns are text to its models, whatever they hold so far. */
+static bool holds_json(const struct catalog *catalog, const struct sql_column *column) {
+  if (column->seen.has_non_json) return false;
+  return column->is_declared_json || ((column->seen.types & SQL_TEXT) && !catalog->is_from_django);
+}
+
 static bool holds_dates(const struct sql_column *column) {
   const struct value_summary *seen = &column->seen;
-  return has_date_type(column) && !seen->has_non_time && !seen->has_time_of_day &&
+  return has_date_type(column) && !has_time_type(column) && !seen->has_non_time && !seen->has_time_of_day &&
          !(seen->types & SQL_NUMBERS);
 }
 
@@ -178,6 +186,19 @@ static void note_unconverted(struct catalog *catalog, const struct sql_table *ta
   if (seen->has_huge_integer) note(catalog, table, column, NOTE_HUGE_INTEGERS);
 }
 
+/* Drizzle declares booleans and times as plain integers, so only the user can tell them from numbers. */
+static void suggest_conversion(struct catalog *catalog, const struct sql_table *table,
+                               const struct sql_column *column) {
+  static const double recent_min_ms = 1e12, recent_max_ms = 4e12; /* the years 2001 and 2096 */
+  const struct value_summary *seen = &column->seen;
+  if (catalog->is_from_django || (seen->types & ~(unsigned)SQL_NULL) != SQL_INTEGER) return;
+  if (!seen->has_non_boolean && seen->has_zero && seen->greatest == 1)
+    notes_add(&catalog->notes, NOTE_POSSIBLE_BOOLEANS, NULL, "%s.%s", table->collection, column->field);
+  if (time_unit_to_ms(column->conversion.unit, seen->least) >= recent_min_ms &&
+      time_unit_to_ms(column->conversion.unit, seen->greatest) < recent_max_ms)
+    notes_add(&catalog->notes, NOTE_POSSIBLE_TIMES, NULL, "%s.%s", table->collection, column->field);
+}
+
 static void choose_conversion(struct catalog *catalog, const struct sql_table *table,
                               struct sql_column *column) {
   const struct value_summary *seen = &column->seen;
@@ -191,7 +212,7 @@ static void choose_conversion(struct catalog *catalog, const struct sql_table *t
   } else if (column->is_declared_boolean && !seen->has_non_boolean) {
     conversion->kind = CONVERT_BOOLEAN;
     note(catalog, table, column, NOTE_BOOLEANS);
-  } else if (!seen->has_non_json && (column->is_declared_json || (seen->types & SQL_TEXT))) {
+  } else if (holds_json(catalog, column)) {
     conversion->kind = CONVERT_JSON;
     note(catalog, table, column, NOTE_JSON);
   } else if (holds_dates(column)) {
@@ -206,7 +227,13 @@ static void choose_conversion(struct catalog *catalog, const struct sql_table *t
         has_date_type(column))
       note(catalog, table, column, NOTE_MISFITS);
     note_unconverted(catalog, table, column);
+    suggest_conversion(catalog, table, column);
   }
+  if (column->requested != CONVERT_NOTHING && column->requested != conversion->kind)
+    database_fail(catalog->db, "--%s cannot convert the column \"%s\", since %s",
+                  column->requested == CONVERT_TIME ? "times" : "booleans", column->name,
+                  column == table->id || column->is_reference ? "it holds ids"
+                                                              : "a value or its default does not fit");
 }
 
 void choose_conversions(struct catalog *catalog, struct sql_table *table) {

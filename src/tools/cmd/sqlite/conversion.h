@@ -29,8 +29,17 @@ struct sql_value {
 
 enum time_unit { UNIT_SECONDS, UNIT_MILLISECONDS, UNIT_MICROSECONDS, UNIT_NANOSECONDS, UNIT_JULIAN_DAYS };
 
+enum conversion_kind {
+  CONVERT_NOTHING,
+  CONVERT_BOOLEAN,
+  CONVERT_JSON,
+  CONVERT_DATE,
+  CONVERT_TIME,
+  CONVERT_UUID
+};
+
 struct conversion {
-  enum { CONVERT_NOTHING, CONVERT_BOOLEAN, CONVERT_JSON, CONVERT_DATE, CONVERT_TIME, CONVERT_UUID } kind;
+  enum conversion_kind kind;
   enum time_unit unit;             /* of times that are numbers */
   const struct csv_timezone *zone; /* of times that have none */
 };

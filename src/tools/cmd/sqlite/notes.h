@@ -31,6 +31,8 @@
   X(NOTE_INFINITIES, "infinity to 9e999")                                                                    \
   /* Not converted */                                                                                        \
   X(NOTE_BARE_UUIDS, "UUIDs without hyphens (Python's models need --uuid-hyphens)")                          \
+  X(NOTE_POSSIBLE_BOOLEANS, "integers that may be booleans (name them in --booleans)")                       \
+  X(NOTE_POSSIBLE_TIMES, "integers that may be times (name them in --times)")                                \
   X(NOTE_UNFIT_KEYS, "keys whose values are not distinct, valid ids")                                        \
   X(NOTE_MISFITS, "some values do not fit the type")                                                         \
   X(NOTE_MIXED, "both numbers and text")                                                                     \

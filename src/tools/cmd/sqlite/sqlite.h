@@ -24,7 +24,7 @@
 
 struct sqlite_options {
   const char *file;
-  const char *tables, *timezone; /* NULL if not given */
+  const char *tables, *booleans, *times, *timezone; /* NULL if not given */
   bool uuid_hyphens, dry_run, is_interactive;
 };
 

@@ -77,6 +77,10 @@ static void append_schema(struct catalog *catalog, const struct sql_table *table
     append_type(table, column, out);
     if (column->default_kind != DEFAULT_NONE && !append_default(column, &timestamps_n, out))
       notes_add(&catalog->notes, LEFT_DEFAULTS, table->collection, "%s", column->field);
+    /* A field that allows every type counts as untyped, so it does not become null by itself. */
+    if (column->conversion.kind == CONVERT_JSON && column->is_declared_json && !column->is_not_null &&
+        column->default_kind != DEFAULT_CONSTANT)
+      bytes_append_string(out, ",\"default\":null");
     bytes_append_string(out, "}");
     /* Nullable fields are required too, so that a missing one becomes null, as in SQL. */
     if (required.n > 0) bytes_append_string(&required, ",");
