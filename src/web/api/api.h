@@ -79,7 +79,7 @@ bool api_has_tls(const struct api *);
 #define API_STREAMED_TYPES API_STREAMED_TYPE ", " API_CSV_TYPE
 
 enum {
-  API_CSV_BYTES_MAX = 16 * 1024 * 1024, /* size limit of a CSV body; console/csv_file.js has a copy */
+  API_CSV_BYTES_MAX = 16 * 1024 * 1024, /* size limit of a CSV body; the console has a copy */
   API_STREAM_BYTES = 64 * 1024,           /* a streamed response pauses when this many bytes are unsent */
 };
 
