@@ -3,6 +3,7 @@
 
 #include "base/shell_word.h"
 
+#include <ctype.h>
 #include <inttypes.h>
 #include <stdio.h>
 
@@ -132,6 +133,19 @@ static void append_command_for_refused(const struct import *import, struct bytes
   bytes_close(&times);
 }
 
+/* The file of refused documents has its reasons in a first column, which moves all the others. */
+static bool advises_moved_position(const struct csv *csv) {
+  if (csv->columns.n == 0 || csv->columns.all[0].is_left_out) return false;
+  for (size_t i = 0; i < csv->optional_questions_n; i++) {
+    const struct csv_question *question = &csv->questions[i];
+    for (size_t j = 0; j < question->answers_n; j++) {
+      const struct bytes *value = &question->answers[j].value;
+      if (value->n > 1 && value->data[0] == '#' && isdigit(value->data[1])) return true;
+    }
+  }
+  return false;
+}
+
 void import_report_refused(struct import *import) {
   struct import_refused *refused = &import->refused;
   struct bytes text = {0};
@@ -146,6 +160,8 @@ void import_report_refused(struct import *import) {
                                                 : "An option may help:\n");
     csv_explain(csv, &text);
     bytes_append_string(&text, "\n");
+    if (import->source.form == IMPORT_CSV && advises_moved_position(csv))
+      bytes_append_string(&text, "For the file of refused documents, add 1 to each number after #.\n");
   }
   /* An incomplete file is removed at the end. The user must then repeat the whole import. */
   import->keeps_refused = import_refused_finish(refused);

@@ -301,7 +301,8 @@ void catalog_read(struct catalog *catalog) {
   }
   if (catalog->is_from_django)
     notes_add(&catalog->notes, LEFT_ACTIONS, NULL,
-              "Django's are not in the file; set them with 'coracle reference --on-delete'");
+              "Django's are not in the file; set each with "
+              "'coracle reference TABLE FIELD --to PARENT --on-delete cascade'");
   check_choices(catalog);
   request_conversion(catalog, catalog->options->booleans, CONVERT_BOOLEAN);
   request_conversion(catalog, catalog->options->times, CONVERT_TIME);
