@@ -269,3 +269,20 @@ def test_a_proposed_table_compares_its_stored_times(server: Any, tmp_path: Path)
         assert len(table.documents(f"{path}:eq=2026-03-01T06:00:00-05:00")) == 1
     for value in (MOMENT, {"by": [1]}):
         table.run("patch", table.name, "a", json.dumps({"gone": value}), status=0)
+
+
+def test_a_proposed_table_lets_a_field_of_nulls_be_left_out(server: Any, tmp_path: Path) -> None:
+    table = Table(server, tmp_path)
+    table.load(as_json([{"id": "a", "always": None, "sometimes": None}, {"id": "b", "always": None}]))
+    proposal = table.run("schema", table.name, "--propose", status=0).stdout
+    table.run("schema", table.name, "--set", "-", "--table", input=proposal, status=0)
+    table.run("put", table.name, "c", "{}", status=0)
+    assert table.documents()[-1] == {"id": "c", "always": None}
+
+
+def test_an_advised_position_is_explained_for_the_refused_file(server: Any, tmp_path: Path) -> None:
+    table = Table(server, tmp_path).declare(v=TEXT)
+    told = table.load('id,v,"w, x"\na,kept,skipped\n')
+    assert "--skip='#3'" in told and "add 1 to each number" in told
+    process.run(tmp_path, *shlex.split(told.splitlines()[-1])[1:], "--skip=#4", status=0)
+    assert table.documents() == [{"id": "a", "v": "kept"}]

@@ -175,7 +175,6 @@ static bool has_only_times(const struct shape *shape, bool is_table) {
 
 static void write_types(const struct shape *shape, struct bytes *out) {
   if (has_only_nulls(shape)) {
-    /* A table gives a missing field null only if its type names null, so the type cannot be left out. */
     bytes_append_string(out, "\"type\":[\"string\",\"number\",\"boolean\",\"array\",\"object\",\"null\"]");
     return;
   }
@@ -188,24 +187,27 @@ static void write_types(const struct shape *shape, struct bytes *out) {
   bytes_close(&list);
 }
 
-static void write_shape(const struct shape *shape, bool is_table, struct bytes *out) {
+static void write_shape(const struct shape *shape, bool is_table, bool is_required, struct bytes *out) {
   struct bytes required = {0};
   bytes_append_string(out, "{");
   write_types(shape, out);
+  /* A table gives null to a missing required field by itself, but not to one that allows every type. */
+  if (is_required && has_only_nulls(shape)) bytes_append_string(out, ",\"default\":null");
   if (has_only_times(shape, is_table)) bytes_append_string(out, ",\"format\":\"date-time\"");
   if (shape->strings_n > 0 && shape->dates_n == shape->strings_n)
     bytes_append_string(out, ",\"format\":\"date\"");
   if (shape->elements != NULL) {
     bytes_append_string(out, ",\"items\":");
-    write_shape(shape->elements, is_table, out);
+    write_shape(shape->elements, is_table, false, out);
   }
   for (const struct shape *field = shape->fields; field != NULL; field = field->next) {
     bytes_append_string(out, field == shape->fields ? ",\"properties\":{" : ",");
     bytes_append_slice(out, slice_of_bytes(&field->name));
     bytes_append_string(out, ":");
-    write_shape(field, is_table, out);
+    const bool is_in_all = field->values_n >= shape->objects_n;
+    write_shape(field, is_table, is_in_all, out);
     if (field->next == NULL) bytes_append_string(out, "}");
-    if (field->values_n < shape->objects_n) continue;
+    if (!is_in_all) continue;
     if (required.n > 0) bytes_append_string(&required, ",");
     bytes_append_slice(&required, slice_of_bytes(&field->name));
   }
@@ -218,7 +220,7 @@ static void write_shape(const struct shape *shape, bool is_table, struct bytes *
 }
 
 void proposal_write(const struct proposal *proposal, bool is_table, struct bytes *out) {
-  write_shape(&proposal->documents, is_table, out);
+  write_shape(&proposal->documents, is_table, false, out);
 }
 
 /* ---- Warnings ---- */

@@ -102,19 +102,22 @@ class Shape {
   }
 
   /** @param {boolean} isTable @returns {string} */
-  json(isTable) {
+  json(isTable, isRequired = false) {
     const allowed = this.hasOnlyNulls ? new Set(TYPES) : this.types;
     const types = TYPES.filter((type) => allowed.has(type) && !(type === 'integer' && allowed.has('number')));
     const [format] = this.formats;
     const fields = [...this.fields.values()];
     const required = fields.filter(({ values }) => values === this.objects).map(({ name }) => name);
     const keywords = [`"type":${JSON.stringify(types.length === 1 ? types[0] : types)}`];
+    // A table gives null to a missing required field by itself, but not to one that allows every type.
+    if (isRequired && this.hasOnlyNulls) keywords.push('"default":null');
     if (isTable && this.times > 0 && this.times === this.strings) keywords.push('"format":"date-time"');
     else if (format && this.formats.size === 1) keywords.push(`"format":"${format}"`);
     if (this.elements) keywords.push(`"items":${this.elements.json(isTable)}`);
     // Objects that were always empty say nothing about their fields.
     if (fields.length > 0) {
-      keywords.push(`"properties":{${fields.map((field) => `${field.name}:${field.json(isTable)}`).join(',')}}`);
+      const properties = fields.map((field) => `${field.name}:${field.json(isTable, required.includes(field.name))}`);
+      keywords.push(`"properties":{${properties.join(',')}}`);
       if (required.length > 0) keywords.push(`"required":[${required.join(',')}]`);
       keywords.push(`"additionalProperties":${this.hasAnyFields}`);
     }
