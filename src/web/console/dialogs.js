@@ -1,6 +1,7 @@
 // The dialogs for imports and changes of many documents, the Schema tab, the table panel, and the editor's links. They
 // are loaded when Data or a collection is opened.
 
+export { UNCOUNTED, wouldCascade } from './bulk/delete_effects.js';
 export { ChangeDialog } from './bulk/change_dialog.js';
 export { declaredLinks, guessedLinks } from './relations/document_links.js';
 export { ImportDialog } from './transfer/import_dialog.js';

@@ -210,7 +210,7 @@ test('New stores no "" in a unique field, and keeps ids numeric', { timeout: LIM
     await see(page, `--json '{"name":""}'`);
     await input(page, 'id').fill(`${id}`);
     await press(page, 'Create');
-    await see(page, `Created ${id}.`);
+    await see(page, `Created document ${id}.`);
     assert.deepEqual(JSON.parse(await send('GET', `crew/${id}`)), { id, name: '' });
   }
 });

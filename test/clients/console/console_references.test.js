@@ -37,11 +37,26 @@ async function hasValue(input, value) {
 async function undo(page) {
   const line = await label(page, 'The command that undoes it').textContent();
   assert.equal(await button(page, 'Undo').count(), 0);
-  const { url, data } = cluster.leader;
-  const words = [...line.split(' ').slice(1), '--yes', '--node', url, '--data-dir', data];
+  assert.match(line, / --node 127/);
+  const words = [...line.split(' ').slice(1), '--yes', '--data-dir', cluster.leader.data];
   execFileSync(process.env.CORACLE_BIN, words, { timeout: LIMIT_MS, stdio: 'pipe' });
   await press(page, 'Close this message');
 }
+
+// This test is the first, because it needs a cluster without any write.
+test('the first table asks for no upgrade, and typing begins in its form', OPTIONS, async (t) => {
+  const page = await open(t, `${cluster.followers[0].url}/#/data`);
+  await button(page, 'New table').last().click();
+  await label(page, 'Table name').fill('guests');
+  await page.getByPlaceholder('Field name').fill('name');
+  await press(page, 'Create table');
+  await see(page, 'Created the table guests.');
+  await press(page, 'New');
+  await page.locator('.form :focus').fill('Ada');
+  await press(page, 'Create');
+  await see(page, 'Created document 1.');
+  assert.deepEqual(await get('guests'), [{ id: 1, name: 'Ada' }]);
+});
 
 test('a parent is chosen by name or id, and lists its children', OPTIONS, async (t) => {
   await fillWith(cluster.leader, 'people', 30, (id) => ({ id, FirstName: 'Adam', LastName: `No${id}`, Title: 'Cook' }));
@@ -83,7 +98,7 @@ test('a parent is chosen by name or id, and lists its children', OPTIONS, async 
   // The first response is lost, and the retry must not take another number.
   await page.route('**/v1/collections/sales', (route) => route.fetch().then(() => route.abort()), { times: 1 });
   await press(page, 'Create');
-  await see(page, 'Created 7.');
+  await see(page, 'Created document 7.');
   const { at, ...made } = await get('sales/7');
   assert.deepEqual([made, at > past], [{ id: 7, buyer: 31, seller: '20', state: 'open' }, true]);
   await shows(page, ['1', '2', '3', '4', '5', '6', '7']);
@@ -93,7 +108,7 @@ test('a parent is chosen by name or id, and lists its children', OPTIONS, async 
   await picker(page, 'buyer').fill('<IMG "a');
   await option(page, HOSTILE).click();
   await press(page, 'Save');
-  await see(page, 'Saved 7.');
+  await see(page, 'Saved document 7.');
   assert.match(await send('GET', 'sales/7'), new RegExp(`"buyer":${LARGE_ID},"seller":null`));
 
   await page.goto(urlOf('sales/1'));
@@ -199,7 +214,7 @@ test('references need no schema, and may be the id or lead to their own collecti
   await press(page, 'Add to badges by id');
   await hasValue(picker(page, 'id'), 'Rower');
   await press(page, 'Create');
-  await see(page, 'Created 2.');
+  await see(page, 'Created document 2.');
   await page.goto(urlOf('badges/2'));
   await link(label(page, 'Parents of this document'), 'Rower').waitFor();
 
@@ -213,6 +228,56 @@ test('references need no schema, and may be the id or lead to their own collecti
   await see(page, 'Deleted 140 documents.');
   await undo(page);
   assert.deepEqual(await exported('staff', 'badges'), before);
+});
+
+test('a delete is announced although a proxy hides the references', OPTIONS, async (t) => {
+  await fillWith(cluster.leader, 'shelves', 2, (id) => ({ id }));
+  await send('PUT', 'books/b', { shelf: 1 });
+  await refer('books', 'shelf', 'shelves', 'cascade');
+  const page = await open(t, urlOf('shelves/1'));
+  const hide = (path, status) => page.route(path, (route) => route.fulfill({ status, body: 'Hidden' }));
+  const remove = async (id) => {
+    await page.goto(urlOf(`shelves/${id}`));
+    await see(page, 'As of revision');
+    await press(page, 'Delete');
+  };
+  await hide('**/v1/references', 403);
+  await remove(1);
+  await see(page, '1 document of books');
+  await press(page, 'Delete 1 document');
+  await closed(page);
+  await undo(page);
+  assert.equal((await get('books')).length, 1);
+
+  await hide('**/v1/references', 404);
+  await remove(2);
+  await press(page, 'Undo');
+  await see(page, 'Restored document 2.');
+
+  await hide(/dry_run/, 403);
+  await remove(1);
+  await press(page, 'Delete it anyway');
+  await see(page, 'coracle history');
+  assert.equal(await button(page, 'Undo').count(), 0);
+});
+
+test('a chosen row is deleted after its own null, but not after a change by others', OPTIONS, async (t) => {
+  const at = { type: 'string', format: 'date-time', 'x-timestamp': 'updated' };
+  const properties = { id: SERIAL, boss: { type: ['integer', 'null'] }, note: { type: ['string', 'null'] }, at };
+  await send('PUT', 'crew/schema/current?table=true', { properties });
+  await fillWith(cluster.leader, 'crew', 4, (id) => ({ id, boss: id > 1 ? 1 : null, note: 'a' }));
+  await refer('crew', 'boss', 'crew', 'null');
+  const page = await open(t, urlOf('crew'));
+  await shows(page, ['1', '2', '3', '4']);
+  await page.locator('thead [type=checkbox]').check();
+  await press(page, 'Delete 4 chosen');
+  await see(page, 'No other document is deleted or changed.');
+  await send('PUT', 'crew/4', { id: 4, boss: 1, note: null });
+  // This halves the batches.
+  await page.route('**/v1/transactions', (route) => route.fulfill({ status: 413 }), { times: 1 });
+  await press(page, 'Delete 4 documents');
+  await see(page, 'changed meanwhile: 4.');
+  assert.deepEqual(await get('crew?fields=id'), [{ id: 4 }]);
 });
 
 test('a limited token is offered only what it may use', OPTIONS, async (t) => {

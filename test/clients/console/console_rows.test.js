@@ -23,8 +23,9 @@ const box = (page, id) => label(page, `Choose ${id}`);
 /** Runs the command that the page shows, on the leader's files. */
 async function undo(page) {
   const line = await label(page, 'The command that undoes it').textContent();
-  const { url, data } = cluster.leader;
-  const command = line.replace(/^coracle undo/, `"$CORACLE_BIN" undo --yes --node ${url} --data-dir '${data}'`);
+  const { data } = cluster.leader;
+  assert.match(line, / --node 127/);
+  const command = line.replace(/^coracle undo/, `"$CORACLE_BIN" undo --yes --data-dir '${data}'`);
   execFileSync('sh', ['-c', command], { timeout: LIMIT_MS, stdio: 'pipe' });
 }
 
@@ -331,7 +332,7 @@ test('a slow list offers an index; the leader is killed in the middle of a chang
   await press(page, 'Continue');
   await dialog(page).waitFor({ state: 'detached' });
   const line = await label(page, 'The command that undoes it').textContent();
-  assert.match(line, /^coracle undo --change \d+$/);
+  assert.match(line, /^coracle undo --change \d+ --node \S+$/);
   assert.equal(await count(`large?n:eq=${round}`), 30000);
 });
 

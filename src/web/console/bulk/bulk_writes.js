@@ -7,8 +7,11 @@
 // transaction has an idempotency key. So every document is changed once, whichever node dies. The matches of a ranked
 // search go in transactions too, because a change by filter refuses `match`.
 
+import { editsOf } from '../editor/edits.js';
 import { curl } from '../shared/curl.js';
-import { valueAt } from '../shared/fields.js';
+import { declarationsOf } from '../shared/declarations.js';
+import { stepsOf, valueAt } from '../shared/fields.js';
+import { pointerTo, read } from '../shared/json.js';
 import { askList, filterFor, rowsOf } from '../shared/list.js';
 import { here } from '../shared/nodes.js';
 import { ask, newKey, pathOf, Problem, write } from '../shared/request.js';
@@ -85,6 +88,18 @@ export async function allMatches(collection, filters) {
   return rowsOf(`[${text.trim().replaceAll('\n', ',')}]`);
 }
 
+/** Whether a document differs from its row only by what the action `null` writes. If a proxy hides the references, any
+ * field may be one. @param {Row} row @param {Stored} now
+ * @param {import('../shared/declarations.js').Declarations} declarations */
+function isOnlyNulled({ members }, now, { references, columns }) {
+  const seen = Array.from(members, ([name, { source }]) => `${JSON.stringify(name)}:${source}`);
+  const pointers = references.map(({ field }) => pointerTo(stepsOf(field)));
+  return editsOf(read(`{${seen.join(',')}}`), read(now.text)).every(({ steps, after }) => {
+    if (after?.source === 'null') return pointers.length === 0 || pointers.includes(pointerTo(steps));
+    return columns.some(({ name, rules }) => name === steps[0] && rules.timestamp === 'updated');
+  });
+}
+
 /** Changes documents in transactions. After an error, step() continues where it has stopped. */
 export class Transactions {
   /** @param {string} collection @param {Target} target @param {number} limit @param {Edit} edit
@@ -117,6 +132,8 @@ export class Transactions {
     this.before = undefined;
     /** That of the last write. @type {number | undefined} */
     this.last = undefined;
+    /** @type {import('../shared/declarations.js').Declarations | undefined} */
+    this.declarations = undefined;
   }
 
   get isDone() {
@@ -187,17 +204,29 @@ export class Transactions {
     this.changed += this.queue.splice(0, 1).length;
   }
 
+  /** An earlier transaction may have deleted a queued document, or set its reference to null. That is no conflict.
+   * Returns whether it has, and updates the queue. @param {number} index */
+  async followOwnCascade(index) {
+    const row = this.queue[index];
+    const now = await stored(this.collection, row.id);
+    if (!now) {
+      this.changed += this.queue.splice(index, 1).length;
+      return true;
+    }
+    const revision = Number(now.etag.replace(/\D/g, ''));
+    const mayBeOwn = revision > Math.max(row.revision, this.before ?? 0) && revision <= (this.last ?? 0);
+    if (this.filters || !mayBeOwn) return false; // a match is listed again
+    this.declarations ??= await declarationsOf(this.collection);
+    if (!isOnlyNulled(row, now, this.declarations)) return false;
+    this.queue[index] = { ...row, revision };
+    return true;
+  }
+
   /** Takes the document that has failed out of the queue. @param {{operation: number, problem: any}} failure */
   async leaveOut({ operation, problem }) {
     this.isUnsure = false;
-    // The cascade of an earlier transaction may have deleted it.
-    const mayBeGone = this.edit.mayCascade && this.changed > 0;
-    const isGone = mayBeGone && !(await stored(this.collection, this.queue[operation].id));
+    if (this.edit.mayCascade && this.changed > 0 && (await this.followOwnCascade(operation))) return;
     const [row] = this.queue.splice(operation, 1);
-    if (isGone) {
-      this.changed++;
-      return;
-    }
     const isConflict = ['precondition_failed', 'document_not_found'].includes(problem.code);
     const tries = (this.tries.get(row.id) ?? 0) + 1;
     this.tries.set(row.id, tries);

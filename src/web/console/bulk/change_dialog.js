@@ -4,7 +4,7 @@
 
 import { clausesOf, sentenceOf } from '../grid/conditions.js';
 import { Naming } from '../relations/names.js';
-import { countOf, documents } from '../shared/collections.js';
+import { countOf, documents, reloadCounts } from '../shared/collections.js';
 import { CurlLine } from '../shared/curl_line.js';
 import { Dialog } from '../shared/dialog.js';
 import { button, fill, make, say, set } from '../shared/dom.js';
@@ -317,6 +317,7 @@ export class ChangeDialog {
     const isBulk = !this.transactions && !this.isInterrupted;
     const change = { collection, id, before, beforeOwn, last, isBulk, onlyMissing: !this.form, expires, outlook };
     if (outcome) tellUndo(outcome + more, { ...change, mayCascade: this.effects.mayCascade && this.mayHaveWritten });
+    reloadCounts();
     this.tellListener();
   }
 

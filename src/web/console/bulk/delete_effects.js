@@ -7,6 +7,7 @@ import { documents } from '../shared/collections.js';
 import { fill, make } from '../shared/dom.js';
 import { labelOf, stepsOf } from '../shared/fields.js';
 import { partAt, read } from '../shared/json.js';
+import { filterFor } from '../shared/list.js';
 import { askText, hasCode, leaderLink, messageOf, pathOf, Problem } from '../shared/request.js';
 import { hashOf, queryText } from '../shared/route.js';
 import { hasMatch } from '../shared/search.js';
@@ -14,6 +15,7 @@ import { stored } from '../shared/stored.js';
 import { allMatches } from './bulk_writes.js';
 
 const IDS_MAX = 2000; // in the body of one dry run
+export const UNCOUNTED = 'References may delete or change other documents too. A proxy refuses to count them.';
 
 /** @typedef {{changed: number, cascaded?: Record<string, number>, nulled?: Record<string, number>,
  *   too_large?: true}} DryRun */
@@ -33,6 +35,23 @@ async function dryRuns(collection, chosen, filters, signal) {
   while (ids.length > 0)
     runs.push(await run([['filter', 'body']], `{"filter":{"id":{"in":[${ids.splice(0, IDS_MAX).join(',')}]}}}`));
   return runs;
+}
+
+/** For a dry run without the list of references. Returns no runs if the cluster is too old to have any, and undefined
+ * if a proxy refuses the dry run too. Deletes must still work there. @param {unknown} error
+ * @returns {DryRun[] | undefined} */
+function withoutDryRun(error) {
+  if (hasCode(error, 'invalid_parameter') || hasCode(error, 'cluster_too_old')) return [];
+  const isHidden = error instanceof Problem && [400, 403, 404, 405].includes(error.status);
+  if (isHidden && !hasCode(error, 'not_allowed')) return undefined;
+  throw error;
+}
+
+/** Returns whether a delete would change other documents, or undefined if a proxy refuses the question.
+ * @param {string} collection @param {Row} row @param {AbortSignal} signal */
+export async function wouldCascade(collection, row, signal) {
+  const runs = await dryRuns(collection, undefined, [filterFor([row])], signal).catch(withoutDryRun);
+  return runs?.some(({ cascaded, nulled }) => summed([cascaded, nulled]).length > 0);
 }
 
 /** Adds up counts by collection. @param {(Record<string, number> | undefined)[]} counts */
@@ -121,11 +140,18 @@ export class DeleteEffects {
   async ask(chosen, filters, total) {
     const { collection, element, signal } = this;
     const references = await referencesTo(collection, signal);
-    this.mayCascade ||= references.some((reference) => reference.on_delete !== 'refuse');
     if (element.hidden) fill(element, 'Counting the documents that refer to these…');
-    element.hidden = references.length === 0;
-    const runs = references.length > 0 ? await dryRuns(collection, chosen, filters, signal) : [];
+    element.hidden = references?.length === 0;
+    const asking = element.hidden ? Promise.resolve([]) : dryRuns(collection, chosen, filters, signal);
+    const runs = await (references ? asking : asking.catch(withoutDryRun));
+    this.mayCascade ||= references?.some((reference) => reference.on_delete !== 'refuse') ?? runs?.length !== 0;
+    if (runs) this.showCounts(runs, total);
+    else fill(element, UNCOUNTED);
+  }
 
+  /** @param {DryRun[]} runs @param {number} total */
+  showCounts(runs, total) {
+    const { collection, element } = this;
     // The node counts a match as a child if an earlier match's cascade takes it.
     const overlap = Math.max(0, runs.reduce((rest, { changed }) => rest - changed, total));
     const cascaded = summed([...runs.map((run) => run.cascaded), { [collection]: -overlap }]);

@@ -19,7 +19,7 @@ import { withDialogs } from '../frame/with_dialogs.js';
 
 /** Returns the references that have children, with their number. @param {string} name @param {AbortSignal} signal */
 async function obstaclesOf(name, signal) {
-  const references = (await referencesTo(name, signal)).filter(({ collection }) => collection !== name);
+  const references = (await referencesTo(name, signal))?.filter(({ collection }) => collection !== name) ?? [];
   if (references.length === 0) return [];
   const reads = references.map(({ collection, field }) =>
     ({ path: collection, filter: { $has: { one: name, by: field } }, limit: 0 }));

@@ -2,6 +2,7 @@
 // changed the same fields.
 
 import { childrenRoute, referencesTo, showChildren } from '../relations/children.js';
+import { reloadCounts } from '../shared/collections.js';
 import { curl } from '../shared/curl.js';
 import { CurlLine } from '../shared/curl_line.js';
 import { allReferences } from '../shared/declarations.js';
@@ -51,6 +52,9 @@ function inField(text) {
 
 /** @param {number} ms */
 const timeText = (ms) => new Date(ms).toLocaleString('en-GB');
+
+/** A bare number would read as a count: "Deleted 30." @param {string} id */
+const inNotice = (id) => (/^\d+$/.test(id) ? `document ${id}` : id);
 
 export class Editor {
   /** @param {string} collection @param {string | undefined} id undefined: a new document
@@ -209,9 +213,17 @@ export class Editor {
     } else this.showNew(unique, child);
     this.showRights();
     this.showForm();
-    if (form && matchMedia('(width < 48rem)').matches) form.element.focus(); // it is above the JSON
-    else this.field.text.focus();
+    this.firstFocus().focus();
     this.look();
+  }
+
+  /** A table's new document is typed into the form, which has all its fields. */
+  firstFocus() {
+    const { form } = this;
+    if (form && matchMedia('(width < 48rem)').matches) return form.element; // it is above the JSON
+    if (form?.origin !== 'table' || this.base) return this.field.text;
+    const inputs = Array.from(form.inputs.values(), ({ input }) => input);
+    return inputs.find((input) => input.dataset.key !== '/id' || input.ariaRequired === 'true') ?? this.field.text;
   }
 
   /** @param {string[][]} unique the steps to each field of a unique index @param {NewChild} [child] */
@@ -339,10 +351,13 @@ export class Editor {
     try {
       if (this.id === undefined) {
         const { headers } = await this.saver.send(this.saver.request(undefined, json));
-        return this.done(`Created ${decodeURIComponent((headers.get('Location') ?? '').split('/').pop() ?? '')}.`);
+        const id = decodeURIComponent((headers.get('Location') ?? '').split('/').pop() ?? '');
+        reloadCounts();
+        return this.done(`Created ${inNotice(id)}.`);
       }
       const clash = await this.saver.save(this.base, json);
-      return clash ? this.compare(clash.theirs, 'Not saved. ') : this.done(`Saved ${this.id}.${this.ignored(json)}`);
+      if (clash) return this.compare(clash.theirs, 'Not saved. ');
+      return this.done(`Saved ${inNotice(this.id)}.${this.ignored(json)}`);
     } catch (error) {
       if (error instanceof Problem && AT_FIELD.has(error.code)) return this.showViolation(error, json);
       if (!hasCode(error, 'document_exists')) throw error;
@@ -424,10 +439,21 @@ export class Editor {
 
   /** @param {boolean} isForced also deletes a version that the user has not seen, as a busy document needs */
   async delete(isForced = false) {
-    const { id = '', base, collection } = this;
+    const { base, collection } = this;
     if (!base) return this.window.close();
-    const referrers = await referencesTo(collection, this.window.closing.signal);
-    if (referrers.length > 0) return this.deleteParent(base, isForced);
+    const { signal } = this.window.closing;
+    const referrers = await referencesTo(collection, signal);
+    if (referrers) return referrers.length > 0 ? this.deleteParent(base, isForced) : this.deleteNow(base, isForced);
+    const { UNCOUNTED, wouldCascade } = await import('../dialogs.js');
+    const cascades = await wouldCascade(collection, rowOf(read(base.text), 0), signal);
+    if (cascades !== undefined) return cascades ? this.deleteParent(base, isForced) : this.deleteNow(base, isForced);
+    const confirm = () => this.act(() => this.deleteNow(base, isForced, true));
+    return this.say(UNCOUNTED, ' ', button('Delete it anyway', confirm, { class: 'link' }));
+  }
+
+  /** @param {Stored} base @param {boolean} isForced */
+  async deleteNow(base, isForced, mayCascade = false) {
+    const { id = '', collection } = this;
     const outlook = new UndoOutlook(collection, 'delete');
     await outlook.update({ count: 1 });
     // The document's own revision may be older than the history.
@@ -439,14 +465,15 @@ export class Editor {
       return this.offerForcedDelete(await stored(collection, id));
     }
     this.window.close();
+    reloadCounts();
     const back = () =>
       restore(collection, id, base, outlook.keepsTimestamps).then(
-        () => tell(`Restored ${id}.`),
+        () => tell(`Restored ${inNotice(id)}.`),
         (error) => tell(error.message),
       );
-    const change = { collection, id, before, onlyMissing: true, outlook };
-    // The button could bring back only the version that was shown.
-    return tellUndo(`Deleted ${id}.`, change, isForced ? '' : 'Undo', back);
+    const change = { collection, id, before, onlyMissing: true, outlook, mayCascade };
+    // The button could bring back only the version that was shown, and no children.
+    return tellUndo(`Deleted ${inNotice(id)}.`, change, isForced || mayCascade ? '' : 'Undo', back);
   }
 
   /** @param {Stored | undefined} theirs the version that has kept the document from being deleted */

@@ -1,7 +1,8 @@
 // The documents that refer to an open document: for each reference their count, the first few, and a way to add one.
 
+import { predatesReferences } from '../shared/cluster.js';
 import { documents } from '../shared/collections.js';
-import { allReferences } from '../shared/declarations.js';
+import { listedReferences } from '../shared/declarations.js';
 import { fill, make } from '../shared/dom.js';
 import { labelOf, operandOf } from '../shared/fields.js';
 import { iconButton } from '../shared/icons.js';
@@ -18,9 +19,11 @@ const SHOWN_MAX = 5; // children of one reference
 /** A join must not have the name of a field. */
 const [COUNT, FIRST] = ['~count of children', '~first children'];
 
-/** @param {string} collection @param {AbortSignal} signal */
-export const referencesTo = async (collection, signal) =>
-  (await allReferences({ signal })).filter(({ to }) => to === collection);
+/** Returns undefined if a proxy may be hiding some. @param {string} collection @param {AbortSignal} signal */
+export async function referencesTo(collection, signal) {
+  const all = await listedReferences({ signal });
+  return !all && predatesReferences() ? [] : all?.filter(({ to }) => to === collection);
+}
 
 /** Returns the list of one parent's children. In a URL, 7 also matches "7".
  * @param {Pick<Reference, 'collection' | 'field'>} reference @param {string} id @returns {Route} */

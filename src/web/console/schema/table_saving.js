@@ -18,6 +18,7 @@ import { duplicatesAt, refusalsOf, Refused, violationsIn } from './table_refusal
 /** @typedef {{removed_values?: Record<string, number>, moved_values?: Record<string, number>, incomplete?: number,
  *   extended?: true, warnings?: string[]}} TableReport */
 
+const PROTOCOL_OF_NEW_CLUSTERS = 10;
 const PROTOCOL_RELATIONS = 15;
 const EXAMPLES_MAX = 10;
 const CHANGED =
@@ -249,6 +250,8 @@ export class TableSaving {
     if (!this.report.extended && !plan.some(({ kind }) => kind === 'reference')) return [];
     const cluster = await getJson(this.send, '/v1/cluster').catch(() => undefined); // a proxy may hide it
     if ((cluster?.protocol_version ?? PROTOCOL_RELATIONS) >= PROTOCOL_RELATIONS) return [];
+    // A follower learns the version of a new cluster only with the first write.
+    if (cluster.protocol_version === PROTOCOL_OF_NEW_CLUSTERS && cluster.data_bytes === 0) return [];
     const text = 'This table uses features of Coracle 0.8. The cluster cannot go back to an older version afterwards.';
     return [{ title: 'Finish the upgrade', text }];
   }

@@ -162,7 +162,11 @@ function addLeader(answers) {
 }
 
 const PROTOCOL_ORIGINS = 12;
+const PROTOCOL_RELATIONS = 15;
 let protocolVersion = 0;
+
+/** Whether the cluster is known to be too old for references. */
+export const predatesReferences = () => protocolVersion > 0 && protocolVersion < PROTOCOL_RELATIONS;
 
 /** Whether the cluster's log names the request behind each write. */
 export const logNamesRequests = () => protocolVersion >= PROTOCOL_ORIGINS;

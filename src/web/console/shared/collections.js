@@ -61,9 +61,13 @@ function lineOf(name) {
   return { line: make('li', {}, link), link, count };
 }
 
+export function reloadCounts() {
+  load().catch(() => {}); // watchCollections() tries again
+}
+
 export function showMore() {
   pages++;
-  load().catch(() => {}); // watchCollections() tries again
+  reloadCounts();
 }
 
 const more = make('li', {}, button('Show more', showMore, { class: 'quiet' }));

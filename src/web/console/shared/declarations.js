@@ -1,7 +1,7 @@
 // What a collection declares: its schema, the typed columns that follow from it, and the references between
 // collections. Nothing is cached here, so each call gives what the cluster has now.
 
-import { load } from './collections.js';
+import { reloadCounts } from './collections.js';
 import { pathTo } from './fields.js';
 import { Rules } from './form_schema.js';
 import { read } from './json.js';
@@ -30,7 +30,7 @@ const news = new EventTarget();
 /** Makes the navigation and the grid load the declarations again. */
 export function announceDeclarations() {
   news.dispatchEvent(new Event('declared'));
-  load().catch(() => {}); // watchCollections() tries again
+  reloadCounts();
 }
 
 /** @param {() => void} listener @param {AbortSignal} signal */
@@ -49,12 +49,15 @@ async function askIfPresent(path, request) {
   }
 }
 
-/** Returns the references of all collections that the token may read.
- * @param {Asking} [request] @returns {Promise<Reference[]>} */
-export async function allReferences(request) {
-  const references = JSON.parse((await askIfPresent('/v1/references', request))?.text ?? '[]');
-  return Array.isArray(references) ? references : [];
+/** Returns the references of all collections that the token may read, or undefined if there is no such list.
+ * @param {Asking} [request] @returns {Promise<Reference[] | undefined>} */
+export async function listedReferences(request) {
+  const references = JSON.parse((await askIfPresent('/v1/references', request))?.text ?? 'null');
+  return Array.isArray(references) ? references : undefined;
 }
+
+/** @param {Asking} [request] */
+export const allReferences = async (request) => (await listedReferences(request)) ?? [];
 
 /** @param {Value} root of an extended table's schema @returns {Declarations['newNames']} */
 function newNamesIn({ members }) {

@@ -1,10 +1,12 @@
 // The notice after a removal or a change, with the command that undoes it.
 
-import { logNamesRequests } from './cluster.js';
+import { cluster, logNamesRequests } from './cluster.js';
 import { quote } from './curl.js';
 import { CurlLine } from './curl_line.js';
 import { make } from './dom.js';
 import { tell } from './notices.js';
+
+const DEFAULT_NODE = 'http://127.0.0.1:8001'; // of the commands
 
 /** Returns the revision before a drop or a change by filter. An old leader does not tell it.
  * @param {Headers} headers */
@@ -13,10 +15,20 @@ export const revisionBefore = (headers) => Number(headers.get('Coracle-Revision-
 /** Returns a revision that includes a request's last write. @param {Headers} headers */
 export const lastRevision = (headers) => Number(headers.get('Coracle-Revision')) || undefined;
 
+/** Names a node of a local cluster on other ports, since the default address may be another cluster's. A cluster on
+ * several hosts gets none: its addresses may not work inside a container. */
+function nodeOption() {
+  const view = cluster().members.find(({ own }) => own)?.own?.body;
+  /** @type {{id: string, http: string}[]} */
+  const members = view?.members ?? [];
+  const address = members.find(({ id }) => id === view.self)?.http.match(/^http:\/\/(127\.[\d.]+:\d+)$/)?.[1];
+  return address && !members.some(({ http }) => http === DEFAULT_NODE) ? ['--node', address] : [];
+}
+
 /** The command has no sudo: the page cannot know how the node was started, and sudo would hide a user's own node.
  * @param {string[]} names @param {string[]} selection @param {{keepsTimestamps: boolean}} outlook */
 function undoCommand(names, selection, { keepsTimestamps }) {
-  const options = keepsTimestamps ? [...selection, '--keep-timestamps'] : selection;
+  const options = [...selection, ...(keepsTimestamps ? ['--keep-timestamps'] : []), ...nodeOption()];
   const words = names.some((name) => name.startsWith('-')) ? [...options, '--', ...names] : [...names, ...options];
   return ['coracle undo', ...words.map(quote)].join(' ');
 }
