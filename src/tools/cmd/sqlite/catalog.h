@@ -10,7 +10,7 @@
 #include "cmd/sqlite/notes.h"
 #include "cmd/sqlite/sqlite.h"
 
-/* What a column's values and its default have in common. */
+/* A summary of a column's values. A constant default counts as one of them. */
 struct value_summary {
   unsigned types;         /* a set of enum sql_type */
   double least, greatest; /* of the numbers other than 0; both are 0 without any */
