@@ -37,6 +37,12 @@ static inline size_t utf8_take(const char *text, size_t n, bool *valid) {
   return right;
 }
 
+static inline bool utf8_is_valid(const char *text, size_t n) {
+  bool is_valid = true;
+  for (size_t at = 0; at < n && is_valid;) at += utf8_take(text + at, n - at, &is_valid);
+  return is_valid;
+}
+
 /* Returns the code point of a valid character of n bytes. */
 static inline uint32_t utf8_code_point(const char *at, size_t n) {
   uint32_t character = (uint8_t)at[0];

@@ -65,18 +65,12 @@ static bool unquote(struct slice item, struct bytes *decoded, struct slice *text
 
 /* ---- Conditions ---- */
 
-static bool is_utf8(struct slice text) {
-  bool is_right = true;
-  for (size_t at = 0; at < text.n && is_right;) at += utf8_take(text.at + at, text.n - at, &is_right);
-  return is_right;
-}
-
 /* Adds an operand. `name` is the parameter's, for the fault. `is_literal`: quotes are part of the text. */
 static bool add_operand(struct query *q, struct condition *c, struct slice name, struct slice text,
                         bool is_literal, struct bytes *fault) {
   struct json_error error;
   struct bytes decoded = {0};
-  if (!is_utf8(text)) {
+  if (!utf8_is_valid(text.at, text.n)) {
     bytes_printf(fault, "The value of %.*s is not UTF-8; for example, encode \xc3\xa9 as %%C3%%A9.",
                  (int)name.n, name.at);
     return false;

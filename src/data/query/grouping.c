@@ -106,9 +106,7 @@ static bool add_column(struct grouping *g, enum column_kind kind, struct slice i
   }
   if (!query_read_field(&g->paths, parameter, item, &column->field, &column->name, message)) return false;
   const struct slice name = slice_of_bytes(&column->name);
-  bool is_utf8 = true;
-  for (size_t at = 0; at < name.n && is_utf8;) at += utf8_take(name.at + at, name.n - at, &is_utf8);
-  if (!is_utf8) {
+  if (!utf8_is_valid(name.at, name.n)) {
     bytes_printf(message, "The parameter %s has a field name that is not UTF-8.", parameter);
     return false;
   }

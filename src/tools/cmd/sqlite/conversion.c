@@ -15,12 +15,6 @@
 
 /* ---- Reading ---- */
 
-static bool is_utf8(struct slice text) {
-  bool is_valid = true;
-  for (size_t at = 0; at < text.n && is_valid;) at += utf8_take(text.at + at, text.n - at, &is_valid);
-  return is_valid;
-}
-
 struct sql_value sql_value_of(sqlite3_value *given) {
   struct sql_value value = {.type = SQL_NULL};
   switch (sqlite.value_type(given)) {
@@ -36,7 +30,7 @@ struct sql_value sql_value_of(sqlite3_value *given) {
   case SQLITE_TEXT:
     value.text.at = (const char *)sqlite.value_text(given);
     value.text.n = (size_t)sqlite.value_bytes(given);
-    value.type = is_utf8(value.text) ? SQL_TEXT : SQL_INVALID_TEXT;
+    value.type = utf8_is_valid(value.text.at, value.text.n) ? SQL_TEXT : SQL_INVALID_TEXT;
     break;
   case SQLITE_BLOB:
     value.type = SQL_BLOB;
