@@ -140,6 +140,33 @@ def test_an_undo_of_inserts_deletes_children_first_and_never_cascades(node: Node
     assert documents_of(node).keys() == {"walls/2", "lists/9", "cards/later"}
 
 
+def test_an_undo_gives_no_children_to_a_document_that_took_their_parents_id(node: Node) -> None:
+    fill_wall(node, 6)
+    before = documents_of(node)
+    send(node, "DELETE", "walls/1", 204)
+    deletion = revision_of(node)
+    send(node, "PUT", "walls/1", 201, {"owner": "another"})
+    creation, taken = revision_of(node), documents_of(node)
+    assert undo(node, "--change", deletion, status=CONFLICT)["result"]["rejected"] == 11
+    assert documents_of(node) == taken
+    undo(node, "--change", creation)
+    undo(node, "--change", deletion)
+    assert documents_of(node) == before
+
+    # A field that became null stays so, until the user names the child's collection.
+    send(node, "DELETE", "cards/0", 204)
+    deletion = revision_of(node)
+    send(node, "PUT", "cards/0", 201, {"text": "another"})
+    assert undo(node, "--change", deletion, status=CONFLICT)["result"]["rejected"] == 1
+    assert undo(node, "alerts", "--change", deletion)["result"]["written"] == 1
+
+    # An equal document is the old parent.
+    send(node, "DELETE", "walls/2", 204)
+    deletion = revision_of(node)
+    store(node, "walls", [{"id": 2}])
+    assert undo(node, "--change", deletion)["result"]["written"] == 1
+
+
 def test_the_children_of_a_rejected_parent_wait_for_the_next_undo(node: Node) -> None:
     fill_wall(node, 30)
     send(node, "PUT", "lists/indexes/name?unique=true", 201)

@@ -202,6 +202,8 @@ void undo_plan_close(struct undo_plan *plan) {
   free(plan->sequence);
   ARRAY_CLOSE(plan->needs);
   ARRAY_CLOSE(plan->cycles);
+  ARRAY_CLOSE(plan->reused_ids);
+  ARRAY_CLOSE(plan->stray_children);
   for (size_t i = 0; i < UNDO_LISTS_N; i++) free(plan->lists[i].all);
   for (size_t i = 0; i < plan->versions.n; i++) store_record_unref(plan->versions.at[i]);
   ARRAY_CLOSE(plan->versions);

@@ -117,6 +117,12 @@ struct undo_notes {
   size_t n, capacity;
 };
 
+/* A write that would give its document to another parent, which has taken the deleted parent's id. */
+struct undo_stray_child {
+  struct undo_write *write;
+  const struct undo_name *parent; /* in plan->reused_ids */
+};
+
 enum { UNDO_EXAMPLES_MAX = 3 };
 
 /* All zero is an empty plan. The documents must outlive it. */
@@ -134,6 +140,9 @@ struct undo_plan {
   struct undo_write **sequence; /* takes the place of `order` if references require that; owned, or NULL */
   ARRAY_OF(struct undo_need) needs;
   ARRAY_OF(struct undo_group) cycles; /* parts of `sequence` */
+
+  ARRAY_OF(struct undo_name) reused_ids; /* deleted, and created again with other content; sorted */
+  ARRAY_OF(struct undo_stray_child) stray_children; /* the writer leaves them as they are */
 };
 
 /* Plans to put all documents back as they were then. `clock_ms` is the cluster clock. */

@@ -33,6 +33,7 @@ struct document {
   enum undo_author first_author;
   uint8_t writes_n; /* it stops at 2 */
   bool has_later_write;
+  bool is_id_reused;    /* a client has created it again with other content */
   bool is_current_copy; /* `current` is not the record of the replay's store */
   bool is_all_in_bulk;  /* only bulk changes of the range have written it, and those take no lock */
 };
@@ -211,6 +212,7 @@ static void keep_write(const struct undo_range *range, struct document *document
     if (has_mistake)
       add_document_conflict(document, old.body.at == NULL ? "it was created again since"
                                                           : "it was written again since it was created");
+    if (has_mistake && old.body.at == NULL && !is_by_undo(step->author)) document->is_id_reused = true;
     set_wanted_step(document, step);
     return;
   }
@@ -787,6 +789,7 @@ static void judge_for_group(struct transaction *root, const struct document *doc
 static void plan_document(struct undo_plan *plan, struct transaction *root, const struct document *document,
                           struct verdict verdict) {
   const struct undo_name name = document->name;
+  if (document->is_id_reused && document->current != NULL) *ARRAY_PUSH(plan->reused_ids) = name;
   /* A conflict with a later write is listed and counted. The document's other fields are still reverted, so
    * it counts a second time, unless nothing else is left or it belongs to a transaction. */
   if (verdict.conflict != NULL) {

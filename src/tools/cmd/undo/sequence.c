@@ -17,6 +17,18 @@ static struct undo_write *find_parent(const struct undo_plan *plan, const struct
   return parent != NULL && undo_write_action(parent) == action ? parent : NULL;
 }
 
+static int compare_names(const void *a, const void *b) {
+  return undo_compare_names(a, b);
+}
+
+/* Returns the parent that this version names, if another document has taken that parent's id. */
+static const struct undo_name *find_reused_id(const struct undo_plan *plan, const struct reference *r,
+                                              struct slice version, struct bytes *id) {
+  if (plan->reused_ids.n == 0 || reference_parent_id(r, version, id) != REFERENCE_ID) return NULL;
+  const struct undo_name parent = {r->to, slice_of_bytes(id)};
+  return bsearch(&parent, plan->reused_ids.at, plan->reused_ids.n, sizeof parent, compare_names);
+}
+
 static void find_needs(struct undo_plan *plan, const struct reference_set *references,
                        const struct undo_rules *rules) {
   struct bytes id = {0};
@@ -33,6 +45,11 @@ static void find_needs(struct undo_plan *plan, const struct reference_set *refer
       struct undo_write *deleted = has_now ? find_parent(plan, list.at[k], now, UNDO_DELETE, &id) : NULL;
       if (restored != NULL) add_need(plan, child, restored);
       if (deleted != NULL) add_need(plan, deleted, child);
+
+      /* A child that belongs to the new parent already may still have its other fields reverted. */
+      const struct undo_name *reused = has_wanted ? find_reused_id(plan, list.at[k], wanted, &id) : NULL;
+      if (reused != NULL && (!has_now || find_reused_id(plan, list.at[k], now, &id) != reused))
+        *ARRAY_PUSH(plan->stray_children) = (struct undo_stray_child){child, reused};
     }
   }
   bytes_close(&id);

@@ -11,7 +11,8 @@
 struct reference_set;
 
 /* Sets plan->sequence, unless no write needs another. The large groups must be marked. Groups in a cycle that
- * is too large are written in parts too; this returns the number of their writes. */
+ * is too large are written in parts too; this returns the number of their writes. It also fills
+ * plan->stray_children. */
 size_t undo_plan_sequence(struct undo_plan *, const struct reference_set *, const struct undo_rules *,
                           const struct undo_target *);
 

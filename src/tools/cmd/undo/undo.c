@@ -408,9 +408,9 @@ static bool plan_has_deadlines(const struct undo_plan *plan) {
 }
 
 /* The undo does not depend on this request. Without its result, the writer learns the order from the
- * cluster's refusals, which is slower. */
+ * cluster's refusals, which is slower, and takes a reused id for the old parent. */
 static void follow_references(struct undo *undo) {
-  if (!undo->may_have_references || undo->plan.writes_n < 2) return;
+  if (!undo->may_have_references || undo->plan.writes_n + undo->plan.reused_ids.n < 2) return;
   struct reference_set *references = reference_set_new();
   if (request_references(&undo->client, smaller_of(undo->target.timeout_ms, RETRY_ATTEMPT_MS), references) ==
       OUTCOME_DONE)

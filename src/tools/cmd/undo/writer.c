@@ -203,6 +203,22 @@ static void give_up_if_hopeless(struct writer *writer, struct undo_write *write)
   }
 }
 
+/* The cluster would accept these writes, and so give a deleted user's sessions to a new user, for example. */
+static void give_up_stray_children(struct writer *writer) {
+  for (size_t i = 0; i < writer->plan->stray_children.n; i++) {
+    const struct undo_stray_child child = writer->plan->stray_children.at[i];
+    if (child.write->state == UNDO_FINISHED) continue;
+    const struct undo_name parent = *child.parent;
+    struct bytes reason = {0};
+    bytes_printf(&reason,
+                 "another document has taken the id of its parent %.*s/%.*s; to give it that parent, "
+                 "name only the child or its collection in the undo",
+                 (int)parent.collection.n, parent.collection.at, (int)parent.id.n, parent.id.at);
+    give_up(writer, child.write, UNDO_REJECTED, bytes_text(&reason));
+    bytes_close(&reason);
+  }
+}
+
 static void give_up_large_cycle(struct writer *writer, const struct undo_group *cycle) {
   for (size_t i = 0; i < cycle->n; i++)
     if (cycle->writes[i]->state != UNDO_FINISHED)
@@ -671,6 +687,7 @@ enum outcome undo_write_plan(struct client *client, const struct undo_target *ta
    * matters. */
   const size_t ordered_n = plan->sequence != NULL ? plan->writes_n : plan->grouped_n;
   writer.is_single_threaded = true;
+  give_up_stray_children(&writer);
   check_large_groups(&workers[0]);
   for (size_t i = 0; i < plan->cycles.n; i++)
     if (plan->cycles.at[i].n > target->writes_max) give_up_large_cycle(&writer, &plan->cycles.at[i]);
