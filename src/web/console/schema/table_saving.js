@@ -6,6 +6,7 @@
 // before each later one. It stops if somebody else has changed them.
 
 import { compact, read } from '../shared/json.js';
+import { PROTOCOL_OF_NEW_CLUSTERS, PROTOCOL_RELATIONS } from '../shared/protocol.js';
 import { counted } from '../shared/written.js';
 import { idsOf, NO_TABLE, TableDraft } from './table_draft.js';
 import { finishingStep, mustFinishFirst, planOf, referencePath } from './table_plan.js';
@@ -18,8 +19,6 @@ import { duplicatesAt, refusalsOf, Refused, violationsIn } from './table_refusal
 /** @typedef {{removed_values?: Record<string, number>, moved_values?: Record<string, number>, incomplete?: number,
  *   extended?: true, warnings?: string[]}} TableReport */
 
-const PROTOCOL_OF_NEW_CLUSTERS = 10;
-const PROTOCOL_RELATIONS = 15;
 const EXAMPLES_MAX = 10;
 const CHANGED =
   'The stored table has changed meanwhile. The panel now shows it with your changes. Check it, and save again.';

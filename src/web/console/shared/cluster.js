@@ -3,6 +3,7 @@
 import { mergeHealth } from './health.js';
 import { here, isReached, know, leave, note, places } from './nodes.js';
 import { keepUpWithHttps } from './policy.js';
+import { PROTOCOL_ORIGINS, PROTOCOL_RELATIONS } from './protocol.js';
 import { rest } from './request.js';
 import { learnRights } from './rights.js';
 import { signed, token } from './token.js';
@@ -161,8 +162,6 @@ function addLeader(answers) {
     answers.set(led.answer.body.self, led.answer);
 }
 
-const PROTOCOL_ORIGINS = 12;
-const PROTOCOL_RELATIONS = 15;
 let protocolVersion = 0;
 
 /** Whether the cluster is known to be too old for references. */

@@ -1,0 +1,5 @@
+// The versions of the cluster's protocol that the console tells apart.
+
+export const PROTOCOL_OF_NEW_CLUSTERS = 10;
+export const PROTOCOL_ORIGINS = 12;
+export const PROTOCOL_RELATIONS = 15;
