@@ -230,6 +230,19 @@ test('references need no schema, and may be the id or lead to their own collecti
   assert.deepEqual(await exported('staff', 'badges'), before);
 });
 
+test('the sum of several dry runs is shown as an upper bound', OPTIONS, async (t) => {
+  await fillWith(cluster.leader, 'towns', 2001, (id) => ({ id, name: 'Harbour' }));
+  await send('PUT', 'towns/search/current', { fields: { name: 1 } });
+  await ask(cluster.followers[0], 'GET', '/v1/collections/towns?match=harbour'); // it waits for the index
+  await send('PUT', 'roads/r', { start: 1, end: 999 }); // as text, these are the first id and the last
+  for (const field of ['start', 'end']) await refer('roads', field, 'towns', 'cascade');
+  const page = await open(t, urlOf('towns?q=harbour'));
+  await see(page, 'Searched for words in name.');
+  await pick(page, 'Delete all 2,001');
+  await see(page, '2 documents of roads');
+  await see(page, 'This also deletes up to:');
+});
+
 test('a delete is announced although a proxy hides the references', OPTIONS, async (t) => {
   await fillWith(cluster.leader, 'shelves', 2, (id) => ({ id }));
   await send('PUT', 'books/b', { shelf: 1 });

@@ -161,11 +161,13 @@ export class DeleteEffects {
     this.isTooLarge = runs.some((run) => run.too_large);
     const hint = make('small', {}, 'It is too much for one step. Readers may see it half done, but never an orphan.');
     const offer = make('span', {}, 'Delete in parts (atomic=false)', hint);
+    // Several dry runs may each count the same document.
+    const upTo = runs.length > 1 ? ' up to' : '';
     element.classList.toggle('warning', this.count > 0);
     fill(
       element,
-      countList('This also deletes:', cascaded),
-      countList('This sets a reference to null in:', nulled),
+      countList(`This also deletes${upTo}:`, cascaded),
+      countList(`This sets a reference to null in${upTo}:`, nulled),
       this.count === 0 && 'No other document is deleted or changed.',
       this.isTooLarge && make('label', { class: 'check' }, this.parts, offer),
     );
