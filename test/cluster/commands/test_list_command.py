@@ -69,7 +69,8 @@ def test_expand(coracle):
 def test_join(coracle):
     words = ["list", "orders", "--join", '{"buyer": {"one": "users", "by": "user"}}', "--fields", "n", "--sort", "-n"]
     assert rows(coracle(*words)) == [{"n": 2, "buyer": None}, {"n": 1, "buyer": {"id": "ada", "name": "Ada"}}]
-    assert cells(coracle(*words, "n:eq=1", "--output=text")) == [["n", "buyer.id", "buyer.name"], ["1", "ada", "Ada"]]
+    assert cells(coracle(*words, "--output=text")) == [["n", "buyer.id", "buyer.name"], ["2"], ["1", "ada", "Ada"]]
+    assert cells(coracle(*words, "n:eq=2", "--output=text")) == [["n", "buyer"], ["2", "null"]]
     assert ["parts.0.name", "buyer"] in cells(coracle(*words, "--explain", "--output", "text"))
     assert "JSON object" in coracle("list", "orders", "--join", "users", status=USAGE).stderr
     assert "COLLECTION" in coracle("list", "--join", "{}", status=USAGE).stderr

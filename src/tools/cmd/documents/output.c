@@ -77,7 +77,7 @@ struct cells {
   struct bytes flat;               /* the row as a JSON object with one field for each cell */
   struct json_cursor cursor;       /* in `flat` */
   struct bytes name, text;         /* of the current cell */
-  bool is_number;
+  bool is_number, is_null;
 };
 
 /* Adds a cell with the current name. */
@@ -204,6 +204,7 @@ static bool cells_next(struct cells *cells) {
   json_decode(name, &cells->name);
   output_append_value(value, &cells->text);
   cells->is_number = json_type(value) == JSON_NUMBER;
+  cells->is_null = json_type(value) == JSON_NULL;
   return true;
 }
 
@@ -226,6 +227,7 @@ struct column {
   struct bytes cell; /* of the row that is being added */
   size_t width;      /* of the widest cell, uncut */
   bool has_text;     /* not all values are numbers */
+  bool has_value;    /* not all values are null */
   bool may_be_cut;
   bool is_hidden; /* the terminal is too narrow for it */
 };
@@ -299,6 +301,45 @@ static size_t add_column(struct column *columns, size_t *n, const struct bytes *
   return i;
 }
 
+/* Returns true if the cell of that name holds the value at one of the paths, or an array around it. */
+static bool shows_path(struct slice name, const struct json_paths *paths) {
+  struct bytes prefix = {0};
+  bool is_found = false;
+  for (const struct json_path *path = paths->paths; path < paths->paths + paths->n; path++) {
+    prefix.n = 0;
+    for (size_t i = 0; i < path->n && !is_found; i++) {
+      if (i > 0) bytes_append_string(&prefix, ".");
+      bytes_append_slice(&prefix, path->steps[i].name);
+      is_found = slice_equal(slice_of_bytes(&prefix), name);
+    }
+  }
+  bytes_close(&prefix);
+  return is_found;
+}
+
+static bool has_nested_column(const struct column *columns, size_t n, struct slice parent) {
+  for (size_t i = 0; i < n; i++) {
+    const struct slice name = slice_of_bytes(&columns[i].name);
+    if (name.n > parent.n && name.at[parent.n] == '.' &&
+        slice_equal((struct slice){name.at, parent.n}, parent))
+      return true;
+  }
+  return false;
+}
+
+/* An object whose fields are columns, such as owner.name, needs no column for the rows in which it is null.
+ */
+static void remove_null_parents(struct column *columns, size_t *n, const struct json_paths *fields) {
+  for (size_t i = *n; i > 0; i--) {
+    struct column *column = &columns[i - 1];
+    const struct slice name = slice_of_bytes(&column->name);
+    if (column->has_value || !shows_path(name, fields) || !has_nested_column(columns, *n, name)) continue;
+    bytes_close(&column->name);
+    memmove(column, column + 1, (*n - i) * sizeof *column);
+    (*n)--;
+  }
+}
+
 /* `columns` has room for TABLE_COLUMNS_MAX, and begins with the `n` that come first. This releases them. */
 static bool print_table(struct slice array, uint64_t rows_max, enum output_rows kind,
                         const struct json_paths *fields, struct column *columns, size_t n,
@@ -316,8 +357,10 @@ static bool print_table(struct slice array, uint64_t rows_max, enum output_rows 
       const size_t width = terminal_width(slice_of_bytes(&cells.text));
       if (width > columns[i].width) columns[i].width = width;
       if (!cells.is_number) columns[i].has_text = true;
+      if (!cells.is_null) columns[i].has_value = true;
     }
   }
+  remove_null_parents(columns, &n, fields);
   if (n == 0) return true;
 
   const size_t limit = fit_columns(columns, n);
@@ -366,22 +409,6 @@ bool output_table(struct slice array, uint64_t rows_max, enum output_rows kind, 
   query_close(&query);
   bytes_close(&fault);
   return is_whole;
-}
-
-/* Returns true if the cell of that name holds the value at one of the paths, or an array around it. */
-static bool shows_path(struct slice name, const struct json_paths *paths) {
-  struct bytes prefix = {0};
-  bool is_found = false;
-  for (const struct json_path *path = paths->paths; path < paths->paths + paths->n; path++) {
-    prefix.n = 0;
-    for (size_t i = 0; i < path->n && !is_found; i++) {
-      if (i > 0) bytes_append_string(&prefix, ".");
-      bytes_append_slice(&prefix, path->steps[i].name);
-      is_found = slice_equal(slice_of_bytes(&prefix), name);
-    }
-  }
-  bytes_close(&prefix);
-  return is_found;
 }
 
 void output_preview(struct slice array, uint64_t rows_max, const struct json_paths *leading) {
