@@ -75,3 +75,23 @@ def test_rejected_rows_keep_the_type_of_their_ids(tmp_path, shared_trio):
     assert "--numbers=id" in done.stderr.partition("coracle import ")[2]
     table = node.request("POST", "/v1/collections/customers?dry_run=true", "id\n1\n", {"Content-Type": "text/csv"})
     assert b"use numbers=id" in table.body
+
+
+def test_json_from_copy_is_pointed_out(tmp_path, shared_trio):
+    """The lines with advice are as PostgreSQL 15 copies the results of row_to_json() and json_agg()."""
+    node = shared_trio.wait_leader()
+    line_break, quote = r'{"id":1,"s":"a\\nb"}', r'{"id":2,"s":"say \\"hi\\""}'
+    for name, lines, status, has_advice in (
+        ("valid.json", [line_break, r'{"id":3,"s":"C:\\\\dir"}', '{"id":4}'], 0, True),
+        ("some_refused.json", [line_break, quote], 1, True),
+        ("first_refused.json", [quote, line_break], 1, True),
+        ("all_refused.ndjson", [quote] * 11, 1, True),
+        ("array.json", [r'[{"id":1}, \n {"id":2}]'], 1, True),
+        ("ordinary.json", [line_break, r'{"id":2,"s":"a\nb"}'], 0, False),
+        ("paths.json", [r'{"id":1,"s":"C:\\dir"}', r'{"id":2,"s":"C:\\new"}'], 0, False),
+        ("cut.json", ['{"id":1,"s":"a\\'], 1, False),
+    ):
+        (tmp_path / name).write_text("\n".join(lines))
+        done = run(tmp_path, "import", tmp_path / name, status=status, CORACLE_NODE=node.address)
+        assert ("psql -XAtc" in done.stderr) == has_advice, name
+    assert node.get("/v1/collections/valid/1").json() == json.loads(line_break)

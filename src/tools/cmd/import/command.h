@@ -32,6 +32,7 @@ struct import {
   struct import_options options;
   struct import_reading reading;
   struct import_source source;
+  struct import_backslashes backslashes;
   struct import_ids ids;
   struct import_target target;
   struct schema *schema; /* owned; the collection's; may be NULL */

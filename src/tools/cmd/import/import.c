@@ -468,7 +468,9 @@ static bool reserve_numbers(struct import *import) {
 
 static bool next_document(struct import *import, struct import_document *document, struct bytes *why) {
   if (!import_next(&import->source, document, why)) return false;
-  if (document->object.n > 0 && import->source.form != IMPORT_CSV)
+  if (import->source.form == IMPORT_CSV) return true;
+  import_note_backslashes(&import->backslashes, &import->source, document);
+  if (document->object.n > 0)
     import->wrappers |= import_find_wrappers(document->object, slice_of_bytes(&import->ids.member));
   return true;
 }
@@ -479,6 +481,15 @@ static void warn_of_extended_json(const struct import *import) {
   import_describe_wrappers(import->wrappers, &text);
   fwrite(text.data, 1, text.n, stderr);
   bytes_close(&text);
+}
+
+static void warn_of_doubled_backslashes(const struct import *import) {
+  if (import->backslashes.doubled_line == 0) return;
+  fprintf(stderr,
+          "coracle import: warning: the file seems to be escaped twice, first in line %" PRIu64
+          ". A line break is then stored as the text \\n, and a document with a quote is refused. %s. "
+          "To correct stored documents, import the new file with the same ids and --existing=replace\n",
+          import->backslashes.doubled_line, IMPORT_COPY_ADVICE);
 }
 
 /* --documents may name an object such as {"key": {...}}. Appends a warning if a key would be stored nowhere,
@@ -536,6 +547,7 @@ static bool announce_and_confirm(struct import *import) {
   if (!import->is_interactive) return true;
   import_preview(source);
   warn_of_extended_json(import);
+  warn_of_doubled_backslashes(import);
   if (question_confirm("Store them?", QUESTION_DEFAULT_YES)) return true;
   fputs("coracle import: nothing was stored\n", stderr);
   return false;
@@ -639,7 +651,10 @@ static int store_file(struct import *import) {
   for (bool is_first = true; is_stored; is_first = false) {
     read_batch(import);
     if (import->batch.n == 0 || import_is_interrupted()) break;
-    if (is_first && !check_first_batch(import)) return 1;
+    if (is_first && !check_first_batch(import)) {
+      if (!import->is_interactive) warn_of_doubled_backslashes(import);
+      return 1;
+    }
     is_stored = import_store(&import->target, &import->batch);
     record_outcomes(import, &import->batch, false);
   }
@@ -651,8 +666,11 @@ static int store_file(struct import *import) {
   const bool is_whole = is_stored && import->batch.n == 0 && import->source.error == 0;
   if (!is_stored && !import_is_interrupted()) client_print_error(&import->client);
   if (import->source.error != 0) refuse_file(import, strerror(import->source.error));
-  /* At a terminal, this warning came before the confirmation. */
-  if (!import->is_interactive) warn_of_extended_json(import);
+  /* At a terminal, these warnings came before the confirmation. */
+  if (!import->is_interactive) {
+    warn_of_extended_json(import);
+    warn_of_doubled_backslashes(import);
+  }
   if (is_whole) import_print_warnings(import);
   /* An unfinished import reports no refusals, since resuming it will refuse those documents again. */
   if (is_whole) import_report_refused(import);

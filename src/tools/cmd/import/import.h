@@ -2,6 +2,7 @@
  *
  *     source.c     reads the documents of a CSV, JSON or NDJSON file
  *     extended_json.c  unwraps the values of a file from MongoDB
+ *     copy_text.c  recognises JSON whose backslashes a database has doubled
  *     ids.c        finds or makes their ids
  *     numbers.c    reserves the ids for a serial table
  *     target_schema.c  fetches the collection's schema, by which the file is read
@@ -106,6 +107,23 @@ bool import_unwrap(struct slice object, struct bytes *out, struct bytes *why);
 /* Returns a bit for each kind of wrapper in the object. An id is always unwrapped, so it does not count. */
 unsigned import_find_wrappers(struct slice object, struct slice id_field);
 void import_describe_wrappers(unsigned kinds, struct bytes *out);
+
+/* ---- Doubled backslashes: copy_text.c ---- */
+
+#define IMPORT_COPY_ADVICE                                                                                   \
+  "PostgreSQL's COPY, psql's \\copy and mysql add backslashes to JSON. If one of them wrote this file, "     \
+  "export it again with psql -XAtc 'SELECT to_jsonb(t) FROM my_table t', or with mysql --raw"
+
+/* What the documents of a JSON file have shown so far. */
+struct import_backslashes {
+  uint64_t doubled_line; /* of the first that looks like COPY's text; 0 if none does, or if `are_ordinary` */
+  bool are_ordinary;     /* COPY cannot have written one of the valid documents */
+};
+
+/* Returns true if the text has COPY's escapes, and is valid JSON once they are decoded. */
+bool import_is_copy_text(const struct import_source *, struct slice text);
+void import_note_backslashes(struct import_backslashes *, const struct import_source *,
+                             const struct import_document *);
 
 /* ---- Ids: ids.c ---- */
 

@@ -164,6 +164,10 @@ static bool check_json_syntax(struct import_source *source, struct bytes *why) {
         begin = end + 1;
       bytes_printf(why, "line %" PRIu64 ", character %zu: %s. Nothing was stored", line,
                    (size_t)(at - begin) + 1, error.detail);
+      const char *line_end = memchr(at, '\n', rest.n - error.offset);
+      if (line_end == NULL) line_end = rest.at + rest.n;
+      if (import_is_copy_text(source, (struct slice){begin, (size_t)(line_end - begin)}))
+        bytes_append_string(why, ". " IMPORT_COPY_ADVICE);
       return false;
     }
     /* The first value was valid, and another begins at the offset. */
