@@ -14,7 +14,8 @@ PROSE = re.compile(r"/(detail|warnings?|hint|label|columns/\d+/note)$")  # Text 
 DAY_S = 86400
 GENERATED_ID = re.compile(r"\b0[0-9A-HJKMNP-TV-Z]{25}\b")
 TIME = re.compile(r"(20(?:2[6-9]|[3-9]\d)-\d\d-\d\d)[T ]\d\d:\d\d:\d\d(?:\.\d+)?")  # generated data is older
-MILLISECONDS = re.compile(r'(?:(?<="due":)|(?<=_at_ms":)) ?(\d{13})\b')
+DUE = re.compile(r'(?<="due":) ?(\d{13})\b')
+DEADLINE = re.compile(r'(?<=_at_ms":) ?(\d{13})\b')
 TIME_TO_LIVE = re.compile(r'(expires[_-]in\w*": ?)"?(\d+)(?:\.\d+)?"?')
 REVISION = re.compile(r'("(?:revision|etag|if_match)": ?)(?:"\\"(\d{1,9})\\""|"(\d{1,9})"|(\d+))')
 RANDOM = [
@@ -41,8 +42,13 @@ class Outcome:
     message: str = ""  # only shown
 
 
+def days_until(milliseconds: re.Match[str]) -> str:
+    return f'"<in {round((int(milliseconds[1]) / 1000 - time.time()) / DAY_S)} days>"'
+
+
 def round_times_to_live(text: str) -> str:
     """Programs give round times of several days, so two digits stay the same for over an hour."""
+    text = DEADLINE.sub(days_until, text)  # Each backup derives it anew, so its last digits vary.
     return TIME_TO_LIVE.sub(lambda match: f'{match[1]}"<{int(match[2]):.1e}>"', text)
 
 
@@ -64,8 +70,7 @@ def mask(text: str, earlier_times: set[str], written: range) -> str:
         return "<earlier>" if match[0][:23] in earlier_times else "<now>"
 
     text = TIME.sub(of_time, REVISION.sub(of_revision, round_times_to_live(text)))
-    text = MILLISECONDS.sub(lambda match: f'"<in {round((int(match[1]) / 1000 - time.time()) / DAY_S)} days>"', text)
-    return mask_random_values(text)
+    return mask_random_values(DUE.sub(days_until, text))
 
 
 @lru_cache(maxsize=1024)  # The sides mostly return the same text.
