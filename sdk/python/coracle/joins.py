@@ -7,6 +7,7 @@ from typing import Any, Union
 
 from .arguments import _collection_name, _fields, _optional_count, _wrong
 from .errors import Document
+from .field_rules import _rules_of
 from .filters import _encode_relation, _filtered_collections
 from .loading import _load_document
 from .models import _is_model
@@ -34,6 +35,8 @@ class _Joining:
             self.model, self._has_relationships = into or own_model, True
             join = _relationship_parts(own_model, join, {own_model: _collection_name(collection)})
         self.parts = {} if join is None else _encode_join(own_model, join, time_format)
+        if self.model is None:
+            _refuse_unmasking(collection, join)
 
     def load(self, document: Document | None) -> Any:
         if document is not None and self._has_relationships:
@@ -61,6 +64,19 @@ def _encode_join(model: Any, join: object, time_format: _TimeFormat) -> Document
         _unstored_names(related, [*_filter_paths(part.get("filter", {})), *_sort_paths(part["sort"])])
         parts[name] = {option: value for option, value in part.items() if value is not None}
     return parts
+
+
+def _refuse_unmasking(collection: object, join: Any) -> None:
+    """Takes a valid join whose results are dicts. No validator runs on these, so nothing would mask their values."""
+    if _rules_of(collection).masked:
+        name = _collection_name(collection)
+        raise TypeError(
+            f'A join gives dicts, which would show the masked fields of "{name}". Pass `into` with a model that masks '
+            f'them, or use db["{name}"] to get the stored values.'
+        )
+    for part in (join or {}).values():
+        for kind in part.keys() & {"one", "many", "first"}:
+            _refuse_unmasking(part[kind], part.get("join"))
 
 
 def _joined_collections(parts: Document) -> Iterator[str]:

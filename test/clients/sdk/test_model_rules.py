@@ -362,3 +362,26 @@ def test_an_excluded_field_is_refused(db: Any) -> None:
 
     with pytest.raises(ValueError, match="not stored"):
         db.collection("users", model=User, derived=["password"])
+
+
+def test_a_join_does_not_reveal_a_masked_field(db: Any, name: str) -> None:
+    @dataclass
+    class Parcel:
+        order: Order
+
+    orders, parcels = db.collection(name, model=Order, **RULES), db[f"{name}-parcels"]
+    orders.add(OPEN)
+    parcels.put("a", {})
+    join = {"order": {"one": orders, "by": "id"}}
+    for read in (
+        lambda: orders.get("a", join={"parcels": {"count": parcels, "by": "id"}}),
+        lambda: list(parcels.list(join=join)),
+        lambda: parcels.first({}, join={"same": {"many": parcels, "by": "id", "join": join}}),
+        lambda: db.transaction(lambda tx: tx.get(parcels, "a", join=join)),
+        lambda: db.read(lambda view: [view.page(parcels, {}, join=join)]),
+    ):
+        with pytest.raises(TypeError, match="would show the masked fields"):
+            read()
+    assert parcels.get("a", join=join, into=Parcel).order.card == "11"
+    assert parcels.get("a", join={"order": {"one": db[name], "by": "id"}})["order"] == OPEN
+    assert parcels.get("a", join={"orders": {"count": orders, "by": "id"}})["orders"] == 1
