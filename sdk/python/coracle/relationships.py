@@ -30,8 +30,7 @@ def _relationship_parts(model: Any, paths: Iterable[object], collections: dict[A
 
 
 def _relationship_part(model: Any, name: str, inner_paths: list[str], collections: dict[Any, str]) -> Document:
-    def unsupported(reason: str) -> TypeError:
-        advice = f"Write the join as a dict, with into={model.__name__}."
+    def unsupported(reason: str, advice: str = f"Write the join as a dict, with into={model.__name__}.") -> TypeError:
         return TypeError(f'The relationship "{name}" of {model.__name__} {reason}. {advice}')
 
     def referring_field(condition: Any, pairs: list[Any], parent: Any, child: Any) -> str:
@@ -62,7 +61,8 @@ def _relationship_part(model: Any, name: str, inner_paths: list[str], collection
         collection, inner = links.name, {_LINK_TARGET: {"one": collection, "by": by, "join": inner}}
     sort = [_sort_field(child, each) for each in relationship.order_by or ()]
     if None in sort:
-        raise unsupported(f'is ordered by something other than the columns of "{collection}"')
+        reason = f'is ordered by something other than the columns of "{collection}"'
+        raise unsupported(reason, "A join cannot sort by that. Remove order_by, and sort the list in Python.")
     kind = "many" if relationship.uselist else "first"
     return {kind: collection, "by": referring_field(*condition, model, child), "sort": sort or None, "join": inner}
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import operator
 import sys
 from typing import Any
 
@@ -110,7 +111,11 @@ class _SqlTable:
         in_session = None
         for relationship in parent.__mapper__.relationships if parent else ():
             uses_key = any(column is key.parent for _, column in relationship.synchronize_pairs)
-            if not uses_key or relationship.direction.name == "MANYTOONE":
+            if not uses_key or relationship.viewonly or relationship.direction.name == "MANYTOONE":
+                continue
+            conditions = [each for each in (relationship.primaryjoin, relationship.secondaryjoin) if each is not None]
+            if any(getattr(each, "operator", None) is not operator.eq for each in conditions):
+                self._warn(f"A delete does not follow {relationship}, since a reference cannot have its condition.")
                 continue
             if relationship.cascade.delete:
                 return "cascade"

@@ -38,6 +38,9 @@ class Hero(Numbered, table=True):
 
 class Power(Numbered, table=True):
     team_id: Optional[int] = Field(default=None, foreign_key="team.id")
+    heroes: list[Hero] = Relationship(
+        link_model=Skill, sa_relationship_kwargs={"order_by": "Hero.code", "viewonly": True}
+    )
 
 
 class Medal(Numbered, table=True):

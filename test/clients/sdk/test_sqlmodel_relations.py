@@ -24,7 +24,7 @@ if importlib.util.find_spec("sqlmodel"):
     from sqlalchemy import CheckConstraint, Index, text
     from sqlalchemy.exc import IntegrityError
     from sqlalchemy.orm import registry
-    from sqlmodel import Field, Session, SQLModel, create_engine, select
+    from sqlmodel import Field, Relationship, Session, SQLModel, create_engine, select
 else:
     pytestmark = pytest.mark.skip(reason="it needs SQLModel, which `make test-pydantic` has")
 
@@ -111,6 +111,8 @@ def test_a_joined_instance_is_written_back_without_a_copy(db: Any, tables: Any, 
     assert 'relationship "team" of Hero is not stored' in caplog.text
     with pytest.raises(TypeError, match="It has: team, mentor, powers"):
         heroes.get(id, join=["teams"])
+    with pytest.raises(TypeError, match="Remove order_by"):
+        heroes.get(id, join=["powers.heroes"])
 
 
 def test_the_clients_types_work_in_a_table(db: Any, name: str, caplog: Any) -> None:
@@ -149,3 +151,20 @@ def test_what_is_left_out_is_warned_of(db: Any, name: str, caplog: Any) -> None:
         assert f"{part} is left out" in caplog.text
     [warning] = db[name].schema(Account, table=True)["warnings"]
     assert "the primary key (login)" in warning and "the foreign key (boss)" in warning
+
+
+def test_a_relationship_with_a_condition_does_not_delete_all_children(caplog: Any) -> None:
+    class Other(SQLModel, registry=registry()):
+        id: int = Field(primary_key=True)
+
+    class Post(Other, table=True):
+        author_id: int = Field(foreign_key="author.id")
+        is_draft: bool
+
+    class Author(Other, table=True):
+        drafts: list[Post] = Relationship(cascade_delete=True, sa_relationship_kwargs={
+            "primaryjoin": "and_(Author.id == Post.author_id, Post.is_draft)",
+        })
+
+    assert declarations(Author, Post)["collections"]["post"]["references"]["author_id"]["on_delete"] == "refuse"
+    assert "does not follow Author.drafts" in caplog.text
