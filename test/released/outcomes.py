@@ -24,6 +24,7 @@ RANDOM = [
     (re.compile(r"\b(?=\d*[a-f])[0-9a-f]{16,}\b|\b\d{32}\b"), "<hash>"),
     (re.compile(r'"(position|checksum|holder|worker|stamp|record)": ?"[^"]*"'), r'"\1":"<opaque>"'),
     (re.compile(r'"(coracle-(?:staleness|revision)[\w-]*)": "\d+"'), r'"\1":"<number>"'),
+    (re.compile(r"^(\(revision\) +)\d+$", re.M), r"\1<number>"),
     (re.compile(r"^id: .*", re.M), "id: <opaque>"),
     (re.compile(r"(revision|--change|--to|--until)[ =]\d+"), r"\1 <number>"),
     (re.compile(r'"state":"(?:ready|building|waiting)","documents":\d+'), '"state":"<any>","documents":"<any>"'),

@@ -109,6 +109,8 @@ def needs_of(request: Message) -> set[str]:
         return set()  # Only a slow run renews its lease.
     needs = {route}
     for name, value in parse_qsl(target.partition("?")[2]):
+        if name == "expires_in" and value.isdecimal():
+            value = f"{int(value):.1e}"  # An undo sends the time that is left.
         if ":" not in name and name != "wait_ms":
             needs.add(f"{route} with {name}" + (f"={value}" if name in ("consistency", "expires_in") else ""))
     if is_write(request) and "idempotency-key" not in request.headers:
