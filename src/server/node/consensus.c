@@ -163,6 +163,7 @@ static void carry_out(struct node *node, const struct coracle_raft_effects *effe
   const bool committed = effects->commit_index >= node->logged.configuration &&
                          node->committed_configuration != node->logged.configuration;
   if (committed) node->committed_configuration = node->logged.configuration;
+  const uint64_t former_leader = node->leaders.leader, former_term = node->leaders.term;
   if (effects->role_changed || node->leaders.leader == 0) leaders_changed(node);
   commit_latency_on_step(node, effects);
   if (effects->role_changed) {
@@ -172,7 +173,9 @@ static void carry_out(struct node *node, const struct coracle_raft_effects *effe
       peers_close_followers(node->peers);
     else if (replica_lacks_memory(node->replica)) /* a stream that is not read would never end */
       peers_close_leader(node->peers);
-    connections_leader_is(node->connections, node_view(node), status.leader);
+    /* A leader that was elected again may have lost power, and with it the connections for writes. */
+    const bool is_reelected = status.leader == former_leader && status.term != former_term;
+    connections_leader_is(node->connections, node_view(node), is_reelected ? 0 : status.leader);
     consensus_take_upgraded(node);
   }
   if (effects->role_changed || new_members || committed) consensus_changed(node);

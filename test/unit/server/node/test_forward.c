@@ -3,6 +3,7 @@
  * 504 and an unknown outcome if it was sent; if it was not, or has a key, it is sent to the next leader. */
 #include "world.h"
 
+#include "node/internal.h"
 #include "node_look.h"
 
 #include <stdio.h>
@@ -201,6 +202,29 @@ TEST(it_sends_on_after_a_power_cut) {
     assert_answer(w, follower, "PUT", "/v1/collections/c/x", "{}", 200, NULL);
     world_free(w);
   }
+}
+
+/* The follower misses the election, so it never lacks a leader. Nothing tells it that its idle connections
+ * for writes have died. */
+TEST(it_sends_on_when_the_leader_returns_from_a_power_cut) {
+  unsigned returns = 0;
+  for (uint64_t seed = 1; seed <= 20; seed++) {
+    struct world *w = formed_of(
+        (struct world_options){.seed = seed, .durable = true, .follower_writes = API_FORWARD_WRITES});
+    const int leader = world_leader(w), follower = a_follower(w), third = (follower + 1) % 3;
+    assert_answer(w, follower, "PUT", "/v1/collections/c/x", "{}", 201, NULL);
+    world_run(w, HEARTBEAT_MS);
+    world_cut_power(w, leader);
+    world_cut_power(w, third);
+    if (seed % 2 == 0) peers_close_leader(world_node(w, follower)->peers); /* as for a new memory limit */
+    world_start(w, leader);
+    world_start(w, third);
+    WORLD_UNTIL(w, world_is_formed(w), 5000);
+    returns += world_leader(w) == leader;
+    assert_answer(w, follower, "PUT", "/v1/collections/c/x", "{}", 200, NULL);
+    world_free(w);
+  }
+  assert_true(returns > 0);
 }
 
 /* ---- The leader vanishes ---- */
