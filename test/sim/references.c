@@ -223,6 +223,16 @@ static void declare_all(struct related *r) {
   bytes_close(&target);
 }
 
+/* A client may have given the new name another reference meanwhile. The refusal then says to delete the old
+ * one. */
+static void finish_renaming(struct world *w) {
+  const int leader = world_leader(w);
+  if (world_status(w, leader, "PUT", RENAMING, RENAMING_SCHEMA) == 200) return;
+  assert_answer(w, leader, "PUT", RENAMING, RENAMING_SCHEMA, 409, "field_in_use");
+  assert_answer(w, leader, "DELETE", COLLECTIONS "r0/references/a", NULL, 204, NULL);
+  assert_answer(w, leader, "PUT", RENAMING, RENAMING_SCHEMA, 200, NULL);
+}
+
 /* ---- A seed ---- */
 
 static void draw_call(void *related, struct burst_call *call) {
@@ -258,12 +268,24 @@ static void draw_call(void *related, struct burst_call *call) {
 }
 
 void references_run(struct sim *s) {
-  enum { RENAMING_REFUSALS = 4 }; /* the first ones */
-  static const char *const refusals[] = {
-      "schema_violated",    "field_being_filled",  "invalid_field",        "documents_violate_schema",
-      "reference_missing",  "still_referenced",    "parent_cannot_expire", "documents_violate_reference",
-      "reference_conflict", "reference_not_found", "write_conflict",       "not_unique",
-      "document_exists",    "document_not_found",  "precondition_failed",  NULL};
+  enum { RENAMING_REFUSALS = 5 }; /* the first ones */
+  static const char *const refusals[] = {"schema_violated",
+                                         "field_being_filled",
+                                         "field_in_use",
+                                         "invalid_field",
+                                         "documents_violate_schema",
+                                         "reference_missing",
+                                         "still_referenced",
+                                         "parent_cannot_expire",
+                                         "documents_violate_reference",
+                                         "reference_conflict",
+                                         "reference_not_found",
+                                         "write_conflict",
+                                         "not_unique",
+                                         "document_exists",
+                                         "document_not_found",
+                                         "precondition_failed",
+                                         NULL};
   struct world *w = s->world;
   struct related related = {.sim = s}, *r = &related;
   r->bursts = (struct bursts){
@@ -292,7 +314,7 @@ void references_run(struct sim *s) {
   declare_all(r);
   bursts_run(&r->bursts, BURSTS);
   WORLD_UNTIL(w, r->bursts.model->expiring_n == 0, 1000 * EXPIRES_IN_MAX);
-  if (r->is_renamed) assert_answer(w, world_leader(w), "PUT", RENAMING, RENAMING_SCHEMA, 200, NULL);
+  if (r->is_renamed) finish_renaming(w);
   s->counts[COUNT_RENAMED] = r->is_renamed;
   declare_all(r);
 
