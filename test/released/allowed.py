@@ -52,6 +52,12 @@ def concerns_refused_rows(difference: Difference) -> bool:
     return has_refused and set(old.stored.values()) <= set(new.stored.values())
 
 
+def announced_refusal(difference: Difference) -> bool:
+    """Tells whether the old dry run had a question that is now optional, or that concerned `numbers=id`."""
+    old, new = difference.old.returned["body"], difference.new.returned["body"]
+    return '"questions":[{' in old and ("optional_questions" in new or "numbers names the unknown column “id”" in old)
+
+
 IMPORT = r"coracle import|text/csv|^POST .*x-ndjson|add_all|addAll"
 ALLOWED = [
     Allowed(
@@ -63,8 +69,9 @@ ALLOWED = [
         "routes", "^coracle (schema|declarations)", new_route(r"PUT .*/schema/current with dry_run"),
     ),
     Allowed(
-        "0.6.0", "After a lost response, `add` and `put` did not return the document as it was stored.",
-        "returned|routes", r"items\.(add|put)\(", lambda each: each.program.access == "lossy" and is_released(each),
+        "0.6.0", "After a lost response, `add`, `put` and `update` did not return the document as it was stored.",
+        "returned|routes", r"items\.(add|put|update)\(",
+        lambda each: each.program.access == "lossy" and is_released(each),
     ),
     Allowed(
         "0.6.0", "A response has a further header or field, outside of any document.",
@@ -85,6 +92,18 @@ ALLOWED = [
     Allowed(
         "0.6.0", "A dry run shows these conversions.",
         "returned/body", r"dry_run=true.*text/csv", lambda difference: difference.program.schema != "none",
+    ),
+    Allowed(
+        "0.7.0", "The dry run showed a question for which the import was refused. The import now runs.",
+        "returned/body", r"dry_run=true.*text/csv", announced_refusal,
+    ),
+    Allowed(
+        "0.7.0", "A table refused the spaces around a value of an enum. A dry run shows that they are dropped.",
+        r"returned/body/\d+/document/status$", r"dry_run=true.*text/csv", lambda each: each.was.strip() == each.now,
+    ),
+    Allowed(
+        "0.6.0 0.7.0", "A model's patch could hold no set. It now reaches the node, which may lack the document.",
+        "status", "model=Order", lambda each: "type set" in each.old.message and "no document" in each.new.message,
     ),
     Allowed(
         "0.6.0", "The releases contradict each other on whether `update` stores what a validator has changed.",
