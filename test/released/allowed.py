@@ -154,6 +154,10 @@ ALLOWED = [
         "status", "^coracle delete c a --dry-run", lambda each: each.was == "exit 2",
     ),
     Allowed(
+        "0.7.0", "The call lacks the permission, and its filter is refused too. The filter is now checked first.",
+        "status", "^coracle (delete|patch)", lambda each: each.was == "exit 6" and "blank item" in each.new.message,
+    ),
+    Allowed(
         "0.7.0", "A dry run passed a patch that the real run refuses.",
         "status", "^coracle patch .*(colour|stats).*--dry-run", lambda each: each.now == "exit 4",
     ),
