@@ -158,6 +158,11 @@ ALLOWED = [
         "status", "^coracle (delete|patch)", lambda each: each.was == "exit 6" and "blank item" in each.new.message,
     ),
     Allowed(
+        "0.7.0", "A proposal allowed only null in a field that had no value yet, so it could never get one.",
+        r"returned/stdout/properties/\w+/(type|default)$", "--propose",
+        lambda each: f"field {each.path.split('/')[-2]} has only been null" in each.new.message,
+    ),
+    Allowed(
         "0.7.0", "A dry run passed a patch that the real run refuses.",
         "status", "^coracle patch .*(colour|stats).*--dry-run", lambda each: each.now == "exit 4",
     ),
