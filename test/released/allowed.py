@@ -163,6 +163,11 @@ ALLOWED = [
         lambda each: f"field {each.path.split('/')[-2]} has only been null" in each.new.message,
     ),
     Allowed(
+        "0.7.0", "The call lacks --yes, and its patch is refused too. The patch is now checked before the question.",
+        "status", "^coracle patch .*(colour|stats)",
+        lambda each: "cannot ask" in each.old.message and each.now == "exit 4",
+    ),
+    Allowed(
         "0.7.0", "A dry run passed a patch that the real run refuses.",
         "status", "^coracle patch .*(colour|stats).*--dry-run", lambda each: each.now == "exit 4",
     ),
