@@ -101,6 +101,13 @@ def has_removed_unopened_file(node):
     return failed is not None and not (node.data_dir / failed[1]).exists()
 
 
+def has_measured_again(node):
+    """The disk thread regularly opens the snapshot for its size, to estimate the room for an undo. If that fails, the
+    next measurement corrects the estimate."""
+    trace = strace.trace_file(node).read_text(errors="replace")
+    return re.search(r'^(\d+ +openat\(\d+, "snapshot/\w+", O_RDONLY).*INJECTED(?s:.*)^\1.* = \d+$', trace, re.M)
+
+
 def check_ended(node, effect):
     """As the fault has it: killed, or with a message that names the file. False when it runs, since it has not
     come to that call. A call for a file that the node does not depend on may fail, with a warning."""
@@ -113,7 +120,8 @@ def check_ended(node, effect):
         return True
     wait_until(
         f"{node} ends or warns",
-        lambda: not node.is_running or node.logged(HARMLESS_FAULT) or has_removed_unopened_file(node),
+        lambda: not node.is_running or node.logged(HARMLESS_FAULT) or has_removed_unopened_file(node)
+        or has_measured_again(node),
     )
     if node.is_running:
         node.kill()
@@ -237,6 +245,20 @@ def test_forget(make_cluster, call, effect, measured):
         count += 1
     assert count > 0
     measured(f"{count} forgets: {effect} at {call}")
+
+
+@pytest.mark.long
+def test_a_failed_measurement_ends_no_node(make_cluster):
+    node = make_cluster(1).start().wait_leader()
+    write_address(node)
+    forget(node)  # so that there is a snapshot
+    tracer = strace.attach(node, "openat:error=EIO:when=1", strace.data_paths(node))
+    try:
+        wait_until("it has measured again", lambda: has_measured_again(node))
+        assert try_to_write(node, "after")
+    finally:
+        node.kill()
+        strace.detach(tracer)
 
 
 def strike_at_calls(effect):
