@@ -105,7 +105,11 @@ def has_measured_again(node):
     """The disk thread regularly opens the snapshot for its size, to estimate the room for an undo. If that fails, the
     next measurement corrects the estimate."""
     trace = strace.trace_file(node).read_text(errors="replace")
-    return re.search(r'^(\d+ +openat\(\d+, "snapshot/\w+", O_RDONLY).*INJECTED(?s:.*)^\1.* = \d+$', trace, re.M)
+    failed = re.search(r'^(\d+ +openat\(\d+, "snapshot/\w+", O_RDONLY).*INJECTED', trace, re.M)
+    if failed is None:
+        return False
+    thread_and_call, later_lines = failed[1], trace[failed.end():].splitlines()
+    return any(line.startswith(thread_and_call) and re.search(r" = \d+$", line) for line in later_lines)
 
 
 def check_ended(node, effect):

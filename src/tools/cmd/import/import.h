@@ -114,7 +114,7 @@ void import_describe_wrappers(unsigned kinds, struct bytes *out);
   "PostgreSQL's COPY, psql's \\copy and mysql add backslashes to JSON. If one of them wrote this file, "     \
   "export it again with psql -XAtc 'SELECT to_jsonb(t) FROM my_table t', or with mysql --raw"
 
-/* What the documents of a JSON file have shown so far. */
+/* A summary of the backslashes in the documents that have been read. */
 struct import_backslashes {
   uint64_t doubled_line; /* of the first that looks like COPY's text; 0 if none does, or if `are_ordinary` */
   bool are_ordinary;     /* COPY cannot have written one of the valid documents */
