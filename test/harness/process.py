@@ -118,7 +118,10 @@ def wait_state(pid: int, state: str) -> None:
 
 
 def kill_together(processes):
-    """Sends SIGKILL to all before it waits for any."""
+    """Kills them so that none sees another die. They are stopped first, since two nodes can elect a leader in the
+    milliseconds between two signals."""
+    for process in processes:
+        process.send_signal(signal.SIGSTOP)
     for process in processes:
         process.terminate(signal.SIGKILL)
     for process in processes:
