@@ -174,6 +174,27 @@ static bool require_unique_space(const struct exchange *x, const struct command 
   return verdict == UNIQUE_FITS || write_explain_unique_too_large(x, needed_bytes, error);
 }
 
+static bool sets_nulls(const struct command *command) {
+  for (size_t i = 0; i < command->operations_n; i++)
+    if (write_is_action(&command->operations[i])) return true;
+  return false;
+}
+
+/* The nulls of a delete do not count as growth, since users delete to make room. But each replaces a whole
+ * document, and the request has no body that would account for the entry's copies. */
+static bool require_space_for_nulls(const struct exchange *x, const struct command *command,
+                                    size_t entry_bytes, struct error *error) {
+  enum { SMALL_ENTRY_BYTES = 32 * 1024 };
+  if (!sets_nulls(command)) return true;
+  /* require_space_for_copies() counts the copies of a large entry. */
+  const bool counts_copies = entry_bytes > SMALL_ENTRY_BYTES && entry_bytes <= LARGE_ENTRY_BYTES &&
+                             x->view->unique_limited_by != NULL;
+  if (!x->view->memory_full && (!counts_copies || replica_draw_copies(x->replica, entry_bytes))) return true;
+  return error_set(error, PROBLEM_BUSY,
+                   "This delete sets references to null, and memory is too low to replace their documents "
+                   "just now. Try again, delete other documents, or give the process more memory.");
+}
+
 /* A follower takes a large entry only if it has memory for its copies. An entry that no majority takes would
  * block all later writes, and so the deletes that could free the memory. */
 static bool require_space_for_copies(const struct exchange *x, size_t entry_bytes, struct error *error) {
@@ -287,6 +308,7 @@ bool writes_try_propose(struct exchange *x, const struct command *command, uint6
   if (!require_protocol_version(x, version, error) || !x->api->routes->admit(x, command, error)) return false;
   if (!require_unique_space(x, command, growth_bytes, error)) return false;
   const size_t entry_bytes = command_size(&whole);
+  if (!require_space_for_nulls(x, command, entry_bytes, error)) return false;
   if (!require_space_for_copies(x, entry_bytes, error)) return false;
   struct coracle_raft_entry *entry = coracle_raft_entry_new(CORACLE_RAFT_COMMAND, entry_bytes);
   if (entry == NULL)

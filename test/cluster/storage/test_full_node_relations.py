@@ -25,10 +25,12 @@ FIELDS = {"id": {"type": "integer", "x-serial": True}, "author": {}, "unindexed"
 RENAMED = {"properties": FIELDS | {"topic_id": {"x-renamed-from": "topic"}}}
 
 
-def send(cluster: Cluster, method: str, path: str, body: object = None) -> Answer:
+def send(cluster: Cluster, method: str, path: str, body: object = None, may_be_too_large: bool = False) -> Answer:
     """Repeats only what a client would repeat."""
     def attempt() -> Any:
         answer = Database(cluster.wait_leader()).send(method, path, body)
+        if may_be_too_large and b"too little free memory for this read" in answer.body:
+            return answer
         return answer.status not in (307, 503, 504) and answer.code != "change_incomplete" and answer
 
     return wait_until(f"an answer to {method} {path}", attempt, PATIENCE_S, 0.1)
@@ -43,8 +45,13 @@ def export(cluster: Cluster) -> list[Any]:
 
 
 def count_by_join(cluster: Cluster, kind: str, by: str) -> dict[int, int]:
+    """A full node may refuse to return all its articles at once. It advises smaller pages, so those must work."""
     part = {kind: "articles", "by": by} | ({"fields": "id", "sort": "-id"} if kind == "many" else {})
-    topics = send(cluster, "GET", "topics?join=" + quote(json.dumps({"found": part}))).json()
+    path = "topics?join=" + quote(json.dumps({"found": part}))
+    pages = [send(cluster, "GET", f"{path}&offset={offset}&limit=10").json() for offset in range(0, TOPICS, 10)]
+    topics = [each for page in pages for each in page]
+    whole = send(cluster, "GET", path, may_be_too_large=kind == "many")
+    assert whole.status == 503 or whole.json() == topics
     return {each["id"]: len(each["found"]) if kind == "many" else each["found"] for each in topics}
 
 
@@ -87,3 +94,22 @@ def test_relations_on_full_nodes(make_cluster: Callable[..., Cluster], text_byte
     assert export(cluster) == left
     assert send(cluster, "GET", "articles/references/topic_id").json().get("unverified") is None
     assert send(cluster, "POST", "articles/ids/next").json()["first"] > reserved["last"]
+
+
+@pytest.mark.parametrize(("action", "text_bytes"), [("cascade", 0), ("null", 5000)])
+def test_a_full_node_survives_large_deletes_at_once(
+    make_cluster: Callable[..., Cluster], action: str, text_bytes: int
+) -> None:
+    """Neighbouring articles have different authors, so each delete changes every leaf of the node's trees."""
+    authors = 48
+    cluster = make_cluster(1)
+    full_nodes.cap(cluster.nodes[0], 40)
+    db = Database(cluster.start().wait_formed()[0])
+    db.put(SCHEMA, {"properties": FIELDS})
+    db.load("authors", ({"id": n} for n in range(authors)))
+    db.refer("articles", "author", "authors", action)
+    db.put("articles/1", {"author": None})
+    stored = full_nodes.fill(db.node, make=lambda n: {"author": n % authors, "text": "x" * text_bytes})
+    with ThreadPoolExecutor(authors) as pool:
+        assert set(pool.map(lambda n: send(cluster, "DELETE", f"authors/{n}").status, range(authors))) == {204}
+    assert [each["author"] for each in export(cluster)] == [None] * (stored if action == "null" else 1)

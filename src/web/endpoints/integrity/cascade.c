@@ -77,7 +77,9 @@ void cascade_open(struct cascade *c, const struct exchange *x) {
                is_drop(c) ? NULL : store_get(store, write->collection, write->id));
     if (write->type != COMMAND_PUT) delete_target(c, i);
   }
-  if (c->parents.n > 0) c->view = store_view_take_documents(store);
+  if (c->parents.n == 0) return;
+  c->view = store_view_take_documents(store);
+  job_borrow_view(x, c->view);
 }
 
 static void end_search(struct cascade *c, struct replica *replica) {

@@ -5,6 +5,7 @@
 #include "api/proposals.h"
 #include "base/node.h"
 #include "base/simulated.h"
+#include "store/loans.h"
 
 enum {
   RESTARTS_MAX = 64,
@@ -17,6 +18,68 @@ enum {
 /* Only a cycle makes a part larger than this, or than PART_BYTES. */
 TUNABLE(PART_OPERATIONS, 1000, 1, 3);
 TUNABLE(SMALL_ENTRY_TARGETS_MAX, COMMAND_CASCADE_MAX, 1, 4);
+
+/* ---- Memory ---- */
+
+size_t integrity_memory_bytes(const struct integrity *k) {
+  if (k == NULL) return 0;
+  return sizeof *k + cascade_memory_bytes(&k->cascade) + ARRAY_BYTES(k->links) +
+         delete_order_memory_bytes(&k->order) + actions_memory_bytes(&k->actions) +
+         k->barrier.documents.capacity * sizeof(struct target_slot);
+}
+
+static uint64_t free_memory_bytes(const struct exchange *x) {
+  const struct measures *measures = x->view->measures;
+  return measures != NULL && measures->memory_max_bytes > 0 ? measures->memory_left_bytes : UINT64_MAX;
+}
+
+/* An attempt is large if its actions take much memory, or if it keeps its view beyond one step. */
+struct large_attempts {
+  size_t bytes;         /* of all of them */
+  uint64_t entry_index; /* of the last entry that one of them has made */
+};
+
+static void uncount_memory(struct integrity *k) {
+  if (k->large != NULL) k->large->bytes -= k->counted_bytes;
+  k->large = NULL;
+}
+
+/* A delete of a few bytes can need megabytes for its actions, and a full node still accepts it. So large
+ * attempts share half of the free memory.
+ *
+ * Their entries can change most leaves of the store's trees in one step, and each older view keeps a copy of
+ * those. So while memory is short, a large attempt waits until the entry of the one before is applied. */
+static enum integrity_verdict require_memory(struct integrity *k, const struct exchange *x,
+                                             struct error *error) {
+  enum { SMALL_BYTES = 32 * 1024 };
+  static const struct endpoint_state_type type = {.bytes = sizeof(struct large_attempts)};
+  const struct cascade *c = &k->cascade;
+  const size_t bytes = integrity_memory_bytes(k) + k->actions.all.n * sizeof *k->operations;
+  uncount_memory(k);
+  if (c->view == NULL && (bytes <= SMALL_BYTES || c->targets.n == c->writes_n)) return INTEGRITY_HOLDS;
+
+  struct large_attempts *large = api_endpoint_state(x->api, &type);
+  const bool has_pending_entry = replica_applied(x->replica) < large->entry_index &&
+                                 large->entry_index <= replica_last_proposal(x->replica);
+  const bool is_alone = large->bytes == 0 && !has_pending_entry;
+  const bool is_short =
+      store_limits_copies(replica_store(x->replica)) || large->bytes + bytes > free_memory_bytes(x) / 2;
+  if (!is_alone && is_short) return INTEGRITY_WAITS;
+  k->large = large;
+  k->counted_bytes = bytes;
+  large->bytes += bytes;
+  /* The other half is for applying the entry. A part needs little for that. */
+  const uint64_t bytes_max = k->is_in_parts ? k->free_bytes : k->free_bytes / 2;
+  if (bytes <= bytes_max) return INTEGRITY_HOLDS;
+
+  /* A bulk delete then tries again with fewer matches, or in parts. */
+  if (!k->is_in_parts && (k->wants_small_entry || k->dry_run != NULL))
+    return cascade_refuse_too_large(bytes_max, "bytes", error);
+  error_set(error, PROBLEM_BUSY,
+            "This node has too little free memory for the actions of this delete just now. Try again, delete "
+            "in parts with atomic=false, delete some of the children first, or give the node more memory.");
+  return INTEGRITY_GIVES_UP;
+}
 
 /* ---- Attempts ---- */
 
@@ -51,6 +114,7 @@ void integrity_end_attempt(struct integrity *k, struct replica *replica) {
   ARRAY_CLOSE(k->links);
   k->linked_n = 0;
   k->targets_at = 0;
+  uncount_memory(k);
 }
 
 void integrity_restart(struct integrity *k, const struct exchange *x) {
@@ -67,13 +131,6 @@ void integrity_close(struct integrity *k, struct replica *replica) {
   integrity_end_attempt(k, replica);
   barrier_lower(&k->barrier);
   *k = (struct integrity){0};
-}
-
-size_t integrity_memory_bytes(const struct integrity *k) {
-  if (k == NULL) return 0;
-  return sizeof *k + cascade_memory_bytes(&k->cascade) + ARRAY_BYTES(k->links) +
-         delete_order_memory_bytes(&k->order) + actions_memory_bytes(&k->actions) +
-         k->barrier.documents.capacity * sizeof(struct target_slot);
 }
 
 /* Returns true, with the error, if the write would fail on the stored document whatever its references say.
@@ -106,6 +163,7 @@ static enum integrity_verdict begin_attempt(struct integrity *k, const struct ex
   if (k->is_in_parts) c->targets_max = smaller_of(job_bytes_max(x) / TARGET_BYTES, INT32_MAX / 2);
   c->barrier = &k->barrier;
   c->ignored = k->dry_run;
+  k->free_bytes = free_memory_bytes(x);
   cascade_open(c, x);
   x->call->units += c->writes_n * OPERATION_UNITS;
   /* A delete that cannot succeed stays out of the log, where new children would have to wait for it. */
@@ -290,6 +348,7 @@ static enum integrity_verdict continue_attempt(struct integrity *k, const struct
   /* All that follows is in the step of the proposal, so no write escapes. */
   if (k->dry_run == NULL) verdict = follow_log(k, x, budget);
   if (k->dry_run == NULL && verdict == INTEGRITY_HOLDS) verdict = check_writes(k, x, error);
+  if (verdict == INTEGRITY_HOLDS) verdict = require_memory(k, x, error);
   return verdict == INTEGRITY_HOLDS ? make_operations(k, x, error) : verdict;
 }
 
@@ -304,6 +363,12 @@ enum integrity_verdict integrity_step(struct integrity *k, const struct exchange
   k->barrier.renewed_ms = x->view->now_ms;
   enum integrity_verdict verdict = c->references == NULL ? begin_attempt(k, x, error) : INTEGRITY_HOLDS;
   if (verdict == INTEGRITY_HOLDS) verdict = continue_attempt(k, x, budget, error);
+  if (verdict == INTEGRITY_HOLDS && k->large != NULL && k->dry_run == NULL)
+    k->large->entry_index = replica_last_proposal(x->replica) + 1; /* the caller proposes in this step */
+  if (verdict == INTEGRITY_MORE) {
+    const enum integrity_verdict of_memory = require_memory(k, x, error);
+    if (of_memory != INTEGRITY_HOLDS) verdict = of_memory;
+  }
 
   /* A client whose precondition is outdated must learn that first: it then reads again, and may succeed. */
   for (size_t i = 0; verdict == INTEGRITY_REFUSES && k->dry_run == NULL && i < writes_n; i++) {

@@ -41,7 +41,10 @@ struct integrity {
   uint32_t targets_at; /* the next target that may need an action */
   struct delete_order order;
   struct actions actions;
-  bool has_actions; /* those of the next entry are complete */
+  bool has_actions;             /* those of the next entry are complete */
+  uint64_t free_bytes;          /* the node's free memory when the attempt began */
+  struct large_attempts *large; /* those of the node; NULL unless this attempt is one of them */
+  size_t counted_bytes;         /* its share of their memory */
 
   /* These outlast an attempt. */
   struct barrier barrier;

@@ -193,11 +193,17 @@ static void suspend_scan(struct replica *replica, struct change *c) {
   close_scan(replica, c);
 }
 
+static bool deletes_parents(const struct exchange *x, const struct change *c) {
+  return is_delete(c) && collection_is_referenced(x, slice_of_bytes(&c->collection));
+}
+
 /* Returns true if the view must not outlive a batch, because the change would run short of the memory that
  * its own view keeps. A sorted patch needs its view to the end; a sorted deletion can start again. */
 static bool lacks_room_for_view(const struct exchange *x, const struct change *c) {
   if (c->deletion.is_dry_run) return false;
   if (is_claim(c) || (c->selection->query.keys_n > 0 && !is_delete(c))) return false;
+  /* The view would also keep the children, whose size is not known. */
+  if (deletes_parents(x, c) && store_limits_copies(replica_store(x->replica))) return true;
   const uint64_t bytes = is_delete(c) ? 0 : 2 * VIEW_BYTES_MAX; /* in the view, and in the log */
   return !store_has_room_for_view(replica_store(x->replica), slice_of_bytes(&c->collection), bytes);
 }
@@ -381,7 +387,8 @@ static enum api_action propose(struct exchange *x, struct change *c) {
     writer_restart(w);
     return API_WORKING;
   }
-  if (is_delete(c) && (c->deletion.is_dry_run || collection_is_referenced(x, first->collection))) {
+  if ((is_delete(c) && c->deletion.is_dry_run) || deletes_parents(x, c)) {
+    if (lacks_room_for_view(x, c)) suspend_scan(x->replica, c); /* it may wait for other deletes */
     bulk_delete_begin_entry(&c->deletion, w);
     return API_WORKING;
   }
@@ -632,6 +639,8 @@ static enum api_action find_candidate(struct exchange *x, struct change *c, size
     return API_WORKING;
   }
   if (!c->is_scanning) {
+    /* A sorted scan starts again, and would find the candidates that the last entry had no room for. */
+    if (is_sorted && c->writer.n > 0 && deletes_parents(x, c)) return propose(x, c);
     /* While a large entry is being applied, a new view may lack the indexes, and would read every document.
      */
     if (c->writer.n == 0 && store_hides_indexes(replica_store(x->replica))) return await(x, c, AWAITED_ENTRY);

@@ -195,3 +195,88 @@ TEST(an_orphan_may_keep_its_value_only_on_condition_of_its_version) {
   assert_int_equal(first.status, 204);
   close_crowd();
 }
+
+/* ---- Memory ---- */
+
+TEST(a_node_without_memory_for_replacements_cascades_but_sets_no_nulls) {
+  open_lists();
+  create(CARDS "/b", "{\"list\":2}");
+  first.view.memory_short = "Memory is low.";
+  first.view.memory_full = true;
+  ask(&first, "DELETE", LISTS "/1", NULL, NULL);
+  assert_problem(&first, 503, "busy");
+  ask(&first, "DELETE", LISTS "?id:eq=1&limit=all&atomic=false", NULL, NULL);
+  assert_problem(&first, 503, "busy");
+  assert_non_null(stored("cards", "a"));
+  ask(&first, "DELETE", LISTS "/2", NULL, NULL);
+  assert_int_equal(first.status, 204);
+  first.view.memory_full = false;
+  ask(&first, "DELETE", LISTS "/1", NULL, NULL);
+  assert_int_equal(first.status, 204);
+  close_crowd();
+}
+
+static void add_cards(const char *list, int n) {
+  char body[32], target[64];
+  snprintf(target, sizeof target, LISTS "/%s", list);
+  create(target, "{}");
+  snprintf(body, sizeof body, "{\"list\":\"%s\"}", list);
+  for (int i = 0; i < n; i++) {
+    snprintf(target, sizeof target, CARDS "/%s%d", list, i);
+    create(target, body);
+  }
+}
+
+static void leave_no_memory_for_views(void) {
+  store_set_account((struct store *)(uintptr_t)replica_store(first.replica),
+                    memory_account_of(0, UINT32_MAX, UINT32_MAX));
+}
+
+TEST(large_cascades_take_turns_only_while_memory_is_short) {
+  for (int is_short = 0; is_short < 2; is_short++) {
+    open_lists();
+    add_cards("x", 1000);
+    add_cards("y", 1000);
+    if (is_short) leave_no_memory_for_views();
+    struct client *x = start("DELETE", LISTS "/x", NULL), *y = start("DELETE", LISTS "/y", NULL);
+    assert_int_equal(pending(), is_short ? 1 : 2);
+    finish_all();
+    assert_int_equal(x->status, 204);
+    assert_int_equal(y->status, 204);
+    assert_int_equal(store_count(replica_store(first.replica), slice_of("cards")), 1);
+    close_crowd();
+  }
+}
+
+TEST(a_cascade_that_does_not_fit_into_memory_goes_in_parts) {
+  const struct measures measures = {.memory_max_bytes = UINT32_MAX, .memory_left_bytes = 1024 * 1024};
+  open_lists();
+  add_cards("x", 4000);
+  first.view.measures = &measures;
+  ask(&first, "DELETE", LISTS "/x", NULL, NULL);
+  assert_problem(&first, 503, "busy");
+  ask(&first, "DELETE", LISTS "?id:eq=x&limit=all&dry_run=true", NULL, NULL);
+  assert_non_null(strstr(first.body, "\"too_large\":true"));
+  ask(&first, "DELETE", LISTS "?id:eq=x&limit=all&atomic=false", NULL, NULL);
+  assert_non_null(strstr(first.body, "\"cascaded\":{\"cards\":4000}"));
+  close_crowd();
+}
+
+TEST(a_sorted_delete_that_gives_up_its_view_takes_each_parent_once) {
+  const struct measures measures = {.memory_max_bytes = UINT32_MAX, .memory_left_bytes = 1024 * 1024};
+  char target[64];
+  open_lists();
+  add_cards("x", 1000);
+  add_cards("y", 1000);
+  add_cards("z", 1000);
+  for (int i = 0; i < 600; i++) {
+    snprintf(target, sizeof target, LISTS "/a%d", i);
+    create(target, "{}");
+  }
+  first.view.measures = &measures;
+  leave_no_memory_for_views();
+  ask(&first, "DELETE", LISTS "?id:exists=true&sort=-id&limit=all", NULL, NULL);
+  assert_int_equal(first.status, 200);
+  assert_non_null(strstr(first.body, "\"changed\":605,"));
+  close_crowd();
+}
