@@ -184,7 +184,7 @@ static bool sets_nulls(const struct command *command) {
  * document, and the request has no body that would account for the entry's copies. */
 static bool require_space_for_nulls(const struct exchange *x, const struct command *command,
                                     size_t entry_bytes, struct error *error) {
-  enum { SMALL_ENTRY_BYTES = 32 * 1024 };
+  enum { SMALL_ENTRY_BYTES = 32 * 1024 }; /* a rough choice: counting copies costs a measurement of memory */
   if (!sets_nulls(command)) return true;
   /* require_space_for_copies() counts the copies of a large entry. */
   const bool counts_copies = entry_bytes > SMALL_ENTRY_BYTES && entry_bytes <= LARGE_ENTRY_BYTES &&

@@ -134,7 +134,7 @@ static bool append_short_decimal(double number, struct bytes *out) {
 /* Appends the shortest digits that read back as this positive number. */
 static void append_real(double number, struct bytes *out) {
   if (append_short_decimal(number, out)) return;
-  char text[48] = "9e999"; /* infinity, as in SQLite's JSON */
+  char text[48] = "9e999"; /* infinity, as in SQLite's JSON; GCC wants room for 38 characters of %g */
   /* %g drops zeros at the end, so fewer than DBL_DIG digits matter only where a double has less precision. */
   for (int digits = number < DBL_MIN ? 1 : DBL_DIG; isfinite(number) && digits <= DBL_DECIMAL_DIG; digits++) {
     snprintf(text, sizeof text, "%.*g", digits, number);

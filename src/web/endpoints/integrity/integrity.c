@@ -51,7 +51,7 @@ static void uncount_memory(struct integrity *k) {
  * those. So while memory is short, a large attempt waits until the entry of the one before is applied. */
 static enum integrity_verdict require_memory(struct integrity *k, const struct exchange *x,
                                              struct error *error) {
-  enum { SMALL_BYTES = 32 * 1024 };
+  enum { SMALL_BYTES = 32 * 1024 }; /* a rough choice, so that a delete with few children does not wait */
   static const struct endpoint_state_type type = {.bytes = sizeof(struct large_attempts)};
   const struct cascade *c = &k->cascade;
   const size_t bytes = integrity_memory_bytes(k) + k->actions.all.n * sizeof *k->operations;
