@@ -60,6 +60,11 @@ struct referrers referrers_of_parent(const struct field_tree *index, struct slic
   return r;
 }
 
+uint64_t referrers_count(const struct referrers *r) {
+  assert(r->chain == NULL);
+  return (r->ranks[0].end - r->ranks[0].at) + (r->ranks[1].end - r->ranks[1].at);
+}
+
 struct referrers referrers_outside_index(const struct store_view *view, const struct reference *reference,
                                          const struct field_tree *index) {
   if (index != NULL)

@@ -33,6 +33,8 @@ struct referrers {
 /* Returns a built index that begins with the reference's field, or NULL. It lives as long as the view. */
 const struct field_tree *referrers_find_index(const struct store_view *, const struct reference *);
 struct referrers referrers_of_parent(const struct field_tree *index, struct slice id);
+/* Returns the number of candidates that are left. They must not come from a bucket. */
+uint64_t referrers_count(const struct referrers *);
 /* Returns the documents whose value the index does not know. If `index` is NULL, those are all. */
 struct referrers referrers_outside_index(const struct store_view *, const struct reference *,
                                          const struct field_tree *index);

@@ -195,9 +195,18 @@ static bool require_space_for_nulls(const struct exchange *x, const struct comma
                    "just now. Try again, delete other documents, or give the process more memory.");
 }
 
+/* The delete of one document can make a large entry, and its client cannot write less. */
+static const char *advice_for_cascade(const struct command *command) {
+  for (size_t i = 0; i < command->operations_n; i++)
+    if (command->operations[i].type == COMMAND_DELETE && command->operations[i].references_stamp != 0)
+      return " The size includes cascades and nulls, which a bulk delete with atomic=false writes in parts.";
+  return "";
+}
+
 /* A follower takes a large entry only if it has memory for its copies. An entry that no majority takes would
  * block all later writes, and so the deletes that could free the memory. */
-static bool require_space_for_copies(const struct exchange *x, size_t entry_bytes, struct error *error) {
+static bool require_space_for_copies(const struct exchange *x, const struct command *command,
+                                     size_t entry_bytes, struct error *error) {
   enum { KIB = 1024 };
   const uint64_t needed_bytes = replica_copies_bytes(entry_bytes);
   if (needed_bytes == 0 || x->view->unique_limited_by == NULL) return true;
@@ -205,11 +214,13 @@ static bool require_space_for_copies(const struct exchange *x, size_t entry_byte
   if (fits_followers && replica_draw_copies(x->replica, entry_bytes)) return true;
   if (replica_is_storing_snapshot(x->replica) ||
       replica_last_proposal(x->replica) > replica_applied(x->replica))
-    return error_set(error, PROBLEM_BUSY, "Memory is too low for a write of this size just now; try again.");
+    return error_set(error, PROBLEM_BUSY, "Memory is too low for a write of this size just now; try again.%s",
+                     advice_for_cascade(command));
   return error_set(error, PROBLEM_STORE_FULL,
                    "This write has %zu KiB, and %s has too little memory for its copies. Write less "
-                   "at a time, delete documents, or give the process more memory.",
-                   entry_bytes / KIB, fits_followers ? "the leader" : x->view->unique_limited_by);
+                   "at a time, delete documents, or give the process more memory.%s",
+                   entry_bytes / KIB, fits_followers ? "the leader" : x->view->unique_limited_by,
+                   advice_for_cascade(command));
 }
 
 /* ---- Origins ---- */
@@ -309,7 +320,7 @@ bool writes_try_propose(struct exchange *x, const struct command *command, uint6
   if (!require_unique_space(x, command, growth_bytes, error)) return false;
   const size_t entry_bytes = command_size(&whole);
   if (!require_space_for_nulls(x, command, entry_bytes, error)) return false;
-  if (!require_space_for_copies(x, entry_bytes, error)) return false;
+  if (!require_space_for_copies(x, command, entry_bytes, error)) return false;
   struct coracle_raft_entry *entry = coracle_raft_entry_new(CORACLE_RAFT_COMMAND, entry_bytes);
   if (entry == NULL)
     return error_set(error, PROBLEM_BUSY, "The node has no memory for this write now. Try again.");

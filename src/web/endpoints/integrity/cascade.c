@@ -205,7 +205,9 @@ static struct child_source *source_of(struct cascade *c, const struct exchange *
     return NULL;
   }
   struct child_source *source = ARRAY_PUSH(c->sources);
-  *source = (struct child_source){.reference = reference, .index = referrers_find_index(c->view, reference)};
+  *source = (struct child_source){.reference = reference,
+                                  .index = referrers_find_index(c->view, reference),
+                                  .documents_n = store_view_count(c->view, reference->collection)};
   return source;
 }
 
@@ -240,9 +242,12 @@ static enum integrity_verdict look_up_children(struct cascade *c, const struct e
     return INTEGRITY_HOLDS;
   }
   source->needs_scan = true;
-  if (is_drop(c)) source->index = NULL;
+  /* An index cannot tell long ids with the same beginning apart, so each such parent gets the children of
+   * all. A child has one parent, so more candidates than documents prove that. A scan then costs less. */
+  if (is_drop(c) || source->candidates_n > source->documents_n) source->index = NULL;
   if (source->index == NULL) return INTEGRITY_HOLDS;
   c->candidates = referrers_of_parent(source->index, id);
+  source->candidates_n += referrers_count(&c->candidates);
   budget_spend(budget, INDEX_SEARCH_UNITS);
   return INTEGRITY_HOLDS;
 }
@@ -252,7 +257,7 @@ static void begin_buckets_if_due(struct cascade *c, const struct exchange *x, st
   enum { PLAIN_SCANS_MAX = 2 };
   source->scans_n++;
   if (source->index != NULL || source->scans_n <= PLAIN_SCANS_MAX) return;
-  const uint64_t n = store_view_count(c->view, source->reference->collection);
+  const uint64_t n = source->documents_n;
   const uint64_t bytes = c->buckets_bytes + n * REFERRER_BUCKET_BYTES;
   if (n == 0 || n >= UINT32_MAX || bytes > job_bytes_max(x) / 4) return;
   source->buckets = referrer_buckets_new((uint32_t)n);

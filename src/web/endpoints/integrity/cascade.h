@@ -32,7 +32,9 @@ struct ignored_document {
 /* How the children of one reference are found. */
 struct child_source {
   const struct reference *reference;
-  const struct field_tree *index; /* NULL while it is being built, or is evicted */
+  const struct field_tree *index; /* NULL if it is being built, is evicted, or has not helped */
+  uint64_t candidates_n;          /* that the index has given */
+  uint64_t documents_n;           /* of the children's collection */
   bool needs_scan; /* a parent was deleted since the documents outside the index were last read */
   unsigned scans_n;
   struct referrer_buckets buckets; /* owned */

@@ -262,6 +262,21 @@ TEST(a_cascade_that_does_not_fit_into_memory_goes_in_parts) {
   close_crowd();
 }
 
+TEST(a_delete_that_a_follower_cannot_copy_is_advised_to_go_in_parts) {
+  static char body[50 * 1024];
+  open_lists();
+  snprintf(body, sizeof body, "{\"list\":2,\"text\":\"%*s\"}", 50000, "");
+  for (int i = 0; i < 20; i++) ask(&first, "POST", NOTES, JSON, body);
+  first.view.unique_limited_by = "b";
+  first.view.copies_free_bytes = 0;
+  ask(&first, "DELETE", LISTS "/2", NULL, NULL);
+  assert_problem(&first, 507, "store_full");
+  assert_non_null(strstr(first.body, "atomic=false writes in parts."));
+  ask(&first, "DELETE", LISTS "?id:eq=2&limit=all&atomic=false", NULL, NULL);
+  assert_non_null(strstr(first.body, "\"nulled\":{\"notes\":20}"));
+  close_crowd();
+}
+
 TEST(a_sorted_delete_that_gives_up_its_view_takes_each_parent_once) {
   const struct measures measures = {.memory_max_bytes = UINT32_MAX, .memory_left_bytes = 1024 * 1024};
   char target[64];
@@ -279,4 +294,41 @@ TEST(a_sorted_delete_that_gives_up_its_view_takes_each_parent_once) {
   assert_int_equal(first.status, 200);
   assert_non_null(strstr(first.body, "\"changed\":605,"));
   close_crowd();
+}
+
+/* ---- Cost ---- */
+
+/* Deletes a tree of cards beside another one, and returns the slices that this takes. The ids differ only at
+ * their ends, as deep paths do, and descend from the root, so one scan finds only one level. */
+static size_t slices_to_delete_tree(int cards_n, int children_n) {
+  char body[256], target[256];
+  open_lists();
+  create(CARDS "/references/parent?to=cards&on_delete=cascade", NULL);
+  for (int list = 1; list <= 2; list++) {
+    const int root = list * cards_n;
+    for (int i = 0; i < cards_n; i++) {
+      snprintf(target, sizeof target, CARDS "/x%0200d", root - i);
+      if (i == 0)
+        snprintf(body, sizeof body, "{\"list\":%d}", list);
+      else
+        snprintf(body, sizeof body, "{\"parent\":\"x%0200d\"}", root - (i - 1) / children_n);
+      create(target, body);
+    }
+  }
+  ask(&first, "GET", CARDS "/indexes/parent", NULL, NULL);
+  assert_non_null(strstr(first.body, "\"ready\""));
+
+  struct client *c = join("DELETE", LISTS "/1", NULL, "");
+  size_t slices_n = 1;
+  for (; c->next == API_WORKING; slices_n++) ask_on(c);
+  finish_all();
+  assert_int_equal(c->status, 204);
+  assert_int_equal(store_count(replica_store(first.replica), slice_of("cards")), cards_n);
+  close_crowd();
+  return slices_n;
+}
+
+TEST(a_cascade_costs_linear_work_if_the_index_cannot_tell_its_ids_apart) {
+  assert_in_range(slices_to_delete_tree(1000, 4), 2, 5 * slices_to_delete_tree(250, 4));
+  assert_in_range(slices_to_delete_tree(1000, 1), 2, 5 * slices_to_delete_tree(250, 1));
 }
