@@ -94,7 +94,7 @@ ALLOWED = [
         "returned/body", r"dry_run=true.*text/csv", lambda difference: difference.program.schema != "none",
     ),
     Allowed(
-        "0.7.0", "The dry run showed a question for which the import was refused. The import now runs.",
+        "0.6.0 0.7.0", "The dry run showed a question for which the import was refused. The import now runs.",
         "returned/body", r"dry_run=true.*text/csv", announced_refusal,
     ),
     Allowed(
@@ -128,6 +128,11 @@ ALLOWED = [
     Allowed(
         "0.6.0 0.7.0", "An overlay's checks missed a change of the schema. Programs pass them on unread.",
         r"returned/body/results/\d+/checks/\d+/schema$", applies=is_addition,
+    ),
+    Allowed(
+        "0.6.0 0.7.0", "A transaction asks whether a schema makes a number of a new id, but works without an answer.",
+        "routes", r"""tx\.(put|patch)\(['"]items['"], ['"]?\d.*tx\.get""",
+        lambda each: each.program.schema != "none" and each.now == "POST /v1/reads",
     ),
     Allowed(
         "0.7.0", "A bulk command asks whether its undo has room and its patch fits, but works without an answer.",
