@@ -13,37 +13,36 @@ import { now, onAbort } from './time.js';
 
 const SCHEMA_LIST_MS = 60_000;
 const NEEDED_NAMES_MAX = 1000; // Further names cause no request of their own.
-const SCHEMA_LIST_TRIES = 3;
+const HIDDEN_PATH_TRIES = 3;
 
-/** Returns undefined for anything but a node's list, such as a site's start page.
- *  @param {string} text
- *  @returns {{collection: string, strict?: true, table?: true, serial?: true}[] | undefined} */
-function parseSchemaList(text) {
-  try {
-    const rows = JSON.parse(text);
-    return Array.isArray(rows) && rows.every((row) => typeof row?.collection === 'string') ? rows : undefined;
-  } catch {
-    return undefined;
-  }
-}
-
-/** Returns undefined if a proxy hides the list, or if the node refuses it. A node of version 0.2.0 has none.
- *  @param {Coracle} db @param {string} collection @param {AbortSignal} [signal] */
-async function listSchemas(db, collection, signal) {
-  for (let tries = 0; tries < SCHEMA_LIST_TRIES; tries++) {
+/** Returns the response's JSON, which may still be a proxy's own. Returns undefined if a proxy hides the path, or if
+ *  the node refuses the read.
+ *  @param {Coracle} db @param {string} collection that the token may read @param {'GET' | 'POST'} method
+ *  @param {string} path @param {{body?: unknown, signal?: AbortSignal}} options @returns {Promise<any>} */
+export async function readUnlessHidden(db, collection, method, path, { body, signal }) {
+  for (let tries = 0; tries < HIDDEN_PATH_TRIES; tries++) {
     try {
-      const { body } = await db.request('GET', '/v1/schemas', { lane: 'read', raw: true, mayBeHidden: true, signal });
-      return parseSchemaList(body);
+      const reply = await db.request(method, path, { body, lane: 'read', raw: true, mayBeHidden: true, signal });
+      return JSON.parse(reply.body);
     } catch (error) {
+      if (error instanceof SyntaxError) return undefined; // such as for a site's start page
       if (!(error instanceof CoracleError) || isDeclinedByNode(error.cause)) throw error;
       if (!(error instanceof Unavailable)) return undefined;
     }
-    // A lost node looks the same. So the list counts as hidden only if it keeps failing while a read gets through.
+    // A lost node looks the same. So the path counts as hidden only if it keeps failing while a read gets through.
     await findCurrentNode(db, collection, { raw: true, signal }).catch((error) => {
       if (!(error instanceof CoracleError) || error instanceof Unavailable) throw error;
     });
   }
   return undefined;
+}
+
+/** Returns undefined if a proxy hides the list, or if the node refuses it. A node of version 0.2.0 has none.
+ *  @param {Coracle} db @param {string} collection @param {AbortSignal} [signal]
+ *  @returns {Promise<{collection: string, strict?: true, table?: true, serial?: true}[] | undefined>} */
+async function listSchemas(db, collection, signal) {
+  const rows = await readUnlessHidden(db, collection, 'GET', '/v1/schemas', { signal });
+  return Array.isArray(rows) && rows.every((row) => typeof row?.collection === 'string') ? rows : undefined;
 }
 
 /** Collections are named as in a path. */

@@ -15,7 +15,7 @@ import { Conflict, CoracleError, Unavailable } from './errors.js';
 import { idValue } from './ids.js';
 import { stringify } from './json.js';
 import { LONG_PAGE_MAX, PAGE_MAX, fetchReads, readOf } from './matches.js';
-import { schemaKindsOf } from './schema_kinds.js';
+import { readUnlessHidden, schemaKindsOf } from './schema_kinds.js';
 import { nextTask, now } from './time.js';
 
 /** @import { Coracle } from './client.js' */
@@ -248,13 +248,10 @@ export class Snapshot {
    *  @param {string} path @param {{id: string}} written with the id of its path */
   async storedId(path, { id, ...document }) {
     if (idValue(id) === id || !this.kinds.hasSchema(collectionOfPath(path))) return id;
-    const read = { path, fields: 'id', overlay: [{ path, document }] };
-    try {
-      return (await fetchReads(this.#db, [read], { signal: this.#signal })).results[0].document.id;
-    } catch (error) {
-      if (!(error instanceof CoracleError) || error instanceof Unavailable) throw error;
-      return id; // The node is too old for an overlay, or the commit will refuse the document.
-    }
+    const options = { body: { reads: [{ path, fields: 'id', overlay: [{ path, document }] }] }, signal: this.#signal };
+    const reply = await readUnlessHidden(this.#db, collectionOfPath(path), 'POST', '/v1/reads', options);
+    // There is no result either if the node is too old for an overlay, or if the commit will refuse the document.
+    return typeof reply?.results?.[0]?.document?.id === 'number' ? idValue(id) : id;
   }
 
   /** Notes a conflict if the function has seen folded writes of a table. */

@@ -21,35 +21,41 @@ _SCHEMA_LIST_SECONDS = 60
 _NEEDED_NAMES_MAX = 1000  # Further names cause no request of their own.
 _SHARED_REQUEST_SECONDS = 1  # A transaction waits so long for another's request, and then sends its own.
 _SHARED_REQUEST_POLL_SECONDS = 0.005
-_SCHEMA_LIST_TRIES = 3
+_HIDDEN_PATH_TRIES = 3
 
 
 class _NoNodeAnswered(Exception):
     """A request with `may_be_hidden` has got a proxy's error, or no response."""
 
 
-async def _read_unless_refused(db: _Cluster, path: str, may_be_hidden: bool = False) -> object:
+async def _read_unless_refused(db: _Cluster, *request: Any, may_be_hidden: bool = False) -> object:
     """Returns None after a refusal, or if the response is no JSON."""
     try:
-        return (await db._request("GET", path, lane="read", may_be_hidden=may_be_hidden)).body
+        return (await db._request(*request, lane="read", may_be_hidden=may_be_hidden)).body
     except Unavailable:
         raise
     except (CoracleError, json.JSONDecodeError, UnicodeDecodeError):
         return None
 
 
+async def _read_unless_hidden(db: _Cluster, collection: str, *request: Any) -> Any:
+    """`request` is a method, a path and perhaps a body. Returns the response's JSON, which may still be a proxy's own.
+    Returns None if a proxy hides the path, or if the node refuses the read."""
+    for _ in range(_HIDDEN_PATH_TRIES):
+        try:
+            return await _read_unless_refused(db, *request, may_be_hidden=True)
+        except _NoNodeAnswered:
+            # A lost node looks the same. The path counts as hidden only if it keeps failing while a read gets through.
+            first_id = f"/v1/collections/{quote(collection, '')}?limit=1&count=false&fields=id"
+            await _read_unless_refused(db, "GET", first_id)
+    return None
+
+
 async def _list_schemas(db: _Cluster, collection: str) -> list[dict[str, Any]] | None:
     """Returns None if a proxy hides the list, or if the node refuses it. A node of version 0.2.0 has none."""
-    for _ in range(_SCHEMA_LIST_TRIES):
-        try:
-            rows = await _read_unless_refused(db, "/v1/schemas", may_be_hidden=True)
-        except _NoNodeAnswered:
-            # A lost node looks the same. The list counts as hidden only if it keeps failing while a read gets through.
-            await _read_unless_refused(db, f"/v1/collections/{quote(collection, '')}?limit=1&count=false&fields=id")
-            continue
-        if isinstance(rows, list) and all(isinstance(row, dict) and "collection" in row for row in rows):
-            return rows
-        break
+    rows = await _read_unless_hidden(db, collection, "GET", "/v1/schemas")
+    if isinstance(rows, list) and all(isinstance(row, dict) and "collection" in row for row in rows):
+        return rows
     return None
 
 

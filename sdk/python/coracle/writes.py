@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Awaitable, Callable, Container, Iterable, Iterator, Sequence
-from contextlib import contextmanager, suppress
+from contextlib import contextmanager
 from dataclasses import dataclass
 from typing import Any
 from urllib.parse import unquote
@@ -21,7 +21,7 @@ from .lists import _Pages
 from .patches import _DottedName
 from .preview import _apply_patch
 from .queries import Page, _document_path, _Query
-from .replays import _completed_document
+from .schema_kinds import _read_unless_hidden
 from .snapshot import _Snapshot
 from .values import _parse_exactly, _stringify
 
@@ -199,8 +199,10 @@ class _Writes:
     async def _new_id_of(self, step: _WriteStep) -> object:
         """A schema may make a number of the id in a path. A node before version 0.6.0 cannot show that."""
         if step.collection in self._kinds.with_schema and _is_integer_id(step.id):
-            with suppress(CoracleError, ValueError):  # A proxy may refuse the route, or answer with its own page.
-                return (await _completed_document(self._db, step.path, {}))["id"]
+            read = {"path": step.path, "overlay": [{"path": step.path, "document": {}}]}
+            reply = await _read_unless_hidden(self._db, step.collection, "POST", "/v1/reads", {"reads": [read]})
+            if isinstance(reply, dict) and "results" in reply:
+                return reply["results"][0]["document"]["id"]
         return step.id
 
     async def combine(self, must_stay_alone: Container[int]) -> None:

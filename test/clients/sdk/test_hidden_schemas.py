@@ -25,8 +25,9 @@ ANSWERS = [
 
 class HidingHandler(HoldingHandler):
     def do_GET(self) -> None:
-        if self.path != "/v1/schemas" or not self.server.answers:
+        if self.path != self.server.hidden_path or not self.server.answers:
             return self.handle_any()
+        self.rfile.read(int(self.headers.get("Content-Length", 0)))
         status, body = self.server.answers.pop()
         if status != CLOSED:
             self.send_response_only(status)
@@ -35,11 +36,14 @@ class HidingHandler(HoldingHandler):
             self.end_headers()
             self.wfile.write(body)
 
+    do_POST = do_GET
+
 
 @pytest.fixture
 def site(node: Any) -> Iterator[Any]:  # noqa: F811
     with HoldingProxy(node, lambda write: False) as proxy:
         proxy.RequestHandlerClass = HidingHandler
+        proxy.hidden_path = "/v1/schemas"
         yield proxy
 
 
@@ -56,6 +60,21 @@ def test_transactions_work(connect: Any, site: Any, name: str) -> None:
         client.transaction(counted(f"{name}-{number}"))
         assert 0 < len(site.answers) < 10, answer
         assert site.node.get(f"/v1/collections/{name}-{number}/a").json()["n"] == 1
+
+
+@pytest.mark.parametrize("language", DRIVERS)
+def test_a_new_id_stays_text_if_its_type_is_hidden(connect: Any, site: Any, name: str) -> None:
+    """Only /v1/reads tells whether the schema makes a number of the id. Clients before 0.8.0 did not ask."""
+    assert site.node.request("PUT", f"/v1/collections/{name}/schema/current", '{"required":["n"]}').status == 201
+    site.hidden_path = "/v1/reads"
+    client = connect([site])
+    for number, answer in enumerate(ANSWERS):
+        site.answers = [answer] * 10
+        begin(client).tx("put", name, "7", {"n": number})
+        assert client.tx("get", name, "7") == {"id": "7", "n": number}
+        end(client)
+        assert 0 < len(site.answers) < 10, answer
+        assert site.node.get(f"/v1/collections/{name}/7").json() == {"id": "7", "n": number}
 
 
 def test_commands_work(site: Any, tmp_path: Path) -> None:
