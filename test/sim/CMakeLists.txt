@@ -133,6 +133,9 @@ coracle_test(NAME sim_tables LABEL sim COMMAND coracle-sim --workload tables --f
 # In this seed, a follower loses its streams and returns within one millisecond.
 coracle_test(NAME sim_bookings_quick_return LABEL sim LONG
   COMMAND coracle-sim --workload bookings --seeds 1798766843170..1798766843170)
+# In this seed, the older node is one of two voters without disks, so it cannot be upgraded.
+coracle_test(NAME sim_older_voter_in_memory LABEL sim LONG
+  COMMAND coracle-sim --workload mixed --seeds 1798873662163..1798873662163)
 # In this seed, indexes are evicted while their collection is empty.
 coracle_test(NAME sim_memory_empty_collection LABEL sim LONG
   COMMAND coracle-sim --workload memory --seeds 1798766343067..1798766343067)
