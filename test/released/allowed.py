@@ -102,8 +102,9 @@ ALLOWED = [
         r"returned/body/\d+/document/status$", r"dry_run=true.*text/csv", lambda each: each.was.strip() == each.now,
     ),
     Allowed(
-        "0.6.0 0.7.0", "A model's patch could hold no set. It now reaches the node, which may lack the document.",
-        "status", "model=Order", lambda each: "type set" in each.old.message and "no document" in each.new.message,
+        "0.6.0 0.7.0", "A model's patch could hold no set. Now a missing document or the model's rule fails the call.",
+        "status", "model=Order",
+        lambda each: "type set" in each.old.message and re.search("no document|too much", each.new.message),
     ),
     Allowed(
         "0.6.0", "The releases contradict each other on whether `update` stores what a validator has changed.",
