@@ -96,6 +96,7 @@ struct end {
   bool vanished;              /* its process ended without a word */
   bool unknown;               /* ... and its host is back: whatever is sent there is answered by a reset */
   uint64_t deadline_us;       /* CLOSING */
+  uint64_t read_turn;         /* the last turn in which its owner has read from it */
 };
 
 /* One direction: bytes are written, arrive, are read. */
@@ -215,6 +216,7 @@ struct process {
   struct process_memory memory;
   uint64_t handed_ms; /* by its clock, when it last handed leadership over by itself; 0: never */
   bool paused, stopping, http_open, http_closed, turn_due, exited, powerless;
+  uint64_t turns;
   bool restarts;      /* it has exited to begin again at once */
   bool has_tls;       /* it was started with a certificate */
   struct queue inbox; /* of struct letter * */

@@ -184,6 +184,11 @@ static void carry_out_all(struct world *w, int node) {
   }
 }
 
+/* A full turn reads each stream only once, as allocate() in net/stream.c does. */
+static bool waits_for_next_turn(const struct process *p, const struct end *end) {
+  return end->read_turn == p->turns && node_turn_units(p->node) >= NODE_TURN_UNITS;
+}
+
 static size_t ready_ends(struct world *w, int node, struct end **ready, size_t limit) {
   size_t n = 0;
   for (struct list_link *at = list_first(&w->connections); at != NULL; at = list_next(&w->connections, at)) {
@@ -218,7 +223,9 @@ static bool feed_one(struct world *w, int node, uint64_t *ticks_n) {
   const size_t n = ends_n + is_due + is_durable + has_mail;
   if (n == 0) return false;
   const size_t drawn = world_dice(w, n);
-  if (drawn < ends_n) {
+  if (drawn < ends_n && waits_for_next_turn(p, ready[drawn])) {
+    process_poke(w, node);
+  } else if (drawn < ends_n) {
     stream_feed(w, ready[drawn]);
   } else if (drawn == ends_n && is_due) {
     p->wake_ms = UINT64_MAX;
@@ -278,6 +285,7 @@ void process_turn(struct world *w, int node) {
   uint64_t fed = 0, ticks_n = 0;
   p->turn_due = false;
   if (p->paused) return;
+  p->turns++;
   while (fed < wanted && feed_one(w, node, &ticks_n)) fed++;
   if (fed > 0 && w->options.names) names_look_up(w, node);
   if (fed > 0) finish_turn(w, node, ticks_n == fed);

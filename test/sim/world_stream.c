@@ -420,6 +420,7 @@ static void tell_received(struct world *w, struct end *end) {
   uint8_t *data = memory_alloc(n);
   memcpy(data, in->data.data, n);
   take(w, end, n);
+  end->read_turn = w->processes[end->owner].turns;
   process_step(w, end->owner,
                (struct node_event){.type = NODE_RECEIVED, .stream = end->stream, .data = data, .n = n});
   free(data);
