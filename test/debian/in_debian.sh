@@ -37,7 +37,7 @@ wait_for() {
 # request METHOD PATH [BODY]: the answer. There is no curl.
 request() {
   local body=${3:-}
-  exec 3<>/dev/tcp/127.0.0.1/8001
+  exec 3<>/dev/tcp/127.0.0.1/8001 || return
   printf '%s %s HTTP/1.1\r\nHost: 127.0.0.1\r\nConnection: close\r\nContent-Type: application/json\r\nContent-Length: %d\r\n\r\n%s' \
     "$1" "$2" "${#body}" "$body" >&3
   cat <&3
