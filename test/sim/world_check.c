@@ -55,7 +55,7 @@ static void check_peers(struct world *w, int node, const struct coracle_raft_sta
     const struct coracle_raft_peer_status *peer = &status->peers[i];
     const uint64_t before = checked_match(seen, status->term, peer->id);
     if (peer->match == before) continue;
-    WORLD_CHECK(w, peer->match >= before || copy_may_take_back(w, peer->id));
+    WORLD_CHECK(w, peer->match >= before || copy_may_take_back(w, peer->id, status->term));
     if (peer->match > 0) durable_match(w, node, peer->id, peer->match);
   }
   for (size_t i = 0; i < status->peers_n; i++) {

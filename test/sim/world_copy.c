@@ -65,6 +65,7 @@ void world_put_copy_back(struct world *w, int node, struct world_disk *copy) {
   take(w, node, copy);
   p->former = former;
   p->former_counts = true;
+  p->former_term = former->term;
   p->copy_knew = p->disk.acknowledged;
 }
 
@@ -150,9 +151,11 @@ static struct process *process_of(struct world *w, uint64_t id) {
   return NULL;
 }
 
-bool copy_may_take_back(struct world *w, uint64_t id) {
+bool copy_may_take_back(struct world *w, uint64_t id, uint64_t leader_term) {
   struct process *p = process_of(w, id);
-  if (p == NULL || p->former == NULL) return false;
+  if (p == NULL) return false;
+  /* A paused leader may hear of the copy only after its successor has sent the missing entries. */
+  if (p->former == NULL) return leader_term <= p->former_term && leader_term < p->disk.term;
   p->former_counts = false;
   return true;
 }

@@ -228,6 +228,7 @@ struct process {
   struct world_disk disk;
   struct world_disk *former; /* an older copy has taken its place, and lacks something yet; else NULL */
   bool former_counts;        /* the leader has not been told, and counts on that one */
+  uint64_t former_term;      /* of that disk; it stays when the copy lacks nothing any more */
   bool copy_would_fork;      /* the world has ended the process for that: copy_forks_unknowingly() */
   struct coracle_raft_position copy_knew;   /* the copy was made of an old copy, which lacked that */
   int reaches_only;                         /* that process; -1: all */
@@ -351,7 +352,7 @@ void copy_watch(struct world *, int node);
 /* With this write, an old copy of a sole voter would elect itself before it has heard of the real leader. */
 bool copy_forks_unknowingly(struct world *, int node, const struct node_persist *);
 /* Its leader may forget what it has acknowledged, and does. */
-bool copy_may_take_back(struct world *, uint64_t id);
+bool copy_may_take_back(struct world *, uint64_t id, uint64_t leader_term);
 /* The one that its leader counts on: that disk, or the one before it. */
 const struct world_disk *copy_counted(const struct world *, const struct world_disk *);
 /* Its log is older than what it knows to have acknowledged. */
