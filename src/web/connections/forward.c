@@ -79,6 +79,7 @@ static struct forward *forward_open(struct connections *c) {
   /* An older leader, which opens none. */
   if (leader->address.family == ADDRESS_NONE) return NULL;
   struct forward *f = forward_new(outbox_stream_new(c->outbox, STREAM_FORWARD, NULL), leader->id);
+  f->needs_token = true;
   f->stream->deadline_ms = c->outbox->now_ms + CONNECT_DEADLINE_MS;
   outbox_push(c->outbox, NODE_CONNECT, f->stream)->to = leader->address;
   return f;
@@ -99,11 +100,17 @@ static struct forward **find_shared(struct connections *c, const struct forward 
   return NULL;
 }
 
+/* The secret is being replaced, or the leader was upgraded. A follower learns of an upgrade only from the
+ * replication stream, so it may have connected as to an older leader just before. */
+static bool is_outdated(const struct connections *c, const struct forward *f) {
+  return f->stream->is_outdated || (f->needs_token && c->view->leader_token == NULL);
+}
+
 /* Returns the connection at that place of c->shared, and takes a spare one if necessary. NULL: there is none.
  */
 static struct forward *open_shared(struct connections *c, struct forward **place) {
-  /* While the secret is replaced, writes move to a new connection. The old one ends with its last answer. */
-  if (*place != NULL && (*place)->stream->is_outdated && find_offered(c, c->view->leader->id) != NULL) {
+  /* Writes move to a new connection. The outdated one ends with its last answer. */
+  if (*place != NULL && is_outdated(c, *place) && find_offered(c, c->view->leader->id) != NULL) {
     if ((*place)->calls.n == 0) forward_end(c, (*place)->stream);
     *place = NULL;
   }
