@@ -35,7 +35,7 @@
  *     all of these hold:
  *     - Its chain is right, its length n is valid, and it fits into the file.
  *     - More than z of its sectors are zero. In its first and last sector, only the frame's own bytes
- *       count.
+ *       count. Or n exceeds 512 KiB, the records match their checksum, and the end mark is zero.
  *     - Only zeros follow the frame.
  *   - The frame's header is bad. The frame is torn if all of these hold:
  *     - A sector of the header was never written (see below).

@@ -146,6 +146,7 @@ enum {
   FRAME_END_BYTES = 8,
   FRAME_ALIGNMENT = 8,
   FRAME_RECORDS_BYTES_MAX = 8 * 1024 * 1024, /* of one frame; an entry always fits */
+  FRAME_COPIED_BYTES_MAX = 512 * 1024,       /* a frame with more bytes of records takes several writes */
 };
 extern const uint8_t frame_magic[4], frame_end_mark[FRAME_END_BYTES];
 

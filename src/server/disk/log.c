@@ -398,25 +398,36 @@ static int write_zeros(struct log *log, uint64_t offset, size_t n, struct disk_f
   return error;
 }
 
-/* Writes a frame at the end of the log, and returns its checksum in *chain. The records of a large frame are
+/* Writes a frame at the end of the log, and returns its checksum in *chain. Most records of a large frame are
  * written from where they are, since a full node has no memory for another copy. */
-static int write_frame(struct log *log, const void *records, size_t n, uint64_t *chain,
+static int write_frame(struct log *log, const uint8_t *records, size_t n, uint64_t *chain,
                        struct disk_fault *fault) {
-  enum { COPIED_BYTES_MAX = 512 * 1024 };
+  enum { SECTOR = FILES_SECTOR_BYTES };
   struct bytes *frame = &log->frame;
-  if (frame->capacity > 2 * COPIED_BYTES_MAX) bytes_close(frame); /* a start reads whole frames into it */
-  if (n <= COPIED_BYTES_MAX) {
+  /* A start reads whole frames into this buffer. */
+  if (frame->capacity > (size_t)2 * FRAME_COPIED_BYTES_MAX) bytes_close(frame);
+  if (n <= FRAME_COPIED_BYTES_MAX) {
     *chain = frame_put(frame, &log->header, log->chain, log->end, records, n);
     return io_write(log->files, log->file, log->name, log->end, frame->data, frame->n, fault);
   }
+
+  /* The three writes share no sector. After a crash, a half-written sector would look like damage. */
   const uint64_t records_at = log->end + FRAME_HEADER_BYTES;
+  const size_t head_n = (size_t)(SECTOR - records_at % SECTOR), tail_n = (size_t)((records_at + n) % SECTOR);
+  const size_t middle_n = n - head_n - tail_n;
+  const uint64_t middle_at = records_at + head_n, tail_at = middle_at + middle_n;
+  assert(middle_at % SECTOR == 0 && tail_at % SECTOR == 0);
+
   *chain = put_frame_header(frame, &log->header, log->chain, log->end, records, n);
+  bytes_append(frame, records, head_n);
   int error = io_write(log->files, log->file, log->name, log->end, frame->data, frame->n, fault);
-  if (error == 0) error = io_write(log->files, log->file, log->name, records_at, records, n, fault);
+  if (error == 0)
+    error = io_write(log->files, log->file, log->name, middle_at, records + head_n, middle_n, fault);
   if (error != 0) return error;
   frame->n = 0;
+  bytes_append(frame, records + n - tail_n, tail_n);
   put_frame_end(frame, n);
-  return io_write(log->files, log->file, log->name, records_at + n, frame->data, frame->n, fault);
+  return io_write(log->files, log->file, log->name, tail_at, frame->data, frame->n, fault);
 }
 
 static int append_frame(struct log *log, const void *records, size_t n, struct disk_fault *fault) {

@@ -6,7 +6,8 @@
  * the last sector, so when all was written no sectors are zero but those that the header counts. A frame that
  * is not good, and that no other one follows, was torn by a power cut if
  * - its header is good, more of its sectors are zero than the header says, and so is everything after it; or
- * - its header is not, but a sector of the header was never written (header_is_lost()), nothing lies further
+ * - it is large, lacks only its end mark (lacks_only_end_mark()), and everything after it is zero; or
+ * - its header is bad, but a sector of the header was never written (header_is_lost()), nothing lies further
  * off than the longest frame reaches, and there is no header of a later frame. A torn frame was never
  * acknowledged: it is left out, and the log continues in a new segment, whose chain is that of the frame
  * before. Anything else is damage: acknowledged entries may be lost, so nothing is left out (Alagappan et
@@ -173,6 +174,14 @@ static enum frame_state look_without_header(const struct look *look, struct fram
   return FRAME_TORN;
 }
 
+/* Up to version 0.7.0, a large frame's end mark had a write of its own. A kill before that write left the
+ * frame's last sector half written. */
+static bool lacks_only_end_mark(const struct look *look, const struct frame_header *header) {
+  const uint8_t *records = look->segment + look->offset + FRAME_HEADER_BYTES;
+  return header->n > FRAME_COPIED_BYTES_MAX && is_all_zero(records + header->n, FRAME_END_BYTES) &&
+         header->records_checksum == XXH3_64bits_withSeed(records, header->n, look->seed);
+}
+
 static enum frame_state frame_look(const struct look *look, struct frame *frame) {
   struct frame_header header;
   assert(look->offset <= look->segment_bytes);
@@ -204,7 +213,7 @@ static enum frame_state frame_look(const struct look *look, struct frame *frame)
     next = smaller_of(sector_end(at), end);
     zero_sectors += is_all_zero(look->segment + at, (size_t)(next - at));
   }
-  if (zero_sectors <= header.zero_sectors)
+  if (zero_sectors <= header.zero_sectors && !lacks_only_end_mark(look, &header))
     return damaged(frame, "the contents of a log frame do not match its checksum");
   if (content_end(look, end) > end)
     return damaged(frame, "a log frame is incomplete, but more data follows it");

@@ -252,6 +252,26 @@ def test_forget(make_cluster, call, effect, measured):
 
 
 @pytest.mark.long
+def test_large_write(make_cluster):
+    """Goal: a node that is killed between the writes of a large log frame starts again, and has lost nothing."""
+    large = '{"text":"%s"}' % ("x" * 700_000)
+    for number in range(1, CALLS_MAX):
+        cluster = make_cluster(1, FAST)
+        strace.without_leak_check(cluster.nodes)
+        node = cluster.start().wait_leader()
+        put_until_accepted([node], "before", "{}")
+        node.expected_down = True
+        with strace.tampering(node, f"pwrite64:signal=KILL:when={number}", strace.log_paths(node)):
+            with contextlib.suppress(*NETWORK_ERRORS):
+                assert node.put("large", large).status == 201
+                break
+            assert node.exit_status() == -9, node.log()
+        assert ("items", "before") in survivors_documents(cluster)
+        make_cluster.end(cluster)
+    assert number > 3  # the frame's head, middle and tail
+
+
+@pytest.mark.long
 def test_a_failed_measurement_ends_no_node(make_cluster):
     node = make_cluster(1).start().wait_leader()
     write_address(node)

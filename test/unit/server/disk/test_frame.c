@@ -116,6 +116,23 @@ TEST_WITH(test_torn_at_every_byte, segment_case_begin, segment_case_end) {
   bytes_close(&w.file);
 }
 
+/* Version 0.7.0 could be killed between a large frame's records and its end mark. */
+TEST_WITH(test_large_frame_without_end_mark, segment_case_begin, segment_case_end) {
+  struct written w = begin((size_t)2 * FRAME_COPIED_BYTES_MAX);
+  add_entry(&w, 100, false);
+  add_entry(&w, FRAME_COPIED_BYTES_MAX, false);
+  const uint64_t end_mark = w.offsets[1] + w.bare[1] - FRAME_END_BYTES;
+  memset(w.file.data + end_mark, 0, FRAME_END_BYTES);
+  const uint64_t damaged_bytes[] = {end_mark - 1, end_mark, w.offsets[2]};
+  for (size_t i = 0; i < sizeof damaged_bytes / sizeof damaged_bytes[0]; i++) {
+    w.file.data[damaged_bytes[i]] ^= 1;
+    assert_int_equal(verdict(&w), SEGMENT_DAMAGED);
+    w.file.data[damaged_bytes[i]] ^= 1;
+  }
+  assert_torn_after(&w, 1);
+  bytes_close(&w.file);
+}
+
 /* ---- Damage ---- */
 
 static void assert_flip_is_seen(struct written *w, size_t at, uint8_t mask) {

@@ -168,6 +168,45 @@ TEST(test_roll_after_a_snapshot) {
   }
 }
 
+/* Older versions recognize a torn frame only by a sector of zeros. */
+static void assert_last_torn_sector_is_zero(void) {
+  struct bytes content = {0};
+  assert_true(fake_files_content(c.disk, c.found.cut_name, &content));
+  const uint64_t last = c.found.cut_offset + c.found.cut_bytes - 1;
+  assert_true(is_all_zero(content.data + last - last % FILES_SECTOR_BYTES, FILES_SECTOR_BYTES));
+  bytes_close(&content);
+}
+
+/* A large frame takes several writes, and a crash may come between any two of them. */
+TEST(test_large_frame) {
+  enum { DATA_BYTES = 1000, ENTRIES = FRAME_COPIED_BYTES_MAX / DATA_BYTES + 1 };
+  bool crashed = true;
+  for (uint64_t at = 0; crashed; at++) {
+    for (unsigned ending = 0; ending < ENDINGS_N * 2; ending++) {
+      dice.state = at * 100 + ending;
+      log_case_begin(&c, dice.state);
+      c.options.segment_bytes = (uint64_t)2 * FRAME_COPIED_BYTES_MAX;
+      c.data_bytes = DATA_BYTES;
+      ok(log_case_open(&c));
+      ok(log_case_add(&c, 1 + 5 * ending, 1)); /* some of these make the next header span two sectors */
+      struct log_model after = c.model;
+      log_model_add(&after, ENTRIES, 1);
+      fake_files_crash_after(c.disk, at);
+      const int error = log_case_add(&c, ENTRIES, 1);
+      crashed = fake_files_has_crashed(c.disk);
+      assert_int_equal(error, crashed ? CORACLE_EIO : 0);
+      end_process((enum ending)(ending % ENDINGS_N));
+      recover(&after, 0);
+      if (ending % ENDINGS_N == KILLED && c.found.cut_bytes > FRAME_COPIED_BYTES_MAX)
+        assert_last_torn_sector_is_zero();
+      ok(log_case_add(&c, 3, 2));
+      log_case_expect(&c);
+      log_case_end(&c);
+    }
+    assert_true(at < 20);
+  }
+}
+
 /* ---- Failing operations ---- */
 
 /* The first failure is the last thing that this log does. */
