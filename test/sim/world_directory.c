@@ -288,6 +288,7 @@ bool directory_start(struct world *w, int node) {
   if (d->found.cut[0] != '\0') world_trace(w, node, "%s", d->found.cut);
   if (d->found.damaged_n > 0) world_trace(w, node, "%d bad copies did no harm", d->found.damaged_n);
   WORLD_CHECK(w, d->found.cut[0] == '\0' || d->torn || d->harmed);
+  WORLD_CHECK(w, d->found.loss[0] == '\0' || d->was_harmed);
   WORLD_CHECK(w, d->found.damaged_n == 0 || d->was_harmed);
   WORLD_CHECK(w, d->found.start > d->started);
   match(w, node);

@@ -107,6 +107,7 @@ struct disk_found {
   bool commit_is_damaged;                    /* the file `commit`, which is then ignored */
   int damaged_n;                             /* harmless bad copies, to be reported */
   char cut[256];                             /* a sentence about a torn frame that was left out, or "" */
+  char loss[256];                            /* a warning that the log lacks committed entries, or "" */
   uint64_t log_bytes;                        /* read */
 };
 void disk_found_close(struct disk_found *);

@@ -93,6 +93,8 @@
  *   - The stamp equals the newest meta record's stamp.
  *   - The log or the newest snapshot has this index and term.
  *
+ * If the index lies beyond the log, the node warns that committed entries are lost.
+ *
  * A power cut may leave the file empty or all zeros. Any other wrong checksum is damage, but does not stop
  * the node.
  *

@@ -166,9 +166,8 @@ static int read_log(struct disk *disk, struct disk_found *found, const struct un
   found->log_bytes = log.bytes;
   if (log.cut_bytes > 0)
     snprintf(found->cut, sizeof found->cut,
-             "%s: a torn write of %" PRIu64 " bytes at offset %" PRIu64
-             " was cut off; it was never acknowledged",
-             log.cut_name, log.cut_bytes, log.cut_offset);
+             "%s: a torn write of %" PRIu64 " bytes at offset %" PRIu64 " was cut off", log.cut_name,
+             log.cut_bytes, log.cut_offset);
   found->last_index = log_last_index(disk->log);
 
   uint64_t newest = found->snapshot.term;
@@ -214,13 +213,10 @@ static int read_acknowledged(struct disk *disk, struct disk_found *found, struct
   return 0;
 }
 
-/* Finds how far the log is committed. The file was never synced, so after a crash it may be older than the
- * log, newer, or torn. It can be believed all the same, under two conditions: its stamp is that of the
- * generation in force, and the log or the snapshot has an entry of this very index and term. For only
- * committed entries of this cluster are ever noted; an entry is the same wherever index and term are (log
- * matching, section 3.5 of the dissertation), and so are all before it; and a committed entry stays
- * committed, whatever is lost afterwards. Any other file, or none, tells nothing. */
-static int read_commit(const struct disk *disk, struct disk_found *found, struct disk_fault *fault) {
+/* Sets *noted if the commit file is good. It is read before the log, so that it is not ahead of the log even
+ * while a node is writing both. */
+static int read_commit(const struct disk *disk, struct disk_found *found, struct coracle_raft_position *noted,
+                       struct disk_fault *fault) {
   uint8_t content[POSITION_FILE_BYTES];
   struct coracle_raft_position last;
   struct disk_fault ignored;
@@ -233,20 +229,37 @@ static int read_commit(const struct disk *disk, struct disk_found *found, struct
   const int decoded = position_get(content, n, stamp_commit, COMMIT_NAME, &stamp, &last, &ignored);
   /* A power cut or a full disk may leave the file empty or zeroed. */
   found->commit_is_damaged = decoded == CORACLE_EDAMAGED && !is_all_zero(content, n);
-  if (decoded != 0) return 0;
-  if (!stamp_equal(&stamp, &disk->meta.stamp)) return 0;
+  if (decoded == 0 && stamp_equal(&stamp, &disk->meta.stamp)) *noted = last;
+  return 0;
+}
+
+/* Finds how far the log is committed. The file was never synced, so after a crash it may be older than the
+ * log, newer, or torn. It can be believed all the same, under two conditions: its stamp is that of the
+ * generation in force, and the log or the snapshot has an entry of this very index and term. For only
+ * committed entries of this cluster are ever noted; an entry is the same wherever index and term are (log
+ * matching, section 3.5 of the dissertation), and so are all before it; and a committed entry stays
+ * committed, whatever is lost afterwards. Any other file, or none, proves no entry committed.
+ *
+ * Only durable entries are noted, so a shorter log has lost its end. The node reports that, but starts: a
+ * copy of a running node's directory looks the same, and so does a power cut without fsync. */
+static void find_commit(struct disk_found *found, struct coracle_raft_position last) {
+  if (last.index > found->last_index)
+    snprintf(found->loss, sizeof found->loss,
+             "the log ends at entry %" PRIu64 ", but entries up to %" PRIu64
+             " were committed. The disk has lost the last writes, or this directory was copied while in use. "
+             "If no other node has those writes, repeat them",
+             found->last_index, last.index);
   uint64_t term = 0;
   if (last.index == found->snapshot.index) {
     term = found->snapshot.term;
   } else if (found->entries_n > 0 && last.index >= found->entries[0]->index) {
     const uint64_t i = last.index - found->entries[0]->index;
-    if (i >= found->entries_n) return 0;
+    if (i >= found->entries_n) return;
     term = found->entries[i]->term;
   } else {
-    return 0;
+    return;
   }
   if (term == last.term) found->commit_index = last.index;
-  return 0;
 }
 
 /* ---- Reading all of it ---- */
@@ -255,16 +268,18 @@ int disk_read(const struct files *files, const struct disk_options *options, str
               struct disk_found *found, struct disk_fault *fault) {
   struct disk *disk = memory_zalloc(sizeof *disk);
   struct unborn unborn = {0};
+  struct coracle_raft_position commit = {0};
   disk->files = files;
   disk->options = *options;
   history_init(disk);
   *found = (struct disk_found){0};
   int error = read_meta(disk, found, fault);
+  if (error == 0) error = read_commit(disk, found, &commit, fault);
   if (error == 0) error = read_snapshot(disk, found, &unborn, fault);
   if (error == 0) error = read_log(disk, found, &unborn, fault);
   if (error == 0) error = find_members(disk, found, fault);
   if (error == 0) error = read_acknowledged(disk, found, fault);
-  if (error == 0) error = read_commit(disk, found, fault);
+  if (error == 0) find_commit(found, commit);
   if (error != 0) {
     disk_found_close(found);
     disk_free(disk);

@@ -485,6 +485,7 @@ void recovery_log(const struct recovery *recovery, struct log *log) {
                    ? "The list of members is restored from other files in the data directory"
                    : "The list of members is requested from the leader");
   if (found->cut[0] != '\0') log_printf(log, NODE_LOG_WARN, "%s", found->cut);
+  if (found->loss[0] != '\0') log_printf(log, NODE_LOG_WARN, "%s", found->loss);
   if (found->damaged_n > 0)
     log_printf(log, NODE_LOG_WARN,
                "found %d damaged %s of the node's metadata and used an intact copy instead: check the disk",

@@ -47,6 +47,7 @@ static void append_next_start(const struct directory_report *report, struct byte
         ", which the node had acknowledged: the node cannot become leader until it has that entry again",
         found->acknowledged.index, found->acknowledged.term);
   if (*found->cut != '\0') bytes_printf(out, "; %s", found->cut);
+  if (*found->loss != '\0') bytes_printf(out, "; %s", found->loss);
 }
 
 /* Appends the member's name, or its raw data in hexadecimal if the name cannot be decoded. */
@@ -153,8 +154,8 @@ static void print_segment(const struct scanned_segment *segment, FILE *out) {
   else if (segment->damaged)
     fputs("; DAMAGED\n", out);
   else if (segment->scan.ending == SEGMENT_TORN)
-    fprintf(out, "; torn write: %" PRIu64 " bytes at offset %" PRIu64 " were never acknowledged\n",
-            segment->scan.torn_bytes, segment->scan.end);
+    fprintf(out, "; torn write: %" PRIu64 " bytes at offset %" PRIu64 "\n", segment->scan.torn_bytes,
+            segment->scan.end);
   else
     fputs("; clean\n", out);
 }

@@ -208,6 +208,7 @@ static int try_load_data(const struct files *files, const struct recovery_reques
                                 .configuration = found.snapshot.configuration};
   memcpy(recovery->cluster, found.cluster, sizeof recovery->cluster);
   memcpy(recovery->cut, found.cut, sizeof recovery->cut);
+  memcpy(recovery->loss, found.loss, sizeof recovery->loss);
   memcpy(recovery->fence.cluster, found.cluster, CLUSTER_ID_BYTES);
   (void)!fence_file_read(files, &recovery->fence, &ignored); /* the documents do not depend on it */
   for (size_t i = found.entries_n; i-- > 0 && found.entries[i]->index > found.snapshot.index;) {
@@ -436,6 +437,7 @@ static void append_data_summary(const struct recover_options *options, const str
                  "the first is %s. Write them again, or recover from another node.\n",
                  recovery->corrupt, recovery->first_corrupt);
   if (*recovery->cut != '\0') bytes_printf(out, "  %s\n", recovery->cut);
+  if (*recovery->loss != '\0') bytes_printf(out, "  %s\n", recovery->loss);
   if (recovery->has_damaged_snapshot)
     bytes_append_string(
         out, "  The newest snapshot is damaged. The history replaces it, and nothing is missing.\n");

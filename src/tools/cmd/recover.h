@@ -43,6 +43,7 @@ struct recovery {
   struct differences differences; /* the changes to documents between `until` and last_index */
   struct coracle_raft_configuration configuration; /* the latest membership in the node's log */
   char cut[sizeof((struct disk_found *)0)->cut];
+  char loss[sizeof((struct disk_found *)0)->loss];
 };
 
 struct recovery_request {

@@ -289,6 +289,9 @@ int directory_scan(const struct files *files, const uint8_t key[STORE_HASH_KEY_B
       report_damage(report,
                     "the file 'commit' is damaged. This is harmless: the node ignores the file when it "
                     "starts, and you may delete it");
+    /* A crash tears no committed write. Without a torn one, the directory may just be a running node's copy.
+     */
+    if (*report->start.loss != '\0' && *report->start.cut != '\0') report_damage(report, report->start.loss);
     report->start_error = state_build(&report->start, UINT64_MAX, key, &store, &report->start_fault);
     if (report->start_error == 0) {
       report->rights = state_rights(store);

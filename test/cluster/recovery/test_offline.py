@@ -139,6 +139,29 @@ def test_inspect_of_a_torn_write(stopped):
     node.start().wait_logged("torn write")
     node.wait_ready()
     assert documents(node) == kept
+    assert not node.logged("were committed")
+
+
+@pytest.mark.parametrize("whole_write", [False, True])
+def test_a_lost_last_write_is_reported(make_cluster, whole_write):
+    """Goal: zeros over the last committed write look like a crash, but the commit file shows the loss."""
+    node = make_cluster(1).start().wait_leader()
+    assert node.put("kept", "{}").status == 201
+    begin = inspect_json(node)["segments"][-1]["end_offset"]
+    assert node.put("lost", json.dumps({"text": "x" * 20_000})).status == 201
+    assert node.stop() == 0
+    sound = inspect_json(node)
+    segment = sound["segments"][-1]
+    if not whole_write:
+        begin += 10_000
+    with open(node.data_dir / segment["file"], "r+b") as file:
+        file.seek(begin)
+        file.write(bytes(segment["end_offset"] - begin))
+
+    warning = f"entries up to {sound['next_start']['commit_index']} were committed"
+    assert warning in inspect(node, status=0 if whole_write else 1).stdout
+    node.start().wait_logged(warning)
+    assert list(documents(node.wait_ready())) == [("items", "kept")]
 
 
 def test_inspect_lists_all_damage(stopped):
