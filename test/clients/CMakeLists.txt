@@ -66,7 +66,7 @@ coracle_suite(old_9ceb40b OLD 9ceb40b COMMAND ${pytest} ${way_back} ${upgrade}/o
   ${upgrade}/old_references.py)
 foreach(release 5e71778 507965b fbb55ec bbb03b6 3e7bfdd 9ceb40b)
   coracle_suite(old_clients_${release} OLD ${release} COMMAND ${upgrade}/old_clients.sh ${commit_${release}})
-  # Each suite keeps dozens of nodes running. Several at once overload two cores, and the releases' cases miss deadlines.
+  # Each suite runs two sets of cases side by side. Several suites overload two cores, and the cases then miss deadlines.
   set_tests_properties(clients_old_clients_${release} PROPERTIES RESOURCE_LOCK old_clients)
 endforeach()
 foreach(release bookworm trixie)

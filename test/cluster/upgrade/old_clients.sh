@@ -31,10 +31,28 @@ if [ -n "${CORACLE_PAUSED:-}" ]; then
 fi
 
 # run_cases TREE PROGRAM [SELECTION]
-run_cases() {
-  CORACLE_BIN=$2 "${CORACLE_PYTHON:-python3}" -B -m pytest -q -p no:cacheprovider "$folder/$1/test/clients/sdk" \
-    -k "(${CORACLE_OLD_CASES:-test_}) and $not_exempt${3:+ and $3}" >"$folder/$1.log" 2>&1
-}
+# Each file gets its own run of pytest, since the nodes of a case live until that run ends. With all files in one run,
+# dozens of idle nodes would slow down the later cases.
+run_cases() (
+  log=$folder/$1.log
+  selection="(${CORACLE_OLD_CASES:-test_}) and $not_exempt${3:+ and $3}"
+  cases=$folder/$1/test/clients/sdk
+  program=$2
+  run_pytest() {
+    CORACLE_BIN=$program "${CORACLE_PYTHON:-python3}" -B -m pytest -q -p no:cacheprovider --rootdir "$cases" \
+      -k "$selection" "$@"
+  }
+
+  run_pytest --collect-only "$cases" >"$log" 2>&1 || exit 1
+  files=$(sed -n 's/^\([^ :]*\.py\)::.*/\1/p' "$log" | sort -u)
+  [ -n "$files" ] || exit 1
+  failed=0
+  for file in $files; do
+    echo "$file"
+    run_pytest "$cases/$file" || failed=1
+  done >"$log" 2>&1
+  exit $failed
+)
 
 status=0
 # One case of 0.5.0 expects a corrected fault: a claim was refused at an accidental match, though another document matched.
