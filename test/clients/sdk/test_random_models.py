@@ -86,7 +86,7 @@ def each_program(check, seeds=SEEDS):
 
 @pytest.fixture(scope="module")
 def node(make_cluster):
-    return make_cluster(1).start().nodes[0]
+    return make_cluster(1).start().wait_formed()[0]
 
 
 @pytest.fixture

@@ -18,6 +18,10 @@ git -C "$source" archive --output="$folder/old.tar" "$commit" docs sdk test/clie
 tar -x -f "$folder/old.tar" -C "$folder/old-clients"
 tar -x -f "$folder/old.tar" -C "$folder/new-clients" docs test
 cp -R "$source/sdk" "$folder/new-clients/sdk"
+# A fixture of 0.6.0 and 0.7.0 does not wait for its node. If a file's cases all skip, the node would be stopped before it
+# can handle the signal.
+sed -i 's/return make_cluster(1).start().nodes/return make_cluster(1).start().wait_formed()/' \
+  "$folder"/*-clients/test/clients/sdk/*.py
 # Hundreds of clients start, and each would compile its sources again.
 "${CORACLE_PYTHON:-python3}" -m compileall -q "$folder"/*-clients/sdk/python
 
