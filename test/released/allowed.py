@@ -90,12 +90,26 @@ ALLOWED = [
         "status|returned|stored", r"increment\(20\)", lambda each: each.old.status != "ok" and is_released(each),
     ),
     Allowed(
+        "0.6.0", "The write after a claim was refused for the form of its time. Only the claim was stored.",
+        "status|stored", r"\.claim\(", lambda each: "must be a time in UTC" in each.old.message and is_released(each),
+    ),
+    Allowed(
+        "0.6.0", "A row that the schema refused is now converted, and replaces an earlier row with the same id.",
+        "returned|stored", r"existing=replace.*text/csv",
+        lambda each: "schema_violated" in each.old.returned.get("body", "") and is_released(each),
+    ),
+    Allowed(
         "0.6.0", "A dry run shows these conversions.",
         "returned/body", r"dry_run=true.*text/csv", lambda difference: difference.program.schema != "none",
     ),
     Allowed(
         "0.6.0 0.7.0", "The dry run showed a question for which the import was refused. The import now runs.",
         "returned/body", r"dry_run=true.*text/csv", announced_refusal,
+    ),
+    Allowed(
+        "0.7.0", "A number with the other decimal separator stopped the whole import. Now only its row is refused.",
+        "returned/body/0/questions$", r"(?=.*decimal=).*dry_run=true.*text/csv",
+        lambda each: each.now == [] and all("the schema wants a number" in asked["detail"] for asked in each.was),
     ),
     Allowed(
         "0.7.0", "A table refused the spaces around a value of an enum. A dry run shows that they are dropped.",
@@ -164,7 +178,7 @@ ALLOWED = [
         "status", "^coracle (delete|patch)", lambda each: each.was == "exit 6" and "blank item" in each.new.message,
     ),
     Allowed(
-        "0.7.0", "A proposal allowed only null in a field that had no value yet, so it could never get one.",
+        "0.6.0 0.7.0", "A proposal allowed only null in a field that had no value yet, so it could never get one.",
         r"returned/stdout/properties/\w+/(type|default)$", "--propose",
         lambda each: f"field {each.path.split('/')[-2]} has only been null" in each.new.message,
     ),
