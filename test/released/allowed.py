@@ -58,6 +58,11 @@ def announced_refusal(difference: Difference) -> bool:
     return '"questions":[{' in old and ("optional_questions" in new or "numbers names the unknown column “id”" in old)
 
 
+def differs_only_in_examined(difference: Difference) -> bool:
+    count = re.compile(r"(?<=examined;desc=)\d+")
+    return count.sub("", difference.was) == count.sub("", difference.now)
+
+
 IMPORT = r"coracle import|text/csv|^POST .*x-ndjson|add_all|addAll"
 ALLOWED = [
     Allowed(
@@ -168,6 +173,10 @@ ALLOWED = [
     Allowed(
         "0.6.0 0.7.0", "A browser may read the header of extended tables.",
         "returned/headers/access-control-expose-headers/coracle-extended$", applies=is_addition,
+    ),
+    Allowed(
+        "0.6.0 0.7.0", "The number of documents that a search examines also varies between runs of one release.",
+        "returned/headers/server-timing$", "[?&]search=", differs_only_in_examined,
     ),
     Allowed(
         "0.7.0", "A dry run now counts what would go with one document, and still changes nothing.",
