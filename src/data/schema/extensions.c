@@ -11,10 +11,15 @@ static bool string_is(struct slice value, const char *quoted) {
   return json_type(value) == JSON_STRING && json_strings_equal(value, slice_of(quoted));
 }
 
-static bool is_extension(struct slice name, struct slice value) {
+static bool gives_old_names(struct slice keyword) {
+  return string_is(keyword, "\"" REMOVED_KEYWORD "\"") || string_is(keyword, "\"" RENAMED_KEYWORD "\"");
+}
+
+static bool is_extension(struct slice name, struct slice value, void *unused) {
+  (void)unused;
   if (string_is(name, "\"" SERIAL_KEYWORD "\"")) return json_type(value) != JSON_FALSE;
   if (string_is(name, "\"" TIMESTAMP_KEYWORD "\"")) return string_is(value, "\"default\"");
-  return string_is(name, "\"" REMOVED_KEYWORD "\"") || string_is(name, "\"" RENAMED_KEYWORD "\"");
+  return gives_old_names(name);
 }
 
 static bool holds_data(struct slice keyword) {
@@ -30,20 +35,23 @@ static bool holds_names(struct slice keyword) {
          string_is(keyword, "\"dependencies\"");
 }
 
-/* With `has_names`, the names of the object are the user's, and no keywords. */
-static bool has_extensions(struct slice container, bool has_names) {
+typedef bool keyword_visitor(struct slice name, struct slice value, void *context);
+
+/* Visits the keywords of all subschemas, until a visit returns true. With `has_names`, the names of the
+ * object are the user's, and no keywords. */
+static bool find_keyword(struct slice container, bool has_names, keyword_visitor *visit, void *context) {
   struct slice name, value;
   if (json_type(container) < JSON_ARRAY) return false;
   struct json_cursor items = json_open(container);
   if (json_type(container) == JSON_ARRAY) {
     while (json_next_element(&items, &value))
-      if (has_extensions(value, false)) return true;
+      if (find_keyword(value, false, visit, context)) return true;
     return false;
   }
   while (json_next_member(&items, &name, &value)) {
-    if (!has_names && is_extension(name, value)) return true;
+    if (!has_names && visit(name, value, context)) return true;
     if (json_type(value) < JSON_ARRAY || (!has_names && holds_data(name))) continue;
-    if (has_extensions(value, !has_names && holds_names(name))) return true;
+    if (find_keyword(value, !has_names && holds_names(name), visit, context)) return true;
   }
   return false;
 }
@@ -52,7 +60,28 @@ bool schema_text_has_extensions(struct slice text) {
   if (text.n == 0) return false;
   const bool may_have =
       memmem(text.at, text.n, "\"x-", 3) != NULL || memmem(text.at, text.n, "\\u00", 4) != NULL;
-  return may_have && has_extensions(json_trim(text), false);
+  return may_have && find_keyword(json_trim(text), false, is_extension, NULL);
+}
+
+static void add_quoted_name(struct quoted_names *names, struct slice value) {
+  if (json_type(value) == JSON_STRING && names->n < SCHEMA_OLD_NAMES_MAX) names->at[names->n++] = value;
+}
+
+static bool collect_old_names(struct slice keyword, struct slice value, void *names) {
+  struct slice element;
+  if (!gives_old_names(keyword)) return false;
+  if (json_type(value) == JSON_ARRAY) {
+    for (struct json_cursor rest = json_open(value); json_next_element(&rest, &element);)
+      add_quoted_name(names, element);
+  } else {
+    add_quoted_name(names, value);
+  }
+  return false;
+}
+
+/* Compiling refuses a misplaced keyword, so each one that this finds is in force. */
+void schema_text_list_old_names(struct slice text, struct quoted_names *names) {
+  find_keyword(json_trim(text), false, collect_old_names, names);
 }
 
 /* ---- Placing the keywords ---- */

@@ -14,6 +14,14 @@ enum { SCHEMA_OLD_NAMES_MAX = 256 }; /* in "x-removed" and all "x-renamed-from" 
 
 /* Returns true if a subschema has such a keyword, even a wrong one. The text has passed json_check(). */
 bool schema_text_has_extensions(struct slice text);
+
+struct quoted_names {
+  struct slice at[SCHEMA_OLD_NAMES_MAX]; /* JSON strings within the schema's text */
+  size_t n;
+};
+/* Adds the old names of an extended table without compiling it. The text has passed json_check(). */
+void schema_text_list_old_names(struct slice text, struct quoted_names *);
+
 /* Like schema_new_table(), but compiling also places and checks these keywords. */
 struct schema *schema_new_extended_table(struct slice text);
 

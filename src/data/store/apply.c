@@ -307,6 +307,7 @@ static int apply_command(struct store *store, const struct command *command, str
     return 0;
   case COMMAND_DECLARE_SCHEMA:
   case COMMAND_REMOVE_SCHEMA:
+    old_names_note_schema(store, command->collection, command->body, result->revision);
     result->outcome = apply_setting(store, command, SCHEMAS_COLLECTION, result->revision);
     return 0;
   case COMMAND_DECLARE_SEARCH:

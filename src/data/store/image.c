@@ -529,6 +529,7 @@ int image_decoder_finish(struct image_decoder *d, struct store **store) {
   if (!state_hash_equal(store_state_hash(d->store), d->state_hash)) return CORACLE_EMALFORMED;
   store_take_index_work_count(d->store); /* no turn has to pay for that work */
   store_restart_deletion_history(d->store, store_revision(d->store));
+  old_names_forget(&d->store->old_names, store_revision(d->store));
   *store = d->store;
   d->store = NULL;
   return 0;

@@ -4,6 +4,7 @@
  *   apply.c         applies commands
  *   keys.c          idempotency keys, and the outcomes of their commands
  *   deletions.c     recent deletions, for clients that follow changes
+ *   old_names.c     recently removed and renamed fields, for requests that ran meanwhile
  *   marks.c         the marks of terms, which tell two histories apart
  *   counters.c      the counters of serial ids
  *   store.c         the documents: records, changes, reading, dropping
@@ -492,6 +493,20 @@ MUST_CHECK bool keys_view_free_step(struct keys_view *, size_t chunks);
 /* The bytes of the i-th key from the oldest. */
 const uint8_t *keys_view_at(const struct keys_view *, uint64_t i);
 
+/* ---- Removed and renamed fields (old_names.c) ---- */
+
+/* All zero: no table has had such a field yet. */
+struct old_names {
+  struct hash_table table; /* of struct remembered_name; owned */
+  uint64_t since;          /* all names of later revisions are here */
+  uint64_t latest;         /* the revision of the newest name, and at least `since` */
+};
+
+/* Call this before the schema with that text is stored. */
+void old_names_note_schema(struct store *, struct slice collection, struct slice text, uint64_t revision);
+/* Frees the names. Only those after this revision will be known. */
+void old_names_forget(struct old_names *, uint64_t revision);
+
 /* ---- Deletions (deletions.c) ---- */
 
 void deletions_close(struct deletions *);
@@ -580,6 +595,7 @@ struct store {
   bool has_had_schema;           /* without one, a write need not look for its schema */
   bool has_counters;             /* likewise for its counter */
   struct deletions deletions;    /* this node's own */
+  struct old_names old_names;    /* likewise */
   struct partial *partial;       /* borrowed; NULL in a node, which holds everything */
   struct defragment_cursor defragmented;
   struct column_cache *column_cache;                /* a reference */

@@ -46,6 +46,7 @@ bool store_free_step(struct store *store, size_t records) {
   queue_close(&store->dropped);
   table_close(&store->table);
   deletions_close(&store->deletions);
+  old_names_forget(&store->old_names, store->revision);
   bytes_close(&store->marks);
   bytes_close(&store->defragmented.collection);
   bytes_close(&store->defragmented.id);
@@ -103,7 +104,8 @@ struct store_record *store_record_with_body(const struct store_record *r, struct
   copy->revision = r->revision;
   memcpy(copy->data, r->data, name_bytes);
   if (body.n > 0) memcpy(copy->data + name_bytes, body.at, body.n);
-  if (r->expires) memcpy(copy->data + name_bytes + body.n, r->data + name_bytes + r->body_bytes, EXPIRY_BYTES);
+  if (r->expires)
+    memcpy(copy->data + name_bytes + body.n, r->data + name_bytes + r->body_bytes, EXPIRY_BYTES);
   return copy;
 }
 
