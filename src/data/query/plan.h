@@ -38,10 +38,11 @@ struct scan_goal {
   uint64_t first;     /* only this many matches after the cursor are needed; at least 1, or UINT64_MAX */
   uint64_t offset;    /* the caller ignores so many of them, so the scan may only count them in `given` */
   bool counts;        /* the total number of matches is needed, including those before the cursor */
-  struct slice after; /* if not empty, start after this id instead of the cursor; unsorted lists only */
-  bool only_counts;   /* no match is needed; only with `counts` */
-  unsigned disabled;  /* a set of enum plan_switch, for a check's second try and for tests */
-  bool is_unordered;  /* the matches may come in any order; only without sort keys and a cursor */
+  struct slice after; /* if not empty, start after this id instead of the cursor */
+  const struct slice *after_values; /* for a sorted list, that document's QUERY_KEYS_MAX sort values */
+  bool only_counts;                 /* no match is needed; only with `counts` */
+  unsigned disabled;                /* a set of enum plan_switch, for a check's second try and for tests */
+  bool is_unordered; /* the matches may come in any order; only without sort keys and a cursor */
 };
 
 /* One piece of the work of finding sources. */

@@ -206,6 +206,8 @@ void scan_open_view(struct scan *scan, struct store_view *view, const struct sto
                         .evaluator = {.query = query},
                         .best = {.query = query}};
   if (goal->after.n > 0) scan->report.place.id = goal->after;
+  if (goal->after.n > 0 && query->keys_n > 0)
+    memcpy(scan->report.place.values, goal->after_values, sizeof scan->report.place.values);
   scan->has_place = selection->after.n > 0 || goal->after.n > 0;
   const struct store_record *any = store_view_after(scan->report.view, collection, (struct slice){0});
   if (any != NULL) scan->report.collection = store_record_collection(any);

@@ -100,8 +100,8 @@ struct scan {
   size_t sorted_at; /* position of the next one to return */
 };
 
-/* Starts a scan. The struct must not move afterwards, and goal->after must stay valid. A scan with an order
- * keeps up to goal->first documents in memory. With a ranked search, store_view_pin_search() must be
+/* Starts a scan. The struct must not move afterwards, and the texts of the goal must stay valid. A scan with
+ * an order keeps up to goal->first documents in memory. With a ranked search, store_view_pin_search() must be
  * possible. */
 void scan_open(struct scan *, const struct store *, struct slice collection, const struct selection *,
                const struct scan_goal *);

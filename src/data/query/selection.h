@@ -16,6 +16,7 @@ struct selection {
   uint64_t offset;           /* number of matching documents to skip */
   uint64_t limit;            /* maximum number of documents in the result */
   bool is_uncounted;         /* the total number of matches is not needed */
+  bool has_serial_order;     /* the request has no order, and the node has added sort=id */
   bool with_revision;        /* each document is wrapped in an object with its revision */
   bool with_expiry;          /* likewise, with the seconds until it expires */
   bool with_score;           /* likewise, with its score */

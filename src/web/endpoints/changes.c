@@ -6,7 +6,10 @@
  *
  * A request that has told everything sleeps (watchers.h), and keeps little: no view of the store, no buffer,
  * and of its conditions only their text. While a long document leaves, the request holds a reference to it,
- * as all other requests do that send the same document. */
+ * as all other requests do that send the same document.
+ *
+ * Between two documents, a request follows the schemas of its collections. It ends with a problem if a new
+ * request would be refused, or if one of its fields was renamed or removed. */
 #include <sodium.h>
 #include <stdlib.h>
 
@@ -74,11 +77,12 @@ struct feed {
   uint32_t scope;          /* of what the tail has told; 0: rights leave nothing out */
   uint64_t grant_revision; /* of the grant that has this scope */
 
-  bool is_checking;     /* strict schemas may still refuse the request, so the response has not begun */
+  bool is_checking;     /* the schemas may refuse the request, so it tells nothing until that is decided */
   bool is_current;      /* a linearizable read has completed */
   bool converts_values; /* the filter has times or ids that a strict schema would convert */
   struct feed_schemas schemas;
-  uint32_t meaning; /* of the filter, in what the tail has told */
+  uint32_t meaning;     /* of the filter, in what the tail has told */
+  uint64_t names_index; /* up to this log index, no field of the request was renamed or removed */
 
   struct store_record *record; /* the document that is being sent; a reference; NULL: there is none */
   bool is_new;                 /* as in struct change */
@@ -302,15 +306,32 @@ static void skip_to_match(struct exchange *x, struct feed *f, size_t *budget) {
   if (result == SHORTLIST_END) tail_skip_to_id(&f->tail, (struct slice){0});
 }
 
-/* Call it between two documents. If the filter has another meaning now, all documents are told again. Returns
- * false if the budget runs out. */
-static bool follow_schemas(struct exchange *x, struct feed *f, size_t *budget) {
+/* Checks the request against the schemas as they are now. SCHEMA_INVALID sets *error. */
+static enum schema_result check_schemas(struct exchange *x, struct feed *f, size_t *budget,
+                                        struct error *error) {
   const struct slice followed = slice_of_bytes(&f->followed);
-  if (!f->converts_values) return true;
-  if (!feed_schemas_are_current(&f->schemas, x, followed)) {
+  const bool needs_binding = f->converts_values || feed_may_be_refused(x, followed);
+  if (needs_binding && !feed_schemas_are_current(&f->schemas, x, followed)) {
     close_shortlist(x->replica, f);
-    if (!feed_schemas_update(&f->schemas, x, followed, budget)) return false;
+    const enum schema_result result = feed_schemas_update(&f->schemas, x, followed, budget, error);
+    if (result != SCHEMA_VALID) return result;
   }
+  if (f->since.type == POSITION_START && !f->has_position && !feed_check_filling(x, followed, error))
+    return SCHEMA_INVALID;
+  if (!f->reads || !store_has_finished_loading(x->view)) return SCHEMA_VALID;
+  if (!feed_keeps_its_names(x, followed, f->names_index, error)) return SCHEMA_INVALID;
+  f->names_index = replica_applied(x->replica);
+  return SCHEMA_VALID;
+}
+
+/* Call it between two documents. If the filter has another meaning now, all documents are told again. Returns
+ * false if the budget runs out, or if the next step has to decide about a refusal. */
+static bool follow_schemas(struct exchange *x, struct feed *f, size_t *budget) {
+  struct error found_again_later;
+  if (f->selection == NULL) return true;
+  const enum schema_result result = check_schemas(x, f, budget, &found_again_later);
+  f->is_checking = result == SCHEMA_INVALID;
+  if (result != SCHEMA_VALID) return false;
   if (f->reads && f->meaning != f->schemas.meaning) tail_reset(&f->tail);
   f->meaning = f->schemas.meaning;
   return true;
@@ -406,6 +427,30 @@ static enum api_action end_poll(struct exchange *x, struct feed *f, const uint8_
   return respond_json(&x->response, 200, text);
 }
 
+/* The client takes the connection's end for an error, since the response lacks its own end. */
+static enum api_action cut_off(struct exchange *x) {
+  x->call->keep_alive = false;
+  return API_RESPONDED;
+}
+
+/* A stream's last event is the problem. In an event stream it has a type, so `onmessage` does not get it. A
+ * long poll that has begun stays incomplete JSON, since an older client would miss its position. */
+static enum api_action end_with_problem(struct exchange *x, struct feed *f, const struct error *error) {
+  struct bytes text = {0};
+  if (!x->call->streams) return respond_error(&x->response, error);
+  if (f->media == MEDIA_EVENTS) bytes_append_string(&text, "event: problem\n");
+  if (f->is_stream)
+    begin_event(f, &text);
+  else
+    bytes_append_string(&text, "]");
+  field_name(&text, "problem");
+  error_append_json(error, &text);
+  bytes_append_string(&text, "}");
+  if (f->is_stream) end_event(f, &text);
+  send_text(x, f, &text);
+  return f->is_stream ? response_end_stream(&x->response) : cut_off(x);
+}
+
 /* ---- The work ---- */
 
 /* Opens the tail at the position of the request. False: the position is ahead of this node, which may not
@@ -434,6 +479,7 @@ static bool begin_reading(const struct exchange *x, struct feed *f) {
   f->tail.watcher = &f->watcher;
   f->scope = f->followed.n == 0 ? scope_of(x->call->grant) : 0;
   f->grant_revision = x->call->grant->revision;
+  f->names_index = applied;
   return f->reads = true;
 }
 
@@ -448,11 +494,7 @@ static enum api_action wait_for_node(struct exchange *x, struct feed *f) {
     if (x->call->streams && f->is_stream) return response_end_stream(&x->response);
     if (f->since.type == POSITION_OF_CLUSTER)
       return end_poll(x, f, f->since.cluster, f->since.revision, &text);
-    if (x->call->streams)
-      x->call->keep_alive = false; /* a part of the answer has left, and the rest will not come */
-    else
-      respond_store_still_loading(x);
-    return API_RESPONDED;
+    return x->call->streams ? cut_off(x) : respond_store_still_loading(x);
   }
   if (until_ms > f->until_ms) until_ms = f->until_ms;
   if (f->is_stream && now_ms >= f->told_ms + QUIET_MS) {
@@ -504,17 +546,20 @@ static enum api_action begin_watching(struct exchange *x, const struct feed *f) 
 /* This node may lack the newest schema, so a refusal needs a linearizable read. */
 static enum api_action check_fields(struct exchange *x, struct feed *f, size_t *budget) {
   struct error error;
-  const enum schema_result result =
-      feed_schemas_check(&f->schemas, x, slice_of_bytes(&f->followed), budget, &error);
+  const enum schema_result result = check_schemas(x, f, budget, &error);
   if (result == SCHEMA_INVALID)
-    return f->is_current ? respond_error(&x->response, &error) : job_await_linearizable_read(x, &f->job);
+    return f->is_current ? end_with_problem(x, f, &error) : job_await_linearizable_read(x, &f->job);
   f->is_checking = result == SCHEMA_MORE;
-  return f->is_checking ? API_WORKING : begin_watching(x, f);
+  return f->is_checking || x->call->is_watching ? API_WORKING : begin_watching(x, f);
 }
 
 static enum api_action take_read(struct exchange *x, struct job *job, struct replica_result *of) {
-  CONTAINER_OF(job, struct feed, job)->is_current = true;
-  return of->verdict == REPLICA_READABLE ? API_WORKING : job_respond_read_failed(x, of->verdict);
+  struct feed *f = CONTAINER_OF(job, struct feed, job);
+  f->is_current = of->verdict == REPLICA_READABLE;
+  if (f->is_current) return API_WORKING;
+  if (!x->call->streams) return job_respond_read_failed(x, of->verdict);
+  /* This node cannot decide, so the client has to ask another one. */
+  return f->is_stream ? response_end_stream(&x->response) : cut_off(x);
 }
 
 static enum api_action step(struct exchange *x, struct job *job, size_t *budget) {
@@ -530,8 +575,8 @@ static enum api_action step(struct exchange *x, struct job *job, size_t *budget)
     send_text(x, f, &text);
     return API_WORKING;
   }
-  if (!f->reads && !follow_schemas(x, f, budget)) return API_WORKING;
   if (!store_has_finished_loading(x->view)) return wait_for_node(x, f);
+  if (!f->reads && !follow_schemas(x, f, budget)) return API_WORKING;
   if (!f->reads && !begin_reading(x, f)) return wait_for_node(x, f);
   follow_grant(x, f);
   const enum tail_result result = write_changes(x, f, &text, budget);

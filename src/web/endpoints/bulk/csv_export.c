@@ -284,6 +284,16 @@ static void sort_step(struct csv_export *e, size_t *budget) {
     e->stage = s->query.fields.n > 0 ? CSV_WRITES : CSV_COLLECTS;
 }
 
+/* A scan in serial order sorts PLAN_PASS_MAX documents at a time, so such an export can have any size. */
+static enum scan_result next_match(struct scan *scan, size_t *budget) {
+  const enum scan_result matching = scan_next(scan, budget);
+  const struct scan_report *report = &scan->report;
+  if (matching != SCAN_END || !report->selection->has_serial_order || report->given < report->goal.first)
+    return matching;
+  scan_want_more(scan, PLAN_PASS_MAX);
+  return SCAN_MORE;
+}
+
 /* Looks for the next document of this pass, or ends the pass. */
 static void next_document(struct csv_export *e, size_t *budget) {
   const struct selection *s = e->selection;
@@ -292,7 +302,7 @@ static void next_document(struct csv_export *e, size_t *budget) {
   const bool wants_more = e->passed < s->offset || e->passed - s->offset < s->limit;
   enum scan_result matching = SCAN_END;
   if (wants_more && e->sorted == NULL)
-    matching = scan_next(scan, budget);
+    matching = next_match(scan, budget);
   else if (wants_more && e->passed < e->sorted_n)
     matching = SCAN_MATCH;
   if (matching == SCAN_END) {
@@ -383,7 +393,7 @@ static void release(struct job *job) {
 
 enum api_action csv_export(struct exchange *x, const struct selection *s) {
   static const struct job_type type = {.step = step, .release = release};
-  const bool is_sorted = s->query.keys_n > 0;
+  const bool is_sorted = s->query.keys_n > 0 && !s->has_serial_order;
   if (s->with_revision)
     return respond_problem(
         &x->response, PROBLEM_INVALID_PARAMETER,
@@ -411,8 +421,9 @@ enum api_action csv_export(struct exchange *x, const struct selection *s) {
   for (size_t i = 0; i < s->query.fields.n; i++) add_field(e, &s->query.fields.paths[i]);
 
   const uint64_t wanted = s->limit < UINT64_MAX - s->offset ? s->offset + s->limit : UINT64_MAX;
-  const struct scan_goal goal = {
-      .first = is_sorted && wanted > SELECTION_SORTED_MAX ? SELECTION_SORTED_MAX + 1 : wanted};
+  struct scan_goal goal = {.first = wanted};
+  if (is_sorted) goal.first = smaller_of(wanted, SELECTION_SORTED_MAX + 1);
+  if (s->has_serial_order) goal.first = smaller_of(wanted, PLAN_PASS_MAX);
   for (size_t i = 0; i < 2; i++) scan_open(&e->scans[i], replica_store(x->replica), x->collection, s, &goal);
   related_begin(list_parameters_of(x), x, e->scans[0].report.view, NULL);
   job_borrow_view(x, e->scans[0].report.view); /* the other one keeps the same memory */

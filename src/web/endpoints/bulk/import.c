@@ -626,6 +626,7 @@ enum api_action collection_import(struct exchange *x) {
   if (parameter_equals(x, "existing", "merge")) i->kind = WRITE_PATCH;
   i->writer.patch_kind = JSON_MERGE_PATCH;
   i->writer.spans_entries = true;
+  i->writer.names_index = replica_last_proposal(x->replica);
   i->failures = QUEUE_OF(struct failure);
   i->summarizes = parameter_equals(x, "summary", "true");
   i->lasts_ms = parameter_ttl_ms(x);

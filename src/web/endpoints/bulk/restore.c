@@ -537,7 +537,10 @@ enum api_action backup_post(struct exchange *x) {
   rejections_init(&r->rejections);
   restored_references_init(&r->references);
   restored_settings_init(&r->settings);
-  for (size_t i = 0; i < BATCHES_MAX; i++) r->batches[i].spans_entries = true;
+  for (size_t i = 0; i < BATCHES_MAX; i++) {
+    r->batches[i].spans_entries = true;
+    r->batches[i].names_index = replica_last_proposal(x->replica);
+  }
   r->replaces = parameter_equals(x, "existing", "replace");
   r->skips_tokens = parameter_equals(x, "tokens", "false");
   r->is_edited = parameter_equals(x, "edited", "true");

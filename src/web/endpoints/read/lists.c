@@ -84,7 +84,7 @@ static bool select_plain_page(struct exchange *x) {
   return true;
 }
 
-static enum api_action begin_serial_page(struct exchange *x) {
+static enum api_action begin_serial_list(struct exchange *x) {
   if (list_parameters_of(x) == NULL && !select_plain_page(x)) return API_RESPONDED;
   struct list_parameters *listing = ensure_list_parameters(x);
   struct error error;
@@ -93,7 +93,7 @@ static enum api_action begin_serial_page(struct exchange *x) {
 }
 
 enum api_action collection_get(struct exchange *x) {
-  if (!(x->media & MEDIA_EXPORTS) && serial_order_applies(x, x->collection)) return begin_serial_page(x);
+  if (x->media != MEDIA_NDJSON && serial_order_applies(x, x->collection)) return begin_serial_list(x);
   const struct list_parameters *listing = list_parameters_of(x);
   if (listing != NULL) return begin_selection(x, listing);
   const uint64_t limit = list_max_documents(x);

@@ -15,6 +15,7 @@ bool serial_order_set(struct selection *s, struct error *error) {
     bytes_close(&message);
     return false;
   }
+  s->has_serial_order = true;
 
   const struct slice after = slice_of_bytes(&s->after);
   if (after.n == 0) return true;

@@ -1,5 +1,5 @@
-/* Without a sort order, the pages of a serial table are sorted by id. The store's own order is that of text,
- * in which 10 comes before 2. */
+/* Without a sort order, the pages of a serial table are sorted by id. So are its CSV exports, and changes by
+ * filter that have a limit. The store's own order is that of text, in which 10 comes before 2. */
 #ifndef CORACLE_ENDPOINTS_READ_SERIAL_ORDER_H
 #define CORACLE_ENDPOINTS_READ_SERIAL_ORDER_H
 

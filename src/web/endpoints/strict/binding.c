@@ -282,16 +282,25 @@ bool list_is_bound(const struct list_parameters *listing, const struct exchange 
   return b == NULL ? revision == 0 : b->revision == revision && b->stage == BINDING_DONE;
 }
 
+/* A list that was bound leniently may have a part that the caller refuses. `refusable` is NULL for all parts.
+ */
+static bool has_refusable_part(const struct binding *b, const struct list_parts *refusable) {
+  for (size_t i = 0; b != NULL && i < LIST_PARTS_MAX / 64; i++)
+    if ((b->invalid_parts.bits[i] & (refusable != NULL ? refusable->bits[i] : UINT64_MAX)) != 0) return true;
+  return false;
+}
+
 enum schema_result list_bind_parts(struct list_parameters *listing, const struct exchange *x,
                                    struct slice collection, const struct list_parts *refusable,
                                    size_t *budget, struct error *error) {
-  if (list_is_bound(listing, x, collection)) return SCHEMA_VALID;
+  if (list_is_bound(listing, x, collection) && !has_refusable_part(listing->binding, refusable))
+    return SCHEMA_VALID;
   if (*budget == 0) return SCHEMA_MORE;
   if (listing->is_shared) index_advice_cancel(x->api);
   if (listing->binding == NULL) listing->binding = memory_zalloc(sizeof *listing->binding);
   struct binding *b = listing->binding;
   enum schema_result result = strict_schema_load(&b->strict, x, collection, budget, error);
-  if (b->revision != b->strict.revision) unbind(b, x->api->secret, budget);
+  if (b->revision != b->strict.revision || b->stage == BINDING_DONE) unbind(b, x->api->secret, budget);
   b->revision = b->strict.revision;
   if (result == SCHEMA_VALID && b->revision != 0)
     result = check_parts(listing, x, collection, refusable, budget, error);

@@ -4,7 +4,10 @@
  *
  * Bind in the step that takes the view, after the rights, the read's wait and the replay of a key. So the
  * schema is that of the documents which are read. A request that starts again binds again, which costs one
- * lookup unless the schema has changed. No scan may be open then, since the filter's values are replaced. */
+ * lookup unless the schema has changed. No scan may be open then, since the filter's values are replaced.
+ *
+ * A request that reads the store at several moments, as a change by filter and a feed do, binds again
+ * whenever the schema changes. It also checks that its names still mean the same (stale_names.h). */
 #ifndef CORACLE_ENDPOINTS_STRICT_BINDING_H
 #define CORACLE_ENDPOINTS_STRICT_BINDING_H
 

@@ -4,8 +4,10 @@
 #include <xxhash.h>
 
 #include "api/access.h"
+#include "endpoints/strict/stale_names.h"
 #include "endpoints/strict/unfinished.h"
 #include "endpoints/write/conformance.h"
+#include "store/old_names.h"
 
 enum { LOOKUP_UNITS = 32, PART_WORDS = LIST_PARTS_MAX / 64 };
 
@@ -76,14 +78,15 @@ static void add_collection(struct feed_schemas *f, const struct list_parameters 
   f->done_n++;
 }
 
-/* With `error`, the last collection refuses the parts that none of the others has taken. */
-static enum schema_result bind_each(struct feed_schemas *f, struct exchange *x, struct slice followed,
-                                    size_t *budget, struct error *error) {
+enum schema_result feed_schemas_update(struct feed_schemas *f, struct exchange *x, struct slice followed,
+                                       size_t *budget, struct error *error) {
   struct list_parameters *listing = ensure_list_parameters(x);
   struct strict_collections c = collections_of(followed);
+  const bool may_be_refused = feed_may_be_refused(x, followed);
   for (size_t i = 0; next_collection(&c, x); i++) {
     if (i < f->done_n) continue;
-    if (error != NULL && i + 1 == f->n) {
+    /* The last collection refuses the parts that none of the others has taken. */
+    if (may_be_refused && i + 1 == f->n) {
       const enum schema_result result = list_bind_parts(listing, x, c.name, &f->invalid_parts, budget, error);
       if (result != SCHEMA_VALID) return result;
     } else if (!list_bind_leniently(listing, x, c.name, budget)) {
@@ -94,12 +97,27 @@ static enum schema_result bind_each(struct feed_schemas *f, struct exchange *x, 
   return SCHEMA_VALID;
 }
 
-enum schema_result feed_schemas_check(struct feed_schemas *f, struct exchange *x, struct slice followed,
-                                      size_t *budget, struct error *error) {
-  if (!feed_may_be_refused(x, followed) || feed_schemas_are_current(f, x, followed)) return SCHEMA_VALID;
-  return bind_each(f, x, followed, budget, error);
+static bool is_followed(struct slice followed, struct slice collection) {
+  if (followed.n == 0) return true;
+  for (struct slice name; collection_list_next(&followed, &name);)
+    if (slice_equal(name, collection)) return true;
+  return false;
 }
 
-bool feed_schemas_update(struct feed_schemas *f, struct exchange *x, struct slice followed, size_t *budget) {
-  return bind_each(f, x, followed, budget, NULL) == SCHEMA_VALID;
+bool feed_keeps_its_names(const struct exchange *x, struct slice followed, uint64_t since,
+                          struct error *error) {
+  const struct store *store = replica_store(x->replica);
+  const struct query *query = &list_parameters_of(x)->selection.query;
+  if (!store_may_have_old_names_after(store, since)) return true;
+  /* A table may have lost its schema since, so the collections come from the store's memory. */
+  struct slice name;
+  for (size_t at = 0; store_next_collection_with_old_name(store, since, &at, &name);)
+    if (is_followed(followed, name) && access_sees(x, name) &&
+        !query_keeps_its_names(x, name, query, since, error))
+      return false;
+  /* That memory may have a gap. */
+  for (struct strict_collections c = collections_of(followed); next_collection(&c, x);)
+    if (!store_knows_old_names_after(store, c.name, since))
+      return query_keeps_its_names(x, c.name, query, since, error);
+  return true;
 }

@@ -19,9 +19,6 @@ struct feed_schemas {
 
 /* Returns true if the feed names collections, and each has a strict schema. */
 bool feed_may_be_refused(const struct exchange *, struct slice followed);
-/* Checks the request's parts. SCHEMA_INVALID sets *error. */
-enum schema_result feed_schemas_check(struct feed_schemas *, struct exchange *, struct slice followed,
-                                      size_t *budget, struct error *);
 
 /* For a feed that begins by listing the documents. Returns false, and sets *error, if its filter depends on a
  * field that is being filled. Other feeds continue, since they get each filled document as a change. */
@@ -29,9 +26,12 @@ bool feed_check_filling(const struct exchange *, struct slice followed, struct e
 
 /* Returns true if `meaning` holds for the store as it is now. */
 bool feed_schemas_are_current(struct feed_schemas *, const struct exchange *, struct slice followed);
-/* Otherwise this continues to compute it, and returns false if the budget runs out. It binds the request's
- * list.
- */
-bool feed_schemas_update(struct feed_schemas *, struct exchange *, struct slice followed, size_t *budget);
+/* Otherwise this continues to compute it, and to check the request's parts. It binds the request's list.
+ * SCHEMA_INVALID sets *error. */
+enum schema_result feed_schemas_update(struct feed_schemas *, struct exchange *, struct slice followed,
+                                       size_t *budget, struct error *);
+
+/* Applies query_keeps_its_names() to each followed collection that the reader sees. */
+bool feed_keeps_its_names(const struct exchange *, struct slice followed, uint64_t since, struct error *);
 
 #endif

@@ -3,7 +3,8 @@
  *
  * A path is refused if it is above, at or below one that still changes (schema/changed_paths.h). A view from
  * before the declaration stays valid. A change by filter takes several views, so it may stop with
- * change_incomplete. A change feed is checked only if it starts with since=0. */
+ * change_incomplete. A change feed is checked only if it starts with since=0, and until its first position.
+ */
 #ifndef CORACLE_ENDPOINTS_STRICT_UNFINISHED_H
 #define CORACLE_ENDPOINTS_STRICT_UNFINISHED_H
 

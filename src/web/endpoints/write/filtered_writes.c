@@ -5,7 +5,7 @@
  * evaluated again, so no edit is lost and no deleted document comes back. Followers see only ordinary
  * commands. Where a unique index may reject a write, a batch is proposed as a transaction, so that no
  * document behind the rejected one is changed. A delete of parents adds its actions
- * (integrity/bulk_delete.h).
+ * (integrity/bulk_delete.h). When the schema changes, the scan pauses, and the filter is bound again.
  *
  * A claim skips documents that have a pending write, so concurrent workers get different documents. If only
  * such documents match, it waits a few times, and then competes for them as a larger change does. A claim
@@ -30,18 +30,20 @@
 #include "base/memory.h"
 #include "endpoints/endpoints.h"
 #include "endpoints/integrity/bulk_delete.h"
+#include "endpoints/read/serial_order.h"
 #include "endpoints/shapes.h"
 #include "endpoints/strict/binding.h"
-#include "endpoints/strict/unfinished.h"
+#include "endpoints/strict/stale_names.h"
 #include "endpoints/write/audit.h"
 #include "endpoints/write/change_request.h"
 #include "endpoints/write/claims.h"
 #include "endpoints/write/writer.h"
 #include "query/scan.h"
+#include "store/old_names.h"
 #include "store/unique.h"
 
 enum {
-  VIEW_BYTES_MAX = 16 * 1024 * 1024, /* an unsorted scan takes a new view after so many bytes of matches */
+  VIEW_BYTES_MAX = 16 * 1024 * 1024, /* a scan that may take a new view does so after so many bytes */
   MATCH_WRITE_UNITS = 256,           /* cost of looking a document up and of its command */
   ENTRY_WAIT_MS = 200,               /* longest single wait for the next log entry */
   CLAIM_WAITS_MAX = 4, /* after so many waits for pending writes, a claim no longer skips documents */
@@ -123,6 +125,10 @@ struct change {
   bool is_current;     /* a linearizable read has completed */
   uint64_t give_up_ms; /* a change that has begun waits for a busy leader until this time */
 
+  uint64_t names_index;  /* up to this log index, no field of the request was renamed or removed */
+  uint64_t schema_index; /* the applied index at the last look at the schema */
+  bool was_bound_again;  /* earlier matches may no longer match, even if they are unchanged */
+
   struct claim_permit permit;
   unsigned attempts, waits;   /* races that the claim has lost, and its waits for pending writes */
   bool has_skipped;           /* this attempt has skipped a match that has a pending write */
@@ -131,11 +137,14 @@ struct change {
   struct store_result replay; /* the outcome of the original request with this idempotency key */
 
   struct scan scan;
-  bool is_scanning;     /* `scan` is open */
-  bool is_exhausted;    /* the scan has no more matches */
-  size_t view_bytes;    /* size of the matches in the scan's view */
-  struct queue matches; /* of references to records; see collects_matches() */
-  struct bytes after;   /* the id after which an unsorted scan or a replay's search continues; owned */
+  bool is_scanning;               /* `scan` is open */
+  bool is_exhausted;              /* the scan has no more matches */
+  size_t view_bytes;              /* size of the matches in the scan's view */
+  struct queue matches;           /* of references to records; see collects_matches() */
+  struct bytes after;             /* the id after which the next scan or a replay's search continues; owned */
+  struct bytes sorted_after;      /* for a sorted scan, that place as order_write() gives it; owned */
+  struct place after_place;       /* the same, parsed */
+  struct store_view *paused_view; /* on which the next scan continues; owned, or NULL */
 
   struct bulk_writer writer; /* has the *candidates*: documents that have matched, and are not written yet */
   size_t cut_n; /* after a failed transaction, the next one has at most so many writes; otherwise 0 */
@@ -163,9 +172,16 @@ static bool is_delete(const struct change *c) {
   return c->patch.n == 0;
 }
 
+/* Returns true if a write can move a document in the order of the scan. That is never so for ids. */
+static bool sorts_by_fields(const struct change *c) {
+  return c->selection->query.keys_n > 0 && !c->selection->has_serial_order;
+}
+
 /* While a view lives, each write copies leaves of all indexes. So an unsorted change of all matches takes
- * them out of its view, and frees the view before it writes them. With a limit, it could collect too many. */
+ * them out of its view, and frees the view before it writes them. With a limit, it could collect too many.
+ * But in serial order, each further scan may cost a pass over the collection. */
 static bool collects_matches(const struct change *c) {
+  if (c->selection->has_serial_order) return !is_claim(c);
   return c->limit == UINT64_MAX && c->selection->query.keys_n == 0;
 }
 
@@ -181,16 +197,38 @@ static void note_effect(struct exchange *x, struct change *c, uint64_t revision)
 
 static void close_scan(struct replica *replica, struct change *c) {
   if (c->is_scanning) job_free_store_view(replica, scan_close(&c->scan));
+  if (c->paused_view != NULL) job_free_store_view(replica, c->paused_view);
   c->is_scanning = false;
+  c->paused_view = NULL;
 }
 
-/* Closes the scan, so that an unsorted one can continue on a new view. */
-static void suspend_scan(struct replica *replica, struct change *c) {
-  if (c->is_scanning && c->scan.report.given > 0 && c->selection->query.keys_n == 0) {
-    c->after.n = 0;
+/* Makes the next scan begin behind the latest match. */
+static void save_place(struct change *c) {
+  const struct query *query = &c->selection->query;
+  if (!c->is_scanning || c->scan.report.given == 0) return;
+  c->after.n = c->sorted_after.n = 0;
+  if (query->keys_n == 0) {
     bytes_append_slice(&c->after, c->scan.report.place.id);
+    return;
   }
+  order_write(query, &c->scan.report.place, &c->sorted_after);
+  const bool is_valid = order_read(query, slice_of_bytes(&c->sorted_after), &c->after_place, &c->after);
+  assert(is_valid);
+}
+
+/* Closes the scan. One in the order of ids continues on a new view, and any other starts again. */
+static void suspend_scan(struct replica *replica, struct change *c) {
+  if (!sorts_by_fields(c)) save_place(c);
   close_scan(replica, c);
+}
+
+/* Closes the scan, so that the filter can be bound again. The next scan continues it. */
+static void pause_scan(struct replica *replica, struct change *c) {
+  if (!c->is_scanning) return;
+  save_place(c);
+  c->paused_view = scan_close(&c->scan);
+  c->is_scanning = false;
+  if (!sorts_by_fields(c)) close_scan(replica, c);
 }
 
 static bool deletes_parents(const struct exchange *x, const struct change *c) {
@@ -201,7 +239,7 @@ static bool deletes_parents(const struct exchange *x, const struct change *c) {
  * its own view keeps. A sorted patch needs its view to the end; a sorted deletion can start again. */
 static bool lacks_room_for_view(const struct exchange *x, const struct change *c) {
   if (c->deletion.is_dry_run) return false;
-  if (is_claim(c) || (c->selection->query.keys_n > 0 && !is_delete(c))) return false;
+  if (is_claim(c) || (sorts_by_fields(c) && !is_delete(c))) return false;
   /* The view would also keep the children, whose size is not known. */
   if (deletes_parents(x, c) && store_limits_copies(replica_store(x->replica))) return true;
   const uint64_t bytes = is_delete(c) ? 0 : 2 * VIEW_BYTES_MAX; /* in the view, and in the log */
@@ -559,7 +597,8 @@ static void update_candidate(struct exchange *x, struct change *c, uint64_t matc
   }
   next->id = store_record_id(next->base);
   w->stage = STAGE_HAS_BASE;
-  if (next->base->revision == matched_revision && !c->selection->query.has_ambiguous_condition) return;
+  const bool still_matches = next->base->revision == matched_revision && !c->was_bound_again;
+  if (still_matches && !c->selection->query.has_ambiguous_condition) return;
   w->stage = STAGE_MATCHING;
   evaluator_begin(&c->evaluator, store_record_body(next->base));
 }
@@ -588,31 +627,31 @@ static enum api_action match_candidate(struct exchange *x, struct change *c, siz
 /* Returns how many matches to ask the scan for. Each other claim may have taken one. If matches have dropped
  * out, the number doubles, since each request may cost a pass over the collection. */
 static uint64_t matches_wanted(const struct exchange *x, const struct change *c) {
-  const uint64_t max = c->selection->query.keys_n > 0 ? SELECTION_SORTED_MAX : PLAN_PASS_MAX;
+  const uint64_t max = sorts_by_fields(c) ? SELECTION_SORTED_MAX : PLAN_PASS_MAX;
   uint64_t n = c->limit - c->progress->changed_n - c->writer.n;
   if (skips_pending_writes(c)) n += claim_permits_in_use(x->api, slice_of_bytes(&c->collection));
   if (c->is_scanning && n < 2 * c->scan.report.given) n = 2 * c->scan.report.given;
   return n < max ? n : max;
 }
 
-/* Opens the scan. An unsorted scan that is open continues on a new view, so that the old versions of the
- * changed documents are freed. A sorted one cannot: a patch may move a document ahead of the scan. */
-static enum api_action open_scan(struct exchange *x, struct change *c) {
-  /* A filling may have begun since the filter was bound. */
-  struct error error;
-  if (!list_check_filling(list_parameters_of(x), x, slice_of_bytes(&c->collection), &error))
-    return is_claim(c) ? refuse_candidate(x, c, &error) : fail(x, c, NULL, &error);
+/* Opens the scan. An open scan in the order of ids continues on a new view, so that the old versions of the
+ * changed documents are freed. Any other cannot: a patch may move a document ahead of the scan. */
+static void open_scan(struct exchange *x, struct change *c) {
+  const struct store *store = replica_store(x->replica);
   const bool may_sort_too_many =
-      c->selection->query.keys_n > 0 && c->limit > SELECTION_SORTED_MAX && c->progress->changed_n == 0;
+      sorts_by_fields(c) && c->limit > SELECTION_SORTED_MAX && c->progress->changed_n == 0;
   struct scan_goal goal = {.first = matches_wanted(x, c), .counts = may_sort_too_many};
   const bool continues = c->is_scanning || !is_claim(c);
-  if (lacks_room_for_view(x, c)) goal.first = smaller_of(goal.first, COMMAND_BATCH_MAX);
-  suspend_scan(x->replica, c);
+  if (lacks_room_for_view(x, c) && !c->selection->has_serial_order)
+    goal.first = smaller_of(goal.first, COMMAND_BATCH_MAX);
+  if (c->is_scanning) suspend_scan(x->replica, c);
   if (continues) goal.after = slice_of_bytes(&c->after);
-  scan_open(&c->scan, replica_store(x->replica), slice_of_bytes(&c->collection), c->selection, &goal);
+  goal.after_values = c->after_place.values;
+  struct store_view *view = c->paused_view != NULL ? c->paused_view : store_view_take_documents(store);
+  scan_open_view(&c->scan, view, store, slice_of_bytes(&c->collection), c->selection, &goal);
   c->is_scanning = true;
+  c->paused_view = NULL;
   c->view_bytes = 0;
-  return API_WORKING;
 }
 
 static void add_candidate(struct exchange *x, struct change *c, const struct store_record *match,
@@ -628,7 +667,7 @@ static void add_candidate(struct exchange *x, struct change *c, const struct sto
 
 /* Takes one step towards the next match, which becomes a candidate at once or waits in c->matches. */
 static enum api_action find_candidate(struct exchange *x, struct change *c, size_t *budget) {
-  const bool is_sorted = c->selection->query.keys_n > 0;
+  const bool is_sorted = sorts_by_fields(c);
   assert(c->writer.ready_n == c->writer.n);
   /* The matches that were collected from the last view come before a new scan. */
   if (!c->is_scanning && c->matches.n > 0) {
@@ -648,10 +687,7 @@ static enum api_action find_candidate(struct exchange *x, struct change *c, size
     if (skips_pending_writes(c) && !claim_permit_acquire(&c->permit, x, slice_of_bytes(&c->collection)))
       return API_SLEEPING;
   }
-  if (!c->is_scanning || (!is_sorted && c->view_bytes > VIEW_BYTES_MAX)) {
-    const enum api_action action = open_scan(x, c);
-    if (action != API_WORKING) return action;
-  }
+  if (!c->is_scanning || (!is_sorted && c->view_bytes > VIEW_BYTES_MAX)) open_scan(x, c);
 
   const enum scan_result found = scan_next(&c->scan, budget);
   shape_count_scan(x, &c->scan); /* for the statistics of GET /v1/activity */
@@ -684,12 +720,29 @@ static enum api_action find_candidate(struct exchange *x, struct change *c, size
     else if (!c->is_exhausted && is_sorted)
       scan_want_more(&c->scan, matches_wanted(x, c));
     else if (!c->is_exhausted)
-      return open_scan(x, c);
+      open_scan(x, c);
   }
   return API_WORKING;
 }
 
-/* ---- The job ---- */
+/* ---- Following the schema ---- */
+
+static bool keeps_its_names(const struct exchange *x, struct change *c, struct error *error) {
+  const struct slice collection = slice_of_bytes(&c->collection), patch = slice_of_bytes(&c->patch);
+  if (!query_keeps_its_names(x, collection, &c->selection->query, c->names_index, error)) return false;
+  if (!is_delete(c) &&
+      !patch_keeps_its_names(x, collection, c->writer.patch_kind, patch, c->names_index, error))
+    return false;
+  if (c->names_index < replica_applied(x->replica)) c->names_index = replica_applied(x->replica);
+  return true;
+}
+
+/* A limit must take the documents that a page shows. A change that has begun keeps its order. */
+static bool choose_order(struct exchange *x, const struct change *c, struct error *error) {
+  if (c->limit == UINT64_MAX || c->was_bound_again) return true;
+  return !serial_order_applies(x, slice_of_bytes(&c->collection)) ||
+         serial_order_set(&ensure_list_parameters(x)->selection, error);
+}
 
 /* A claim has made no read, so a new leader may not have applied a strict schema that is in force. */
 static enum api_action bind_filter(struct exchange *x, struct change *c, size_t *budget) {
@@ -698,10 +751,35 @@ static enum api_action bind_filter(struct exchange *x, struct change *c, size_t 
   struct error error;
   if (!c->is_current && newest.is_pending && stored_schema_is_strict(newest.body))
     return await(x, c, AWAITED_READ);
-  const enum schema_result bound = list_bind(ensure_list_parameters(x), x, collection, budget, &error);
-  if (bound == SCHEMA_VALID) c->phase = PHASE_CHANGING;
-  return bound == SCHEMA_INVALID ? refuse_candidate(x, c, &error) : API_WORKING;
+  enum schema_result bound = SCHEMA_INVALID;
+  if (choose_order(x, c, &error)) bound = list_bind(ensure_list_parameters(x), x, collection, budget, &error);
+  if (bound == SCHEMA_MORE) return API_WORKING;
+  if (bound == SCHEMA_INVALID || !keeps_its_names(x, c, &error))
+    return is_claim(c) ? refuse_candidate(x, c, &error) : fail(x, c, NULL, &error);
+  c->phase = PHASE_CHANGING;
+  return API_WORKING;
 }
+
+static bool must_bind_again(const struct exchange *x, struct change *c) {
+  if (c->schema_index == replica_applied(x->replica)) return false;
+  c->schema_index = replica_applied(x->replica);
+  const bool has_written_all = c->is_exhausted && c->matches.n == 0 && c->writer.n == 0;
+  if (has_written_all || c->progress->changed_n == c->limit) return false;
+  return !list_is_bound(list_parameters_of(x), x, slice_of_bytes(&c->collection)) ||
+         store_may_have_old_names_after(replica_store(x->replica), c->names_index);
+}
+
+/* No document is evaluated with a filter that is bound to an earlier schema. */
+static enum api_action bind_again(struct exchange *x, struct change *c) {
+  if (is_claim(c)) return begin_claim_attempt(x, c);
+  pause_scan(x->replica, c);
+  writer_restart(&c->writer);
+  c->was_bound_again = true;
+  c->phase = PHASE_BINDING;
+  return API_WORKING;
+}
+
+/* ---- The job ---- */
 
 static enum api_action delete_with_actions(struct exchange *x, struct change *c, size_t *budget) {
   struct bulk_writer *w = &c->writer;
@@ -722,6 +800,7 @@ static enum api_action change_documents(struct exchange *x, struct change *c, si
   struct bulk_writer *w = &c->writer;
   struct error error;
   if (bulk_delete_is_under_way(&c->deletion)) return delete_with_actions(x, c, budget);
+  if (must_bind_again(x, c)) return bind_again(x, c);
   if (bulk_delete_has_enough(&c->deletion, w->ready_n)) return propose(x, c);
   if (c->cut_n > 0 && w->ready_n == c->cut_n) return propose(x, c);
   /* A large patch may take several slices, and other claims must not wait for it. */
@@ -797,7 +876,7 @@ static enum api_action step(struct exchange *x, struct job *job, size_t *budget)
 
 static void release(struct job *job) {
   struct change *c = CONTAINER_OF(job, struct change, job);
-  struct bytes *const buffers[] = {&c->collection, &c->patch, &c->after, &c->body};
+  struct bytes *const buffers[] = {&c->collection, &c->patch, &c->after, &c->sorted_after, &c->body};
   bulk_delete_close(&c->deletion, job->replica);
   discard_candidates(job->replica, c);
   while (c->documents_n > 0) store_record_unref(c->documents[--c->documents_n]);
@@ -861,6 +940,7 @@ enum api_action filtered_write(struct exchange *x) {
   if (!is_delete(c)) c->lasts_ms = parameter_ttl_ms(x);
   c->limit = limit;
   c->is_claim = claims;
+  c->names_index = replica_last_proposal(x->replica);
   c->deletion.allows_parts = is_delete(c) && parameter_equals(x, "atomic", "false");
   c->deletion.is_dry_run = is_delete(c) && parameter_equals(x, "dry_run", "true");
   c->matches = QUEUE_OF(struct store_record *);

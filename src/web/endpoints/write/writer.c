@@ -9,6 +9,7 @@
 #include "base/memory.h"
 #include "endpoints/integrity/parents.h"
 #include "endpoints/integrity/unapplied.h"
+#include "endpoints/strict/stale_names.h"
 #include "endpoints/write/document.h"
 #include "store/unique.h"
 
@@ -219,6 +220,15 @@ static enum writer_status stop_at_references(struct bulk_writer *w, enum integri
   return WRITER_WAITS;
 }
 
+static bool keeps_its_names(const struct bulk_writer *w, const struct exchange *x, struct error *error) {
+  const struct write *write = writer_next(w);
+  if (w->names_index == 0) return true;
+  if (write->kind == WRITE_PATCH)
+    return patch_keeps_its_names(x, write->collection, w->patch_kind, write->text, w->names_index, error);
+  return document_keeps_its_names(x, write->collection, write->text, draft_document(&write->draft),
+                                  w->names_index, error);
+}
+
 static enum writer_status check_write(struct bulk_writer *w, struct exchange *x, size_t *budget,
                                       struct error *error) {
   struct write *write = writer_next(w);
@@ -234,7 +244,7 @@ static enum writer_status check_write(struct bulk_writer *w, struct exchange *x,
   if (draft->awaits_base) write->kind = WRITE_REPLACE_BASE;
   if (checked == SCHEMA_MORE) return WRITER_MORE;
   if (checked == SCHEMA_INVALID && write->kind == WRITE_PATCH) patch_explain_violation(write->text, error);
-  if (checked == SCHEMA_INVALID) return WRITER_VIOLATION;
+  if (checked == SCHEMA_INVALID || !keeps_its_names(w, x, error)) return WRITER_VIOLATION;
   const size_t completed_bytes = draft->completed.text.n;
   if (write->kind == WRITE_FILL && completed_bytes == 0) {
     writer_drop_next(w);
@@ -437,5 +447,6 @@ void writer_clear(struct bulk_writer *w) {
   *w = (struct bulk_writer){.patch_kind = w->patch_kind,
                             .is_plain = w->is_plain,
                             .spans_entries = w->spans_entries,
+                            .names_index = w->names_index,
                             .give_up_ms = w->give_up_ms};
 }

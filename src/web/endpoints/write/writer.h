@@ -65,6 +65,7 @@ struct bulk_writer {
   enum json_patch_kind patch_kind; /* set by the caller, as is `is_plain`; see struct patch_input */
   bool is_plain;
   bool spans_entries;          /* set by the caller */
+  uint64_t names_index;        /* if the caller sets it, writes must pass strict/stale_names.h since then */
   struct write *writes;        /* owned */
   size_t ready_n, n, capacity; /* the first ready_n are the batch; the next one is being prepared */
   enum write_stage stage;
@@ -93,7 +94,7 @@ enum writer_status {
   WRITER_WAITS,  /* the job must wait for the next log entry, as after INTEGRITY_WAITS; never in a restore */
   WRITER_NEEDS_BASE, /* call writer_load_base(), and set STAGE_HAS_BASE or drop the write */
   WRITER_BAD_PATCH,  /* the next write's patch fails */
-  WRITER_VIOLATION,  /* the next write violates its schema or a reference */
+  WRITER_VIOLATION,  /* the next write violates its schema or a reference, or has a stale name */
   WRITER_REFUSED,    /* the leader cannot take the next write, or the batch */
 };
 
