@@ -268,3 +268,16 @@ struct slice part_advise_index(const struct part *part, struct bytes *name) {
   if (!can_be_named || !can_declare(part->all->run->store, collection, slice_of_bytes(name))) name->n = 0;
   return collection;
 }
+
+void relations_advise_index(const struct relations *all, struct bytes *advice) {
+  struct bytes index = {0};
+  struct slice collection = {0};
+  for (size_t i = 1; all->run != NULL && i < all->n && index.n == 0; i++)
+    collection = part_advise_index(all->parts[i], &index);
+  if (index.n > 0)
+    bytes_printf(advice, "Declare the index %s of %.*s", bytes_text(&index), (int)collection.n,
+                 collection.at);
+  else
+    bytes_append_string(advice, "Declare the indexes that explain advises for this read");
+  bytes_close(&index);
+}

@@ -74,6 +74,8 @@ struct part_report {
 struct part_report part_report(const struct part *);
 /* Appends the name of an index that would serve the part better, if any, and returns its collection. */
 struct slice part_advise_index(const struct part *, struct bytes *name);
+/* Appends a sentence without its full stop, which says to declare the first such index of any part. */
+void relations_advise_index(const struct relations *, struct bytes *advice);
 
 /* A write after the view. A missing version is empty. */
 struct judged_write {

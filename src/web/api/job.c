@@ -172,17 +172,24 @@ static bool require_job_fits(struct exchange *x) {
   if (own_bytes <= most || x->response.out->n > 0 || x->call->streams) return true;
   if (!api_job_has_no_effect(x->call)) return true;
   enum problem problem = PROBLEM_INVALID_PARAMETER;
-  const char *remedy = "Use filters with fewer values or matches, ask for fewer groups, totals or documents";
+  struct bytes remedy = {0};
   if (x->call->job_kind == JOB_IMPORT) {
     problem = PROBLEM_TABLE_TOO_LARGE;
-    remedy = "Send it in parts, as `coracle import` does";
+    bytes_append_string(&remedy, "Send it in parts, as `coracle import` does");
     x->response.keep_alive = false;
     x->call->keep_alive = false;
+  } else if (x->call->job->advise != NULL) {
+    x->call->job->advise(x, &remedy);
+  } else {
+    bytes_append_string(
+        &remedy, "Use filters with fewer values or matches, ask for fewer groups, totals or documents");
   }
-  return reject_request(x, problem,
-                        "This request needs more than the %" PRIu64
-                        " MiB that this node has for requests. %s, or give the node more memory.",
-                        most / 1024 / 1024, remedy);
+  reject_request(x, problem,
+                 "This request needs more than the %" PRIu64
+                 " MiB that this node has for requests. %s, or give the node more memory.",
+                 most / 1024 / 1024, bytes_text(&remedy));
+  bytes_close(&remedy);
+  return false;
 }
 
 enum api_action api_step_job(struct api *api, const struct api_view *view, struct replica *replica,

@@ -43,6 +43,8 @@ struct job {
   size_t growth_bytes; /* that the next step of a read may allocate in large pieces */
   const struct job_type *type;
   void (*postpone)(struct exchange *, struct job *); /* frees a write's view before it waits; optional */
+  /* Appends advice for a job that needs too much memory, without a full stop; optional. */
+  void (*advise)(const struct exchange *, struct bytes *advice);
   struct replica *replica; /* valid only in release(); NULL if the node is shutting down */
   void *waiter;            /* as in struct exchange */
   struct list_link woken;  /* in api->woken, from job_wake() until api_next_woken_job() returns the job */

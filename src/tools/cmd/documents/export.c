@@ -79,6 +79,23 @@ static bool restart(struct sink *sink) {
   return true;
 }
 
+/* A node cannot say why it breaks an export off. A page with the same filters counts all matches before it
+ * responds, so it can. Returns true if the node refuses that page; client->error then has the reason. */
+static bool is_refused_as_page(struct client *client, const struct document_options *options) {
+  char error[sizeof client->error];
+  struct bytes path = {0};
+  memcpy(error, client->error, sizeof error);
+  bytes_printf(&path, "/v1/collections/%s?limit=1", options->arguments.at[0]);
+  add_selection(&path, options);
+  const struct http_client_call call = {
+      .method = "GET", .url = bytes_text(&path), .timeout_ms = scan_attempt_ms(options)};
+  const bool is_refused =
+      !client_send(client, call) && reply_has_error_code(&client->reply, "invalid_parameter");
+  if (!is_refused) memcpy(client->error, error, sizeof error);
+  bytes_close(&path);
+  return is_refused;
+}
+
 static enum outcome fetch(struct client *client, const struct document_options *options, const char *path,
                           struct sink *sink) {
   const struct http_client_stream stream = {
@@ -102,7 +119,8 @@ static enum outcome fetch(struct client *client, const struct document_options *
     if (sink->is_invalid || (has_ended && sink->is_in_line)) return fail_on_response(client);
     if (has_ended) return OUTCOME_DONE;
     if (sink->bytes == 0) continue;
-    if (sink->fd == STDOUT_FILENO || restarts++ == RESTARTS_MAX || !restart(sink)) return OUTCOME_UNAVAILABLE;
+    if (sink->fd == STDOUT_FILENO || restarts++ == RESTARTS_MAX || !restart(sink))
+      return is_refused_as_page(client, options) ? OUTCOME_INVALID : OUTCOME_UNAVAILABLE;
     retry = (struct retry){.until_ms = clock_now_ms() + options->timeout_ms};
   } while (retry_after_failure(client, &retry, &outcome));
   return outcome;
@@ -166,8 +184,8 @@ static enum outcome export_to_stdout(struct client *client, const struct documen
   if (outcome == OUTCOME_DONE || sink.bytes == 0 || sink.error != 0) return outcome;
   if (!sink.is_terminal)
     printf("%s%s\"This export is incomplete\n", sink.is_in_quotes ? "\"" : "", sink.is_in_line ? "\n" : "");
-  client_fail(client, "the export is incomplete: %s. Run it again; with --file it does that by itself",
-              client->error);
+  client_fail(client, "the export is incomplete: %s%s", client->error,
+              outcome == OUTCOME_INVALID ? "" : ". Run it again; with --file it does that by itself");
   return outcome;
 }
 

@@ -469,6 +469,7 @@ enum api_action backup_confirm(struct exchange *x) {
 struct selected_export {
   struct job job;
   struct scan scan;
+  struct bytes head;      /* of the response, until it is sent; owned */
   uint64_t skipped, left; /* documents that are still to be passed over, and that may still come */
   struct selected_row row;
   struct bytes line; /* the document that is being written; owned */
@@ -496,6 +497,12 @@ static bool fill_line(struct selected_export *e, uint64_t clock_ms, size_t *budg
   return true;
 }
 
+static void send_head(struct exchange *x, struct selected_export *e) {
+  bytes_append_slice(x->response.out, slice_of_bytes(&e->head));
+  bytes_close(&e->head);
+  x->call->streams = true;
+}
+
 static enum api_action selected_step(struct exchange *x, struct job *job, size_t *budget) {
   struct selected_export *e = CONTAINER_OF(job, struct selected_export, job);
   struct bytes *out = x->response.out, text = {0};
@@ -515,6 +522,7 @@ static enum api_action selected_step(struct exchange *x, struct job *job, size_t
     x->call->usage.returned++;
   }
   shape_count_scan(x, &e->scan);
+  if (text.n > 0 || e->is_over) send_head(x, e);
   response_write_chunk(&x->response, &text);
   job->bytes = e->line.capacity + scan_memory_bytes(&e->scan) +
                relations_run_bytes(related_parts(list_parameters_of(x)));
@@ -526,20 +534,29 @@ static enum api_action selected_step(struct exchange *x, struct job *job, size_t
 static void selected_release(struct job *job) {
   struct selected_export *e = CONTAINER_OF(job, struct selected_export, job);
   job_free_store_view(job->replica, scan_close(&e->scan));
+  bytes_close(&e->head);
   bytes_close(&e->line);
   free(e);
 }
 
-enum api_action export_selection_as_ndjson(struct exchange *x, const struct selection *s) {
-  static const struct job_type type = {.step = selected_step, .release = selected_release};
-  const struct response *a = &x->response;
-  response_begin(a, 200, CACHE_NO_STORE);
+static void write_head(const struct exchange *x, const struct selection *s, struct bytes *out) {
+  struct response head = x->response;
+  head.out = out;
+  response_begin(&head, 200, CACHE_NO_STORE);
   /* The number of documents that meet conditions is not known before all of them have left. */
   if (!s->is_uncounted && !query_selects(&s->query))
-    http_response_header_u64(a->out, "X-Total-Count", store_count(replica_store(x->replica), x->collection));
-  response_begin_stream(&x->response, media_name(MEDIA_NDJSON));
-  if (a->head_only) return API_RESPONDED;
+    http_response_header_u64(out, "X-Total-Count", store_count(replica_store(x->replica), x->collection));
+  response_begin_stream(&head, media_name(MEDIA_NDJSON));
+}
+
+enum api_action export_selection_as_ndjson(struct exchange *x, const struct selection *s) {
+  static const struct job_type type = {.step = selected_step, .release = selected_release};
+  if (x->response.head_only) {
+    write_head(x, s, x->response.out);
+    return API_RESPONDED;
+  }
   struct selected_export *e = memory_zalloc(sizeof *e);
+  write_head(x, s, &e->head);
   const uint64_t room = UINT64_MAX - s->offset;
   const struct scan_goal goal = {.first = s->limit < room ? s->offset + s->limit : UINT64_MAX};
   e->skipped = s->offset;
@@ -547,6 +564,7 @@ enum api_action export_selection_as_ndjson(struct exchange *x, const struct sele
   scan_open(&e->scan, replica_store(x->replica), x->collection, s, &goal);
   related_begin(list_parameters_of(x), x, e->scan.report.view, NULL);
   job_borrow_view(x, e->scan.report.view);
-  x->call->streams = true;
+  /* A $has may run out of memory before the first match. Until then, the error can still have its status. */
+  if (related_parts(list_parameters_of(x)) == NULL) send_head(x, e);
   return job_begin(x, &e->job, &type);
 }

@@ -17,6 +17,7 @@
 #include "endpoints/read/serial_order.h"
 #include "endpoints/shapes.h"
 #include "endpoints/strict/binding.h"
+#include "relation/run.h"
 
 static enum api_action begin_selection_page(struct exchange *, const struct list_parameters *);
 static enum api_action begin_groups(struct exchange *, const struct list_parameters *);
@@ -52,6 +53,12 @@ static void write_plain_page_link(struct exchange *x, struct slice last) {
   write_next_link_header(&x->response, &link);
 }
 
+/* Without an index, a join or $has keeps the ids of all related documents. */
+static void advise_related_index(const struct exchange *x, struct bytes *advice) {
+  relations_advise_index(list_parameters_of(x)->relations, advice);
+  bytes_append_string(advice, ", use filters with fewer matches");
+}
+
 /* Begins the job of a list with filters or other options. */
 static enum api_action begin_selection(struct exchange *x, const struct list_parameters *listing) {
   const struct selection *s = &listing->selection;
@@ -61,9 +68,16 @@ static enum api_action begin_selection(struct exchange *x, const struct list_par
   if (!list_bind_request(x, &action)) return action;
   if (s->query.has_match && !search_require_index(x, &action)) return action;
   x->call->job_kind = x->media & MEDIA_EXPORTS ? JOB_EXPORT : JOB_SCAN;
-  if (s->grouping != NULL) return begin_groups(x, listing);
-  if (x->media == MEDIA_CSV) return csv_export(x, s);
-  return x->media == MEDIA_NDJSON ? export_selection_as_ndjson(x, s) : begin_selection_page(x, listing);
+  if (s->grouping != NULL)
+    action = begin_groups(x, listing);
+  else if (x->media == MEDIA_CSV)
+    action = csv_export(x, s);
+  else if (x->media == MEDIA_NDJSON)
+    action = export_selection_as_ndjson(x, s);
+  else
+    action = begin_selection_page(x, listing);
+  if (action == API_WORKING && listing->relations != NULL) x->call->job->advise = advise_related_index;
+  return action;
 }
 
 /* Turns a plain page into a selection. A request that has waited has its parameters, but no longer its URL.

@@ -285,21 +285,13 @@ static bool is_too_costly(const struct checks *k, const struct scan_report *scan
 /* The field `index` of the error is for the read's own collection, so this advice is only in the text. */
 static enum checks_verdict reject_related_as_too_costly(const struct relations *related,
                                                         struct error *error) {
-  struct bytes index = {0}, remedy = {0};
-  struct slice collection = {0};
-  for (size_t i = 1; i < related->n && index.n == 0; i++)
-    collection = part_advise_index(related->parts[i], &index);
-  if (index.n > 0)
-    bytes_printf(&remedy, "Declare the index %s of %.*s", bytes_text(&index), (int)collection.n,
-                 collection.at);
-  else
-    bytes_append_string(&remedy, "Declare the indexes that explain advises for this read");
+  struct bytes remedy = {0};
+  relations_advise_index(related, &remedy);
   error_set(error, PROBLEM_CHECK_TOO_COSTLY,
             "The checks of a transaction can examine at most %s documents, with their joins and $has. %s, or "
             "narrow the filters.",
             GROUPED(CHECKS_EXAMINED_MAX), bytes_text(&remedy));
   error->limit = CHECKS_EXAMINED_MAX;
-  bytes_close(&index);
   bytes_close(&remedy);
   return CHECKS_REJECTED;
 }
