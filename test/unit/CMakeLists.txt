@@ -18,6 +18,7 @@ add_custom_target(unit_tests) # builds them all
 # These groups take about a processor second or more each, so `make test` leaves them out.
 set(medium_groups schema_field_types endpoints_checks endpoints_overlay query_advice query_random_filters
   base_slab connections_accounts disk_disk disk_frame disk_log_crash disk_snapshot_file endpoints_model endpoints_slices
+  endpoints_schema_changes
   json_merge_patch json_patch json_patch_units json_text net_stream node_activity node_capacity node_claims node_cluster
   node_forward node_import node_indexes node_peers node_random node_reads node_ready node_silence node_size node_standby node_work
   query_columns query_groups query_planner query_random_advice query_random_groups query_random_lists query_random_searches raft_random
