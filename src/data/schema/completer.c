@@ -176,7 +176,7 @@ static bool add_missing_fields(struct completer *c) {
     /* A field without a time and without a value stays missing. */
     char time[TIME_BYTES + 1];
     const enum time_source source = choose_timestamp(c, field, OWN_NOTHING, time);
-    if (source == FROM_DOCUMENT && field->value_bytes == 0) continue;
+    if (source == FROM_DOCUMENT && (field->value_bytes == 0 || c->options.changes_only_timestamps)) continue;
     members++;
     if (members > JSON_MEMBERS_MAX) return refuse(c, VIOLATION_MEMBERS, object, 0);
     if (c->walk->depth + field->levels > JSON_DEPTH_MAX) return refuse(c, VIOLATION_DEPTH, object, 0);
@@ -199,6 +199,7 @@ static bool add_missing_fields(struct completer *c) {
 /* Returns false if the current value is no time that its field takes. */
 static bool convert_time(struct completer *c) {
   const struct field_type *type = c->walk->field_type;
+  if (c->options.changes_only_timestamps) return false;
   if ((type->kinds & KIND_TIME) == 0 || tape_type(c->tape, c->walk->token) != JSON_STRING) return false;
   char time[TIME_BYTES + 1];
   const struct slice text = tape_text(c->tape, c->walk->token);

@@ -51,6 +51,7 @@ enum completion_check {
 
 struct completion {
   enum timestamp_rule timestamps;
+  bool changes_only_timestamps; /* all other fields keep their names and values, or stay missing */
   struct slice base; /* the version that the document replaces, or empty; it must stay until the last step */
   uint64_t wall_ms;  /* the clock, as Unix time */
   size_t bytes_max;  /* a document that would grow beyond this is invalid, with SCHEMA_RULE_SIZE */

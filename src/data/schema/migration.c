@@ -1,5 +1,6 @@
 #include "schema/migration.h"
 
+#include "schema/internal.h"
 #include "json/equality.h"
 #include "json/paths.h"
 
@@ -47,6 +48,13 @@ static bool find_new_name(const struct schema *schema, struct slice name, struct
   return false;
 }
 
+static bool is_renamed_timestamp(const struct schema *schema, struct old_name old) {
+  if (!old.is_renamed || !schema_has_timestamps(schema)) return false;
+  for (size_t i = 0; i < schema->timestamps->n; i++)
+    if (slice_equal(schema->timestamps->paths[i].steps[0].name, old.new_name)) return true;
+  return false;
+}
+
 static void note_old_value(const struct migration *m, struct old_name old, size_t *budget) {
   const bool is_known = m->counts != NULL && m->counts[old.number]++ > 0;
   if (m->changes == NULL || is_known) return;
@@ -60,7 +68,8 @@ static bool take_field(struct migration *m, struct slice quoted, struct slice va
   m->name.n = 0;
   json_decode(quoted, &m->name);
   const bool is_old = schema_find_old_name(m->schema, slice_of_bytes(&m->name), &old);
-  if (!is_old && !find_new_name(m->schema, slice_of_bytes(&m->name), &old)) {
+  const bool is_affected = is_old || find_new_name(m->schema, slice_of_bytes(&m->name), &old);
+  if (!is_affected || (m->moves_only_timestamps && !is_renamed_timestamp(m->schema, old))) {
     m->last_end = value.at + value.n;
     return true;
   }

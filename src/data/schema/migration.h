@@ -19,6 +19,7 @@ struct migration {
   const struct schema *schema;
   uint64_t *counts;              /* of the values, by the number of their old name; may be NULL; not owned */
   struct changed_paths *changes; /* may be NULL; not owned */
+  bool moves_only_timestamps;    /* may be set before the first step; all other old names stay */
   struct slice document;
   struct json_cursor fields;
   const char *copied;   /* The result has all that it needs of the document up to here. */

@@ -195,6 +195,7 @@ static void begin_completing(struct schema_validator *v, const struct schema *sc
   if (!completion->is_stored || schema->old_fields.n == 0) return;
   v->phase = PHASE_MIGRATE;
   migration_begin(&v->migration, schema, value, completion->old_values, completion->changes);
+  v->migration.moves_only_timestamps = completion->changes_only_timestamps;
 }
 
 void schema_validator_begin_completing(struct schema_validator *v, const struct schema *schema,

@@ -41,6 +41,14 @@ def cause(answer: Answer) -> tuple[int, str]:
     return answer.json()["operation"], answer.json()["problem"]["code"]
 
 
+def declare_unfinished(db: Database, name: str, schema: dict, **more: bool) -> None:
+    """Only a restore declares a table without starting its filling."""
+    first, *_, last = backup_of(db.node)
+    table = {"collection": name, "strict": True, "table": "unfinished", **more, "schema": json.dumps(schema)}
+    backup = "".join(json.dumps(line) + "\n" for line in (first, table, last))
+    assert restore(db.node, backup, "existing=replace&edited=true").json()["unfinished_tables"] == [name]
+
+
 def test_every_route_refuses_a_missing_parent(db: Database) -> None:
     orphan = {"list": 9}
     for method, path in [
@@ -71,11 +79,7 @@ def test_a_default_and_a_filling_need_their_parent(db: Database) -> None:
         assert [(each["id"], each["rule"]) for each in answer.json()["documents"]] == [("b", "reference")]
     assert db.send("GET", "cards/schema/current").status == 404
 
-    # Only a restore declares a table without starting its filling.
-    first, *_, last = backup_of(db.node)
-    table = {"collection": "cards", "strict": True, "table": "unfinished", "schema": json.dumps(schema)}
-    backup = "".join(json.dumps(line) + "\n" for line in (first, table, last))
-    assert restore(db.node, backup, "existing=replace&edited=true").json()["unfinished_tables"] == ["cards"]
+    declare_unfinished(db, "cards", schema)
     assert db.send("PUT", declaration, schema).status == 409
     assert db.send("POST", "cards", {}).code == "reference_missing"
     assert db.delete("lists/1").code == "field_being_filled"
@@ -163,6 +167,36 @@ def test_a_null_changes_only_its_field_and_updated(db: Database) -> None:
     assert answer.json()["updated"] > "2020"
     assert answer.json() == old | {"list": None, "updated": answer.json()["updated"]}
     assert 0 < int(answer.header("coracle-expires-in")) <= 1000
+
+
+@pytest.mark.parametrize("way", ["1", "?id:eq=1&limit=1", "?id:eq=1&limit=all", "?id:eq=1&limit=all&atomic=false", ""])
+def test_a_null_leaves_the_other_fields_of_an_unfinished_table_to_its_filling(db: Database, way: str) -> None:
+    time = {"type": "string", "format": "date-time"}
+    fields = {
+        "list": {}, "card": {"default": "gone"}, "pin": {"x-renamed-from": "tack"}, "due": time,
+        "updated": time | {"x-timestamp": "updated", "x-renamed-from": "changed"},
+    }
+    old = {"id": "n", "list": 1, "tack": "gone", "due": "2001-01-01 00:00Z"}
+    db.put("notes/n", old | {"changed": "2002-01-01T00:00:00.000Z"})
+    assert db.delete("cards/a").status == 204  # A cascade to it would need the field that is being filled.
+    for field in ("list", "card", "pin"):
+        db.refer("notes", field, f"{field}s", "null")
+    declare_unfinished(db, "notes", {"properties": fields}, extended=True)
+
+    assert db.delete("lists?id:eq=1&limit=all&dry_run=true").json()["nulled"] == {"notes": 1}
+    path = f"lists{way}" if "?" in way else f"lists/{way}"
+    answer = db.delete(path) if way else db.transact(("delete", "lists/1"))
+    assert answer.status < 300, answer.body
+    updated = db.get("notes/n")["updated"]
+    assert updated > "2020" and db.get("notes/n") == old | {"list": None, "updated": updated}
+
+    declaration = "notes/schema/current?table=true&extended=true&existing=fill"
+    assert db.send("PUT", declaration, {"properties": fields}).status == 409
+    for parent in ("cards/gone", "pins/gone"):
+        db.put(parent, {})
+    db.put(declaration, {"properties": fields})
+    filled = {"id": "n", "list": None, "card": "gone", "pin": "gone", "due": "2001-01-01T00:00:00.000Z"}
+    assert db.get("notes/n") == filled | {"updated": updated}
 
 
 def test_parents_cannot_expire(db: Database) -> None:

@@ -27,14 +27,8 @@ static void set_nulls(struct cascade *c, struct slice collection, struct slice d
   assert(text->n > 0);
 }
 
-/* A filling skips each document that is written meanwhile, so an unfinished table completes it here too. */
-static bool needs_completion(const struct exchange *x, struct slice collection, const struct schema *schema) {
-  if (schema == NULL || !schema_is_table(schema)) return false;
-  return schema_has_timestamps(schema) ||
-         stored_schema_parse(replica_newest_schema(x->replica, collection).body).filling.n > 0;
-}
-
-/* Continues to set `updated`. Nothing is validated, so no rule can keep a parent alive. */
+/* Continues to set `updated`. Nothing is validated, so no rule can keep a parent alive. No default is added
+ * either, since it could name a missing parent. An unfinished table leaves that to its filling. */
 static enum integrity_verdict complete(struct actions *a, const struct exchange *x,
                                        const struct store_record *base, size_t *budget, struct error *error) {
   struct action *action = &a->all.at[a->all.n - 1];
@@ -42,9 +36,9 @@ static enum integrity_verdict complete(struct actions *a, const struct exchange 
   if (a->validator == NULL) {
     const enum schema_result loaded = newest_strict_schema_load(&a->table, x, collection, budget, error);
     if (loaded != SCHEMA_VALID) return loaded == SCHEMA_MORE ? INTEGRITY_MORE : INTEGRITY_GIVES_UP;
-    if (!needs_completion(x, collection, a->table.schema)) return INTEGRITY_HOLDS;
-    const struct completion completion = {.timestamps = x->call->keeps_timestamps ? TIMESTAMPS_KEEP
-                                                                                  : TIMESTAMPS_SET_UPDATED,
+    if (a->table.schema == NULL || !schema_has_timestamps(a->table.schema)) return INTEGRITY_HOLDS;
+    const struct completion completion = {.timestamps = TIMESTAMPS_SET_UPDATED,
+                                          .changes_only_timestamps = true,
                                           .base = store_record_body(base),
                                           .wall_ms = x->view->wall_ms,
                                           .bytes_max = API_DOCUMENT_BYTES_LIMIT,
@@ -113,7 +107,7 @@ enum integrity_verdict actions_add(struct actions *a, struct cascade *c, const s
     set_nulls(c, collection, is_written ? c->writes[number].body : store_record_body(target->record),
               &action->text, budget);
     action->stamp = conformance_stamp_unchecked(x, collection);
-    a->is_completing = !is_written;
+    a->is_completing = !is_written && !x->call->keeps_timestamps;
   }
   if (a->is_completing) {
     const enum integrity_verdict verdict = complete(a, x, target->record, budget, error);

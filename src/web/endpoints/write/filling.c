@@ -37,6 +37,15 @@ static enum filling_progress propose(struct filling *f, struct exchange *x, stru
   return FILLING_FAILED;
 }
 
+static struct write write_of(const struct filling *f, struct store_record *record) {
+  return (struct write){.kind = WRITE_FILL,
+                        .collection = f->collection,
+                        .id = store_record_id(record),
+                        .text = store_record_body(record),
+                        .base = store_record_ref(record),
+                        .draft.timestamps = TIMESTAMPS_KEEP};
+}
+
 enum filling_progress filling_step(struct filling *f, struct exchange *x, size_t *budget,
                                    struct error *error) {
   struct bulk_writer *w = &f->writer;
@@ -56,13 +65,9 @@ enum filling_progress filling_step(struct filling *f, struct exchange *x, size_t
   if (record == NULL || writer_is_full(w, record->body_bytes)) return propose(f, x, error);
   f->after.n = 0;
   bytes_append_slice(&f->after, store_record_id(record));
-  if (record->revision < f->schema_revision)
-    writer_add(w, &(struct write){.kind = WRITE_FILL,
-                                  .collection = f->collection,
-                                  .id = store_record_id(record),
-                                  .text = store_record_body(record),
-                                  .base = store_record_ref(record),
-                                  .draft.timestamps = TIMESTAMPS_KEEP});
+  if (record->is_new && record->revision > f->schema_revision) return FILLING_MORE; /* created complete */
+  const struct write write = write_of(f, record);
+  writer_add(w, &write);
   return FILLING_MORE;
 }
 
@@ -87,7 +92,11 @@ enum filling_progress filling_take_result(struct filling *f, const struct exchan
       outcome_to_error(done->outcome, done->record, error);
       progress = fail_at_document(w->writes[i].id, error);
     }
+    struct store_record *newer = done->outcome == STORE_BASE_MOVED
+                                     ? store_get(replica_store(x->replica), f->collection, w->writes[i].id)
+                                     : NULL;
     writer_finish(w, &w->writes[i]);
+    if (newer != NULL) w->writes[i] = write_of(f, newer);
   }
   writer_restart(w);
   if (progress == FILLING_FAILED || result->verdict == REPLICA_APPLIED) return progress;

@@ -1,8 +1,8 @@
 /* A filling completes the old documents of a table that is stored as unfinished.
  *
- * Every write behind that schema in the log is complete. So one walk in the order of ids finds all documents
- * that are left, and it needs no view. Each is written on condition of its revision. If the condition fails,
- * another write has completed or deleted the document, and nothing has to be repeated.
+ * No write behind that schema in the log makes a document incomplete. So one walk in the order of ids finds
+ * all documents that are left, and it needs no view. Each is written on condition of its revision. If the
+ * condition fails, the new version is checked again: the action on_delete=null completes no document.
  *
  * This holds only while the schema stays the same, which the caller checks before each step. */
 #ifndef CORACLE_ENDPOINTS_WRITE_FILLING_H

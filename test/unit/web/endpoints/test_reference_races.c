@@ -332,3 +332,29 @@ TEST(a_cascade_costs_linear_work_if_the_index_cannot_tell_its_ids_apart) {
   assert_in_range(slices_to_delete_tree(1000, 4), 2, 5 * slices_to_delete_tree(250, 4));
   assert_in_range(slices_to_delete_tree(1000, 1), 2, 5 * slices_to_delete_tree(250, 1));
 }
+
+/* The null stands behind the unfinished schema, and is applied either before the filling reads the note, or
+ * between that and the filling's write. */
+TEST(a_filling_completes_a_document_that_has_got_a_null_meanwhile) {
+  for (int is_read_first = 0; is_read_first <= 1; is_read_first++) {
+    open_lists();
+    struct client *declaration = start("PUT", NOTES "/schema/current?table=true&existing=fill",
+                                       "{\"properties\":{\"list\":{},\"pages\":{\"default\":3}}}");
+    while (finish_reads(REPLICA_READABLE) > 0) continue;
+    struct client *deletion = start("DELETE", LISTS "/1", NULL);
+    assert_int_equal(pending(), 2);
+    if (is_read_first) {
+      struct replica_result result;
+      assert_true(fake_replica_finish(first.replica, REPLICA_APPLIED, &result));
+      deliver(&result);
+      work();
+      assert_int_equal(pending(), 2);
+    }
+    finish_all();
+    assert_int_equal(deletion->status, 204);
+    assert_int_equal(declaration->status, 201);
+    assert_true(
+        slice_is(store_record_body(stored("notes", "n")), "{\"id\":\"n\",\"list\":null,\"pages\":3}"));
+    close_crowd();
+  }
+}
