@@ -5,6 +5,7 @@
 #include "api/access.h"
 #include "base/memory.h"
 #include "endpoints/read/overlay.h"
+#include "store/references.h"
 
 static bool is_star(const struct json_step *step) {
   return slice_is(step->name, "*");
@@ -91,15 +92,9 @@ void expander_begin(struct expander *e, const struct expansions *expansions,
   bytes_append_string(&r->text, ",\"expanded\":{");
 }
 
-/* Returns the id that e->value stands for, or an empty slice. An integer is stored under its digits. */
+/* Returns the id that e->value stands for, or an empty slice. */
 static struct slice id_of_value(struct expander *e) {
-  enum { ESCAPED_BYTES_MAX = 2 + 6 * DOCUMENT_ID_BYTES_MAX };
-  const struct slice value = e->value;
-  if (value.at == NULL || value.n > ESCAPED_BYTES_MAX) return (struct slice){0};
-  if (json_type(value) == JSON_NUMBER && json_is_integer(value)) return value;
-  e->id.n = 0;
-  if (json_type(value) == JSON_STRING) json_decode(value, &e->id);
-  return slice_of_bytes(&e->id);
+  return reference_id_of_value(e->value, &e->id) == REFERENCE_ID ? slice_of_bytes(&e->id) : (struct slice){0};
 }
 
 /* Appends the document that e->value refers to, or null. Returns false if the reading has failed. */

@@ -118,6 +118,27 @@ TEST(lists_counts_and_groups) {
   client_close(&c);
 }
 
+TEST(expand_finds_the_parent_that_a_join_finds) {
+  static const char *const rows[][2] = {{"7.0", "{'id':7}"}, {"7e0", "{'id':7}"}, {"70e-1", "{'id':7}"},
+                                        {"'7'", "{'id':7}"}, {"-0", "{'id':0}"},  {"0.0e9", "{'id':0}"},
+                                        {"7.5", "null"},     {"'7.0'", "null"},   {"7e999999", "null"}};
+  struct client c;
+  char text[TEXT_BYTES];
+  open_shop(&c, LEADER);
+  store(&c, "products", "0", "{'id':0}");
+  for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+    snprintf(text, sizeof text, "{'one':%s,'all':[%s]}", rows[i][0], rows[i][0]);
+    store(&c, "orders", "9", text);
+    snprintf(text, sizeof text, "{'one':%s,'all.*':[%s]}", rows[i][1], rows[i][1]);
+    assert_result(&c, "{'path':'orders/9','fields':'id','expand':'one:products,all.*:products'}", "expanded",
+                  text);
+    snprintf(text, sizeof text, "{'it':%s}", rows[i][1]);
+    assert_result(&c, "{'path':'orders/9','fields':'id','join':{'it':{'one':'products','by':'one'}}}",
+                  "document", text);
+  }
+  client_close(&c);
+}
+
 TEST(server_timing_counts_the_documents_of_all_reads) {
   struct client c;
   open_shop(&c, LEADER);
