@@ -83,6 +83,42 @@ def test_a_changed_result_shares_a_hash_with_the_writes(cluster: Any, name: str,
     assert changed > ROUNDS and untouched > 30 * ROUNDS
 
 
+def test_a_changed_result_with_related_documents_shares_a_hash_with_the_writes(cluster: Any, name: str) -> None:
+    rng, changed, untouched = random.Random(name), 0, 0
+    names = [f"{name}-{letter}" for letter in "abcde"]
+    for collection in names:
+        for id in "123":
+            cluster.leader.put(id, json.dumps({"n": rng.randrange(3)}), collection)
+
+    def random_read() -> str:
+        root, near, far = rng.choices(names, k=3)
+        has = {"$has": {rng.choice(["one", "many"]): far, "by": "n"}}
+        inner = rng.choice([{}, {"filter": has}, {"join": {"size": {"count": far, "by": "n"}}}])
+        join = {"join": {"it": {rng.choice(["one", "many", "first"]): near, "by": "n", **inner}}}
+        expand = {"expand": f"n:{near},id:{far}"}
+        return json.dumps(rng.choice([
+            {"path": f"{root}/{rng.choice('123')}", **rng.choice([join, expand])},
+            {"path": root, "where": "n:eq=1", **rng.choice([join, expand])},
+            {"path": root, "filter": has, **rng.choice([{}, expand, {"sum": "n"}])},
+        ]))
+
+    for _ in range(ROUNDS):
+        reads = [random_read() for _ in range(40)]
+        before = ask(rng.choice(cluster.nodes), reads, 0)
+        for collection in rng.sample(names, rng.randint(1, 2)):
+            write_at_random(rng, cluster.leader, collection)
+            cluster.leader.put(rng.choice("123"), random_document(rng), collection)
+        after = ask(rng.choice(cluster.nodes), reads, before["revision"])
+        if "written" not in after:
+            continue
+        for read, old, new in zip(reads, before["results"], after["results"]):
+            changed += old["etag"] != new["etag"]
+            if set(after["written"]).isdisjoint(old["dependencies"]["hashes"]):
+                untouched += 1
+                assert old == new, read
+    assert changed > ROUNDS and untouched > 5 * ROUNDS
+
+
 def test_an_entry_without_a_shared_hash_can_be_left_out(cluster: Any, name: str) -> None:
     rng, omitted = random.Random(name), 0
 
@@ -130,7 +166,7 @@ def test_what_the_hashes_leave_out(cluster: Any, name: str) -> None:
     assert ask(node, reads, revision)["written"] == []
     assert "written" not in ask(node, reads, 2**64 - 1)
     assert "dependencies" not in ask(node, reads, -1)["results"][0]
-    assert "dependencies" not in ask(node, [f'{{"path":"{name}","expand":"a:b"}}'], revision)["results"][0]
+    assert "dependencies" not in ask(node, [f'{{"path":"{name}","expand":"a:b","explain":true}}'], 0)["results"][0]
     declare(cluster, name, {}, "strict=false")
     assert "written" not in ask(node, reads, revision)
 

@@ -54,6 +54,30 @@ def test_the_next_read_finds_that_an_omitted_one_has_changed(connect: Any, clust
         assert end(client) == {"run": 2} and end(client) == DONE
 
 
+def test_reads_of_related_documents_are_omitted_until_one_changes(
+    connect: Any, cluster: Any, proxy: Any, name: str,
+) -> None:
+    boats, oars = f"{name}-boats", f"{name}-oars"
+    client, link = connect([proxy]), {"many": oars, "by": "boat"}
+    ways = [
+        (lambda n: client.begin("tx", "get", boats, n, join={"oars": link}), ("PUT", f"{oars}/new", {"boat": 5})),
+        (lambda n: client.begin("tx", "count", boats, {"id": n, "$has": link}), ("DELETE", f"{oars}/6")),
+        (lambda n: client.begin("tx", "list", oars, {"id": n}, expand={"boat": boats}), ("DELETE", f"{boats}/7")),
+        (lambda n: client.begin("tx", "get", boats, n, join={"oars": link}), ("DELETE", oars)),
+    ]
+    fill(cluster.leader, boats, [{"id": n} for n in range(24)])
+    fill(cluster.leader, oars, [{"id": n, "boat": n} for n in range(24)])
+    for read, change in ways:
+        begin(client)
+        for n in range(24):
+            read(n).result()
+            write_beside(cluster, "PUT", f"{name}/counter", {"n": n})
+        assert [len(json.loads(body)["reads"]) for body in proxy.bodies[-4:]] == [2] * 4
+        write_beside(cluster, *change)
+        assert read(24).error()["code"] == "transaction_conflict"
+        assert end(client) == {"run": 2} and end(client) == DONE
+
+
 def test_omitted_writes_are_seen(connect: Any, cluster: Any, name: str) -> None:
     fill(cluster.leader, name, [{"id": id, "mail": id} for id in "abc"])
     client = begin(connect(combine_writes=True))

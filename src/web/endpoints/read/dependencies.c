@@ -5,7 +5,9 @@
 #include <stdlib.h>
 #include <xxhash.h>
 
+#include "endpoints/read/expansion.h"
 #include "endpoints/read/page.h"
+#include "relation/parts.h"
 
 enum {
   KEY_OPERANDS_MAX = 500, /* as many as the check of an overlay's documents can have */
@@ -15,7 +17,7 @@ enum {
 
 /* Clients compare the hashes of different nodes only if the keys are equal. So a version that computes any
  * hash differently must have other seeds for its keys. */
-enum { SEED_LIST_KEY = 1, SEED_DOCUMENT_KEY, SEED_COLLECTION };
+enum { SEED_LIST_KEY = 1, SEED_DOCUMENT_KEY, SEED_COLLECTION, SEED_RELATED_KEY };
 
 /* ---- Hashes ---- */
 
@@ -74,6 +76,10 @@ static void add_hash(struct bytes *out, uint64_t hash) {
   bytes_printf(out, "\"%" PRIx64 "\"", hash >> DROPPED_BITS);
 }
 
+void dependencies_add_key(struct bytes *out, const struct read_key *key) {
+  add_hash(out, key->hash);
+}
+
 void dependencies_add_collection(struct bytes *out, struct slice collection) {
   add_hash(out, hash_of_text(collection, SEED_COLLECTION));
 }
@@ -84,10 +90,41 @@ void dependencies_add_document(struct bytes *out, struct slice collection, struc
 
 /* ---- Keys ---- */
 
+enum { RELATED_COLLECTIONS_MAX = RELATION_PARTS_MAX + EXPANSIONS_MAX };
+
+/* Lists the collections of the read's joins, $has and expansions. Returns their number. */
+static size_t list_related(const struct named_read *read, struct slice collections[RELATED_COLLECTIONS_MAX]) {
+  if (read->listing == NULL) return 0;
+  const struct relations *related = read->listing->relations;
+  const struct expansions *expansions = read->listing->expansions;
+  size_t n = 0;
+  for (size_t i = 1; related != NULL && i < related->n; i++)
+    collections[n++] = part_collection(related->parts[i]);
+  for (size_t i = 0; expansions != NULL && i < expansions->n; i++)
+    collections[n++] = slice_of_bytes(&expansions->all[i].collection);
+  return n;
+}
+
+bool read_key_covers(const struct read_key *key, struct slice collection, size_t *budget) {
+  enum { NAME_UNITS = 4 };
+  struct slice related[RELATED_COLLECTIONS_MAX];
+  const size_t related_n = list_related(key->read, related);
+  budget_spend(budget, (1 + related_n) * NAME_UNITS);
+  for (size_t i = 0; i < related_n; i++)
+    if (slice_equal(related[i], collection)) return true;
+  return slice_equal(key->read->collection, collection);
+}
+
 bool read_key_find(struct read_key *key, const struct named_read *read) {
-  *key = (struct read_key){.read = read};
-  if (read->listing != NULL && (read->listing->expansions != NULL || read->listing->relations != NULL))
-    return false;
+  struct slice related[RELATED_COLLECTIONS_MAX];
+  const size_t related_n = list_related(read, related);
+  *key = (struct read_key){.read = read, .has_related = related_n > 0};
+  if (key->has_related) {
+    key->hash = hash_of_text(read->collection, SEED_RELATED_KEY);
+    for (size_t i = 0; i < related_n; i++) key->hash = hash_of_text(related[i], key->hash);
+    /* Scores and plans also depend on the node's indexes. */
+    return !read->listing->selection.query.has_match && !read->listing->explains;
+  }
   if (read->id.at != NULL) {
     key->hash = hash_of_text(read->collection, SEED_DOCUMENT_KEY);
     return true;
@@ -116,7 +153,7 @@ bool read_key_find(struct read_key *key, const struct named_read *read) {
 
 void dependencies_add_values(struct bytes *out, const struct read_key *key, struct slice document,
                              size_t *budget) {
-  assert(key->read->id.at == NULL && document.n > 0);
+  assert(key->read->id.at == NULL && !key->has_related && document.n > 0);
   if (key->conditions_n == 0) {
     add_hash(out, key->hash);
     return;
@@ -190,7 +227,9 @@ void dependencies_write(struct bytes *out, const struct read_key *key, const str
                         size_t *budget) {
   const struct named_read *read = key->read;
   open_hashes(out, key);
-  if (read->id.at != NULL) {
+  if (key->has_related) {
+    dependencies_add_key(out, key);
+  } else if (read->id.at != NULL) {
     dependencies_add_document(out, read->collection, read->id);
   } else {
     add_matching_values(out, key, budget);

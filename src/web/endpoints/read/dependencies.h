@@ -11,6 +11,9 @@
  *
  * So the first kind finds the documents that enter a result, and the others those that change or leave.
  *
+ * A read with joins, $has or expansions is not divided so finely. Its key is all its collections, and its
+ * only hash is that of the key. Every write to one of these collections has that hash.
+ *
  * Different things may have the same hash, which only costs a request. The hashes have no secret, since the
  * next request may go to another node. */
 #ifndef CORACLE_ENDPOINTS_READ_DEPENDENCIES_H
@@ -27,12 +30,17 @@ struct read_key {
   uint64_t hash;                 /* of the collection and the fields, in any order */
   const struct condition *conditions[READ_KEY_FIELDS_MAX]; /* only the last may have several operands */
   size_t conditions_n;
+  bool has_related; /* the read has joins, $has or expansions; it then has no conditions here */
 };
 
 /* Returns false if hashes cannot describe what the read depends on. */
 bool read_key_find(struct read_key *, const struct named_read *);
 
-/* These three add a hash to an open JSON array. The key must be that of a list. */
+/* Returns true if the key's read depends on documents of the collection. */
+bool read_key_covers(const struct read_key *, struct slice collection, size_t *budget);
+
+/* These four add a hash to an open JSON array. For values, the key must be that of a list. */
+void dependencies_add_key(struct bytes *out, const struct read_key *);
 void dependencies_add_values(struct bytes *out, const struct read_key *, struct slice document,
                              size_t *budget);
 void dependencies_add_document(struct bytes *out, struct slice collection, struct slice id);

@@ -39,10 +39,27 @@ void written_hashes_add_key(struct written_hashes *w, const struct read_key *key
 }
 
 static bool is_read(const struct written_hashes *w, struct slice collection, size_t *budget) {
-  budget_spend(budget, DECODING_UNITS + w->keys.n * KEY_UNITS);
+  budget_spend(budget, DECODING_UNITS);
   for (size_t i = 0; i < w->keys.n; i++)
-    if (slice_equal(w->keys.at[i].read->collection, collection)) return true;
+    if (read_key_covers(&w->keys.at[i], collection, budget)) return true;
   return false;
+}
+
+/* Adds the hashes of the keys with related collections that a write touches. Further writes would give the
+ * same hashes, so these keys are removed. Returns true if another key covers the collection. */
+static bool touch_related_keys(struct written_hashes *w, struct slice collection, size_t *budget) {
+  bool is_covered = false;
+  for (size_t i = w->keys.n; i-- > 0;) {
+    struct read_key *key = &w->keys.at[i];
+    if (!read_key_covers(key, collection, budget)) continue;
+    if (key->has_related) {
+      dependencies_add_key(&w->text, key);
+      *key = w->keys.at[--w->keys.n];
+    } else {
+      is_covered = true;
+    }
+  }
+  return is_covered;
 }
 
 static void begin_write(struct written_hashes *w, const struct command *write, const struct reading *r,
@@ -56,6 +73,7 @@ static void begin_write(struct written_hashes *w, const struct command *write, c
   const struct store_record *record =
       store_view_get(r->view, replica_store(x->replica), write->collection, write->id);
   if (record != NULL && record->revision < w->index) return; /* the write has failed */
+  if (!touch_related_keys(w, write->collection, budget)) return;
   const bool is_last_version = write->type == COMMAND_PUT && record != NULL && record->revision == w->index;
   dependencies_add_document(&w->text, write->collection, write->id);
   if (!is_last_version || !record->is_new) dependencies_add_collection(&w->text, write->collection);
