@@ -71,3 +71,13 @@ export function warnOnce(message, kind = message) {
   printedWarnings.add(kind);
   console.warn(`coracle: ${message}`);
 }
+
+/** Prints a node's warnings. @param {string | null} header the value of Coracle-Warning */
+export function warnOfHeader(header) {
+  if (!header) return;
+  try {
+    for (const warning of header.split(',')) warnOnce(warning.trim());
+  } catch {
+    // A program may have replaced console.warn. The response may be that of a commit, so the call must go on.
+  }
+}

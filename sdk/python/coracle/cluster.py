@@ -20,6 +20,7 @@ from .calls import _call
 from .clock import _backoff_seconds
 from .errors import (
     _NOT_RUN, Conflict, CoracleError, _is_final, _is_from_signal, _is_peer_failure, _NotSent, _unavailable,
+    _warn_of_header,
 )
 from .leaders import _LeaderSearch
 from .messages import Reply, _header_lines, _Headers, _Lane, _Node, _Request, _Response, _tls_with_authority
@@ -33,6 +34,7 @@ _REDIRECTS = (301, 302, 303, 307, 308)
 _GREETING_SECONDS = 1  # A node that was never asked gets this long to show that it is alive.
 _PREDECESSOR = re.compile(r"\n(?i:coracle-predecessor): *([0-9a-f]{32})\b")
 _PREDECESSORS_MAX = 8
+_WARNING = re.compile(r"\n(?i:coracle-warning):([^\r]*)")
 # A new stamp is no failure, so a call is repeated at once for it, even without retries. This limits how often.
 _NEW_STAMPS_MAX = 3
 
@@ -230,6 +232,8 @@ class _Cluster:
         status, head, data = response
         if (predecessor := _PREDECESSOR.search(head)) and predecessor[1] not in self._predecessors:
             self._predecessors = [predecessor[1], *self._predecessors][:_PREDECESSORS_MAX]
+        if warning := _WARNING.search(head):
+            _warn_of_header(warning[1])
         if status < 300:
             if request.is_ndjson:
                 return Reply(status, _Headers(head), [self._parse(line) for line in data.split(b"\n")[:-1]])

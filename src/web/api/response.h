@@ -29,10 +29,15 @@ struct response {
   struct slice prefix;      /* a reverse proxy's path prefix, which goes before every path in the response */
   uint64_t clock_ms;        /* the cluster's replicated clock, by which documents expire */
   uint64_t revision_before; /* the revision that undoes a drop or a change by filter; 0 for other requests */
+  const struct bytes *warnings; /* the call's, which may grow until the response begins; not owned */
 };
 
 struct response response_new(struct api *, const struct api_view *, const struct api_call *,
                              struct bytes *out);
+
+/* Adds a text to the header Coracle-Warning of the call's response, unless the header has it already or is
+ * full. Commas separate the texts. Within one, commas, % and all but printable ASCII are percent-encoded. */
+void response_add_warning(struct api_call *, struct slice text);
 
 /* ---- Whole responses ---- */
 

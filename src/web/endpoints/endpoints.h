@@ -118,6 +118,7 @@ struct list_parameters {
   bool has_json_server_page; /* the request uses json-server's paging: _start, _end, _page or _limit */
   bool explains;             /* respond with the query plan instead of the documents */
   bool prefers_count;        /* the header Prefer says that the client needs no document */
+  bool has_checked_references; /* see read/mismatches.h */
   bool is_shared; /* an advisor needs the selection too, so only the second release frees the struct */
 };
 

@@ -17,7 +17,7 @@ enum {
 struct sample {
   const struct exchange *x;
   struct slice collection;
-  struct bytes *out;
+  struct bytes *warning;
   size_t budget;
 };
 
@@ -45,14 +45,11 @@ static uint64_t find_missing_stars(struct sample *s, const struct json_path *pat
 static bool warn_of_path(struct sample *s, const struct json_path *path) {
   const uint64_t stars = find_missing_stars(s, path);
   if (stars == 0) return false;
-  struct bytes text = {0};
-  bytes_append_string(&text, "The path ");
-  path_append_with_stars(path, 0, &text);
-  bytes_append_string(&text, " finds nothing where it leads through an array. For the elements, write ");
-  path_append_with_stars(path, stars, &text);
-  bytes_append_string(&text, ".");
-  field_string(s->out, "warning", slice_of_bytes(&text));
-  bytes_close(&text);
+  bytes_append_string(s->warning, "The path ");
+  path_append_with_stars(path, 0, s->warning);
+  bytes_append_string(s->warning, " finds nothing where it leads through an array. For the elements, write ");
+  path_append_with_stars(path, stars, s->warning);
+  bytes_append_string(s->warning, ".");
   return true;
 }
 
@@ -79,7 +76,7 @@ static bool warn_of_spelling(struct sample *s, const struct json_path *path) {
   char name[NAME_BYTES_MAX + 1] = {0};
   memcpy(name, last.at, last.n);
   struct json_values values = {0};
-  struct bytes similar = {0}, text = {0};
+  struct bytes similar = {0};
   struct slice after = {0};
   bool is_found = false;
   for (size_t i = 0; i < SAMPLE_DOCUMENTS_MAX && !is_found && s->budget > 0; i++) {
@@ -98,14 +95,12 @@ static bool warn_of_spelling(struct sample *s, const struct json_path *path) {
   }
   const bool warns = !is_found && similar.n > 0;
   if (warns) {
-    bytes_append_string(&text, "The first documents lack the field ");
-    path_append_with_stars(path, 0, &text);
-    bytes_printf(&text, ". Did you mean %s instead of %s?", bytes_text(&similar), name);
-    field_string(s->out, "warning", slice_of_bytes(&text));
+    bytes_append_string(s->warning, "The first documents lack the field ");
+    path_append_with_stars(path, 0, s->warning);
+    bytes_printf(s->warning, ". Did you mean %s instead of %s?", bytes_text(&similar), name);
   }
   json_values_close(&values);
   bytes_close(&similar);
-  bytes_close(&text);
   return warns;
 }
 
@@ -130,10 +125,10 @@ static bool warn_of_field(struct sample *s, const struct json_paths *paths, stru
 }
 
 size_t warn_of_selection(const struct exchange *x, struct slice collection, const struct selection *selection,
-                         struct bytes *out) {
+                         struct bytes *warning) {
   const struct query *query = &selection->query;
   const struct grouping *grouping = selection->grouping;
-  struct sample s = {x, collection, out, SAMPLE_UNITS};
+  struct sample s = {x, collection, warning, SAMPLE_UNITS};
   struct json_step steps[JSON_DEPTH_MAX];
   bool has_warned = warn_of_filter(&s, query->filter, (struct json_path){steps, 0});
   for (size_t i = 0; i < query->searched_n && !has_warned; i++)
@@ -150,7 +145,7 @@ static bool warn_by_schema(const struct sample *s, declared_paths_check *fit, st
   struct error error;
   const enum schema_result result = paths_check_declared(&strict, s->x, s->collection, fit, declared, &error);
   strict_schema_close(&strict);
-  if (result == SCHEMA_INVALID) field_text(s->out, "warning", error.detail);
+  if (result == SCHEMA_INVALID) bytes_append_string(s->warning, error.detail);
   return result == SCHEMA_INVALID;
 }
 
@@ -161,25 +156,32 @@ static void warn_of_declared(struct sample *s, const struct json_path *paths, si
     if (paths[i].n > 0 && warn_of_spelling(s, &paths[i])) return;
 }
 
+void write_warning_field(struct bytes *out, struct bytes *warning) {
+  if (warning->n > 0) field_string(out, "warning", slice_of_bytes(warning));
+  bytes_close(warning);
+}
+
 void warn_of_index(const struct exchange *x, struct slice collection, struct slice name, struct bytes *out) {
-  struct sample s = {x, collection, out, SAMPLE_UNITS};
+  struct bytes warning = {0};
+  struct sample s = {x, collection, &warning, SAMPLE_UNITS};
   struct slice fields[INDEX_FIELDS_MAX];
   struct json_paths paths = {0};
-  if (warn_by_schema(&s, paths_fit_index, name)) return;
   for (size_t i = 0, n = index_name_fields(name, fields); i < n; i++) json_paths_add(&paths, fields[i]);
-  warn_of_declared(&s, paths.paths, paths.n);
+  if (!warn_by_schema(&s, paths_fit_index, name)) warn_of_declared(&s, paths.paths, paths.n);
+  write_warning_field(out, &warning);
   json_paths_close(&paths);
 }
 
 void warn_of_search(const struct exchange *x, struct slice collection, struct slice text, struct bytes *out) {
-  struct sample s = {x, collection, out, SAMPLE_UNITS};
+  struct bytes warning = {0};
+  struct sample s = {x, collection, &warning, SAMPLE_UNITS};
   struct search_declaration declaration;
   struct bytes fault = {0};
-  if (warn_by_schema(&s, paths_fit_search, text)) return;
   struct json_path paths[SEARCH_FIELDS_MAX] = {{0}};
   const size_t n = search_declaration_parse(&declaration, text, &fault) ? declaration.paths.n : 0;
   for (size_t i = 0; i < n; i++) paths[i] = path_joined(&declaration.paths.paths[i], declaration.rests[i]);
-  warn_of_declared(&s, paths, n);
+  if (!warn_by_schema(&s, paths_fit_search, text)) warn_of_declared(&s, paths, n);
+  write_warning_field(out, &warning);
   search_declaration_close(&declaration);
   bytes_close(&fault);
 }

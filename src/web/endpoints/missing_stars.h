@@ -7,10 +7,12 @@
 #include "api/exchange.h"
 #include "query/selection.h"
 
-/* Each of these appends the field to an open object, if one of the paths lacks a *. The first returns its
- * units of work. */
+/* Sets an empty text to the warning, if one of the paths lacks a *. Returns its units of work. */
 size_t warn_of_selection(const struct exchange *, struct slice collection, const struct selection *,
-                         struct bytes *out);
+                         struct bytes *warning);
+/* Appends the field to an open object, unless the warning is empty. Releases the warning. */
+void write_warning_field(struct bytes *out, struct bytes *warning);
+/* These append the field to an open object, if there is a warning. */
 void warn_of_index(const struct exchange *, struct slice collection, struct slice name, struct bytes *out);
 void warn_of_search(const struct exchange *, struct slice collection, struct slice declaration,
                     struct bytes *out);

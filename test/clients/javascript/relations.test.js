@@ -103,3 +103,11 @@ test('concurrent transactions decide by a join', async () => {
   await Promise.all(Array.from({ length: 8 }, () => db.transaction(book)));
   assert.equal(await entries.count({ parent: id }), 3);
 });
+
+test('a console that throws fails no read with a warning', async (t) => {
+  const [entries, db] = await declare('warned');
+  await db.request('PUT', '/v1/collections/warned/references/parent?to=numbered');
+  const warn = t.mock.method(console, 'warn', () => assert.fail('no warnings allowed'));
+  assert.equal(await entries.count({ $has: { one: entries, by: 'parent' } }), 0);
+  assert.equal(warn.mock.callCount(), 1);
+});

@@ -7,6 +7,7 @@
 #include "base/memory.h"
 #include "endpoints/index_advice.h"
 #include "endpoints/missing_stars.h"
+#include "endpoints/read/mismatches.h"
 #include "endpoints/read/related.h"
 #include "endpoints/shapes.h"
 
@@ -156,9 +157,10 @@ static void append_part(struct bytes *out, const struct exchange *x, const struc
 }
 
 size_t explain_write_plan(const struct exchange *x, const struct scan_report *scan,
-                          const struct relations *related, const struct advice *index, size_t returned,
+                          const struct list_parameters *listing, const struct advice *index, size_t returned,
                           struct bytes *body) {
-  struct bytes advice = {0};
+  const struct relations *related = listing->relations;
+  struct bytes advice = {0}, warning = {0};
   bytes_append_string(body, "{");
   append_source_field(body, "page", scan, scan->source, scan->goal.only_counts);
   append_source_field(body, "abandoned", scan, scan->abandoned, false);
@@ -180,7 +182,9 @@ size_t explain_write_plan(const struct exchange *x, const struct scan_report *sc
     for (size_t i = 1; i < related->n; i++) append_part(body, x, related->parts[i]);
     bytes_append_string(body, "]");
   }
-  const size_t units = warn_of_selection(x, scan->collection, scan->selection, body);
+  size_t units = warn_of_selection(x, scan->collection, scan->selection, &warning);
+  units += mismatches_append(listing, x, scan->collection, &warning);
+  write_warning_field(body, &warning);
   bytes_append_string(body, "}");
   bytes_close(&advice);
   return units;

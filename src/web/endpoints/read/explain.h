@@ -5,8 +5,8 @@
 #ifndef CORACLE_ENDPOINTS_EXPLAIN_H
 #define CORACLE_ENDPOINTS_EXPLAIN_H
 
+#include "endpoints/endpoints.h"
 #include "endpoints/read/reading.h"
-#include "relation/parts.h"
 
 /* Writes the Server-Timing header for a page that needed no scan. */
 void explain_write_plain_timing(struct bytes *out, uint64_t examined);
@@ -16,7 +16,7 @@ bool explain_prepare(const struct exchange *, struct reading *, struct scan *, b
 /* Writes the Server-Timing header. This function and the next two come after explain_prepare(). */
 void explain_write_scan_timing(struct bytes *out, const struct scan_report *);
 /* Writes the body of the response to ?explain=true, and returns the units of work. */
-size_t explain_write_plan(const struct exchange *, const struct scan_report *, const struct relations *,
+size_t explain_write_plan(const struct exchange *, const struct scan_report *, const struct list_parameters *,
                           const struct advice *, size_t returned, struct bytes *body);
 /* If the scan examined many documents, saves a note for the slow-request log that suggests an index. */
 void explain_save_log_advice(const struct exchange *, const struct scan_report *);

@@ -146,7 +146,7 @@ static void end_list(struct read_result *result, struct reading *r, uint64_t cou
 static bool write_plan(const struct named_read *read, struct reading *r, const struct exchange *x,
                        const struct scan_report *scan, size_t returned, size_t *budget) {
   bytes_append_string(&r->text, "{\"status\":200,\"etag\":null,\"plan\":");
-  budget_spend(budget, explain_write_plan(x, scan, read->listing->relations, &r->advice, returned, &r->text));
+  budget_spend(budget, explain_write_plan(x, scan, read->listing, &r->advice, returned, &r->text));
   return true;
 }
 

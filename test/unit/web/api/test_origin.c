@@ -7,8 +7,8 @@
 #define EXPOSED                                                                                              \
   "Accept-Patch, Accept-Post, Allow, Coracle-Expires-In, Coracle-Extended, Coracle-Node, Coracle-Predecessor, "                \
   "Coracle-Revision, Coracle-Revision-Before, Coracle-Role, Coracle-Staleness-Ms, "                          \
-  "Coracle-Strict, Coracle-Table, "                                                                          \
-  "Coracle-Term, Date, ETag, Idempotency-Replayed, Link, Location, Preference-Applied, Retry-After, "        \
+  "Coracle-Strict, Coracle-Table, Coracle-Term, "                                                            \
+  "Coracle-Warning, Date, ETag, Idempotency-Replayed, Link, Location, Preference-Applied, Retry-After, "     \
   "Server, Server-Timing, "                                                                                  \
   "X-Total-Count"
 
