@@ -219,7 +219,7 @@ static enum api_action page_job_step(struct exchange *x, struct job *job, size_t
   explain_write_scan_timing(out, &page->scan.report);
   explain_save_log_advice(x, &page->scan.report);
   if (listing->explains)
-    explain_write_plan(x, &page->scan.report, listing->relations, &r->advice, page->rows_n, &r->text);
+    explain_write_plan(x, &page->scan.report, listing, &r->advice, page->rows_n, &r->text);
   if (page_next_after(page) != NULL) write_selection_page_link(x, page, listing);
   return reading_send(r, x, budget);
 }
@@ -340,7 +340,7 @@ static enum api_action groups_job_step(struct exchange *x, struct job *job, size
   write_groups_head(x, j);
   if (!list_parameters_of(x)->explains) return stream_groups(x, j, budget);
   struct bytes plan = {0};
-  explain_write_plan(x, &j->page.scan.report, j->page.listing->relations, &j->reading.advice,
+  explain_write_plan(x, &j->page.scan.report, j->page.listing, &j->reading.advice,
                      (size_t)(j->page.end - j->page.first), &plan);
   response_end_json(&x->response, &plan);
   return API_RESPONDED;

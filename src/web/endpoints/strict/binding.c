@@ -6,6 +6,7 @@
 #include "base/array.h"
 #include "endpoints/index_advice.h"
 #include "endpoints/read/expansion.h"
+#include "endpoints/read/mismatches.h"
 #include "endpoints/strict/conditions.h"
 #include "endpoints/strict/id_operands.h"
 #include "endpoints/strict/related_parts.h"
@@ -307,6 +308,7 @@ enum schema_result list_bind(struct list_parameters *listing, const struct excha
   enum schema_result result =
       listing->relations != NULL ? related_parts_bind(listing, x, budget, error) : SCHEMA_VALID;
   if (result == SCHEMA_VALID) result = list_bind_parts(listing, x, collection, NULL, budget, error);
+  if (result == SCHEMA_VALID) mismatches_warn(listing, x, collection, budget);
   if (result != SCHEMA_VALID || listing->binding == NULL) return result;
   return list_check_filling(listing, x, collection, error) ? SCHEMA_VALID : SCHEMA_INVALID;
 }
