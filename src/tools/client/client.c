@@ -1,6 +1,7 @@
 #include "client/client.h"
 
 #include "base/shell_word.h"
+#include "client/warnings.h"
 #include "terminal/clock.h"
 #include "terminal/question.h"
 #include "terminal/terminal.h"
@@ -249,6 +250,7 @@ static bool send_following_redirects(struct client *client, struct http_client_c
   for (int redirects = 0; !is_final; redirects++) {
     call.url = (const char *)url.data;
     credentials_ask(&client->credentials, client->http, &call, reply);
+    warnings_print(client->command, reply);
 
     /* Only 307 and 308 preserve the method and the body (RFC 9110, 15.4). */
     is_final = (reply->status != 307 && reply->status != 308) || reply->location[0] == '\0';
