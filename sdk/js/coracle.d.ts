@@ -648,7 +648,7 @@ export interface QueryPlan {
     name: string; kind: string; collection: string; by: string; method: string; index: string | null; lookups: number;
     examined: number; collected?: boolean; advice: string | null;
   }[];
-  /** Names a path that leads through an array without a `*`. */
+  /** Names a path that leads through an array without a `*`, or a join that contradicts a reference. */
   warning?: string;
 }
 
