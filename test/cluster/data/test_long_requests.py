@@ -33,7 +33,7 @@ def declare(db, name, fields):
 
 
 def test_a_bulk_delete_keeps_what_it_was_to_keep(db):
-    """The children make the delete slow. If it is over before the rename all the same, it has deleted the right ones."""
+    """The children make the delete slow. The result must also be right if it ends before the rename."""
     declare(db, "projects", FIRST)
     db.load("projects", ({"id": n, "keep": n % 4 == 0} for n in range(1, 2001)))
     db.load("tasks", ({"id": n, "project": 1 + n % 2000} for n in range(30000)))
