@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import inspect
 import logging
 from collections.abc import Iterator
 from contextlib import contextmanager
@@ -83,7 +84,8 @@ def _is_from_signal(error: BaseException) -> bool:
     handler may raise TimeoutError like a socket. But only a handler gets the frame that it runs in as an argument."""
     entry = error.__traceback__
     while entry and entry.tb_next:
-        for value in entry.tb_next.tb_frame.f_locals.values():
+        given = inspect.getargvalues(entry.tb_next.tb_frame)  # pydantic keeps its caller's frame in a local variable.
+        for value in (given.locals.get(name) for name in (*given.args, given.varargs) if name):
             if any(each is entry.tb_frame for each in (value if type(value) is tuple else [value])):
                 return True
         entry = entry.tb_next
