@@ -101,7 +101,12 @@ export const fillForMerge = (collection, given) =>
  *  on purpose. @param {{name: string}} collection @param {unknown} stored @param {object} updated */
 export function warnOfLostField(collection, stored, updated) {
   const model = modelOf(collection);
-  const steps = model && findLostField(model, stored, { id: null, ...documentOf(updated) });
+  let steps;
+  try {
+    steps = model && findLostField(model, stored, { id: null, ...documentOf(updated) });
+  } catch {
+    // The program's function may have changed `stored` in any way. A check that only warns must not stop the write.
+  }
   if (!steps) return;
   const call = `update() of "${collection.name}"`;
   const remedy = 'If parse() has removed it, parse only your changes, or use patch().';

@@ -23,6 +23,7 @@ from .models import _is_model, _pydantic_dumps, _with_own_forms
 from .sqlmodels import _excluded_columns, _excluded_warnings, _is_filled_by_sql, _is_sql_table
 from .timestamps import _field_hint_parts, _timestamp_event
 from .values import _through_json
+from .warning_checks import _only_warning
 
 _DAY_SECONDS = 24 * 3600
 _NEAR_CLOCK_SECONDS = 400 * _DAY_SECONDS  # A default may be an expiry in a year.
@@ -65,11 +66,12 @@ class _TableRules:
             schema["anyOf"] = [{"type": "string", "format": "date-time"}, {"type": "null"}]
             schema["x-timestamp"] = event
         is_timestamp = "x-timestamp" in schema
-        for problem in _problems_of_field(field, is_timestamp):
-            self._warn(field, problem)
-        hints = _field_hint_parts(field.owner, field.name)
-        if schema and any(type(part).__name__ == "SkipJsonSchema" for part in hints):
-            self._warn(field, "has a type in SkipJsonSchema, whose values a table refuses. Remove SkipJsonSchema.")
+        with _only_warning():
+            for problem in _problems_of_field(field, is_timestamp):
+                self._warn(field, problem)
+            hints = _field_hint_parts(field.owner, field.name)
+            if schema and any(type(part).__name__ == "SkipJsonSchema" for part in hints):
+                self._warn(field, "has a type in SkipJsonSchema, whose values a table refuses. Remove SkipJsonSchema.")
 
         if "default" in schema:  # The model has declared it with json_schema_extra.
             return

@@ -17,6 +17,7 @@ from .field_rules import _FieldRules, _rule_path
 from .layouts import _ABSENT, _Layout, _layout_of, _value_at, _with_values
 from .models import _is_model, _Path
 from .round_trips import _dump_and_misreads, _Facts, _facts_of, _Judge, _ThroughJson, _without_keys
+from .warning_checks import _only_warning
 
 # ---- The option `derived`
 
@@ -152,6 +153,7 @@ def _is_blank(value: object) -> bool:
     return not value and value is not False
 
 
+@_only_warning()
 def _warn_of_differences(model: type, rules: _FieldRules, paths: Iterable[_Path]) -> None:
     """Names each field once."""
     message = (
@@ -170,6 +172,7 @@ def _warn_of_differences(model: type, rules: _FieldRules, paths: Iterable[_Path]
         _given_warnings.update((message, (model.__name__, field)) for field in examples)
 
 
+@_only_warning()
 def _warn_of_read(model: type, rules: _FieldRules, given: _Facts, found: _Facts) -> None:
     """Compares only facts, and so runs none of the model's code. Another type is a conversion, such as to text."""
     if "validator" in _layout_of(model).deep_traits:

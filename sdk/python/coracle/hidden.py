@@ -24,6 +24,7 @@ from .field_rules import _FieldRules, _rule_path
 from .layouts import _ABSENT, _Layout, _layout_of, _value_at, _with_value, _with_values
 from .models import _dump_model, _is_model, _key_text, _Path
 from .round_trips import _fields_of, _Judge, _ThroughJson, _without_keys
+from .warning_checks import _only_warning
 
 _find_mask = re.compile("[*\N{BULLET}]{2}").search
 
@@ -235,6 +236,7 @@ class _HiddenValues:
             "or let update() change or move the objects that it has read, without copying them."
         )
 
+    @_only_warning()
     def warn_of_kept(self, document: Document) -> None:
         """Warns of the stored values that stay although the function has returned others. They may be outdated."""
         layout = _layout_of(self._model)
@@ -460,6 +462,7 @@ class _HiddenValues:
         altered = list(_changed_paths(_layout_of(self._model), stored, before))
         return bool(altered) and all(map(self._rules.has_rule, altered))
 
+    @_only_warning()
     def _warn(self, path: _Path) -> None:
         if self._has_rules_for_all:
             return

@@ -205,9 +205,7 @@ def _layout_of_hint(hint: Any, known: dict[Any, _Layout]) -> _Layout:
         if getattr(cls, "__exclude_fields__", None):  # since pydantic 1.9
             layout.traits.add("unstored input")
     else:
-        hints = {}
-        with suppress(NameError):  # A class that is only written needs no hints.
-            hints = get_type_hints(cls)
+        hints = _known_hints(cls)
         for field in dataclasses.fields(cls):
             name, inner = field.name, _layout_of_hint(hints.get(field.name), known)
             layout.fields.append(_Field(name, name, [(name,)], inner, field.default is None, is_argument=field.init))
@@ -218,6 +216,13 @@ def _layout_of_hint(hint: Any, known: dict[Any, _Layout]) -> _Layout:
         if any(each is dataclasses.InitVar or isinstance(each, dataclasses.InitVar) for each in hints.values()):
             layout.traits.add("unstored input")
     return layout
+
+
+def _known_hints(cls: type) -> dict[str, Any]:
+    """A dataclass that is only written needs no hints, so they may be any text."""
+    with suppress(NameError, TypeError, AttributeError, SyntaxError):
+        return get_type_hints(cls)
+    return {}
 
 
 def _is_of_pydantic(cls: type) -> bool:

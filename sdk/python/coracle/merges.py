@@ -14,6 +14,7 @@ from .loading import _load_document
 from .models import _is_model, _key_text, _Path
 from .patches import set_to
 from .round_trips import _Judge, _ThroughJson
+from .warning_checks import _only_warning
 
 
 class _UnsetField(NamedTuple):
@@ -67,6 +68,7 @@ class _Merge:
                 patch = _without(patch, path) if is_null else _with_value(patch, path, set_to(None))
         return patch, self._merged(kept, nulls)
 
+    @_only_warning()
     def _warn_of(self, kept: Sequence[_UnsetField]) -> None:
         """Version 0.4.0 wrote the defaults, and a program may rely on that. Others rely on the stored values."""
         for field in self._unset:

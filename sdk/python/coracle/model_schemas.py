@@ -15,6 +15,7 @@ from .keywords import _has_table_keywords, _removed_names
 from .layouts import _ABSENT, _layout_of
 from .models import _is_model
 from .patterns import _correct_patterns, _pattern_uses, _PatternUses
+from .warning_checks import _only_warning
 
 
 class _Model(Protocol):
@@ -89,8 +90,9 @@ def _schema_of_model(model: Any, rules: _TableRules, is_table: bool, is_strict: 
         schema = model.model_json_schema()
     if is_table and _removed_names(model):
         schema["x-removed"] = _removed_names(model)
-    if not is_table and _has_table_keywords(model):
-        rules.warnings.append("Serial, renamed_from() and removed_fields() work only in a table. Pass table=True.")
+    with _only_warning():
+        if not is_table and _has_table_keywords(model):
+            rules.warnings.append("Serial, renamed_from() and removed_fields() work only in a table. Pass table=True.")
     return schema, rules.warnings + _correct_patterns(schema, _pattern_uses(model) if patterns is None else patterns)
 
 

@@ -18,6 +18,7 @@ from .filters import Filter, _encode_filter
 from .layouts import _Layout, _layout_of
 from .patches import _pointer
 from .values import _kind_of
+from .warning_checks import _only_warning
 
 _Steps = tuple[str, ...]
 
@@ -100,6 +101,7 @@ def _patch_paths(changes: object, parents: _Steps = ()) -> Iterator[_Steps]:
         yield from (_steps(pointer) for pointer in pointers if isinstance(pointer, str))
 
 
+@_only_warning()
 def _warn_of_hidden_changes(model: Any, changes: object, is_table: bool) -> None:
     """Warns where a read with the model will not show what a patch stores. The values may be secret."""
     def warn(message: str, layout: _Layout, name: str) -> None:

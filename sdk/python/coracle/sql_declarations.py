@@ -11,7 +11,8 @@ from .defaults import _forbid_null, _TableRules
 from .errors import Document, _log
 from .model_schemas import _schema_of_model
 from .relationships import _model_of_table, _sort_field
-from .sqlmodels import _is_sql_table, _stored_column, _unique_keys
+from .sqlmodels import _is_sql_table, _sql_text, _stored_column, _unique_keys
+from .warning_checks import _only_warning
 
 _INDEX_FIELDS_MAX = 4
 _SQL_ACTIONS = {"CASCADE": "cascade", "SET NULL": "null", "RESTRICT": "refuse", "NO ACTION": "refuse"}
@@ -48,10 +49,11 @@ class _SqlTable:
     def declaration(self, stores_excluded: bool) -> Document:
         for constraint in self._table.constraints.union(*(column.constraints for column in self._table.columns)):
             if isinstance(constraint, sys.modules["sqlalchemy"].CheckConstraint):
-                self._warn(f"The check ({constraint.sqltext}) is left out. Use a rule such as Field(ge=0).")
-        for each in self._model.__mapper__.relationships:
-            if each.cascade.delete and each.direction.name != "ONETOMANY":
-                self._warn(f'The cascade of "{each.key}" is left out, since a delete reaches only children.')
+                self._warn(f"The check ({_sql_text(constraint.sqltext)}) is left out. Use a rule such as Field(ge=0).")
+        with _only_warning():
+            for each in self._model.__mapper__.relationships:
+                if each.cascade.delete and each.direction.name != "ONETOMANY":
+                    self._warn(f'The cascade of "{each.key}" is left out, since a delete reaches only children.')
         keys = {"indexes": self._indexes(), "references": self._references()}
         # SQLAlchemy keeps keys in sets, but the file must be the same each time.
         ordered = {name: dict(sorted(entries.items())) for name, entries in keys.items() if entries}
@@ -81,7 +83,7 @@ class _SqlTable:
         unique = [self._table.primary_key, *_unique_keys(self._table)]
         for key in [*(index for index in self._table.indexes if not index.unique), *unique]:
             is_unique, expressions = key in unique, getattr(key, "expressions", key.columns)
-            what = f"The {'unique key' if is_unique else 'index'} ({', '.join(map(str, expressions))})"
+            what = f"The {'unique key' if is_unique else 'index'} ({', '.join(map(_sql_text, expressions))})"
             fields = [name.removeprefix("-") for each in expressions if (name := _sort_field(self._model, each))]
             is_partial = any(name.endswith("_where") and key.kwargs[name] is not None for name in key.kwargs)
             if len(fields) < len(expressions) or (is_unique and is_partial):

@@ -10,6 +10,7 @@ from contextlib import suppress
 from typing import Any
 
 from .errors import Document, _warn_once
+from .warning_checks import _only_warning
 
 _JOINED_RELATIONSHIPS = "coracle_joined"  # Under this key, an instance's state has the names that a join has filled.
 
@@ -18,7 +19,7 @@ def _is_sql_table(cls: Any) -> bool:
     return hasattr(cls, "__sqlmodel_relationships__") and bool(getattr(cls, "model_config", {}).get("table"))
 
 
-def _load_sql_table(model: Any, document: object) -> Any:
+def _load_sql_table(model: Any, document: object, is_partial: bool) -> Any:
     """A table's instance may hold values that do not fit, such as a generated id in a field for an int. Programs store
     and read such instances, so those values only cause a warning."""
     if not isinstance(document, dict):
@@ -27,7 +28,7 @@ def _load_sql_table(model: Any, document: object) -> Any:
         return model.model_validate(_as_table_input(model, copy.deepcopy(document)), strict=False)
     relationships = model.__sqlmodel_relationships__
     instance = model(**{name: value for name, value in document.items() if name not in relationships})
-    unfit = [name for name in model.model_fields if name not in vars(instance)]
+    unfit = [] if is_partial else [name for name in model.model_fields if name not in vars(instance)]
     for name in [name for name in model.model_fields if name in instance.model_fields_set]:
         try:
             model.__pydantic_validator__.validate_assignment(instance, name, getattr(instance, name), strict=False)
@@ -56,6 +57,7 @@ class _DictWithoutMethods(dict[str, Any]):
         return super().__getattribute__(name)
 
 
+@_only_warning()
 def _warn_of_relationships(instance: Any) -> None:
     model = type(instance)
     # The attribute would ask the SQL database for a relationship that is not loaded.
@@ -115,7 +117,7 @@ def _excluded_warnings(model: Any) -> list[str]:
         return []
     return [
         f"{model.__name__}.{name} has exclude=True, so it is not stored, unlike in SQL. To store it, give the "
-        "collection the option store_excluded=True." for name in _excluded_adapters(model)
+        "collection the option store_excluded=True." for name, field in model.model_fields.items() if field.exclude
     ]
 
 
@@ -124,17 +126,27 @@ def _ignored_key_warnings(model: Any) -> list[str]:
     if not _is_sql_table(model):
         return []
 
-    def names(columns: Any) -> str:
-        return ", ".join(_field_of_column(model, column) for column in columns)
+    def names(key: Any) -> str:
+        fields = {column: name for name, column in model.__mapper__.columns.items()}
+        return ", ".join(fields.get(each) or _sql_text(each) for each in getattr(key, "expressions", key.columns))
 
-    table = model.__table__
-    keys = [f"the primary key ({names(table.primary_key)})"] if names(table.primary_key) != "id" else []
-    keys += sorted(f"the unique key ({names(each.columns)})" for each in _unique_keys(table))
-    keys += sorted(f"the foreign key ({names(each.columns)})" for each in table.foreign_key_constraints)
+    keys: list[str] = []
+    with _only_warning():
+        table = model.__table__
+        keys += [f"the primary key ({names(table.primary_key)})"] if names(table.primary_key) != "id" else []
+        keys += sorted(f"the unique key ({names(each)})" for each in _unique_keys(table))
+        keys += sorted(f"the foreign key ({names(each)})" for each in table.foreign_key_constraints)
     if not keys:
         return []
     advice = "Declare them with coracle.declarations(), or with index(unique=True) and reference()."
     return [f"A schema ignores these keys of {model.__name__}: {', '.join(keys)}. {advice}"]
+
+
+def _sql_text(expression: object) -> str:
+    """An expression may have a text only in the dialect of one database."""
+    with _only_warning():
+        return str(expression)
+    return "a formula"
 
 
 def _unique_keys(table: Any) -> list[Any]:

@@ -229,3 +229,23 @@ test("another library's computed defaults stay out of a table too", (t) => {
   });
   assert.match(mock.calls[0].arguments[0], /"key".*withheld/);
 });
+
+test('a read with fields gives the others no defaults', async () => {
+  const accounts = open('accounts', z.object({ name: text, mayLogIn: z.boolean().default(true) }));
+  const notes = open('accountNotes', z.object({ accountId: text }));
+  await accounts.put('bo', { name: 'Bo', mayLogIn: false });
+  await notes.put('n', { accountId: 'bo' });
+  const note = await notes.get('n', { join: { account: { one: accounts, by: 'accountId', fields: 'name' } } });
+  assert.deepEqual([note.account, await accounts.first({}, { fields: 'name' })], [{ name: 'Bo' }, { name: 'Bo' }]);
+});
+
+test('the search for a dropped field does not stop an update', async () => {
+  const Part = z.lazy(() => z.union([text, z.object({ parts: z.array(Part), parent: Part.optional() })]));
+  const machines = open('machines', Part);
+  await machines.put('m', { parts: [{ parts: [] }] });
+  const updated = await machines.update('m', (old) => {
+    for (const part of old.parts) part.parent = old;
+    return { parts: [] };
+  });
+  assert.deepEqual(updated, { id: 'm', parts: [] });
+});
