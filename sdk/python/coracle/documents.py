@@ -30,7 +30,9 @@ from .round_trips import (
 )
 from .sqlmodels import _excluded_warnings
 from .timestamps import _fields_with_default_now
+from .unread import _require_whole
 from .values import _THROUGH_JSON, _Change, _stringify
+from .warning_checks import _only_warning
 
 
 def _document(db: _Cluster, rules: _FieldRules, document: object, id: object = None) -> Mapping[str, Any]:
@@ -38,12 +40,13 @@ def _document(db: _Cluster, rules: _FieldRules, document: object, id: object = N
 
     A program may use its model only to write. So an unreadable instance is stored, and no read is made just to warn."""
     model = rules.model
+    _require_whole(document)
     if type(document) is not model or isinstance(document, Mapping):
         return _returned_document(db, _NO_RULES, document, id)
     if _is_simple(_layout_of(model)) and not dataclasses.is_dataclass(model):
         fields = _dump_document(db, rules, document, id, False)[0]
         _drop_null_id(fields)
-        with suppress(TypeError, ValueError):
+        with _only_warning():
             _load_document(model, _with_id(fields, id))
             return fields
     reads: list[tuple[_Facts, _Facts]] = []
@@ -216,14 +219,12 @@ def _with_rules(
     return _with_derived(rules, document, read, through_json)
 
 
+@_only_warning()
 def _warn_of_outdated(db: _Cluster, rules: _FieldRules, stored: Document) -> None:
     """Checks the result of a patch. The node has applied it, and cannot run validators."""
     if not rules.derived:
         return
-    try:
-        old, new = _THROUGH_JSON[db._time_format]([stored, _with_rules(db, rules, stored)])
-    except ValueError:  # The model sorts an array. The write has succeeded, so the call must not fail.
-        return
+    old, new = _THROUGH_JSON[db._time_format]([stored, _with_rules(db, rules, stored)])
     for path in _changed_paths(_layout_of(rules.model), old, new):
         name, field = rules.model.__name__, ".".join(_rule_path(rules.model, path))
         message = 'A patch has left the derived "%s" of %s outdated. Use update(), or set it in the patch.'

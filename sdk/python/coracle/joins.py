@@ -12,9 +12,11 @@ from .filters import _encode_relation, _filtered_collections
 from .loading import _load_document
 from .models import _is_model
 from .names import _filter_paths, _listed_paths, _sort_paths, _unstored_names
+from .projections import _projection, _without_unread
 from .relationships import _load_with_relationships, _relationship_parts, _without_links
 from .sqlmodels import _is_sql_table
 from .values import _TimeFormat
+from .warning_checks import _only_warning
 
 _Relationships = Union[list[str], tuple[str, ...]]
 Join = Union[Mapping[str, Mapping[str, Any]], _Relationships]
@@ -38,12 +40,17 @@ class _Joining:
         if self.model is None:
             _refuse_unmasking(collection, join)
 
-    def load(self, document: Document | None) -> Any:
+    def load(self, document: Document | None, fields: str | None = None) -> Any:
+        """`fields` are those of the outermost document, if the read has chosen some."""
         if document is not None and self._has_relationships:
             document = _without_links(document, self.parts)
+        if self.model is None:
+            return document
         if _is_sql_table(self.model):
-            return _load_with_relationships(self.model, document, self.parts)
-        return _load_document(self.model, document)
+            instance = _load_with_relationships(self.model, document, self.parts, fields)
+        else:
+            instance = _load_document(self.model, document)
+        return _without_unread(instance, _projection(fields, self.parts))
 
 
 def _encode_join(model: Any, join: object, time_format: _TimeFormat) -> Document:
@@ -59,9 +66,9 @@ def _encode_join(model: Any, join: object, time_format: _TimeFormat) -> Document
         part["limit"] = _optional_count("limit", given.get("limit"))
         if given.get("join") is not None:
             part["join"] = _encode_join(related, given["join"], time_format)
-        # These two calls warn of aliases.
-        _unstored_names(model if kind == "one" else related, _listed_paths(part["by"]))
-        _unstored_names(related, [*_filter_paths(part.get("filter", {})), *_sort_paths(part["sort"])])
+        with _only_warning():  # of aliases
+            _unstored_names(model if kind == "one" else related, _listed_paths(part["by"]))
+            _unstored_names(related, [*_filter_paths(part.get("filter", {})), *_sort_paths(part["sort"])])
         parts[name] = {option: value for option, value in part.items() if value is not None}
     return parts
 

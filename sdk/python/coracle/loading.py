@@ -35,8 +35,8 @@ def _has_id_alias(model: type) -> bool:
     )
 
 
-def _load_document(model: Any, document: Any) -> Any:
-    """Returns the document as an instance of the model, if there are both."""
+def _load_document(model: Any, document: Any, is_partial: bool = False) -> Any:
+    """Returns the document as an instance of the model, if there are both. `is_partial` means a read with `fields`."""
     if model is None or document is None:
         return document
     if hasattr(model, "model_validate"):
@@ -51,17 +51,17 @@ def _load_document(model: Any, document: Any) -> Any:
         document = {name: value for name, value in document.items() if name != "id"}
     if has_id_alias and document.get("_id") is None:
         with suppress(TypeError, ValueError):  # The field may have another type than the id.
-            return _load_pydantic(model, {**document, "_id": id})
-    return _load_pydantic(model, document)
+            return _load_pydantic(model, {**document, "_id": id}, is_partial=is_partial)
+    return _load_pydantic(model, document, is_partial=is_partial)
 
 
-def _load_pydantic(model: Any, value: Any, is_lenient: bool = True) -> Any:
+def _load_pydantic(model: Any, value: Any, is_lenient: bool = True, is_partial: bool = False) -> Any:
     if not hasattr(model, "model_validate"):
         return model.parse_obj(value)
     layout = _layout_of(model)
     renamed = _as_input(layout, value)
     if layout.sql_table:
-        return _load_sql_table(model, renamed)
+        return _load_sql_table(model, renamed, is_partial)
     if layout.deep_sql_tables:
         message = "SQLModel does not validate %s within %s, so a date is read as text. Nest a class without table=True."
         _warn_once(message, layout.deep_sql_tables[0].__name__, model.__name__, key=model.__name__)

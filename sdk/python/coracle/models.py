@@ -13,6 +13,8 @@ from decimal import Decimal
 from enum import Enum
 from typing import Any, ClassVar, Protocol, Union
 
+from .unread import _require_whole
+
 _Path = tuple[Any, ...]  # The keys and indexes that lead to a value.
 _ChooseForm = Callable[[_Path, Any, Any], Any]  # It gets a time or a number as pydantic writes it, and as it is.
 
@@ -107,6 +109,7 @@ def _dump_model(value: Any, dump_pydantic: Callable[[Any], Any] | None = None) -
         return [_dump_model(inner, dump_pydantic) for inner in value]
     if not _is_model(type(value)):
         return value
+    _require_whole(value)
     if dataclasses.is_dataclass(value):
         return {each.name: _dump_model(getattr(value, each.name), dump_pydantic) for each in dataclasses.fields(value)}
     return dump_pydantic(value) if dump_pydantic else _with_own_forms(*_pydantic_dumps(value))

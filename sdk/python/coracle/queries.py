@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import functools
 from collections.abc import Callable, Mapping, Sequence
 from typing import TYPE_CHECKING, Any, Generic, Literal, NamedTuple, Optional, TypeVar, Union
 from urllib.parse import unquote
@@ -87,6 +88,7 @@ class _Query(NamedTuple):
     expanded: Sequence[str] = ()  # The collections that `expand` names.
     load: Callable[[Document], Any] | None = None  # It makes a model, a Row or a Scored of each document of a page.
     unstored: Sequence[_UnstoredName] = ()  # The query uses these names, which the collection's model does not store.
+    joining: _Joining | None = None  # `load` uses it, if the query has `join` or `into`.
 
     def with_parameters(self, **more: object) -> _Query:
         return self._replace(parameters={**self.parameters, **more})
@@ -246,7 +248,8 @@ def _list_query(
     if joining := _joining_of(db, collection, expand, join, into):
         if fields is not None and into is None and joining.model:
             raise TypeError("A model would show its defaults in place of the other fields. Use `into` with `fields`.")
-        query, load = query.with_parameters(join=joining.parts or None), joining.load
+        query = query.with_parameters(join=joining.parts or None)._replace(joining=joining)
+        load = functools.partial(joining.load, fields=query.parameters["fields"])
     else:
         load = _loader(collection, fields, expand)
     return query._replace(limit=_optional_count("limit", limit), expanded=expanded, load=load)

@@ -92,19 +92,21 @@ def _without_links(found: Any, parts: Document) -> Any:
     return joined[_LINK_TARGET] if _LINK_TARGET in joined else found | joined
 
 
-def _load_with_relationships(model: Any, found: Any, parts: Document) -> Any:
+def _load_with_relationships(model: Any, found: Any, parts: Document, fields: str | None) -> Any:
     if isinstance(found, list):
-        return [_load_with_relationships(model, each, parts) for each in found]
+        return [_load_with_relationships(model, each, parts, fields) for each in found]
     if found is None:
         return None
     if _LINK_TARGET in parts:
         parts = parts[_LINK_TARGET].get("join", {})
     relationships = model.__mapper__.relationships
     names = [name for name in parts if name in relationships]
-    instance = _load_document(model, {name: value for name, value in found.items() if name not in names})
+    own = {name: value for name, value in found.items() if name not in names}
+    instance = _load_document(model, own, is_partial=bool(fields))
     instance._sa_instance_state.info[_JOINED_RELATIONSHIPS] = names
     for name in names:
-        related = _load_with_relationships(relationships[name].mapper.class_, found[name], parts[name].get("join", {}))
+        related_model, part = relationships[name].mapper.class_, parts[name]
+        related = _load_with_relationships(related_model, found[name], part.get("join", {}), part.get("fields"))
         # An assignment would count as a change, and would give the other side an incomplete list.
         sys.modules["sqlalchemy.orm.attributes"].set_committed_value(instance, name, related)
     return instance
