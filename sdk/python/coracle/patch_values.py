@@ -16,16 +16,19 @@ from typing import Any, NamedTuple, get_args, get_origin
 
 from .clock import _new_id
 from .cluster import _Cluster
+from .decimals import _ARRAY_END, _PatchDecimal
 from .defaults import _DeclaredField, _stored_result
 from .documents import _try_read
 from .errors import CoracleError, Document, _is_from_signal, _warn_once
-from .layouts import _ABSENT, _layout_of
-from .loading import _ARRAYS, _UNIONS, _hints_of, _load_value, _resolve
+from .layouts import _ABSENT, _known_hints, _layout_of
+from .loading import _ARRAYS, _UNIONS, _load_value, _resolve
 from .matches import _fetch_reads
-from .models import _SCALARS, _is_model, _with_own_forms
+from .models import _SCALARS, _is_model, _key_text, _with_own_forms
 from .names import _steps
+from .patches import _field_name
 from .queries import _document_path
 from .values import _THROUGH_JSON, _Change, _kind_of, _stringify
+from .warning_checks import _only_warning
 
 
 class _TypedPlace(NamedTuple):
@@ -34,16 +37,23 @@ class _TypedPlace(NamedTuple):
     owner: Any
     hint: Any
     field: _DeclaredField | None = None  # It is None within a field.
+    steps: tuple[str, ...] = ()  # from the top of the document
 
     def only_type(self) -> Any:
         """Returns the type without its annotations and without None, or Any if there are several."""
-        hint = _resolve(self.hint)
-        if get_origin(hint) not in _UNIONS:
-            return hint
-        members = [each for each in get_args(hint) if each is not type(None)]  # noqa: E721
-        return _resolve(members[0]) if len(members) == 1 else Any
+        try:
+            hint = _resolve(self.hint)
+            if get_origin(hint) not in _UNIONS:
+                return hint
+            members = [each for each in get_args(hint) if each is not type(None)]  # noqa: E721
+            return _resolve(members[0]) if len(members) == 1 else Any
+        except NameError:  # `type Day = date` is evaluated only now, and may name what only a type checker imports.
+            return Any
 
     def child(self, step: object) -> _TypedPlace:
+        return self._child_type(step)._replace(steps=(*self.steps, _field_name(_key_text(step))))
+
+    def _child_type(self, step: object) -> _TypedPlace:
         hint = self.only_type()
         if _is_model(hint):
             return _places_of_fields(hint).get(step) or _TypedPlace(hint, Any)
@@ -57,14 +67,13 @@ class _TypedPlace(NamedTuple):
 @functools.lru_cache(maxsize=1024)
 def _places_of_fields(model: Any) -> dict[object, _TypedPlace]:
     """Returns the fields by their stored names."""
-    fields, hints = _layout_of(model).own_fields, {}
+    fields = _layout_of(model).own_fields
     if hasattr(model, "model_validate"):
         hints = {name: field.rebuild_annotation() for name, field in model.model_fields.items()}
     elif hasattr(model, "parse_obj"):
         hints = {name: field.outer_type_ for name, field in model.__fields__.items()}
     else:
-        with suppress(NameError):  # A class that is only written needs no hints.
-            hints = _hints_of(model)
+        hints = _known_hints(model)
     declared = [_DeclaredField(model, each.name, each.stored, _ABSENT, None, False) for each in fields]
     return {each.stored: _TypedPlace(model, hints[each.name], each) for each in declared if each.name in hints}
 
@@ -74,7 +83,7 @@ def _map_patch(model: Any, changes: object, convert: Callable[[_TypedPlace, Any]
     def in_operation(place: _TypedPlace, operation: Mapping[str, Any]) -> Document:
         if "value" not in operation or operation.get("op") not in ("add", "replace", "include"):
             return dict(operation)
-        target = place.child("*") if operation["op"] == "include" else place
+        target = place.child(_ARRAY_END) if operation["op"] == "include" else place
         return {**operation, "value": convert(target, operation["value"])}
 
     def in_merge(place: _TypedPlace, value: Any) -> Any:
@@ -96,41 +105,43 @@ def _map_patch(model: Any, changes: object, convert: Callable[[_TypedPlace, Any]
 # ---- Stored forms
 
 
-def _with_stored_forms(model: Any, changes: object, is_table: bool) -> tuple[Any, bool]:
-    """Converts only the values that JSON or a table would refuse. Also returns whether `is_table` has mattered."""
-    has_decimal_text = False
-
+def _with_stored_forms(model: Any, changes: object, decimal_form: Callable[[_PatchDecimal, Any], object]) -> Any:
+    """Converts only the values that JSON or a table would refuse. `decimal_form` also gets the value as it is given."""
     def convert(place: _TypedPlace, value: Any) -> Any:
-        nonlocal has_decimal_text
-        if isinstance(value, str) and (number := _stored_decimal(place, value)) is not None:
-            has_decimal_text = True
-            return number if is_table else value
+        if isinstance(value, (str, Decimal)) and _is_stored_decimal(place, value):
+            text = str.__str__(value) if isinstance(value, str) else str(value)
+            return decimal_form(_PatchDecimal(place.steps, text), value)
         if type(value) in _SCALARS or _is_model(type(value)):
             return value
         if isinstance(value, Mapping):
             return {name: convert(place.child(name), inner) for name, inner in value.items()}
         if isinstance(value, (list, tuple, set, frozenset)):
-            return [convert(place.child("*"), inner) for inner in value]
+            return [convert(place.child(position), inner) for position, inner in enumerate(value)]
         try:
             _stringify(value)
         except TypeError:
             return _pydantic_form(place, value)
         return value
 
-    converted = _map_patch(model, changes, convert)
-    return converted, has_decimal_text
+    return _map_patch(model, changes, convert)
 
 
-def _stored_decimal(place: _TypedPlace, text: str) -> Decimal | None:
-    """Returns the number if an instance would store one here."""
+def _decimals_in(model: Any, changes: object) -> list[_PatchDecimal]:
+    decimals: list[_PatchDecimal] = []
+    _with_stored_forms(model, changes, lambda decimal, _: decimals.append(decimal))
+    return decimals
+
+
+def _is_stored_decimal(place: _TypedPlace, value: str | Decimal) -> bool:
+    """Tells whether the value is a number for a Decimal. A text is none if an instance would store text here."""
     if Decimal not in getattr(place.only_type(), "__mro__", ()):
-        return None
+        return False
     try:
-        number = Decimal(text)
+        number = Decimal(value)
     except InvalidOperation:
-        return None
-    stays_text = place.field and isinstance(_stored_result(place.field, lambda: number), str)
-    return number if number.is_finite() and not stays_text else None
+        return False
+    stays_text = isinstance(value, str) and place.field and isinstance(_stored_result(place.field, lambda: number), str)
+    return number.is_finite() and not stays_text
 
 
 def _pydantic_form(place: _TypedPlace, value: object) -> object:
@@ -176,22 +187,20 @@ def _unfit_field(db: _Cluster, model: Any, changes: object) -> str | None:
     def check(place: _TypedPlace, value: Any) -> None:
         if value is None or place.hint is Any or place.hint is type(value) or _is_model(type(value)):
             return
-        try:
+        with _only_warning():  # pydantic may be unable to use the type alone, or sending may fail.
             read, stored = _type_reader(place.owner, place.hint), _THROUGH_JSON[db._time_format](value)
-        except (TypeError, ValueError, RuntimeError):  # Either pydantic cannot use the type alone, or sending fails.
-            return
-        try:
-            read(stored)
-        except Exception as error:  # A type's validator may raise anything.
-            if _is_from_signal(error):
-                raise
-            unfit.append(place)
+            try:
+                read(stored)
+            except Exception as error:  # A type's validator may raise anything.
+                if _is_from_signal(error):
+                    raise
+                unfit.append(place)
 
     if model is not None:
-        _map_patch(model, _with_stored_forms(model, changes, True)[0], check)
+        _map_patch(model, _with_stored_forms(model, changes, lambda decimal, _: Decimal(decimal.text)), check)
     if not unfit:
         return None
-    owner, _, field = unfit[0]
+    owner, _, field, _ = unfit[0]
     return f"{owner.__name__}.{field.name}" if field else f"an element in {owner.__name__}"
 
 

@@ -66,6 +66,7 @@ class _SchemaKinds:
         self._kinds: dict[str, str] = {}
         self.with_schema: set[str] = set()
         self.serial: set[str] = set()  # The tables with serial ids.
+        self.table_schemas: dict[str, object] = {}  # Those that patches have needed since the last list.
         self._needed: set[str] = set()  # The collections that transactions have asked for.
         self._expires_at = -math.inf
         self._loads_until = -math.inf
@@ -86,6 +87,13 @@ class _SchemaKinds:
             await self._fetch(db, collections)
         finally:
             self._loads_until = -math.inf
+
+    async def load_table_schema(self, db: _Cluster, collection: str) -> object:
+        """Returns None if a proxy hides the schema."""
+        path = f"/v1/collections/{quote(collection, '')}/schema/current"
+        schema = await _read_unless_hidden(db, collection, "GET", path)
+        self.table_schemas[collection] = schema = schema if isinstance(schema, dict) else None
+        return schema
 
     def expire(self) -> None:
         """Makes the next transaction ask again."""
@@ -110,6 +118,7 @@ class _SchemaKinds:
             self._kinds = {each["collection"]: "table" if each.get("table") else "strict" for each in strict}
             self.with_schema = {each["collection"] for each in schemas}
             self.serial = {each["collection"] for each in schemas if each.get("serial")}
+        self.table_schemas = {}
         if len(self._needed) < _NEEDED_NAMES_MAX:
             self._needed |= collections
         self._expires_at = time.monotonic() + _SCHEMA_LIST_SECONDS

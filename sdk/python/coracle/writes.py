@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import functools
 import re
 from collections.abc import Awaitable, Callable, Container, Iterable, Iterator, Sequence
 from contextlib import contextmanager
@@ -15,6 +16,7 @@ from .combine import (
     _ORDERED_WRITES_MAX, _blame, _ends_with_delete, _fold_writes, _follow_conditions, _needs_base, _needs_order,
     _order_writes, _ordered_entry, _replay, _WriteStep,
 )
+from .decimals import _decimals_as_text, _TableBody
 from .errors import Conflict, CoracleError, Document
 from .ids import _get_by_ids, _is_integer_id
 from .lists import _Pages
@@ -73,7 +75,7 @@ class _Writes:
         self._db, self._snapshot = db, snapshot
         self.texts: list[str] = []  # The operations are encoded at once, since the caller may reuse a document.
         self.dotted: dict[int, Sequence[_DottedName]] = {}  # of the patch at each index
-        self.table_bodies: dict[int, str] = {}  # In a table, the patch at each index needs this body.
+        self.table_bodies: dict[int, _TableBody] = {}  # In a table, the patch at each index needs this body.
         self._steps: dict[int, _WriteStep] = {}  # The operations that have been parsed again.
         self._bases: dict[str, Document] = {}  # The stored documents that were read, by their paths.
         self._kinds = db._schema_kinds
@@ -101,12 +103,21 @@ class _Writes:
         return [step.id for step in steps if step.write["method"] in ("post", "put") or step.write.get("create")]
 
     async def use_table_bodies(self) -> None:
-        bodies, self.table_bodies = self.table_bodies, {}
-        await self._snapshot.load_kinds({self.step(number).collection for number in bodies})
-        for number, body in bodies.items():
-            if self._kinds.of(self.step(number).collection) == "table":
-                write = self._steps.pop(number).write
-                self.texts[number] = _stringify({**write, "body": _parse_exactly(body.encode())})
+        """Gives the Decimals in patches of tables their forms. This must come before a node sees the patches."""
+        waiting: dict[str, dict[int, _TableBody]] = {}
+        for number, body in self.table_bodies.copy().items():
+            waiting.setdefault(self.step(number).collection, {})[number] = body
+        await self._snapshot.load_kinds(set(waiting))
+        for name, bodies in waiting.items():
+            if self._kinds.of(name) != "table":
+                continue
+            decimals = [decimal for body in bodies.values() for decimal in body.decimals]
+            as_text = await self._snapshot.before_commit(functools.partial(_decimals_as_text, self._db, name, decimals))
+            for number, body in bodies.items():
+                if self.table_bodies.pop(number, None):  # A concurrent read may have been faster.
+                    write = self.step(number).write  # Callers hold the step already, so it is changed in place.
+                    write["body"] = _parse_exactly(body.text(as_text).encode())
+                    self.texts[number] = _stringify(write)
 
     async def read_overlaid(
         self, steps: list[_WriteStep], read: Callable[[list[Document]], Awaitable[_R]], is_for_program: bool = False
@@ -120,6 +131,7 @@ class _Writes:
 
         if not steps:
             return await read([])
+        await self.use_table_bodies()
         has_sent_patches = self._sends_patches
         try:
             return await self._repeat_for_old_node(work)
@@ -194,6 +206,7 @@ class _Writes:
         if method == "delete" or (method == "patch" and stored is None and not step.write.get("create")):
             return None
         await self._snapshot.load_kinds({step.collection})
+        await self.use_table_bodies()
         return await self._repeat_for_old_node(work)
 
     async def _new_id_of(self, step: _WriteStep) -> object:

@@ -65,6 +65,100 @@ def test_a_decimal_stays_text_outside_a_table(of: Any, plain: Any) -> None:
     assert plain.get("a")["price"] == "7.5"
 
 
+class Fare(BaseModel):
+    fee: Decimal = Decimal(0)
+
+
+class Ticket(BaseModel):
+    price: Decimal
+    tax: Optional[Decimal] = None
+    fare: Optional[Fare] = None
+    fares: list[Fare] = []
+    by_zone: dict[str, Decimal] = {}
+
+
+TEXT, NUMBER = {"type": "string"}, {"type": "number"}
+TICKETS = {
+    "$defs": {"a/fare": {"type": "object", "properties": {"fee": TEXT}}},
+    "properties": {
+        "price": {**TEXT, "pattern": "^[0-9]+[.][0-9]{2}$"}, "tax": {"anyOf": [NUMBER, {"type": "null"}]},
+        "fare": {"anyOf": [{"$ref": "#/$defs/a~1fare"}, {"properties": {"free": {}}}, {"type": "null"}]},
+        "fares": {"type": "array", "items": {"allOf": [{"$ref": "#/$defs/a~1fare"}]}},
+        "by_zone": {"properties": {"1": NUMBER}, "additionalProperties": TEXT},
+    },
+}
+
+
+@pytest.mark.parametrize("call", PATCHES)
+@pytest.mark.parametrize("form", [str, Decimal])
+def test_a_decimal_is_text_where_a_table_takes_no_number(cluster: Any, plain: Any, call: str, form: Any) -> None:
+    plain.schema(TICKETS, table=True)
+    plain.put("a", {"price": "1.00"})
+    price, fare = form("20.90"), {"fee": form("20.90")}
+    merge = {"price": price, "tax": price, "fare": fare, "fares": [fare], "by_zone": {"1": price, "2": price}}
+    operations = [
+        {"op": "add", "path": "/fares/-", "value": fare}, {"op": "replace", "path": "/fares/0/fee", "value": price},
+    ]
+    with Coracle(cluster.leader.url) as other:  # At first, it does not know that this is a table.
+        for changes in (merge, operations, {"fares": include({"fee": form("1.0")}), "fare": set_to(fare)}):
+            PATCHES[call](other, other.collection(plain.name, model=Ticket), changes)
+    assert plain.get("a") == {
+        "id": "a", "price": "20.90", "tax": 20.9, "fare": {"fee": "20.90"}, "by_zone": {"1": 20.9, "2": "20.90"},
+        "fares": [{"fee": "20.90"}, {"fee": "20.90"}, {"fee": "1.0"}],
+    }
+
+
+def test_each_kind_of_schema_for_a_decimal(of: Any, plain: Any) -> None:
+    for price, options, given, stored in [
+        (TEXT, {}, "2.50", "2.50"), (TEXT, {"strict": True}, "2.50", "2.50"),
+        ({"type": ["string", "number"]}, {"strict": True}, "2.50", "2.50"),
+        ({"type": ["string", "number"]}, {"table": True}, "2.50", 2.5), ({}, {"table": True}, "2.50", 2.5),
+        ({"oneOf": [TEXT, {"type": "integer"}]}, {"table": True}, "2.50", "2.50"),
+        ({"oneOf": [TEXT, {"type": "integer"}]}, {"table": True}, "2.00", 2),
+        ({"enum": ["2.50", 0.1]}, {"table": True}, "2.50", "2.50"),
+        ({"enum": ["0.1", 0.1]}, {"table": True}, "0.1", 0.1),
+    ]:
+        plain.schema({"properties": {"price": price}}, **options)
+        of(Ticket).patch("a", {"price": given}, create=True)
+        assert plain.get("a")["price"] == stored and plain.delete("a") and plain.remove_schema()
+
+
+@pytest.mark.parametrize("combines", [False, True])
+def test_a_transaction_reads_its_decimals(db: Any, of: Any, plain: Any, combines: bool) -> None:
+    plain.schema(TICKETS, table=True)
+    plain.put("a", {"price": "1.00"})
+    for price in ("2.50", "3.50"):
+        with db.transaction(combine_writes=combines) as tx:
+            tx.patch(of(Ticket), "a", changes := {"price": price, "tax": price})
+            changes.clear()
+            assert tx.get(plain, "a")["price"] == price and tx.count(plain, {"tax": float(price)}) == 1
+        assert plain.get("a")["price"] == price
+
+
+def test_a_migration_to_numbers_counts_at_once(cluster: Any, plain: Any) -> None:
+    with Coracle(cluster.leader.url) as other:
+        for price, stored in ((TEXT, "2.50"), (NUMBER, 2.5)):
+            plain.schema({"properties": {"price": price}}, table=True)
+            other.collection(plain.name, model=Ticket).patch("a", {"price": "2.50"}, create=True)
+            assert plain.get("a")["price"] == stored and plain.delete("a")
+
+
+@pytest.mark.parametrize("hidden, changes, stored", [
+    (["/v1/schemas"], {"price": "2.50"}, {"price": "2.50"}),
+    ([".*/schema/current"], {"price": "2.50", "tax": "2.50"}, {"price": "2.50", "tax": 2.5}),
+    ([".*/schema/current"], {"fares": include({"fee": "2.50"})}, {"price": "1.00", "fares": [{"fee": "2.50"}]}),
+    ([".*/schema/current", ".*sum="], {"tax": "2.50"}, {"price": "1.00", "tax": 2.5}),
+])
+def test_a_proxy_may_hide_the_schema(proxy: Any, plain: Any, hidden: Any, changes: Any, stored: Any) -> None:
+    plain.schema(TICKETS, table=True)
+    plain.put("a", {"price": "1.00"})
+    for path in hidden:
+        proxy.once(f"GET {path}", 403)
+    with Coracle(proxy.url) as other:
+        other.collection(plain.name, model=Ticket).patch("a", changes)
+    assert plain.get("a") == {"id": "a", **stored}
+
+
 @pytest.mark.parametrize("call", ["patch", "claim"])
 def test_an_unreadable_value_is_refused(db: Any, tours: Any, call: str) -> None:
     wrong, before = {"site": "example.org"}, tours.read("a")
