@@ -7,7 +7,7 @@ import copy
 import math
 import os
 import time
-from collections.abc import AsyncIterator, Awaitable, Callable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import AsyncIterator, Awaitable, Callable, Container, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from typing import Any, Literal, cast
 
@@ -21,6 +21,7 @@ from .clock import _backoff_seconds, _new_id
 from .cluster import _MINIMAL, _Cluster
 from .commit import _operation
 from .cursors import _paginate
+from .decimals import _decimals_as_text, _PatchDecimal
 from .documents import (
     _dump_in_patch, _load_written, _returned_document, _try_read, _updated, _warn_of_outdated, _with_rules,
 )
@@ -41,7 +42,7 @@ from .messages import Reply
 from .model_schemas import Schema
 from .models import _dump_model, _is_model, _with_own_forms
 from .names import _filter_paths, _listed_paths, _patch_paths, _UnstoredName, _unstored_names, _warn_of_hidden_changes
-from .patch_values import _refuse_unreadable, _unfit_field, _warn_of_unfit, _with_stored_forms
+from .patch_values import _decimals_in, _refuse_unreadable, _unfit_field, _warn_of_unfit, _with_stored_forms
 from .patches import Patch, _EncodedPatch, _may_remove_fields, _pointer
 from .queries import (
     Collation, CursorPage, Expand, Page, Row, Scored, T, Words, _count_query, _document_path, _first_query,
@@ -59,20 +60,23 @@ from .sqlmodels import _excluded_columns
 from .turns import _Turn
 
 
-def _encode_patch(db: _Cluster, collection: object, changes: object) -> _EncodedPatch:
+def _encode_patch(
+    db: _Cluster, collection: object, changes: object, as_text: Container[_PatchDecimal] = ()
+) -> _EncodedPatch:
     is_table = db._schema_kinds.of(_collection_name(collection)) == "table"
     if model := _model_of(collection):
         _warn_of_hidden_changes(model, changes, is_table)
-        changes = _with_stored_forms(model, changes, is_table)[0]
+        changes = _with_stored_forms(model, changes, lambda each, given: each.in_table(as_text) if is_table else given)
     return _EncodedPatch(_dump_in_patch(db, model, changes, is_table))
 
 
 async def _prepare_patch(db: _Cluster, collection: object, changes: object) -> _EncodedPatch:
-    """With a model, a table needs fewer removals, no warning of them, and numbers for Decimals."""
-    model = _model_of(collection)
-    if model and (_may_remove_fields(changes) or _with_stored_forms(model, changes, False)[1]):
-        await db._schema_kinds.load(db, {_collection_name(collection)})
-    return _encode_patch(db, collection, changes)
+    """With a model, a table needs fewer removals, no warning of them, and its own form of Decimals."""
+    model, name = _model_of(collection), _collection_name(collection)
+    decimals = _decimals_in(model, changes) if model else []
+    if decimals or (model and _may_remove_fields(changes)):
+        await db._schema_kinds.load(db, {name})
+    return _encode_patch(db, collection, changes, await _decimals_as_text(db, name, decimals))
 
 
 def _aliased_names(collection: object, changes: object) -> list[_UnstoredName]:

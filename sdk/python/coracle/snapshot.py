@@ -19,7 +19,7 @@ from dataclasses import dataclass
 from typing import NamedTuple
 from urllib.parse import unquote
 
-from .calls import _Awaiting
+from .calls import _R, _Awaiting
 from .cluster import _Cluster
 from .dependencies import _OverlayDependencies, _ReadDependencies
 from .errors import Conflict, CoracleError, Document, Unavailable, _is_from_signal
@@ -326,12 +326,14 @@ class _Snapshot:
         return self.conflict
 
     async def load_kinds(self, collections: set[str]) -> None:
-        """Like a read, this holds back the commit, since writes may follow it."""
-        if self._kinds.knows(collections):
-            return
+        if not self._kinds.knows(collections):
+            await self.before_commit(lambda: self._kinds.load(self._db, collections))
+
+    async def before_commit(self, request: Callable[[], Awaitable[_R]]) -> _R:
+        """Like a read, the request holds back the commit, since writes may follow it."""
         with self._waiting(_Reader({}, self._db._runtime.caller(), is_exact=True)) as reader:
             try:
-                await self._kinds.load(self._db, collections)
+                return await request()
             except Exception as error:
                 reader.outcome = error
                 raise

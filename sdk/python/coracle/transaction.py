@@ -21,6 +21,7 @@ from .clock import _new_id
 from .cluster import _Cluster
 from .collection import AsyncCollection, _aliased_names, _encode_patch
 from .commit import _operation, _send_commit
+from .decimals import _TableBody
 from .documents import _document, _dump_in_patch, _returned_document, _with_rules
 from .errors import _MISMATCH, Conflict, CoracleError, Document, _is_from_signal
 from .field_rules import _rules_of
@@ -150,7 +151,7 @@ class _Transaction:
         else:
             document = await self._get(name, _name(id), part)
         self._note_unmasked(collection, id, document and _without_joined(document, joining.parts))
-        return joining.load(document)
+        return joining.load(document, part.get("fields"))
 
     def _require_unwritten(self, *names: str) -> None:
         for name in names:
@@ -234,6 +235,8 @@ class _Transaction:
             document = row["document"] if query.expanded else _without_joined(row, query.parameters.get("join"))
             self._note_read(query.collection, document, part, own)
             self._note_unmasked(collection, document["id"], document)
+            if query.joining:
+                return query.joining.load(row, part.get("fields"))
             return query.load(row) if query.load else row
 
         own: dict[str, Document] = {}
@@ -353,12 +356,14 @@ class _Transaction:
             self._aliased.append((_collection_name(collection), id, aliased))
 
     def _note_table_form(self, collection: _Source, changes: Patch) -> None:
-        """patch() cannot wait to learn whether the collection is a table, which needs its Decimals as numbers."""
+        """patch() cannot wait to learn whether the collection is a table, which has its own form of Decimals."""
         if model := _model_of(collection):
-            converted, differs = _with_stored_forms(model, changes, True)
-            if differs:
+            table_body = _TableBody()
+            converted = _with_stored_forms(model, changes, table_body.placeholder)
+            if table_body.decimals:
                 body = _EncodedPatch(_dump_in_patch(self._db, model, converted, True)).body
-                self._writes.table_bodies[len(self._operations) - 1] = _stringify(body, self._db._time_format)
+                table_body.template = _stringify(body, self._db._time_format)
+                self._writes.table_bodies[len(self._operations) - 1] = table_body
 
     def delete(self, collection: _Source, id: Id, *, if_revision: int | None = None) -> None:
         self._append("delete", collection, id, if_revision)
