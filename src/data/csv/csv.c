@@ -8,6 +8,7 @@
 #include "base/memory.h"
 #include "base/shell_word.h"
 #include "csv/dates.h"
+#include "csv/id_copy.h"
 #include "csv/internal.h"
 
 enum {
@@ -588,6 +589,10 @@ enum csv_step csv_next(struct csv *csv, struct bytes *out, size_t *budget) {
   } while (count_filled(&csv->row) == 0);
   csv_restore_spaces(csv);
   csv_append_document(csv, out);
+  if (csv->columns.kept_id.n > 0)
+    out->n = out_n + id_copy_remove_if_invalid(out->data + out_n, out->n - out_n,
+                                               slice_of_bytes(&csv->columns.kept_id), csv->options.schema,
+                                               csv->options.seed, budget);
   /* The missing cells of a short row take some work too. */
   if (csv->row.cells_n < csv->columns.n) budget_spend(budget, csv->columns.n * (CELL_UNITS / 8));
   bytes_append_string(out, "\n");

@@ -224,7 +224,7 @@ struct csv_columns {
   uint64_t line;          /* line number of the header */
   enum csv_decimal decimal;
   enum csv_dates dates; /* CSV_DATES_AUTO if no date depends on it */
-  struct bytes kept_id; /* owned; see csv_find_kept_id(); may be empty */
+  struct bytes kept_id; /* owned; the quoted field of csv/id_copy.h; may be empty */
   unsigned kept_id_kinds;
 };
 
@@ -300,9 +300,6 @@ void csv_append_note(const struct csv *, const struct csv_column *, struct bytes
 /* Appends a line for each column whose values may not be stored as the user expects. The notes say that too.
  */
 void csv_append_warnings(const struct csv *, struct bytes *out);
-/* The column with the ids loses its name, unless the schema requires that field too. Then this appends the
- * field's name as a JSON string, and returns its kinds. Otherwise it returns 0. The schema may be NULL. */
-unsigned csv_find_kept_id(const struct schema *, struct slice column, struct bytes *out);
 /* Returns the number of times in the file that lose digits beyond their milliseconds. */
 uint64_t csv_times_cut(const struct csv *);
 /* Returns "comma", "semicolon", "tab" or "bar"; "other" if the file has named another with sep=. */

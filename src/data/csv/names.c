@@ -1,4 +1,5 @@
 /* Names the columns, and decides which field each becomes. */
+#include "csv/id_copy.h"
 #include "csv/internal.h"
 
 #include <inttypes.h>
@@ -112,16 +113,6 @@ static void offer_header(struct csv_question *question, const char *effect) {
   csv_offer(question, "header", CSV_ASKS, slice_of("LINE"), "the column names are in a later line");
 }
 
-unsigned csv_find_kept_id(const struct schema *schema, struct slice column, struct bytes *out) {
-  size_t budget = SIZE_MAX; /* the work for one name is bounded */
-  if (schema == NULL) return 0;
-  const struct slice name = schema_match_field(schema, column, &budget);
-  const struct field_summary field = schema_summarize_field(schema, name, &budget);
-  if (!field.is_required || slice_is(name, "id")) return 0;
-  name_quote(name, out);
-  return field.kinds;
-}
-
 /* Gives the column with the ids the field name "id". Another column named id then becomes "id 2". Returns
  * false after a question if that name is taken. */
 static bool choose_id_column(struct csv *csv) {
@@ -151,7 +142,7 @@ static bool choose_id_column(struct csv *csv) {
     csv->cell.n = 0;
     json_decode(slice_of_bytes(&id->member), &csv->cell);
     columns->kept_id_kinds =
-        csv_find_kept_id(csv->options.schema, slice_of_bytes(&csv->cell), &columns->kept_id);
+        id_copy_find_field(csv->options.schema, slice_of_bytes(&csv->cell), &columns->kept_id);
   }
   id->is_id = true;
   csv_set_field(id, slice_of("id"));

@@ -190,6 +190,28 @@ test('a file is read by the schema, also for a merge and after a lost response',
   assert.deepEqual(await get('visits/a'), { id: 'a', at: '2026-07-01T10:00:00.123Z', zip: '80331', paid: true });
 });
 
+for (const [format, text] of [
+  ['csv', 'code,n\nold,1\nnew,2\ntoo-long,3\n'],
+  ['ndjson', '{"code":"old","n":1}\n{"code":"new","n":2}\n{"code":"too-long","n":3}\n'],
+]) {
+  test(`a merge of ${format} copies the id only into new documents that allow it`, { timeout: LIMIT_MS }, async (t) => {
+    const path = `/v1/collections/codes_${format}`;
+    const properties = { code: { type: 'string', maxLength: 3, default: '-' }, n: { type: 'integer' } };
+    await ask(cluster.leader, 'PUT', `${path}/schema/current?table=true`, { body: { properties, required: ['code'] } });
+    await ask(cluster.leader, 'PUT', `${path}/old`, { body: { code: 'own', n: 0 } });
+    const page = await open(t, `${cluster.leader.url}/#/c/codes_${format}`);
+    const dialog = page.getByRole('dialog');
+    await pick(page, 'Import');
+    await dialog.getByLabel('If an id exists already').selectOption('merge');
+    await choose(page, `codes.${format}`, text);
+    await dialog.getByRole('cell', { name: 'too-long' }).first().waitFor();
+    await press(dialog, 'Import');
+    await page.getByText('Done. 3 documents read: 2 new, 1 merged.').waitFor();
+    const stored = (await get(`codes_${format}?sort=n`)).map(({ id, code, n }) => [id, code, n]);
+    assert.deepEqual(stored, [['old', 'own', 1], ['new', 'new', 2], ['too-long', '-', 3]]); // prettier-ignore
+  });
+}
+
 test('a mistyped date costs only its row, and its question is offered', { timeout: LIMIT_MS }, async (t) => {
   const body = { properties: { due: { type: 'string', format: 'date' } } };
   await ask(cluster.leader, 'PUT', '/v1/collections/dues/schema/current?strict=true', { body });

@@ -11,6 +11,7 @@ from urllib.parse import urlencode
 import process
 import pytest
 from cluster import Maker
+from commands.test_bulk_commands import Proxy
 
 Json = dict[str, Any]
 TEXT, NUMBER, INTEGER, BOOLEAN = ({"type": [name, "null"]} for name in ("string", "number", "integer", "boolean"))
@@ -194,6 +195,83 @@ def test_the_id_column_stays_if_it_is_required(server: Any, tmp_path: Path, way:
         table.load(form([{"V": value, "name": "Oar"}]), id="V")
         [document] = table.documents()
         assert (str(document["id"]), document.get("v")) == (str(value), value if required else None)
+
+
+WAYS_WITH_ID = pytest.mark.parametrize("way, form", [("command", as_csv), ("command", as_json), ("http", as_csv)])
+
+
+@WAYS_WITH_ID
+@pytest.mark.parametrize("field, old, new, current", [
+    ({"type": "string"}, "kim@old.example", "a,\\ b", "kim@new.example"), (TEXT | {"default": "-"}, "007", "7", None),
+    ({"type": "integer"}, 7, 8, 70),
+])
+def test_a_merge_copies_the_id_only_into_new_documents(
+    server: Any, tmp_path: Path, way: str, form: Form, field: Json, old: Any, new: Any, current: Any
+) -> None:
+    table = Table(server, tmp_path, way).declare("v", v=field, n=INTEGER)
+    table.post(as_json([{"id": old, "v": current, "n": 0}]), {})
+    rows = [{"V": name, "n": n} for n, name in enumerate([old, new, old, new])]
+    table.load(form(rows), id="V", existing="merge")
+    assert {str(row["id"]): (row["v"], row["n"]) for row in table.documents()} == {
+        str(old): (current, 2), str(new): (new, 3)}
+    table.load(form(rows[:1]), id="V", existing="replace")
+    assert server.get(f"{table.path}/{old}").json()["v"] == old
+
+
+def test_a_dry_run_shows_which_rows_get_a_copy_of_the_id(server: Any, tmp_path: Path) -> None:
+    table = Table(server, tmp_path).declare("v", v=TEXT | {"maxLength": 3}, n=INTEGER)
+    table.post(as_json([{"id": "old", "v": "x"}]), {})
+    for existing, copies in (("merge", [None, "new", None]), ("replace", ["old", "new", None])):
+        _, *rows = table.post("v,n\nold,1\nnew,2\nlong,3\n", {"id": "v", "existing": existing, "dry_run": "true"})
+        assert [row["document"].get("v") for row in rows] == copies
+
+
+def test_a_merge_looks_up_many_ids_and_keeps_the_values_of_the_file(server: Any, tmp_path: Path) -> None:
+    table = Table(server, tmp_path).declare("v", v={"type": "string"}, n=INTEGER)
+    names = [f"member{i:04}@example.org" for i in range(1000)]
+    table.post(as_json([{"id": name, "v": "stored"} for name in names[::2]]), {})
+    rows: list[Json] = [{"V": name, "n": 1} for name in names]
+    rows[0]["v"] = "given"
+    table.load(as_json([{"V": "x" * 9000}, *rows]), id="V", existing="merge")
+    expected = ["given"] + [name if i % 2 else "stored" for i, name in enumerate(names)][1:]
+    assert [row["v"] for row in table.documents("limit=1000")] == expected
+
+
+def test_a_merge_without_its_look_up_overwrites_nothing(server: Any, tmp_path: Path, fake_node: Any) -> None:
+    class WithoutLookUp(Proxy):
+        def get(self, request: tuple[str, str], default: Any) -> tuple[int, str, dict[str, str]]:
+            if request[0] == "POST":  # this proxy reads no chunks
+                return 307, "", {"Location": f"http://{server.address}{request[1]}", "Connection": "close"}
+            return (403, "", {}) if "id:in" in request[1] else super().get(request, default)
+
+    table = Table(server, tmp_path).declare("v", v={"type": "string"}, n=INTEGER)
+    table.post(as_json([{"id": "old", "v": "stored"}]), {})
+    proxy = WithoutLookUp(fake_node("p"), server, lambda _: False)
+    words = ("-", "--collection", table.name, "--id=v", "--existing=merge", "--node", proxy.address)
+    told = process.run(tmp_path, "import", *words, input="v,n\nold,1\n", status=0).stderr
+    assert "look-up" in told and table.documents() == [{"id": "old", "v": "stored", "n": 1}]
+
+
+@WAYS_WITH_ID
+@pytest.mark.parametrize("existing", ["fail", "replace", "merge"])
+@pytest.mark.parametrize("field, fitting, filled", [
+    ({"type": "integer", "default": 0}, 7, 0), (TEXT | {"pattern": "@"}, "a@b", None),
+    ({"enum": ["open", "done"], "default": "open"}, "done", "open"),
+])
+def test_a_row_does_without_a_copy_of_the_id_that_makes_it_invalid(
+    server: Any, tmp_path: Path, way: str, form: Form, existing: str, field: Json, fitting: Any, filled: Any
+) -> None:
+    table = Table(server, tmp_path, way).declare("v", v=field, n=INTEGER)
+    table.load(form([{"v": fitting, "n": 1}, {"v": "x1", "n": 2}]), id="v", existing=existing)
+    assert table.values() == [fitting, filled]
+
+
+@WAYS_WITH_ID
+def test_a_refusal_is_about_the_copy_of_the_id_if_the_row_needs_it(
+    server: Any, tmp_path: Path, way: str, form: Form
+) -> None:
+    table = Table(server, tmp_path, way).declare("v", v={"type": "string", "maxLength": 3}, n=INTEGER)
+    assert "at most 3" in table.load(form([{"v": "long", "n": 1}]), id="v") and table.values() == []
 
 
 @pytest.mark.parametrize("second, escapes, values, is_warned", [

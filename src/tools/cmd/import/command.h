@@ -3,6 +3,7 @@
 #define CORACLE_CMD_IMPORT_COMMAND_H
 
 #include "cmd/import/import.h"
+#include "cmd/import/merged_ids.h"
 #include "terminal/options.h"
 
 enum { IMPORT_REASONS_SHOWN = 10 };
@@ -37,6 +38,7 @@ struct import {
   struct import_target target;
   struct schema *schema; /* owned; the collection's; may be NULL */
   struct import_batch batch;
+  struct merged_ids merged_ids;
   struct import_postponed postponed;
   struct import_refused refused;
   bool keeps_refused; /* its files are complete */

@@ -4,6 +4,7 @@
 #include "cmd/commands.h"
 #include "cmd/csv_options.h"
 #include "cmd/sqlite/sqlite.h"
+#include "csv/id_copy.h"
 #include "store/counters.h"
 #include "terminal/clock.h"
 #include "terminal/question.h"
@@ -444,7 +445,7 @@ static bool choose_ids(struct import *import, bool has_id) {
   /* The CSV reader has already renamed the chosen column to "id". */
   import_ids_open(&import->ids, import->source.form == IMPORT_CSV ? NULL : id, options->first_id);
   if (id != NULL && import->source.form != IMPORT_CSV)
-    csv_find_kept_id(import->schema, slice_of(id), &import->ids.kept);
+    id_copy_find_field(import->schema, slice_of(id), &import->ids.kept);
   import->ids.generates_ids = generates_ids;
   /* Several lines may be merged into one document. */
   import->ids.may_repeat = options->existing == IMPORT_MERGE;
@@ -515,6 +516,12 @@ static void warn_of_lost_keys(struct import_source *source, struct bytes *out) {
                            "already, add --existing=replace\n");
 }
 
+/* Returns the quoted field that gets a copy of the id, or an empty text. */
+static struct slice id_copy_field(const struct import *import) {
+  const bool is_csv = import->source.form == IMPORT_CSV;
+  return slice_of_bytes(is_csv ? &import->source.csv.columns.kept_id : &import->ids.kept);
+}
+
 /* Prints what will be stored where. At a terminal it also shows a preview, and returns false unless the user
  * agrees. */
 static bool announce_and_confirm(struct import *import) {
@@ -538,6 +545,11 @@ static bool announce_and_confirm(struct import *import) {
   if (import->options.existing != IMPORT_FAIL)
     bytes_printf(&text, "Existing documents with the same ids will be %s\n",
                  import->options.existing == IMPORT_MERGE ? "changed" : "replaced");
+  if (import->options.existing == IMPORT_MERGE && id_copy_field(import).n > 0) {
+    bytes_append_string(&text, "Only new documents also get their id in the field ");
+    terminal_show(id_copy_field(import), SIZE_MAX, &text);
+    bytes_append_string(&text, "\n");
+  }
   if (import->ids.missing_n > 0)
     bytes_append_string(&text, "Documents without an id get the table's next numbers\n");
   else if (import->ids.generates_ids)
@@ -553,13 +565,29 @@ static bool announce_and_confirm(struct import *import) {
   return false;
 }
 
+/* Applies the rules for a copy of the id to the batch's last item. `object` is that document as it was read,
+ * and `json` as it will be sent. */
+static void check_id_copy(struct import *import, struct slice object, struct bytes *json) {
+  const struct slice field = id_copy_field(import);
+  if (field.n == 0) return;
+  /* The CSV reader has already checked its own copies. */
+  if (import->source.form != IMPORT_CSV) {
+    const bool is_value_of_file = !slice_equal(field, slice_of_bytes(&import->ids.member)) &&
+                                  import_member(object, field, &(struct slice){0}, &(struct slice){0});
+    if (is_value_of_file) return;
+    json->n = id_copy_remove_if_invalid(json->data, json->n, field, import->schema, import->source.seed,
+                                        &(size_t){SIZE_MAX});
+  }
+  if (import->options.existing == IMPORT_MERGE) *ARRAY_PUSH(import->merged_ids.items) = import->batch.n - 1;
+}
+
 /* Replaces the batch's contents by the file's next documents, up to a limit of count and size. The batch is
  * empty at the end of the file. */
 static void read_batch(struct import *import) {
   struct import_batch *batch = &import->batch;
   struct import_document document;
   struct bytes why = {0}, id = {0}, json = {0};
-  batch->n = batch->text.n = 0;
+  batch->n = batch->text.n = import->merged_ids.items.n = 0;
   while (!import_batch_is_full(batch) && next_document(import, &document, &why)) {
     struct import_item *item = import_batch_add(batch);
     const bool is_object = document.object.n > 0;
@@ -569,6 +597,8 @@ static void read_batch(struct import *import) {
     if (!is_object || item->lacks_usable_id) {
       item->outcome = IMPORT_REFUSED;
       import->target.done++;
+    } else {
+      check_id_copy(import, document.object, &json);
     }
     /* The batch needs copies, since the next document reuses these buffers. */
     item->source = import_batch_keep(batch, document.source);
@@ -655,7 +685,9 @@ static int store_file(struct import *import) {
       if (!import->is_interactive) warn_of_doubled_backslashes(import);
       return 1;
     }
-    is_stored = import_store(&import->target, &import->batch);
+    is_stored = merged_ids_remove_copies(&import->merged_ids, &import->target, &import->batch,
+                                         id_copy_field(import)) &&
+                import_store(&import->target, &import->batch);
     record_outcomes(import, &import->batch, false);
   }
   if (is_stored) is_stored = import_store_postponed(&import->postponed, &import->target, &import->ids);
@@ -753,6 +785,7 @@ done:
   schema_release(import.schema);
   import_ids_close(&import.ids);
   import_batch_close(&import.batch);
+  ARRAY_CLOSE(import.merged_ids.items);
   import_postponed_close(&import.postponed);
   import_target_close(&import.target);
   import_refused_close(&import.refused, import.keeps_refused);

@@ -187,6 +187,12 @@ export class JsonFile {
     yield itemsOf(splitter.end());
   }
 
+  /** The field that keeps a copy of the id, if there is one. */
+  get idCopyField() {
+    const { id } = this.options;
+    return id !== undefined && id !== 'id' && this.required.includes(id) ? id : undefined;
+  }
+
   /** With the member as its id that was chosen. @param {Item} item @throws {import('../shared/json.js').Mistake} */
   documentOf({ text }) {
     const { id } = this.options;
@@ -197,7 +203,7 @@ export class JsonFile {
       const objectId = name === id ? value.members?.get('$oid') : undefined; // of mongoexport
       return `${JSON.stringify(member)}:${compact(objectId ?? value)}`;
     });
-    const kept = this.required.includes(id) && members.get(id);
+    const kept = this.idCopyField !== undefined && members.get(id);
     if (kept) renamed.push(`${JSON.stringify(id)}:${compact(kept)}`);
     return `{${renamed.join(',')}}`;
   }
