@@ -28,6 +28,7 @@
 #include "api/preconditions.h"
 #include "api/proposals.h"
 #include "base/memory.h"
+#include "csv/id_copy.h"
 #include "endpoints/bulk/backup.h"
 #include "endpoints/bulk/bulk.h"
 #include "endpoints/bulk/import_numbers.h"
@@ -511,6 +512,14 @@ static bool begin_merge(struct exchange *x, struct bulk_writer *w, size_t *budge
   return !patch_check_is_merge(store_record_body(base), true, "", &ignored);
 }
 
+/* A merge writes no copy of the id into a stored document. */
+static void keep_stored_id_field(const struct import_csv *csv, struct bulk_writer *w) {
+  const struct slice field = import_csv_id_copy_field(csv);
+  struct write *row = writer_next(w);
+  if (field.n == 0 || row->base == NULL) return;
+  row->text.n = id_copy_remove(writer_next_copied_text(w), row->text.n, field);
+}
+
 /* The store of a deposed leader may lack the parent, so the first refusal needs a linearizable read. */
 static enum api_action postpone_or_refuse(struct exchange *x, struct import *i, struct error *error) {
   const struct write *line = writer_next(&i->writer);
@@ -553,7 +562,10 @@ static enum api_action write_lines(struct exchange *x, struct import *i, size_t 
       w->stage = STAGE_HAS_BASE;
       return API_WORKING;
     }
-    if (begin_merge(x, w, budget, &error)) return API_WORKING;
+    if (begin_merge(x, w, budget, &error)) {
+      if (i->csv != NULL) keep_stored_id_field(i->csv, w);
+      return API_WORKING;
+    }
   }
   fail_write(i, next, &error);
   writer_drop_next(w);

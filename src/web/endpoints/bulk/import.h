@@ -39,6 +39,8 @@ bool import_csv_check_body(struct exchange *, struct import_csv *, struct slice 
 /* Converts the next row to JSON, like import_reader_next(). *text is valid until the next row is read. */
 enum import_found import_csv_peek_row(struct import_csv *, size_t bytes_max, size_t *budget,
                                       struct slice *text);
+/* Returns the quoted field in which rows have a copy of their id (csv/id_copy.h), or an empty text. */
+struct slice import_csv_id_copy_field(const struct import_csv *);
 /* Consumes the row that import_csv_peek_row() returned, and returns its line number. */
 uint64_t import_csv_consume_row(struct import_csv *);
 

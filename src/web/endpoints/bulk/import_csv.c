@@ -7,6 +7,7 @@
 #include "api/zones.h"
 #include "base/memory.h"
 #include "base/protocol.h"
+#include "csv/id_copy.h"
 #include "csv/json_rows.h"
 #include "endpoints/bulk/bulk.h"
 
@@ -313,8 +314,25 @@ uint64_t import_csv_consume_row(struct import_csv *t) {
   return t->csv.row.line;
 }
 
+struct slice import_csv_id_copy_field(const struct import_csv *t) {
+  return slice_of_bytes(&t->csv.columns.kept_id);
+}
+
+/* Returns the row that a dry run has found, as a merge would apply it now. */
+static struct slice row_as_merged(const struct exchange *x, struct import_csv *t, struct slice collection,
+                                  struct slice row) {
+  const struct slice field = import_csv_id_copy_field(t);
+  struct parsed_document parsed = {0};
+  if (field.n > 0 && document_parse(row, document_find_id(row), &parsed, &(struct error){0}) &&
+      parsed.has_id && store_get(replica_store(x->replica), collection, slice_of_bytes(&parsed.id)) != NULL)
+    row.n = id_copy_remove(t->document.data, row.n, field);
+  bytes_close(&parsed.id);
+  return row;
+}
+
 /* Answers a dry run in parts, since the documents can be far larger than the CSV file. */
-static enum api_action show(struct exchange *x, struct import_csv *t, size_t *budget) {
+static enum api_action show(struct exchange *x, struct import_csv *t, struct slice collection,
+                            size_t *budget) {
   struct bytes text = {0};
   enum import_found found = IMPORT_MORE;
   if (t->state != SHEET_SHOWING) {
@@ -328,6 +346,7 @@ static enum api_action show(struct exchange *x, struct import_csv *t, size_t *bu
     struct slice document;
     found = import_csv_peek_row(t, SIZE_MAX, budget, &document);
     if (found != IMPORT_DOCUMENT) break;
+    if (t->options.is_merge) document = row_as_merged(x, t, collection, document);
     t->rows_left--;
     bytes_append_string(&text, "{\"line\":");
     bytes_append_u64(&text, import_csv_consume_row(t));
@@ -393,7 +412,7 @@ bool import_csv_check_body(struct exchange *x, struct import_csv *t, struct slic
              (t->state == SHEET_CHECKING && csv_check(&t->csv, budget) == CSV_MORE)) {
     *action = API_WORKING;
   } else if (t->is_dry_run) {
-    *action = show(x, t, budget);
+    *action = show(x, t, collection, budget);
   } else if (t->csv.questions_n > 0) {
     reject_questions(&x->response, &t->csv);
   } else {

@@ -107,6 +107,13 @@ struct write *writer_next(const struct bulk_writer *w) {
   return &w->writes[w->ready_n];
 }
 
+uint8_t *writer_next_copied_text(struct bulk_writer *w) {
+  const struct write *write = writer_next(w);
+  assert(write->copied_bytes > 0);
+  uint8_t *copies = write->copy.n > 0 ? write->copy.data : w->small_copies.data;
+  return copies + ((const uint8_t *)write->text.at - copies);
+}
+
 static bool needs_base(const struct write *write) {
   return write->kind == WRITE_PATCH || write->kind == WRITE_DELETE || write->kind == WRITE_REPLACE_BASE;
 }

@@ -106,6 +106,8 @@ void writer_add_copy(struct bulk_writer *, const struct write *);
 /* Continues to prepare the next write. */
 enum writer_status writer_prepare(struct bulk_writer *, struct exchange *, size_t *budget, struct error *);
 struct write *writer_next(const struct bulk_writer *);
+/* Returns the text of the next write, which came by writer_add_copy(), so that the caller can shorten it. */
+uint8_t *writer_next_copied_text(struct bulk_writer *);
 /* Makes the stored document the base of the next write. Returns that document, or NULL. */
 const struct store_record *writer_load_base(struct bulk_writer *, const struct exchange *);
 void writer_drop_next(struct bulk_writer *);
