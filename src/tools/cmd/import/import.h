@@ -4,6 +4,7 @@
  *     extended_json.c  unwraps the values of a file from MongoDB
  *     copy_text.c  recognises JSON whose backslashes a database has doubled
  *     ids.c        finds or makes their ids
+ *     merged_ids.c  keeps a merge from copying ids into stored documents
  *     numbers.c    reserves the ids for a serial table
  *     target_schema.c  fetches the collection's schema, by which the file is read
  *     batch.c      stores them, a batch at a time, also when a node dies meanwhile
@@ -129,7 +130,7 @@ void import_note_backslashes(struct import_backslashes *, const struct import_so
 
 struct import_ids {
   struct bytes member; /* owned; its name in quotes */
-  struct bytes kept;   /* owned; the quoted field that gets the id too (csv_find_kept_id()); may be empty */
+  struct bytes kept;   /* owned; the quoted field that gets the id too (csv/id_copy.h); may be empty */
   bool generates_ids;  /* for documents that have none */
   struct ulids ulids;  /* each new id is the one before plus one, so a repeated import finds them */
   char next[ULID_CHARACTERS + 1]; /* the id that is made next */

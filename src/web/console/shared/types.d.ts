@@ -243,6 +243,7 @@ interface Source {
   open(options: ReadingOptions, count: number, signal: AbortSignal, onProgress: (share: number) => void): Promise<Question[]>;
   documents(signal: AbortSignal, onProgress: (share: number) => void): AsyncGenerator<Item[], void>;
   documentOf(item: Item): string;
+  readonly idCopyField?: string;
   /** For a file with those that were refused: its beginning, and one of them. */
   refusalHead(): string;
   refusal(source: string, why: string): string;

@@ -6,6 +6,7 @@ import { here } from '../shared/nodes.js';
 import { ask, hasCode, isRefusal, newKey, pathOf, pause } from '../shared/request.js';
 import { queryText, withValue } from '../shared/route.js';
 import { stored } from '../shared/stored.js';
+import { IdCopies } from './id_copies.js';
 import { NewIds } from './new_ids.js';
 import { Orphans } from './orphans.js';
 
@@ -37,6 +38,7 @@ export class Importer {
     /** The refused ones, as a file that can be corrected and imported again. @type {BlobPart[]} */
     this.refused = [];
     this.ids = new NewIds();
+    this.idCopies = new IdCopies(collection);
     this.orphans = new Orphans();
   }
 
@@ -51,6 +53,7 @@ export class Importer {
   async take(source, isSerial, cancel, closing) {
     const { progress, orphans } = this;
     this.source = source;
+    this.idCopies.field = source.idCopyField;
     if (isSerial) await this.ids.reserve(this.collection, source, cancel);
     try {
       const documents = source.documents(cancel, (share) => (progress.share = share));
@@ -139,6 +142,7 @@ export class Importer {
 
   /** @param {Item[]} items @param {AbortSignal} signal @returns {Promise<any[]>} */
   async post(items, signal) {
+    if (this.existing === 'merge') await this.idCopies.removeFromStored(items, signal);
     const headers = { 'Content-Type': 'application/x-ndjson', Prefer: `return=minimal, change=${this.changeId}` };
     const body = new Blob([items.map(({ text }) => text).join('\n')]); // which takes less time than a text
     const request = { method: 'POST', headers, body, signal, attemptId: this.changeId };
@@ -172,10 +176,12 @@ export class Importer {
     this.progress.replaced += replaced;
     const again = [];
     for (const answer of answers) {
-      const { line, status, code, id, detail, equal } = answer;
+      const { line, status, code, id, equal } = answer;
       const item = items[line - 1];
+      const detail = this.idCopies.detailOf(item, answer);
       const exists = code === 'document_exists';
       if ((status === 503 || status === OUTCOME_UNKNOWN) && !isEnd) again.push(item);
+      else if (!isEnd && this.idCopies.removeFromRefused(item, answer)) again.push(item);
       else if (exists && wasLost && (await this.isStored(item, id, equal))) this.progress.created++;
       else if (!this.orphans.keep(item, answer)) this.fail(item, exists ? `${id} exists already` : detail);
     }
