@@ -18,6 +18,7 @@
 enum {
   READ_TIMEOUT_MS = 5000,
   WRITE_TIMEOUT_MS = 30000, /* a node may wait for the next leader before it answers */
+  NOTE_TIMEOUT_MS = 1000,
   REDIRECTS_MAX = 5,
   NEW_STAMPS_MAX = 3, /* a write is repeated at once for this many new stamps */
 };
@@ -69,9 +70,52 @@ void client_next_node(struct client *client) {
   use_node(client, (client->node_at + 1) % client->nodes_n);
 }
 
+static bool is_at_default_node(const struct client *client) {
+  return client->options->node == NULL && client->nodes_n == 1 && strcmp(client->current, DEFAULT_NODE) == 0;
+}
+
+/* Replaces the default node by the other nodes of its cluster, if it is absent. */
+static void replace_absent_default_node(struct client *client, long timeout_ms) {
+  if (!is_at_default_node(client)) return;
+  const bool may_follow_cluster = client->search.cluster_id[0] != '\0' && client->reply.status == 0;
+  if (client->has_met_default_node && !may_follow_cluster) return;
+  client->search.advice[0] = '\0';
+  if (!default_node_is_absent()) {
+    client->has_met_default_node = true;
+    return;
+  }
+  const size_t found_n = default_node_search(&client->search, timeout_ms, client->nodes);
+  if (found_n == 0) return;
+  client->nodes_n = found_n;
+  use_node(client, 0);
+}
+
+void client_note_cluster(struct client *client) {
+  const struct http_client_call call = {
+      .method = "GET", .url = CLUSTER_PATH, .timeout_ms = clock_stretch_ms(NOTE_TIMEOUT_MS)};
+  struct cluster_view view = {0};
+  if (!is_at_default_node(client)) return;
+  if (client_send(client, call) && cluster_view_parse(&view, slice_of_bytes(&client->reply.body)) == 0)
+    snprintf(client->search.cluster_id, sizeof client->search.cluster_id, "%s", view.cluster_id);
+  cluster_view_close(&view);
+  use_node(client, 0); /* a proxy may have redirected this request */
+  client->error[0] = '\0';
+}
+
+void client_append_node_option(const struct client *client, const struct cluster_view *view,
+                               struct bytes *out) {
+  if (client->options->node != NULL) {
+    bytes_append_string(out, client->options->node);
+    return;
+  }
+  for (size_t i = 0; i < client->nodes_n; i++) bytes_printf(out, "%s%s", i > 0 ? "," : "", client->nodes[i]);
+  if (view != NULL && strcmp(client->node, DEFAULT_NODE) == 0) default_node_append_others(view, out);
+}
+
 void client_choose_node(struct client *client) {
   const struct http_client_call call = {
       .method = "GET", .url = CLUSTER_PATH, .timeout_ms = clock_stretch_ms(READ_TIMEOUT_MS)};
+  replace_absent_default_node(client, call.timeout_ms);
   for (size_t i = 0; client->nodes_n > 1 && i < client->nodes_n; i++) {
     if (client_send(client, call) || client->reply.status != 0) break;
     client_next_node(client);
@@ -82,7 +126,8 @@ void client_choose_node(struct client *client) {
 void client_open(struct client *client, const char *command, const struct client_options *options) {
   *client = (struct client){
       .command = command, .options = options, .attempts.stamp = "0", .http = http_client_new(options->ca)};
-  client->nodes_n = parse_nodes(options->node, client->nodes); /* not 0: the option was validated */
+  client->nodes_n = parse_nodes(options->node != NULL ? options->node : DEFAULT_NODE, client->nodes);
+  assert(client->nodes_n > 0); /* the option was validated */
   use_node(client, 0);
   credentials_open(&client->credentials, options->secret_file);
 }
@@ -127,6 +172,12 @@ bool client_fail_on_file(struct client *client, const char *name, const char *te
               error != 0 ? strerror(error) : "");
   bytes_close(&shown);
   return false;
+}
+
+const char *client_advice_on_nodes(const struct client *client) {
+  return client->search.advice[0] != '\0'
+             ? client->search.advice
+             : "If other nodes of the cluster are running, try one of them with --node HOST:PORT";
 }
 
 bool client_fail_node_too_old(struct client *client, const char *feature) {
@@ -245,6 +296,7 @@ static bool send_following_redirects(struct client *client, struct http_client_c
   const char *path = call.url;
   bool is_final = false;
   struct bytes url = {0};
+  replace_absent_default_node(client, call.timeout_ms);
   http_node_url(client->current, call.url, &url);
   for (int redirects = 0; !is_final; redirects++) {
     call.url = (const char *)url.data;
@@ -307,6 +359,9 @@ static bool send_following_redirects(struct client *client, struct http_client_c
   }
   bytes_close(&url);
   if (!is_final) return false;
+  if (reply->status == 0 && is_at_default_node(client) && !reply->says_remedy &&
+      client->credentials.fault[0] == '\0')
+    return client_fail(client, "%s. %s", reply->error, client_advice_on_nodes(client));
   if (reply->status == 0) return client_fail(client, "%s", reply->error);
   if (reply->status / 100 == 2) return true;
 

@@ -13,6 +13,7 @@
 
 #include "client/cluster_view.h"
 #include "client/credentials.h"
+#include "client/default_node.h"
 #include "client/transport.h"
 #include "terminal/options.h"
 
@@ -22,7 +23,7 @@ enum client_output { CLIENT_TEXT, CLIENT_JSON };
 
 /* The options of all subcommands that talk to a cluster. Each embeds this struct as the field `client`. */
 struct client_options {
-  const char *node;             /* the value of --node, as the user typed it */
+  const char *node;             /* the value of --node, as the user typed it; NULL: it was not given */
   const char *ca, *secret_file; /* file paths; NULL if the option was not given */
   enum client_output output;
 };
@@ -32,7 +33,7 @@ struct client_options {
 #define CLIENT_CONNECTION_OPTIONS(type)                                                                      \
   {                                                                                                          \
       TEXT_OPTION("node", "HOST:PORT", offsetof(type, client.node)),                                         \
-      .initial = "127.0.0.1:8001",                                                                           \
+      .initial_help = DEFAULT_NODE ", or else a node of its cluster on the ports 8002 to 8009",              \
       .max = CLIENT_NODES_MAX * HTTP_NODE_MAX - 1,                                                           \
       .allowed = "a name or an IP address, and a port, such as 127.0.0.1:8001, [::1]:8001 or "               \
                  "https://a.example:8001",                                                                   \
@@ -79,6 +80,8 @@ struct client {
   char node[HTTP_NODE_MAX];        /* nodes[node_at], the one in use */
   char current[HTTP_NODE_MAX];     /* the address that the next request goes to */
   char unreachable[HTTP_NODE_MAX]; /* the address of a leader that this host could not reach, or empty */
+  bool has_met_default_node;       /* without --node: a program has been listening at the default address */
+  struct default_node_search search;
   struct credentials credentials;
   struct client_attempts attempts;
   struct http_client *http;         /* owned */
@@ -121,8 +124,16 @@ bool client_send(struct client *, struct http_client_call call);
 void client_use_members(struct client *, const struct cluster_view *);
 /* Directs later requests to the next address. */
 void client_next_node(struct client *);
-/* Directs later requests to the first address of --node that responds. A single address is not tested. */
+/* Directs later requests to the first address of --node that responds. A single address is not tested.
+ * Without --node, this searches for a node if the default one is absent, as each request does too. */
 void client_choose_node(struct client *);
+/* A command that has begun at the default node stays there, since another port may have another cluster. This
+ * notes the cluster's id, so that a long command can continue at its other nodes. A failure costs only that.
+ */
+void client_note_cluster(struct client *);
+/* Appends the value of --node for a command that is printed for the user. Without the option, it names the
+ * nodes on this host, so that the command survives the loss of one. `view` is this cluster's, or NULL. */
+void client_append_node_option(const struct client *, const struct cluster_view *view, struct bytes *out);
 
 /* Directs later requests to the leader if it is reachable, and fetches the cluster's status from the node in
  * use. Fails only if no node responds. The caller closes *view (which may be NULL), even after an error. */
@@ -158,6 +169,8 @@ __attribute__((format(printf, 2, 3))) bool client_fail(struct client *, const ch
 bool client_fail_on_file(struct client *, const char *name, const char *text, int error);
 /* Like client_fail(), with a message that the node is too old to support `feature`. */
 bool client_fail_node_too_old(struct client *, const char *feature);
+/* Returns a sentence, without its period, for a user whose node does not respond. It names --node. */
+const char *client_advice_on_nodes(const struct client *);
 /* Prints client->error, if there is one, to standard error and clears it. */
 void client_print_error(struct client *);
 

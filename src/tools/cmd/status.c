@@ -360,6 +360,8 @@ int status_command(int argc, char **argv) {
 
   credentials_open(&seen.credentials, options.client.secret_file);
   seen.ca = options.client.ca;
+  /* A health check is about one node, so no other may answer for it. */
+  if (options.ready && options.client.node == NULL) options.client.node = DEFAULT_NODE;
   client_open(&client, command.name, &options.client);
   client_choose_node(&client);
   if (options.ready) {
@@ -369,13 +371,11 @@ int status_command(int argc, char **argv) {
     return status;
   }
   know(&seen, client.node);
-  client_close(&client);
   look(&seen, -1);
   if (seen.health.view == NULL) {
-    fprintf(stderr, "coracle status: %s\n%s", seen.survey.nodes[0].fault,
-            seen.survey.nodes[0].is_refused || seen.survey.nodes[0].says_remedy
-                ? ""
-                : "If other nodes of the cluster are running, try one of them with --node HOST:PORT\n");
+    fprintf(stderr, "coracle status: %s\n", seen.survey.nodes[0].fault);
+    if (!seen.survey.nodes[0].is_refused && !seen.survey.nodes[0].says_remedy)
+      fprintf(stderr, "%s\n", client_advice_on_nodes(&client));
     status = 1;
     goto done;
   }
@@ -396,6 +396,7 @@ int status_command(int argc, char **argv) {
   }
 
 done:
+  client_close(&client);
   bytes_close(&text.lines);
   health_close(&seen.health);
   survey_close(&seen.survey);

@@ -425,6 +425,8 @@ static bool top(struct client *client, const void *values) {
   snprintf(first.text, sizeof first.text, "%s", client->node);
   survey_take(&survey, &first, 1, -1);
   const bool has_page = describe(&survey, options, &text.lines);
+  if (survey.nodes[0].fault != NULL && !survey.nodes[0].is_refused && !survey.nodes[0].says_remedy)
+    bytes_printf(&text.lines, "%s\n", client_advice_on_nodes(client));
   if (!has_page)
     fprintf(stderr, "coracle top: %s", bytes_text(&text.lines));
   else if (options->once || options->client.output == CLIENT_JSON || !isatty(STDOUT_FILENO))

@@ -262,6 +262,7 @@ int lock_command(int argc, char **argv) {
   struct lock lock = {
       .name = options.arguments.at[0], .ttl_ms = options.ttl_ms, .timeout_ms = options.timeout_ms};
   client_open(&lock.client, command.name, &options.client);
+  client_note_cluster(&lock.client);
   bytes_append_string(&lock.path, "/v1/collections/locks/");
   percent_encode(&lock.path, slice_of(lock.name));
   bytes_printf(&lock.expiring_path, "%s?expires_in=%" PRIu64, bytes_text(&lock.path),
