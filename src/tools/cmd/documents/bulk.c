@@ -274,7 +274,10 @@ static void append_undo(const struct bulk *bulk, struct bytes *out) {
   bytes_printf(out, "coracle undo --change %" PRIu64, bulk->report.revision);
   if (bulk->outlook.keeps_timestamps || bulk->options->keep_timestamps)
     bytes_append_string(out, " --keep-timestamps");
-  append_option(out, "node", connection->node);
+  struct bytes nodes = {0};
+  client_append_node_option(bulk->client, &bulk->cluster, &nodes);
+  append_option(out, "node", bytes_text(&nodes));
+  bytes_close(&nodes);
   append_option(out, "ca", connection->ca);
   append_option(out, "secret-file", connection->secret_file);
 }

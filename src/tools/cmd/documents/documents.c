@@ -686,6 +686,7 @@ static enum outcome watch_changes(struct client *client, const struct document_o
   enum outcome outcome = OUTCOME_FAILED;
   if (options->since != NULL) bytes_append_string(&watcher.position, options->since);
   output_watch_reader();
+  client_note_cluster(client);
   client_choose_node(client);
   do {
     path.n = watcher.line.n = 0;
