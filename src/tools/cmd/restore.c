@@ -2,6 +2,7 @@
 #include "client/client.h"
 #include "cmd/backup_text.h"
 #include "cmd/commands.h"
+#include "cmd/way_back.h"
 #include "terminal/clock.h"
 
 #include <errno.h>
@@ -459,6 +460,15 @@ static bool report(struct client *client, enum client_output output) {
   return is_complete;
 }
 
+/* Returns the protocol version that the contents of a backup need. */
+static uint64_t protocol_version_of(const struct backup_text *backup) {
+  if (backup->version >= BACKUP_VERSION_RELATIONS) return PROTOCOL_REFERENCES;
+  if (backup->version >= BACKUP_VERSION_TABLES) return PROTOCOL_TABLES;
+  if (backup->version >= BACKUP_VERSION_STRICT) return PROTOCOL_STRICT_SCHEMAS;
+  if (backup->version >= BACKUP_VERSION_MORE_INDEXES) return PROTOCOL_MORE_INDEXES;
+  return backup->version >= BACKUP_VERSION_SCHEMAS ? PROTOCOL_SCHEMAS : PROTOCOL_FIRST;
+}
+
 static bool restore(struct client *client, const void *values) {
   const struct restore_options *options = values;
   struct backup_source source;
@@ -468,10 +478,18 @@ static bool restore(struct client *client, const void *values) {
   if (!check_in_advance(client, &source, options)) return false;
   const bool has_leader = client_find_leader(client, &view);
   const bool is_leader_old = has_leader && view.summary[0] == '\0';
+  const struct way_back way_back = way_back_of_view(&view);
   cluster_view_close(&view);
-  if (!has_leader || !confirm_overwrite(options, client) ||
+  if (!has_leader) return false;
+  if (source.is_file) {
+    const struct backup_text header = backup_file_peek(options->file);
+    way_back_warn(client, way_back, protocol_version_of(&header));
+  }
+  if (!confirm_overwrite(options, client) ||
       !send_backup_with_retries(client, &source, options, is_leader_old))
     return false;
+  /* The first line of a pipe is known only once it has been sent. */
+  if (!source.is_file) way_back_warn(client, way_back, protocol_version_of(&source.text));
   if (!is_acceptable(&source.text, options)) { /* a leader of 0.1.0 has accepted a wrong checksum */
     report(client, options->client.output);
     return fail_on_text(client, options->file, &source.text);

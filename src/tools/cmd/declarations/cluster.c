@@ -91,6 +91,9 @@ static enum outcome read_rights(struct client *client, const struct document_opt
   const struct slice view = response_of(client, JSON_OBJECT);
   const struct slice patterns = field_of(field_of(view, "rights"), "collections");
   r->cluster->protocol_version = number_of(view, "protocol_version");
+  struct cluster_view parsed;
+  if (cluster_view_parse(&parsed, view) == 0) r->cluster->way_back = way_back_of_view(&parsed);
+  cluster_view_close(&parsed);
   if (json_type(patterns) != JSON_ARRAY) return OUTCOME_DONE;
   struct bytes shown = {0};
   output_append_json(patterns, 0, &shown);

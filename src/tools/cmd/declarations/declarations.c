@@ -104,7 +104,10 @@ static enum outcome run(struct client *client, const struct document_options *op
     check_fields(client, *options, &plan, item);
     if (options->action == DIFF) step_describe_filling(client, options, step, &item->warnings);
   }
-  if (outcome == OUTCOME_DONE) warn_of_kept_tables(&plan);
+  if (outcome == OUTCOME_DONE) {
+    warn_of_kept_tables(&plan);
+    way_back_warn(client, cluster.way_back, declarations_protocol_version(&file));
+  }
   if (outcome == OUTCOME_DONE)
     outcome =
         options->action == DIFF ? diff(&plan, options->allow_extra) : plan_apply(client, options, &plan);

@@ -252,6 +252,23 @@ bool plan_fit_limits(struct client *client, struct plan *plan, bool prunes) {
   return true;
 }
 
+static uint64_t protocol_version_of(const struct declared *item) {
+  if (item->kind == DECLARED_REFERENCE) return PROTOCOL_REFERENCES;
+  if (item->kind == DECLARED_SEARCH) return PROTOCOL_SEARCH;
+  if (item->kind == DECLARED_SCHEMA)
+    return way_back_version_of_schema(item->is_strict, item->is_table, item->is_extended);
+  return item->has_caseless_order ? PROTOCOL_CASELESS_ORDER : PROTOCOL_INDEXES;
+}
+
+uint64_t declarations_protocol_version(const struct declarations *declarations) {
+  uint64_t version = PROTOCOL_FIRST;
+  for (size_t i = 0; i < declarations->items.n; i++) {
+    const uint64_t needed = protocol_version_of(&declarations->items.at[i]);
+    if (needed > version) version = needed;
+  }
+  return version;
+}
+
 /* ---- Showing ---- */
 
 static void append_settings(const struct declared *item, struct bytes *out) {

@@ -6,6 +6,7 @@
 #include "cmd/documents/hints.h"
 #include "cmd/documents/output.h"
 #include "cmd/schema/schema.h"
+#include "cmd/way_back.h"
 #include "filter/query.h"
 #include "http/response.h"
 #include "store/field_index.h"
@@ -444,6 +445,8 @@ static enum outcome run(struct client *client, const struct document_options *op
     append_search_path(collection, &path);
   else
     append_index_path(collection, slice_of(options->words ? WORDS_INDEX : options->arguments.at[1]), &path);
+  const bool may_raise_version = options->action == ADD && (options->ranked || options->caseless_order);
+  const struct way_back way_back = may_raise_version ? way_back_request(client) : (struct way_back){0};
   enum outcome outcome;
   if (options->action == REMOVE)
     outcome = remove_index(client, options, bytes_text(&path));
@@ -454,7 +457,9 @@ static enum outcome run(struct client *client, const struct document_options *op
   if (options->ranked && reply_has_error_code(&client->reply, "not_found"))
     client_fail_node_too_old(client, "--ranked");
   bytes_close(&path);
-  if (options->action == ADD && outcome == OUTCOME_DONE) hint_about_index(client, options);
+  if (options->action != ADD || outcome != OUTCOME_DONE) return outcome;
+  way_back_warn(client, way_back, options->ranked ? PROTOCOL_SEARCH : PROTOCOL_CASELESS_ORDER);
+  hint_about_index(client, options);
   return outcome;
 }
 

@@ -5,6 +5,7 @@
 #include "cmd/documents/hints.h"
 #include "cmd/documents/index.h"
 #include "cmd/documents/output.h"
+#include "cmd/way_back.h"
 #include "endpoints/reference/declaration.h"
 #include "terminal/terminal.h"
 
@@ -151,8 +152,10 @@ static enum outcome declare_given(struct client *client, const struct document_o
                         .field = slice_of(options->arguments.at[1]),
                         .to = slice_of(options->to)};
   if (options->on_delete != NULL) on_delete_parse(slice_of(options->on_delete), &r.on_delete);
+  const struct way_back way_back = way_back_request(client);
   const enum outcome outcome = declare(client, options, &r);
   if (outcome != OUTCOME_DONE) return outcome;
+  way_back_warn(client, way_back, PROTOCOL_REFERENCES);
   /* A reference on a misspelt field would check nothing. */
   struct bytes warning = {0};
   describe_absent_field(client, options, (struct slice){0}, r.field,

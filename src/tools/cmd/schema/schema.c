@@ -8,6 +8,7 @@
 #include "cmd/local_node.h"
 #include "cmd/schema/proposal.h"
 #include "cmd/timeout_option.h"
+#include "cmd/way_back.h"
 #include "csv/csv.h"
 #include "schema/change_advice.h"
 #include "schema/extensions.h"
@@ -457,6 +458,13 @@ static enum outcome report_check(struct client *client, const struct schema_requ
   return OUTCOME_CONFLICT;
 }
 
+/* The node's check says which kind of schema it has made of the request. */
+static uint64_t protocol_version_of(struct slice check) {
+  return way_back_version_of_schema(json_type(field_of(check, "strict")) == JSON_TRUE,
+                                    json_type(field_of(check, "table")) == JSON_TRUE,
+                                    json_type(field_of(check, "extended")) == JSON_TRUE);
+}
+
 /* Without a file, this declares the current schema again, which finishes a table. */
 static enum outcome set_schema(struct client *client, const struct schema_options *options) {
   struct schema_request request = options->request;
@@ -464,9 +472,14 @@ static enum outcome set_schema(struct client *client, const struct schema_option
   request.collection = options->arguments.at[0];
   enum outcome outcome = options->file != NULL ? read_schema(client, options->file, &schema)
                                                : fetch_schema(client, options, &schema);
-  if (outcome == OUTCOME_DONE)
+  struct way_back way_back = {0};
+  if (outcome == OUTCOME_DONE) {
+    way_back = way_back_request(client);
     outcome = declare_schema(client, &request, slice_of_bytes(&schema), options->timeout_ms);
+  }
   bytes_close(&schema);
+  if (outcome == OUTCOME_DONE)
+    way_back_warn(client, way_back, protocol_version_of(response_of(client, JSON_OBJECT)));
   const bool has_check = outcome == OUTCOME_DONE ||
                          json_type(field_of(response_of(client, JSON_OBJECT), "checked")) == JSON_NUMBER;
   return has_check ? report_check(client, &request, outcome) : outcome;

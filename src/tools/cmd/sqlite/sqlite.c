@@ -124,14 +124,6 @@ static void add_overview_row(const struct catalog *catalog, const struct sql_tab
   table_cell(grid, "%zu", counts[DECLARED_REFERENCE]);
 }
 
-static bool raises_protocol(const struct destination *destination) {
-  const struct declarations *wanted = &destination->catalog->declarations;
-  for (size_t i = 0; i < wanted->items.n; i++)
-    if (wanted->items.at[i].is_extended || wanted->items.at[i].kind == DECLARED_REFERENCE)
-      return destination->present.protocol_version < PROTOCOL_REFERENCES;
-  return false;
-}
-
 static void print_plan(struct database_import *import, bool is_possible) {
   static const char *const titles[] = {"TABLE",   "ROWS",   "ID FROM",   "NEXT ID",
                                        "INDEXES", "UNIQUE", "REFERENCES"};
@@ -147,8 +139,8 @@ static void print_plan(struct database_import *import, bool is_possible) {
     if (find_local_times(catalog, &(const char *){NULL}) != NULL)
       bytes_printf(&text, "Times without a zone are read with --timezone=%s\n",
                    bytes_text(&import->zone_name));
-    if (raises_protocol(&import->destination))
-      bytes_append_string(&text, "After this import, the cluster cannot go back to Coracle 0.7.0\n");
+    way_back_append_warning(import->destination.present.way_back,
+                            declarations_protocol_version(&catalog->declarations), "import", &text);
     if (!import->options->dry_run)
       bytes_printf(&text, "Importing into the cluster at %s\n", import->client->current);
   }
