@@ -179,6 +179,32 @@ def test_defaults_that_the_table_has_lost_are_left_out(node: Node, form: int) ->
     assert [undo(node, *arguments) for arguments in both_forms(drop)] == [{"unchanged": 1}] * 2
 
 
+@pytest.mark.parametrize("form", [0, 1])
+def test_without_a_schema_documents_come_back_as_they_were(node: Node, form: int) -> None:
+    """Goal: without the defaults, new names and converted times of a removed table, and without losing a field."""
+    write(node, "PUT", "/a", '{"n":1.10, "mail":"a", "fax":1, "due":"2026-03-01T12:00:00+01:00"}')
+    before = node.get(ITEMS).body
+    drop = write(node, "DELETE", "")
+    fields = {"paid": PAID, "due": TIME, "email": {"x-renamed-from": "mail"}}
+    schema = json.dumps({"properties": fields, "x-removed": ["fax"]})
+    ok(node.request("PUT", f"{ITEMS}/schema/current?table=true&extended=true", schema))
+    write(node, "DELETE", "/schema/current")
+
+    assert undo(node, *both_forms(drop)[form]) == {"restore": 1, "written": 1}
+    assert node.get(ITEMS).body == before
+    assert [undo(node, *arguments) for arguments in both_forms(drop)] == [{"unchanged": 1}] * 2
+
+
+@pytest.mark.parametrize("form", [0, 1])
+def test_without_a_schema_a_document_keeps_its_filling(node: Node, form: int) -> None:
+    fill(node, {"a": 1, "b": 2})
+    mistake = write(node, "PATCH", "/a", '{"n":0}')
+    declare(node, paid=PAID)
+    write(node, "DELETE", "/schema/current")
+    assert undo(node, *both_forms(mistake)[form])["written"] == 1
+    assert stored(node) == {"a": {"n": 1, "paid": False}, "b": {"n": 2, "paid": False}}
+
+
 def printed_commands(node: Node, *arguments: Any) -> list[str]:
     shown = run(node.folder, *words(node, "--yes", *arguments), status=4).stdout
     return [line for line in shown.splitlines() if line.startswith("  coracle ")]

@@ -30,6 +30,7 @@ static void append_options_to_continue(const struct undo *undo, struct bytes *ou
   if (rules->split_transactions || !keeps_other_writes(undo->options))
     bytes_append_string(out, " --split-transactions");
   if (rules->keep_timestamps) bytes_append_string(out, " --keep-timestamps");
+  if (rules->keep_defaults) bytes_append_string(out, " --keep-defaults");
   append_option("token", rules->token, out);
   append_option("where", undo->options->where, out);
 }
@@ -38,7 +39,10 @@ static void append_options_to_continue(const struct undo *undo, struct bytes *ou
 static void begin_command(const struct undo *undo, const char *name, struct bytes *out) {
   const struct client_options *client = &undo->options->client;
   bytes_printf(out, "coracle %s", name);
-  append_option("node", client->node, out);
+  struct bytes nodes = {0};
+  client_append_node_option(&undo->client, NULL, &nodes);
+  append_option("node", bytes_text(&nodes), out);
+  bytes_close(&nodes);
   append_option("ca", client->ca, out);
   append_option("secret-file", client->secret_file, out);
 }
@@ -70,6 +74,13 @@ static void append_schema_removal(const struct undo *undo, struct slice collecti
   bytes_append_string(out, "\n");
 }
 
+static bool is_rejected_by_table(const struct undo *undo) {
+  for (size_t i = 0; i < undo->report.rejecting_schemas.n; i++)
+    if (undo_tables_kind(undo->rules.tables, undo->report.rejecting_schemas.at[i]) == SCHEMA_TABLE)
+      return true;
+  return false;
+}
+
 static void append_second_undo(const struct undo *undo, struct bytes *out) {
   const struct local_node_options *local = &undo->options->local;
   bytes_append_string(out, "  ");
@@ -77,6 +88,8 @@ static void append_second_undo(const struct undo *undo, struct bytes *out) {
   append_option("data-dir", local->data_dir, out);
   if (local->memory_mib != 0) bytes_printf(out, " --replay-mib %" PRIu64, local->memory_mib);
   append_options_to_continue(undo, out);
+  /* A table returns only if all its documents have its defaults. */
+  if (!undo->rules.keep_defaults && is_rejected_by_table(undo)) bytes_append_string(out, " --keep-defaults");
   if (undo->options->yes) bytes_append_string(out, " --yes");
   append_subject(undo->subject, out);
   bytes_append_string(out, "\n");

@@ -61,6 +61,8 @@ bool undo_is_unchanged(const struct undo_write *write) {
 bool undo_adapt_write(const struct undo_write *write, struct store_record *stored,
                       const struct undo_rules *rules, struct bytes *out) {
   if (stored == NULL || write->wanted.body.at == NULL || undo_is_unchanged(write)) return false;
+  if (!rules->keep_defaults && undo_tables_revert(rules->tables, stored, write->wanted.body, write->now, out))
+    return true;
   /* The `updated` of an existing document never goes back, so only a deleted one brings its own. */
   const bool keeps_updated = rules->keep_timestamps && write->now == NULL;
   return undo_tables_adapt(rules->tables, stored, write->wanted.body, keeps_updated, out);

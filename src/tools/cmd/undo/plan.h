@@ -15,7 +15,8 @@ enum { UNDO_SEED_BYTES = 16 }; /* json/text.h cannot be included beside jansson 
 
 /* The user's choices. */
 struct undo_rules {
-  bool keep_changed, delete_new, include_expiring, only_bulk, split_transactions, keep_timestamps;
+  bool keep_changed, delete_new, include_expiring, only_bulk, split_transactions, keep_timestamps,
+      keep_defaults;
   const char *token;             /* NULL selects the writes of all tokens */
   struct evaluator *where;       /* NULL selects all documents */
   struct bytes *ambiguity;       /* with `where`: it gets the reason if a document matches by accident */
@@ -150,7 +151,8 @@ void undo_plan_make(struct undo_plan *, const struct past_documents *then, const
                     const struct undo_rules *, uint64_t clock_ms);
 void undo_plan_close(struct undo_plan *);
 
-/* Does undo_tables_adapt() if the write would store its wanted version, which comes from `stored`. */
+/* Does undo_tables_revert() or undo_tables_adapt() if the write would store its wanted version, which comes
+ * from `stored`. */
 bool undo_adapt_write(const struct undo_write *, struct store_record *stored, const struct undo_rules *,
                       struct bytes *out);
 enum undo_action undo_choose_action(const struct undo_write *, const struct undo_rules *, uint64_t clock_ms);

@@ -120,7 +120,7 @@ static void set_source(const struct undo_rules *rules, struct document *document
   document->source = NULL;
   if (completed == stored || !document->is_selected) return;
   struct bytes adapted = {0};
-  if (rules->keep_timestamps ||
+  if (rules->keep_timestamps || undo_tables_are_removed(rules->tables, store_record_collection(stored)) ||
       undo_tables_adapt(rules->tables, stored, store_record_body(completed), false, &adapted))
     document->source = store_record_ref(stored);
   bytes_close(&adapted);

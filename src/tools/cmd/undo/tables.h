@@ -6,7 +6,8 @@
  * table alone would not do, since a default may have changed after its filling.
  *
  * A completed version lacks the `updated` of today's table. It may also have a default that a later schema
- * has ruled out. undo_tables_adapt() corrects both for the version that the undo writes. */
+ * has ruled out. undo_tables_adapt() corrects both for the version that the undo writes. If the collection
+ * has no schema any more, undo_tables_revert() takes the completion back. */
 #ifndef CORACLE_CMD_UNDO_TABLES_H
 #define CORACLE_CMD_UNDO_TABLES_H
 
@@ -34,10 +35,18 @@ struct store_record *undo_tables_complete(struct undo_tables *, struct store_rec
 bool undo_tables_adapt(struct undo_tables *, struct store_record *stored, struct slice wanted,
                        bool keeps_updated, struct bytes *out);
 
+/* For a collection whose schema was removed, appends `wanted` without the changes that tables would have made
+ * to `stored`. `now` is the document's current version, or NULL. Returns false if there is a schema, or if
+ * `now` has been filled, since a filling is never undone. The tables may be NULL. */
+bool undo_tables_revert(struct undo_tables *, struct store_record *stored, struct slice wanted,
+                        const struct store_record *now, struct bytes *out);
+
 /* Returns the record's body, in which a field that was renamed since also has today's name. The body has
  * passed json_check(), and the tables may be NULL. The caller closes the result. */
 struct bytes undo_tables_add_new_names(const struct undo_tables *, const struct store_record *);
 
+/* Returns true if the collection has had a schema, and has none today. The tables may be NULL. */
+bool undo_tables_are_removed(const struct undo_tables *, struct slice collection);
 /* Returns the kind of the collection's schema today. */
 enum schema_kind undo_tables_kind(const struct undo_tables *, struct slice collection);
 /* Returns true if the collection is a table with an `updated` timestamp today. */
