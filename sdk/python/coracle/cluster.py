@@ -19,7 +19,7 @@ from .attempts import _Attempts
 from .calls import _call
 from .clock import _backoff_seconds
 from .errors import (
-    _NOT_RUN, Conflict, CoracleError, _is_final, _is_from_signal, _is_peer_failure, _NotSent, _unavailable,
+    _NOT_RUN, CoracleError, _error_of_problem, _is_final, _is_from_signal, _is_peer_failure, _NotSent, _unavailable,
 )
 from .leaders import _LeaderSearch
 from .messages import Reply, _header_lines, _Headers, _Lane, _Node, _Request, _Response, _tls_with_authority
@@ -238,8 +238,7 @@ class _Cluster:
         problem = {"code": "unexpected_response", "detail": f"The response has the status {status}."}
         with suppress(ValueError, TypeError):  # a proxy's error page is no JSON
             problem.update(self._parse(data))
-        has_failed_test = problem["code"] in ("patch_test_failed", "increment_out_of_range")
-        error = (Conflict if status in (409, 412) or has_failed_test else CoracleError)({**problem, "status": status})
+        error = _error_of_problem({**problem, "status": status})
         if "current" in problem:
             error.revision = Reply(status, _Headers(head), None).revision
         if status == 307:

@@ -24,7 +24,7 @@ class Violation(TypedDict):
 
 class CoracleError(Exception):
     """`code` is a code of the API, or one of the client's: unavailable, unexpected_response, import_incomplete,
-    result_too_large, transaction_conflict, lock_held, lock_lost or job_lost."""
+    result_too_large, ambiguous_key, transaction_conflict, lock_held, lock_lost or job_lost."""
 
     def __init__(self, problem: Document) -> None:
         super().__init__(problem)
@@ -71,6 +71,11 @@ _NOT_RUN = (
 
 class _NotSent(OSError):
     """An attempt has failed before any byte of the request has left. Its argument is the cause."""
+
+
+def _error_of_problem(problem: Document) -> CoracleError:
+    has_failed_test = problem["code"] in ("patch_test_failed", "increment_out_of_range")
+    return (Conflict if problem.get("status") in (409, 412) or has_failed_test else CoracleError)(problem)
 
 
 def _is_peer_failure(status: int) -> bool:
