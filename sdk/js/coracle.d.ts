@@ -3,7 +3,7 @@
 import type { AnyCollection, CheckedFilter, DocumentIn, Joined, JoiningOnly, Joins, Relation } from './joins.js';
 import type {
   Checked, CheckedGrouping, CollectionFor, Expands, Found, Grouping, HasModel, HasNoModel, Listing, Model, ModelField,
-  ModelFilter, ModelGroup, ModelTarget, OutputOf, RankedGrouping, Selected, Timestamp, Written,
+  ModelFilter, ModelGroup, ModelKey, ModelTarget, OutputOf, RankedGrouping, Selected, Timestamp, Written,
 } from './models.js';
 
 export type { Join, Joins, Relation } from './joins.js';
@@ -14,7 +14,7 @@ export type {
 } from './joins.js';
 export type {
   Checked, CheckedGrouping, CollectionFor, Expands, Found, Grouping, HasModel, HasNoModel, Listing, ModelGroup,
-  ModelTarget, OutputOf, RankedGrouping, Selected, Timestamp, Written,
+  ModelKey, ModelTarget, OutputOf, RankedGrouping, Selected, Timestamp, Written,
 } from './models.js';
 
 // A stub, subclass or wrapper that knows nothing of models must fit the methods that take them. Three things allow that:
@@ -28,8 +28,8 @@ type StubArguments = [any, any, any, any, never];
  *  includes several copies of it.
  *
  *  Most calls ignore unknown options, so that one object can serve several calls, but refuse a likely mistake such as
- *  `ttl`. `patchAll`, `deleteAll`, `claim`, `drop`, `schema`, `declareSearch` and `getMany` refuse all unknown options,
- *  except that the first two ignore `fields`, `onError` and `offset: 0`. */
+ *  `ttl`. `patchAll`, `deleteAll`, `claim`, `drop`, `schema`, `declareSearch`, `getMany` and `upsert` refuse all
+ *  unknown options, except that the first two ignore `fields`, `onError` and `offset: 0`. */
 export class Coracle {
   /** A node is `HOST:PORT` or a URL. In a web page, `''` is the page's own origin. */
   constructor(nodes: string | readonly string[], options?: ClientOptions);
@@ -123,7 +123,7 @@ export interface Problem {
 export class CoracleError extends Error {
   constructor(problem: Problem, options?: { cause?: unknown });
   /** A code of the API, or `unavailable`, `unexpected_response`, `import_incomplete`, `result_too_large`,
-   *  `invalid_cursor`, `transaction_conflict`, `lock_held`, `lock_lost` or `job_lost`. */
+   *  `invalid_cursor`, `ambiguous_key`, `transaction_conflict`, `lock_held`, `lock_lost` or `job_lost`. */
   code: string;
   status: number | undefined;
   /** The whole response, with fields such as `other_id`. */
@@ -234,6 +234,10 @@ export interface Collection<T, Read = T> {
     change: (old: Stored<Read>) => Draft<T> | Promise<Draft<T>>,
     options?: Expiry & Timestamps & Abortable,
   ): Promise<Stored<Read>>;
+  /** Patches the document that has the key with `update`, or adds one with the key and `create`. Returns the stored
+   *  document. The key's values match as in a unique index, and two matches throw `ambiguous_key`. Neither option may
+   *  give a field of the key another value. */
+  upsert<const K extends Key<T>>(key: OnlyKey<K, Key<T>>, ...options: Upsert<Draft<T>, K, Abortable>): Promise<Stored<Read>>;
   /** Returns whether the document existed. */
   delete(id: Id, options?: Pick<Conditions, 'ifRevision'> & Abortable): Promise<boolean>;
 
@@ -515,6 +519,36 @@ type NewValue<V> = V extends Numeric ? V | Change<'number'>
   : V extends object ? Merge<V>
   : V;
 
+// ---- Upserts ----
+
+/** What a key may have for a field of the type `V`. A string is no number here, unlike in a filter. */
+export type KeyValue<V> = unknown extends V ? Scalar | Date
+  : V extends Date ? Date | string
+  : V extends string ? (string extends V ? string | Date : V)
+  : Extract<V, Scalar>;
+/** The fields by which `upsert` finds a document. A nested one is named by its path. */
+export type Key<T> = string extends keyof T ? Record<string, KeyValue<unknown>>
+  : { [F in keyof Stored<T>]?: KeyValue<Stored<T>[F]> } & { [P in Path<T>]?: KeyValue<unknown> };
+/** The key `K`, unless it has a field that `Valid` lacks. */
+export type OnlyKey<K, Valid> = K & Given<Record<Exclude<keyof K, keyof Valid>, never>>;
+type Below<P, F> = P extends `${F & string}.${infer Rest}` ? Rest : never;
+/** The fields of the document `N` that the paths `P` of a key give, or complete. */
+type Keyed<N, P> = {
+  [F in keyof N]-?: F extends P ? F
+    : [Below<P, F>] extends [never] ? never
+    : {} extends BesideKey<NonNullable<N[F]>, Below<P, F>> ? F
+    : never;
+}[keyof N];
+type FieldsBesideKey<N, P> = { [F in keyof N]: [Below<P, F>] extends [never] ? N[F] : BesideKey<N[F], Below<P, F>> };
+/** `N`, in which the fields that the key gives are optional. */
+type BesideKey<N, P> = N extends Scalar | Date | readonly unknown[] | null | undefined ? N
+  : WithOptional<FieldsBesideKey<N, P>, string extends keyof N ? P : Keyed<N, P>>;
+type WithOptional<V, Names> = { [F in keyof V as Exclude<F, Names>]: V[F] } & Partial<Pick<V, Names & keyof V>>;
+/** The last argument of `upsert`. It needs `create` if the key `K` lacks a required field of `N`. */
+export type Upsert<N, K, More = unknown, Create = BesideKey<N, keyof K>> = {} extends Create
+  ? [options?: { create?: Create | undefined; update?: AnyPatch<N> | undefined } & More]
+  : [options: { create: Create; update?: AnyPatch<N> | undefined } & More];
+
 // ---- Lists ----
 
 type Some<V> = V | readonly V[];
@@ -769,6 +803,11 @@ export interface Task {
 
 /** With a collection in place of its name, the document's type is checked. */
 type Target<T, Read = any> = string | (HasNoModel & Collection<T, Read>);
+/** Only `any` fits this. It would also fit the overload for models if the call names a type, whose result would then
+ *  lack the id. So an overload with this comes first. */
+type UntypedTarget = Unchecked & string;
+/** Options whose results are plain documents. */
+type WithoutRows = { expand?: undefined; withScore?: false };
 /** `N` is what a collection with a model writes, and `never` for any other. */
 type Writes<T, N> = [N] extends [never] ? T : N;
 type Given<T> = [T][T extends unknown ? 0 : never]; // keeps a wrong document from changing what T is taken to be
@@ -799,6 +838,7 @@ export interface View {
     id: Id,
     options: JoiningOnly<DocumentIn<Given<C>>, J>,
   ): Planned<Joined<DocumentIn<C>, J> | IfAny<J> | undefined>;
+  get<T = Untyped, Read = T>(from: UntypedTarget, id: Id): Planned<Stored<Read> | undefined>;
   get<D, E extends Expand = never>(from: ModelTarget<D>, id: Id, options?: Expands<D, E>): Planned<Found<D, never, E> | undefined>;
   get<E extends Expand, T = Untyped, Read = T>(
     from: Target<T, Read>,
@@ -811,6 +851,11 @@ export interface View {
     filter: CheckedFilter<DocumentIn<Given<C>>, H>,
     options: JoinedListing<Inner<ListOptions<any>>, C, J, F> & { withScore?: S & boolean },
   ): Planned<Page<Joined<DocumentIn<C>, J, F, S> | IfAny<J>>>;
+  page<T = Untyped, Read = T>(
+    from: UntypedTarget,
+    filter?: Given<Filter<T>>,
+    options?: Inner<ListOptions<T>> & WithoutRows,
+  ): Planned<Page<Stored<Read>>>;
   page<D, F extends ModelField<D> = never, E extends Expand = never, S extends boolean = false>(
     from: ModelTarget<D>,
     filter?: ModelFilter<Given<D>>,
@@ -889,6 +934,7 @@ export interface Transaction {
     id: Id,
     options: JoiningOnly<DocumentIn<Given<C>>, J> & MayHaveOnly<FieldIn<C, O>>,
   ): Promise<Joined<DocumentIn<C>, J, AndId<O>> | IfAny<J> | undefined>;
+  get<T = Untyped, Read = T>(from: UntypedTarget, id: Id): Promise<Stored<Read> | undefined>;
   get<D, O extends ModelField<D> = never>(
     from: ModelTarget<D>,
     id: Id,
@@ -900,6 +946,7 @@ export interface Transaction {
     options: OnlyFields<F>,
   ): Promise<WithFields<Read, F> | undefined>;
   get<T = Untyped, Read = T>(from: Target<T, Read>, id: Id): Promise<Stored<Read> | undefined>;
+  getMany<T = Untyped, Read = T>(from: UntypedTarget, ids: Ids): Promise<(Stored<Read> | undefined)[]>;
   getMany<D, O extends ModelField<D> = never>(
     from: ModelTarget<D>,
     ids: Ids,
@@ -916,6 +963,11 @@ export interface Transaction {
     filter: CheckedFilter<DocumentIn<Given<C>>, H>,
     options: JoinedListing<Unranked<FirstOptions<any>>, C, J, F> & MayHaveOnly<FieldIn<C, O>>,
   ): Promise<Joined<DocumentIn<C>, J, F | AndId<O>> | IfAny<J> | undefined>;
+  first<T = Untyped, Read = T>(
+    from: UntypedTarget,
+    filter: Given<Filter<T>>,
+    options?: Unranked<FirstOptions<T>> & WithoutRows,
+  ): Promise<Stored<Read> | undefined>;
   first<D, F extends ModelField<D> = never, O extends ModelField<D> = never, E extends Expand = never>(
     from: ModelTarget<D>,
     filter: ModelFilter<Given<D>>,
@@ -936,6 +988,11 @@ export interface Transaction {
     filter: CheckedFilter<DocumentIn<Given<C>>, H>,
     options: JoinedListing<Unranked<ListOptions<any>>, C, J, F> & MayHaveOnly<FieldIn<C, O>>,
   ): Promise<(Joined<DocumentIn<C>, J, F | AndId<O>> | IfAny<J>)[]>;
+  list<T = Untyped, Read = T, E extends Expand = never>(
+    from: UntypedTarget,
+    filter?: Given<Filter<T>>,
+    options?: Unranked<ListOptions<T>> & Partial<Expanding<Given<T>, E>>,
+  ): Promise<([E] extends [never] ? Stored<Read> : Row<Read, E>)[]>;
   list<D, F extends ModelField<D> = never, O extends ModelField<D> = never, E extends Expand = never>(
     from: ModelTarget<D>,
     filter?: ModelFilter<Given<D>>,
@@ -981,12 +1038,30 @@ export interface Transaction {
     options?: { expiresIn?: number },
   ): Stored<T>['id'];
   /** Like `add`, but also gets a serial id, and returns the document with its defaults. Each run of the transaction
-   *  takes new numbers, and the commit sets the timestamps anew. If it fails, the whole transaction fails. */
+   *  takes new numbers, and the commit sets the timestamps anew. If it fails, the whole transaction fails. Calls that
+   *  start together share their requests. */
+  insert<T = Untyped, Read = T>(
+    to: UntypedTarget,
+    document: Given<Draft<T>>,
+    options?: { expiresIn?: number },
+  ): Promise<Stored<Read>>;
   insert<D, N>(to: ModelTarget<D, N>, document: Given<N>, options?: { expiresIn?: number }): Promise<D>;
   insert<T = Untyped, Read = T>(
     to: Target<T, Read>,
     document: Given<Draft<T>>,
     options?: { expiresIn?: number },
+  ): Promise<Stored<Read>>;
+  /** Like a collection's `upsert`, but the result is that of `insert` or `get`. Upserts run one after another, and
+   *  patching a document twice needs `combineWrites`. If one fails, the whole transaction fails. */
+  upsert<D, N, const K extends ModelKey<D>>(
+    to: ModelTarget<D, N>,
+    key: OnlyKey<K, ModelKey<Given<D>>>,
+    ...options: Upsert<Given<N>, Given<K>>
+  ): Promise<D>;
+  upsert<T = Untyped, Read = T, const K extends Key<T> = Key<T>>(
+    to: Target<T, Read>,
+    key: OnlyKey<K, Key<Given<T>>>,
+    ...options: Upsert<Draft<Given<T>>, Given<K>>
   ): Promise<Stored<Read>>;
   put<T = Untyped, N = never>(
     to: WriteTarget<T, N>,
@@ -1000,6 +1075,7 @@ export interface Transaction {
     changes: GivenPatch<T> | GivenPatch<Writes<T, N>>,
     options?: PatchOptions,
   ): void;
+  /** Cascades happen at the commit, so later reads still show the document's children. */
   delete(from: Target<any> | HasModel, id: Id, options?: Pick<Conditions, 'ifRevision'>): void;
   patchAll<T = Untyped, N = never>(...stub: StubArguments): any;
   patchAll<D = Untyped, N = never>(

@@ -24,6 +24,7 @@ import { documentOfReplay } from './replayed.js';
 import { declareSchema, deleteSchema, readSchema } from './schema.js';
 import { declareSearch, deleteSearch, readSearch } from './search.js';
 import { Turn } from './turns.js';
+import { upsertAlone } from './upsert.js';
 import { blameOldNode, tooOld } from './versions.js';
 
 /** @import * as api from '../coracle.js' */
@@ -167,6 +168,11 @@ export class Collection {
     } finally {
       turn.leave();
     }
+  }
+
+  /** @param {unknown} key @param {object} [options] */
+  upsert(key, options) {
+    return upsertAlone(this.#db, this, key, options);
   }
 
   /** @type {Methods['delete']} */

@@ -11,6 +11,7 @@ import { newKey } from './request.js';
 import { backoffMs, now, pause } from './time.js';
 import { blameOldNode } from './versions.js';
 
+/** @import * as api from '../coracle.js' */
 /** @import { Coracle } from './client.js' */
 /** @import { CoracleError } from './errors.js' */
 /** @import { Options } from './request.js' */
@@ -18,6 +19,7 @@ import { blameOldNode } from './versions.js';
 /** @typedef {{method: string, path: string, etag?: string, writes?: object[]}} Step */
 
 const FOLDED_COMMIT = { Prefer: `${MINIMAL.Prefer}, folded` };
+const FOLDED_WITH_DOCUMENTS = { Prefer: 'folded' };
 
 /** Tells whether the leader needs ordered writes, or is too old for them or for a content check.
  *  @param {unknown} error @param {Step[]} operations @returns {error is CoracleError} */
@@ -38,16 +40,19 @@ function closingOperations(write) {
 
 /** Returns the leader's refusal if it needs another form, and no copy of the request can ever take effect.
  *  @param {Coracle} db @param {Step[]} operations of which the first is a write @param {boolean} isFolded
- *  @param {Options} options @param {'keep'} [timestamps] */
-export async function sendCommit(db, operations, isFolded, options, timestamps) {
+ *  @param {Options} options @param {'keep'} [timestamps]
+ *  @param {(reply: api.Reply) => void} [receive] asks for the stored documents, and gets the response */
+export async function sendCommit(db, operations, isFolded, options, timestamps, receive) {
   const { signal } = options;
-  const headers = { 'Idempotency-Key': newKey(), ...(isFolded ? FOLDED_COMMIT : MINIMAL) };
+  const [plain, folded] = receive ? [{}, FOLDED_WITH_DOCUMENTS] : [MINIMAL, FOLDED_COMMIT];
+  const headers = { 'Idempotency-Key': newKey(), ...(isFolded ? folded : plain) };
   const path = `/v1/transactions${query({ timestamps })}`;
   const send = (/** @type {Step[]} */ some) =>
     db.request('POST', path, { body: { operations: some }, headers, ...options });
   let refusal;
   try {
-    await send(operations);
+    const reply = await send(operations);
+    receive?.(reply);
     return undefined;
   } catch (error) {
     if (!refusesForm(error, operations)) {
@@ -65,7 +70,8 @@ export async function sendCommit(db, operations, isFolded, options, timestamps) 
   for (let attempts = 0; mayRepeat && now() < deadline; attempts++) {
     await pause(backoffMs(attempts), signal);
     try {
-      await send(operations);
+      const reply = await send(operations);
+      receive?.(reply);
       return undefined;
     } catch (error) {
       if (hasCode(error, 'transaction_failed', 'schema_violated')) throw error;

@@ -22,6 +22,13 @@ const isTemporary = (status) => status === 408 || (status >= 500 && ![501, 505, 
  *  off. A busy node keeps its connections, since new ones would add to its load. @param {Received} response */
 export const needsNewConnection = ({ status, text }) => isTemporary(status) && !text.includes('"code":"busy"');
 
+/** @param {CoracleError['problem']} problem */
+export function errorOfProblem(problem) {
+  const { status, code } = problem;
+  const hasFailedTest = ['patch_test_failed', 'increment_out_of_range'].includes(code);
+  return status === 409 || status === 412 || hasFailedTest ? new Conflict(problem) : new CoracleError(problem);
+}
+
 /** @param {Received} response */
 export function errorOfResponse(response) {
   const { status } = response;
@@ -31,8 +38,7 @@ export function errorOfResponse(response) {
   } catch {
     // A proxy's error page is no JSON.
   }
-  const hasFailedTest = ['patch_test_failed', 'increment_out_of_range'].includes(problem.code);
-  const error = status === 409 || status === 412 || hasFailedTest ? new Conflict(problem) : new CoracleError(problem);
+  const error = errorOfProblem(problem);
   error.revision = revisionOf(response) || undefined;
   return error;
 }

@@ -14,11 +14,11 @@ const isNumber = (value) => typeof value === 'number' || typeof value === 'bigin
 
 /** An assignment to "__proto__" would not make a field. @param {object} object @param {string} field
  *  @param {unknown} value */
-const setField = (object, field, value) =>
+export const setField = (object, field, value) =>
   Object.defineProperty(object, field, { value, enumerable: true, writable: true, configurable: true });
 
 /** @param {any} holder @param {string} step */
-function childOf(holder, step) {
+export function childOf(holder, step) {
   const canHold = Array.isArray(holder) ? step !== 'length' : isPlainObject(holder);
   return canHold && Object.hasOwn(holder, step) ? holder[step] : undefined;
 }
@@ -72,7 +72,7 @@ function addDecimals(x, y) {
 }
 
 /** @param {any} x @param {any} y @returns {boolean} */
-function isEqual(x, y) {
+export function isEqual(x, y) {
   if (isNumber(x) && isNumber(y)) return !isLess(x, y) && !isLess(y, x);
   if (!(Array.isArray(x) && Array.isArray(y)) && !(isPlainObject(x) && isPlainObject(y))) return x === y;
   const fields = Object.keys(x);

@@ -6,12 +6,13 @@
 // no write since then has touched them (dependencies.js).
 //
 // A read with an overlay is not repeated. The node names plain reads on which its result depends, and these count as
-// the transaction's reads.
+// the transaction's reads. Reads of written documents that wait together, as those of inserts do, become one such list.
 
-import { collectionOfPath } from './combine.js';
+import { collectionOfPath, idOfPath } from './combine.js';
 import { OverlayDependencies, ReadDependencies } from './dependencies.js';
 import { copyAsJson } from './encode.js';
 import { Conflict, CoracleError, Unavailable } from './errors.js';
+import { encodeFilter } from './filter.js';
 import { idValue } from './ids.js';
 import { stringify } from './json.js';
 import { LONG_PAGE_MAX, PAGE_MAX, fetchReads, readOf } from './matches.js';
@@ -26,6 +27,9 @@ import { nextTask, now } from './time.js';
 /** @typedef {{path: string, limit?: string, count?: unknown, guard?: unknown, fields?: string, etag?: string,
  *             join?: Joins,
  *             overlay?: {path: string, document?: unknown, writes?: object[], checked?: boolean}[]}} Read */
+/** A read that waits for its request. With `isAlone`, no list of written documents can serve it.
+ *  @typedef {{read: Read, resolve: (result: any) => void, reject: (error: unknown) => void,
+ *             isAlone?: boolean}} Reader */
 
 const READS_MAX = 1000;
 const REPEATED_READS_MAX = 16; // So many earlier reads cost less than the risk of a second request.
@@ -42,6 +46,17 @@ const isDocumentRead = (read) => read.path.includes('/');
 
 /** Only a whole document has its path as its key, since any write to it changes that read. @param {Read} read */
 const keyOfRead = (read) => (isDocumentRead(read) && !read.etag && !read.join ? read.path : stringify(read));
+
+/** Tells whether a reader only wants a whole document after its ordered writes. @param {Reader} reader */
+const readsOwnDocument = ({ read: { path, fields, overlay }, isAlone }) =>
+  !isAlone && !fields && overlay?.length === 1 && overlay[0].path === path && Boolean(overlay[0].writes);
+
+/** @param {string} collection @param {Map<string, Reader>} readers by the ids of their documents */
+function listOfOwnDocuments(collection, readers) {
+  const filter = encodeFilter({ id: { in: Array.from(readers.keys(), idValue) } }).whole;
+  const overlay = [...readers.values()].flatMap(({ read }) => read.overlay ?? []);
+  return { path: collection, filter, count: false, limit: `${readers.size}`, overlay };
+}
 
 /** @param {number} count of different reads */
 function requireFewReads(count) {
@@ -111,7 +126,7 @@ export class Snapshot {
   #required = [];
   /** The errors of used reads since the function has returned. @type {unknown[] | undefined} */
   #lateErrors;
-  /** @type {{read: Read, resolve: (result: any) => void, reject: (error: unknown) => void}[]} */
+  /** @type {Reader[]} */
   #waiting = [];
   #isReading = false;
   #isClosed = false;
@@ -277,6 +292,10 @@ export class Snapshot {
     this.#isReading = true;
     await undefined;
     while (this.#waiting.length > 0) {
+      if (readsOwnDocument(this.#waiting[0])) {
+        await this.#readOwnDocuments();
+        continue;
+      }
       const end = this.#waiting.findIndex(({ read }) => read.overlay);
       const batch = this.#waiting.splice(0, end < 0 ? Infinity : Math.max(end, 1));
       try {
@@ -288,6 +307,41 @@ export class Snapshot {
       }
     }
     this.#isReading = false;
+  }
+
+  /** Serves the first reader, and the like ones of its collection, with one list. If that is refused, each reads alone,
+   *  and so gets its own error. */
+  async #readOwnDocuments() {
+    await nextTask(); // Calls that have started together may be some microtasks apart.
+    const collection = collectionOfPath(this.#waiting[0].read.path);
+    /** By their ids. @type {Map<string, Reader>} */
+    const readers = new Map();
+    for (const reader of this.#waiting.filter(readsOwnDocument)) {
+      const { path } = reader.read;
+      const isNew = collectionOfPath(path) === collection && !readers.has(idOfPath(path));
+      if (isNew && readers.size < PAGE_MAX) readers.set(idOfPath(path), reader);
+    }
+    /** @type {Pick<Page, 'documents' | 'next'>} */
+    let page = { documents: [], next: null };
+    /** @type {Set<Reader | undefined>} */
+    const served = new Set();
+    try {
+      if (readers.size > 1) page = await this.#confirmOverlaid(listOfOwnDocuments(collection, readers));
+    } catch (error) {
+      const isRefusal = error instanceof CoracleError && !(error instanceof Unavailable);
+      for (const reader of isRefusal ? [] : readers.values()) {
+        reader.reject(error);
+        served.add(reader);
+      }
+    }
+    for (const document of page.documents) {
+      const reader = readers.get(`${document.id}`);
+      reader?.resolve({ document });
+      served.add(reader);
+    }
+    // A large page ends early. The other readers then share the next list.
+    for (const reader of readers.values()) reader.isAlone = page.next === null || page.documents.length === 0;
+    this.#waiting = this.#waiting.filter((reader) => !served.has(reader));
   }
 
   /** @param {Read[]} reads */

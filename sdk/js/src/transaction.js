@@ -10,9 +10,9 @@ import { getByIds, idValue } from './ids.js';
 import { jobLost, newJob } from './job.js';
 import { JOINS, documentReviver, encodeJoins, relatedCollections } from './joins.js';
 import { relatedTo } from './matches.js';
-import { fillForAdd, hasSerialModel } from './model.js';
+import { fillForAdd, hasSerialModel, reviveDocument } from './model.js';
 import {
-  FIELD_NAMES, ID, NO_JOINS, NO_MATCH, WRITE, check, checkOptions, isOn, optionsOf, orNull,
+  ANY, FIELD_NAMES, ID, NO_JOINS, NO_MATCH, WRITE, check, checkOptions, isOn, optionsOf, orNull,
 } from './options.js';
 import { PartialElements } from './partial.js';
 import { allPages, countQuery, groupsQuery, listQuery, pagesOf } from './queries.js';
@@ -20,6 +20,7 @@ import { NewIds, reserveIds } from './serial.js';
 import { Snapshot } from './snapshot.js';
 import { newId, nextTask } from './time.js';
 import { Turn } from './turns.js';
+import { UpsertKey } from './upsert_key.js';
 import { tooOld } from './versions.js';
 import { Writes } from './writes.js';
 
@@ -46,6 +47,7 @@ const OPERATIONS = {
   delete: optionsOf('tx.delete()', WRITE),
 };
 const INSERT = optionsOf('tx.insert()', WRITE);
+export const UPSERT = optionsOf('upsert()', { create: ANY, update: ANY }, 'Put the fields into create or update.');
 const ONLY_FIELDS = { onlyFields: orNull(FIELD_NAMES) };
 const TX_READS = {
   get: optionsOf('tx.get()', { expand: NO_JOINS.expand, join: JOINS, ...ONLY_FIELDS }),
@@ -148,6 +150,8 @@ export class Transaction {
   #timestamps;
   /** By the names of their collections. @type {Map<string, NewIds> | undefined} */
   #newIds;
+  /** The last upsert, which the next one waits for. @type {Promise<unknown> | undefined} */
+  #upserting;
   /** The number of writes to documents that already had one. */
   #repeats = 0;
   #calls = 0;
@@ -366,6 +370,49 @@ export class Transaction {
     return ids;
   }
 
+  /** Upserts run one after another, so that two with one key do not both find nothing.
+   *  @param {unknown} collection @param {unknown} givenKey @param {{create?: unknown, update?: any}} [options] */
+  upsert(collection, givenKey, options) {
+    const [name, key] = [nameOf(collection), new UpsertKey(givenKey)];
+    const { create, update } = checkOptions(UPSERT, options);
+    const document = key.newDocument(create ?? {});
+    const patch = update === undefined || update === null ? undefined : copyAsJson(encodePatch(update));
+    if (patch) key.checkPatch(patch);
+    const findAndWrite = async () => {
+      const stored = await this.#findByKey(name, key);
+      if (!stored) {
+        const created = await this.insert(collection, document);
+        key.checkCreated(created);
+        return created;
+      }
+      if (!patch) return reviveDocument(collection, stored);
+      const path = `${segment(name)}/${segment(stored.id)}`;
+      const wasWritten = this.#written.has(path);
+      const step = this.#appendPatch(name, stored.id, update, patch);
+      const patched = wasWritten ? this.#getOverlaid(name, path, `${stored.id}`) : this.#writes.preview(step, stored);
+      return reviveDocument(collection, await patched);
+    };
+    const work = Promise.resolve(this.#upserting).then(findAndWrite);
+    this.#upserting = work;
+    return this.#snapshot.dependOn(work);
+  }
+
+  /** A caseless index allows no other spelling beside an exact match, so only a miss needs to know the indexes.
+   *  @param {string} name @param {UpsertKey} key */
+  async #findByKey(name, key) {
+    const list = (/** @type {string[]} */ caseless) =>
+      this.#list({ name, selection: key.selection(caseless), parameters: { count: false }, limit: 2 });
+    let matches = await list([]);
+    const caseless = matches.length > 0 ? [] : await key.caselessNames(this.#db, name, this.#signal);
+    if (caseless.length > 0) matches = await list(caseless);
+    if (matches.length < 2) return matches[0];
+    const ids = matches.map(({ id }) => id);
+    const detail =
+      `The key of upsert() matches several documents of "${name}", such as "${ids[0]}" and "${ids[1]}". ` +
+      `Remove the duplicates, and declare a unique index on ${key.names.join()}.`;
+    throw new Conflict({ code: 'ambiguous_key', status: 409, detail, ids });
+  }
+
   /** @type {api.Transaction['put']} */
   put(collection, id, document, options) {
     const [idPath, key] = [`/${segment(id)}`, `${nameOf(collection)}/${id}`];
@@ -377,11 +424,17 @@ export class Transaction {
 
   /** @type {api.Transaction['patch']} */
   patch(collection, id, changes, options) {
-    const patch = encodePatch(changes);
-    const step = this.#append('patch', collection, `/${segment(id)}`, copyAsJson(patch), options);
+    this.#appendPatch(collection, id, changes, copyAsJson(encodePatch(changes)), options);
+  }
+
+  /** @param {string | {name: string}} collection @param {api.Id} id @param {unknown} changes
+   *  @param {unknown} body a copy of the encoded changes @param {api.PatchOptions} [options] */
+  #appendPatch(collection, id, changes, body, options) {
+    const step = this.#append('patch', collection, `/${segment(id)}`, body, options);
     step.isMerge = !Array.isArray(changes);
-    if (hasDottedName(changes, patch)) this.#dotted.push(step.write);
+    if (step.isMerge && hasDottedName(changes, body)) this.#dotted.push(step.write);
     this.#partialElements.notePatch(step.path, changes);
+    return step;
   }
 
   /** @type {api.Transaction['delete']} */
@@ -536,8 +589,9 @@ export class Transaction {
     return this.#written.keys();
   }
 
-  /** Without writes there is nothing to send, since the last read has confirmed all others. */
-  async commit() {
+  /** Without writes there is nothing to send, since the last read has confirmed all others.
+   *  @param {(reply: api.Reply) => void} [receive] gets the response, with the stored documents */
+  async commit(receive) {
     const [db, signal, snapshot] = [this.#db, this.#signal, this.#snapshot];
     this.#isSent = true;
     for (;;) {
@@ -551,7 +605,7 @@ export class Transaction {
       await this.#partialElements.check(db, signal);
 
       // The writes can change their form without another run of the function. The checks cannot.
-      const refusal = await this.#send(writes, isFolded);
+      const refusal = await this.#send(writes, isFolded, receive);
       if (!refusal) return;
       if (refusal.code === 'invalid_read') throw snapshot.useOldForm();
       if (refusal.code === 'needs_ordered_writes') snapshot.kinds.noteTables(refusal.problem.tables);
@@ -559,12 +613,14 @@ export class Transaction {
     }
   }
 
-  /** Like sendCommit(), with the errors that the program gets. @param {Write[]} writes @param {boolean} isFolded */
-  async #send(writes, isFolded) {
+  /** Like sendCommit(), with the errors that the program gets. @param {Write[]} writes @param {boolean} isFolded
+   *  @param {(reply: api.Reply) => void} [receive] */
+  async #send(writes, isFolded, receive) {
     const options = { signal: this.#signal, ...this.#turn.commitOptions() };
     try {
       // The checks come last, so that an error's `operation` counts the program's own writes.
-      return await sendCommit(this.#db, [...writes, ...this.#snapshot.checks()], isFolded, options, this.#timestamps);
+      const operations = [...writes, ...this.#snapshot.checks()];
+      return await sendCommit(this.#db, operations, isFolded, options, this.#timestamps, receive);
     } catch (error) {
       if (!(error instanceof CoracleError)) throw error;
       const { operation, problem, detail } = error.problem;

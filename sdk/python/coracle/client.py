@@ -23,6 +23,7 @@ from .runtime import _Tasks, _Threads
 from .signatures import _AsyncReadTogether, _Later, _ReadTogether
 from .sockets import _Sockets
 from .transaction import AsyncTransaction, Transaction, _run_transaction, _Transaction
+from .upsert import _upsert_alone
 
 _Q = TypeVar("_Q", bound=_Queue[Any])
 _Shape = TypeVar("_Shape", bound=Mapping[str, Any])
@@ -67,6 +68,10 @@ class _Client(_Cluster, Generic[_L, _Q]):
         self, function: Callable[[Any], object], combine_writes: bool | None, timestamps: Timestamps
     ) -> Any:
         return await _run_transaction(self, lambda: self._transaction_class(self, combine_writes, timestamps), function)
+
+    async def _upsert(self, collection: object, key: object, create: object, update: object) -> Any:
+        """A collection cannot begin a transaction itself, since transactions depend on collections."""
+        return await _upsert_alone(self, lambda: self._transaction_class(self), collection, key, create, update)
 
     @_block
     async def _transaction_block(self, combine_writes: bool | None, timestamps: Timestamps) -> AsyncIterator[Any]:

@@ -9,7 +9,7 @@ import os
 import time
 from collections.abc import AsyncIterator, Awaitable, Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
-from typing import Any, Literal, cast
+from typing import TYPE_CHECKING, Any, Literal, cast
 
 from .arguments import (
     Expiry, Fields, Id, Timestamps, _collection_name, _conditions, _count, _fields, _flag, _function, _name, _positive,
@@ -57,6 +57,10 @@ from .signatures import _First, _Get, _Later, _List, _Paginate, _Stream
 from .silence import _Silence
 from .sqlmodels import _excluded_columns
 from .turns import _Turn
+from .upsert_keys import Key
+
+if TYPE_CHECKING:
+    from .client import _Client
 
 
 def _encode_patch(db: _Cluster, collection: object, changes: object) -> _EncodedPatch:
@@ -294,6 +298,16 @@ class _Collection(_Named[T]):
         if new is None:
             raise TypeError("The function of update() must return the new document.")
         return _updated(self._db, self._rules, stored, before, new) if before else new
+
+    @_call
+    async def upsert(self, key: Key, *, create: T | Mapping[str, Any] | None = None, update: Patch | None = None) -> T:
+        """Patches the document that has the key with `update`, or adds one with the key and `create`. Returns the
+        stored document. The key's values match as in a unique index, and two matches raise ambiguous_key. Neither
+        option may give a field of the key another value.
+
+        With a model, `create` is an instance, or a dict that gets the model's defaults. Name fields as they are stored,
+        so by their aliases. If the model cannot read the result, nothing is written."""
+        return cast(T, await cast("_Client[Any, Any]", self._db)._upsert(self, key, create, update))
 
     @_call
     async def delete(self, id: Id, *, if_revision: int | None = None) -> bool:

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import os
 import time
+from collections.abc import Callable
 from typing import Any
 
 from .arguments import _conditions, _query, _segment
@@ -15,6 +16,7 @@ from .clock import _backoff_seconds
 from .cluster import _MINIMAL, _Cluster
 from .errors import CoracleError, Document, Unavailable
 from .matches import _raise_if_option_is_unknown
+from .messages import Reply
 from .queries import _document_path
 from .values import _Encoded, _parse_exactly, _stringify
 
@@ -35,21 +37,25 @@ def _closing_operations(path: str) -> list[Document]:
 
 
 async def _send_commit(
-    db: _Cluster, writes: list[str], checks: list[Document], writable_path: str, is_folded: bool, options: Document
+    db: _Cluster, writes: list[str], checks: list[Document], writable_path: str, is_folded: bool, options: Document,
+    receive: Callable[[Reply], None] | None,
 ) -> CoracleError | None:
-    """Returns the leader's refusal if it needs another form, and no copy of the request can ever take effect."""
-    headers = {**_MINIMAL, "Idempotency-Key": os.urandom(16).hex()}
+    """Returns the leader's refusal if it needs another form, and no copy of the request can ever take effect.
+    `receive` asks for the stored documents, and gets the response."""
+    headers = {**({} if receive else _MINIMAL), "Idempotency-Key": os.urandom(16).hex()}
     if is_folded:
-        headers["Prefer"] += ", folded"
+        headers["Prefer"] = "folded" if receive else f"{headers['Prefer']}, folded"
     # The checks come last, so that an error's `operation` counts the program's own writes.
     texts = [*writes, _stringify(checks).removeprefix("[").removesuffix("]")] if checks else writes
     commit = _Encoded(f'{{"operations":[{",".join(texts)}]}}')
 
     async def error_of(body: object) -> CoracleError | None:
         try:
-            await db._request("POST", "/v1/transactions" + _query(**options), body, headers=headers)
+            reply = await db._request("POST", "/v1/transactions" + _query(**options), body, headers=headers)
         except CoracleError as error:
             return error
+        if receive:
+            receive(reply)
         return None
 
     def refuses_form(error: CoracleError) -> bool:

@@ -4,7 +4,9 @@ know their ids before they are sent, so they reserve numbers."""
 from __future__ import annotations
 
 import functools
+import itertools
 from collections.abc import Iterable, Mapping
+from dataclasses import dataclass
 from typing import Any
 
 from .arguments import _query
@@ -37,6 +39,24 @@ async def _reserve_ids(db: _Cluster, collection: str, count: int, given: Iterabl
         return int(reply.body["first"])
     db._schema_kinds.serial.discard(collection)
     return None
+
+
+@dataclass(eq=False)
+class _Insert:
+    collection: str
+    lacks_id: bool
+    has_asked: bool = False
+    number: int | None = None  # It stays None if the collection has no serial ids.
+
+
+async def _reserve_for(db: _Cluster, insert: _Insert, waiting: list[_Insert], given: Iterable[object]) -> None:
+    """Numbers the insert, and those that wait behind it. It stops at one with its own id, since later numbers must lie
+    above that."""
+    later = (each for each in waiting[waiting.index(insert):] if each.collection == insert.collection)
+    inserts = list(itertools.takewhile(lambda each: each.lacks_id and not each.has_asked, later))
+    first = await _reserve_ids(db, insert.collection, len(inserts), given)
+    for position, each in enumerate(inserts):
+        each.has_asked, each.number = True, first and first + position
 
 
 def _lacks_id(document: object) -> bool:

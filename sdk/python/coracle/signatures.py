@@ -12,8 +12,10 @@ from .errors import Document
 from .filters import Filter
 from .joins import Join, _Relationships
 from .models import _Storable
+from .patches import Patch
 from .queries import Collation, Expand, Row, T, Words, _Named, _Source
 from .reads import Read, View
+from .upsert_keys import Key
 
 _Plain = TypeVar("_Plain", covariant=True)
 _Expanded = TypeVar("_Expanded", covariant=True)
@@ -381,6 +383,30 @@ class _AsyncTransactionInsert(Protocol):
 
     @overload
     def __call__(self, collection: Id, document: _Storable, *, expires_in: int | None = None) -> _Later[Document]: ...
+
+
+class _TransactionUpsert(Protocol):
+    @overload
+    def __call__(
+        self, collection: _Named[T], key: Key, *, create: _Storable | None = None, update: Patch | None = None
+    ) -> T: ...
+
+    @overload
+    def __call__(
+        self, collection: Id, key: Key, *, create: _Storable | None = None, update: Patch | None = None
+    ) -> Document: ...
+
+
+class _AsyncTransactionUpsert(Protocol):
+    @overload
+    def __call__(
+        self, collection: _Named[T], key: Key, *, create: _Storable | None = None, update: Patch | None = None
+    ) -> _Later[T]: ...
+
+    @overload
+    def __call__(
+        self, collection: Id, key: Key, *, create: _Storable | None = None, update: Patch | None = None
+    ) -> _Later[Document]: ...
 
 
 class _ReadTogether(Protocol):

@@ -6,7 +6,7 @@ a request leaves the earlier ones out if its results already were so at the last
 then has touched them (dependencies.py).
 
 A read with an overlay is not repeated. The node names plain reads on which its result depends, and these count as the
-transaction's reads."""
+transaction's reads. Reads of written documents that wait together, as those of inserts do, become one such list."""
 
 from __future__ import annotations
 
@@ -23,6 +23,7 @@ from .calls import _Awaiting
 from .cluster import _Cluster
 from .dependencies import _OverlayDependencies, _ReadDependencies
 from .errors import Conflict, CoracleError, Document, Unavailable, _is_from_signal
+from .ids import _id_value
 from .matches import _PAGE_MAX, _fetch_reads, _is_of_one_document
 from .queries import _document_path
 from .values import _stringify
@@ -81,6 +82,14 @@ class _Reader:
     caller: object  # its thread or task
     is_exact: bool  # Its result goes back to a node, so its numbers must not pass the client's parse_float.
     outcome: Document | Exception | None = None
+    is_alone: bool = False  # No list of written documents can serve it.
+
+    def reads_own_document(self) -> bool:
+        """Tells whether it only waits for a whole document after its ordered writes."""
+        if self.outcome is not None or self.is_alone or self.read.keys() != {"path", "overlay"}:
+            return False
+        overlay = self.read["overlay"]
+        return len(overlay) == 1 and overlay[0]["path"] == self.read["path"] and "writes" in overlay[0]
 
 
 class _Snapshot:
@@ -111,6 +120,8 @@ class _Snapshot:
             if isinstance(self._db, _Awaiting):
                 await self._db._runtime.sleep(0)  # The other tasks of a gather() add their reads now.
             async with self._mutex:
+                while reader.reads_own_document():
+                    await self._serve_own_documents(reader)
                 if reader.outcome is None:
                     others = [each for each in self._readers.copy() if each.outcome is None and not each.is_exact]
                     self._is_exact = reader.is_exact
@@ -171,6 +182,43 @@ class _Snapshot:
         readers_of = Counter(keys)
         for key, reader in zip(keys, readers):  # Two readers must not share a document, which either may change.
             reader.outcome = copy.deepcopy(results[key]) if readers_of[key] > 1 else results[key]
+
+    async def _serve_own_documents(self, first: _Reader) -> None:
+        """Serves the reader, and the like ones of its collection, with one list. If that is refused, each reads alone,
+        and so gets its own error."""
+        await self._let_others_join()
+        collection = first.read["path"].partition("/")[0]
+        readers: dict[str, _Reader] = {}  # by their ids
+        for reader in filter(_Reader.reads_own_document, [first, *self._readers]):
+            name, _, id = reader.read["path"].partition("/")
+            if name == collection and len(readers) < _PAGE_MAX:
+                readers.setdefault(unquote(id), reader)
+        page: Document = {"documents": [], "next": None}
+        if len(readers) > 1:
+            ids = list(dict.fromkeys([*readers, *map(_id_value, readers)]))
+            read = {"path": collection, "filter": {"id": {"in": ids}}, "count": False, "limit": len(readers)}
+            overlay, self._is_exact = [each.read["overlay"][0] for each in readers.values()], True
+            try:
+                page = await self._confirm_overlaid({**read, "overlay": overlay})
+            except Unavailable as error:
+                for reader in readers.values():
+                    reader.outcome = error
+            except CoracleError:
+                pass
+        for document in page["documents"]:
+            readers[str(document["id"])].outcome = {"document": document}
+        for reader in readers.values():  # A large page ends early. The other readers then share the next list.
+            reader.is_alone = page["next"] is None or not page["documents"]
+
+    async def _let_others_join(self) -> None:
+        """Calls that have started together come apart: load_kinds() polls, and a mutex frees one task in each turn."""
+        runtime, waiting = self._db._runtime, 0
+        while any(not reader.read for reader in self._readers.copy()):
+            await runtime.sleep(0.001)
+        while isinstance(self._db, _Awaiting) and waiting < len(self._readers):
+            waiting = len(self._readers)
+            for _ in range(_LOOP_TURNS):
+                await runtime.sleep(0)
 
     async def _confirm(self, wanted: dict[str, Document]) -> dict[str, Document]:
         self.require_open()

@@ -19,9 +19,9 @@ from .calls import _Awaiting, _Blocking, _call
 from .claim import _WRITE_ATTEMPTS_MAX, _Claim, _new_job
 from .clock import _new_id
 from .cluster import _Cluster
-from .collection import AsyncCollection, _aliased_names, _encode_patch
+from .collection import AsyncCollection, _aliased_names, _encode_patch, _prepare_patch
 from .commit import _operation, _send_commit
-from .documents import _document, _dump_in_patch, _returned_document, _with_rules
+from .documents import _document, _dump_in_patch, _returned_document, _warn_of_outdated, _with_rules
 from .errors import _MISMATCH, Conflict, CoracleError, Document, _is_from_signal
 from .field_rules import _rules_of
 from .filters import Filter
@@ -30,6 +30,7 @@ from .ids import _get_by_ids
 from .joins import Join, _joined_collections, _Joining, _without_joined
 from .lists import _check_unstored, _Pages
 from .matches import _LONG_PAGE_MAX, _too_old
+from .messages import Reply
 from .models import _Storable
 from .names import _UnstoredName
 from .partial import _PartialElements
@@ -40,14 +41,15 @@ from .queries import (
     Collation, Expand, Page, _count_query, _document_path, _first_query, _groups_query, _list_query, _load,
     _matches_to_change, _model_of, _Query, _Source,
 )
-from .serial_ids import _id_type, _lacks_id, _refuse_undeclared_serial, _reserve_ids
+from .serial_ids import _id_type, _Insert, _lacks_id, _refuse_undeclared_serial, _reserve_for
 from .signatures import (
     _AsyncTransactionFirst, _AsyncTransactionGet, _AsyncTransactionGetMany, _AsyncTransactionInsert,
-    _AsyncTransactionList, _TransactionFirst, _TransactionGet, _TransactionGetMany, _TransactionInsert,
-    _TransactionList,
+    _AsyncTransactionList, _AsyncTransactionUpsert, _TransactionFirst, _TransactionGet, _TransactionGetMany,
+    _TransactionInsert, _TransactionList, _TransactionUpsert,
 )
 from .snapshot import _Snapshot
 from .turns import _Turn
+from .upsert_keys import Key, _UpsertKey
 from .values import _stringify
 from .writes import _Writes
 
@@ -66,7 +68,7 @@ _ChangeMethod = TypeVar("_ChangeMethod", bound=Callable[..., Any])
 
 
 def _required(change: _ChangeMethod) -> _ChangeMethod:
-    """Counts an insert or a change by filter as soon as it is called, so that the commit notices a missing await."""
+    """Counts a write that reads as soon as it is called, so that the commit notices a missing await."""
 
     @functools.wraps(change)
     def begin(tx: _Transaction, *arguments: Any, **options: Any) -> Any:
@@ -115,7 +117,9 @@ class _Transaction:
         self._unmasked: dict[str, Document | None] = {}  # by path: the documents that were read with masked fields
         self._partial_elements = _PartialElements()
         self._unfinished_changes = 0
-        self._change_mutex = db._runtime.new_mutex()
+        self._change_mutex, self._upsert_mutex = db._runtime.new_mutex(), db._runtime.new_mutex()
+        self._inserts: list[_Insert] = []  # They wait for the mutex, in the order of their calls.
+        self._receive: Callable[[Reply], None] | None = None  # It gets the commit's response, with the documents.
         self._locks: dict[int, _Lock[Any]] = {}  # The operation at each index tests that lock.
         self._claims: dict[int, _Claim] = {}  # The operation at each index finishes that job.
         self._unchecked: list[tuple[str, Id, _EncodedPatch]] = []  # These patches have dotted names.
@@ -310,20 +314,82 @@ class _Transaction:
         """Like add(), but returns the document with its id and a table's defaults. The commit sets the timestamps
         anew. A serial id is reserved at once, so a run that fails or is repeated leaves a gap."""
         try:
-            self._snapshot.require_open()
-            name, rules = _collection_name(collection), _rules_of(collection)
-            async with self._change_mutex:  # Inserts that begin together are numbered in the order of their calls.
-                if _lacks_id(document):
-                    if number := await _reserve_ids(self._db, name, 1, self._writes.created_ids(name)):
-                        document = {**_returned_document(self._db, rules, document, number), "id": number}
-                    else:
-                        _refuse_undeclared_serial(name, rules.model)
-                id = self.add(collection, document, expires_in=expires_in)
+            id = await self._add_numbered(collection, document, expires_in)
         finally:
             self._unfinished_changes -= 1
-        completed = await self._get(name, _name(id), {})
+        completed = await self._get(_collection_name(collection), _name(id), {})
         self._note_unmasked(collection, id, completed)
         return _load(collection, completed)
+
+    async def _add_numbered(self, collection: _Source, document: _Storable, expires_in: int | None = None) -> str | int:
+        """Inserts that begin together share a reservation, and are numbered in the order of their calls."""
+        self._snapshot.require_open()
+        name, rules = _collection_name(collection), _rules_of(collection)
+        self._inserts.append(insert := _Insert(name, _lacks_id(document)))
+        try:
+            if isinstance(self._db, _Awaiting) and any(each.lacks_id for each in self._inserts):
+                await self._db._runtime.sleep(0)  # The other tasks of a gather() add their inserts now.
+            async with self._change_mutex:
+                if insert.lacks_id and not insert.has_asked:
+                    await _reserve_for(self._db, insert, self._inserts.copy(), self._writes.created_ids(name))
+                if insert.number:
+                    document = {**_returned_document(self._db, rules, document, insert.number), "id": insert.number}
+                elif insert.lacks_id:
+                    _refuse_undeclared_serial(name, rules.model)
+                return self.add(collection, document, expires_in=expires_in)
+        finally:
+            self._inserts.remove(insert)
+
+    @_call
+    @_required
+    async def upsert(
+        self, collection: _Source, key: Key, *, create: _Storable | None = None, update: Patch | None = None
+    ) -> Any:
+        """Like a collection's upsert(), but the result is that of insert() or get(). Upserts run one after another, and
+        patching a document twice needs combine_writes. If one fails, the whole transaction fails."""
+        name, rules = _collection_name(collection), _rules_of(collection)
+        upsert_key = _UpsertKey(self._db, rules, key)
+        async with self._upsert_mutex:  # Otherwise two upserts with one key could both find nothing.
+            new = await upsert_key.new_document(name, {} if create is None else create)
+            if update is not None:
+                upsert_key.check_patch((await _prepare_patch(self._db, collection, update)).body)
+            document = await self._find_by_key(name, upsert_key)
+            if document is None:
+                document = await self._get(name, _name(await self._add_numbered(collection, new)), {})
+                upsert_key.check_created(document)
+            elif update is not None:
+                document = await self._patch_and_get(collection, document, update)
+                _warn_of_outdated(self._db, rules, document)
+            self._note_unmasked(collection, document["id"], document)
+            result = _load(collection, document)
+            self._unfinished_changes -= 1
+        return result
+
+    async def _find_by_key(self, name: str, key: _UpsertKey) -> Any:
+        """A caseless index allows no other spelling beside an exact match, so only a miss needs to know the indexes."""
+        async def find(caseless: set[str]) -> builtins.list[Document]:
+            query = _Query(name, key.selection(caseless), {"count": False}, limit=2)
+            return (await self._list(name, query, {})).documents
+
+        matches = await find(set())
+        if not matches and (caseless := await key.caseless_names(name)):
+            matches = await find(caseless)
+        if len(matches) < 2:
+            return next(iter(matches), None)
+        ids = [each["id"] for each in matches]
+        detail = (
+            f'The key of upsert() matches several documents of "{name}", such as "{ids[0]}" and "{ids[1]}". '
+            f"Remove the duplicates, and declare a unique index on {','.join(key.names)}."
+        )
+        raise Conflict({"code": "ambiguous_key", "status": 409, "detail": detail, "ids": ids})
+
+    async def _patch_and_get(self, collection: _Source, found: Document, changes: Patch) -> Any:
+        name, id = _collection_name(collection), _name(found["id"])
+        was_written = id in self._targets.get(name, {})
+        self.patch(collection, id, changes)
+        if was_written:
+            return await self._get_overlaid(name, id, {})
+        return await self._writes.preview(self._writes.step(self._targets[name][id]), found)
 
     def put(
         self, collection: _Source, id: Id, document: _Storable, *, expires_in: Expiry = None,
@@ -514,7 +580,7 @@ class _Transaction:
         if self._unfinished_changes:
             raise TypeError(
                 "delete_all() or patch_all() has failed or was not awaited, so nothing is committed. "
-                "insert() must be awaited too."
+                "The same holds for upsert(), and insert() must be awaited too."
             )
         for collection, id, patch in self._unchecked:
             await AsyncCollection[Document](self._db, collection)._check_names(id, patch)
@@ -557,7 +623,7 @@ class _Transaction:
             return None
         checks, writable_path = self._snapshot.checks(), _document_path(next(iter(self._targets)), 0)
         try:
-            return await _send_commit(self._db, writes, checks, writable_path, is_folded, self._options)
+            return await _send_commit(self._db, writes, checks, writable_path, is_folded, self._options, self._receive)
         except CoracleError as error:
             if error.code == "duplicate_operation":
                 error.problem["detail"] += _ONE_WRITE
@@ -579,16 +645,18 @@ class Transaction(_Transaction, _Blocking):
     first: _TransactionFirst  # type: ignore[assignment]
     insert: _TransactionInsert  # type: ignore[assignment]
     list: _TransactionList  # type: ignore[assignment]
+    upsert: _TransactionUpsert  # type: ignore[assignment]
 
 
 class AsyncTransaction(_Transaction, _Awaiting):
-    """A Transaction whose reads are awaited. So are insert(), patch_all() and delete_all(), but no other writes."""
+    """A Transaction whose reads are awaited. Of its writes, only insert, upsert, patch_all and delete_all are."""
 
     get: _AsyncTransactionGet  # type: ignore[assignment]
     get_many: _AsyncTransactionGetMany  # type: ignore[assignment]
     first: _AsyncTransactionFirst  # type: ignore[assignment]
     insert: _AsyncTransactionInsert  # type: ignore[assignment]
     list: _AsyncTransactionList  # type: ignore[assignment]
+    upsert: _AsyncTransactionUpsert  # type: ignore[assignment]
 
 
 async def _run_transaction(db: _Cluster, begin: Callable[[], _Transaction], function: Callable[[Any], object]) -> Any:

@@ -4,15 +4,14 @@ import { readFileSync } from 'node:fs';
 
 const BLOCK = /^```(\w*)\n([^]*?)^```$/gm;
 const FIRST_PROGRAMS = { js: 'docs/clients.md', python: 'docs/python.md' };
-const IN_BOTH = ['docs/transactions.md', 'docs/recipes.md'];
 
 /** The pages that have a program, by its language. */
 export const PROGRAMS = {
   js: [
-    'README.md', 'docs/clients.md', 'docs/relations.md', ...IN_BOTH, 'docs/reference/transactions.md',
-    'docs/reference/frameworks.md',
+    'README.md', 'docs/clients.md', 'docs/relations.md', 'docs/transactions.md', 'docs/recipes.md',
+    'docs/reference/transactions.md', 'docs/reference/frameworks.md',
   ],
-  python: ['docs/python.md', ...IN_BOTH, 'docs/reference/python.md'],
+  python: ['docs/python.md', 'docs/transactions.md', 'docs/reference/python.md'],
 };
 
 function blocksOf(page, language) {

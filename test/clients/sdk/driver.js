@@ -87,6 +87,8 @@ const COMMANDS = {
   finish_reading: () => job.finish(obeyingFunction()),
   tx: (method, ...rest) =>
     method === 'holding' ? transaction.holding(lock) : transaction[camelCase(method)](...rest),
+  tx_together: (calls) => Promise.all(calls.map(([method, ...rest]) => transaction[camelCase(method)](...rest))),
+  upserts: (name, keys, options) => Promise.all(keys.map((key) => db.collection(name).upsert(key, options))),
   async increments(name, id, n) {
     const increase = async (tx) => tx.put(name, id, { n: ((await tx.get(name, id))?.n ?? 0) + 1 });
     await Promise.all(Array.from({ length: n }, () => db.transaction(increase)));

@@ -25,6 +25,9 @@ from coracle import AsyncCoracle, Coracle, CoracleError, Row, exclude, include, 
 
 IS_ASYNC = sys.argv[1:] == ["async"]
 SAYING = threading.Lock()
+AWAITED_IN_TRANSACTION = (
+    "get", "list", "count", "groups", "first", "get_many", "insert", "upsert", "delete_all", "patch_all"
+)
 TASKS = []  # The event loop keeps only weak references to its tasks.
 
 
@@ -106,6 +109,13 @@ def in_background(coroutine):
 async def result_of(call):
     assert isinstance(call, Awaitable) == IS_ASYNC
     return await call if IS_ASYNC else call
+
+
+async def together(coroutines):
+    if IS_ASYNC:
+        return await asyncio.gather(*coroutines)
+    with ThreadPoolExecutor(len(coroutines)) as threads:
+        return list(threads.map(run_blocking, coroutines))
 
 
 async def items_of(loop):
@@ -208,9 +218,15 @@ class Commands:
         return await self.transact(self.job)
 
     async def tx(self, method, *values, **options):
-        if method in ("get", "list", "count", "groups", "first", "get_many", "insert", "delete_all", "patch_all"):
+        if method in AWAITED_IN_TRANSACTION:
             return await result_of(getattr(self.current, method)(*values, **options))
         return self.collect(self.current, [[method, *values, options]])[0]
+
+    async def tx_together(self, calls):
+        return await together([self.tx(method, *rest[:-1], **rest[-1]) for method, *rest in calls])
+
+    async def upserts(self, name, keys, **options):
+        return await together([self.collection(name, "upsert", key, **options) for key in keys])
 
     async def increments(self, name, id, n):
         async def increase(tx):

@@ -1,11 +1,11 @@
 """Goal: with a node of 0.7.0, whose program is CORACLE_OLD_BIN, each call that needs 0.8.0 says so and changes nothing.
-tx.insert works there too."""
+tx.insert and upsert work there too."""
 
 import os
 from typing import Any
 
 import pytest
-from test_cases import methods_of, stored
+from test_cases import increment, methods_of, stored
 from test_relations import DONE, SERIAL
 from test_transactions import begin, end
 
@@ -42,3 +42,12 @@ def test_an_old_node(connect: Any, cluster: Any, name: str) -> None:
     ]
     assert [error for error in errors if error.get("code") != "cluster_too_old"] == []
     assert stored(cluster, name) == [document] and call("get_schema") is None
+
+
+def test_upsert(connect: Any, cluster: Any, name: str) -> None:
+    call, _ = methods_of(connect(), name)
+    call("schema", {"properties": {"email": {"type": "string"}, "n": SERIAL["n"]}}, table=True)
+    call("index", "email", unique="caseless")
+    ada = call("upsert", {"email": "ada@example.org"})
+    patched = call("upsert", {"email": "ADA@example.org"}, update={"n": increment(1)})
+    assert [patched] == stored(cluster, name) == [{**ada, "n": 1}]

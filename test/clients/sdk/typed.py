@@ -145,6 +145,9 @@ print(users.paginate().documents[0].nmae)  # type: ignore
 users.live(window={"offset": 1})  # type: ignore
 users.delete_all({}, match="ada")  # type: ignore
 db.collection("users", User)  # type: ignore
+print(users.upsert({"name": "Ada"}).nmae)  # type: ignore
+print(db.transaction(lambda tx: tx.upsert(users, {"name": "Ada"})).nmae)  # type: ignore
+users.upsert({"name": "Ada"}, {"age": 3})  # type: ignore
 
 
 async def main() -> None:
@@ -160,6 +163,9 @@ async def main() -> None:
                 await job.fail(subjects[0])
         await db.queue("mail").work(send_later, concurrency=4)
         ticket = await db.transaction(first_ticket)
+        ticket = await later.upsert({"subject": "Help"}, create=ticket, update={"replies": increment()})
+        async with db.transaction() as tx:
+            ticket = await tx.upsert(later, {"subject": "Help"}, create={"replies": 0})
         page, total = await db.read(lambda view: (view.page(later), view.count(later)))
 
         await later.add({"subjcet": "Help"})  # type: ignore

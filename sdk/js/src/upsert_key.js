@@ -1,0 +1,145 @@
+// The key of an upsert: how it finds its document, and how a new or patched document keeps it.
+//
+// A write that lost the key would make each repetition of the upsert add another document. So it is refused.
+
+import { copyAsJson, newDocumentOf, operationsOfMerge, stepsOfPath } from './encode.js';
+import { idValue } from './ids.js';
+import { ExactNumber } from './json.js';
+import { ID, check, describeValue, isPlainObject } from './options.js';
+import { childOf, isEqual, setField } from './patch.js';
+import { isDate } from './realms.js';
+import { readUnlessHidden } from './schema_kinds.js';
+
+/** @import { Coracle } from './client.js' */
+/** @import { Selection } from './filter.js' */
+/** @import { Kind } from './options.js' */
+
+/** `value` is in its JSON form. @typedef {{name: string, steps: string[], value: any}} KeyField */
+
+const BEGINS_AS_TIME = /^\d{4}-\d\d-\d\d[t ]\d\d:/i;
+/** @type {Kind} */
+const KEY = {
+  takes: "an object with at least one field, such as { email: 'ada@example.org' }",
+  test: (key) => isPlainObject(key) && Object.keys(key).length > 0,
+};
+/** @type {Kind} */
+const KEY_VALUE = {
+  takes: 'a string, a number, a boolean or a date. Name a nested field by its path, such as "address.city"',
+  test: (value) =>
+    ['string', 'boolean', 'bigint'].includes(typeof value) || Number.isFinite(value) || value instanceof ExactNumber ||
+    (isDate(value) && !Number.isNaN(+value)),
+};
+
+/** @param {string[]} steps @param {string[]} start */
+const beginsWith = (steps, start) => start.every((step, i) => step === steps[i]);
+
+/** @param {string[]} a @param {string[]} b */
+const isSamePath = (a, b) => a.length === b.length && beginsWith(a, b);
+
+/** @param {unknown} holder @param {string[]} steps */
+const valueAt = (holder, steps) => steps.reduce(childOf, holder);
+
+/** @param {Pick<KeyField, 'steps'>} field */
+const isIdField = ({ steps }) => isSamePath(steps, ['id']);
+
+/** The ids 7 and "7" name one document. @param {KeyField} field @param {unknown} value */
+const isKeyValue = (field, value) => (isIdField(field) ? `${field.value}` === `${value}` : isEqual(field.value, value));
+
+/** @param {unknown} value */
+const isTime = (value) => typeof value === 'string' && BEGINS_AS_TIME.test(value);
+
+/** @param {KeyField} field */
+const hasCase = ({ value }) => typeof value === 'string' && /[a-z]/i.test(value) && !isTime(value);
+
+/** @param {[string, unknown]} entry @returns {KeyField} */
+function keyFieldOf([name, value]) {
+  const steps = stepsOfPath(name);
+  if (steps.includes('*')) throw new TypeError(`The key of upsert() has "${name}". Name a single value, without *.`);
+  check(`The value of "${name}" in the key of upsert()`, isIdField({ steps }) ? ID : KEY_VALUE, value);
+  return { name, steps, value: copyAsJson(value, name) };
+}
+
+export class UpsertKey {
+  #fields;
+
+  /** @param {any} key */
+  constructor(key) {
+    this.#fields = Object.entries(check('The key of upsert()', KEY, key)).map(keyFieldOf);
+  }
+
+  get names() {
+    return this.#fields.map(({ name }) => name);
+  }
+
+  /** Unlike a program's filter, this one takes no number as text.
+   *  @param {string[]} [caseless] the names of the fields that ignore case @returns {Selection} */
+  selection(caseless = []) {
+    const conditionOf = (/** @type {KeyField} */ field) => {
+      const { name, value } = field;
+      if (caseless.includes(name)) return { eqCaseless: value };
+      return isIdField(field) ? { in: [`${value}`, idValue(`${value}`)] } : { eq: value };
+    };
+    const whole = Object.fromEntries(this.#fields.map((field) => [field.name, conditionOf(field)]));
+    return { conditions: [], rest: whole, whole, released: undefined };
+  }
+
+  /** Returns the names of the fields that ignore case: those of each caseless unique index that has only fields of the
+   *  key. The answer is not kept, since an outdated one could choose another user's document. If a proxy hides the
+   *  indexes, there are none, and the commit refuses another spelling as not unique.
+   *  @param {Coracle} db @param {string} collection @param {AbortSignal} [signal] */
+  async caselessNames(db, collection, signal) {
+    if (!this.#fields.some(hasCase)) return [];
+    const rows = await readUnlessHidden(db, collection, 'GET', '/v1/indexes', { signal });
+    const ownField = (/** @type {string} */ name) =>
+      this.#fields.find(({ steps }) => isSamePath(steps, stepsOfPath(name)));
+    const indexed = (Array.isArray(rows) ? rows : [])
+      .filter((index) => index?.collection === collection && index.unique === 'caseless')
+      .map((index) => index.fields.map(ownField))
+      .filter((fields) => !fields.includes(undefined));
+    return indexed.flat().filter(hasCase).map(({ name }) => name);
+  }
+
+  /** Returns a copy of `create` with the key. A null there is no value. @param {unknown} create */
+  newDocument(create) {
+    const document = copyAsJson(newDocumentOf(create));
+    for (const field of this.#fields) {
+      let holder = document;
+      for (const [i, step] of field.steps.entries()) {
+        const isMissing = isPlainObject(holder) && (childOf(holder, step) ?? null) === null;
+        if (isMissing) setField(holder, step, i === field.steps.length - 1 ? field.value : {});
+        holder = childOf(holder, step);
+      }
+      if (!isKeyValue(field, holder)) {
+        throw new TypeError(`The option create of upsert() contradicts the key's "${field.name}". Leave that field out.`);
+      }
+    }
+    return document;
+  }
+
+  /** Refuses a patch that may change a field of the key. @param {any} patch as it is sent */
+  checkPatch(patch) {
+    for (const { op, path, from, value } of Array.isArray(patch) ? patch : operationsOfMerge(patch)) {
+      const changes = (/** @type {KeyField} */ field, /** @type {unknown} */ pointer) => {
+        if (typeof pointer !== 'string' || op === 'test') return false;
+        const steps = pointer === '' ? [] : stepsOfPath(pointer);
+        if (!beginsWith(field.steps, steps)) return beginsWith(steps, field.steps);
+        return !(['add', 'replace'].includes(op) && isKeyValue(field, valueAt(value, field.steps.slice(steps.length))));
+      };
+      const changed = this.#fields.find((field) => changes(field, path) || (op === 'move' && changes(field, from)));
+      if (changed) {
+        const remedy = 'Leave that field out, or use patch().';
+        throw new TypeError(`The option update of upsert() would change the key's "${changed.name}". ${remedy}`);
+      }
+    }
+  }
+
+  /** A table converts times, and sets its timestamps itself. @param {object} created as the node has completed it */
+  checkCreated(created) {
+    for (const field of this.#fields) {
+      const stored = copyAsJson(valueAt(created, field.steps) ?? null);
+      if (isKeyValue(field, stored) || (isTime(stored) && Date.parse(stored) === Date.parse(field.value))) continue;
+      const remedy = 'Choose a field that the table does not set.';
+      throw new TypeError(`The new document would have ${describeValue(stored)} in the key's "${field.name}". ${remedy}`);
+    }
+  }
+}

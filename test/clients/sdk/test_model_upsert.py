@@ -1,0 +1,118 @@
+"""Goal: upsert() works with dataclasses, pydantic and SQLModel as add() and patch() do, in both Python clients."""
+
+import importlib.util
+import uuid
+from dataclasses import dataclass, field
+from datetime import datetime, timezone
+from decimal import Decimal
+from typing import Optional
+
+import pytest
+from pydantic import BaseModel, Field, validator
+from test_model_faults import db, plain  # noqa: F401
+from test_python_tables import client, run  # noqa: F401
+
+from coracle import CreatedAt, Serial, increment
+
+# flake8 takes the imported fixtures for names that the tests redefine.
+# flake8: noqa: F811
+
+ADA = {"email": "ada@example.org"}
+NOON = datetime(2026, 3, 1, 12, tzinfo=timezone.utc)
+
+
+class User(BaseModel):
+    id: Serial = None
+    email: str
+    name: str
+    visits: int = 0
+    credit: Decimal = Decimal(0)
+    token: uuid.UUID = Field(default_factory=uuid.uuid4)
+    paid_at: Optional[datetime] = Field(None, alias="paidAt")
+    created: CreatedAt = None
+
+
+@dataclass
+class Visit:
+    at: datetime
+    page: Optional[str] = None
+    tags: list[str] = field(default_factory=list)
+    id: Optional[str] = None
+
+
+def test_pydantic_in_a_table(cluster, client, run, name, plain):
+    users = client(cluster.leader.url).collection(name, model=User)
+    run(users.schema(User, table=True))
+    ada = run(users.upsert(ADA, create={"name": "Ada"}))
+    assert (ada.id, ada.name) == (1, "Ada") and ada.created and ada == run(users.get(1))
+    again = run(users.upsert(ADA, create=User(**ADA, name="Eve"), update={"visits": increment(), "credit": "1.50"}))
+    assert (again.name, again.visits, again.credit, again.token) == ("Ada", 1, Decimal("1.5"), ada.token)
+    bob = run(users.upsert({"paidAt": NOON}, create=User(email="bob@example.org", name="Bob")))
+    assert (bob.id, bob.paid_at) == (2, NOON) and run(users.upsert({"paidAt": NOON})) == bob
+
+    before = list(plain.list())
+    with pytest.raises(TypeError, match="contradicts the key"):
+        run(users.upsert({"email": "cy@example.org"}, create=ada))
+    for key, create in (({"paid_at": NOON}, None), (ADA, {"paid_at": NOON})):
+        with pytest.raises(TypeError, match='stores "paid_at" as "paidAt"'):
+            run(users.upsert(key, create=create))
+    with pytest.raises(ValueError, match="name"):
+        run(users.upsert({"email": "cy@example.org"}))
+    with pytest.raises(ValueError, match="visits"):
+        run(users.upsert(ADA, update={"visits": "many"}))
+    assert list(plain.list()) == before
+
+
+def test_a_dataclass(db, name, plain):
+    visits = db.collection(name, model=Visit)
+    first = visits.upsert({"at": NOON})
+    assert plain.get(first.id) == {"id": first.id, "at": "2026-03-01T12:00:00.000Z", "page": None, "tags": []}
+    second = db.transaction(lambda tx: tx.upsert(visits, {"page": "home", "id": "b"}, create=Visit(NOON, tags=["new"])))
+    assert second == visits.get("b") == Visit(NOON, "home", ["new"], "b")
+
+
+def test_the_alias_of_the_id(db, name):
+    class Note(BaseModel):
+        key: str = Field(alias="_id")
+        text: str = ""
+
+    notes = db.collection(name, model=Note)
+    assert notes.upsert({"_id": "a"}).key == "a"
+    assert notes.upsert({"_id": "a"}, update={"text": "b"}) == notes.get("a") == Note(_id="a", text="b")
+
+
+@pytest.mark.filterwarnings("ignore::DeprecationWarning")
+def test_a_derived_key_is_not_doubled(db, name, plain):
+    class Member(BaseModel):
+        email: str
+        _lower = validator("email", allow_reuse=True)(lambda value: value.lower())
+
+    members = db.collection(name, model=Member, derived="email")
+    with pytest.raises(TypeError, match='key\'s "email"'):
+        members.upsert({"email": "ADA@example.org"})
+    assert members.upsert(ADA) == members.upsert(ADA) and plain.count() == 1
+
+
+def test_a_caught_failure_commits_nothing(db, name, plain):
+    visits = db.collection(name, model=Visit)
+    with pytest.raises(TypeError, match="upsert"), db.transaction() as tx, pytest.raises(ValueError):
+        tx.upsert(visits, {"at": "never"})
+    assert plain.count() == 0
+
+
+@pytest.mark.skipif(not importlib.util.find_spec("sqlmodel"), reason="it needs SQLModel, which `make test-pydantic` has")
+def test_sqlmodel(db, name):
+    import sqlmodel
+
+    class Account(sqlmodel.SQLModel, table=True):
+        id: Serial = sqlmodel.Field(default=None, primary_key=True)
+        email: str
+        visits: int = 0
+        secret: str = sqlmodel.Field(default="", exclude=True)
+
+    accounts = db.collection(name, model=Account, store_excluded=True)
+    accounts.schema(Account, table=True)
+    assert accounts.upsert(ADA, create=Account(secret="a")).id == 1
+    assert accounts.upsert({"email": "bob@example.org"}, create={"secret": "b"}).secret == "b"
+    ada = accounts.upsert(ADA, update={"visits": increment()})
+    assert (ada.id, ada.visits, ada.secret) == (1, 1, "a")
