@@ -63,6 +63,10 @@ void old_names_note_schema(struct store *store, struct slice collection, struct 
 
 /* ---- Asking ---- */
 
+uint64_t store_old_names_since(const struct store *store) {
+  return store->old_names.since;
+}
+
 bool store_may_have_old_names_after(const struct store *store, uint64_t revision) {
   return store->old_names.latest > revision;
 }

@@ -11,6 +11,8 @@
 
 enum { STORE_OLD_NAMES_MAX = 1024 };
 
+/* Returns the revision after which the store remembers all names. */
+uint64_t store_old_names_since(const struct store *);
 /* Returns false if no table can have removed or renamed a field after that revision. */
 bool store_may_have_old_names_after(const struct store *, uint64_t revision);
 /* Returns false if the collection's schema is newer than that revision, and the store has forgotten what

@@ -295,6 +295,7 @@ enum api_action api_request(struct api *api, const struct api_view *view, struct
                       call->grant == api->grants.anyone && !request_is_forwarded(request);
   if (!is_well_formed(&x)) return API_RESPONDED;
   if (call->forwards_alone) call->is_shared = false;
+  if (!slice_to_u64(preference_value(request, "fields-since"), &call->fields_since)) call->fields_since = 0;
 
   /* The request is valid. Call its endpoint if this node is the right one for it. */
   enum api_action action;

@@ -24,6 +24,7 @@
 #include "endpoints/endpoints.h"
 #include "endpoints/shapes.h"
 #include "endpoints/strict/feed.h"
+#include "endpoints/strict/stale_names.h"
 #include "query/shortlist.h"
 #include "watch/tail.h"
 #include "watch/watchers.h"
@@ -479,7 +480,7 @@ static bool begin_reading(const struct exchange *x, struct feed *f) {
   f->tail.watcher = &f->watcher;
   f->scope = f->followed.n == 0 ? scope_of(x->call->grant) : 0;
   f->grant_revision = x->call->grant->revision;
-  f->names_index = applied;
+  f->names_index = names_index_of(x, applied);
   return f->reads = true;
 }
 

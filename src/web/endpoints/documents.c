@@ -68,7 +68,7 @@ static enum api_action propose_delete(struct exchange *x, struct command *comman
 }
 
 /* Most documents pass their schema and references in a moment. A long check needs a job, and so do a refusal,
- * a pending parent, and a replacement in a table with timestamps. */
+ * a pending parent, a replacement in a table with timestamps, and Prefer: fields-since. */
 static enum api_action propose_document(struct exchange *x, struct command *put, bool has_inserted_id) {
   enum { UNITS_MAX = 2 * BODY_SMALL_BYTES };
   struct conformance conformance = {0};
@@ -80,7 +80,8 @@ static enum api_action propose_document(struct exchange *x, struct command *put,
   const enum schema_result result = conformance_step(&conformance, x, &draft, put, &budget, &error);
   conformance_close(&conformance);
   x->call->units += UNITS_MAX - budget;
-  const bool passes = result == SCHEMA_VALID && integrity_passes_at_once(x, put);
+  const bool passes =
+      result == SCHEMA_VALID && x->call->fields_since == 0 && integrity_passes_at_once(x, put);
   if (!passes) {
     /* The job starts from the client's text. */
     put->body = draft.text;

@@ -34,6 +34,7 @@
 #include "endpoints/bulk/import_numbers.h"
 #include "endpoints/bulk/postponed_lines.h"
 #include "endpoints/integrity/parents.h"
+#include "endpoints/strict/stale_names.h"
 #include "endpoints/write/audit.h"
 
 enum { BODY_AHEAD_BYTES = 64 * 1024 }; /* that may wait behind a line of the greatest length */
@@ -638,7 +639,7 @@ enum api_action collection_import(struct exchange *x) {
   if (parameter_equals(x, "existing", "merge")) i->kind = WRITE_PATCH;
   i->writer.patch_kind = JSON_MERGE_PATCH;
   i->writer.spans_entries = true;
-  i->writer.names_index = replica_last_proposal(x->replica);
+  i->writer.names_index = names_index_of(x, replica_last_proposal(x->replica));
   i->failures = QUEUE_OF(struct failure);
   i->summarizes = parameter_equals(x, "summary", "true");
   i->lasts_ms = parameter_ttl_ms(x);

@@ -10,6 +10,7 @@
 #include "endpoints/strict/conditions.h"
 #include "endpoints/strict/id_operands.h"
 #include "endpoints/strict/related_parts.h"
+#include "endpoints/strict/stale_names.h"
 #include "endpoints/strict/unfinished.h"
 #include "relation/parts.h"
 #include "schema/completion.h"
@@ -317,8 +318,11 @@ enum schema_result list_bind(struct list_parameters *listing, const struct excha
   enum schema_result result =
       listing->relations != NULL ? related_parts_bind(listing, x, budget, error) : SCHEMA_VALID;
   if (result == SCHEMA_VALID) result = list_bind_parts(listing, x, collection, NULL, budget, error);
-  if (result == SCHEMA_VALID) mismatches_warn(listing, x, collection, budget);
-  if (result != SCHEMA_VALID || listing->binding == NULL) return result;
+  if (result != SCHEMA_VALID) return result;
+  mismatches_warn(listing, x, collection, budget);
+  const uint64_t since = names_index_of(x, UINT64_MAX);
+  if (!query_keeps_its_names(x, collection, &listing->selection.query, since, error)) return SCHEMA_INVALID;
+  if (listing->binding == NULL) return SCHEMA_VALID;
   return list_check_filling(listing, x, collection, error) ? SCHEMA_VALID : SCHEMA_INVALID;
 }
 

@@ -11,6 +11,10 @@
 #include "filter/query.h"
 #include "json/patch.h"
 
+/* Returns `since` for a request that has arrived at this log index. A client whose work takes several
+ * requests names an earlier one, with Prefer: fields-since=REVISION. */
+uint64_t names_index_of(const struct exchange *, uint64_t arrival_index);
+
 /* Checks the filter, the order, the searched fields and the selected ones. */
 bool query_keeps_its_names(const struct exchange *, struct slice collection, const struct query *,
                            uint64_t since, struct error *);

@@ -940,7 +940,7 @@ enum api_action filtered_write(struct exchange *x) {
   if (!is_delete(c)) c->lasts_ms = parameter_ttl_ms(x);
   c->limit = limit;
   c->is_claim = claims;
-  c->names_index = replica_last_proposal(x->replica);
+  c->names_index = names_index_of(x, replica_last_proposal(x->replica));
   c->deletion.allows_parts = is_delete(c) && parameter_equals(x, "atomic", "false");
   c->deletion.is_dry_run = is_delete(c) && parameter_equals(x, "dry_run", "true");
   c->matches = QUEUE_OF(struct store_record *);

@@ -34,6 +34,7 @@
 #include "api/proposals.h"
 #include "base/memory.h"
 #include "endpoints/endpoints.h"
+#include "endpoints/strict/stale_names.h"
 #include "endpoints/write/audit.h"
 #include "endpoints/write/transaction.h"
 
@@ -457,6 +458,14 @@ static enum api_action start_again_with_bases(struct transaction *t, struct slic
   return API_WORKING;
 }
 
+static bool keeps_its_names(const struct exchange *x, const struct operation *op, struct error *error) {
+  const struct slice collection = op->command.collection;
+  const uint64_t since = names_index_of(x, UINT64_MAX);
+  if (op->is_patch) return patch_keeps_its_names(x, collection, op->kind, op->patch, since, error);
+  return op->command.type != COMMAND_PUT ||
+         document_keeps_its_names(x, collection, op->draft.text, draft_document(&op->draft), since, error);
+}
+
 static enum schema_result complete_and_validate(struct exchange *x, struct transaction *t,
                                                 struct operation *op, size_t *budget, struct error *error) {
   struct draft *draft = &op->draft;
@@ -470,7 +479,7 @@ static enum schema_result complete_and_validate(struct exchange *x, struct trans
   const enum schema_result result = conformance_step(&t->conformance, x, draft, &op->command, budget, error);
   if (op->command.stamp != stamp) integrity_end_attempt(t->integrity, x->replica); /* it has another body */
   t->completed_bytes += draft->completed.text.n;
-  return result;
+  return result == SCHEMA_VALID && !keeps_its_names(x, op, error) ? SCHEMA_INVALID : result;
 }
 
 static bool has_outdated_schema(const struct exchange *x, const struct operation *op) {
