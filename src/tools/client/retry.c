@@ -133,7 +133,8 @@ static bool send_watched(struct client *client, struct http_client_call call, st
   return is_done;
 }
 
-enum outcome retry_request(struct client *client, struct http_client_call call, uint64_t total_ms) {
+static enum outcome send_with_retries(struct client *client, struct http_client_call call, uint64_t total_ms,
+                                      bool waits_while_busy) {
   struct retry retry = {.until_ms = clock_now_ms() + total_ms};
   const struct http_client_reply *reply = &client->reply;
   /* A node that hangs must leave time for the other addresses. */
@@ -148,6 +149,7 @@ enum outcome retry_request(struct client *client, struct http_client_call call, 
     if (send_watched(client, call, &probes, client->nodes_n > 1 ? is_silent : NULL, &probes))
       return OUTCOME_DONE;
     is_in_doubt |= reply_leaves_doubt(reply);
+    if (!waits_while_busy && !is_in_doubt && reply_has_error_code(reply, "busy")) return OUTCOME_UNAVAILABLE;
   } while (retry_after_failure(client, &retry, &outcome));
 
   const bool has_key = call.headers != NULL && strstr(call.headers, "Idempotency-Key") != NULL;
@@ -155,6 +157,15 @@ enum outcome retry_request(struct client *client, struct http_client_call call, 
       (outcome == OUTCOME_UNAVAILABLE || outcome == OUTCOME_DENIED || reply_leaves_doubt(reply)))
     client_fail(client, "the write may have taken effect: %s", client->error);
   return outcome;
+}
+
+enum outcome retry_request(struct client *client, struct http_client_call call, uint64_t total_ms) {
+  return send_with_retries(client, call, total_ms, true);
+}
+
+enum outcome retry_request_unless_busy(struct client *client, struct http_client_call call,
+                                       uint64_t total_ms) {
+  return send_with_retries(client, call, total_ms, false);
 }
 
 /* ---- Long requests ---- */

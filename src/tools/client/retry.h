@@ -30,6 +30,9 @@ enum outcome {
  * `call.timeout_ms` limits each attempt, which ends sooner if its node fails a probe. The last response is in
  * client->reply. */
 enum outcome retry_request(struct client *, struct http_client_call call, uint64_t total_ms);
+/* Like retry_request(), for a caller that can ask for less. It returns at once if a node is busy, unless an
+ * earlier attempt may have taken effect. */
+enum outcome retry_request_unless_busy(struct client *, struct http_client_call call, uint64_t total_ms);
 
 /* Like retry_request(), for a request that may take any time, and that continues its work when it is
  * repeated. An attempt lasts as long as its node answers probes, and `outage_ms` limits the retries after

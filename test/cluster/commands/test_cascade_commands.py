@@ -12,6 +12,8 @@ from typing import Any
 import pytest
 from client import wait_until
 from cluster import Cluster
+from commands.test_bulk_commands import Proxy
+from fake_node import FakeNode
 from node import Node
 from process import begin
 from related import command, documents_of, refer, send, store
@@ -109,6 +111,42 @@ def test_a_refusing_child_stops_the_command_before_any_delete(node: Node) -> Non
     assert "4 documents of lists" in command(node, "drop", "walls", "--dry-run", status=CONFLICT).stderr
     command(node, "put", "cards", "7", '{"list":77}', status=CONFLICT)
     assert documents_of(node) == before
+
+
+ADVICE = {
+    "store_full": (507, "The size includes cascades and nulls, which a bulk delete with atomic=false writes in parts."),
+    "busy": (503, "Try again, delete in parts with atomic=false, delete some of the children first."),
+}
+
+
+@pytest.mark.parametrize("code", ADVICE)
+@pytest.mark.parametrize("selection", [["1"], ["--where", "id:exists=true"]], ids=["id", "where"])
+def test_a_node_that_is_short_of_memory_gets_parts(
+    node: Node, fake_node: Callable[..., FakeNode], selection: list[str], code: str
+) -> None:
+    """A proxy stands for that node. At first it refuses the parts too."""
+    status, advice = ADVICE[code]
+    takes_parts = False
+
+    def refusal(status: int, code: str) -> Any:
+        return status, {"type": "about:blank", "code": code, "detail": f"No memory. {advice}"}, {}
+
+    class ShortOfMemory(Proxy):
+        def get(self, request: tuple[str, str], default: Any) -> Any:
+            method, path = request
+            if "atomic=false" in path and not takes_parts:
+                return refusal(507, "store_full")
+            is_atomic = path == "/v1/transactions" or (method == "DELETE" and "limit=all" not in path)
+            return refusal(status, code) if is_atomic else super().get(request, default)
+
+    fill_wall(node, 5)
+    words = ("delete", "walls", *selection, "--yes", "--atomic=false")
+    address = ShortOfMemory(fake_node("p"), node, lambda _: False).address
+    errors = command(node, *words, status=1, CORACLE_NODE=address).stderr
+    assert "No memory." in errors and "atomic" not in errors
+    takes_parts = True
+    report = json.loads(command(node, *words, CORACLE_NODE=address).stdout)
+    assert report["changed"] == report["matched"] and "cards/0" not in documents_of(node)
 
 
 def test_an_undo_brings_back_a_cascade_that_is_larger_than_a_request(node: Node) -> None:

@@ -15,7 +15,7 @@ from cluster import Cluster
 from full_nodes import ARTICLES, PATIENCE_S
 from lines import NDJSON, results_of
 from process import is_sanitized
-from related import Database
+from related import Database, command
 
 pytestmark = [pytest.mark.long, pytest.mark.skipif(is_sanitized(), reason="sanitizers map terabytes")]
 
@@ -113,3 +113,18 @@ def test_a_full_node_survives_large_deletes_at_once(
     with ThreadPoolExecutor(authors) as pool:
         assert set(pool.map(lambda n: send(cluster, "DELETE", f"authors/{n}").status, range(authors))) == {204}
     assert [each["author"] for each in export(cluster)] == [None] * (stored if action == "null" else 1)
+
+
+@pytest.mark.parametrize("selection", [["1"], ["--where", "id:exists=true"]], ids=["id", "where"])
+def test_a_command_deletes_in_parts_on_a_full_node(make_cluster: Callable[..., Cluster], selection: list[str]) -> None:
+    """The nulls would fit into one entry, but the memory has no room for its copies."""
+    cluster = make_cluster(1)
+    full_nodes.cap(cluster.nodes[0], 64)
+    db = Database(cluster.start().wait_formed()[0])
+    db.load("agents", [{"id": 1}, {"id": 2}])
+    db.refer("tickets", "agent", "agents", "null")
+    for part in range(9):
+        db.load("tickets", ({"id": part * 100 + n, "agent": 1, "text": "t" * 4000} for n in range(100)))
+    full_nodes.fill(db.node)
+    command(db.node, "delete", "agents", *selection, "--yes", "--atomic=false", timeout=PATIENCE_S)
+    assert db.get("agents/1") is None and db.count("tickets", "agent:isNull=true") == 900

@@ -33,9 +33,21 @@ static enum outcome send_write(struct batches *batches, const char *method, cons
                                         .json = json,
                                         .headers = bytes_text(&headers),
                                         .timeout_ms = RETRY_ATTEMPT_MS};
-  const enum outcome outcome = retry_request(batches->client, call, batches->options->timeout_ms);
+  const uint64_t timeout_ms = batches->options->timeout_ms;
+  const enum outcome outcome = batches->allows_parts
+                                   ? retry_request_unless_busy(batches->client, call, timeout_ms)
+                                   : retry_request(batches->client, call, timeout_ms);
   bytes_close(&headers);
   return outcome;
+}
+
+/* Tells whether the last delete was too large for one step. A node that is short of memory says that it is
+ * full or busy, and may still have room for the parts. */
+static bool needs_parts(const struct batches *batches) {
+  const struct http_client_reply *reply = &batches->client->reply;
+  if (reply_has_error_code(reply, "cascade_too_large")) return true;
+  return batches->allows_parts &&
+         (reply_has_error_code(reply, "store_full") || reply_has_error_code(reply, "busy"));
 }
 
 static void count_writes(struct change_report *report, size_t n, uint64_t revision) {
@@ -118,7 +130,7 @@ static enum outcome claim_next(struct batches *batches) {
       send_write(batches, batches->patch != NULL ? "PATCH" : "DELETE", bytes_text(&path), batches->patch);
   bytes_close(&path);
 
-  if (reply_has_error_code(&client->reply, "cascade_too_large")) return delete_next_in_parts(batches);
+  if (needs_parts(batches)) return delete_next_in_parts(batches);
   uint64_t changed_n;
   if (reply_has_error_code(&client->reply, "document_changed")) {
     changed_n = 1; /* an earlier attempt has succeeded, and the document was written again */
@@ -194,7 +206,7 @@ static void fail_on_document(struct client *client, const struct match *match, s
 /* Handles a transaction of `n` writes that has failed. Returns OUTCOME_DONE if the change can continue. */
 static enum outcome handle_failure(struct batches *batches, size_t n, enum outcome outcome) {
   struct client *client = batches->client;
-  if (reply_has_error_code(&client->reply, "cascade_too_large")) {
+  if (needs_parts(batches)) {
     if (n == 1) return delete_next_in_parts(batches);
     batches->wanted_n = n / 2;
     return OUTCOME_DONE;

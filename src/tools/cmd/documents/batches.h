@@ -26,7 +26,7 @@ struct batches {
   const char *patch;       /* NULL for a delete */
   struct matches *matches; /* their order changes, so that the finished ones come first */
   size_t writes_max;       /* of a transaction; it falls if a node finds one too large */
-  bool allows_parts;       /* a delete with too many descendants is repeated with atomic=false */
+  bool allows_parts;       /* a delete that is too large for one step is repeated with atomic=false */
   bool may_cascade;        /* a delete may take later matches with it */
 
   uint64_t skipped_at_list_n; /* report.skipped_n when the matches were last listed */

@@ -59,9 +59,10 @@ enum outcome cascade_count_request(struct client *client, const struct document_
   count->is_too_large = json_type(field_of(response, "too_large")) == JSON_TRUE;
   if (!count->is_too_large) return OUTCOME_DONE;
   bytes_append_string(&count->fields, ",\"too_large\":true");
-  bytes_append_string(
-      &count->text, "That is too much for one atomic step, so it must go in parts (--atomic=false). Readers "
-                    "may see it half done, but never an orphan.\n");
+  bytes_printf(&count->text,
+               "That is too much for one atomic step, so it must go in parts%s. Readers may see it half "
+               "done, but never an orphan.\n",
+               options->atomic == ATOMIC_FALSE ? "" : " (--atomic=false)");
   return OUTCOME_DONE;
 }
 

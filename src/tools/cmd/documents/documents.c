@@ -361,7 +361,7 @@ static enum outcome count_and_delete(struct client *client, const struct documen
   return bulk_delete_one(client, options, id, reply_etag_revision(&client->reply));
 }
 
-static enum outcome delete_document(struct client *client, const struct document_options *options) {
+static enum outcome send_delete(struct client *client, const struct document_options *options) {
   if (is_by_filter(options)) return bulk_change(client, options, NULL);
   if (options->dry_run || options->atomic == ATOMIC_FALSE ||
       (bulk_would_ask(options) && may_be_referenced(client, options->arguments.at[0])))
@@ -370,6 +370,18 @@ static enum outcome delete_document(struct client *client, const struct document
   if (reply_has_error_code(&client->reply, "cascade_too_large")) return fail_on_large_cascade(client);
   if (outcome == OUTCOME_DONE && client->reply.status != 204) return fail_on_response(client);
   if (outcome == OUTCOME_DONE && options->client.output == CLIENT_TEXT) puts("deleted");
+  return outcome;
+}
+
+static enum outcome delete_document(struct client *client, const struct document_options *options) {
+  const enum outcome outcome = send_delete(client, options);
+  /* A node that is short of memory advises its parameter, even to a request that has it. */
+  const bool is_given = options->atomic == ATOMIC_FALSE;
+  reword_error(
+      client, " The size includes cascades and nulls, which a bulk delete with atomic=false writes in parts.",
+      is_given ? "" : " The size includes cascades and nulls, which --atomic=false writes in parts.");
+  reword_error(client, "delete in parts with atomic=false, ",
+               is_given ? "" : "delete in parts with --atomic=false, ");
   return outcome;
 }
 
