@@ -10,10 +10,16 @@
 
 #include "client/client.h"
 
+#include <inttypes.h>
+
 enum {
   RETRY_ATTEMPT_MS = 8000, /* a node answers within five seconds even during an election, unless it hangs */
   RETRY_KEY_BYTES = 33,    /* with the NUL */
 };
+
+/* A format for the header Prefer. With the revision at which a command has begun, a node refuses the request
+ * if one of its fields was renamed or removed since then. 0 sets no condition, and older nodes ignore it. */
+#define FIELDS_SINCE_FORMAT "fields-since=%" PRIu64
 
 /* The values are exit statuses, so they must not change. Unless a request is done, client->error says why. */
 enum outcome {

@@ -26,8 +26,11 @@ static enum outcome send_write(struct batches *batches, const char *method, cons
   struct bytes headers = {0};
   char key[RETRY_KEY_BYTES];
   retry_make_key(key);
-  bytes_printf(&headers, "Idempotency-Key: %s\r\nPrefer: return=minimal, change=%s, change-kind=batch\r\n",
-               key, batches->change_id);
+  bytes_printf(
+      &headers,
+      "Idempotency-Key: %s\r\nPrefer: return=minimal, change=%s, change-kind=batch, " FIELDS_SINCE_FORMAT
+      "\r\n",
+      key, batches->change_id, batches->options->fields_since);
   const struct http_client_call call = {.method = method,
                                         .url = path,
                                         .json = json,
@@ -68,8 +71,9 @@ static struct slice response_object(const struct client *client) {
 static enum outcome send_delete_in_parts(struct batches *batches, const char *path, bool *has_begun) {
   enum { REPEATS_MAX = 100 };
   struct client *client = batches->client;
-  char header[sizeof "Prefer: return=minimal, change=\r\n" + RETRY_KEY_BYTES];
-  snprintf(header, sizeof header, "Prefer: return=minimal, change=%s\r\n", batches->change_id);
+  static const char format[] = "Prefer: return=minimal, change=%s, " FIELDS_SINCE_FORMAT "\r\n";
+  char header[sizeof format + RETRY_KEY_BYTES + U64_DIGITS_MAX];
+  snprintf(header, sizeof header, format, batches->change_id, batches->options->fields_since);
   const struct http_client_call call = {.method = "DELETE", .url = path, .headers = header};
   for (size_t repeats_n = 0;; repeats_n++) {
     const enum outcome outcome = retry_long_request(client, call, batches->options->timeout_ms, has_begun);

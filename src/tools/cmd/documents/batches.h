@@ -7,6 +7,9 @@
  * A document that was written since then gets a claim instead: a change with limit=1, by the user's filters
  * and the document's id. The leader then decides whether it still matches, however often others write it.
  *
+ * A field's name may have got another meaning by then. So all requests name the revision of the count, and
+ * the leader refuses a filter or patch with a field that was renamed or removed since.
+ *
  * All requests have one change id, so `coracle undo --change` finds them all from any of their revisions. */
 #ifndef CORACLE_CMD_DOCUMENTS_BATCHES_H
 #define CORACLE_CMD_DOCUMENTS_BATCHES_H

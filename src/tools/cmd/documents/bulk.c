@@ -382,10 +382,11 @@ static enum outcome run_change(struct bulk *bulk) {
 
 enum outcome bulk_change(struct client *client, const struct document_options *options, const char *patch) {
   if (patch != NULL && !check_patch_form(client, patch)) return OUTCOME_INVALID;
-  const struct document_options selection = selection_of(options);
+  struct document_options selection = selection_of(options);
   struct bulk bulk = {
       .client = client, .options = &selection, .collection = options->arguments.at[0], .patch = patch};
   enum outcome outcome = count_collection(&bulk);
+  selection.fields_since = client->reply.revision;
   if (outcome == OUTCOME_DONE) outcome = matches_find(client, &selection, patch, &bulk.matches);
   bulk.matched_n = bulk.matches.n;
   if (outcome == OUTCOME_DONE) outcome = run_change(&bulk);

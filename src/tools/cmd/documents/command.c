@@ -184,14 +184,23 @@ void add_selection(struct bytes *path, const struct document_options *options) {
   add_parameter(path, slice_of("fields"), options->fields);
 }
 
+void add_fields_since(struct bytes *headers, uint64_t revision) {
+  if (revision != 0) bytes_printf(headers, "Prefer: " FIELDS_SINCE_FORMAT "\r\n", revision);
+}
+
 long scan_attempt_ms(const struct document_options *options) {
   return RETRY_ATTEMPT_MS +
          (long)options->timeout_ms / 10; /* a longer --timeout gives a slow scan more time */
 }
 
 enum outcome request_scan(struct client *client, const struct document_options *options, const char *path) {
-  const struct http_client_call call = {.method = "GET", .url = path, .timeout_ms = scan_attempt_ms(options)};
-  return retry_request(client, call, options->timeout_ms);
+  struct bytes headers = {0};
+  add_fields_since(&headers, options->fields_since);
+  const struct http_client_call call = {
+      .method = "GET", .url = path, .headers = bytes_text(&headers), .timeout_ms = scan_attempt_ms(options)};
+  const enum outcome outcome = retry_request(client, call, options->timeout_ms);
+  bytes_close(&headers);
+  return outcome;
 }
 
 /* Appends the body of a POST /v1/reads that only counts. */
@@ -269,7 +278,8 @@ bool is_conflict(const struct http_client_reply *reply) {
                                       "patch_test_failed",    "increment_out_of_range",
                                       "patch_not_applicable", "reference_missing",
                                       "still_referenced",     "parent_cannot_expire",
-                                      "reference_conflict",   "documents_violate_reference"};
+                                      "reference_conflict",   "documents_violate_reference",
+                                      "schema_replaced"};
   for (size_t i = 0; reply->status / 100 == 4 && i < sizeof codes / sizeof *codes; i++)
     if (reply_has_error_code(reply, codes[i])) return true;
   return false;

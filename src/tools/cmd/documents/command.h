@@ -28,6 +28,7 @@ struct document_options {
   const char *to, *on_delete;
   bool remove, verify;
   enum atomicity atomic;
+  uint64_t fields_since; /* no option: see FIELDS_SINCE_FORMAT */
 };
 
 #define FIELD(name) offsetof(struct document_options, name)
@@ -103,6 +104,8 @@ const char *words_parameter(const struct document_options *);
 void add_parameter(struct bytes *path, struct slice name, const char *value);
 /* Adds the filters, --search, --match and --fields. */
 void add_selection(struct bytes *path, const struct document_options *);
+/* Appends the header Prefer with FIELDS_SINCE_FORMAT, unless the revision is 0. */
+void add_fields_since(struct bytes *headers, uint64_t revision);
 /* Returns the time for one attempt of a read that may scan a collection. */
 long scan_attempt_ms(const struct document_options *);
 /* Sends such a read. */

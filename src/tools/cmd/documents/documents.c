@@ -5,6 +5,7 @@
 #include "cmd/documents/collection_list.h"
 #include "cmd/documents/command.h"
 #include "cmd/documents/hints.h"
+#include "cmd/documents/index.h"
 #include "cmd/documents/output.h"
 #include "cmd/documents/patch_checks.h"
 #include "cmd/documents/repeats.h"
@@ -514,7 +515,8 @@ static enum outcome list_documents(struct client *client, const struct document_
   first_page_path(&requested, &path);
   append_column_paths(options, &columns);
   do {
-    outcome = request_scan(client, options, bytes_text(&path));
+    outcome = request_scan(client, &requested, bytes_text(&path));
+    if (requested.fields_since == 0) requested.fields_since = client->reply.revision;
     struct slice page = json_trim(slice_of_bytes(&client->reply.body));
     if (outcome == OUTCOME_DONE && !output_is_json(page, JSON_ARRAY)) outcome = fail_on_response(client);
     if (outcome != OUTCOME_DONE) break;
@@ -526,6 +528,9 @@ static enum outcome list_documents(struct client *client, const struct document_
     for (struct json_cursor rows = json_open(page); left > 0 && json_next_element(&rows, &row); left--)
       if (options->client.output == CLIENT_JSON) output_json(row, true);
   } while (fflush(stdout) == 0 && left > 0 && next_page_path(&client->reply, &path));
+  if (outcome != OUTCOME_DONE && left < limit)
+    client_fail(client, "the list stops after %s row%s: %s", GROUPED(limit - left),
+                limit - left == 1 ? "" : "s", client->error);
   if (hidden.n > 0) fprintf(stderr, "%s\n", bytes_text(&hidden));
   if (!is_whole)
     fputs("Some fields are not shown. Choose them with --fields, or use --output json.\n", stderr);
@@ -657,23 +662,31 @@ int count_command(int argc, char **argv) {
 
 struct watcher {
   enum client_output output;
-  struct bytes line;     /* the part of the next event that has arrived */
-  struct bytes position; /* the last one; empty means from now on */
-  bool has_events;       /* this stream has had one */
-  bool is_invalid;       /* the stream is not one of events */
+  const struct http_client_reply *reply; /* of the current stream; not owned */
+  uint64_t fields_since;                 /* the revision at which the first stream began, or 0 */
+  struct bytes line;                     /* the part of the next event that has arrived */
+  struct bytes position;                 /* the last one; empty means from now on */
+  bool has_events;                       /* this stream has had one */
+  bool is_invalid;                       /* the stream is not one of events */
+  struct bytes problem;                  /* with which the node has ended the stream, or empty */
 };
 
 static bool take_events(void *context, struct slice piece) {
   struct watcher *watcher = context;
+  if (watcher->fields_since == 0) watcher->fields_since = watcher->reply->revision;
   for (const char *end; piece.n > 0 && (end = memchr(piece.at, '\n', piece.n)) != NULL;) {
     const size_t n = (size_t)(end - piece.at) + 1;
     bytes_append(&watcher->line, piece.at, n);
     piece = (struct slice){piece.at + n, piece.n - n};
     const struct slice event = json_trim(slice_of_bytes(&watcher->line));
-    struct slice position;
+    struct slice position, problem;
     watcher->line.n = 0;
     watcher->is_invalid = !output_is_json(event, JSON_OBJECT);
     if (watcher->is_invalid) return false;
+    if (json_member(event, "problem", &problem)) {
+      bytes_append_slice(&watcher->problem, problem);
+      return false;
+    }
     watcher->has_events = true;
     if (json_member(event, "position", &position) && json_type(position) == JSON_STRING) {
       watcher->position.n = 0;
@@ -689,36 +702,53 @@ static bool take_events(void *context, struct slice piece) {
   return fflush(stdout) == 0 && !watcher->is_invalid;
 }
 
+/* A node ends a stream with a problem if the schema has changed under its filter. */
+static enum outcome fail_on_problem(struct client *client, struct slice problem) {
+  struct bytes detail = {0};
+  text_of(problem, "detail", &detail);
+  client_fail(client, "%s", bytes_text(&detail));
+  bytes_close(&detail);
+  return number_of(problem, "status") == 400 ? OUTCOME_INVALID : OUTCOME_FAILED;
+}
+
 static enum outcome watch_changes(struct client *client, const struct document_options *options) {
-  struct watcher watcher = {.output = options->client.output};
+  struct watcher watcher = {.output = options->client.output, .reply = &client->reply};
   const struct http_client_stream stream = {
       .context = &watcher, .accept = "application/x-ndjson", .write = take_events};
   struct retry retry = {.until_ms = clock_now_ms() + options->timeout_ms};
-  struct bytes path = {0};
+  struct bytes path = {0}, headers = {0};
   enum outcome outcome = OUTCOME_FAILED;
   if (options->since != NULL) bytes_append_string(&watcher.position, options->since);
   output_watch_reader();
   client_choose_node(client);
   do {
-    path.n = watcher.line.n = 0;
+    path.n = headers.n = watcher.line.n = 0;
     watcher.has_events = false;
     bytes_append_string(&path, "/v1/changes");
     add_parameter(&path, slice_of("collection"), options->arguments.at[0]);
     add_parameter(&path, slice_of("since"), watcher.position.n > 0 ? bytes_text(&watcher.position) : NULL);
     add_selection(&path, options);
+    add_fields_since(&headers, watcher.fields_since);
     if (client_send(client, (struct http_client_call){.method = "GET",
                                                       .url = bytes_text(&path),
+                                                      .headers = bytes_text(&headers),
                                                       .timeout_ms = STREAM_SILENCE_MS,
                                                       .stream = &stream})) {
       client_fail(client, "%s ended the stream of changes", client->current);
       client->reply.status = 0; /* the next node takes over, as after a lost connection */
     }
+    if (watcher.problem.n > 0) {
+      outcome = fail_on_problem(client, slice_of_bytes(&watcher.problem));
+      break;
+    }
     if (watcher.is_invalid) outcome = fail_on_response(client);
     if (watcher.has_events) retry = (struct retry){.until_ms = clock_now_ms() + options->timeout_ms};
   } while (!watcher.is_invalid && !ferror(stdout) && retry_after_failure(client, &retry, &outcome));
   bytes_close(&path);
+  bytes_close(&headers);
   bytes_close(&watcher.line);
   bytes_close(&watcher.position);
+  bytes_close(&watcher.problem);
   return outcome;
 }
 

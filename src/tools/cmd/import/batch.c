@@ -117,6 +117,7 @@ bool import_find_cluster(struct import_target *target) {
   const bool is_led = client_request(target->client, "GET", bytes_text(&path), NULL);
   bytes_close(&path);
   target->is_serial = target->client->reply.has_serial_ids;
+  if (target->fields_since == 0) target->fields_since = target->client->reply.revision;
   return is_led;
 }
 
@@ -356,8 +357,9 @@ static bool send_documents(struct import_target *target) {
   bytes_printf(&path, "/v1/collections/%s?existing=%s", target->collection, words[target->existing]);
   /* All batches share one change id, so that one undo takes the whole import back. */
   if (target->change_id[0] == '\0') retry_make_key(target->change_id);
-  char prefer[sizeof "Prefer: change=\r\n" + RETRY_KEY_BYTES];
-  snprintf(prefer, sizeof prefer, "Prefer: change=%s\r\n", target->change_id);
+  static const char format[] = "Prefer: change=%s, " FIELDS_SINCE_FORMAT "\r\n";
+  char prefer[sizeof format + RETRY_KEY_BYTES + U64_DIGITS_MAX];
+  snprintf(prefer, sizeof prefer, format, target->change_id, target->fields_since);
   const struct http_client_call call = {.method = "POST",
                                         .url = bytes_text(&path),
                                         .headers = prefer,

@@ -218,6 +218,7 @@ struct import_target {
   bool is_serial; /* the collection is a table with serial ids */
   char cluster_id[40];
   char change_id[RETRY_KEY_BYTES]; /* it makes all batches one change for `coracle undo` */
+  uint64_t fields_since;           /* the revision before the schema was read; see FIELDS_SINCE_FORMAT */
   bool has_abandoned_attempt;      /* the last attempt has no response, and may still arrive */
 
   /* The batch under way. */

@@ -203,6 +203,7 @@ static enum outcome read_cluster(struct undo *undo) {
   enum outcome outcome = get(undo, bytes_text(&path));
   bytes_close(&path);
   undo->cluster_revision = reply->revision;
+  undo->target.fields_since = reply->revision;
   if (outcome == OUTCOME_DONE) outcome = get(undo, "/v1/cluster");
   if (outcome != OUTCOME_DONE) return outcome;
 

@@ -335,9 +335,10 @@ static enum outcome request_batch(struct worker *worker, const struct batch *bat
   /* The key makes retries safe. The change id and the kind let the history show all requests as one undo. */
   char key[RETRY_KEY_BYTES];
   retry_make_key(key);
-  bytes_printf(&request.headers,
-               "Idempotency-Key: %s\r\nPrefer: return=minimal, change=%s, change-kind=%s\r\n", key,
-               target->change_id, origin_kind_name(kind_of_batch(batch)));
+  bytes_printf(
+      &request.headers,
+      "Idempotency-Key: %s\r\nPrefer: return=minimal, change=%s, change-kind=%s, " FIELDS_SINCE_FORMAT "\r\n",
+      key, target->change_id, origin_kind_name(kind_of_batch(batch)), target->fields_since);
 
   /* A single write is a plain request, since its document may be too large or too deep for a transaction. But
    * a DELETE takes no timestamps=keep, with which an older node must refuse the very first request. */
@@ -462,6 +463,7 @@ static enum batch_outcome read_rejection(struct worker *worker, const struct bat
   } else {
     /* Any other error, such as a missing permission, would meet the remaining writes too. */
     outcome = BATCH_FAILED;
+    if (of_operation != NULL) client_fail(&worker->client, "%s", string_field(problem, "detail"));
   }
   json_decref(root);
   return outcome;

@@ -15,6 +15,7 @@ struct undo_target {
   uint64_t timeout_ms;        /* for the retries of one request */
   uint64_t clock_ms;          /* the cluster clock at `clock_read_ms`; 0 if the node is too old to tell it */
   uint64_t clock_read_ms;     /* by clock_now_ms() */
+  uint64_t fields_since;      /* the revision before the plan was made; see FIELDS_SINCE_FORMAT */
   char change_id[RETRY_KEY_BYTES]; /* of all requests */
   bool keeps_timestamps;           /* all requests have timestamps=keep */
 };
