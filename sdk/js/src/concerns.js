@@ -1,5 +1,6 @@
 // Asks a node whether written documents match the filters of live lists. The lists of a client share one request.
 
+import { FieldsSince } from './fields_since.js';
 import { bothFilters, encodeFilter } from './filter.js';
 import { idValue } from './ids.js';
 import { stringify } from './json.js';
@@ -10,8 +11,9 @@ import { nextTask, onAbort } from './time.js';
 /** @import { Matches } from './matches.js' */
 
 /** `answer` has the revision at which the node has looked, and for each read whether it has found a document.
+ *  `fieldsSince` is that of the oldest list.
  *  @typedef {{reads: {path: string}[], length: number, waiting: number, controller: AbortController,
- *             answer: Promise<{revision: number, found: boolean[]} | undefined>}} Question */
+ *             fieldsSince: number, answer: Promise<{revision: number, found: boolean[]} | undefined>}} Question */
 
 const QUESTION_READS_MAX = 1000;
 const QUESTION_LENGTH_MAX = 256 * 1024; // a request may have 1 MiB by default, and a character three bytes
@@ -21,7 +23,8 @@ const openQuestions = new WeakMap();
 
 /** Returns a revision at which none of the documents matches. Returns nothing if one matches, or if the node does not
  *  tell. The list then fetches its changes, and so learns whether an error concerns it.
- *  @param {Coracle} db @param {Matches} matches @param {string[]} ids @param {AbortSignal} signal */
+ *  @param {Coracle} db @param {Matches & {fieldsSince: FieldsSince}} matches @param {string[]} ids
+ *  @param {AbortSignal} signal */
 export async function findNoMatch(db, matches, ids, signal) {
   const selection = bothFilters(matches.selection, encodeFilter({ id: { in: ids.map(idValue) } }));
   const read = readOf({ ...matches, selection, parameters: { ...matches.parameters, limit: 0 } });
@@ -30,6 +33,7 @@ export async function findNoMatch(db, matches, ids, signal) {
   question.length += stringify(read).length;
   if (index + 1 === QUESTION_READS_MAX || question.length > QUESTION_LENGTH_MAX) openQuestions.delete(db);
   question.waiting++;
+  question.fieldsSince = Math.min(question.fieldsSince, matches.fieldsSince.revision);
   /** @type {Awaited<Question['answer']>} */
   const answer = await new Promise((resolve) => {
     const unlink = onAbort(signal, () => {
@@ -47,13 +51,16 @@ function openQuestion(db) {
     await nextTask();
     if (openQuestions.get(db) === question) openQuestions.delete(db);
     const { reads, controller } = question;
-    const options = { body: { reads }, retrySeconds: 0, callerRepeats: true, signal: controller.signal };
+    const headers = new FieldsSince(question.fieldsSince).headers();
+    const options = { body: { reads }, headers, retrySeconds: 0, callerRepeats: true, signal: controller.signal };
     const { body } = await db.request('POST', '/v1/reads', options);
     return { revision: body.revision, found: body.results.map((/** @type {any} */ { count }) => count !== 0) };
   };
   const answer = ask().catch(() => undefined);
   /** @type {Question} */
-  const question = { reads: [], length: 0, waiting: 0, controller: new AbortController(), answer };
+  const question = {
+    reads: [], length: 0, waiting: 0, controller: new AbortController(), fieldsSince: Infinity, answer,
+  };
   openQuestions.set(db, question);
   return question;
 }

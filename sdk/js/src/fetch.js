@@ -52,6 +52,15 @@ function findCacheOptions() {
  *  that it gets, until this time. @type {Map<string, number>} */
 const closesUntil = new Map();
 
+/** A page's GET to another origin needs a preflight request only if it has headers. A proxy may refuse that request,
+ *  so the preference of fields_since.js must not be its only cause.
+ *  @param {string} node @param {string} method @param {Map<string, string>} headers */
+function headersToSend(node, method, headers) {
+  const page = environment.location;
+  const hasNoOther = method === 'GET' && headers.size === 1 && headers.get('Prefer')?.startsWith('fields-since=');
+  return hasNoOther && page?.origin && new URL(node, page.href).origin !== page.origin ? [] : headers;
+}
+
 /** @type {Transport} */
 export const fetchTransport = {
   quickCallsMax: 64,
@@ -63,9 +72,10 @@ export const fetchTransport = {
     const timer = startTimer(() => controller.abort(timeoutError(seconds)), seconds * 1000);
     const closes = now() < (closesUntil.get(node) ?? 0);
     try {
+      const sent = headersToSend(node, method, headers);
       const response = await fetch(node + path, {
         method,
-        headers: { ...Object.fromEntries(headers), ...(closes && { Connection: 'close' }) },
+        headers: { ...Object.fromEntries(sent), ...(closes && { Connection: 'close' }) },
         body,
         // fetch() would drop the token in a redirect. Browsers do not show where a redirect leads.
         redirect: environment.location ? 'follow' : 'manual',

@@ -9,6 +9,7 @@ import { newAttemptId } from './attempts.js';
 import { sendNotingDoubt, unknownOutcome } from './doubt.js';
 import { newDocumentOf, query } from './encode.js';
 import { Conflict, CoracleError, Unavailable } from './errors.js';
+import { FieldsSince } from './fields_since.js';
 import { parse, stringify } from './json.js';
 import { fillForAdd, fillForMerge, hasSerialModel } from './model.js';
 import { COUNT, ID, check, checkOptions, describeValue, optionsOf } from './options.js';
@@ -22,8 +23,8 @@ import { backoffMs, newId, now, pause } from './time.js';
 /** `result` is the node's last word on the line. With `isInDoubt`, an attempt may have stored it unnoticed.
  *  @typedef {{id: api.Id, text: string, hasNewId: boolean, isInDoubt: boolean, result?: any}} ImportLine */
 
-/** All requests of one call have the same header Prefer. By its change id, one undo takes back all batches.
- *  @typedef {{path: string, prefer: string}} Import */
+/** All requests of one call have the same preferences. By their change id, one undo takes back all batches.
+ *  @typedef {{path: string, prefer: string, fieldsSince: FieldsSince}} Import */
 
 // A batch must fit into the time of one attempt.
 const BATCH_LINES = 1000;
@@ -64,10 +65,11 @@ const needsRetry = (/** @type {ImportLine} */ { result }) =>
 
 /** Sends the lines, and gives each its result.
  *  @param {Coracle} db @param {Import} target @param {ImportLine[]} lines @param {AbortSignal} [signal] */
-async function sendLines(db, { path, prefer }, lines, signal) {
+async function sendLines(db, { path, prefer, fieldsSince }, lines, signal) {
   const encoded = lines.map(({ text }) => `${text}\n`).join('');
-  const headers = { 'Content-Type': 'application/x-ndjson', Prefer: prefer };
+  const headers = { 'Content-Type': 'application/x-ndjson', ...fieldsSince.headers(prefer) };
   const { reply, isRepeat } = await sendNotingDoubt(db, 'POST', path, { encoded, headers, raw: true, signal });
+  fieldsSince.note(reply);
   for (const line of lines) line.result = undefined;
   // If a proxy has cut the response, its last line is incomplete.
   for (const text of reply.body.split('\n').slice(0, -1)) {
@@ -195,7 +197,8 @@ export async function importDocuments(db, collection, documents, options) {
   const fill = existing === 'merge' ? fillForMerge : fillForAdd;
   const lines = Array.from(documents, (given, index) => lineOf(given, index, (each) => fill(collection, each)));
   const prefer = `change=${newId()}, ${newAttemptId()}`;
-  const target = { path: collection.path + query({ expires_in: expiresIn, existing }), prefer };
+  const path = collection.path + query({ expires_in: expiresIn, existing });
+  const target = { path, prefer, fieldsSince: new FieldsSince() };
   try {
     await storeLines(db, collection, target, lines, signal);
   } catch (error) {

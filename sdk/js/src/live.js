@@ -3,6 +3,7 @@
 import { findCurrentNode } from './cluster.js';
 import { findNoMatch } from './concerns.js';
 import { query, searchParameters } from './encode.js';
+import { FieldsSince } from './fields_since.js';
 import { encodeFilter } from './filter.js';
 import { changesOf } from './matches.js';
 import { reviveChanges } from './model.js';
@@ -56,7 +57,9 @@ export function live(db, source, filter, show, given) {
   warnOfIgnored(options);
   const windowed = windowQuery(collection, filter, options);
   const [selection, words] = [encodeFilter(filter), searchParameters(q, search)];
-  const fetchChanges = changesOf(db, { name: collection, selection, parameters: { ...words, fields } });
+  const fieldsSince = new FieldsSince();
+  const matches = { name: collection, selection, parameters: words, fieldsSince };
+  const fetchChanges = changesOf(db, { ...matches, parameters: { ...words, fields } });
   // The poll only tells when to look, so it needs no more than the conditions that every node takes.
   const filters = [query(words, selection.conditions).slice(1)].filter(Boolean);
   const [documents, revisions] = [new Map(), new Map()];
@@ -73,7 +76,7 @@ export function live(db, source, filter, show, given) {
     const written = [...ids.keys()].filter((id) => ids.get(id));
     if (written.length === 0) return true;
     if (matchesAll || watch.isAlone) return false; // asking would save no request
-    const revision = await findNoMatch(db, { name: collection, selection, parameters: words }, written, signal);
+    const revision = await findNoMatch(db, matches, written, signal);
     if (revision !== undefined) earliest = `${to.split('-')[0]}-${revision}`;
     return revision !== undefined;
   }
@@ -90,7 +93,7 @@ export function live(db, source, filter, show, given) {
   async function catchUp({ from, to }, signal) {
     if (windowed) {
       // Only the node knows which document moves up when one leaves the window, so the window is read again.
-      const rows = await readWindow(db, windowed, { retrySeconds, signal });
+      const rows = await readWindow(db, { ...windowed, fieldsSince }, { retrySeconds, signal });
       reviveChanges(source, rows);
       return replaceWindow(rows, documents, revisions);
     }

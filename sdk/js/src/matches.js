@@ -4,6 +4,7 @@
 
 import { isGiven, query, segment } from './encode.js';
 import { hasCode } from './errors.js';
+import { FieldsSince } from './fields_since.js';
 import { relatedCollections } from './joins.js';
 import { parse, stringify } from './json.js';
 import { blameOldNode, tooOld } from './versions.js';
@@ -16,14 +17,13 @@ import { blameOldNode, tooOld } from './versions.js';
 
 /** The documents of the collection `name` that a filter and further parameters of the API choose.
  *  @typedef {{name: string, selection: Selection, parameters: Record<string, any>, signal?: AbortSignal,
- *             attemptSeconds?: number, retrySeconds?: number}} Matches */
+ *             attemptSeconds?: number, retrySeconds?: number, fieldsSince?: FieldsSince}} Matches */
 
 /** `next` is the next page's `after`, or for groups its `offset`. Only a GET tells the number `examined`.
  *  @typedef {{documents: any[], count: number, next: string | number | null, examined?: number}} Page */
 
 export const PAGE_MAX = 1000; // of a GET, and of any read before version 0.4.0
 export const LONG_PAGE_MAX = 50_000;
-const ONLY_COUNT = { Prefer: 'documents=none' };
 const JSON_PARAMETERS = ['guard', 'join'];
 const URL_BYTES_MAX = 8192;
 const SHORT_URL_BYTES_MAX = 7000; // leaves room for the cursor in Link
@@ -132,16 +132,22 @@ const isRefusedRead = (error) => hasCode(error, 'cluster_too_old') || (error?.st
  *  @param {Coracle} db @param {Matches & {isGrouped?: boolean}} matches @returns {Promise<Page>} */
 export async function fetchPage(db, matches) {
   const { name, parameters, isGrouped, signal, attemptSeconds, retrySeconds } = matches;
-  const options = { signal, attemptSeconds, retrySeconds };
+  const { fieldsSince = new FieldsSince() } = matches;
+  const options = { signal, attemptSeconds, retrySeconds, headers: fieldsSince.headers() };
   const isCount = !isGrouped && parameters.limit === 0;
   const get = async (/** @type {string} */ url) => {
-    const { body, headers } = await db.request('GET', url, isCount ? { ...options, headers: ONLY_COUNT } : options);
+    const forGet = isCount ? { ...options, headers: fieldsSince.headers('documents=none') } : options;
+    const { body, headers } = fieldsSince.note(await db.request('GET', url, forGet));
     const link = /(\?[^>]*)>; rel="next"/.exec(headers.get('Link') ?? '')?.[1];
     const next = new URLSearchParams(link).get('after');
     const examined = Number(/examined;desc=(\d+)/.exec(headers.get('Server-Timing') ?? '')?.[1] ?? 0);
     return { documents: body, count: Number(headers.get('X-Total-Count')), next, examined };
   };
-  const post = async (/** @type {Matches} */ page) => (await sendReads(db, [readOf(page)], options))[0];
+  const post = async (/** @type {Matches} */ page) => {
+    const { results, revision } = await fetchReads(db, [readOf(page)], options);
+    fieldsSince.revision ||= revision;
+    return results[0];
+  };
   if (relatedTo(matches).length > 0) return post(matches);
   const isLong = !isGrouped && parameters.limit > PAGE_MAX;
   if (isLong) {
@@ -182,6 +188,9 @@ export function changesOf(db, matches) {
   if (urlOf('/v1/changes', at({ since: 0, wait_ms: 0 })).length > URL_BYTES_MAX) {
     throw new TypeError('The filter of changes() or live() must fit into a URL of 8 KiB. Use a shorter, wider one.');
   }
-  return async (position, options) =>
-    (await sendInAnyForm('/v1/changes', at(position), (url) => db.request('GET', url, options))).body;
+  const { fieldsSince = new FieldsSince() } = matches;
+  return async (position, options) => {
+    const send = (/** @type {string} */ url) => db.request('GET', url, { ...options, headers: fieldsSince.headers() });
+    return fieldsSince.note(await sendInAnyForm('/v1/changes', at(position), send)).body;
+  };
 }

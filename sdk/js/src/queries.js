@@ -5,6 +5,7 @@
 
 import { BUCKETS, encodeBuckets, withPeriodName } from './buckets.js';
 import { isGiven, nameOf, searchParameters } from './encode.js';
+import { FieldsSince } from './fields_since.js';
 import { encodeFilter } from './filter.js';
 import { JOINS, encodeJoins, rowReviver } from './joins.js';
 import { LONG_PAGE_MAX, PAGE_MAX } from './matches.js';
@@ -165,8 +166,10 @@ function nextPageSize({ parameters }, { documents: { length }, examined }, size)
  *  @param {Query} wanted @param {(page: Matches) => Page | Promise<Page>} fetch @returns {AsyncGenerator<Page>} */
 export async function* pagesOf(wanted, fetch) {
   const seen = canRepeat(wanted) ? new SeenIds(wanted) : undefined;
+  const fieldsSince = new FieldsSince();
   for (let left = wanted.limit, size = PAGE_MAX, position = {}; ; ) {
     const request = pageRequest(wanted, left, { ...position, ...seen?.parameters }, size);
+    request.fieldsSince = fieldsSince;
     const page = finishPage(wanted, await fetch(request), left);
     if (seen) {
       size = nextPageSize(wanted, page, size);

@@ -19,7 +19,8 @@ export function stopAtClose(db, stop) {
 /** A task's error stays with its own `done`. @param {object} db */
 export const stopTasks = (db) => Promise.allSettled(Array.from(stopsOfClient.get(db) ?? [], (stop) => stop()));
 
-/** Repeats `step` until it is stopped. Only a malformed request ends it, since no retry would help.
+/** Repeats `step` until it is stopped. Only a malformed request or a changed field ends it, since no retry would
+ *  help.
  *  @param {object} db @param {api.TaskOptions} options @param {(signal: AbortSignal) => Promise<unknown>} step
  *  @param {() => Promise<void>} [close] Runs after the last step. @returns {api.Task} */
 export function startTask(db, { signal: given, onError = console.error }, step, close) {
@@ -31,7 +32,7 @@ export function startTask(db, { signal: given, onError = console.error }, step, 
         await step(signal);
       } catch (error) {
         if (signal.aborted) return;
-        if (error instanceof CoracleError && error.status === 400) throw error;
+        if (error instanceof CoracleError && (error.status === 400 || error.code === 'schema_replaced')) throw error;
         onError(error);
         await pause(1000, signal);
       }

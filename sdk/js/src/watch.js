@@ -9,6 +9,7 @@
 
 import { findCurrentNode } from './cluster.js';
 import { query } from './encode.js';
+import { FieldsSince } from './fields_since.js';
 import { onAbort, pause, startTimer, stopTimer } from './time.js';
 
 /** @import { Coracle } from './client.js' */
@@ -167,7 +168,8 @@ class Poll {
     // A node that is cut off reports no changes, and no error either.
     if (wasQuiet) await findCurrentNode(this.#db, collections[0], { ...once, lane: 'poll' });
     const parameters = { collection: collections, since: from, fields: 'id', wait_ms: from ? POLL_SECONDS * 1000 : 0 };
-    const options = { ...once, attemptSeconds: this.#db.attemptSeconds + POLL_SECONDS };
+    const headers = new FieldsSince(from && filters.length > 0 ? Number(from.split('-')[1]) : 0).headers();
+    const options = { ...once, headers, attemptSeconds: this.#db.attemptSeconds + POLL_SECONDS };
     const { body } = await this.#db.request('GET', `/v1/changes${query(parameters, filters)}`, options);
     signal.throwIfAborted();
     this.#position = body.position;

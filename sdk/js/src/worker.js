@@ -15,6 +15,7 @@ import { newAttemptId } from './attempts.js';
 import { Claim, doesNotFit } from './claim.js';
 import { encodePatch, increment, query } from './encode.js';
 import { CoracleError, hasCode, revisionOf } from './errors.js';
+import { FieldsSince } from './fields_since.js';
 import { encodeFilter } from './filter.js';
 import { jobLost } from './job.js';
 import { Lease, RENEW_AFTER } from './lease.js';
@@ -38,7 +39,8 @@ let isSuspectsTurnTaken = false;
 
 /** The node has rejected a write because of this one job. @param {unknown} error @returns {error is CoracleError} */
 const concernsOneJob = (error) =>
-  doesNotFit(error) || (error instanceof CoracleError && [400, 409, 422].includes(error.status ?? 0));
+  doesNotFit(error) ||
+  (error instanceof CoracleError && [400, 409, 422].includes(error.status ?? 0) && error.code !== 'schema_replaced');
 
 export class QueueWorker {
   #db;
@@ -59,6 +61,8 @@ export class QueueWorker {
   #nextLook = 0;
   #claimsAtOnce = 1; // grows while claims find jobs
   #hasIndex = false;
+  /** Each claim renews it, since a node that has restarted cannot vouch for the time before. */
+  #fieldsSince = new FieldsSince();
   /** For a while, claims skip a job that cannot be written at all, and those before it. */
   #skipped = { due: 0, until: 0 };
 
@@ -177,7 +181,10 @@ export class QueueWorker {
       const body = encodePatch({ ...changes, tries: increment(1) });
       const path = this.#jobs.path + query({ sort: 'due', limit: 1 }, encodeFilter(filter).conditions);
       // A node does not remember that a key has found nothing, so a late copy could claim a job that nobody runs.
-      const reply = await this.#db.request('PATCH', path, { body, headers: { Prefer: newAttemptId() }, signal });
+      const headers = this.#fieldsSince.headers(newAttemptId());
+      const reply = await this.#db.request('PATCH', path, { body, headers, signal });
+      this.#fieldsSince = new FieldsSince();
+      this.#fieldsSince.note(reply);
       if (reply.body.changed === 0) return undefined;
       return new Claim(this.#db, this.#jobs, reply.body.documents[0], revisionOf(reply));
     };

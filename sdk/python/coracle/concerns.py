@@ -8,6 +8,7 @@ from contextlib import suppress
 
 from .cluster import _Cluster
 from .errors import Document
+from .fields_since import _FieldsSince
 from .filters import _encode_filter
 from .ids import _id_value
 from .queries import _Query
@@ -19,9 +20,10 @@ _QUESTION_LENGTH_MAX = 200 * 1024  # A request may have 1 MiB by default, and a 
 
 
 class _Question:
-    def __init__(self, db: _Cluster) -> None:
+    def __init__(self, db: _Cluster, fields_since: _FieldsSince) -> None:
         self.reads: list[Document] = []
         self.length = 0
+        self.fields_since = fields_since  # It is that of the oldest list.
         self.answer: Document | None = None
         self.has_ended = db._runtime.new_event()
         self._db, self._loop = db, _running_loop()
@@ -38,22 +40,26 @@ class _Question:
             await self._db._runtime.sleep(0)
             self.close()
             with suppress(Exception):
-                body = {"reads": self.reads}
-                reply = await self._db._request("POST", "/v1/reads", body, retry_seconds=0, caller_repeats=True)
+                body, headers = {"reads": self.reads}, self.fields_since.headers()
+                reply = await self._db._request(
+                    "POST", "/v1/reads", body, headers=headers, retry_seconds=0, caller_repeats=True
+                )
                 self.answer = reply.body
         finally:
             self.close()
             self.has_ended.set()
 
 
-async def _find_no_match(db: _Cluster, query: _Query, ids: Sequence[str]) -> int | None:
+async def _find_no_match(db: _Cluster, query: _Query, fields_since: _FieldsSince, ids: Sequence[str]) -> int | None:
     """Returns a revision at which none of the documents matches. Returns None if one matches, or if the node does not
     tell. The list then fetches its changes, and so learns whether an error concerns it."""
     own, other = query.selection, _encode_filter({"id": {"in": [_id_value(id) for id in ids]}})
     selection = own._replace(conditions=own.conditions + other.conditions, whole={"$and": [own.whole, other.whole]})
     words = {name: query.parameters.get(name) for name in ("q", "search")}
     read = _Query(query.collection, selection, {**words, "limit": 0}).as_read()
-    question: _Question = db._questions.get(_running_loop()) or _Question(db)
+    question: _Question = db._questions.get(_running_loop()) or _Question(db, fields_since)
+    if fields_since.revision < question.fields_since.revision:
+        question.fields_since = fields_since
     index = len(question.reads)
     question.reads.append(read)
     question.length += len(_stringify(read))

@@ -14,6 +14,7 @@ from .cluster import _MINIMAL, _Cluster
 from .documents import _document, _with_rules
 from .errors import Conflict, CoracleError, Document, Unavailable, _ignoring, _unavailable
 from .field_rules import _FieldRules
+from .fields_since import _FieldsSince
 from .ids import _get_by_ids
 from .lists import _Pages
 from .matches import _collection_path
@@ -86,7 +87,7 @@ class _Import:
         self._missing_parents: dict[int, str] = {}  # Each of these lines refers to a missing id of this collection.
         self._in_doubt: set[int] = set()  # An attempt may have stored these lines.
         self._change = f"change={_new_id()}"  # With this id, an undo takes all batches back together.
-        self._headers = {"Prefer": f"{self._change}, {_new_attempt_id()}"}
+        self._attempt_id, self._fields_since = _new_attempt_id(), _FieldsSince()
 
     async def run(self) -> list[str | int]:
         try:
@@ -174,9 +175,9 @@ class _Import:
 
     async def _patch(self, line: _Line) -> None:
         url = f"{self._path}/{_segment(line.id)}{self._patch_query}"
-        headers = {"Prefer": f"{_MINIMAL['Prefer']}, {self._change}"}
+        headers = self._fields_since.headers(_MINIMAL["Prefer"], self._change)
         try:
-            await self._db._request("PATCH", url, _Encoded(line.text), headers=headers)
+            self._fields_since.note(await self._db._request("PATCH", url, _Encoded(line.text), headers=headers))
             self._ids[line.number] = line.id
         except CoracleError as error:
             if isinstance(error, Unavailable) or error.status in (401, 403):  # These end a batch too.
@@ -197,12 +198,13 @@ class _Import:
             body = _Encoded("".join(line.text for line in batch), is_ndjson=True)
             cause: Exception = ConnectionError("The response has ended early.")
             left = deadline - time.monotonic()
+            headers = self._fields_since.headers(self._change, self._attempt_id)
             try:
                 reply = await self._db._request(
-                    "POST", self._url, body, headers=self._headers, retry="never",
+                    "POST", self._url, body, headers=headers, retry="never",
                     retry_seconds=max(left, self._db.retry_seconds), caller_repeats=left > 0,
                 )
-                results = {result.get("line"): result for result in reply.body}
+                results = {result.get("line"): result for result in self._fields_since.note(reply).body}
             except Unavailable as error:
                 if not error.outcome_unknown:
                     error.outcome_unknown = any(line.number in self._in_doubt for line in batch)

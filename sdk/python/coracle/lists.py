@@ -7,6 +7,7 @@ from typing import Any, NamedTuple
 
 from .cluster import _Cluster
 from .errors import Document
+from .fields_since import _FieldsSince
 from .matches import _LONG_PAGE_MAX, _PAGE_MAX, _collection_path, _fetch_changes, _fetch_page
 from .names import _check_computed, _listed_paths
 from .patches import _pointer
@@ -34,6 +35,7 @@ class _Pages:
     def __init__(self, db: _Cluster, query: _Query, size: int = _PAGE_MAX) -> None:
         self._db, self._query, self._left, self._size = db, query, query.limit, size
         self._position: Document = {}
+        self._fields_since = _FieldsSince()
         self.is_complete = False
 
     def next_query(self) -> _Query:
@@ -56,7 +58,8 @@ class _Pages:
     async def _next(self, fetch: Callable[[_Query], Awaitable[Document]] | None = None) -> Page[Any]:
         if self._query.unstored and not self._position:
             await _check_computed(self._db, self._query.collection, self._query.unstored)
-        return self.take(await (fetch(self.next_query()) if fetch else _fetch_page(self._db, self.next_query())))
+        query = self.next_query()
+        return self.take(await (fetch(query) if fetch else _fetch_page(self._db, query, self._fields_since)))
 
     async def all(self, fetch: Callable[[_Query], Awaitable[Document]] | None = None) -> Page[Any]:
         """`fetch` replaces the request for a page."""
@@ -131,11 +134,13 @@ async def _check_unstored(db: _Cluster, query: _Query) -> None:
 async def _follow(db: _Cluster, query: _Query, since: str | None) -> AsyncIterator[Changes]:
     """The first batch comes at once, even if it is empty, since its position tells where the changes begin."""
     is_first = is_quiet = True
+    fields_since = _FieldsSince()
     await _check_computed(db, query.collection, query.unstored)
     while True:
         if is_quiet:  # A node that is cut off reports no changes, and no error either.
             await _find_current_node(db, query.collection, lane="poll")
-        news = await _fetch_changes(db, query, since, 0 if is_first else None, attempt_seconds=db.attempt_seconds + 5)
+        wait_ms = 0 if is_first else None
+        news = await _fetch_changes(db, query, fields_since, since, wait_ms, attempt_seconds=db.attempt_seconds + 5)
         since, is_quiet = news["position"], not news["changes"]
         if is_first or not is_quiet:
             yield Changes(news["changes"], news["position"])

@@ -9,6 +9,7 @@ from .arguments import Fields, _positive, _query, _wrong
 from .cluster import _Cluster
 from .concerns import _find_no_match
 from .errors import CoracleError, Document, _is_outage, _log
+from .fields_since import _FieldsSince
 from .lists import _find_current_node
 from .matches import _fetch_changes
 from .names import _check_computed
@@ -32,7 +33,9 @@ def _watch_matches(db: _Cluster, query: _Query) -> _Watch:
     return _Watch(db, query.collection, [filters] if filters else [])
 
 
-async def _pass_over(db: _Cluster, query: _Query, watch: _Watch, notice: _Notice, held: Container[str]) -> str | None:
+async def _pass_over(
+    db: _Cluster, query: _Query, fields_since: _FieldsSince, watch: _Watch, notice: _Notice, held: Container[str]
+) -> str | None:
     """A list stays as it is if it has none of the changed documents, and none of them matches. Returns a position at
     which that was found, or None if the list must look."""
     if not notice.end or not notice.ids or any(id in held for id in notice.ids):
@@ -42,7 +45,7 @@ async def _pass_over(db: _Cluster, query: _Query, watch: _Watch, notice: _Notice
         return notice.end
     if watch.is_alone() or not (query.selection.whole or query.parameters.get("q")):  # Asking would save no request.
         return None
-    revision = await _find_no_match(db, query, written)
+    revision = await _find_no_match(db, query, fields_since, written)
     return None if revision is None else f"{notice.end.partition('-')[0]}-{revision}"
 
 
@@ -57,13 +60,13 @@ def _window_query(query: _Query, window: object) -> _Query:
 
 async def _live_window(db: _Cluster, query: _Query) -> AsyncIterator[list[Any]]:
     """Only the node knows which document moves up when one leaves the window, so each change reads it again."""
-    shown = None
+    shown, fields_since = None, _FieldsSince()
     watch: _Watch | None = None
     try:
         while True:
             try:
                 await _check_computed(db, query.collection, query.unstored)
-                rows = await _read_window(db, query)
+                rows = await _read_window(db, query, fields_since)
             except CoracleError as error:
                 if not _is_outage(error):
                     raise
@@ -76,8 +79,9 @@ async def _live_window(db: _Cluster, query: _Query) -> AsyncIterator[list[Any]]:
                 yield [query.load(row["document"]) if query.load else row["document"] for row in rows]
             watch = watch or _watch_matches(db, query)
             held = {str(id) for id, _ in versions}
-            while not (notice := await watch.next(_POLL_SECONDS)) or await _pass_over(db, query, watch, notice, held):
-                pass
+            notice = None
+            while not notice or await _pass_over(db, query, fields_since, watch, notice, held):
+                notice = await watch.next(_POLL_SECONDS)
     finally:
         if watch:
             watch.close()
@@ -85,7 +89,7 @@ async def _live_window(db: _Cluster, query: _Query) -> AsyncIterator[list[Any]]:
 
 async def _live(db: _Cluster, query: _Query) -> AsyncIterator[list[Any]]:
     documents: dict[str, Any] = {}
-    since, is_shown = "0", True
+    since, is_shown, fields_since = "0", True, _FieldsSince()
     earliest = ""  # A document that was passed over may match until this position, so no earlier state is shown.
     notice: _Notice | None = _Notice()
     watch: _Watch | None = None
@@ -99,7 +103,7 @@ async def _live(db: _Cluster, query: _Query) -> AsyncIterator[list[Any]]:
                 try:
                     if not notice.end:  # A node that is cut off reports no changes, and no error either.
                         await _find_current_node(db, query.collection)
-                    news = await _fetch_changes(db, query, since, 0, attempt_seconds=seconds, lane="slow")
+                    news = await _fetch_changes(db, query, fields_since, since, 0, attempt_seconds=seconds, lane="slow")
                 except CoracleError as error:
                     if not _is_outage(error):
                         raise
@@ -120,7 +124,7 @@ async def _live(db: _Cluster, query: _Query) -> AsyncIterator[list[Any]]:
                 notice = _Notice(end=earliest)
                 await db._runtime.sleep(0.05)
             elif notice := await watch.next(_POLL_SECONDS):
-                if position := await _pass_over(db, query, watch, notice, documents):
+                if position := await _pass_over(db, query, fields_since, watch, notice, documents):
                     if notice.end and _is_earlier(since, notice.end):
                         since = notice.end
                     earliest, notice = earliest if _is_earlier(position, earliest) else position, None

@@ -13,6 +13,7 @@ from .arguments import _query, _segment
 from .calls import _R
 from .cluster import _Cluster
 from .errors import CoracleError, Document
+from .fields_since import _FieldsSince
 from .filters import _refuse_has
 from .queries import _Query
 from .values import _Encoded, _stringify
@@ -116,16 +117,18 @@ async def _fetch_reads(db: _Cluster, reads: Sequence[Document], is_exact: bool =
     return reply.body
 
 
-async def _fetch_page(db: _Cluster, query: _Query) -> Document:
+async def _fetch_page(db: _Cluster, query: _Query, fields_since: _FieldsSince) -> Document:
     """Returns a page in the form of a read's result. That of a GET also tells how many documents were `examined`.
 
     Only a read of /v1/reads can return a long page. If it is refused, a GET with the highest limit takes its place.
     A GET has a limit of at least 1, so a header tells the node that a count needs no document."""
     limit = query.parameters["limit"]
-    options: Document = {"headers": {"Prefer": "documents=none"}} if limit == 0 and not query.is_grouped else {}
+    preferences = ["documents=none"] if limit == 0 and not query.is_grouped else []
 
     async def get(url: str) -> Document:
-        _, headers, documents = await db._request("GET", url, **options)
+        _, headers, documents = fields_since.note(
+            await db._request("GET", url, headers=fields_since.headers(*preferences))
+        )
         cursor = _find_cursor(headers.get("Link", ""))
         examined = _find_examined(headers.get("Server-Timing", ""))
         return {
@@ -134,7 +137,10 @@ async def _fetch_page(db: _Cluster, query: _Query) -> Document:
         }
 
     async def post() -> Document:
-        return (await _send_reads(db, [query.as_read()]))[0]
+        body = await _fetch_reads(db, [query.as_read()], headers=fields_since.headers())
+        fields_since.revision = fields_since.revision or body["revision"]
+        page: Document = body["results"][0]
+        return page
 
     is_long = not query.is_grouped and limit > _PAGE_MAX
     if is_long:
@@ -170,6 +176,10 @@ def _changes_query(query: _Query) -> _Query:
     return query
 
 
-async def _fetch_changes(db: _Cluster, query: _Query, since: str | None, wait_ms: int | None, **options: Any) -> Any:
+async def _fetch_changes(
+    db: _Cluster, query: _Query, fields_since: _FieldsSince, since: str | None, wait_ms: int | None, **options: Any
+) -> Any:
     query = query.with_parameters(since=since, wait_ms=wait_ms)
-    return (await _send_in_any_form("/v1/changes", query, lambda url: db._request("GET", url, **options))).body
+    options["headers"] = fields_since.headers()
+    reply = await _send_in_any_form("/v1/changes", query, lambda url: db._request("GET", url, **options))
+    return fields_since.note(reply).body

@@ -14,6 +14,7 @@ from .arguments import _query
 from .calls import _Blocking
 from .cluster import _Cluster
 from .errors import _is_from_signal
+from .fields_since import _FieldsSince
 from .lists import _find_current_node
 from .runtime import _running_loop
 
@@ -121,13 +122,15 @@ class _Poll:
         collections, filters = self._asked = list(self.watches), watches[0].filters if is_uniform else ()
         wait_ms = math.ceil(seconds * 1000) if start else 0
         query = _query(filters, collection=",".join(collections), since=start, fields="id", wait_ms=wait_ms)
+        headers = _FieldsSince(int(start.partition("-")[2]) if start and filters else 0).headers()
         once: dict[str, Any] = {"retry_seconds": 0, "caller_repeats": True}
         try:
             if self._was_quiet:  # A node that is cut off reports no changes, and no error either.
                 await _find_current_node(db, collections[0], lane="poll", **once)
             # A short wait has a deadline behind it, so it is not patient with a node that hangs.
             patience = seconds + (db.attempt_seconds if seconds >= _POLL_SECONDS else 2)
-            news = (await db._request("GET", f"/v1/changes{query}", attempt_seconds=patience, **once)).body
+            path = f"/v1/changes{query}"
+            news = (await db._request("GET", path, headers=headers, attempt_seconds=patience, **once)).body
         except Exception as error:  # Each reader now looks for itself, and so learns whether the error concerns it.
             if isinstance(db, _Blocking) and _is_from_signal(error):
                 raise

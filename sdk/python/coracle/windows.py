@@ -16,6 +16,7 @@ from typing import Any
 
 from .cluster import _Cluster
 from .errors import CoracleError, Document
+from .fields_since import _FieldsSince
 from .lists import _FIELDS_MAX, _find_current_node
 from .matches import _LONG_PAGE_MAX, _fetch_changes, _fetch_page
 from .names import _listed_paths, _Steps
@@ -26,22 +27,23 @@ _SPARE_ROWS = 16  # These are for documents that leave the window while it is re
 _find_sort_keys = re.compile(r'(-?)("(?:[^"\\]|\\.)*"|[^,]+)').findall
 
 
-async def _read_window(db: _Cluster, query: _Query) -> list[Document]:
+async def _read_window(db: _Cluster, query: _Query, fields_since: _FieldsSince) -> list[Document]:
     """Returns rows with a `document` and its `revision`."""
     while True:
-        page = await _fetch_page(db, query.with_parameters(limit=min(query.limit or _LONG_PAGE_MAX, _LONG_PAGE_MAX)))
+        size = min(query.limit or _LONG_PAGE_MAX, _LONG_PAGE_MAX)
+        page = await _fetch_page(db, query.with_parameters(limit=size), fields_since)
         rows: list[Document] = page["documents"]
         if page["next"] is None or len(rows) == query.limit:
             return rows
         try:
-            return await _read_long_window(db, query)
+            return await _read_long_window(db, query, fields_since)
         except CoracleError as error:
             # The last document of a page had very long sort values, and has changed.
             if "The list cannot continue" not in str(error):
                 raise
 
 
-async def _read_long_window(db: _Cluster, query: _Query) -> list[Document]:
+async def _read_long_window(db: _Cluster, query: _Query, fields_since: _FieldsSince) -> list[Document]:
     given, limit = query.parameters, query.limit or 2**53
     sort = _find_sort_keys(given["sort"] or "")
     keys = [(steps, bool(minus)) for minus, name in sort for steps in _listed_paths(name)]
@@ -50,7 +52,7 @@ async def _read_long_window(db: _Cluster, query: _Query) -> list[Document]:
     roots = _root_fields([*paths, *(steps for steps, _ in keys)]) if paths else None
     words = {name: given.get(name) for name in ("q", "search")}
     feed = query._replace(parameters={"collection": query.collection, "fields": roots, **words})
-    position = (await _fetch_changes(db, feed, None, 0, lane="slow"))["position"]
+    position = (await _fetch_changes(db, feed, fields_since, None, 0, lane="slow"))["position"]
     rows: list[Document] = []
     changed: dict[str, Document | None] = {}  # It has the latest state of each document that has changed.
     after, is_complete, missing = None, False, limit
@@ -58,13 +60,14 @@ async def _read_long_window(db: _Cluster, query: _Query) -> list[Document]:
         enough = len(rows) + missing + _SPARE_ROWS
         while not is_complete and len(rows) < enough:
             size = min(enough - len(rows), _LONG_PAGE_MAX)
-            page = await _fetch_page(db, query.with_parameters(fields=roots, limit=size, after=after))
+            page = await _fetch_page(db, query.with_parameters(fields=roots, limit=size, after=after), fields_since)
             rows += page["documents"]
             after, is_complete = page["next"], page["next"] is None
         is_behind = True  # The changes may come from a node that has not reached the moment of the last page.
         while is_behind:
             revision = await _find_current_node(db, query.collection, lane="slow")
-            news = await _fetch_changes(db, feed, position, 0, attempt_seconds=db.attempt_seconds + 60, lane="slow")
+            seconds = db.attempt_seconds + 60
+            news = await _fetch_changes(db, feed, fields_since, position, 0, attempt_seconds=seconds, lane="slow")
             position = news["position"]
             is_behind = int(position.partition("-")[2]) < revision
             for change in news["changes"]:

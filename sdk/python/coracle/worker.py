@@ -15,6 +15,7 @@ from .clock import _new_id, _now_ms
 from .cluster import _Cluster
 from .collection import AsyncCollection
 from .errors import CoracleError, Document, _ignoring, _log
+from .fields_since import _FieldsSince
 from .filters import _encode_filter
 from .lease import _RENEW_AFTER, _Lease
 from .lists import _Pages
@@ -33,7 +34,7 @@ _suspects_turns: dict[int, threading.Lock] = {}
 
 
 def _concerns_one_job(error: CoracleError) -> bool:
-    return error.code in _NO_FIT or error.status in (400, 409, 422)
+    return error.code in _NO_FIT or (error.status in (400, 409, 422) and error.code != "schema_replaced")
 
 
 class _Worker:
@@ -48,6 +49,8 @@ class _Worker:
         self._has_turn = self._has_index = False
         self._ran: set[str] = set()  # The jobs that were run since the last look for abandoned ones.
         self._next_look = time.monotonic()
+        # Each claim renews it, since a node that has restarted cannot vouch for the time before.
+        self._fields_since = _FieldsSince()
         self._skipped_due, self._skip_until = 0, 0.0  # Claims skip a job that cannot be written, and those before it.
 
     async def next(self) -> tuple[_Claim, _Lease[Any]] | None:
@@ -146,7 +149,10 @@ class _Worker:
         patch = _EncodedPatch({**changes, "tries": increment(1)})
         path = self._jobs._path + _query(filters, sort="due", limit=1)
         # A node does not remember that a key has found nothing, so a late copy could claim a job that nobody runs.
-        reply = await self._db._request("PATCH", path, patch.body, headers={"Prefer": _new_attempt_id()})
+        headers = self._fields_since.headers(_new_attempt_id())
+        reply = await self._db._request("PATCH", path, patch.body, headers=headers)
+        self._fields_since = _FieldsSince()
+        self._fields_since.note(reply)
         if not reply.body["changed"]:
             return None
         return _Claim(self._db, self._jobs.name, reply.body["documents"][0], reply.revision)

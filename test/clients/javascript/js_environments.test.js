@@ -64,6 +64,19 @@ test('fake timers stop no call and no retry', { timeout: 60000 }, async (t) => {
   assert.equal(await runNode(t, project, program), '3\n');
 });
 
+test('the pages of a list cause no preflight request in a page of another origin', async (t) => {
+  const [same, other] = [cluster.leader.url, 'http://127.0.0.1:1'];
+  for (const [origin, token, expected] of [[same, '', 'fields-since=7'], [other, 't', 'fields-since=7'], [other, '']]) {
+    const program = `import { Coracle } from 'coracle';
+      globalThis.location = new URL('${origin}');
+      const first = { headers: { 'Coracle-Revision': '7', Link: '<?after=a>; rel="next"' } };
+      globalThis.fetch = async (url, { headers }) =>
+        url.includes('after=') ? (console.log(headers.Prefer), new Response('[]')) : new Response('[{}]', first);
+      await new Coracle('${same}', { token: '${token}' }).collection('c').list().toArray();`;
+    assert.equal(await runNode(t, project, program), `${expected}\n`);
+  }
+});
+
 test('fetch() is told not to cache, where it takes that option', async (t) => {
   for (const [Request, expected] of [['Request', 'no-store'], ['class {}', 'undefined'], ['null', 'undefined']]) {
     const program = `import { Coracle } from 'coracle';

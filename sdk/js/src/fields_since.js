@@ -1,0 +1,26 @@
+// Holds the requests of one loop to the fields with which it began.
+//
+// A table may rename or remove a field between two requests, and then give its name to another field. The same filter
+// would then select other documents. So later requests name the revision of the first response, and a node refuses
+// them with schema_replaced. Older nodes ignore the preference.
+
+/** @import * as api from '../coracle.js' */
+
+export class FieldsSince {
+  /** @param {number} revision is 0 until the first response */
+  constructor(revision = 0) {
+    this.revision = revision;
+  }
+
+  /** Only the first response counts. @param {api.Reply} reply */
+  note(reply) {
+    this.revision ||= Number(reply.headers.get('Coracle-Revision'));
+    return reply;
+  }
+
+  /** Returns a request's headers. @param {string[]} others further preferences @returns {Record<string, string>} */
+  headers(...others) {
+    const all = this.revision ? [...others, `fields-since=${this.revision}`] : others;
+    return all.length > 0 ? { Prefer: all.join(', ') } : {};
+  }
+}
