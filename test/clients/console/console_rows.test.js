@@ -237,6 +237,94 @@ test('a change has the filters and the count that it shows', OPTIONS, async (t) 
   assert.equal(await count('counted?id:exists=true'), 8);
 });
 
+const FLAG = { type: 'boolean' };
+const declare = (name, properties) => send('PUT', `${name}/schema/current?table=true&existing=fill`, { properties });
+
+/** Opens the documents 1 and 3 of four, by the field `keep`. */
+async function viewKept(t, name) {
+  await declare(name, { keep: FLAG, other: FLAG, n: {} });
+  await fillWith(cluster.leader, name, 4, (id) => ({ id, keep: id % 2 === 1, other: id % 2 === 0, n: 0 }));
+  const page = await view(t, `${name}?keep:eq=true`);
+  await shows(page, ['1', '3']);
+  return page;
+}
+
+/** The schema ends as it began, but `keep` and `other` have changed places. */
+async function swapFields(name) {
+  const from = (old) => ({ ...FLAG, 'x-renamed-from': old });
+  await declare(name, { hold: from('keep'), other: FLAG, n: {} });
+  await declare(name, { hold: FLAG, keep: from('other'), n: {} });
+  await declare(name, { other: from('hold'), keep: FLAG, n: {} });
+  await declare(name, { keep: FLAG, other: FLAG, n: {} });
+}
+
+/** Holds the page's first request that matches, while `change` runs. */
+function changeBefore(page, matches, change) {
+  let changing;
+  return page.route(/\/v1\//, async (route) => {
+    if (matches(route.request())) await (changing ??= change());
+    await route.continue();
+  });
+}
+
+test('a dialog stops if its field has become another one', OPTIONS, async (t) => {
+  let page = await viewKept(t, 'asked');
+  await pick(page, 'Delete all 2');
+  await button(page, 'Delete 2 documents').waitFor();
+  await swapFields('asked');
+  await press(page, 'Delete 2 documents');
+  await see(dialog(page), /"keep".* renamed or removed/);
+  assert.equal(await count('asked?id:exists=true'), 4);
+
+  page = await viewKept(t, 'deleting');
+  await changeBefore(page, (request) => request.method() === 'DELETE', () => swapFields('deleting'));
+  await pick(page, 'Delete all 2');
+  await press(page, 'Delete 2 documents');
+  await see(dialog(page), /"keep".* renamed or removed/);
+  assert.equal(await count('deleting?id:exists=true'), 4);
+});
+
+test('transactions stop for a change of their own fields only', OPTIONS, async (t) => {
+  const addField = (name) => declare(name, { keep: FLAG, other: FLAG, n: {}, added: { default: 1 } });
+  for (const [name, change, text, changed] of [
+    ['swapped', swapFields, /"keep".* renamed or removed.* Changed 0 of 2 documents\. Close this dialog/, 0],
+    ['extended', addField, 'Changed 2 documents.', 2],
+  ]) {
+    const page = await viewKept(t, name);
+    await changeBefore(page, (request) => request.url().includes('/transactions'), () => change(name));
+    await pick(page, 'Change all 2');
+    await label(dialog(page), 'Action').selectOption('Add to a number');
+    await type(dialog(page), 'Field', 'n');
+    await type(dialog(page), 'Value', '1');
+    await press(page, 'Change 2 documents');
+    await see(page, text);
+    assert.equal(await count(`${name}?n:eq=1`), changed);
+  }
+});
+
+test('a list that reconnects says that its field has become another one', OPTIONS, async (t) => {
+  const page = await viewKept(t, 'followed');
+  await changeBefore(page, (request) => /changes.*keep.*false/.test(request.url()), () => swapFields('followed'));
+  // Otherwise the list might follow the first rename.
+  await page.route(/\/v1\/(schemas|.*\/schema\/current)$/, (route) => route.fulfill({ status: 502 }));
+  await page.goto(`${cluster.leader.url}/#/c/followed?keep:eq=false`);
+  await see(page, 'A field of the filters was renamed or removed.');
+  await shows(page, ['1', '3']);
+});
+
+test('an import rejects a field that has become another one', OPTIONS, async (t) => {
+  const page = await viewKept(t, 'imported');
+  await pick(page, 'Import');
+  const file = { name: 'more.csv', mimeType: 'text/csv', buffer: Buffer.from('keep,n\ntrue,4711') };
+  await label(page, 'File').setInputFiles(file);
+  await see(dialog(page), '4711');
+  await swapFields('imported');
+  await press(dialog(page), 'Import');
+  await see(dialog(page), '0 new, 1 rejected');
+  await see(dialog(page), /"keep".* renamed or removed/);
+  assert.equal(await count('imported?id:exists=true'), 4);
+});
+
 test('each action of the form, with odd names of fields', OPTIONS, async (t) => {
   const odd = '<i>a.b,c:d</i>';
   await fillWith(cluster.leader, 'forms', 2, (id) => ({ id, [odd]: `${id}`, at: { city: 'x', zip: 1 }, tags: ['a'] }));

@@ -24,6 +24,7 @@ const OPERATIONS_MAX = 128; // of a transaction
 const LISTED_MAX = 1000; // documents of a page
 const TRIES_MAX = 8; // for a document that others keep changing
 const PATCHES_LENGTH_MAX = 30000; // in one curl command, whose body must fit into an argument
+const TOO_LARGE = ['cascade_too_large', 'store_full', 'busy']; // a node that is short of memory may still take parts
 
 /** The transactions here are only batches, so an undo need not keep them whole. @param {string} changeId */
 const preferences = (changeId) => ({ Prefer: `return=minimal, change=${changeId}, change-kind=batch` });
@@ -46,11 +47,11 @@ export function curlByFilter(collection, filters, limit, edit) {
 }
 
 /** Sends the change once. @param {string} collection @param {Pairs} filters @param {number} limit @param {Edit} edit
- * @param {string} changeId @returns {Promise<{changed: number, headers: Headers}>} */
-export async function changeByFilter(collection, filters, limit, edit, changeId) {
+ * @param {string} changeId @param {number} [fieldsSince] @returns {Promise<{changed: number, headers: Headers}>} */
+export async function changeByFilter(collection, filters, limit, edit, changeId, fieldsSince) {
   const { path, method } = requestByFilter(collection, filters, limit, edit);
   const headers = { ...preferences(changeId), ...(edit.json && { 'Content-Type': 'application/json' }) };
-  const response = await ask(path, { method, body: edit.json, headers, isOnce: true });
+  const response = await ask(path, { method, body: edit.json, headers, isOnce: true, fieldsSince });
   return { changed: (await response.json()).changed, headers: response.headers };
 }
 
@@ -81,10 +82,10 @@ export function curlForRows(collection, chosen, edit) {
 }
 
 /** Lists all matches of a ranked search at one moment. A change moves a document in the ranking, so pages could have it
- * twice. @param {string} collection @param {Pairs} filters */
-export async function allMatches(collection, filters) {
-  const headers = { Accept: 'application/x-ndjson' };
-  const { text } = await askList(collection, [...filters, ['fields', 'id'], ['with', 'revision']], { headers });
+ * twice. @param {string} collection @param {Pairs} filters @param {number} [fieldsSince] */
+export async function allMatches(collection, filters, fieldsSince) {
+  const request = { headers: { Accept: 'application/x-ndjson' }, fieldsSince };
+  const { text } = await askList(collection, [...filters, ['fields', 'id'], ['with', 'revision']], request);
   return rowsOf(`[${text.trim().replaceAll('\n', ',')}]`);
 }
 
@@ -104,8 +105,9 @@ function isOnlyNulled({ members }, now, { references, columns }) {
 export class Transactions {
   /** @param {string} collection @param {Target} target @param {number} limit @param {Edit} edit
    * @param {string} changeId */
-  constructor(collection, { rows = [], filters }, limit, edit, changeId) {
+  constructor(collection, { rows = [], filters, fieldsSince }, limit, edit, changeId) {
     this.changeId = changeId;
+    this.fieldsSince = fieldsSince;
     this.headers = preferences(changeId);
     this.collection = collection;
     /** @type {Pairs | undefined} */
@@ -156,7 +158,7 @@ export class Transactions {
 
   /** @param {Pairs} filters */
   async queueAll(filters) {
-    this.queue = await allMatches(this.collection, filters);
+    this.queue = await allMatches(this.collection, filters, this.fieldsSince);
     this.after = undefined;
   }
 
@@ -164,7 +166,8 @@ export class Transactions {
   async list(more) {
     /** @type {Pairs} */
     const how = [['limit', String(LISTED_MAX)], ['count', 'false'], ['fields', 'id'], ['with', 'revision']];
-    const { text, next } = await askList(this.collection, [...(this.filters ?? []), ...more, ...how]);
+    const { collection, filters = [], fieldsSince } = this;
+    const { text, next } = await askList(collection, [...filters, ...more, ...how], { fieldsSince });
     return { rows: rowsOf(text), next };
   }
 
@@ -174,7 +177,8 @@ export class Transactions {
     // If the answer was lost, the same transaction is sent again with the same key.
     if (this.sent.json !== json) this.sent = { json, key: newKey() };
     try {
-      const { headers } = await write('POST', '/v1/transactions', { ...this.sent, headers: this.headers });
+      const request = { ...this.sent, headers: this.headers, fieldsSince: this.fieldsSince };
+      const { headers } = await write('POST', '/v1/transactions', request);
       this.isUnsure = false;
       this.last = Number(headers.get('ETag')?.replace(/\D/g, ''));
       this.before ??= this.last - 1;
@@ -184,7 +188,7 @@ export class Transactions {
       // Only the transaction's own result says what became of an earlier try.
       this.isUnsure ||= error.status === 0 || error.status >= 500;
       if (error.status === 413 && n > 1) this.size = Math.ceil(n / 2);
-      else if (error.code === 'cascade_too_large' && this.edit.isInParts) await this.deleteInParts();
+      else if (TOO_LARGE.includes(error.code) && this.edit.isInParts) await this.deleteInParts();
       else if (error.code === 'transaction_failed') await this.leaveOut(error.body);
       else throw error;
     }
@@ -225,6 +229,8 @@ export class Transactions {
   /** Takes the document that has failed out of the queue. @param {{operation: number, problem: any}} failure */
   async leaveOut({ operation, problem }) {
     this.isUnsure = false;
+    // That would happen to all other documents too.
+    if (problem.code === 'schema_replaced') throw new Problem(problem.status, problem.detail, problem);
     if (this.edit.mayCascade && this.changed > 0 && (await this.followOwnCascade(operation))) return;
     const [row] = this.queue.splice(operation, 1);
     const isConflict = ['precondition_failed', 'document_not_found'].includes(problem.code);

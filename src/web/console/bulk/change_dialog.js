@@ -9,7 +9,7 @@ import { CurlLine } from '../shared/curl_line.js';
 import { Dialog } from '../shared/dialog.js';
 import { button, fill, make, say, set } from '../shared/dom.js';
 import { count } from '../shared/list.js';
-import { leaderLink, mayHaveHappened, messageOf, newKey, Problem } from '../shared/request.js';
+import { hasCode, leaderLink, mayHaveHappened, messageOf, newKey, Problem } from '../shared/request.js';
 import { hasMatch } from '../shared/search.js';
 import { lastRevision, revisionBefore, tellUndo } from '../shared/undo_line.js';
 import { UndoOutlook } from '../shared/undo_outlook.js';
@@ -19,6 +19,8 @@ import { DeleteEffects } from './delete_effects.js';
 import { PatchForm } from './patch_form.js';
 
 const NAMED_MAX = 8; // ids in a sentence
+const LOST_FIELD = ['invalid_field', 'schema_replaced']; // no repetition helps after these
+const START_AGAIN = 'Close this dialog, and check the list before you change the rest.';
 
 /** @param {string[]} ids */
 const named = (ids) =>
@@ -110,7 +112,8 @@ export class ChangeDialog {
 
   /** Returns the revision at which the matches were counted. */
   async recount() {
-    const { total, revision } = await count(this.collection, this.filters, { signal: this.window.closing.signal });
+    const request = { signal: this.window.closing.signal, fieldsSince: this.target.fieldsSince };
+    const { total, revision } = await count(this.collection, this.filters, request);
     this.count = total;
     this.show();
     return revision;
@@ -243,7 +246,8 @@ export class ChangeDialog {
     this.begin();
     say(this.state, `Waiting until ${documents(limit)} are ${this.done}…`);
     try {
-      const { changed, headers } = await changeByFilter(this.collection, this.filters, limit, edit, this.changeId);
+      const { collection, filters, changeId, target } = this;
+      const { changed, headers } = await changeByFilter(collection, filters, limit, edit, changeId, target.fieldsSince);
       this.noteFirstWrite(revisionBefore(headers));
       this.last = lastRevision(headers);
       this.outcome = `${this.verb}d ${documents(changed)}${this.isInterrupted ? ' after the interruption' : ''}.`;
@@ -263,10 +267,18 @@ export class ChangeDialog {
       this.outcome = `The request was interrupted. Some documents may be ${this.done}.`;
       const news = isUnknown ? 'The request was interrupted, because a node was lost.' : reason;
       say(this.state, `${news} Some documents may be ${this.done}.`);
-      const progress = await this.progressOf(edit, limit).catch(() => 'The cluster cannot count the rest yet.');
-      const advice = isUnknown ? 'It is safe to continue.' : 'Correct that, and continue.';
-      say(this.state, `${news} ${progress} ${this.count === 0 ? '' : advice}`);
+      say(this.state, `${news} ${await this.adviceAfter(problem, edit, limit)}`);
     }
+  }
+
+  /** Says how far an interrupted change has come, and what to do next.
+   * @param {Problem} problem @param {Edit} edit @param {number} total */
+  async adviceAfter(problem, edit, total) {
+    if (LOST_FIELD.includes(problem.body.problem?.code))
+      return `${this.verb}d at least ${written(this.changed)} of ${documents(total)}. ${START_AGAIN}`;
+    const progress = await this.progressOf(edit, total).catch(() => 'The cluster cannot count the rest yet.');
+    const advice = mayHaveHappened(problem) ? 'It is safe to continue.' : 'Correct that, and continue.';
+    return `${progress} ${this.count === 0 ? '' : advice}`;
   }
 
   /** Finds out how far an interrupted change has come. @param {Edit} edit @param {number} total */
@@ -303,8 +315,9 @@ export class ChangeDialog {
     ];
     this.outcome = sentences.filter(Boolean).join(' ');
     if (job.isDone && !error) return this.window.close();
-    const hint = 'Only this dialog can continue without changing a document twice.';
-    const news = `${error ? messageOf(error) : 'Stopped.'} ${this.outcome} ${this.target.rows ? '' : hint}`;
+    const hint = this.target.rows ? '' : 'Only this dialog can continue without changing a document twice.';
+    const hasLostField = LOST_FIELD.some((code) => hasCode(error, code));
+    const news = `${error ? messageOf(error) : 'Stopped.'} ${this.outcome} ${hasLostField ? START_AGAIN : hint}`;
     return fill(this.state, news, leaderLink(error));
   }
 

@@ -16,11 +16,12 @@ import { Filters } from './filters.js';
 import { iconButton } from '../shared/icons.js';
 import { askRows, changedRow, count, filterFor, firstForFilter, load, ROWS, withFound } from '../shared/list.js';
 import { Menu } from '../shared/menu.js';
+import { tell } from '../shared/notices.js';
 import { withCurrentNames } from './old_names.js';
 import { couldShow, showPages } from './pages.js';
 import { Refresher } from './refresher.js';
 import { remember, withRemembered } from './remembered.js';
-import { hasCode, isRefusal, messageOf, needsNewerNode, pathOf, pause, Problem } from '../shared/request.js';
+import { isAboutField, isRefusal, messageOf, needsNewerNode, pathOf, pause, Problem } from '../shared/request.js';
 import { may, onRights } from '../shared/rights.js';
 import { conditionsOf, go, hashOf, queryText, rowsKey, sorted, valueOf, withValue } from '../shared/route.js';
 import { hasMatch, withoutMatch } from '../shared/search.js';
@@ -32,14 +33,12 @@ import { written } from '../shared/written.js';
 
 const AGAIN_MS = 2000;
 const CASELESS = 'Ignore case when sorting';
+const CHANGED_FIELD = 'A field of the filters was renamed or removed. Check that they still find what you mean.';
 const NO_NUMBER = 'No document matches. The search finds ids and text. For a number in another field, add a filter.';
 
 /** The list follows no changes behind another tab, where filling a new field may change every document. An open
  * document needs them. @param {Route} route */
 const isPaused = ({ query, id }) => valueOf(query, 'tab') !== undefined && id === undefined;
-
-/** @param {unknown} error */
-const isAboutField = (error) => hasCode(error, 'invalid_field') || hasCode(error, 'field_being_filled');
 
 export class CollectionView {
   /** @param {string} name @param {Record<'create' | 'import' | 'export' | 'drop' | 'showCurl', () => void>} acts */
@@ -375,7 +374,8 @@ export class CollectionView {
   openChange(action, isForAll) {
     const rows = [...this.selection.chosen.values()];
     const expires = (isForAll ? (this.page?.rows ?? []) : rows).some((row) => row.expires);
-    const target = isForAll ? { filters: this.conditions, expires } : { rows, expires };
+    const selected = isForAll ? { filters: this.conditions } : { rows };
+    const target = { ...selected, expires, fieldsSince: this.page?.revision };
     withDialogs(({ ChangeDialog }) => new ChangeDialog(this.fields, action, target, {
       begin: () => isForAll && this.loading.abort(), // a million change events would keep the page busy
       end: (skipped, rest) => {
@@ -394,6 +394,7 @@ export class CollectionView {
     publish(change);
     this.summary.outdate();
     if (change.dropped) this.selection.reset();
+    if (change.refusal === 'schema_replaced') tell(CHANGED_FIELD);
     if (change.reset || change.dropped) {
       this.reload();
       return false;

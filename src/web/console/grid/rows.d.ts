@@ -90,6 +90,8 @@ interface Target {
   filters?: Pairs;
   /** Some documents of the list have a time to live. */
   expires: boolean;
+  /** The revision of the list that the user has seen. Its fields are the ones that the user means. */
+  fieldsSince?: number;
 }
 
 /** What to do with each document. */

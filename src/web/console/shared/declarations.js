@@ -11,9 +11,10 @@ import { askText, hasCode, pathOf, Problem } from './request.js';
  *   unverified?: true}} Reference */
 /** A top-level field of the schema. @typedef {{name: string, path: string, rules: Rules}} Column */
 /** Without a schema, `text` is '' and there are no columns. `references` lead to the collection's parents.
- * `newNames` has the new name of each renamed field, and undefined for each removed one.
+ * `newNames` has the new name of each renamed field, and undefined for each removed one. `revision` is the cluster's
+ * when the schema was read.
  * @typedef {{text: string, isTable: boolean, isSerial: boolean, columns: Column[], references: Reference[],
- *   newNames: Map<string, string | undefined>}} Declarations */
+ *   newNames: Map<string, string | undefined>, revision?: number}} Declarations */
 
 /** @type {Declarations} */
 export const NO_DECLARATIONS = {
@@ -81,6 +82,7 @@ export async function declarationsOf(collection, request) {
   const root = read(schema.text);
   return {
     text: schema.text,
+    revision: Number(schema.headers.get('Coracle-Revision')),
     isTable: schema.headers.has('Coracle-Table'),
     isSerial: schema.headers.get('Coracle-Extended') === 'serial',
     columns: Array.from(new Rules(root, root).fields(), ([name, rules]) => ({ name, path: pathTo(name), rules })),

@@ -4,7 +4,7 @@
 // A browser has six connections for a node, and all its windows share them. So two windows keep a stream open, and the
 // others ask for changes once a second.
 
-import { ask, isRefusal, needsNewerNode, pause } from './request.js';
+import { ask, isAboutField, isRefusal, needsNewerNode, pause, Problem } from './request.js';
 import { queryText } from './route.js';
 
 const AGAIN_MS = 1000;
@@ -64,6 +64,7 @@ async function inTurn(work) {
 export async function follow(query, since, signal, take) {
   let position = since;
   let isOver = false;
+  const fieldsSince = Number(since.split('-')[1]);
 
   /** Reads up to the next position, or, if the stream is to stay open, to its end. @param {boolean} isOpen */
   const pass = async (isOpen) => {
@@ -80,7 +81,7 @@ export async function follow(query, since, signal, take) {
       const path = `/v1/changes${queryText([...query, ['since', position]])}`;
       const headers = { Accept: 'application/x-ndjson' };
       const ended = AbortSignal.any([signal, end.signal]);
-      const { body } = await ask(path, { headers, signal: ended, isQuiet: true });
+      const { body } = await ask(path, { headers, signal: ended, isQuiet: true, fieldsSince });
       hear();
       let slice = performance.now();
       for await (const line of linesOf(/** @type {ReadableStream<Uint8Array>} */ (body))) {
@@ -92,14 +93,17 @@ export async function follow(query, since, signal, take) {
         ended.throwIfAborted(); // lines that were read before belong to a list that is no longer shown
         if (!line.trim()) continue;
         const change = { ...JSON.parse(line), line };
+        if (change.problem) throw new Problem(change.problem.status, change.problem.detail, change.problem);
         if (change.position) position = change.position;
         else isOver = take(change) === false;
         if (isOver || (change.position && !isOpen)) return;
       }
     } catch (error) {
       // The node has gone, or nobody looks: it goes on from the same position. Where the token has ended, all begins
-      // anew, and the user is asked for another one. A list that is too new for the node must not look live.
-      if (isRefusal(error) || needsNewerNode(error)) isOver = take({ reset: true }) === false;
+      // anew, and the user is asked for another one. A list that is too new for the node, or that names a field which
+      // has changed, must not look live.
+      const isFinal = isRefusal(error) || needsNewerNode(error) || isAboutField(error);
+      if (isFinal) isOver = take({ reset: true, refusal: /** @type {Problem} */ (error).code }) === false;
     } finally {
       clearTimeout(silence);
       end.abort();

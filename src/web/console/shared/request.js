@@ -58,6 +58,10 @@ const isOtherPage = ({ redirected, url }, path) =>
 /** @param {unknown} error @param {string} code */
 export const hasCode = (error, code) => error instanceof Problem && error.code === code;
 
+/** Whether a table refuses a field of the request. @param {unknown} error */
+export const isAboutField = (error) =>
+  ['invalid_field', 'field_being_filled', 'schema_replaced'].some((code) => hasCode(error, code));
+
 /** After a failover the console may talk to a node of version 0.1. @param {Headers} headers of its response */
 export const isOldNode = (headers) => /^coracle\/0\.1\./.test(headers.get('Server') ?? '');
 
@@ -123,6 +127,7 @@ function withDoubt(problem, earlier) {
 /** Returns the headers of the request's next attempt. @param {Asking} request @param {string} [attemptId] */
 function nextHeaders(request, attemptId) {
   const headers = signed(request.headers);
+  if (request.fieldsSince) headers.append('Prefer', `fields-since=${request.fieldsSince}`);
   if (attemptId) headers.append('Prefer', `attempt=${attemptId}.${++attemptsSent}.${stamp}`);
   return headers;
 }
@@ -205,12 +210,12 @@ export const newKey = () =>
 /**
  * @param {'PUT' | 'POST' | 'PATCH' | 'DELETE'} method
  * @param {string} path
- * @param {{json?: string, headers?: Record<string, string>, key?: string}} [write]
+ * @param {{json?: string, headers?: Record<string, string>, key?: string, fieldsSince?: number}} [write]
  */
-export function write(method, path, { json, headers = {}, key = newKey() } = {}) {
+export function write(method, path, { json, headers = {}, key = newKey(), fieldsSince } = {}) {
   const all = new Headers({ ...headers, 'Idempotency-Key': key });
   if (json !== undefined && !all.has('Content-Type')) all.set('Content-Type', 'application/json');
-  return ask(path, { method, body: json, headers: all });
+  return ask(path, { method, body: json, headers: all, fieldsSince });
 }
 
 /** The path of a collection, or of a document in it. @param {string} collection @param {string} [id] */

@@ -19,6 +19,8 @@ interface Asking extends RequestInit {
   isOptional?: boolean;
   /** Its attempts are numbered with this id, and each ends the earlier ones. */
   attemptId?: string;
+  /** A node refuses it if one of its fields was renamed or removed after this revision. */
+  fieldsSince?: number;
 }
 
 /** Of what this token may not do, or nobody without one. */
@@ -190,6 +192,8 @@ interface Change {
   left?: boolean;
   dropped?: boolean;
   reset?: boolean;
+  /** The code of the problem that has ended the feed. The console adds it to a reset. */
+  refusal?: string;
   position?: string;
   /** As it came. */
   line?: string;

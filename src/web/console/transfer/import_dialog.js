@@ -147,7 +147,7 @@ export class ImportDialog {
     this.importer = importer;
     this.setRunning(true);
     const { signal: closing } = this.window.closing;
-    const error = await importer.take(source, declared.isSerial, running.signal, closing).catch((thrown) => thrown);
+    const error = await importer.take(source, declared, running.signal, closing).catch((thrown) => thrown);
     const why = error ? messageOf(error) : '';
     const { created, replaced, failed } = importer.progress;
     const wasStopped = running.signal.aborted;

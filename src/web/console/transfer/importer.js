@@ -32,6 +32,8 @@ export class Importer {
     this.onProgress = onProgress;
     /** It makes all batches one change for `coracle undo`. */
     this.changeId = newKey();
+    /** The revision of the preview's schema, or else of the first response. */
+    this.fieldsSince = 0;
     /** @type {Progress} */
     this.progress = { share: 0, read: 0, created: 0, replaced: 0, failed: 0, faults: [] };
     /** The refused ones, as a file that can be corrected and imported again. @type {BlobPart[]} */
@@ -45,12 +47,13 @@ export class Importer {
     return pathOf(this.collection) + queryText([...query, ...this.conversion]);
   }
 
-  /** @param {Source} source @param {boolean} isSerial the collection numbers its documents
+  /** @param {Source} source @param {import('../shared/declarations.js').Declarations} declared as in the preview
    * @param {AbortSignal} cancel ends it after the batch that is on its way
    * @param {AbortSignal} closing ends it at once */
-  async take(source, isSerial, cancel, closing) {
+  async take(source, { isSerial, revision = 0 }, cancel, closing) {
     const { progress, orphans } = this;
     this.source = source;
+    this.fieldsSince = revision;
     if (isSerial) await this.ids.reserve(this.collection, source, cancel);
     try {
       const documents = source.documents(cancel, (share) => (progress.share = share));
@@ -141,13 +144,14 @@ export class Importer {
   async post(items, signal) {
     const headers = { 'Content-Type': 'application/x-ndjson', Prefer: `return=minimal, change=${this.changeId}` };
     const body = new Blob([items.map(({ text }) => text).join('\n')]); // which takes less time than a text
-    const request = { method: 'POST', headers, body, signal, attemptId: this.changeId };
+    const request = { method: 'POST', headers, body, signal, attemptId: this.changeId, fieldsSince: this.fieldsSince };
     const response = await ask(this.path, request).catch((error) => {
       // Nodes before 0.8.0 convert no JSON. The import goes on without that, unless the user has chosen an option.
       if (!isAboutParameter(error) || this.conversion.length !== 1) throw error;
       this.conversion = [];
       return ask(this.path, request);
     });
+    this.fieldsSince ||= Number(response.headers.get('Coracle-Revision'));
     const answers = (await response.text())
       .trim()
       .split('\n')

@@ -75,8 +75,9 @@ export function openExport(collection, { filters, order, fields, areChosen }) {
  * and a large one on disk. @param {string} path @param {string} type
  * @param {AbortSignal} signal @param {(text: string) => void} say @returns {Promise<Blob>} */
 export async function fetched(path, type, signal, say) {
-  for (let turn = 1; ; turn++) {
-    const response = await ask(path, { headers: { Accept: type }, signal });
+  for (let turn = 1, fieldsSince = 0; ; turn++) {
+    const response = await ask(path, { headers: { Accept: type }, signal, fieldsSince });
+    fieldsSince ||= Number(response.headers.get('Coracle-Revision'));
     let bytes = 0;
     const counter = new TransformStream({
       transform(piece, output) {
