@@ -7,6 +7,9 @@
  * A document that was written since then gets a claim instead: a change with limit=1, by the user's filters
  * and the document's id. The leader then decides whether it still matches, however often others write it.
  *
+ * A field's name may have got another meaning by then. So all requests name the revision of the count, and
+ * the leader refuses a filter or patch with a field that was renamed or removed since.
+ *
  * All requests have one change id, so `coracle undo --change` finds them all from any of their revisions. */
 #ifndef CORACLE_CMD_DOCUMENTS_BATCHES_H
 #define CORACLE_CMD_DOCUMENTS_BATCHES_H
@@ -26,7 +29,7 @@ struct batches {
   const char *patch;       /* NULL for a delete */
   struct matches *matches; /* their order changes, so that the finished ones come first */
   size_t writes_max;       /* of a transaction; it falls if a node finds one too large */
-  bool allows_parts;       /* a delete with too many descendants is repeated with atomic=false */
+  bool allows_parts;       /* a delete that is too large for one step is repeated with atomic=false */
   bool may_cascade;        /* a delete may take later matches with it */
 
   uint64_t skipped_at_list_n; /* report.skipped_n when the matches were last listed */
