@@ -10,10 +10,16 @@
 
 #include "client/client.h"
 
+#include <inttypes.h>
+
 enum {
   RETRY_ATTEMPT_MS = 8000, /* a node answers within five seconds even during an election, unless it hangs */
   RETRY_KEY_BYTES = 33,    /* with the NUL */
 };
+
+/* A format for the header Prefer. With the revision at which a command has begun, a node refuses the request
+ * if one of its fields was renamed or removed since then. 0 sets no condition, and older nodes ignore it. */
+#define FIELDS_SINCE_FORMAT "fields-since=%" PRIu64
 
 /* The values are exit statuses, so they must not change. Unless a request is done, client->error says why. */
 enum outcome {
@@ -30,6 +36,9 @@ enum outcome {
  * `call.timeout_ms` limits each attempt, which ends sooner if its node fails a probe. The last response is in
  * client->reply. */
 enum outcome retry_request(struct client *, struct http_client_call call, uint64_t total_ms);
+/* Like retry_request(), for a caller that can ask for less. It returns at once if a node is busy, unless an
+ * earlier attempt may have taken effect. */
+enum outcome retry_request_unless_busy(struct client *, struct http_client_call call, uint64_t total_ms);
 
 /* Like retry_request(), for a request that may take any time, and that continues its work when it is
  * repeated. An attempt lasts as long as its node answers probes, and `outage_ms` limits the retries after
