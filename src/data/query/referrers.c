@@ -32,14 +32,6 @@ const struct field_tree *referrers_find_index(const struct store_view *view,
   return NULL;
 }
 
-static bool spells_integer(struct slice id) {
-  const size_t first = id.at[0] == '-' ? 1 : 0;
-  if (id.n == first || (id.at[first] == '0' && id.n > 1)) return false;
-  for (size_t i = first; i < id.n; i++)
-    if (id.at[i] < '0' || id.at[i] > '9') return false;
-  return true;
-}
-
 static void find_value(struct referrers *r, size_t range, struct slice json) {
   struct value_key value;
   struct field_key key;
@@ -56,7 +48,7 @@ struct referrers referrers_of_parent(const struct field_tree *index, struct slic
   name_quote(id, &quoted);
   find_value(&r, 0, slice_of_bytes(&quoted));
   bytes_close(&quoted);
-  if (spells_integer(id)) find_value(&r, 1, id);
+  if (document_id_spells_integer(id)) find_value(&r, 1, id);
   return r;
 }
 

@@ -71,12 +71,14 @@ static bool estimate(struct part *part, size_t *budget) {
 /* Collects the ids if that is due. Returns false if the budget ran out. */
 static bool collect_if_due(struct part *part, size_t *budget) {
   const struct part_run *run = part->run;
-  if (run->sweep_stage != SWEEP_NOT_BEGUN)
-    return run->sweep_stage != SWEEP_UNDER_WAY || sweep_step(part, budget);
-  const bool can_probe = part_can_probe(part, budget);
-  if (can_probe && !may_estimate(part, (double)run->probing_cost)) return true;
-  if (!estimate(part, budget)) return false;
-  return (can_probe && (double)run->probing_cost < run->sweep_cost) || sweep_step(part, budget);
+  if (run->sweep_stage == SWEEP_DONE || run->sweep_stage == SWEEP_GIVEN_UP) return true;
+  if (run->sweep_stage == SWEEP_NOT_BEGUN) {
+    const bool can_probe = part_can_probe(part, budget);
+    if (can_probe && !may_estimate(part, (double)run->probing_cost)) return true;
+    if (!estimate(part, budget)) return false;
+    if (can_probe && (double)run->probing_cost < run->sweep_cost) return true;
+  }
+  return sweep_step(part, budget);
 }
 
 enum evaluation has_evaluate(struct id_test *test, struct slice value, size_t *budget) {

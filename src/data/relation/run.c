@@ -3,18 +3,10 @@
 
 /* ---- Ids ---- */
 
-static bool spells_integer(struct slice id) {
-  const size_t first = id.at[0] == '-';
-  if (first == id.n || (id.at[first] == '0' && id.n > 1)) return false;
-  for (size_t i = first; i < id.n; i++)
-    if (id.at[i] < '0' || id.at[i] > '9') return false;
-  return true;
-}
-
 struct slice id_named_by(struct slice value, struct bytes *scratch) {
   /* Most values have the id's own text. An invalid id does no harm, since no document has it. */
   if (value.at != NULL && value.n <= DOCUMENT_ID_BYTES_MAX) {
-    if (spells_integer(value)) return value;
+    if (document_id_spells_integer(value)) return value;
     if (value.at[0] == '"' && memchr(value.at, '\\', value.n) == NULL)
       return (struct slice){value.at + 1, value.n - 2};
   }
@@ -24,7 +16,7 @@ struct slice id_named_by(struct slice value, struct bytes *scratch) {
 struct operand operand_for_id(struct slice id) {
   return (struct operand){.text = {(uint8_t *)(uintptr_t)id.at, id.n, id.n},
                           .scalar = id,
-                          .type = spells_integer(id) ? JSON_NUMBER : JSON_STRING,
+                          .type = document_id_spells_integer(id) ? JSON_NUMBER : JSON_STRING,
                           .is_text = true};
 }
 

@@ -333,6 +333,14 @@ static inline bool collection_is_tokens(struct slice name) {
   return name.n == sizeof TOKENS_COLLECTION - 1 && memcmp(name.at, TOKENS_COLLECTION, name.n) == 0;
 }
 bool document_id_is_valid(struct slice);
+/* Returns true if a document may have this id as a number: 7 and -7, but not 07 or -0. */
+static inline bool document_id_spells_integer(struct slice id) {
+  const size_t first = id.n > 0 && id.at[0] == '-' ? 1 : 0;
+  if (id.n == first || (id.at[first] == '0' && id.n > 1)) return false;
+  for (size_t i = first; i < id.n; i++)
+    if (id.at[i] < '0' || id.at[i] > '9') return false;
+  return true;
+}
 /* The member of an index is up to MEMBER_BYTES_MAX bytes without control characters, and a path of
  * json/paths.h. */
 bool index_member_is_valid(struct slice);

@@ -13,6 +13,7 @@
 #include "endpoints/integrity/parents.h"
 #include "endpoints/integrity/unapplied.h"
 #include "query/referrers.h"
+#include "replica/log_cursor.h"
 
 #define NO_TARGET UINT32_MAX
 

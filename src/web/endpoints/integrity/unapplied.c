@@ -1,39 +1,7 @@
 #include "endpoints/integrity/unapplied.h"
 
 #include "base/hash_table.h"
-
-struct log_cursor log_cursor_open(const struct replica *replica) {
-  return (struct log_cursor){.order = replica_proposal_order(replica), .index = replica_applied(replica)};
-}
-
-void log_cursor_close(struct log_cursor *cursor) {
-  if (cursor->entry != NULL) coracle_raft_entry_unref(cursor->entry);
-  cursor->entry = NULL;
-  cursor->operations = (struct slice){0};
-}
-
-enum log_item log_cursor_next(struct log_cursor *cursor, const struct replica *replica,
-                              struct command *command) {
-  if (cursor->order != replica_proposal_order(replica)) return LOG_UNKNOWN;
-  while (!command_next(&cursor->operations, command)) {
-    log_cursor_close(cursor);
-    if (cursor->index >= replica_last_proposal(replica)) return LOG_END;
-    cursor->index++;
-    struct coracle_raft_entry *entry = replica_entry_or_proposal(replica, cursor->index);
-    struct command_once once;
-    bool has_once;
-    if (entry == NULL) return LOG_UNKNOWN;
-    if (entry->type != CORACLE_RAFT_COMMAND) continue;
-    if (command_decode(entry->data, entry->bytes, command, &once, &has_once) != 0) return LOG_UNKNOWN;
-    if (command->operations_n == 0) break;
-    coracle_raft_entry_ref(entry);
-    cursor->entry = entry;
-    cursor->operations = command->encoded_operations;
-  }
-  return LOG_COMMAND;
-}
-
-/* ---- The shared summary ---- */
+#include "replica/log_cursor.h"
 
 /* Names with the same hash share an entry, which can only make a write wait. */
 struct unapplied_delete {

@@ -17,7 +17,6 @@
 #include "endpoints/read/overlay.h"
 #include "endpoints/strict/binding.h"
 #include "endpoints/write/checks.h"
-#include "endpoints/write/document.h"
 
 enum { IDS_PER_CHECK = 250 }; /* so that the longest ids fit into one filter and one page */
 

@@ -5,6 +5,7 @@
 #include "base/array.h"
 #include "base/memory.h"
 #include "base/node.h"
+#include "replica/log_cursor.h"
 
 /* Costs, as bytes of JSON parsed. */
 enum { DECODING_UNITS = 16, KEY_UNITS = 4, WRITTEN_DOCUMENT_UNITS = 128 };
@@ -17,16 +18,15 @@ struct written_hashes {
   bool is_unknown;                /* anything may have changed */
   size_t units;                   /* the work so far */
 
-  uint64_t index, until;             /* of the last entry that was begun, and of the view */
-  struct coracle_raft_entry *entry;  /* a reference to that entry, or NULL */
-  struct slice operations;           /* its writes that are not begun yet */
+  uint64_t until; /* the revision of the view */
+  struct log_cursor log;
   const struct store_record *record; /* the written document whose values are being hashed; in the view */
   size_t keys_left;                  /* number of keys for which that is yet to be done */
 };
 
 struct written_hashes *written_hashes_new(uint64_t since, uint64_t until) {
   struct written_hashes *w = memory_alloc(sizeof *w);
-  *w = (struct written_hashes){.index = since, .until = until, .is_unknown = since == 0 || since > until};
+  *w = (struct written_hashes){.log.index = since, .until = until, .is_unknown = since == 0 || since > until};
   bytes_append_string(&w->text, "[");
   return w;
 }
@@ -72,9 +72,10 @@ static void begin_write(struct written_hashes *w, const struct command *write, c
   budget_spend(budget, WRITTEN_DOCUMENT_UNITS);
   const struct store_record *record =
       store_view_get(r->view, replica_store(x->replica), write->collection, write->id);
-  if (record != NULL && record->revision < w->index) return; /* the write has failed */
+  if (record != NULL && record->revision < w->log.index) return; /* the write has failed */
   if (!touch_related_keys(w, write->collection, budget)) return;
-  const bool is_last_version = write->type == COMMAND_PUT && record != NULL && record->revision == w->index;
+  const bool is_last_version =
+      write->type == COMMAND_PUT && record != NULL && record->revision == w->log.index;
   dependencies_add_document(&w->text, write->collection, write->id);
   if (!is_last_version || !record->is_new) dependencies_add_collection(&w->text, write->collection);
   if (is_last_version) {
@@ -93,28 +94,18 @@ static void hash_next_key(struct written_hashes *w, size_t *budget) {
 static void begin_entry(struct written_hashes *w, const struct reading *r, const struct exchange *x,
                         size_t *budget) {
   struct command command;
-  struct command_once once;
-  bool has_once;
+  const uint64_t index = w->log.index + 1;
+  const enum log_entry_kind kind = index <= replica_applied(x->replica)
+                                       ? log_cursor_read_entry(&w->log, x->replica, index, &command)
+                                       : LOG_ENTRY_UNKNOWN;
   budget_spend(budget, DECODING_UNITS);
-  if (w->entry != NULL) coracle_raft_entry_unref(w->entry);
-  w->index++;
-  w->entry = w->index <= replica_applied(x->replica) ? replica_entry_or_proposal(x->replica, w->index) : NULL;
-  if (w->entry == NULL) { /* it has left the memory, or a snapshot has replaced it */
-    w->is_unknown = true;
-    return;
-  }
-  coracle_raft_entry_ref(w->entry);
-  if (w->entry->type != CORACLE_RAFT_COMMAND) return;
-  if (command_decode(w->entry->data, w->entry->bytes, &command, &once, &has_once) != 0) {
-    w->is_unknown = true;
-    return;
-  }
+  if (kind == LOG_ENTRY_UNKNOWN) w->is_unknown = true;
+  if (kind != LOG_ENTRY_COMMAND) return;
   switch (command.type) {
   case COMMAND_TRANSACTION:
   case COMMAND_LARGE_TRANSACTION:
   case COMMAND_HUGE_TRANSACTION:
   case COMMAND_BATCH:
-    w->operations = command.encoded_operations;
     budget_spend(budget, command.operations_n * DECODING_UNITS);
     break;
   case COMMAND_PUT:
@@ -134,14 +125,14 @@ static void begin_entry(struct written_hashes *w, const struct reading *r, const
 
 bool written_hashes_step(struct written_hashes *w, struct reading *r, const struct exchange *x,
                          size_t *budget) {
-  while (!w->is_unknown && (w->keys_left > 0 || w->operations.n > 0 || w->index < w->until)) {
+  while (!w->is_unknown && (w->keys_left > 0 || w->log.operations.n > 0 || w->log.index < w->until)) {
     if (*budget == 0) return false;
     const size_t budget_before = *budget;
     struct command write;
     /* The innermost unfinished work comes first: a write's keys, an entry's writes, the log's entries. */
     if (w->keys_left > 0)
       hash_next_key(w, budget);
-    else if (command_next(&w->operations, &write))
+    else if (log_cursor_next_operation(&w->log, &write))
       begin_write(w, &write, r, x, budget);
     else
       begin_entry(w, r, x, budget);
@@ -157,12 +148,13 @@ bool written_hashes_step(struct written_hashes *w, struct reading *r, const stru
 
 size_t written_hashes_memory_bytes(const struct written_hashes *w) {
   if (w == NULL) return 0;
-  return sizeof *w + ARRAY_BYTES(w->keys) + w->text.capacity + (w->entry != NULL ? w->entry->bytes : 0);
+  return sizeof *w + ARRAY_BYTES(w->keys) + w->text.capacity +
+         (w->log.entry != NULL ? w->log.entry->bytes : 0);
 }
 
 void written_hashes_free(struct written_hashes *w) {
   if (w == NULL) return;
-  if (w->entry != NULL) coracle_raft_entry_unref(w->entry);
+  log_cursor_close(&w->log);
   bytes_close(&w->text);
   free(w->keys.at);
   free(w);

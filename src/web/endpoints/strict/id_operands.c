@@ -1,7 +1,7 @@
 #include "endpoints/strict/id_operands.h"
 
-#include "endpoints/write/document.h"
 #include "schema/field_summary.h"
+#include "store/command.h"
 
 enum json_type id_operands_wanted_type(const struct schema *schema, size_t *budget) {
   const unsigned kinds = schema_summarize_field(schema, slice_of("id"), budget).kinds;

@@ -203,7 +203,7 @@ bool checks_have_attempt(const struct checks *k) {
 
 void checks_keep_log(const struct checks *k, struct replica *replica) {
   assert(checks_have_attempt(k));
-  replica_keep_entries_after(replica, k->footprint.index);
+  replica_keep_entries_after(replica, k->footprint.log.index);
 }
 
 void checks_end_attempt(struct checks *k, struct replica *replica) {

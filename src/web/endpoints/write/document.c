@@ -112,13 +112,6 @@ void new_document_close(struct new_document *d) {
   bytes_close(&d->storage);
 }
 
-bool document_id_spells_integer(struct slice id) {
-  const size_t first = id.n > 1 && id.at[0] == '-';
-  for (size_t i = first; i < id.n; i++)
-    if (id.at[i] < '0' || id.at[i] > '9') return false;
-  return id.at[first] != '0' || id.n == 1;
-}
-
 void document_append_with_integer_id(struct bytes *out, struct slice document, struct slice id) {
   const struct slice old = document_find_id(document);
   assert(old.at != NULL);

@@ -56,8 +56,6 @@ bool document_parse(struct slice value, struct slice raw_id, struct parsed_docum
 struct slice document_with_id(const struct parsed_document *, struct slice id, struct slice current,
                               struct bytes *storage);
 
-/* Returns true if a document may have this valid id as a number. */
-bool document_id_spells_integer(struct slice id);
 /* Appends the document with this integer in place of its id. */
 void document_append_with_integer_id(struct bytes *out, struct slice document, struct slice id);
 

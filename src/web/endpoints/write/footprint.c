@@ -68,19 +68,11 @@ struct footprint_list {
 };
 
 void footprint_open(struct footprint *f, const struct exchange *x, const struct store_view *view) {
-  *f = (struct footprint){.api = x->api,
-                          .view = view,
-                          .order = replica_proposal_order(x->replica),
-                          .index = replica_applied(x->replica)};
-}
-
-static void end_entry(struct footprint *f) {
-  if (f->entry != NULL) coracle_raft_entry_unref(f->entry);
-  f->entry = NULL;
+  *f = (struct footprint){.api = x->api, .view = view, .log = log_cursor_open(x->replica)};
 }
 
 void footprint_close(struct footprint *f) {
-  end_entry(f);
+  log_cursor_close(&f->log);
   for (size_t i = 0; i < f->lists_n; i++) {
     if (f->lists[i].evaluator != NULL) evaluator_close(f->lists[i].evaluator);
     free(f->lists[i].evaluator);
@@ -95,7 +87,7 @@ void footprint_close(struct footprint *f) {
 size_t footprint_memory_bytes(const struct footprint *f) {
   return f->marks.capacity * sizeof(struct mark) + f->lists_max * sizeof *f->lists +
          f->evaluators_n * sizeof(struct evaluator) + f->copies[0].capacity + f->copies[1].capacity +
-         (f->entry != NULL ? f->entry->bytes : 0) + (f->finders != NULL ? 2 * sizeof *f->finders : 0);
+         (f->log.entry != NULL ? f->log.entry->bytes : 0) + (f->finders != NULL ? 2 * sizeof *f->finders : 0);
 }
 
 static unsigned mark_document(struct footprint *f, struct slice collection, struct slice id, unsigned flags) {
@@ -105,7 +97,7 @@ static unsigned mark_document(struct footprint *f, struct slice collection, stru
 }
 
 void footprint_add_document(struct footprint *f, struct slice collection, struct slice id) {
-  if (mark_document(f, collection, id, MARK_READ) & MARK_WRITTEN) f->conflict_index = f->index;
+  if (mark_document(f, collection, id, MARK_READ) & MARK_WRITTEN) f->conflict_index = f->log.index;
 }
 
 void footprint_add_existence(struct footprint *f, struct slice collection, struct slice id) {
@@ -353,17 +345,10 @@ static bool compare_with_list(struct footprint *f, size_t *budget) {
 
 /* Decodes the next entry, and begins its write if it is a single one. Returns true on a conflict. */
 static bool begin_entry(struct footprint *f, const struct exchange *x, bool is_complete, size_t *budget) {
-  struct coracle_raft_entry *entry = replica_entry_or_proposal(x->replica, ++f->index);
-  struct command_once once;
-  bool has_once;
+  const enum log_entry_kind kind = log_cursor_read_entry(&f->log, x->replica, f->log.index + 1, &f->write);
   budget_spend(budget, ENTRY_UNITS);
-  /* An entry that has left the memory, or cannot be decoded, may have changed anything. */
-  if (entry == NULL) return true;
-  if (entry->type != CORACLE_RAFT_COMMAND) return false;
-  if (command_decode(entry->data, entry->bytes, &f->write, &once, &has_once) != 0) return true;
-  coracle_raft_entry_ref(entry);
-  f->entry = entry;
-  f->operations = f->write.encoded_operations;
+  if (kind == LOG_ENTRY_UNKNOWN) return true;
+  if (kind == LOG_ENTRY_RAFT) return false;
   budget_spend(budget, f->write.operations_n * WRITE_UNITS);
   switch (f->write.type) {
   case COMMAND_PUT:
@@ -409,20 +394,20 @@ bool footprint_follow(struct footprint *f, const struct exchange *x, bool is_com
   const uint64_t applied = replica_applied(x->replica);
   const uint64_t end = is_complete ? replica_last_proposal(x->replica) : applied;
   /* A conflict at index 0 would mean none. */
-  if (f->order != replica_proposal_order(x->replica)) f->conflict_index = applied > 0 ? applied : 1;
+  if (f->log.order != replica_proposal_order(x->replica)) f->conflict_index = applied > 0 ? applied : 1;
   while (f->conflict_index == 0) {
-    if (f->lists_left == 0 && f->operations.n == 0) end_entry(f);
-    if (f->entry == NULL && f->index >= end) break;
+    if (f->lists_left == 0 && f->log.operations.n == 0) log_cursor_close(&f->log);
+    if (f->log.entry == NULL && f->log.index >= end) break;
     if (*budget == 0) return false;
     /* The innermost unfinished work comes first: a write's lists, an entry's writes, the log's entries. */
     bool conflicts;
     if (f->lists_left > 0)
       conflicts = compare_with_list(f, budget);
-    else if (command_next(&f->operations, &f->write))
+    else if (log_cursor_next_operation(&f->log, &f->write))
       conflicts = begin_write(f, x, is_complete, budget);
     else
       conflicts = begin_entry(f, x, is_complete, budget);
-    if (conflicts) f->conflict_index = f->index;
+    if (conflicts) f->conflict_index = f->log.index;
   }
   return true;
 }

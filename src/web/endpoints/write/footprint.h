@@ -20,6 +20,7 @@
 #include "api/exchange.h"
 #include "base/hash_table.h"
 #include "endpoints/read/named_read.h"
+#include "replica/log_cursor.h"
 #include "json/compact.h"
 
 /* How a version of a document bears on a list. */
@@ -32,7 +33,6 @@ enum bearing {
 struct footprint {
   const struct api *api;
   const struct store_view *view; /* not owned */
-  uint64_t order;                /* replica_proposal_order() when the view was taken */
   uint64_t conflict_index;       /* the first entry that may change a result; 0 if none was found */
 
   struct hash_table marks;      /* of collections and documents */
@@ -40,12 +40,10 @@ struct footprint {
   size_t lists_n, lists_max;
   size_t evaluators_n; /* number of lists that have an evaluator */
 
-  uint64_t index;                   /* of the last entry that was begun */
-  struct coracle_raft_entry *entry; /* a reference to that entry until it is done, or NULL */
-  struct slice operations;          /* its writes after `write` */
-  struct command write;             /* the write that is being compared with the lists */
-  const struct store_record *old;   /* the view's version of its document, or NULL */
-  size_t lists_left;                /* number of lists that `write` is yet to be compared with */
+  struct log_cursor log;          /* opened with the view; it holds an entry until that is done */
+  struct command write;           /* the write that is being compared with the lists */
+  const struct store_record *old; /* the view's version of its document, or NULL */
+  size_t lists_left;              /* number of lists that `write` is yet to be compared with */
   enum {
     COMPARES_PARTS, /* asks the joins and the $has */
     COMPARES_OLD,   /* these two find the bearings of the versions */

@@ -4,6 +4,7 @@
  * term, a leader searches each collection for the newest ULID that is ahead of its own clock, and continues
  * after it. For the rest of the term no search is needed, since the leader generates all new ids. */
 #include "endpoints/write/document.h"
+#include "replica/log_cursor.h"
 
 enum {
   /* Ids further in the future than this are ignored. A clock set to local time instead of UTC is off by at
@@ -69,18 +70,15 @@ static void advance_past_id(struct exchange *x, struct slice id) {
 /* Advances the generator past the ids in committed but unapplied entries, the newest ones after a restart. */
 static void advance_past_log_ids(struct exchange *x) {
   const uint64_t applied = replica_applied(x->replica);
+  struct log_cursor log = log_cursor_open(x->replica);
   uint64_t index = id_generator_of(x)->commit;
   for (int i = 0; i < ENTRIES_MAX && index > applied; i++, index--) {
-    const struct coracle_raft_entry *entry = replica_entry(x->replica, index);
     struct command command, operation;
-    struct command_once once;
-    bool has_once;
-    if (entry == NULL || entry->type != CORACLE_RAFT_COMMAND ||
-        command_decode(entry->data, entry->bytes, &command, &once, &has_once) != 0)
-      continue;
+    if (log_cursor_read_entry(&log, x->replica, index, &command) != LOG_ENTRY_COMMAND) continue;
     if (command.type == COMMAND_PUT) advance_past_id(x, command.id);
-    while (command_next(&command.encoded_operations, &operation)) advance_past_id(x, operation.id);
+    while (log_cursor_next_operation(&log, &operation)) advance_past_id(x, operation.id);
   }
+  log_cursor_close(&log);
 }
 
 void new_id_generate(struct exchange *x, struct slice collection, char text[ULID_CHARACTERS]) {

@@ -1,7 +1,7 @@
 #include "endpoints/write/serial_ids.h"
 
 #include "base/hash_table.h"
-#include "endpoints/integrity/unapplied.h"
+#include "replica/log_cursor.h"
 
 enum { LOGGED_WRITE_UNITS = 16 }; /* the cost of decoding one write of the log */
 
