@@ -82,11 +82,21 @@ static bool has_keys_of_rank(const struct field_tree *tree, enum key_rank rank) 
   return begin < end;
 }
 
+/* A direct search reads the entries whose first field is the id. It is used unless the general search would
+ * find other candidates, fewer of them, or a better order. */
 static void prepare_direct_search(const struct part *part, struct child_index *c) {
   const struct query *query = &part->selection->query;
   const struct field_index *index = &c->index;
   const size_t sorted_n = count_sorted_fields(query, index, 1);
-  if (c->use.on_elements != NULL || c->has_vague_keys || c->fixed_n > 1) return;
+  assert(c->use.index == index && c->fixed_n > 0 && !c->is_direct);
+  /* Ids in arrays are in the tree of elements, whose ranges may repeat a document. */
+  if (c->use.on_elements != NULL) return;
+  /* An entry with an unknown key may be a child of any id, and lies outside the id's range. */
+  if (c->has_vague_keys) return;
+  /* The filter's equalities fix further fields, so the id alone does not give the range. */
+  if (c->fixed_n > 1) return;
+  assert(index_has_field_at(index, 0, part->refers.condition));
+  /* A condition on the second field narrows the range, which only the general search can do. */
   if (index->fields_n > 1 && use_of_field(query, &index->fields[1]) != FIELD_OPEN) return;
   /* The general search knows when the order of the entries is that of sort=id. */
   if (sorted_n < query->keys_n && c->use.has_text_ids && query_key_is_id(query, sorted_n)) return;
@@ -103,6 +113,7 @@ static void prepare_direct_search(const struct part *part, struct child_index *c
 
 static void choose_index(const struct part *part, struct child_index *c, size_t *budget) {
   enum { SEARCHES = 3 };
+  assert(!part_is_by_id(part) && c->use.index == NULL);
   const struct store_view *view = part->all->run->options.view;
   const struct filter *filter = part->selection->query.filter;
   struct field_index indexes[STORE_INDEXES_OF_ONE_MAX];
@@ -137,6 +148,7 @@ bool part_can_probe(struct part *part, size_t *budget) {
 }
 
 bool outer_index_serves(const struct part *part) {
+  assert(part->is_has);
   if (condition_is_on_id(part->has.condition)) return true;
   struct field_index indexes[STORE_INDEXES_OF_ONE_MAX];
   const size_t n =
@@ -151,6 +163,7 @@ bool outer_index_serves(const struct part *part) {
 }
 
 bool outer_field_lacks_strings(const struct part *part) {
+  assert(part->is_has);
   const struct condition *c = part->has.condition;
   struct field_index indexes[STORE_INDEXES_OF_ONE_MAX];
   const size_t n =
@@ -167,6 +180,7 @@ static void add_direct_range(const struct child_index *c, const struct value_key
                              struct source *source, size_t *budget) {
   struct field_key key;
   struct range range = c->range;
+  assert(c->is_direct);
   field_key_clear(&key);
   field_key_append(&key, value);
   field_tree_prefix_ranks(range.tree, field_key_slice(&key), &range.at, &range.end);
@@ -179,10 +193,12 @@ bool child_index_search(struct part *part, size_t *budget) {
   struct probe *p = &part->run->probe;
   const struct slice id = slice_of_bytes(&p->id);
   const bool has_exact_key = id.n < VALUE_KEY_BYTES_MAX - 1;
+  assert(c->use.index != NULL && p->stage == PROBE_SEARCHES);
   p->operand = operand_for_id(id);
   if (!has_exact_key) c->has_vague_keys = true;
   if (c->is_direct && has_exact_key) {
     struct value_key value;
+    assert(p->search == NULL && p->source.ranges_n == 0);
     if (p->operand.type == JSON_NUMBER) {
       value_key_of(&value, id);
       add_direct_range(c, &value, &p->source, budget);

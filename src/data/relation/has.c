@@ -47,6 +47,7 @@ static bool estimate(struct part *part, size_t *budget) {
   struct relations *all = part->all;
   double cost_per_match = COST_COLLECTED;
   if (run->has_estimate) return true;
+  assert(part->is_has && run->sweep_stage == SWEEP_NOT_BEGUN);
   for (size_t i = 1; i < all->n; i++) {
     if (!is_has_of(all->parts[i], part)) continue;
     if (!estimate(all->parts[i], budget)) return false;
@@ -116,6 +117,8 @@ static double cost_of_next_phase(const struct part *part) {
 static void list_ids(struct part *part, size_t *budget) {
   struct part_run *run = part->run;
   const size_t n = run->related.ids.n;
+  assert(run->sweep_stage == SWEEP_DONE && run->can_narrow && run->listed == NULL);
+  assert(n <= FILTER_LIST_VALUES_MAX);
   run->listed = memory_alloc((n + 1) * sizeof *run->listed);
   for (size_t i = 0; i < n; i++) run->listed[i] = operand_for_id(id_map_id_at(&run->related, i));
   /* This halves the searches for integer ids. A later write may have a string, though. */

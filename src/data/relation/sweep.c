@@ -81,6 +81,7 @@ bool sweep_step(struct part *part, size_t *budget) {
     probe_reset(part);
     run->sweep_stage = SWEEP_UNDER_WAY;
   }
+  assert(run->sweep_stage == SWEEP_UNDER_WAY);
   while (run->sweep == NULL || !run->sweep->is_narrowed) {
     if (*budget == 0 || sweep_prepare(part, budget) == NULL) return false;
     assert(run->sweep != NULL);
