@@ -38,51 +38,72 @@ struct operation {
   struct bytes patched;         /* the document after the patch or the ordered writes; owned */
 };
 
+/* The usual way is CHECKING, TAKING_BASES (only with `makes_attempts`), BUILDING and PROPOSED. Only
+ * enter_stage() in transactions.c changes the stage. Its table has all other ways, and what each stage holds.
+ */
 enum transaction_stage {
-  STAGE_PARSING,    /* reads the operations of a transaction */
-  STAGE_BUILDING,   /* waits for its latches, and patches the newest versions of the documents */
-  STAGE_PROPOSED,   /* waits for the outcome */
-  STAGE_CONFIRMING, /* checks a refusal against the stored documents */
+  STAGE_PARSING,             /* reads the operations of a transaction */
+  STAGE_CHECKING,            /* evaluates the checks on a new view, if there are any */
+  STAGE_AWAITING_INDEX,      /* the checks start again when their indexes are built */
+  STAGE_TAKING_BASES,        /* waits for its latches, and for versions that it may build on */
+  STAGE_BUILDING,            /* patches the documents, validates them, and enforces references */
+  STAGE_AWAITING_REFERENCES, /* waits after INTEGRITY_WAITS */
+  STAGE_RESTARTING,          /* has given up an attempt and its latches, but not the view of its checks */
+  STAGE_PROPOSED,            /* waits for the outcome of its writes, or of the record of a refusal */
+  STAGE_ENDED,               /* is being freed */
 };
 
 struct transaction {
   struct job job;
   enum transaction_stage stage;
-  struct bytes text;           /* a copy of the request body; owned */
-  bool is_transaction;         /* false for a single write or a drop, which is one operation */
-  bool makes_attempts;         /* some write needs a base, or has ordered writes */
-  bool is_folded;              /* see prefers_folded() */
-  struct json_cursor left;     /* the operations that are not parsed yet */
-  uint64_t began_ms;           /* when the request arrived */
-  struct latches latches;      /* requested only in STAGE_BUILDING */
-  size_t reserved_bytes;       /* expected size of the patched documents */
-  unsigned attempts;           /* how often the job has had to start again */
-  bool has_read;               /* a linearizable read has completed since the request arrived */
-  uint64_t pending_index;      /* the newest pending write that the last attempt built on; 0 if none */
-  bool has_bases;              /* an attempt is under way */
-  size_t at;                   /* index of the operation being patched */
-  bool is_patching;            /* that operation is begun */
-  size_t validated_n;          /* number of writes that have passed their schemas in this attempt */
-  size_t patched_bytes;        /* total size of the documents patched so far */
-  struct patcher patcher;      /* applies the patch of operation `at` */
-  struct write_replay *replay; /* applies its ordered writes; owned, or NULL */
-  size_t completed_bytes;      /* total size of the documents that their schemas have changed */
-  struct conformance conformance;
-  struct refusal refusal;      /* set if the proposal is the record of a refusal */
-  struct checks *checks;       /* owned; NULL if there are none */
-  unsigned check_attempts;     /* how often writes under way have made the checks start again */
-  bool awaits_index;           /* the checks start again when their indexes are built */
-  uint64_t blocking_index;     /* the job starts again when this entry is applied */
-  uint64_t blocking_order;     /* replica_proposal_order() when it found that entry */
-  uint64_t behind_until_ms;    /* while the checks lag behind the log, the time to give up; otherwise 0 */
-  size_t parsed_n;             /* number of writes and checks */
-  size_t parsed_bytes;         /* the memory that the parsed writes own */
-  struct integrity *integrity; /* owned; NULL until a write's collection has references */
-  bool awaits_references;      /* the job waits after INTEGRITY_WAITS */
-  struct replica *replica;     /* frees the view of an attempt; NULL if the node is shutting down */
+
+  /* The request. These are set before STAGE_PARSING ends, and keep their meaning in all later stages. */
+  struct bytes text;   /* a copy of the request body; owned */
+  uint64_t began_ms;   /* when the request arrived */
+  bool is_transaction; /* false for a single write or a drop, which is one operation */
+  bool is_folded;      /* see prefers_folded() */
+  /* Some write needs a base, or has ordered writes. A table with timestamps may set this later too. */
+  bool makes_attempts;
+  struct json_cursor left; /* the operations that are not parsed yet */
+  size_t parsed_n;         /* number of writes and checks */
+  size_t parsed_bytes;     /* the memory that the parsed writes own */
   size_t operations_n, operations_max;
   struct operation *operations; /* the writes; owned; has room for operations_max */
-  uint16_t buckets[];           /* only if is_transaction: 1 + the index of each bucket's last write, or 0 */
+  struct checks *checks;        /* owned; NULL if there are none */
+
+  /* What earlier attempts have shown. These outlast a change of the stage. */
+  bool is_confirming;       /* attempts check a refusal against the stored documents, and take no latches */
+  bool has_read;            /* a linearizable read has completed since the request arrived */
+  unsigned attempts;        /* how often the job has had to start again */
+  unsigned check_attempts;  /* how often writes under way have made the checks start again */
+  uint64_t pending_index;   /* the newest pending write that the last attempt built on; 0 if none */
+  uint64_t blocking_index;  /* the job starts again when this entry is applied; 0 if none */
+  uint64_t blocking_order;  /* replica_proposal_order() when it found that entry */
+  uint64_t behind_until_ms; /* while the checks lag behind the log, the time to give up; otherwise 0 */
+
+  /* Sizes for count_memory(), in every stage. */
+  size_t reserved_bytes;  /* expected size of the patched documents, when the latches were last requested */
+  size_t patched_bytes;   /* total size of the documents that the last attempt has patched so far */
+  size_t completed_bytes; /* total size of the documents that their schemas have changed */
+
+  /* Requested only in STAGE_TAKING_BASES, where they may not be granted yet, and held in STAGE_BUILDING. */
+  struct latches latches;
+
+  /* The work of STAGE_BUILDING. In all other stages, these are zero or have nothing under way. */
+  size_t at;                      /* index of the operation being patched */
+  bool is_patching;               /* that operation is begun */
+  struct patcher patcher;         /* applies its patch */
+  struct write_replay *replay;    /* applies its ordered writes; owned, or NULL */
+  size_t validated_n;             /* number of writes that have passed their schemas */
+  struct conformance conformance; /* checks the next one */
+  /* Owned; NULL until a write's collection has references. Its barrier and its deadline outlast the stage. */
+  struct integrity *integrity;
+
+  /* Set only in STAGE_PROPOSED, if the proposal is the record of a refusal. */
+  struct refusal refusal;
+
+  /* Used only in STAGE_PARSING, if is_transaction: 1 + the index of each bucket's last write, or 0. */
+  uint16_t buckets[];
 };
 
 /* Runs a DELETE or a drop that references may refuse or extend. */

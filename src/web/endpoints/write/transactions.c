@@ -67,7 +67,7 @@ static bool only_deletes(const struct transaction *t) {
   return true;
 }
 
-/* ---- Attempts ----
+/* ---- Stages and attempts ----
  *
  * One attempt takes a base for each patch, applies the patches, and proposes the results. */
 
@@ -76,8 +76,8 @@ static bool is_computed(const struct operation *op) {
   return op->is_patch || op->writes.n > 0;
 }
 
-static void end_attempt(struct transaction *t) {
-  integrity_end_attempt(t->integrity, t->replica);
+static void end_attempt(struct transaction *t, struct replica *replica) {
+  integrity_end_attempt(t->integrity, replica);
   patcher_close(&t->patcher);
   if (t->replay != NULL) write_replay_close(t->replay);
   conformance_close(&t->conformance);
@@ -92,17 +92,61 @@ static void end_attempt(struct transaction *t) {
     op->command.body = op->draft.text;
     op->command.stamp = 0;
   }
-  t->has_bases = false;
   t->is_patching = false;
   t->at = 0;
   t->validated_n = 0;
 }
 
+#define FROM(stage) (1U << (stage))
+/* The checks come first in each step of these stages, and may stop the job there. */
+#define FROM_CHECKS                                                                                          \
+  (FROM(STAGE_CHECKING) | FROM(STAGE_TAKING_BASES) | FROM(STAGE_BUILDING) | FROM(STAGE_RESTARTING))
+
+static const struct stage_rule {
+  unsigned from;   /* the stages that may come before it */
+  bool keeps_view; /* of the checks */
+  bool keeps_latches;
+} stage_rules[] = {
+    [STAGE_PARSING] = {.from = 0},
+    [STAGE_CHECKING] = {.from = FROM_CHECKS | FROM(STAGE_PARSING) | FROM(STAGE_AWAITING_INDEX) |
+                                FROM(STAGE_PROPOSED)},
+    [STAGE_AWAITING_INDEX] = {.from = FROM_CHECKS},
+    [STAGE_TAKING_BASES] = {.from = FROM_CHECKS, .keeps_view = true, .keeps_latches = true},
+    [STAGE_BUILDING] = {.from = FROM_CHECKS & ~FROM(STAGE_BUILDING),
+                        .keeps_view = true,
+                        .keeps_latches = true},
+    [STAGE_AWAITING_REFERENCES] = {.from = FROM(STAGE_BUILDING), .keeps_view = true},
+    [STAGE_RESTARTING] = {.from = FROM_CHECKS | FROM(STAGE_AWAITING_REFERENCES), .keeps_view = true},
+    [STAGE_PROPOSED] = {.from = FROM(STAGE_CHECKING) | FROM(STAGE_TAKING_BASES) | FROM(STAGE_BUILDING)},
+    [STAGE_ENDED] = {.from = ~FROM(STAGE_ENDED)},
+};
+
+/* Changes the stage, and releases all that the new one may not hold. Each change ends the attempt, except the
+ * one to STAGE_BUILDING. The replica is as for job_free_store_view(). */
+static void enter_stage(struct transaction *t, enum transaction_stage stage, struct replica *replica) {
+  const struct stage_rule *rule = &stage_rules[stage];
+  const bool has_attempt = t->stage == STAGE_TAKING_BASES || t->stage == STAGE_BUILDING;
+  assert(rule->from & FROM(t->stage));
+  if (!rule->keeps_view) checks_end_attempt(t->checks, replica);
+  if (has_attempt && stage != STAGE_BUILDING) end_attempt(t, replica);
+  if (!rule->keeps_latches) latches_release(&t->latches);
+  if (t->stage == STAGE_PROPOSED) refusal_close(&t->refusal);
+  t->stage = stage;
+
+  assert(t->at == 0 && !t->is_patching && t->validated_n == 0);
+  assert(t->refusal.error == NULL || stage == STAGE_PROPOSED);
+  assert(!t->is_confirming || !latches_are_requested(&t->latches));
+  if (stage == STAGE_BUILDING) {
+    assert(t->job.proposals_n == 0 && latches_are_granted(&t->latches));
+    assert(t->checks == NULL || checks_have_attempt(t->checks));
+  }
+}
+
+/* A job that has not proposed yet keeps its latches, so that no other patch overtakes it. */
 static enum api_action start_again(struct exchange *x, struct transaction *t) {
   struct error error;
-  end_attempt(t);
-  refusal_close(&t->refusal);
-  t->stage = STAGE_BUILDING;
+  enter_stage(t, t->stage == STAGE_PROPOSED ? STAGE_CHECKING : STAGE_TAKING_BASES, x->replica);
+  t->is_confirming = false;
   t->attempts++;
   if (t->attempts < PATCH_ATTEMPTS_MAX) return API_WORKING;
   outcome_to_error(STORE_BASE_MOVED, NULL, &error);
@@ -116,9 +160,8 @@ static bool may_refuse(const struct transaction *t) {
 }
 
 static enum api_action confirm_refusal(struct exchange *x, struct transaction *t) {
-  end_attempt(t);
-  latches_release(&t->latches);
-  t->stage = STAGE_CONFIRMING;
+  enter_stage(t, STAGE_RESTARTING, x->replica);
+  t->is_confirming = true;
   return t->has_read ? API_WORKING : job_await_linearizable_read(x, &t->job);
 }
 
@@ -127,13 +170,10 @@ static enum api_action refuse(struct exchange *x, struct transaction *t, size_t 
                               const struct error *error) {
   if (!may_refuse(t)) return confirm_refusal(x, t);
   if (!refusal_must_be_recorded(x, error)) return transaction_respond_failure(x, operation, error);
-  t->stage = STAGE_PROPOSED;
   enum refused_write write = t->is_transaction ? REFUSED_WRITES : REFUSED_SINGLE_WRITE;
   if (only_deletes(t)) write = REFUSED_DELETES;
   const enum api_action action = refusal_record(x, &t->job, &t->refusal, error, operation, write);
-  checks_end_attempt(t->checks, x->replica);
-  end_attempt(t);
-  latches_release(&t->latches);
+  enter_stage(t, STAGE_PROPOSED, x->replica);
   return action;
 }
 
@@ -152,7 +192,7 @@ static enum api_action refuse_too_large(struct exchange *x, struct transaction *
             "The documents of one transaction are limited to about %d bytes in total; split the transaction.",
             CORACLE_RAFT_ENTRY_BYTES_MAX);
   error.limit = CORACLE_RAFT_ENTRY_BYTES_MAX;
-  if (!t->has_bases && t->completed_bytes == 0) return respond_error(&x->response, &error);
+  if (!t->makes_attempts && t->completed_bytes == 0) return respond_error(&x->response, &error);
   return refuse(x, t, REFUSAL_NO_OPERATION, &error);
 }
 
@@ -230,7 +270,7 @@ static void request_latches(struct exchange *x, struct transaction *t) {
  * Returns false if the attempt must wait for the next log entry. */
 static bool take_bases(struct exchange *x, struct transaction *t) {
   const struct api_view *view = x->view;
-  const bool builds = t->stage == STAGE_BUILDING;
+  const bool builds = !t->is_confirming;
   /* A leader that hands over proposes nothing. A new leader has yet to apply the entries of earlier terms. */
   const bool is_leader_changing =
       view->is_transferring || (view->role == CORACLE_RAFT_LEADER && !view->committed_own_term);
@@ -250,17 +290,17 @@ static bool take_bases(struct exchange *x, struct transaction *t) {
   return true;
 }
 
-/* Takes the latches and the bases, and checks the preconditions. Sets t->has_bases if the attempt can go on.
- */
+/* Takes the latches and the bases, and checks the preconditions. Enters STAGE_BUILDING if all is well. */
 static enum api_action begin_attempt(struct exchange *x, struct transaction *t) {
-  const bool builds = t->stage == STAGE_BUILDING;
+  const bool builds = !t->is_confirming;
   struct error error;
-  assert(t->makes_attempts && !t->has_bases);
+  assert(t->makes_attempts);
+  if (t->stage != STAGE_TAKING_BASES) enter_stage(t, STAGE_TAKING_BASES, x->replica);
   if (replay_if_key_known(x, t)) return API_RESPONDED;
   if (builds && !latches_are_requested(&t->latches)) request_latches(x, t);
   if (!latches_are_granted(&t->latches)) return API_SLEEPING;
   if (!take_bases(x, t)) {
-    end_attempt(t);
+    enter_stage(t, STAGE_TAKING_BASES, x->replica); /* drops the bases that it has taken so far */
     return job_await_next_entry(x, &t->job, PATCH_WAIT_MS);
   }
 
@@ -279,7 +319,7 @@ static enum api_action begin_attempt(struct exchange *x, struct transaction *t) 
       continue;
     return refuse_operation(x, t, op->position, &error);
   }
-  t->has_bases = true;
+  enter_stage(t, STAGE_BUILDING, x->replica);
   t->patched_bytes = 0;
   return API_WORKING;
 }
@@ -365,9 +405,7 @@ static enum api_action stop_at_references(struct exchange *x, struct transaction
     return respond_not_leader(&x->response);
   if (verdict == INTEGRITY_GIVES_UP) return respond_error(&x->response, error);
   if (verdict == INTEGRITY_WAITS) {
-    end_attempt(t);
-    latches_release(&t->latches);
-    t->awaits_references = true;
+    enter_stage(t, STAGE_AWAITING_REFERENCES, x->replica);
     return job_await_next_entry(x, &t->job, INTEGRITY_POLL_MS);
   }
   const size_t position = t->operations[t->integrity->failed].position;
@@ -388,8 +426,7 @@ static enum api_action propose(struct exchange *x, struct transaction *t, struct
   struct error error;
   uint64_t growth_bytes = 0;
   for (size_t i = 0; i < t->operations_n; i++) {
-    assert(!t->operations[i].needs_base || t->stage == STAGE_CONFIRMING ||
-           latches_are_requested(&t->latches));
+    assert(!t->operations[i].needs_base || t->is_confirming || latches_are_requested(&t->latches));
     operations[i] = operation_to_command(&t->operations[i]);
     if (!require_protocol_version(x, command_protocol(&operations[i]), &error))
       return transaction_reject_operation(x, t, t->operations[i].position, &error);
@@ -412,17 +449,14 @@ static enum api_action propose(struct exchange *x, struct transaction *t, struct
   if (t->pending_index != 0 && !write_has_space(x, net_bytes)) return confirm_refusal(x, t);
   if (!write_require_space(x, only_deletes(t) ? reserve_of_command(entry) : RESERVE_NONE, net_bytes))
     return API_RESPONDED;
-  if (t->stage == STAGE_CONFIRMING) return start_again(x, t); /* the stored documents accept the patches */
+  if (t->is_confirming) return start_again(x, t); /* the stored documents accept the patches */
 
   assert(t->stage == STAGE_BUILDING && t->job.proposals_n == 0);
-  assert(t->has_bases == t->makes_attempts && latches_are_granted(&t->latches));
+  assert(latches_are_granted(&t->latches));
   assert(t->checks == NULL || checks_have_attempt(t->checks));
-  t->stage = STAGE_PROPOSED;
   const enum api_action action = job_propose(x, &t->job, entry, growth_bytes);
   integrity_close(t->integrity, x->replica);
-  checks_end_attempt(t->checks, x->replica); /* another proposal must check again */
-  end_attempt(t);
-  latches_release(&t->latches);
+  enter_stage(t, STAGE_PROPOSED, x->replica);
   return action;
 }
 
@@ -444,7 +478,8 @@ static enum api_action refuse_under_schema(struct exchange *x, struct transactio
 
 /* The collection has turned out to be a table with timestamps. The job starts again, with a base for each put
  * that may replace one of its documents. */
-static enum api_action start_again_with_bases(struct transaction *t, struct slice collection) {
+static enum api_action start_again_with_bases(struct exchange *x, struct transaction *t,
+                                              struct slice collection) {
   for (size_t i = 0; i < t->operations_n; i++) {
     struct operation *op = &t->operations[i];
     if (op->command.type == COMMAND_PUT && !write_only_creates(&op->command) &&
@@ -452,8 +487,7 @@ static enum api_action start_again_with_bases(struct transaction *t, struct slic
       op->needs_base = true;
   }
   t->makes_attempts = true;
-  end_attempt(t);
-  latches_release(&t->latches);
+  enter_stage(t, STAGE_RESTARTING, x->replica);
   return API_WORKING;
 }
 
@@ -489,7 +523,7 @@ static enum api_action validate_and_propose(struct exchange *x, struct transacti
     struct operation *op = &t->operations[t->validated_n];
     if (has_outdated_schema(x, op)) return start_again(x, t);
     const enum schema_result result = complete_and_validate(x, t, op, budget, &error);
-    if (op->draft.awaits_base) return start_again_with_bases(t, op->command.collection);
+    if (op->draft.awaits_base) return start_again_with_bases(x, t, op->command.collection);
     if (result == SCHEMA_MORE) return API_WORKING;
     if (result == SCHEMA_INVALID) {
       if (op->patch.n > 0) patch_explain_violation(op->patch, &error);
@@ -537,12 +571,12 @@ static enum json_patch_progress compute_document(struct exchange *x, struct tran
 }
 
 static enum api_action apply_patches(struct exchange *x, struct transaction *t, size_t *budget) {
-  const bool is_resumed = t->has_bases;
+  const bool is_resumed = t->stage == STAGE_BUILDING;
   struct error error;
   if (!is_resumed) {
     const enum api_action action = begin_attempt(x, t);
     budget_spend(budget, t->operations_n * LOOKUP_UNITS);
-    if (!t->has_bases) return action;
+    if (t->stage != STAGE_BUILDING) return action;
   }
   /* Patching needs memory. */
   if (x->view->memory_full && !write_require_space(x, RESERVE_NONE, 1)) return API_RESPONDED;
@@ -568,7 +602,7 @@ static enum api_action apply_patches(struct exchange *x, struct transaction *t, 
     t->patched_bytes += op->command.body.n; /* all results must fit into one log entry */
     if (t->patched_bytes > CORACLE_RAFT_ENTRY_BYTES_MAX) return refuse_too_large(x, t);
   }
-  return validate_and_propose(x, t, is_resumed && t->stage == STAGE_BUILDING, budget);
+  return validate_and_propose(x, t, is_resumed && !t->is_confirming, budget);
 }
 
 /* ---- Checks ---- */
@@ -586,7 +620,7 @@ static enum api_action continue_following(struct exchange *x, struct transaction
 }
 
 static enum api_action await_index(struct exchange *x, struct transaction *t) {
-  t->awaits_index = true;
+  assert(t->stage == STAGE_AWAITING_INDEX);
   if (x->view->now_ms < t->began_ms + WAIT_DEFAULT_MS) return job_await_next_entry(x, &t->job, INDEX_POLL_MS);
   return respond_problem(&x->response, PROBLEM_BUSY,
                          "An index of a checked collection is still being built, so nothing has taken "
@@ -597,9 +631,7 @@ static enum api_action await_index(struct exchange *x, struct transaction *t) {
  * for a write makes that read meanwhile: the write will probably fail the check. */
 static enum api_action stop_at_checks(struct exchange *x, struct transaction *t, enum checks_verdict verdict,
                                       struct checks_outcome *outcome) {
-  checks_end_attempt(t->checks, x->replica);
-  end_attempt(t);
-  latches_release(&t->latches);
+  enter_stage(t, verdict == CHECKS_LACK_INDEX ? STAGE_AWAITING_INDEX : STAGE_CHECKING, x->replica);
   if (verdict == CHECKS_LACK_INDEX) return await_index(x, t);
   if (verdict == CHECKS_REJECTED)
     return transaction_reject_operation(x, t, outcome->position, &outcome->error);
@@ -634,13 +666,14 @@ static const struct operation *find_folded_write(const struct exchange *x, const
 static enum api_action refuse_folded_write(struct exchange *x, struct transaction *t,
                                            const struct operation *op) {
   const struct document_version schema = replica_newest_schema(x->replica, op->command.collection);
-  checks_end_attempt(t->checks, x->replica);
+  enter_stage(t, STAGE_CHECKING, x->replica);
   if (schema.is_pending) return await_schema(x, t, &schema);
   return replay_if_key_known(x, t) ? API_RESPONDED : transaction_respond_tables(x, t);
 }
 
 static enum api_action check_and_write(struct exchange *x, struct transaction *t, size_t *budget) {
-  assert(t->stage != STAGE_PARSING);
+  assert(t->stage != STAGE_PARSING && t->stage != STAGE_PROPOSED);
+  if (t->stage == STAGE_AWAITING_REFERENCES) enter_stage(t, STAGE_RESTARTING, x->replica);
   /* The writes of the original request may have made the checks of its retry false. */
   const bool begins = t->checks != NULL && !checks_have_attempt(t->checks);
   if (begins && replay_if_key_known(x, t)) return API_RESPONDED;
@@ -651,8 +684,10 @@ static enum api_action check_and_write(struct exchange *x, struct transaction *t
       replica_proposal_order(x->replica) == t->blocking_order)
     return job_await_next_entry(x, &t->job, PATCH_WAIT_MS);
   t->blocking_index = 0;
-  if (t->awaits_index && checks_lack_index(t->checks, replica_store(x->replica))) return await_index(x, t);
-  t->awaits_index = false;
+  if (t->stage == STAGE_AWAITING_INDEX) {
+    if (checks_lack_index(t->checks, replica_store(x->replica))) return await_index(x, t);
+    enter_stage(t, STAGE_CHECKING, x->replica);
+  }
   const struct operation *folded = find_folded_write(x, t);
   if (folded != NULL) return refuse_folded_write(x, t, folded);
 
@@ -672,7 +707,9 @@ static enum api_action check_and_write(struct exchange *x, struct transaction *t
       return transaction_respond_success(x, t, &(struct store_result){.revision = outcome.index});
   }
   if (t->makes_attempts) return apply_patches(x, t, budget);
-  return replay_if_key_known(x, t) ? API_RESPONDED : validate_and_propose(x, t, false, budget);
+  if (replay_if_key_known(x, t)) return API_RESPONDED;
+  if (t->stage != STAGE_BUILDING) enter_stage(t, STAGE_BUILDING, x->replica);
+  return validate_and_propose(x, t, false, budget);
 }
 
 /* ---- The job ---- */
@@ -696,7 +733,7 @@ static enum api_action read_operations(struct exchange *x, struct transaction *t
    */
   const bool has_key = idempotency_get_key_and_hash(x->call) != NULL;
   if (!has_key && !only_deletes(t) && !write_require_space(x, RESERVE_NONE, 0)) return API_RESPONDED;
-  t->stage = STAGE_BUILDING;
+  enter_stage(t, STAGE_CHECKING, x->replica);
   return check_and_write(x, t, budget);
 }
 
@@ -712,8 +749,6 @@ static void count_memory(struct transaction *t) {
 
 static enum api_action step(struct exchange *x, struct job *job, size_t *budget) {
   struct transaction *t = CONTAINER_OF(job, struct transaction, job);
-  t->replica = x->replica;
-  t->awaits_references = false;
   const enum api_action action =
       t->stage == STAGE_PARSING ? read_operations(x, t, budget) : check_and_write(x, t, budget);
   if (t->operations_n > 0 && checks_have_attempt(t->checks)) checks_keep_log(t->checks, x->replica);
@@ -724,8 +759,8 @@ static enum api_action step(struct exchange *x, struct job *job, size_t *budget)
 /* Checks are evaluated before latches are requested, so nobody waits behind a job that waits for a slot. */
 static void postpone(struct exchange *x, struct job *job) {
   struct transaction *t = CONTAINER_OF(job, struct transaction, job);
-  assert(!latches_are_requested(&t->latches) && !t->has_bases);
-  checks_end_attempt(t->checks, x->replica);
+  assert(t->stage == STAGE_CHECKING || t->stage == STAGE_RESTARTING);
+  enter_stage(t, STAGE_CHECKING, x->replica);
   count_memory(t);
 }
 
@@ -737,7 +772,8 @@ static enum api_action resume(struct exchange *x, struct transaction *t, enum re
     return API_WORKING;
   }
   if (was_linearizable || verdict != REPLICA_TOO_LATE) return job_respond_read_failed(x, verdict);
-  if (t->awaits_index || t->awaits_references) return API_WORKING; /* these have deadlines of their own */
+  /* These waits have deadlines of their own. */
+  if (t->stage == STAGE_AWAITING_INDEX || t->stage == STAGE_AWAITING_REFERENCES) return API_WORKING;
   if (x->view->now_ms < t->began_ms + WAIT_DEFAULT_MS) return API_WORKING;
   if (t->blocking_index != 0 && t->checks != NULL) return respond_checks_starved(x);
   if (t->blocking_index != 0 && t->integrity != NULL)
@@ -770,9 +806,7 @@ static enum api_action result(struct exchange *x, struct job *job, struct replic
 
 static void release(struct job *job) {
   struct transaction *t = CONTAINER_OF(job, struct transaction, job);
-  t->replica = job->replica;
-  latches_release(&t->latches);
-  end_attempt(t);
+  enter_stage(t, STAGE_ENDED, job->replica);
   integrity_close(t->integrity, job->replica);
   free(t->integrity);
   for (size_t i = 0; i < t->operations_n; i++) {
@@ -782,7 +816,6 @@ static void release(struct job *job) {
     draft_close(&t->operations[i].draft);
   }
   checks_free(t->checks, job->replica);
-  refusal_close(&t->refusal);
   bytes_close(&t->text);
   free(t->replay);
   free(t->operations);
@@ -813,7 +846,7 @@ static struct transaction *single_write_new(struct exchange *x, const struct com
   op->command.collection = (struct slice){names, command->collection.n};
   op->command.id = (struct slice){names + command->collection.n, command->id.n};
   count_memory(t);
-  t->stage = STAGE_BUILDING;
+  enter_stage(t, STAGE_CHECKING, x->replica);
   return t;
 }
 
