@@ -4,7 +4,7 @@
 
 /* ---- Setting nulls ---- */
 
-/* All other bytes of the document stay as they are. */
+/* Rule 12. All other bytes of the document stay as they are. */
 static void set_nulls(struct cascade *c, struct slice collection, struct slice document, struct bytes *text,
                       size_t *budget) {
   enum { COPIED_PER_UNIT = 16 };
@@ -27,8 +27,8 @@ static void set_nulls(struct cascade *c, struct slice collection, struct slice d
   assert(text->n > 0);
 }
 
-/* Continues to set `updated`. Nothing is validated, so no rule can keep a parent alive. No default is added
- * either, since it could name a missing parent. An unfinished table leaves that to its filling. */
+/* Continues to set `updated` (rule 12). Validation could keep a parent alive, and a default could name a
+ * missing parent. So an unfinished table leaves its defaults to its filling. */
 static enum integrity_verdict complete(struct actions *a, const struct exchange *x,
                                        const struct store_record *base, size_t *budget, struct error *error) {
   struct action *action = &a->all.at[a->all.n - 1];
@@ -84,7 +84,7 @@ static struct command operation_of(const struct cascade *c, const struct action 
   return operation;
 }
 
-/* The write keeps its condition, in the form that a delete can have. */
+/* Rule 13. The write keeps its condition, in the form that a delete can have. */
 static void merge(struct command *write, const struct command *action) {
   write->type = action->type;
   write->body = action->body;

@@ -1,5 +1,5 @@
 /* Turns the targets of a cascade into the operations of a log entry: first the request's own writes, and then
- * the actions. An action on a document that the request writes is merged into that write. */
+ * the actions. See rules 12 and 13 of integrity.h. */
 #ifndef CORACLE_ENDPOINTS_INTEGRITY_ACTIONS_H
 #define CORACLE_ENDPOINTS_INTEGRITY_ACTIONS_H
 

@@ -1,6 +1,5 @@
-/* A delete that other writes have made start again raises a barrier around the documents that it has reached.
- * Writes of those documents, and of new children for them, then wait until the delete is in the log.
- * Otherwise a stream of new children could keep their parent alive for ever.
+/* A barrier makes other writes wait until a delete is in the log (rules 4 and 15 of integrity.h). Otherwise a
+ * stream of new children could keep their parent alive for ever.
  *
  * A request waits only for barriers that are older than its own, so there is no deadlock. No result depends
  * on a barrier, so it knows its documents only by short hashes. */

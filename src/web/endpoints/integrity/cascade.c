@@ -5,6 +5,7 @@
 
 enum { STEP_UNITS = 8, INDEX_SEARCH_UNITS = 128 }; /* costs, as bytes of JSON parsed */
 
+/* Rules 10 to 12. The cascades come first, so that the other passes know which children are left. */
 static const enum on_delete passes[] = {ON_DELETE_CASCADE, ON_DELETE_REFUSE, ON_DELETE_NULL};
 
 /* ---- Targets ---- */
@@ -123,7 +124,7 @@ enum integrity_verdict cascade_refuse_too_large(size_t limit, const char *unit, 
   return INTEGRITY_REFUSES;
 }
 
-/* c->id is the parent. */
+/* Rules 11 and 14. c->id is the parent. */
 static enum integrity_verdict refuse_for_child(const struct cascade *c, const struct exchange *x,
                                                struct slice child, struct error *error) {
   const struct reference *r = c->reference;
@@ -147,6 +148,7 @@ static enum integrity_verdict refuse_for_child(const struct cascade *c, const st
   return INTEGRITY_REFUSES;
 }
 
+/* Rule 14. */
 static enum integrity_verdict refuse_for_token(struct error *error) {
   error_set(error, PROBLEM_NOT_ALLOWED,
             "Through a reference, this delete would change a collection that the token may not write. Use a "
@@ -164,7 +166,7 @@ static enum integrity_verdict visit(struct cascade *c, const struct exchange *x,
   if (parent == NO_TARGET) return INTEGRITY_HOLDS;
   if (is_drop(c) &&
       store_view_get(c->view, replica_store(x->replica), reference->to, slice_of_bytes(&c->id)) == NULL) {
-    c->has_seen_orphan = true;
+    c->has_seen_orphan = true; /* rule 19 */
     return INTEGRITY_HOLDS;
   }
   const uint64_t hash = document_hash(c->api, reference->collection, store_record_id(record));
@@ -172,7 +174,7 @@ static enum integrity_verdict visit(struct cascade *c, const struct exchange *x,
     return INTEGRITY_HOLDS;
   uint32_t child = find_hashed(c, hash, reference->collection, store_record_id(record));
   if (child != NO_TARGET && c->targets.at[child].fate == TARGET_DELETED) return INTEGRITY_HOLDS;
-  /* Only the final state counts, so a child that the transaction moves away is none. */
+  /* Rule 13: the transaction may move the child away. */
   if (child < c->writes_n && deleted_parent_of(c, reference, c->writes[child].body, budget) != parent)
     return INTEGRITY_HOLDS;
 
@@ -192,7 +194,7 @@ static enum integrity_verdict visit(struct cascade *c, const struct exchange *x,
   return INTEGRITY_HOLDS;
 }
 
-/* Returns NULL, with the error, if old documents may still lack the field. */
+/* Returns NULL, with the error, if old documents may still lack the field (rule 17). */
 static struct child_source *source_of(struct cascade *c, const struct exchange *x,
                                       const struct reference *reference, struct error *error) {
   for (size_t i = c->sources.n; i-- > 0;)
@@ -221,6 +223,7 @@ static enum integrity_verdict look_up_children(struct cascade *c, const struct e
     c->references_at = 0;
     c->parents_at++;
   }
+  /* Rules 18 and 19. */
   const enum on_delete action = is_drop(c) || is_undo(x) ? ON_DELETE_REFUSE : reference->on_delete;
   if (action != passes[c->pass] || (is_drop(c) && slice_equal(reference->collection, reference->to)))
     return INTEGRITY_HOLDS;
@@ -316,7 +319,7 @@ static bool needs_version(const struct cascade *c, uint32_t target) {
   return fate == TARGET_DELETED && c->writes[target].condition != COMMAND_ALWAYS;
 }
 
-/* A write is harmless only if the targets stay right whether it succeeds or fails. */
+/* Rule 15. A write is harmless only if the targets stay right whether it succeeds or fails. */
 static bool conflicts(struct cascade *c, const struct command *write, size_t *budget) {
   if (write->type != COMMAND_PUT && write->type != COMMAND_DELETE && write->type != COMMAND_DROP)
     return false;

@@ -1,10 +1,9 @@
 /* A cascade finds the documents that some writes change through references. Its *targets* are the documents
  * of the writes themselves, then those that it deletes, then those in which it sets a null. Each document is
- * one target, however many references reach it.
+ * one target, however many references reach it. The numbered rules are those of integrity.h.
  *
- * The search reads a view in three passes. The first follows `cascade` to its end. So the other two, for
- * `refuse` and `null`, know which children survive. Afterwards the cascade follows the log from that view on,
- * as the footprint of a check does, and finds the first write that may make its targets wrong. */
+ * The search reads a view in three passes, one for each of rules 10 to 12. Afterwards the cascade follows the
+ * log from that view on, as the footprint of a check does (rule 15). */
 #ifndef CORACLE_ENDPOINTS_INTEGRITY_CASCADE_H
 #define CORACLE_ENDPOINTS_INTEGRITY_CASCADE_H
 
@@ -86,7 +85,7 @@ enum integrity_verdict cascade_follow(struct cascade *, const struct exchange *,
 uint32_t cascade_find(const struct cascade *, struct slice collection, struct slice id);
 uint32_t cascade_find_deleted_parent(struct cascade *, const struct reference *, struct slice value);
 
-/* Sets the error for more actions than one log entry can hold. */
+/* Sets the error for more actions than one log entry can hold (rule 16). */
 enum integrity_verdict cascade_refuse_too_large(size_t limit, const char *unit, struct error *);
 
 #endif

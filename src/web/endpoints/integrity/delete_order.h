@@ -1,5 +1,5 @@
 /* Sorts the deleted targets of a cascade so that each comes after its parents, and the documents of a cycle
- * stand together. Deleting from the end of that order leaves no orphan at any moment.
+ * stand together. Deleting from the end of that order leaves no orphan (rule 16 of integrity.h).
  *
  * This is Tarjan's algorithm for strongly connected components, without recursion. It reads the edges from
  * the documents, so its memory depends only on their number. */

@@ -45,7 +45,7 @@ void reference_name_in_error(const struct reference *r, struct slice other_id, s
 
 /* ---- One write ---- */
 
-/* A restore has marked its references as unverified, and verifies them at its end. */
+/* Rule 9. A restore has marked its references as unverified. */
 static bool is_restore(const struct exchange *x) {
   return x->call->write_origin.kind == ORIGIN_RESTORE;
 }
@@ -64,8 +64,8 @@ enum integrity_verdict parents_check_target(const struct exchange *x, const stru
   return !is_restore(x) && barriers_stop(x, write->collection, write->id) ? INTEGRITY_WAITS : INTEGRITY_HOLDS;
 }
 
-/* Returns true if the put can only replace a version with the same value. A delete of the parent that comes
- * first then changes that version, and the put fails. Any other put would bring the child back. */
+/* Rule 7: returns true if the put can only replace a version with the same value. A delete of the parent that
+ * comes first then changes that version, and the put fails. Any other put would bring the child back. */
 static bool keeps_value(const struct exchange *x, const struct command *put,
                         const struct reference *reference, struct slice value) {
   if (put->condition != COMMAND_IF_BASE && put->condition != COMMAND_IF_REVISION) return false;
@@ -77,6 +77,7 @@ static bool keeps_value(const struct exchange *x, const struct command *put,
          reference_has_value(reference, base.body, value);
 }
 
+/* Rules 4 and 5, for a parent that the request itself does not write. */
 static enum integrity_verdict find_parent(const struct exchange *x, struct slice collection,
                                           struct slice id) {
   if (store_get(replica_store(x->replica), collection, id) == NULL)

@@ -1,8 +1,5 @@
-/* Checks one write against the references of its collection. A parent must be stored, and no entry between
- * the store and the write may delete it. So updates of a parent delay no child, and the check needs no view.
- *
- * A verdict holds only for a proposal in the same step. A write that passes gets a stamp, which names the
- * references, and the gate refuses a write without the stamp of the newest references in the log. */
+/* Checks one write against the references of its collection: rules 1, 2 and 4 to 9 of integrity.h. Only a
+ * parent's existence matters. So updates of a parent delay no child, and the check needs no view. */
 #ifndef CORACLE_ENDPOINTS_INTEGRITY_PARENTS_H
 #define CORACLE_ENDPOINTS_INTEGRITY_PARENTS_H
 
@@ -19,7 +16,7 @@ enum integrity_verdict {
   INTEGRITY_GIVES_UP, /* the error says nothing about documents, and needs no read */
 };
 
-/* A parent may be written or deleted by the same transaction or batch as its child. */
+/* A parent may be written or deleted by the same transaction or batch as its child (rule 6). */
 enum parent_fate {
   PARENT_UNTOUCHED,
   PARENT_WRITTEN,       /* it exists whenever the child's write takes effect */
@@ -33,18 +30,19 @@ struct other_writes {
   const void *context;
 };
 
-/* Checks a put, delete or drop, and stamps it. This does not look for children. `others` may be NULL. */
+/* Checks a put, delete or drop, and stamps it (rule 1). This does not look for children. `others` may be
+ * NULL. */
 enum integrity_verdict parents_check_write(const struct exchange *, struct command *,
                                            const struct other_writes *others, size_t *budget, struct error *);
-/* The two parts of that check: the write itself, and one value of a put. `id` is scratch space. */
+/* The two parts of that check: the write itself (rules 4 and 8), and one value of a put (rules 4 to 7). `id`
+ * is scratch space. */
 enum integrity_verdict parents_check_target(const struct exchange *, const struct command *, struct error *);
 enum integrity_verdict parents_check_value(const struct exchange *, const struct command *put,
                                            const struct reference *, struct slice value,
                                            const struct other_writes *others, struct bytes *id,
                                            struct error *);
 
-/* Takes the last look at a verdict. A refusal waits for a pending declaration, which may never be committed,
- * and no wait lasts for ever. The caller keeps *give_up_ms, which begins as 0. */
+/* Applies rule 2 to a verdict. The caller keeps *give_up_ms, which begins as 0. */
 enum integrity_verdict integrity_settle(const struct exchange *, enum integrity_verdict, uint64_t *give_up_ms,
                                         struct error *);
 

@@ -14,9 +14,9 @@ static inline uint64_t document_hash(const struct api *api, struct slice collect
          (id.n > 0 ? api_keyed_hash(api, id.at, id.n) : 0);
 }
 
-/* Returns true if an entry that is not applied yet may delete the document. */
+/* Returns true if an entry that is not applied yet may delete the document (rule 5 of integrity.h). */
 bool unapplied_may_delete(const struct exchange *, struct slice collection, struct slice id);
-/* Returns true if such an entry may change references, or declare a unique index. */
+/* Returns true if such an entry may change references, or declare a unique index (rule 2). */
 bool unapplied_may_declare(const struct exchange *);
 
 #endif
