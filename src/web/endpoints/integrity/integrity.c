@@ -133,8 +133,8 @@ void integrity_close(struct integrity *k, struct replica *replica) {
   *k = (struct integrity){0};
 }
 
-/* Returns true, with the error, if the write would fail on the stored document whatever its references say.
- */
+/* Rule 3: returns true, with the error, if the write would fail on the stored document whatever its
+ * references say. */
 static bool fails_by_itself(const struct exchange *x, const struct command *write, struct error *error) {
   if (write->type == COMMAND_DROP || write->condition == COMMAND_CREATE ||
       write->condition == COMMAND_IF_BASE)
@@ -198,6 +198,7 @@ static bool collect_links(struct integrity *k, size_t *budget) {
   return true;
 }
 
+/* Rule 6. */
 static enum parent_fate fate_in_cascade(const void *cascade, const struct exchange *x,
                                         struct slice collection, struct slice id) {
   const struct cascade *c = cascade;
@@ -232,6 +233,7 @@ static size_t entry_bytes_max(const struct integrity *k) {
   return k->wants_small_entry ? LARGE_ENTRY_BYTES : CORACLE_RAFT_ENTRY_BYTES_MAX;
 }
 
+/* Rule 16, for one entry. */
 static enum integrity_verdict add_all_actions(struct integrity *k, const struct exchange *x, size_t *budget,
                                               struct error *error) {
   struct cascade *c = &k->cascade;
@@ -264,6 +266,7 @@ static bool part_has_room(const struct actions *a, size_t operations_n, size_t b
   return a->all.n + operations_n <= PART_OPERATIONS && a->entry_bytes + bytes <= PART_BYTES;
 }
 
+/* Rule 16, for the next entry of a series. */
 static enum integrity_verdict add_actions_of_part(struct integrity *k, const struct exchange *x,
                                                   size_t *budget, struct error *error) {
   struct cascade *c = &k->cascade;
@@ -321,7 +324,8 @@ static enum integrity_verdict search(struct integrity *k, const struct exchange 
   return verdict;
 }
 
-/* This gets the work of a whole turn, since a slice could fall behind the writes of all other requests. */
+/* Rule 15. This gets the work of a whole turn, since a slice could fall behind the writes of all other
+ * requests. */
 static enum integrity_verdict follow_log(struct integrity *k, const struct exchange *x, size_t *budget) {
   size_t allowance = NODE_TURN_UNITS;
   enum integrity_verdict verdict = cascade_follow(&k->cascade, x, &allowance);
@@ -345,7 +349,7 @@ static enum integrity_verdict continue_attempt(struct integrity *k, const struct
     if (verdict != INTEGRITY_HOLDS) return verdict;
     k->has_actions = true;
   }
-  /* All that follows is in the step of the proposal, so no write escapes. */
+  /* All that follows is in the step of the proposal, so no write escapes (rule 1). */
   if (k->dry_run == NULL) verdict = follow_log(k, x, budget);
   if (k->dry_run == NULL && verdict == INTEGRITY_HOLDS) verdict = check_writes(k, x, error);
   if (verdict == INTEGRITY_HOLDS) verdict = require_memory(k, x, error);

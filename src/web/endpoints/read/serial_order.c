@@ -1,6 +1,6 @@
 #include "endpoints/read/serial_order.h"
 
-#include "endpoints/write/document.h"
+#include "store/command.h"
 
 bool serial_order_applies(const struct exchange *x, struct slice collection) {
   const struct store_record *schema = store_schema(replica_store(x->replica), collection);
