@@ -47,6 +47,7 @@ static bool estimate(struct part *part, size_t *budget) {
   struct relations *all = part->all;
   double cost_per_match = COST_COLLECTED;
   if (run->has_estimate) return true;
+  assert(part->is_has && run->sweep_stage == SWEEP_NOT_BEGUN);
   for (size_t i = 1; i < all->n; i++) {
     if (!is_has_of(all->parts[i], part)) continue;
     if (!estimate(all->parts[i], budget)) return false;
@@ -71,12 +72,14 @@ static bool estimate(struct part *part, size_t *budget) {
 /* Collects the ids if that is due. Returns false if the budget ran out. */
 static bool collect_if_due(struct part *part, size_t *budget) {
   const struct part_run *run = part->run;
-  if (run->sweep_stage != SWEEP_NOT_BEGUN)
-    return run->sweep_stage != SWEEP_UNDER_WAY || sweep_step(part, budget);
-  const bool can_probe = part_can_probe(part, budget);
-  if (can_probe && !may_estimate(part, (double)run->probing_cost)) return true;
-  if (!estimate(part, budget)) return false;
-  return (can_probe && (double)run->probing_cost < run->sweep_cost) || sweep_step(part, budget);
+  if (run->sweep_stage == SWEEP_DONE || run->sweep_stage == SWEEP_GIVEN_UP) return true;
+  if (run->sweep_stage == SWEEP_NOT_BEGUN) {
+    const bool can_probe = part_can_probe(part, budget);
+    if (can_probe && !may_estimate(part, (double)run->probing_cost)) return true;
+    if (!estimate(part, budget)) return false;
+    if (can_probe && (double)run->probing_cost < run->sweep_cost) return true;
+  }
+  return sweep_step(part, budget);
 }
 
 enum evaluation has_evaluate(struct id_test *test, struct slice value, size_t *budget) {
@@ -114,6 +117,8 @@ static double cost_of_next_phase(const struct part *part) {
 static void list_ids(struct part *part, size_t *budget) {
   struct part_run *run = part->run;
   const size_t n = run->related.ids.n;
+  assert(run->sweep_stage == SWEEP_DONE && run->can_narrow && run->listed == NULL);
+  assert(n <= FILTER_LIST_VALUES_MAX);
   run->listed = memory_alloc((n + 1) * sizeof *run->listed);
   for (size_t i = 0; i < n; i++) run->listed[i] = operand_for_id(id_map_id_at(&run->related, i));
   /* This halves the searches for integer ids. A later write may have a string, though. */
