@@ -56,7 +56,7 @@ from measure import ClusterMaker, Failure, parser_of, run_benchmark
 from previous_rows import ROWS, Data, Nodes, Row
 from report import number, table
 
-LAST_RELEASE = "9ceb40b8"  # 0.7.0
+LAST_RELEASE = "235bd976"  # 0.8.0
 OLD_BINARY = Path(__file__).resolve().parents[1] / "cluster" / "upgrade" / "old_binary.sh"
 PASSES_MAX = 3  # a suspicious row is measured so often, each time with fresh nodes
 BULK_ROUNDS_MAX = 3  # of a row that handles all documents in each round

@@ -11,6 +11,7 @@ from collections.abc import Callable
 from contextlib import suppress
 from pathlib import Path
 from typing import NamedTuple
+from urllib.parse import quote
 
 from measure import DEADLINE_S, ClusterMaker, Failure, ask, import_documents, wait
 
@@ -27,6 +28,7 @@ READINGS = "/v1/collections/readings"
 SENSORS = 50  # fields of a reading
 LIKES = 800  # of a post
 VOCABULARY = 5000  # words
+VISITS = "/v1/collections/visits"
 STEADY_S = 0.7  # a node looks for memory to give back with each heartbeat
 FILES_LOCK = threading.Lock()
 
@@ -138,6 +140,19 @@ def load_table(nodes: Nodes) -> None:
     fields |= {"stage": {"type": "string", "default": "live"}, "tags": {"type": "array"}}
     ask(nodes.leader, "PUT", f"{ORDERS}/schema/current?table=true", {"properties": fields})
     nodes.load("orders", orders.write_orders, nodes.documents)
+
+
+def write_users(path: Path, users: int) -> None:
+    path.write_text("".join(json.dumps({"id": f"u{n}"}) + "\n" for n in range(users)))
+
+
+def load_relations(nodes: Nodes) -> None:
+    nodes.load("users", write_users, USERS)
+    nodes.load("orders", orders.write_orders, nodes.documents)
+    ask(nodes.leader, "PUT", f"{ORDERS}/references/user?to=users")
+    fields = {"id": {"type": "integer", "x-serial": True}, "n": {"type": "integer"}}
+    ask(nodes.leader, "PUT", f"{VISITS}/schema/current?table=true", {"properties": fields})
+    nodes.wait_indexes()
 
 
 def load_posts(nodes: Nodes) -> None:
@@ -329,6 +344,7 @@ UNIQUE, QUEUE = orders_with("created?unique=true"), orders_with("status,created"
 LIKED, SEARCHED = Data(load_posts), Data(load_texts, since=(0, 4))
 SCANNED, WIDE = orders_with(), Data(lambda nodes: nodes.load("readings", write_readings, nodes.documents))
 TABLE = Data(load_table, since=(0, 7))
+RELATED, WITH_USER = Data(load_relations, since=(0, 8)), quote('{"buyer":{"one":"users","by":"user"}}')
 
 ROWS = [
     Row("memory of documents", PLAIN),
@@ -354,6 +370,9 @@ ROWS = [
     Row("scan of 50 fields in turn", WIDE, send(scan_sensor, at_once=1), SENSORS),
     Row("write to a table", TABLE, send(put), 500),
     Row("patch in a table", TABLE, send(count_view), 500),
+    Row("write with a reference", RELATED, send(put), 300),
+    Row("insert with a serial id", RELATED, send(lambda n, _: Request("POST", VISITS, {"n": n})), 500),
+    Row("page with a join", RELATED, page(lambda n: f"after=o{n % 100:07}&join={WITH_USER}", '"buyer"'), 300),
     Row("memory with indexes", INDEXED),
     Row("page of a compound index", INDEXED, page(lambda n: f"user:eq=u{n % USERS}&sort=-created"), 500),
     Row("page of two indexes", INDEXED, page(lambda n: f"status:eq={orders.STATUSES[n % 7]}&sort=-created"), 300),

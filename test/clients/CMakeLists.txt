@@ -29,7 +29,7 @@ foreach(commit 229a7cd16eea11ed7bfa739fa89012bf5a7d0bd5 69435ae02df2983bc9675d74
     e6aa1d3800cfe67668da38a831c79bd56bcda1b5 5e7177867a0fa613fda4c4633909c9f52ca4cedd
     507965b31faf81428d21f9bb298a391c29ab7c55 fbb55ecb0a5851a8408a01134e5578232893d89c
     bbb03b63718f0c196da976ac9de6c83c7e1bce0f 3e7bfdd43b3b6520a7975afd90a913dcc1255def
-    9ceb40b88ff026ba1ead7a409e59bbbeb7c39a9d)
+    9ceb40b88ff026ba1ead7a409e59bbbeb7c39a9d 235bd9767198a6bd77c054755bf40771224f3939)
   string(SUBSTRING ${commit} 0 7 release)
   set(commit_${release} ${commit})
   coracle_suite(build_${release} COMMAND ${upgrade}/old_binary.sh ${PROJECT_BINARY_DIR} ${commit})
@@ -64,7 +64,12 @@ coracle_suite(old_ordered_writes OLD 3e7bfdd COMMAND ${pytest} sdk/old_ordered_w
 coracle_suite(old_sdk_relations OLD 9ceb40b COMMAND ${pytest} sdk/old_relations.py)
 coracle_suite(old_9ceb40b OLD 9ceb40b COMMAND ${pytest} ${way_back} ${upgrade}/old_protocol_14.py
   ${upgrade}/old_references.py)
-foreach(release 5e71778 507965b fbb55ec bbb03b6 3e7bfdd 9ceb40b)
+# The other cases of old_way_back.py need an older protocol version.
+coracle_suite(old_235bd97 OLD 235bd97
+  COMMAND ${pytest} ${upgrade}/old_protocol_15.py "${nodes}::test_upgraded_and_back[forward]"
+    ${upgrade}/old_way_back.py::test_a_cluster_with_every_feature_goes_back
+    ${upgrade}/old_way_back.py::test_an_empty_and_a_recovered_cluster_go_back)
+foreach(release 5e71778 507965b fbb55ec bbb03b6 3e7bfdd 9ceb40b 235bd97)
   coracle_suite(old_clients_${release} OLD ${release} COMMAND ${upgrade}/old_clients.sh ${commit_${release}})
   # Each suite runs two sets of cases side by side. Several suites overload two cores, and the cases then miss deadlines.
   set_tests_properties(clients_old_clients_${release} PROPERTIES RESOURCE_LOCK old_clients)
@@ -126,4 +131,4 @@ set_tests_properties(clients_package_bookworm clients_package_trixie clients_py_
   clients_py_sdk_cases clients_old_clients_5e71778 clients_console_manage clients_console_rows PROPERTIES COST 100)
 # These run all files of sdk/ in a row, so they need a longer limit too.
 set_tests_properties(clients_old_clients_507965b clients_old_clients_fbb55ec clients_old_clients_bbb03b6
-  clients_old_clients_3e7bfdd clients_old_clients_9ceb40b PROPERTIES COST 200 TIMEOUT 2400)
+  clients_old_clients_3e7bfdd clients_old_clients_9ceb40b clients_old_clients_235bd97 PROPERTIES COST 200 TIMEOUT 2400)

@@ -32,6 +32,7 @@ RELEASES = {
     "0_5_0": "bbb03b63718f0c196da976ac9de6c83c7e1bce0f",
     "0_6_0": "3e7bfdd43b3b6520a7975afd90a913dcc1255def",
     "0_7_0": "9ceb40b88ff026ba1ead7a409e59bbbeb7c39a9d",
+    "0_8_0": "235bd9767198a6bd77c054755bf40771224f3939",
 }
 
 
@@ -243,7 +244,7 @@ def test_the_forms_of_0_4_0_stay(db, released):
     assert each_program(check)["same"] >= len(SEEDS) // 5
 
 
-@pytest.mark.parametrize("release", ["0_5_0", "0_6_0", "0_7_0"])
+@pytest.mark.parametrize("release", ["0_5_0", "0_6_0", "0_7_0", "0_8_0"])
 def test_the_bytes_of_a_release_stay(node, db, tmp_path, release):
     """Each kind of write stores the same text with both clients, until the older one refuses an instance."""
     if release == "0_6_0" and pydantic.VERSION.startswith("1.8."):

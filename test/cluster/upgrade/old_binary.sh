@@ -4,7 +4,7 @@
 #     old_binary.sh BUILD [COMMIT [optimised]]
 #
 # COMMIT is the first release if it is not given; 69435ae is the second, e6aa1d38 the third, 5e717786 is 0.2.0,
-# 507965b3 is 0.3.0, fbb55ecb is 0.4.0, bbb03b63 is 0.5.0, 3e7bfdd4 is 0.6.0, and 9ceb40b8 is 0.7.0.
+# 507965b3 is 0.3.0, fbb55ecb is 0.4.0, bbb03b63 is 0.5.0, 3e7bfdd4 is 0.6.0, 9ceb40b8 is 0.7.0, and 235bd976 is 0.8.0.
 # With `optimised` the program is compiled as a release is, for benchmarks.
 #
 # Everything is made in a folder of its own in BUILD. What is printed while it is built goes to stderr.

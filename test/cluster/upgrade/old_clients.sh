@@ -78,12 +78,12 @@ echo "Today's cases for older releases, with the nodes and the workers of $commi
 case $commit in # most of these cases are about what a release lacks
 5e717786*) chosen=released ;;
 507965b3*) chosen=released_and_new ;;
-3e7bfdd4* | 9ceb40b8*) chosen=released_and_new_workers ;;
+3e7bfdd4* | 9ceb40b8* | 235bd976*) chosen=released_and_new_workers ;;
 *) chosen='released_and_new_workers or released_nodes_take_no_overlay' ;;
 esac
 CORACLE_OLD_TREE=$folder/old-clients CORACLE_BIN=$CORACLE_OLD_BIN "${CORACLE_PYTHON:-python3}" -B -m pytest -q \
   -p no:cacheprovider "$source/test/clients/sdk" -k "$chosen" || status=1
-case $commit in bbb03b63* | 3e7bfdd4* | 9ceb40b8*)
+case $commit in bbb03b63* | 3e7bfdd4* | 9ceb40b8* | 235bd976*)
   echo "Strict schemas, with the clients of $commit:"
   export CORACLE_OLD_TREE="$folder/old-clients"
   node --test "$source/test/clients/api/strict.test.js" || status=1

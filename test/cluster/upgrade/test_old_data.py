@@ -10,10 +10,11 @@ from client import LOOPBACK, document_path, wait_until
 from documents import documents, wait_same
 from lines import export_lines
 from node import Node
-from old_data.make import ARTICLES, BINS, MANAGER, SCHEMA, STRICT_SCHEMA, TABLE_SCHEMA, TOKEN
+from old_data.make import ARTICLES, BINS, MANAGER, ON_DELETE, SCHEMA, SHIP_SCHEMA, STRICT_SCHEMA, TABLE_SCHEMA, TOKEN
 from old_data.make import add_standby, matches, send
 from process import run
 from recovery.test_undo import undo
+from related import Database
 
 FOLDER = Path(__file__).parent / "old_data"
 
@@ -162,7 +163,9 @@ def undo_mistakes(node, parts):
         assert comparable(matches(node, part)) == comparable(noted["intact"])
 
 
-@pytest.mark.parametrize("name, protocol", [("search", 12), ("undos", 12), ("strict", 13), ("tables", 14)])
+@pytest.mark.parametrize("name, protocol", [
+    ("search", 12), ("undos", 12), ("strict", 13), ("tables", 14), ("relations", 15),
+])
 def test_a_directory_with_searches_and_origins(make_cluster, name, protocol):
     """Goal: searches find what they found then, and mistakes are undone from the history and from the log."""
     cluster = make_cluster(1, ["--history", "3650d"])
@@ -246,6 +249,38 @@ def test_a_directory_with_tables(make_cluster):
         check_tables(node)
 
 
+def check_relations(node: Node) -> None:
+    """Checks both parts of declare_relations(), and leaves their documents as they were."""
+    db = Database(node)
+    for ships, voyages in (("ships-first", "voyages-first"), ("ships-second", "voyages-second")):
+        assert db.get(f"{ships}/schema/current") == SHIP_SCHEMA
+        assert db.get(ships) == [{"id": number, "name": f"No. {number}", "since": None} for number in (1, 2, 10)]
+        references = [each for each in node.get("/v1/references").json() if each["collection"] == voyages]
+        assert references == [
+            {"collection": voyages, "field": field, "to": ships, "on_delete": action}
+            for field, action in ON_DELETE.items()
+        ]
+        assert db.send("POST", ships, {"title": "old name"}).code == "schema_violated"
+        assert db.send("POST", voyages, {"ship": 11}).code == "reference_missing"
+        assert db.delete(f"{ships}/2").code == "still_referenced"
+
+        ship = db.send("POST", ships, {}).json()
+        assert ship["id"] > 11 and ship["since"]
+        assert db.send("POST", voyages, {"ship": ship["id"]}).json()["id"] > 2
+        assert db.send("PATCH", f"{voyages}/1", {"escort": ship["id"]}).status == 200
+        assert db.delete(f"{ships}/{ship['id']}").status == 204
+        assert db.get(voyages) == [{"id": 1, "ship": 1, "escort": None, "tug": 2}]
+
+
+def test_a_directory_with_relations(make_cluster):
+    """Goal: the references, counters and extended tables of the snapshot and of the log still act."""
+    cluster = make_cluster(1)
+    (node,) = cluster.nodes
+    unpack("relations", node.data_dir)
+    cluster.start().wait_formed()
+    check_relations(node)
+
+
 @pytest.mark.parametrize("name, check", [
     ("history", check_unique_index),
     ("standby", check_schemas),
@@ -253,7 +288,8 @@ def test_a_directory_with_tables(make_cluster):
     ("undos", lambda node: check_declarations(node, noted_of("undos")["parts"])),
     ("strict", check_strict_schemas),
     ("tables", check_tables),
-], ids=["history", "standby", "search", "undos", "strict", "tables"])
+    ("relations", check_relations),
+], ids=["history", "standby", "search", "undos", "strict", "tables", "relations"])
 def test_a_backup(make_cluster, name, check):
     node, _ = make_cluster(1).start().wait_formed()
     run(node.folder, "restore", "--node", node.address, FOLDER / f"{name}.backup", status=0)

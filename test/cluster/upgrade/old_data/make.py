@@ -19,6 +19,8 @@ Writes to this folder, of a node that was alone:
     strict     of 3e7bfdd4: like search, with one strict schema in the snapshot, and one in the log
     tables     of 9ceb40b8: like search, with one filled table in the snapshot, and one in the log. Both have the mark
                of a term
+    relations  of 235bd976: like search, with extended tables, serial ids and references, once in the snapshot and once
+               in the log. The image and the backup are of version 10
 
 and of three nodes with certificates, each in a folder of its name:
 
@@ -50,12 +52,13 @@ from cluster import Cluster  # noqa: E402
 from documents import documents, wait_same  # noqa: E402
 from node import Node  # noqa: E402
 from process import run  # noqa: E402
+from related import Database  # noqa: E402
 
 SMALL_LOG = ["--compact-bytes", "16384"]
 OPTIONS: dict[str, list[str]] = {"log": [], "snapshot": SMALL_LOG, "indexes": SMALL_LOG, "expiring": SMALL_LOG}
 OPTIONS["tokens"] = OPTIONS["closed"] = OPTIONS["history"] = OPTIONS["standby"] = SMALL_LOG
-OPTIONS["search"] = OPTIONS["undos"] = OPTIONS["strict"] = OPTIONS["tables"] = SMALL_LOG
-WITH_EVERY_FEATURE = ("search", "undos", "strict", "tables")
+OPTIONS["search"] = OPTIONS["undos"] = OPTIONS["strict"] = OPTIONS["tables"] = OPTIONS["relations"] = SMALL_LOG
+WITH_EVERY_FEATURE = ("search", "undos", "strict", "tables", "relations")
 TOKEN = "made-elsewhere-for-a-test-of-old-data"
 MANAGER = "made-elsewhere-to-manage-the-old-data"
 TEN_YEARS_S = 315_360_000
@@ -88,6 +91,18 @@ TABLE_SCHEMA = {
     "required": ["due", "created", "updated"],
     "x-removed": ["status"],
 }  # 0.7.0 ignores every keyword with x- except x-timestamp, so the others must never act in its tables
+SERIAL = {"type": "integer", "x-serial": True}
+SHIP_SCHEMA = {
+    "properties": {
+        "id": SERIAL,
+        "name": {"type": "string", "x-renamed-from": "title"},
+        "since": {"type": ["string", "null"], "format": "date-time", "x-timestamp": "default"},
+    },
+    "required": ["since"],
+    "x-removed": ["fax"],
+}
+ON_DELETE = {"escort": "null", "ship": "cascade", "tug": "refuse"}  # by the field of a voyage
+VOYAGE_SCHEMA = {"properties": {"id": SERIAL} | {field: {"type": ["integer", "null"]} for field in ON_DELETE}}
 IDS: list[str | int] = [17, -4, 12345678901234567890, "0017", "a b/c%2F?#&+", "ä€😀", "..a", "x" * 512, '"\\']
 SEARCH = '{"fields": {"title": 3, "body": 1, "comments.*.text": 1}, "language": "english"}'
 # Text as people paste it: markup, stray spaces, ligatures, combining accents, several scripts, and fields of any type.
@@ -234,6 +249,19 @@ def declare_table(node: Node, part: str, query: str = "") -> None:
     assert node.put("2", '{"state": "done"}', tasks).status == 201
 
 
+def declare_relations(node: Node, part: str) -> None:
+    """The filling renames and removes a field. The ship 11 is deleted with its actions, so only the counter has it."""
+    db, ships, voyages = Database(node), f"ships-{part}", f"voyages-{part}"
+    db.load(ships, [{"id": number, "title": f"No. {number}", "fax": 1} for number in (1, 2, 10)])
+    db.put(f"{ships}/schema/current?table=true&existing=fill", SHIP_SCHEMA)
+    db.put(f"{voyages}/schema/current?table=true", VOYAGE_SCHEMA)
+    for field, action in ON_DELETE.items():
+        db.refer(voyages, field, ships, action)
+    assert db.send("POST", ships, {}).json()["id"] == 11
+    db.load(voyages, [{"ship": 1, "escort": 11, "tug": 2}, {"ship": 11}])
+    assert db.delete(f"{ships}/11").status == 204
+
+
 def use_every_feature(node: Node, part: str, keyed: list[dict[str, object]]) -> dict[str, object]:
     """Writes what fill() leaves out, up to protocol version 12, and ends with mistakes. `part` is first or second.
     Adds the writes with a key to `keyed`. Returns the revisions of the mistakes, and the matches before and after."""
@@ -329,6 +357,8 @@ def make(name: str, folder: Path) -> None:
         declare_strict_schema(node, "first")
     if name == "tables":
         declare_table(node, "first")
+    if name == "relations":
+        declare_relations(node, "first")
     if name in WITH_EVERY_FEATURE:
         parts = [use_every_feature(node, "first", keyed)]
         move_log_to_history(node)
@@ -357,6 +387,8 @@ def make(name: str, folder: Path) -> None:
         declare_strict_schema(node, "second")
     if name == "tables":
         declare_table(node, "second")
+    if name == "relations":
+        declare_relations(node, "second")
     undone = make_and_undo_mistakes(node) if name == "undos" else []
     if name in ("history", "standby", *WITH_EVERY_FEATURE):
         run(folder, "backup", "--node", node.address, "--overwrite", HERE / f"{name}.backup", status=0)

@@ -1,0 +1,94 @@
+"""Serial ids, references and extended tables beside the release of protocol version 15: 235bd976, which is 0.8.0. It is
+run as old_nodes.py is, with that program."""
+
+from pathlib import Path
+
+import process
+from background import Background
+from client import DEADLINE_S
+from documents import wait_same
+from old_data.make import SERIAL, declare_relations, write_until_snapshot
+from old_nodes import COMPACT, OLD_BINARY, compare_states, of_old_nodes, restart_as
+from old_protocol_10 import EITHER, PATIENT, start_mixed
+from old_protocol_11 import command, version
+from process import BINARY
+from test_old_data import check_relations
+
+SDK = Path(__file__).parents[3] / "sdk"
+
+
+@EITHER
+def test_each_version_declares_relations(make_cluster, founder, other):
+    """Goal: each version gets the other's declarations and counters from its snapshot, and enforces them as leader."""
+    cluster = start_mixed(make_cluster, founder, other, PATIENT)
+    a, _, c = cluster.nodes
+    for part, leader, emptied in (("first", a, c), ("second", c, a)):
+        cluster.make_leader(leader)
+        declare_relations(leader, part)
+        write_until_snapshot(leader, leader, leader.view()["applied"])
+        assert emptied.stop() == 0
+        emptied.wipe()
+        emptied.start()
+        cluster.wait_formed()
+        assert emptied.logged("installed the leader's snapshot")
+    for leader in (a, c):
+        cluster.make_leader(leader)
+        for node in cluster.nodes:
+            check_relations(node)
+    compare_states(c)
+    wait_same(cluster.nodes)
+
+
+def test_relations_under_load_are_upgraded_and_go_back(make_cluster, monkeypatch):
+    """Goal: in every mixture of versions, and under leaders of both, no serial id comes twice, no write is lost, and no
+    cascade leaves an orphan. Finishing the upgrade does not close the way back."""
+    monkeypatch.syspath_prepend(SDK / "python")
+    import coracle
+
+    cluster = of_old_nodes(make_cluster(3, [*PATIENT, *COMPACT, "--follower-writes=forward"])).start()
+    cluster.wait_formed()
+    db = coracle.Coracle([node.url for node in cluster.nodes], retry_seconds=DEADLINE_S)
+    db["orders"].schema({"properties": {"id": SERIAL}}, table=True)
+    db["lines"].schema({"properties": {"id": SERIAL, "order": {"type": "integer"}}}, table=True)
+    db["lines"].reference("order", "orders", on_delete="cascade")
+    kept = []
+
+    def place_order():
+        with db.transaction() as tx:
+            order = tx.insert("orders", {})
+            return tx.insert("lines", {"order": order["id"]})
+
+    def keep_one_of_two():
+        kept.append(place_order())
+        assert db["orders"].delete(place_order()["order"])
+
+    with Background([keep_one_of_two] * 2, pause_s=0.01) as load:
+        for binary in (BINARY, OLD_BINARY):
+            for node in cluster.nodes:
+                restart_as(cluster, node, binary)
+                load.wait_for(5, lambda: len(kept))
+                cluster.make_leader(node)
+                load.wait_for(5, lambda: len(kept))
+                assert version(node) == 15
+            command(node, "upgrade", "--finish", status=0)
+
+    wait_same(cluster.nodes)
+    assert list(db["lines"].list()) == sorted(kept, key=lambda line: line["id"])
+    assert [order["id"] for order in db["orders"].list()] == sorted(line["order"] for line in kept)
+
+
+def test_relations_go_back(make_cluster, monkeypatch, tmp_path):
+    """Goal: the old release reads a new cluster's relations from a snapshot, from the log and from a backup."""
+    cluster = make_cluster(1, COMPACT).start()
+    node, _ = cluster.wait_formed()
+    declare_relations(node, "first")
+    write_until_snapshot(node, node, node.view()["applied"])
+    declare_relations(node, "second")
+    command(node, "backup", tmp_path / "backup", status=0)
+    restart_as(cluster, node, OLD_BINARY)
+    check_relations(node)
+
+    monkeypatch.setattr(process, "BINARY", OLD_BINARY)  # for the command
+    restored, _ = of_old_nodes(make_cluster(1)).start().wait_formed()
+    command(restored, "restore", tmp_path / "backup", status=0)
+    check_relations(restored)
