@@ -71,6 +71,7 @@ $(PYDANTIC)/bin/pytest:
 test-pydantic: build $(PYDANTIC)/bin/pytest
 	for files in 'test/clients/sdk/test_*model*.py' test/cluster/data/test_strict_models.py; do CORACLE_PYDANTIC=2 \
 	  CORACLE_BIN=$(abspath $(CORACLE)) $(PYDANTIC)/bin/python3 -B -m pytest -q -p no:cacheprovider $$files || exit; done
+	$(PYDANTIC)/bin/python3 -B test/released/compare.py --build $(BUILD)/release --last 2 sqlmodel adopted
 
 MODELS = 2000
 test-random-models: build $(PYDANTIC)/bin/pytest | setup

@@ -79,20 +79,28 @@ foreach(release bookworm trixie)
   set_tests_properties(clients_package_${release} PROPERTIES RESOURCE_LOCK debian)
 endforeach()
 
-# Generated programs, on each release of releases.txt and on this tree.
+# Generated programs, on this tree and on the releases of releases.txt. Only the entries with_oldest take all releases.
 set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ../released/releases.txt)
 file(STRINGS ../released/releases.txt commits REGEX "^[0-9a-f]")
 list(TRANSFORM commits REPLACE " .*" "")
 list(TRANSFORM commits REPLACE "^(.......).*" "\\1" OUTPUT_VARIABLE releases)
-foreach(kind requests commands files python javascript models zod catalogues)
-  coracle_suite(released_${kind} COMMAND ${CORACLE_PYTHON} ../released/compare.py --build ${PROJECT_BINARY_DIR} ${kind})
-  set_tests_properties(clients_released_${kind} PROPERTIES FIXTURES_REQUIRED "${releases}")
+list(GET releases -2 -1 last_two)
+set(compare ${CORACLE_PYTHON} ../released/compare.py --build ${PROJECT_BINARY_DIR})
+set(kinds requests commands files python javascript models adopted zod relations python_relations javascript_relations)
+foreach(kind ${kinds} catalogues)
+  coracle_suite(released_${kind} COMMAND ${compare} --last 2 ${kind})
+  set_tests_properties(clients_released_${kind} PROPERTIES FIXTURES_REQUIRED "${last_two}")
 endforeach()
+coracle_suite(released_with_oldest COMMAND ${compare} ${kinds})
+set_tests_properties(clients_released_with_oldest PROPERTIES FIXTURES_REQUIRED "${releases}" COST 200 TIMEOUT 2400)
 list(GET releases -1 last)
 set(last_folder ${PROJECT_BINARY_DIR}/old-${commit_${last}})
 coracle_suite(released_completeness OLD ${last}
   COMMAND ${CORACLE_PYTHON} ../released/completeness.py ${last_folder}/source ${last_folder}/build/coracle)
-coracle_suite(released_typescript COMMAND node ../released/typescript/check.mjs ${PROJECT_SOURCE_DIR} ${commits})
+set(check_types node ../released/typescript/check.mjs ${PROJECT_SOURCE_DIR})
+list(GET commits -2 -1 last_commits)
+coracle_suite(released_typescript COMMAND ${check_types} ${last_commits})
+coracle_suite(released_typescript_with_oldest COMMAND ${check_types} ${commits})
 
 # ---- Today's nodes ----
 

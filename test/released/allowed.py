@@ -1,10 +1,13 @@
 """Decides which differences break the promise. ALLOWED lists the others, each with its reason."""
 
+import csv
+import json
 import re
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 from typing import Any, NamedTuple
 
+from generators.files import KEYS
 from outcomes import ABSENT, Outcome, differences, fields_of
 from programs import Program, Step
 
@@ -46,10 +49,10 @@ def new_route(pattern: str) -> Callable[[Difference], Any]:
 
 
 def concerns_refused_rows(difference: Difference) -> bool:
-    """Tells whether the old import refused rows, and the new one still stores all the others alike."""
+    """Tells whether a schema refused rows of the old import, and the new one still stores all the others alike."""
     old, new = difference.old, difference.new
-    has_refused = old.status != "ok" or "schema_violated" in old.returned.get("body", "")
-    return has_refused and set(old.stored.values()) <= set(new.stored.values())
+    has_refused = re.search(r"schema_violated|The field \S+ (must|is) ", f"{old.returned} {old.message}")
+    return bool(has_refused) and set(old.stored.values()) <= set(new.stored.values())
 
 
 def announced_refusal(difference: Difference) -> bool:
@@ -63,6 +66,39 @@ def differs_only_in_examined(difference: Difference) -> bool:
     return count.sub("", difference.was) == count.sub("", difference.now)
 
 
+def is_id(difference: Difference, value: Any) -> bool:
+    """Tells whether the value is the id of the stored document that differs."""
+    return str(value) == difference.path.split("/")[2]
+
+
+def is_new_document(difference: Difference) -> bool:
+    """Tells whether an import by a field adds or replaces the document."""
+    new_ids = [str(new) for _, _, new, _ in KEYS]
+    return "merge" not in difference.step.text or difference.path.split("/")[2] in new_ids
+
+
+def takes_lower_ids(difference: Difference) -> bool:
+    """Tells whether the write takes as many documents with lower ids, or returns the same ones in numeric order."""
+    if "sort" in difference.step.text:
+        return False
+    outcomes = difference.old, difference.new
+    old, new = (sorted(int(key.split("/")[1]) for key in each.stored) for each in outcomes)
+    if old == new and difference.path.startswith("returned/body/documents/"):
+        was, now = (json.loads(each.returned["body"])["documents"] for each in outcomes)
+        return now == sorted(was, key=lambda document: document["id"])
+    return len(old) == len(new) and new < old
+
+
+def sorts_rows_by_number(difference: Difference) -> bool:
+    """The columns stand in the order in which the rows first have them, so they may move too."""
+    texts = (each.returned["body"].removeprefix("\ufeff") for each in (difference.old, difference.new))
+    old, new = (list(csv.DictReader(text.splitlines())) for text in texts)
+    return old != new == sorted(old, key=lambda row: int(row["id"]))
+
+
+DECIMAL_PATCH = r"model=Order.*patch.*(price|fee|rates|taxes|amount).*'\d+\.\d+'"  # as text, or as Decimal('…')
+QUERY = r"GET /v1/collections/\{collection\}"
+ID_FROM_FIELD = r"^(coracle import orders\S* --yes --id |POST \S*/orders\?id=)[Kk]ey"
 IMPORT = r"coracle import|text/csv|^POST .*x-ndjson|add_all|addAll"
 ALLOWED = [
     Allowed(
@@ -199,6 +235,87 @@ ALLOWED = [
     Allowed(
         "0.7.0", "A dry run passed a patch that the real run refuses.",
         "status", "^coracle patch .*(colour|stats).*--dry-run", lambda each: each.now == "exit 4",
+    ),
+    Allowed(
+        "0.6.0 0.7.0 0.8.0", "A patch of a Decimal asks which form a table takes, but works without an answer.",
+        "routes", DECIMAL_PATCH, new_route(r"GET (/v1/schemas|.*/schema/current)"),
+    ),
+    Allowed(
+        "0.7.0 0.8.0", "If a proxy hides the table's schema, that patch asks with a query of the collection.",
+        "routes", DECIMAL_PATCH,
+        lambda each: each.program.access == "narrow" and new_route(QUERY + "( with (id|sum))?")(each),
+    ),
+    Allowed(
+        "0.7.0", "A table refused a Decimal's text where it wants a number. The client now sends the number.",
+        "status|stored", DECIMAL_PATCH,
+        lambda each: "must be a number, but is a string" in each.old.message and each.new.stored,
+    ),
+    Allowed(
+        "0.7.0", "The releases contradict each other on a Decimal's text, where a table takes both text and numbers.",
+        "status|(stored/orders/a/document|returned/result)/price$", DECIMAL_PATCH,
+        lambda each: each.new.stored and is_released(each),
+    ),
+    Allowed(
+        "0.6.0 0.7.0", "A patch stored a value that the model could not read, and then raised. It now tries the patch.",
+        "stored|routes", r"model=Order.*orders\.patch\(",
+        lambda each: each.old.status == each.new.status != "ok" and each.old.stored and not each.new.stored,
+    ),
+    Allowed(
+        "0.7.0", "The releases contradict each other on whether the id fills a new document's required field.",
+        r"stored/orders/[^/]+/document/key$", ID_FROM_FIELD,
+        lambda each: each.was in (None, "-") and is_id(each, each.now) and is_new_document(each),
+    ),
+    Allowed(
+        "0.8.0", "A merge replaced a stored field with the id.",
+        r"stored/orders/[^/]+/document/key$", ID_FROM_FIELD + ".*merge", lambda each: is_id(each, each.was),
+    ),
+    Allowed(
+        "0.6.0 0.7.0 0.8.0", "That merge now asks which documents exist. Without an answer, none gets the field.",
+        "routes", ID_FROM_FIELD + ".*merge", new_route(QUERY + "( with fields)?"),
+    ),
+    Allowed(
+        "0.8.0", "An import refused a row since the id did not fit its own field. That field now stays as in 0.7.0.",
+        "status|returned|stored", ID_FROM_FIELD, concerns_refused_rows,
+    ),
+    Allowed(
+        "0.7.0 0.8.0", "A table that keeps a Decimal as text refused the number that the client sent for it.",
+        "status|stored", DECIMAL_PATCH,
+        lambda each: re.search("must be a string.*, but is a number", each.old.message),
+    ),
+    Allowed(
+        "0.8.0", "The code that only warns of a SQLModel's excluded columns and indexes raised, and 0.7.0 did not.",
+        "status|stored", "model=Order",
+        lambda each: each.old.status in ("PydanticSchemaGenerationError", "UnmappedColumnError"),
+    ),
+    Allowed(
+        "0.8.0", "A limited write in a serial table took ids in the order of text, unlike the page with its filter.",
+        "stored/trips/|returned", r"^(DELETE|PATCH) \S*/trips\?.*limit=\d|trips\.(claim|delete_?[aA]ll)\(",
+        takes_lower_ids,
+    ),
+    Allowed(
+        "0.8.0", "The CSV export of a serial table had its ids in the order of text.",
+        r"returned/body/\d+$", r"^GET \S*/(boats|trips).*text/csv", sorts_rows_by_number,
+    ),
+    Allowed(
+        "0.8.0", "`expand` found no document for 5.0 or 1e1, unlike a join or a reference.",
+        r"returned/body/\d+/expanded/v$", r"^GET \S*/c\?expand=v:c",
+        lambda each: each.was is None and repr(each.now["id"]) in ("5", "10"),
+    ),
+    Allowed(
+        "0.7.0 0.8.0", "A read with `expand` or joins now has a hash of what it depends on, as the others do.",
+        r"returned/body/results/\d+/dependencies$", 'written-since.*"(expand|join)"', is_addition,
+    ),
+    Allowed(
+        "0.8.0", "A join that contradicts a reference gets a warning.",
+        "returned/headers/coracle-warning$", r"/c\?join=.*%22e%22", is_addition,
+    ),
+    Allowed(
+        "0.6.0 0.7.0 0.8.0", "A browser may read that warning.",
+        "returned/headers/access-control-expose-headers/coracle-warning$", applies=is_addition,
+    ),
+    Allowed(
+        "0.6.0 0.7.0 0.8.0", "A declaration asks whether it ends the way back, but works without an answer.",
+        "routes", "^coracle (schema|declarations|reference|restore|index add)", new_route("GET /v1/cluster"),
     ),
 ]
 

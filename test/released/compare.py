@@ -3,6 +3,7 @@ README.md has the rules."""
 
 import argparse
 import contextlib
+import importlib.util
 import math
 import re
 import subprocess
@@ -26,6 +27,7 @@ from traffic import DATA_PATHS, START_PAGE  # noqa: E402
 
 STORIES_BETWEEN_RESETS = 12  # More would leave few documents and declarations.
 DIFFERENCES_SHOWN = 4  # of one step
+MISTAKES_OF_GENERATORS = {"SyntaxError", "NameError", "ReferenceError", "ModuleNotFoundError"}
 
 
 class Comparison:
@@ -76,6 +78,8 @@ class Comparison:
                 side.proxy.passed_paths = DATA_PATHS | {route.split()[1] for route in worked[0].routes}
             outcomes.append(side.run(step))
         *olds, new = outcomes
+        # All sides would fail alike, and the step would compare nothing.
+        assert new.status not in MISTAKES_OF_GENERATORS, f"the step is no valid program: {new.message}"
         if self.is_verbose:
             print(f"{step}\n  => {new}\n")
 
@@ -111,10 +115,10 @@ def names_of(kind: str, seed: int = 1, scale: float = 1) -> list[str]:
     return [f"{kind}-{seed}-{number}" for number in range(math.ceil(KINDS[kind].programs_n * scale))]
 
 
-def built_releases(build: Path) -> list[tuple[Path, Path]]:
-    """Returns the source and the program of each release, which it builds once."""
+def built_releases(build: Path, last_n: int) -> list[tuple[Path, Path]]:
+    """Returns the source and the program of the last releases, or of all for 0. It builds each once."""
     trees = []
-    for commit in re.findall(r"^\w{40}", Path(__file__).with_name("releases.txt").read_text(), re.M):
+    for commit in re.findall(r"^\w{40}", Path(__file__).with_name("releases.txt").read_text(), re.M)[-last_n:]:
         script = ROOT / "test/cluster/upgrade/old_binary.sh"
         binary = Path(subprocess.check_output([script, build, commit], text=True).strip())
         trees.append((binary.parents[1] / "source", binary))
@@ -131,12 +135,17 @@ def main() -> int:
     kinds = [*KINDS, "catalogues"]
     parser.add_argument("names", nargs="*", metavar="NAME", help=f"a report's program, or a kind: {', '.join(kinds)}")
     parser.add_argument("--old", action="append", help="in place of releases.txt; repeat it, the oldest first", **tree)
+    parser.add_argument("--last", type=int, default=0, metavar="N", help="only the last N releases of releases.txt")
     parser.add_argument("--new", help="in place of this tree", **tree)
     parser.add_argument("--build", type=Path, default=ROOT / "build/release", help="this tree's build folder")
     parser.add_argument("--seed", type=int, default=1)
     parser.add_argument("--scale", type=float, default=1, help="multiplies the number of programs")
     parser.add_argument("--verbose", action="store_true", help="prints each step, and its outcome on the new tree")
     options = parser.parse_args()
+    if not importlib.util.find_spec("sqlmodel"):
+        if any(name.startswith("sqlmodel") for name in options.names):
+            parser.error("this Python lacks SQLModel; use the one of `make test-pydantic`")
+        kinds.remove("sqlmodel")
     names = []
     for name in options.names or kinds:
         if name in KINDS:
@@ -148,7 +157,8 @@ def main() -> int:
         else:
             parser.error(f"{name} is neither a kind nor a program such as python-1-7")
 
-    trees = [(version_of(binary), source, binary) for source, binary in options.old or built_releases(options.build)]
+    releases = options.old or built_releases(options.build, options.last)
+    trees = [(version_of(binary), source, binary) for source, binary in releases]
     trees.append(("new", *(options.new or (ROOT, options.build.resolve() / "coracle"))))
     with tempfile.TemporaryDirectory(prefix="coracle-released-") as folder:
         sides = [Side(*each, Path(folder, str(number))) for number, each in enumerate(trees)]

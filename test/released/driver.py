@@ -22,7 +22,10 @@ from coracle import *
 from coracle import merge_patch, set_to
 from datetime import date, datetime, time, timedelta
 from decimal import Decimal
-from typing import Literal, Optional, Union
+from fractions import Fraction
+from ipaddress import IPv4Address
+from pathlib import Path
+from typing import Any, Literal, Optional, Union
 from uuid import UUID
 """
 
@@ -56,7 +59,8 @@ def describe(value: Any) -> Any:
         fields = value._asdict() if hasattr(value, "_asdict") else dict(enumerate(value))
         return {"class": type(value).__name__, **describe(fields)}
     if dataclasses.is_dataclass(value) or isinstance(value, pydantic.BaseModel):
-        return {"class": type(value).__name__, **describe(vars(value))}
+        fields = {name: each for name, each in vars(value).items() if name != "_sa_instance_state"}  # SQLAlchemy's own
+        return {"class": type(value).__name__, **describe(fields)}
     if isinstance(value, datetime):
         return f"datetime {value.isoformat(timespec='microseconds')}"
     return value if value is None or type(value) in (str, int, float, bool) else repr(value)

@@ -21,7 +21,7 @@ from traffic import Connections, Message, Proxy
 
 HERE = Path(__file__).resolve().parent
 NDJSON = "application/x-ndjson"
-PERMITTED = ["items", "users", "orders", "many", "locks", "mail*"]
+PERMITTED = ["items", "users", "orders", "many", "locks", "mail*", "boats*", "trips"]
 TRANSPORT_HEADERS = {"date", "server", "connection", "content-length", "transfer-encoding"}
 LIST_HEADERS = {"access-control-expose-headers", "access-control-allow-headers", "allow", "vary"}
 REMEMBERED = {
@@ -107,7 +107,10 @@ class Side:
         self.revision, self.lines = json.loads(first)["revision"], set(lines)
 
     def restore(self, backup: str) -> None:
-        """Replaces all documents and declarations."""
+        """Replaces all documents and declarations. The counters of serial ids never go back."""
+        for line in map(json.loads, re.findall(r'^\{"collection":"[^"]+","references":.*', self.backup, re.M)):
+            for field in line["references"]:
+                self.manage(request("DELETE", f"{line['collection']}/references/{field}"))
         for listing, path in [
             ("schemas", "{collection}/schema/current"), ("searches", "{collection}/search/current"),
             ("indexes", "{collection}/indexes/{member}"), ("collections", "{name}"),
@@ -227,5 +230,6 @@ def key_of(line: str) -> str:
     if document := DOCUMENT_LINE.match(line):
         return f"{document[1]}/{document[2]}"
     fields = json.loads(line)
-    kind = next(name for name in ("token", "index", "schema", "search", *fields) if name in fields)
+    kinds = ("token", "index", "schema", "search", "references", "counter", *fields)
+    kind = next(name for name in kinds if name in fields)
     return f"{kind} {fields.get('collection') or fields[kind]} {fields.get('index', '')}".strip()

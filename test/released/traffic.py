@@ -94,6 +94,7 @@ def path_of(target: str) -> str:
     path = re.sub(r"^/v1/collections/[^/]+", "/v1/collections/{collection}", target.partition("?")[0])
     path = re.sub(r"(?<=\{collection\})/[^/]+$", "/{id}", path)
     path = re.sub(r"/indexes/.+", "/indexes/{member}", path)
+    path = re.sub(r"/references/.+", "/references/{field}", path)
     return re.sub(r"^(/v1/tokens|/v1/cluster/members|/page)/[^/]+", r"\1/{id}", path)
 
 

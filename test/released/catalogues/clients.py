@@ -45,6 +45,9 @@ CALLS = cases("""
     e.add({"id": 0})  e.add({"id": ""})  c.add_all([{"id": "a"}, {"id": "x", "n": "x"}, {"id": "y"}])  e.drop()
     db.collection("a/b").get("a")  db.request("GET", "/v1/no")  db.queue("mail").retry("no")
     db.queue("mail").push(None; id="j")  db.queue("mail").push(1; id="j")  c.add({"id": "a"})  c.add({"u": 1})
+    c.get("a"; join={})  c.get("a"; join=["n"])  c.get("a"; join={"j": {"one": e}})  c.put("a", {}; timestamps="x")
+    c.get("a"; join={"j": {"one": e, "by": "n"}})  c.delete_all({"$has": {"one": e, "by": "n"}})  c.get_references()
+    c.reference("n", e)  c.reference("v", e; on_delete="x")  c.remove_reference("v")  c.delete_all({"n": 5}; atomic=0)
 """)
 CHANGES = cases("""
     {"a": {"0": {"n": 3}}}  {"a": {"5": {"n": 3}}}  {"a": {"0": None}}  {"a": {"2": set_to(1)}}  {"a": {"3": set_to(1)}}

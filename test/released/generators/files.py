@@ -6,7 +6,7 @@ from datetime import date
 from typing import Any
 
 from generators.commands import OUTPUT_JSON, command
-from generators.shop import NDJSON, ODD_VALUES, TIMES_TO_LIVE, VALUES, Shop
+from generators.shop import NDJSON, ODD_VALUES, TEXT, TIMES_TO_LIVE, VALUES, Shop
 from programs import Story, request, to_json, to_lines
 
 SEPARATORS = {"comma": ",", "semicolon": ";", "tab": "\t", "bar": "|"}
@@ -149,4 +149,37 @@ def post_ndjson(shop: Shop) -> Story:
     return [request("POST", "items", options, ndjson_file(shop), NDJSON | shop.some(Prefer=["return=minimal"]))]
 
 
-STORIES = {import_csv: 7, import_json: 3, import_ndjson: 1, convert_csv: 1, post_csv: 10, post_ndjson: 2}
+# A field's rule, the ids of an old and a new document, and the value that the old one has in that field by now.
+KEYS = [
+    (TEXT, "kim@old.example", "lee@example.org", "kim@new.example"),
+    ({"type": "integer"}, 7, 8, 70),
+    ({"type": ["string", "null"]}, "A-1", "A-2", None),
+    (TEXT | {"maxLength": 3, "default": "-"}, "A-100", "A-200", "A"),
+    (TEXT | {"pattern": "^[a-z]+$"}, "A-1", "b", "a"),
+]
+
+
+def import_by_field(shop: Shop) -> Story:
+    """The column of the ids has the name of a field, which the schema may require."""
+    rule, old, new, stored = shop.in_turn(*KEYS)
+    schema = {"properties": {"key": rule, "points": {"type": "integer"}}, "required": shop.one([], *[["key"]] * 3)}
+    declaration = [request("PUT", "orders/schema/current", shop.level_options(), schema)] * (shop.level != "none")
+    column = shop.one("key", "key", "Key")
+    table = f"{column},points\n{old},25\n{new},5\n".encode()
+    documents = [{column: old, "points": 25}, {column: new, "points": 5}]
+    steps = []
+    for mode in ("merge", shop.one("replace", "fail")):
+        options = {"id": column, "existing": mode}
+        name, data = shop.one(*[("orders.csv", table)] * 2, ("orders.json", to_json(documents).encode()))
+        by_command = command(["import", name, "--yes"], options | OUTPUT_JSON, files={name: data})
+        steps += [
+            request("PUT", f"orders/{old}", body={"key": stored, "points": 10}),
+            shop.one(by_command, request("POST", "orders", options, table, {"Content-Type": "text/csv"})),
+            request("DELETE", "orders"),
+        ]
+    return [*declaration, *steps, request("DELETE", "orders/schema/current")]
+
+
+STORIES = {
+    import_csv: 7, import_json: 3, import_ndjson: 1, convert_csv: 1, post_csv: 10, post_ndjson: 2, import_by_field: 1,
+}

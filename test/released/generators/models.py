@@ -66,6 +66,15 @@ VALIDATORS = [
 ]
 
 
+def python_class(name: str, fields: list[str], rules: list[str], is_pydantic: bool) -> str:
+    if is_pydantic:
+        head, method = f"class {name}(pydantic.BaseModel):", ["@validator", "def rules(self):"]
+    else:
+        head, method = f"@dataclasses.dataclass\nclass {name}:", ["def __post_init__(self):"]
+    lines = [*filter(None, fields), *(method if rules else []), *(f"    {rule}" for rule in rules)]
+    return head + "\n" + indent("\n".join(lines), "    ")
+
+
 class Model:
     def __init__(self, shop: Shop, to: Writer) -> None:
         self.shop, self.to = shop, to
@@ -74,14 +83,6 @@ class Model:
         self.is_pydantic = shop.chance(0.3 if shop.level == "none" else 0.7)
         self.has_option = to.either(True, shop.chance(0.7))  # A JavaScript program may only parse and declare.
         self.definitions = to.either(self.python_classes, self.zod_objects)()
-
-    def python_class(self, name: str, fields: list[str], rules: list[str]) -> str:
-        if self.is_pydantic:
-            head, method = f"class {name}(pydantic.BaseModel):", ["@validator", "def rules(self):"]
-        else:
-            head, method = f"@dataclasses.dataclass\nclass {name}:", ["def __post_init__(self):"]
-        lines = [*filter(None, fields), *(method if rules else []), *(f"    {rule}" for rule in rules)]
-        return head + "\n" + indent("\n".join(lines), "    ")
 
     def python_classes(self) -> Step:
         shop, fields = self.shop, ["id: Optional[str] = None"]
@@ -95,10 +96,12 @@ class Model:
             if shop.level == "table":
                 fields += ["created: coracle.CreatedAt = None", "updated: coracle.UpdatedAt = None"]
         validators = [each for each in VALIDATORS if shop.chance(0.35)]
+        fields += [each[0] for each in validators]
+        line_rules = shop.one([], ["self.amount = 5 * self.n"])
         return Step("python", "\n".join([
             "Size = enum.Enum('Size', {'SMALL': 's', 'LARGE': 'l'})",
-            self.python_class("Line", ["n: int = 1", "amount: int = 0"], shop.one([], ["self.amount = 5 * self.n"])),
-            self.python_class("Order", fields + [each[0] for each in validators], [each[1] for each in validators]),
+            python_class("Line", ["n: int = 1", "amount: int = 0"], line_rules, self.is_pydantic),
+            python_class("Order", fields, [each[1] for each in validators], self.is_pydantic),
         ]))
 
     def zod_objects(self) -> Step:
