@@ -1,5 +1,5 @@
-"""Serial ids, references, joins and old names at their edges, as in docs/reference/references.md, queries.md and
-schemas.md."""
+"""Serial ids, references, joins and old names at their edges, as in docs/reference/references.md,
+docs/reference/queries.md and docs/reference/schemas.md."""
 
 from itertools import product
 
