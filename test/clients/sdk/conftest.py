@@ -33,17 +33,26 @@ DRIVERS = {
 DRIVERS["async"] = [*DRIVERS["python"], "async"]
 
 
-@pytest.fixture(scope="session")
-def make_cluster(tmp_path_factory):
-    maker = Maker(tmp_path_factory.mktemp("nodes"))
-    yield maker
-    maker.close()
+def maker_fixture(scope):
+    @pytest.fixture(scope=scope)
+    def make(tmp_path_factory):
+        maker = Maker(tmp_path_factory.mktemp("nodes"))
+        yield maker
+        maker.close()
+
+    return make
+
+
+# Nodes end with their scope. If all lived until pytest ends, dozens of idle nodes would slow down the later cases.
+make_cluster = maker_fixture("function")
+make_module_cluster = maker_fixture("module")
+make_session_cluster = maker_fixture("session")
 
 
 @pytest.fixture(scope="session")
-def cluster(make_cluster):
+def cluster(make_session_cluster):
     """It serves many tests, so it has the long election timeout even if the first of them is marked `elections`."""
-    cluster = make_cluster(3)
+    cluster = make_session_cluster(3)
     for node in cluster.nodes:
         node.environment |= LONG_ELECTION_TIMEOUT
     cluster.start()

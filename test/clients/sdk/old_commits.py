@@ -13,9 +13,9 @@ COMMIT = "POST /v1/transactions"
 
 
 @pytest.fixture(scope="module")
-def cluster(make_cluster):
+def cluster(make_module_cluster):
     """`leader` is the node behind the proxy. While it follows, it forwards writes."""
-    cluster = make_cluster(3, ["--follower-writes", "forward"])
+    cluster = make_module_cluster(3, ["--follower-writes", "forward"])
     cluster.leader, _, cluster.old = cluster.nodes
     cluster.old.binary = os.environ["CORACLE_OLD_BIN"]
     cluster.start().wait_formed()

@@ -13,8 +13,8 @@ from test_transactions import begin, end
 
 
 @pytest.fixture(scope="module")
-def cluster(make_cluster: Any) -> Any:
-    cluster = make_cluster(3, ["--follower-writes", "forward"])
+def cluster(make_module_cluster: Any) -> Any:
+    cluster = make_module_cluster(3, ["--follower-writes", "forward"])
     cluster.leader, cluster.new, _ = cluster.nodes
     cluster.leader.binary = os.environ["CORACLE_OLD_BIN"]
     cluster.start().wait_formed()

@@ -11,8 +11,8 @@ from test_transactions import begin, end
 
 
 @pytest.fixture(scope="module")
-def cluster(make_cluster: Any) -> Any:
-    cluster = make_cluster(1)
+def cluster(make_module_cluster: Any) -> Any:
+    cluster = make_module_cluster(1)
     cluster.nodes[0].binary = os.environ["CORACLE_OLD_BIN"]
     cluster.leader, cluster.followers = cluster.start().wait_formed()
     return cluster

@@ -242,9 +242,9 @@ def test_dead_and_hanging_nodes(connect, cluster, proxy, name, options):
 
 
 @pytest.fixture(scope="module")
-def closed(make_cluster):
+def closed(make_module_cluster):
     """A closed cluster whose followers redirect, with a token for the collections mail*, and one that has expired."""
-    leader, followers = make_cluster(3, ["--follower-writes", "redirect"]).start().wait_formed()
+    leader, followers = make_module_cluster(3, ["--follower-writes", "redirect"]).start().wait_formed()
 
     def new_token(**rights):
         body = json.dumps({"may": "write", **rights})

@@ -217,8 +217,8 @@ def keeping(held, most, loses=True):
 
 
 @pytest.fixture(scope="module")
-def node(make_cluster):
-    return make_cluster(1).start().wait_formed()[0]
+def node(make_module_cluster):
+    return make_module_cluster(1).start().wait_formed()[0]
 
 
 @pytest.mark.parametrize("fault", ["lost", "copied"])

@@ -177,8 +177,8 @@ def test_readers_wait_for_a_filling(client: Any, run: Any, make_cluster: Any, re
 
 
 @pytest.fixture(scope="module")
-def closed_node(make_cluster: Any) -> tuple[str, str]:
-    node, _ = make_cluster(1).start().wait_formed()
+def closed_node(make_module_cluster: Any) -> tuple[str, str]:
+    node, _ = make_module_cluster(1).start().wait_formed()
 
     def new_token(**rights: Any) -> str:
         return wait_until("a token", lambda: node.request("POST", "/v1/tokens", json.dumps(rights)).json()["token"])

@@ -86,8 +86,8 @@ def each_program(check, seeds=SEEDS):
 
 
 @pytest.fixture(scope="module")
-def node(make_cluster):
-    return make_cluster(1).start().wait_formed()[0]
+def node(make_module_cluster):
+    return make_module_cluster(1).start().wait_formed()[0]
 
 
 @pytest.fixture
