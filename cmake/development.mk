@@ -19,10 +19,12 @@ FIXED_ADDRESSES = $$(setarch -R true 2>/dev/null && echo setarch -R)
 .PHONY: help-all setup-all setup-ci everything test-medium test-all test-release test-rest test-asan build-tsan test-tsan \
   test-clients lint asan tsan jitter coverage coverage-sim mutants model fuzz torture bench pictures format test-paused \
   list-exempt test-surroundings test-pydantic test-random-models test-old-toolchain test-containers screenshots dist \
-  test-dist $(TORTURES:%=torture-%) $(BENCHES:%=bench-%)
+  test-dist test-archives link-checker build-asan release-check soak $(TORTURES:%=torture-%) $(BENCHES:%=bench-%)
 
 help-all: help
 	@echo
+	@echo 'make release-check       runs the checks of a release that .ci/run leaves out, and skips what has passed; ARGS choose steps'
+	@echo 'make soak                searches for new faults with fresh seeds, for HOURS=2'
 	@echo 'make dist                builds archives, packages and images for any Linux in $(BUILD)/dist; CHECK=no skips their tests'
 	@echo 'make test-medium         runs the other tests with processes, the heavy unit tests, and those of library and packaging'
 	@echo 'make test-all            runs both, the long tests and the models, and some tests under sanitizers'
@@ -103,11 +105,16 @@ dist:
 # The process tests look for their checker beside the program.
 STATIC = $(abspath $(BUILD))/static-$(shell dpkg --print-architecture)
 HAS_STATIC = test -x $(STATIC)/coracle || { echo "There is no static program for this machine. Run: make dist"; exit 2; }
-test-dist: $(BUILD)/release/CTestTestfile.cmake | setup-all
+link-checker: $(BUILD)/release/CTestTestfile.cmake | setup-all
 	@$(HAS_STATIC)
 	cmake --build $(BUILD)/release --target coracle-linearize
 	ln -sf ../release/coracle-linearize $(STATIC)/
+
+test-dist: link-checker
 	CORACLE_TESTED=$(STATIC)/coracle $(CTEST) --test-dir $(BUILD)/release -L cluster
+	@$(MAKE) --no-print-directory test-archives
+
+test-archives:
 	test/dist/run.sh $(BUILD)
 
 test-medium: everything
@@ -120,7 +127,8 @@ test-all: setup-all
 test-release: everything | setup-all
 	$(CTEST) --test-dir $(BUILD)/release
 
-# What `make test test-medium` has left out on another system: the long tests, and those that the file SKIPPED names.
+# The long tests, and those that the file SKIPPED names. Root can so run what an ordinary user's last run had to skip.
+SKIPPED = $(BUILD)/release/skipped.txt
 test-rest: everything | setup-all
 	$(CTEST) --test-dir $(BUILD)/release -R "^($$({ cat $(SKIPPED) </dev/null; ctest --test-dir $(BUILD)/release -N -C all -L long | \
 	  sed -n 's/^ *Test *#[0-9]*: //p'; } | paste -sd '|'))\$$" $(WITHOUT)
@@ -128,10 +136,13 @@ test-rest: everything | setup-all
 # The sanitizers find what a release build hides. These two parts take little time; `make asan` and `make tsan` run all.
 # The search for locals that outlive their function takes a third of the time. Here it covers the modules that run jobs.
 WITH_JOBS = '^test_(api|connections|endpoints|filter|query)_'
-test-asan: $(BUILD)/asan/CTestTestfile.cmake | setup-all
-	cmake --build $(BUILD)/asan --target unit_tests
-	$(CTEST) --test-dir $(BUILD)/asan -L unit -R $(WITH_JOBS) $(WITHOUT); status=$$?; \
-	  ASAN_OPTIONS=detect_stack_use_after_return=0 $(CTEST) --test-dir $(BUILD)/asan -L unit \
+ASAN_TARGET = unit_tests
+build-asan: $(BUILD)/asan/CTestTestfile.cmake | setup-all
+	cmake --build $(BUILD)/asan --target $(ASAN_TARGET)
+
+test-asan: build-asan
+	$(CTEST) --test-dir $(BUILD)/asan -L unit $(ARGS) -R $(WITH_JOBS) $(WITHOUT); status=$$?; \
+	  ASAN_OPTIONS=detect_stack_use_after_return=0 $(CTEST) --test-dir $(BUILD)/asan -L unit $(ARGS) \
 	  -E $(WITH_JOBS)'|^($(or $(LEFT_OUT),none))$$' && exit $$status
 
 build-tsan: $(BUILD)/tsan/CTestTestfile.cmake | setup-all
@@ -174,6 +185,14 @@ test-surroundings: everything $(FRAMEWORKS)
 
 setup-ci: setup-all
 	@for list in clients old debian lint; do sh cmake/setup.sh $$list || exit; done
+
+# The tiers after continuous integration; test/README.md says what each has.
+release-check: everything $(NODE_MODULES) | setup-ci
+	JOBS=$(JOBS) $(TEST_PYTHON) -B test/tiers/release_check.py $(BUILD) $(ARGS)
+
+HOURS = 2
+soak: everything | setup-ci
+	JOBS=$(JOBS) $(TEST_PYTHON) -B test/tiers/soak.py $(BUILD) $(HOURS)
 
 lint: everything
 	@sh cmake/setup.sh lint

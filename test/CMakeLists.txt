@@ -39,7 +39,7 @@ message(STATUS "Tests run with ${CORACLE_PYTHON}")
 file(WRITE ${PROJECT_BINARY_DIR}/CTestCustom.cmake
   "set(CTEST_CUSTOM_POST_TEST [[\"${CORACLE_PYTHON}\" \"${CMAKE_CURRENT_SOURCE_DIR}/skipped.py\" .]])\n")
 
-# These have the label "threads" too: `make test-all` runs them under ThreadSanitizer, for a minute. `make tsan` runs all
+# These have the label "threads" too: `make test-tsan` runs them under ThreadSanitizer, for a minute. `make tsan` runs all
 # tests with processes.
 set(CORACLE_THREAD_TESTS test_net_disk_thread test_net_serve test_client_http_client test_cmd_process
   cluster_threads cluster_documents cluster_status cluster_backup)
@@ -47,29 +47,34 @@ set(CORACLE_THREAD_TESTS test_net_disk_thread test_net_serve test_client_http_cl
 add_custom_target(quick_tests) # builds the programs that the quick tests run
 add_dependencies(quick_tests coracle)
 
-# coracle_test(NAME name LABEL label [MEDIUM | LONG] COMMAND word...): a ctest entry. All tests are made with it, and so have
-# one limit. It ends those that hang, and judges none: no test takes a tenth of it, on a slow machine that others use too.
-# A test that exits with 77 was skipped. The size is a second label:
+# coracle_test(NAME name LABEL label [MEDIUM | LONG | SOAK] COMMAND word...): a ctest entry. All tests are made with it, and
+# so have one limit. It ends those that hang, and judges none: no test takes a tenth of it, on a slow machine that others
+# use too. A test that exits with 77 was skipped. The tier is a second label:
 #
 #   quick    the default: `make test` runs it
-#   medium   a plain `ctest` runs it too
-#   long     only `ctest -C all` runs it
+#   medium   .ci/run runs it, and so does a plain `ctest`
+#   long     `make release-check` runs it, and so does `ctest -C all`
+#   soak     `make soak` runs it
 #
-# A test with CONFIGURATION NAME has no size, and runs only with `ctest -C NAME`.
+# A test with CONFIGURATION NAME runs only with `ctest -C NAME`, whatever its tier.
 set(CORACLE_TEST_SECONDS_MAX 900)
 if(CORACLE_SANITIZE)
-  set(CORACLE_TEST_SECONDS_MAX 2400) # CI runs these at the lowest priority, so they may wait for all its other stages
+  set(CORACLE_TEST_SECONDS_MAX 2400) # a sanitizer makes a test several times slower
 endif()
 function(coracle_test)
-  cmake_parse_arguments(PARSE_ARGV 0 arg "MEDIUM;LONG" "NAME;LABEL;CONFIGURATION" "COMMAND")
+  cmake_parse_arguments(PARSE_ARGV 0 arg "MEDIUM;LONG;SOAK" "NAME;LABEL;CONFIGURATION" "COMMAND")
   if(arg_UNPARSED_ARGUMENTS OR NOT arg_NAME OR NOT arg_LABEL OR NOT arg_COMMAND)
-    message(FATAL_ERROR "coracle_test(NAME name LABEL label [MEDIUM | LONG | CONFIGURATION name] COMMAND word...)")
+    message(FATAL_ERROR "coracle_test(NAME name LABEL label [MEDIUM | LONG | SOAK] [CONFIGURATION name] COMMAND word...)")
   endif()
-  if(arg_LONG)
-    set(configurations CONFIGURATIONS all)
-    list(APPEND arg_LABEL long)
-  elseif(arg_CONFIGURATION)
+  if(arg_CONFIGURATION)
     set(configurations CONFIGURATIONS ${arg_CONFIGURATION})
+  elseif(arg_LONG OR arg_SOAK)
+    set(configurations CONFIGURATIONS all)
+  endif()
+  if(arg_SOAK)
+    list(APPEND arg_LABEL soak)
+  elseif(arg_LONG)
+    list(APPEND arg_LABEL long)
   elseif(arg_MEDIUM)
     list(APPEND arg_LABEL medium)
   else()
@@ -124,6 +129,7 @@ if(CORACLE_JITTER)
 endif()
 
 coracle_pytest(paused jitter jitter/test_paused.py)
+coracle_pytest(tiers structure tiers/test_tiers.py BUILD=${PROJECT_BINARY_DIR})
 
 # A program that links this directly checks Raft's rules after each step of the consensus core.
 add_library(coracle_invariants OBJECT invariants.c)
@@ -143,4 +149,4 @@ add_subdirectory(cluster)
 add_subdirectory(clients)
 
 add_custom_target(thread_tests)
-add_dependencies(thread_tests coracle unit_net unit_net_disk_thread unit_client unit_cmd)
+add_dependencies(thread_tests coracle unit_net_quick unit_net_disk_thread unit_client unit_cmd)

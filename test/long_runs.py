@@ -1,6 +1,6 @@
 """Runs one of the long fault tests of `make torture`. Most are ordinary tests with larger numbers.
 
-The scale multiplies rounds, seeds, documents and minutes, but not the number of clients. Each test's variables are
+The scale multiplies rounds, seeds and documents, but not the number of clients. Each test's variables are
 printed before it runs. One that is already set in the environment keeps its value. The main sizes also have short
 names, such as KILLS, which make passes on from its command line."""
 
@@ -19,6 +19,7 @@ HERE = Path(__file__).resolve().parent
 class Step(NamedTuple):
     command: list[str]
     variables: dict[str, str]
+    files: tuple[Path, ...] = ()  # the test's own sources, where the command does not name them
 
 
 def pytest(file: str, *options: str, **sizes: object) -> Step:
@@ -41,6 +42,11 @@ def all_runs(build: Path, scale: float, seed: int) -> dict[str, list[Step]]:
     def kills(full: int) -> str:
         return size("KILLS", rounds(full))
 
+    def seeds(full: int) -> list[str]:
+        first = (seed + 2) * 1_000_000 + 1  # the simulator draws from all its workloads only from 3,000,000 on
+        return ["--seeds", f"{first}..{first + scaled(full) - 1}"]
+
+    minutes = os.environ.get("MINUTES")
     sale = f"{size('ITEMS', 2000 * rounds(50))} {size('CLIENTS', 256)} {kills(50)}"
     calls = f"{size('CALLS', 10_000 * scaled(10))} {size('KILLS', scaled(10))}"
     transactions = size("TRANSACTIONS", scaled(5000))
@@ -49,6 +55,7 @@ def all_runs(build: Path, scale: float, seed: int) -> dict[str, list[Step]]:
     faults = "cluster/clients/clients_under_faults.py"
     strict = [sys.executable, "-B", str(HERE / "bench/strict_queries.py"), str(build / "coracle"), "--seed", str(seed)]
     comparison = [sys.executable, "-B", str(HERE / "released/compare.py"), "--build", str(build)]
+    checks = HERE / "unit/web/endpoints/test_checks.c"
     simulator = [str(build / "coracle-sim"), "--jobs", os.environ.get("JOBS", "2")]
     return {
         "processes": [
@@ -96,7 +103,7 @@ def all_runs(build: Path, scale: float, seed: int) -> dict[str, list[Step]]:
         ],
         "references": [
             pytest("cluster/data/test_random_references.py", REFERENCE_WRITES=size("WRITES", scaled(10_000))),
-            Step([*simulator, "--workload", "references", "--seeds", f"{seed}000001..{seed}{scaled(1000):06}"], {}),
+            Step([*simulator, "--workload", "references", *seeds(1000)], {}),
         ],
         "joins": [pytest("cluster/data/test_random_joins.py", JOINS=f"{size('QUERIES', scaled(10_000))} postgres")],
         "filling": [
@@ -122,9 +129,9 @@ def all_runs(build: Path, scale: float, seed: int) -> dict[str, list[Step]]:
             Step([*comparison, "--seed", str(seed), "--scale", str(20 * scale)], {}),
             Step(["ctest", "--test-dir", str(build), "-C", "clients", "-V", "-R", "released_typescript"], {}),
         ],
-        "checks": [Step([str(build / "test/unit/unit_endpoints"), "checks"], {"CORACLE_RACES": str(races)})],
+        "checks": [Step([str(build / "test/unit/unit_endpoints"), "checks"], {"CORACLE_RACES": str(races)}, (checks,))],
         "power": [pytest("cluster/storage/test_power_cuts.py", POWER_CUTS=size("CUTS", rounds(50)))],
-        "sim": [Step([*simulator, "--minutes", size("MINUTES", scaled(40))], {})],
+        "sim": [Step([*simulator, *(["--minutes", minutes] if minutes else seeds(6000))], {})],
     }
 
 

@@ -4,11 +4,25 @@
 set(pytest ${CORACLE_PYTHON} -m pytest -q -p no:cacheprovider)
 set(environment CORACLE_BIN=$<TARGET_FILE:coracle> CORACLE_PYTHON=${CORACLE_PYTHON} PYTHONDONTWRITEBYTECODE=1)
 
-# coracle_suite(NAME [OLD release] [OBSERVED] COMMAND word...) makes the entry clients_NAME, which runs in this folder.
+# A suite is long, unless it is marked otherwise or is one of these main ones, which continuous integration runs.
+set(main_suites
+  py_sdk_cases py_sdk_values py_sdk_reads py_sdk_schemas py_sdk_transactions py_sdk_relations py_sdk_upsert
+  py_sdk_shared_inserts py_sdk_python py_sdk_models py_sdk_model_tables py_sdk_model_joins
+  answers openapi sdk tables transactions relations upsert zod docs_client docs_types console_documents console_lint)
+
+# coracle_suite(NAME [MEDIUM | SOAK] [OLD release] [OBSERVED] COMMAND word...) makes the entry clients_NAME, which runs in
+# this folder.
 # With OLD, CORACLE_OLD_BIN is the program of that release. With OBSERVED, statuses.js reads which statuses it has seen.
 function(coracle_suite name)
-  cmake_parse_arguments(PARSE_ARGV 1 arg "OBSERVED" "OLD" "COMMAND")
-  coracle_test(NAME clients_${name} LABEL clients CONFIGURATION clients COMMAND ${arg_COMMAND})
+  cmake_parse_arguments(PARSE_ARGV 1 arg "OBSERVED;MEDIUM;SOAK" "OLD" "COMMAND")
+  if(arg_MEDIUM OR name IN_LIST main_suites)
+    set(tier MEDIUM)
+  elseif(arg_SOAK)
+    set(tier SOAK)
+  else()
+    set(tier LONG)
+  endif()
+  coracle_test(NAME clients_${name} LABEL clients ${tier} CONFIGURATION clients COMMAND ${arg_COMMAND})
   if(arg_OLD)
     list(APPEND environment CORACLE_OLD_BIN=${PROJECT_BINARY_DIR}/old-${commit_${arg_OLD}}/build/coracle)
     set_tests_properties(clients_${name} PROPERTIES FIXTURES_REQUIRED ${arg_OLD})
@@ -25,6 +39,8 @@ endfunction()
 # ---- Older releases, which are built from the repository's history ----
 
 set(upgrade ../cluster/upgrade)
+set(last_release 235bd97)
+list(APPEND main_suites build_${last_release} old_${last_release})
 foreach(commit 229a7cd16eea11ed7bfa739fa89012bf5a7d0bd5 69435ae02df2983bc9675d74591e11168df30c8a
     e6aa1d3800cfe67668da38a831c79bd56bcda1b5 5e7177867a0fa613fda4c4633909c9f52ca4cedd
     507965b31faf81428d21f9bb298a391c29ab7c55 fbb55ecb0a5851a8408a01134e5578232893d89c
@@ -70,10 +86,19 @@ coracle_suite(old_235bd97 OLD 235bd97
     ${upgrade}/old_way_back.py::test_a_cluster_with_every_feature_goes_back
     ${upgrade}/old_way_back.py::test_an_empty_and_a_recovered_cluster_go_back)
 foreach(release 5e71778 507965b fbb55ec bbb03b6 3e7bfdd 9ceb40b 235bd97)
-  coracle_suite(old_clients_${release} OLD ${release} COMMAND ${upgrade}/old_clients.sh ${commit_${release}})
+  set(tier)
+  if(release MATCHES "5e71778|507965b|fbb55ec|bbb03b6") # before 0.6.0
+    set(tier SOAK)
+  endif()
+  coracle_suite(old_clients_${release} ${tier} OLD ${release} COMMAND ${upgrade}/old_clients.sh ${commit_${release}})
   # Each suite runs two sets of cases side by side. Several suites overload two cores, and the cases then miss deadlines.
   set_tests_properties(clients_old_clients_${release} PROPERTIES RESOURCE_LOCK old_clients)
 endforeach()
+# Only the main files of the last release's cases, since all of them take ten minutes of processor time.
+coracle_suite(old_clients_main MEDIUM OLD ${last_release}
+  COMMAND env "CORACLE_OLD_CASES=test_values.py or test_transactions.py or test_schemas.py or test_models.py"
+    ${upgrade}/old_clients.sh ${commit_${last_release}})
+set_tests_properties(clients_old_clients_main PROPERTIES RESOURCE_LOCK old_clients COST 100)
 foreach(release bookworm trixie)
   coracle_suite(package_${release} OLD 229a7cd COMMAND ../debian/debian_package.sh ${PROJECT_BINARY_DIR} ${release})
   set_tests_properties(clients_package_${release} PROPERTIES RESOURCE_LOCK debian)
@@ -84,22 +109,19 @@ set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ../released/relea
 file(STRINGS ../released/releases.txt commits REGEX "^[0-9a-f]")
 list(TRANSFORM commits REPLACE " .*" "")
 list(TRANSFORM commits REPLACE "^(.......).*" "\\1" OUTPUT_VARIABLE releases)
-list(GET releases -2 -1 last_two)
 set(compare ${CORACLE_PYTHON} ../released/compare.py --build ${PROJECT_BINARY_DIR})
 set(kinds requests commands files python javascript models adopted zod relations python_relations javascript_relations)
 foreach(kind ${kinds} catalogues)
-  coracle_suite(released_${kind} COMMAND ${compare} --last 2 ${kind})
-  set_tests_properties(clients_released_${kind} PROPERTIES FIXTURES_REQUIRED "${last_two}")
+  coracle_suite(released_${kind} MEDIUM COMMAND ${compare} --last 1 ${kind})
+  set_tests_properties(clients_released_${kind} PROPERTIES FIXTURES_REQUIRED ${last_release})
 endforeach()
 coracle_suite(released_with_oldest COMMAND ${compare} ${kinds})
 set_tests_properties(clients_released_with_oldest PROPERTIES FIXTURES_REQUIRED "${releases}" COST 200 TIMEOUT 2400)
-list(GET releases -1 last)
-set(last_folder ${PROJECT_BINARY_DIR}/old-${commit_${last}})
-coracle_suite(released_completeness OLD ${last}
+set(last_folder ${PROJECT_BINARY_DIR}/old-${commit_${last_release}})
+coracle_suite(released_completeness MEDIUM OLD ${last_release}
   COMMAND ${CORACLE_PYTHON} ../released/completeness.py ${last_folder}/source ${last_folder}/build/coracle)
 set(check_types node ../released/typescript/check.mjs ${PROJECT_SOURCE_DIR})
-list(GET commits -2 -1 last_commits)
-coracle_suite(released_typescript COMMAND ${check_types} ${last_commits})
+coracle_suite(released_typescript MEDIUM COMMAND ${check_types} ${commit_${last_release}})
 coracle_suite(released_typescript_with_oldest COMMAND ${check_types} ${commits})
 
 # ---- Today's nodes ----
@@ -115,7 +137,7 @@ endforeach()
 coracle_suite(year COMMAND ${pytest} year/test_year.py)
 
 set(observed ${CMAKE_CURRENT_BINARY_DIR}/observed)
-coracle_suite(clear_statuses COMMAND sh -c "rm -rf \"$0\" && mkdir \"$0\"" ${observed})
+coracle_suite(clear_statuses MEDIUM COMMAND sh -c "rm -rf \"$0\" && mkdir \"$0\"" ${observed})
 set_tests_properties(clients_clear_statuses PROPERTIES FIXTURES_SETUP observed)
 
 file(GLOB files CONFIGURE_DEPENDS RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} */*.test.js)

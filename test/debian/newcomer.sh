@@ -1,12 +1,12 @@
 #!/bin/sh
 # Runs the README's commands as a newcomer does, and prints how long each takes:
 #
-#     newcomer.sh BUILD RELEASE
+#     newcomer.sh BUILD RELEASE [all]
 #
 # An ordinary user of a minimal Debian (bookworm or trixie) with git, make and sudo clones the last commit, and types
-# `make demo` and `make test`. The user then runs the medium tests and those of Python's models, installs the program,
-# with sudo and without, and makes its package. The system is made in BUILD/debian. The package stays there for
-# debian_package.sh, and RELEASE-skipped.txt names the tests that have skipped cases.
+# `make demo` and `make test`. With `all`, the user then runs the medium tests and those of Python's models, installs the
+# program, with sudo and without, and makes its package. The system is made in BUILD/debian. The package stays there for
+# debian_package.sh.
 # Takes root, through sudo where one is not.
 set -eu
 
@@ -22,8 +22,6 @@ release=$2
 system=$folder/$release-newcomer
 copy_system_for_users "$release" "$system" newcomer
 clone=$(run_in "$system" sh -c 'echo ~newcomer')/coracle
-skipped=$folder/$release-skipped.txt
-: >"$skipped"
 
 status=0
 times=
@@ -41,18 +39,18 @@ $outcome after $(($(date +%s) - begun)) s: $1"
 
 types 'git -c advice.detachedHead=false -c init.defaultBranch=main clone --quiet /srv/coracle.bundle .'
 types 'make demo'
-for target in test test-medium; do
-  types "make $target"
-  cat "$system$clone/build/release/skipped.txt" >>"$skipped" || status=1
-done
-pydantic=2
-if [ "$release" = bookworm ]; then pydantic=1; fi
-types "CORACLE_PYDANTIC=$pydantic ctest --test-dir build/release -C clients -R '^clients_py_sdk_.*model' -j4 \
+types 'make test'
+if [ "${3:-}" = all ]; then
+  types 'make test-medium'
+  pydantic=2
+  if [ "$release" = bookworm ]; then pydantic=1; fi
+  types "CORACLE_PYDANTIC=$pydantic ctest --test-dir build/release -C clients -R '^clients_py_sdk_.*model' -j4 \
 --output-on-failure --no-tests=error"
-types 'sudo make install >/dev/null && coracle version && sudo make uninstall >/dev/null && ! test -e /usr/local/bin/coracle'
-types 'make install PREFIX=~/.local >/dev/null && ~/.local/bin/coracle version'
-types 'make package'
-take_package "$system" "$clone" "$folder/$release-$(last_commit HEAD).deb" || status=1
+  types 'sudo make install >/dev/null && coracle version && sudo make uninstall >/dev/null && ! test -e /usr/local/bin/coracle'
+  types 'make install PREFIX=~/.local >/dev/null && ~/.local/bin/coracle version'
+  types 'make package'
+  take_package "$system" "$clone" "$folder/$release-$(last_commit HEAD).deb" || status=1
+fi
 
 echo "== A newcomer on Debian, $release:$times"
 if [ $status = 0 ]; then rm -rf "$system"; fi

@@ -9,11 +9,14 @@
 # GROUPS   optional: groups that need a program of their own, unit_PROGRAM. The module's program takes all others, so it
 #          is declared after them
 # WRAPPED  optional: functions that the tests have calls of go through __wrap_FUNCTION
+# INCLUDES optional: further folders with headers of tests
 #
+# `make test` builds only what it runs. So a module with medium groups has its quick ones in unit_MODULE_quick too.
 # Run one with `ctest --test-dir BUILD -R test_store_image` or `BUILD/test/unit/unit_store image`, all of them with
 # `ctest --test-dir BUILD -L unit`.
 
 add_custom_target(unit_tests) # builds them all
+add_custom_target(quick_unit_tests)
 
 # These groups take about a processor second or more each, so `make test` leaves them out.
 set(medium_groups schema_field_types endpoints_checks endpoints_overlay query_advice query_random_filters
@@ -40,11 +43,23 @@ function(coracle_support name)
   coracle_compile(${name})
 endfunction()
 
+# The program with these sources and libraries. It reads the other arguments of coracle_unit(), its caller.
+function(coracle_unit_program program sources libraries)
+  add_executable(${program} ${sources})
+  target_include_directories(${program} PRIVATE ${folder} ${arg_INCLUDES})
+  target_link_libraries(${program} PRIVATE ${libraries})
+  foreach(symbol ${arg_WRAPPED})
+    target_link_options(${program} PRIVATE -Wl,--wrap=${symbol})
+  endforeach()
+  coracle_compile(${program})
+  add_dependencies(unit_tests ${program})
+endfunction()
+
 function(coracle_unit)
-  cmake_parse_arguments(PARSE_ARGV 0 arg "" "MODULE;PROGRAM" "GROUPS;SUPPORT;USES;LIBRARIES;WRAPPED")
+  cmake_parse_arguments(PARSE_ARGV 0 arg "" "MODULE;PROGRAM" "GROUPS;SUPPORT;USES;LIBRARIES;WRAPPED;INCLUDES")
   if(arg_UNPARSED_ARGUMENTS OR NOT arg_MODULE OR NOT arg_USES)
     message(FATAL_ERROR "coracle_unit(MODULE module USES module... [SUPPORT file...] [LIBRARIES target...] "
-      "[PROGRAM name GROUPS group... [WRAPPED function...]])")
+      "[INCLUDES folder...] [PROGRAM name GROUPS group... [WRAPPED function...]])")
   endif()
   file(GLOB folder ${arg_MODULE} */${arg_MODULE})
   if(arg_PROGRAM)
@@ -55,24 +70,43 @@ function(coracle_unit)
     list(TRANSFORM arg_GROUPS REPLACE "^.*/test_(.*)\\.c$" "\\1")
     list(REMOVE_ITEM arg_GROUPS "" ${${arg_MODULE}_taken})
   endif()
-  set(program unit_${arg_PROGRAM})
-  list(TRANSFORM arg_GROUPS REPLACE "(.+)" "${folder}/test_\\1.c" OUTPUT_VARIABLE sources)
   list(TRANSFORM arg_SUPPORT PREPEND ${folder}/)
-  add_executable(${program} ${sources} ${arg_SUPPORT})
-  target_include_directories(${program} PRIVATE ${folder})
   list(TRANSFORM arg_USES PREPEND Coracle::)
-  target_link_libraries(${program} PRIVATE ${arg_USES} ${arg_LIBRARIES} unit_main coracle_invariants)
-  foreach(symbol ${arg_WRAPPED})
-    target_link_options(${program} PRIVATE -Wl,--wrap=${symbol})
-  endforeach()
-  coracle_compile(${program})
-  add_dependencies(unit_tests ${program})
+  set(libraries ${arg_USES} ${arg_LIBRARIES} unit_main coracle_invariants)
+  set(quick_sources)
+  set(medium_sources)
   foreach(group ${arg_GROUPS})
-    set(size)
     if(${arg_MODULE}_${group} IN_LIST medium_groups)
-      set(size MEDIUM)
+      list(APPEND medium_sources ${folder}/test_${group}.c)
+    else()
+      list(APPEND quick_sources ${folder}/test_${group}.c)
     endif()
-    coracle_test(NAME test_${arg_MODULE}_${group} LABEL unit ${size} COMMAND ${program} ${group})
+  endforeach()
+
+  set(program unit_${arg_PROGRAM})
+  if(quick_sources AND medium_sources)
+    set(quick_program ${program}_quick)
+    add_library(${program}_objects OBJECT ${quick_sources} ${arg_SUPPORT})
+    target_include_directories(${program}_objects PRIVATE ${folder} ${arg_INCLUDES})
+    target_link_libraries(${program}_objects PRIVATE ${libraries})
+    coracle_compile(${program}_objects)
+    coracle_unit_program(${quick_program} $<TARGET_OBJECTS:${program}_objects> "${libraries}")
+    coracle_unit_program(${program} "$<TARGET_OBJECTS:${program}_objects>;${medium_sources}" "${libraries}")
+  else()
+    set(quick_program ${program})
+    coracle_unit_program(${program} "${quick_sources};${medium_sources};${arg_SUPPORT}" "${libraries}")
+  endif()
+
+  foreach(group ${arg_GROUPS})
+    set(name test_${arg_MODULE}_${group})
+    if(${folder}/test_${group}.c IN_LIST medium_sources)
+      coracle_test(NAME ${name} LABEL unit MEDIUM COMMAND ${program} ${group})
+    else()
+      coracle_test(NAME ${name} LABEL unit COMMAND ${quick_program} ${group})
+      add_dependencies(quick_unit_tests ${quick_program})
+    endif()
+    # The release check learns from this that the file concerns no other test.
+    set_tests_properties(${name} PROPERTIES REQUIRED_FILES ${folder}/test_${group}.c)
   endforeach()
 endfunction()
 
@@ -123,8 +157,7 @@ coracle_unit(MODULE watch USES watch http LIBRARIES fake_replica)
 
 # web/
 coracle_unit(MODULE http USES http)
-coracle_unit(MODULE api USES api LIBRARIES api_client fake_replica)
-target_include_directories(unit_api PRIVATE web/endpoints) # the cases of patches and transactions
+coracle_unit(MODULE api USES api LIBRARIES api_client fake_replica INCLUDES web/endpoints) # the cases of patches and transactions
 coracle_unit(MODULE connections USES node connections)
 coracle_unit(MODULE endpoints SUPPORT slice_requests.c transaction_case.c USES endpoints LIBRARIES api_client fake_replica)
 coracle_unit(MODULE console USES console LIBRARIES api_client fake_replica)

@@ -1,0 +1,100 @@
+"""Runs the checks of a release that continuous integration leaves out: release_check.py BUILD [STEP...]
+
+`make release-check` builds the tests first. Every seed is fixed, so a repeat finds nothing new; soak.py searches with
+fresh ones. STEP chooses the steps whose names begin so. To repeat all, delete BUILD/release-check."""
+
+import os
+import subprocess
+import sys
+from pathlib import Path
+
+from inputs import Tree
+from steps import Command, Runner, Suite, list_tests
+
+ROOT = Path(__file__).resolve().parents[2]
+sys.path.append(str(ROOT / "test"))
+
+import long_runs  # noqa: E402
+
+FIXED_SEEDS = Path(__file__).with_name("fixed_seeds.txt")
+MODEL_TESTS = "clients/sdk/test_*model*.py"
+TORTURE_SEED, TORTURE_SCALE = 1, 0.02
+# These show that the runner of mutants works. The soak tries all.
+MUTANTS = """duplicate_vote_counted replay_moves_an_address clients_take_all_descriptors writes_to_anybody
+    broken_chain_stays_a_base check_ignores_drops"""
+
+
+def make(build: Path, *words: str) -> list[str]:
+    return ["make", "--no-print-directory", f"BUILD={build}", *words]
+
+
+def files(*patterns: str) -> list[str]:
+    """Returns the files of test/ that match, relative to the project."""
+    return sorted(str(file.relative_to(ROOT)) for pattern in patterns for file in (ROOT / "test").glob(pattern))
+
+
+def fixed_runs() -> list[tuple[str, int, float]]:
+    rows = [line.split() for line in FIXED_SEEDS.read_text().splitlines() if line and not line.startswith("#")]
+    return [(name, int(seed), float(scale)) for name, seed, scale in rows]
+
+
+def torture(build: Path, name: str, seed: int, scale: float) -> Command:
+    steps = long_runs.all_runs(build / "release", scale, seed)[name]
+    paths = {Path(word) for step in steps for word in [*step.command, *step.files]}
+    own_files = [str(path.relative_to(ROOT)) for path in paths if path.is_relative_to(ROOT / "test") and path.is_file()]
+    title = f"torture {name}" if seed == TORTURE_SEED else f"torture {name} {seed}"
+    return Command(title, make(build, "torture", f"NAME={name}", f"SEED={seed}", f"SCALE={scale}"), own_files)
+
+
+def newcomer(build: Path) -> Command:
+    """It runs the quick and medium tests again, and those of Python's models."""
+    tests = [test for test in list_tests(build / "release", "all") if "long" not in test.list_of("LABELS")]
+    tree = Tree(ROOT)
+    own_files = sorted({str(file) for test in tests for file in test.own_files(tree)})
+    script = "test/debian/newcomer.sh"
+    words = [script, str(build / "release"), "trixie", "all"]
+    return Command("newcomer", words, [script, *own_files, *files(MODEL_TESTS)], uses_last_commit=True)
+
+
+def steps_of(build: Path) -> list[Command | Suite]:
+    release, jobs = build / "release", int(os.environ.get("JOBS", "2"))
+    # The tests find only the programs that the set-up installs.
+    only_installed = ["python3", str(ROOT / "test/programs.py"), "all"]
+    architecture = subprocess.run(["dpkg", "--print-architecture"], stdout=subprocess.PIPE, text=True).stdout.strip()
+    static = ["env", f"CORACLE_TESTED={build}/static-{architecture}/coracle", *only_installed]
+    runs = [(name, TORTURE_SEED, TORTURE_SCALE) for name in long_runs.all_runs(release, 1, 1)] + fixed_runs()
+    return [
+        # It comes before the clients, since their test of the package takes the one that it has built.
+        newcomer(build),
+        Command("pydantic", make(build, "test-pydantic"),
+                files(MODEL_TESTS, "cluster/data/test_strict_models.py", "released/compare.py")),
+        Suite("long", release, ("long",), launcher=only_installed, jobs=3 * jobs),
+        Suite("clients", release, ("long",), "clients", "clients", jobs=2 * jobs),
+        Suite("asan", build / "asan", ("medium",), "unit", build=make(build, "build-asan"), jobs=jobs),
+        # ThreadSanitizer ends at once where the kernel spreads addresses wider than it knows.
+        Suite("tsan", build / "tsan", ("quick", "medium", "long"), "threads", build=make(build, "build-tsan"),
+              launcher=["setarch", "-R", *only_installed], jobs=3 * jobs),
+        Command("lint", make(build, "lint")),
+        Command("mutants", make(build, "mutants", f"ARGS={' '.join(MUTANTS.split())}"), ["test/mutants/run.py"]),
+        Command("surroundings", make(build, "test-surroundings", f"SEED={TORTURE_SEED}"),
+                ["test/cluster/clients/surroundings.py", "test/clients/surroundings/package.json"]),
+        *(torture(build, *run) for run in runs),
+        Command("dist", make(build, "dist", "CHECK=no", "test-archives"), files("dist/run.sh", "dist/test_*.py")),
+        Suite("static", release, ("quick", "medium"), "cluster", build=make(build, "link-checker"), launcher=static,
+              jobs=3 * jobs),
+        Command("bench", make(build, "bench", "NAME=previous"), ["test/bench/previous.py"]),
+    ]
+
+
+def main(folder: str, *names: str) -> int:
+    build = Path(folder).resolve()
+    steps = steps_of(build)
+    for name in names:
+        if not any(step.name.startswith(name) for step in steps):
+            sys.exit(f"There is no step {name}. The steps are: {', '.join(step.name for step in steps)}")
+    all_tests = list_tests(build / "release", "all") + list_tests(build / "release", "clients")
+    return 0 if Runner(ROOT, build / "release-check", steps, all_tests).run(list(names)) else 1
+
+
+if __name__ == "__main__":
+    sys.exit(main(*sys.argv[1:]))
