@@ -2,10 +2,9 @@
 #ifndef CORACLE_ENDPOINTS_ENDPOINTS_H
 #define CORACLE_ENDPOINTS_ENDPOINTS_H
 
-#include "api/call.h"
-#include "api/job.h"
-#include "query/selection.h"
-#include "json/patch.h"
+#include "endpoints/declaration_endpoints.h"
+#include "endpoints/read/list_parameters.h"
+#include "endpoints/write/write_endpoints.h"
 
 /* Single documents, and dropping a collection: documents.c */
 endpoint document_get, document_post, document_put, document_patch, document_delete, collection_drop;
@@ -13,51 +12,12 @@ bool document_post_validate(struct exchange *), document_delete_validate(struct 
 bool collection_drop_validate(struct exchange *);
 extern const struct parameter patch_parameters[], drop_parameters[];
 
-/* Transactions: write/transactions.c */
-endpoint transaction_post;
-/* Returns true if the JSON value of an operation's field "method" names a check. */
-bool transaction_method_is_check(struct slice method);
-/* Runs a validated PATCH as a transaction of one operation. The patch is x->body. `command` is the PUT of the
- * result, without a body. `is_plain` means that the patch was sent as plain application/json. */
-enum api_action transaction_begin_patch(struct exchange *, const struct command *, enum json_patch_kind,
-                                        bool is_plain, bool creates);
-/* Runs a PUT or POST in the same way, and copies its command. */
-enum api_action transaction_begin_put(struct exchange *, const struct command *, bool needs_base);
-
-/* PATCH and DELETE by filter: filtered_writes.c and write/change_request.c */
-endpoint filtered_write;
-bool filtered_write_validate(struct exchange *);
-
-/* Checks that an older leader supports the request: older_leader.c */
-bool patch_check_leader(struct exchange *), transaction_check_leader(struct exchange *);
-bool change_check_leader(struct exchange *);
-bool restore_check_leader(struct exchange *);
-
 /* Lists of collections and of documents: lists.c */
 endpoint collections_get, collection_get;
 
 /* Several reads from one view: read/batch.c */
 endpoint reads_post;
 bool reads_keep_body(struct exchange *);
-
-/* Secondary indexes: indexes.c */
-endpoint index_put, index_get, index_delete, indexes_get;
-extern const struct parameter index_parameters[];
-bool index_path_validate(struct exchange *);
-
-/* Schemas: schemas.c */
-endpoint schema_put, schema_get, schema_delete, schemas_get;
-extern const struct parameter schema_parameters[];
-bool schema_change_validate(struct exchange *);
-
-/* Search declarations: search.c */
-endpoint search_put, search_get, search_delete, searches_get;
-bool search_change_validate(struct exchange *);
-
-/* References: references.c */
-endpoint reference_put, reference_get, reference_delete, references_get;
-extern const struct parameter reference_parameters[];
-bool reference_validate(struct exchange *);
 
 /* The change feed: changes.c */
 endpoint changes_get;
@@ -92,48 +52,6 @@ bool upgrade_validate(struct exchange *);
 endpoint leader_transfer_post, member_delete, cluster_size_put, replication_upgrade_get;
 endpoint metrics_get;
 endpoint openapi_get, page_get, page_file_get, client_js_get, client_py_get;
-
-/* ---- The parameters of lists: list_parameters.c ---- */
-
-enum { MEDIA_EXPORTS = MEDIA_NDJSON | MEDIA_CSV }; /* lists in these formats are streamed, not paged */
-
-enum { LIST_LIMIT_MAX = 1000 };                             /* most documents in a page */
-enum { LINK_BYTES_MAX = HTTP_REQUEST_LINE_BYTES_MAX - 32 }; /* longest URL that a node accepts */
-
-extern const struct parameter paging_parameters[], order_parameters[], change_parameters[],
-    filter_parameters[];
-
-/* The parsed query of a list request. It exists only if the request filters, sorts or selects fields. */
-struct list_parameters {
-  struct attachment attachment;
-  struct selection selection;
-  struct expansions *expansions;  /* the value of ?expand= (read/expansion.h); owned, or NULL */
-  struct binding *binding;        /* to a strict schema (strict/binding.h); owned, or NULL */
-  struct relations *relations;    /* its joins and $has (read/related.h); owned, or NULL */
-  const struct part *part;        /* the one of them that `selection` belongs to, or NULL */
-  struct binding **part_bindings; /* for each of them; owned, or NULL */
-  struct bytes link;         /* the request's URL without its paging parameters, for the Link header; owned */
-  uint64_t search_hash;      /* of a ranked list's collection and words */
-  uint64_t fingerprint;      /* from the cursor of a ranked list */
-  bool has_json_server_page; /* the request uses json-server's paging: _start, _end, _page or _limit */
-  bool explains;             /* respond with the query plan instead of the documents */
-  bool prefers_count;        /* the header Prefer says that the client needs no document */
-  bool has_checked_references; /* see read/mismatches.h */
-  bool is_shared; /* an advisor needs the selection too, so only the second release frees the struct */
-};
-
-/* Rejects conflicting list parameters, and stores the paging and sort order in the struct list_parameters. */
-bool list_parse_parameters(struct exchange *);
-/* Returns the request's parsed filters, sort order and fields, or NULL if it has no such parameters. */
-const struct list_parameters *list_parameters_of(const struct exchange *);
-/* Returns the struct for the request's parsed list parameters, and creates it on first use. */
-struct list_parameters *ensure_list_parameters(struct exchange *);
-/* Returns true for ?filter=body, with which a change by filter has its filter in the request's body. */
-bool list_has_filter_in_body(const struct exchange *);
-/* Adds that filter, which is valid JSON, to the parsed parameters, or rejects the request. */
-bool list_add_filter_of_body(struct exchange *, struct slice filter);
-/* Returns the value of ?limit=, or its default for the response's media type. */
-uint64_t list_max_documents(const struct exchange *);
 
 /* ---- The cluster's health, for GET /v1/cluster: health.c ---- */
 

@@ -7,7 +7,7 @@
 #include "api/job.h"
 #include "base/hash_table.h"
 #include "base/simulated.h"
-#include "endpoints/endpoints.h"
+#include "endpoints/read/list_parameters.h"
 #include "query/sample.h"
 #include "store/account.h"
 

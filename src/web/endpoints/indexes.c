@@ -11,7 +11,7 @@
 #include "api/parameters.h"
 #include "api/preconditions.h"
 #include "base/memory.h"
-#include "endpoints/endpoints.h"
+#include "endpoints/declaration_endpoints.h"
 #include "endpoints/missing_stars.h"
 #include "endpoints/reference/requirements.h"
 #include "endpoints/strict/paths.h"

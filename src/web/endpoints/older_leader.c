@@ -6,7 +6,8 @@
 #include "api/content.h"
 #include "api/leader.h"
 #include "api/parameters.h"
-#include "endpoints/endpoints.h"
+#include "endpoints/read/list_parameters.h"
+#include "endpoints/write/write_endpoints.h"
 #include "relation/parts.h"
 
 /* Returns false if the body need not be checked, or is no JSON, which the leader will report. */

@@ -8,7 +8,7 @@
 #include "api/parameters.h"
 #include "api/preconditions.h"
 #include "base/memory.h"
-#include "endpoints/endpoints.h"
+#include "endpoints/declaration_endpoints.h"
 #include "endpoints/reference/declaration.h"
 #include "endpoints/strict/unfinished.h"
 #include "endpoints/write/audit.h"

@@ -14,7 +14,7 @@
 #include "api/proposals.h"
 #include "base/memory.h"
 #include "endpoints/counters.h"
-#include "endpoints/endpoints.h"
+#include "endpoints/declaration_endpoints.h"
 #include "endpoints/migration/dependents.h"
 #include "endpoints/migration/frozen_fields.h"
 #include "endpoints/migration/names.h"

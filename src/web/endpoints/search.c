@@ -13,7 +13,7 @@
 #include "api/preconditions.h"
 #include "api/proposals.h"
 #include "base/memory.h"
-#include "endpoints/endpoints.h"
+#include "endpoints/declaration_endpoints.h"
 #include "endpoints/missing_stars.h"
 #include "endpoints/strict/paths.h"
 #include "endpoints/write/audit.h"

@@ -10,6 +10,7 @@
 #include "base/array.h"
 #include "base/memory.h"
 #include "base/node.h"
+#include "endpoints/endpoints.h"
 #include "endpoints/read/expansion.h"
 #include "endpoints/read/explain.h"
 #include "endpoints/read/overlaid_read.h"

@@ -5,7 +5,7 @@
 #ifndef CORACLE_ENDPOINTS_EXPLAIN_H
 #define CORACLE_ENDPOINTS_EXPLAIN_H
 
-#include "endpoints/endpoints.h"
+#include "endpoints/read/list_parameters.h"
 #include "endpoints/read/reading.h"
 
 /* Writes the Server-Timing header for a page that needed no scan. */

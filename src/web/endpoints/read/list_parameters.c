@@ -1,6 +1,8 @@
 /* Parses the query parameters that filter, sort and page a list into a struct list_parameters. The changes
  * endpoint takes the same filters. Parameters that start with an underscore are those of json-server 0.17,
  * which some front-end libraries send. */
+#include "endpoints/read/list_parameters.h"
+
 #include <ctype.h>
 #include <inttypes.h>
 #include <stdlib.h>
@@ -8,7 +10,6 @@
 #include "api/content.h"
 #include "api/parameters.h"
 #include "base/memory.h"
-#include "endpoints/endpoints.h"
 #include "endpoints/read/expansion.h"
 #include "endpoints/read/ranked_cursor.h"
 #include "endpoints/read/related.h"

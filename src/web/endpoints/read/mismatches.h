@@ -7,7 +7,7 @@
 #ifndef CORACLE_ENDPOINTS_READ_MISMATCHES_H
 #define CORACLE_ENDPOINTS_READ_MISMATCHES_H
 
-#include "endpoints/endpoints.h"
+#include "endpoints/read/list_parameters.h"
 
 /* Adds a warning for each mismatch to the request's response. Only the first call for a list does any work.
  * The client's permission for the joined and expanded collections must have been checked. */

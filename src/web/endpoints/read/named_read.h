@@ -8,9 +8,10 @@
 #ifndef CORACLE_ENDPOINTS_READ_NAMED_READ_H
 #define CORACLE_ENDPOINTS_READ_NAMED_READ_H
 
-#include "endpoints/endpoints.h"
+#include "endpoints/read/list_parameters.h"
 
 enum { READ_LIMIT_MAX = 50000 }; /* above that of a GET, so that a transaction gets a list of one moment */
+enum { CHECKS_EXAMINED_MAX = 100000 }; /* documents that one attempt at a transaction's checks may examine */
 
 struct named_read {
   struct bytes names;              /* the collection's name followed by the id; owned */

@@ -16,7 +16,6 @@
 #include "endpoints/read/expansion.h"
 #include "endpoints/read/overlay.h"
 #include "endpoints/strict/binding.h"
-#include "endpoints/write/checks.h"
 
 enum { IDS_PER_CHECK = 250 }; /* so that the longest ids fit into one filter and one page */
 

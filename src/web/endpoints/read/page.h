@@ -9,8 +9,8 @@
 #ifndef CORACLE_ENDPOINTS_READ_PAGE_H
 #define CORACLE_ENDPOINTS_READ_PAGE_H
 
-#include "endpoints/endpoints.h"
 #include "endpoints/read/expansion.h"
+#include "endpoints/read/list_parameters.h"
 #include "endpoints/read/related.h"
 #include "query/group_walk.h"
 

@@ -3,7 +3,7 @@
 #ifndef CORACLE_ENDPOINTS_READ_RELATED_H
 #define CORACLE_ENDPOINTS_READ_RELATED_H
 
-#include "endpoints/endpoints.h"
+#include "endpoints/read/list_parameters.h"
 #include "endpoints/read/reading.h"
 #include "relation/run.h"
 

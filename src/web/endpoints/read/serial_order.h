@@ -3,7 +3,7 @@
 #ifndef CORACLE_ENDPOINTS_READ_SERIAL_ORDER_H
 #define CORACLE_ENDPOINTS_READ_SERIAL_ORDER_H
 
-#include "endpoints/endpoints.h"
+#include "endpoints/read/list_parameters.h"
 
 /* Returns true if this node's store has the collection as a serial table. */
 bool serial_order_applies(const struct exchange *, struct slice collection);

@@ -11,7 +11,7 @@
 #ifndef CORACLE_ENDPOINTS_STRICT_BINDING_H
 #define CORACLE_ENDPOINTS_STRICT_BINDING_H
 
-#include "endpoints/endpoints.h"
+#include "endpoints/read/list_parameters.h"
 #include "schema/schema.h"
 
 /* The *parts* of a list are its conditions and its other paths, numbered in a fixed order. */

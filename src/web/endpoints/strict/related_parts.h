@@ -2,7 +2,7 @@
 #ifndef CORACLE_ENDPOINTS_STRICT_RELATED_PARTS_H
 #define CORACLE_ENDPOINTS_STRICT_RELATED_PARTS_H
 
-#include "endpoints/endpoints.h"
+#include "endpoints/read/list_parameters.h"
 #include "endpoints/strict/paths.h"
 
 /* Checks the permissions first, since the other errors tell something about a collection. */

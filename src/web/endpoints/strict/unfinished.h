@@ -8,7 +8,7 @@
 #ifndef CORACLE_ENDPOINTS_STRICT_UNFINISHED_H
 #define CORACLE_ENDPOINTS_STRICT_UNFINISHED_H
 
-#include "endpoints/endpoints.h"
+#include "endpoints/read/list_parameters.h"
 
 /* Returns false, and sets *error, if the list must wait for the filling. */
 bool list_check_filling(const struct list_parameters *, const struct exchange *, struct slice collection,

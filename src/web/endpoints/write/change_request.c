@@ -6,8 +6,9 @@
 #include "api/leader.h"
 #include "api/parameters.h"
 #include "api/proposals.h"
-#include "endpoints/endpoints.h"
+#include "endpoints/read/list_parameters.h"
 #include "endpoints/write/patch.h"
+#include "endpoints/write/write_endpoints.h"
 #include "filter/overreach.h"
 #include "filter/stars.h"
 

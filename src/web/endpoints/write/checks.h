@@ -11,10 +11,7 @@
 
 #include "api/exchange.h"
 
-enum {
-  CHECKS_MAX = 1000,            /* of one transaction */
-  CHECKS_EXAMINED_MAX = 100000, /* documents that one attempt may examine */
-};
+enum { CHECKS_MAX = 1000 }; /* of one transaction */
 
 struct checks;
 

@@ -7,8 +7,8 @@
 #include "api/preconditions.h"
 #include "base/array.h"
 #include "endpoints/body_path.h"
-#include "endpoints/endpoints.h"
 #include "endpoints/write/transaction.h"
+#include "endpoints/write/write_endpoints.h"
 
 enum { OPERATION_UNITS = 1024 }; /* cost of parsing one operation, as bytes of JSON parsed */
 

@@ -33,10 +33,10 @@
 #include "api/preconditions.h"
 #include "api/proposals.h"
 #include "base/memory.h"
-#include "endpoints/endpoints.h"
 #include "endpoints/strict/stale_names.h"
 #include "endpoints/write/audit.h"
 #include "endpoints/write/transaction.h"
+#include "endpoints/write/write_endpoints.h"
 
 enum {
   CHAIN_BYTES_MAX = 2 * 1024 * 1024, /* a patch waits while its document's pending patches are this large */
