@@ -23,7 +23,7 @@ set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS packaging/docs.tx
 file(STRINGS packaging/docs.txt docs)
 # The installed manual has all its files below docs/, wherever the source tree keeps them. Its links are changed to match.
 foreach(file README.md CHANGELOG.md LICENSE ${docs})
-  string(REGEX REPLACE "^(packaging|src/web/endpoints)/" "docs/" installed ${file})
+  string(REGEX REPLACE "^(packaging|src/service/endpoints)/" "docs/" installed ${file})
   get_filename_component(folder ${CMAKE_INSTALL_DOCDIR}/${installed} DIRECTORY)
   install(FILES ${file} DESTINATION ${folder} COMPONENT program)
 endforeach()

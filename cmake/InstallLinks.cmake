@@ -9,7 +9,7 @@ set(source_only "\\((\\.\\./)*((include|sdk|src|test)/[^)#]*|CONTRIBUTING\\.md)[
 file(GLOB_RECURSE pages "$ENV{DESTDIR}${DOCDIR}/docs/*.md")
 foreach(page IN LISTS pages ITEMS "$ENV{DESTDIR}${DOCDIR}/README.md" "$ENV{DESTDIR}${DOCDIR}/CHANGELOG.md")
   file(READ "${page}" text)
-  string(REPLACE "src/web/endpoints/openapi.json)" "packaging/openapi.json)" linked "${text}")
+  string(REPLACE "src/service/endpoints/openapi.json)" "packaging/openapi.json)" linked "${text}")
   string(REGEX REPLACE "(\\]\\((\\.\\./)*)\\.\\./${moved}" "\\1" linked "${linked}")
   string(REGEX REPLACE "\\]\\(${moved}" "](docs/" linked "${linked}")
   # If the link's text is the name of the file, the name is not repeated.

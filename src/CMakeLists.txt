@@ -2,7 +2,7 @@
 # own CMakeLists.txt links, and none of a higher layer; test/structure/structure.py checks that.
 
 # The layers are on the include path, so an include names only MODULE/FILE.h.
-set(layers data cluster web server tools)
+set(layers data cluster web service server tools)
 list(TRANSFORM layers PREPEND ${CMAKE_CURRENT_SOURCE_DIR}/)
 
 # coracle_module(MODULE [TARGET NAME] [GENERATED_SOURCE...]) builds all C files in and below the current folder as the

@@ -156,7 +156,7 @@ def read_layers(page: str) -> list[Layer]:
 def layers(page: str) -> str:
     """The layers from the top down, each with its job and its modules."""
     rows = read_layers(page)
-    picture = Picture(900, 64 * len(rows) + 50, "The six layers of src/, and their modules")
+    picture = Picture(900, 64 * len(rows) + 50, "The seven layers of src/, and their modules")
     for number, (name, job, modules) in enumerate(rows):
         y = 44 + 64 * number
         picture.box(450, y, 868, 56)

@@ -136,7 +136,7 @@ static void check_lines(struct node *node, struct slice lines, const char *resul
   FUZZ_CHECK(*results == '\0');
 }
 
-/* Else it is an array, documents over several lines, or no text at all: endpoints/bulk/import_reader.h. */
+/* Else it is an array, documents over several lines, or no text at all: transfer/import_reader.h. */
 static bool is_lines(struct slice text) {
   size_t i = 0;
   if (text.n >= 2 && (text.at[0] == '\0' || text.at[1] == '\0')) return false;

@@ -2,7 +2,7 @@
 
     docs.py SOURCE
 
-SOURCE is the project's folder. openapi.json has every route of src/web/endpoints/routes.c, with its methods and query
+SOURCE is the project's folder. openapi.json has every route of src/service/endpoints/routes.c, with its methods and query
 parameters, and no other. It says of each that needs a right that the answer can be 401. Every code of a problem, with its
 status, is in openapi.json and in the table of docs/reference/errors.md, and no other. The table of
 docs/reference/options.md has the options of "coracle serve --help", with their values and defaults, and no others; that
@@ -40,7 +40,7 @@ def paths_of(text):
 def routes_of(source):
     """({path: {method: set of query parameters}}, {(path, method)} that need a right), of the route table. It has
     neither HEAD nor OPTIONS, which openapi.json states as a rule (test/clients/lib/described.js)."""
-    text = (source / "src/web/endpoints/routes.c").read_text()
+    text = (source / "src/service/endpoints/routes.c").read_text()
     code = "".join(path.read_text() for path in source.glob("src/**/*.c"))
     paths, sets = paths_of(text), {name: set(PARAMETER.findall(rows)) for name, rows in TABLE.findall(code)}
 
@@ -138,7 +138,7 @@ def check_options(shown, page):
 
 
 def check(source, binary=None):
-    document = json.loads((source / "src/web/endpoints/openapi.json").read_text())
+    document = json.loads((source / "src/service/endpoints/openapi.json").read_text())
     yield from check_routes(source, document)
     yield from check_problems(source, document)
     if binary is not None:

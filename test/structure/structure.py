@@ -7,12 +7,13 @@ SOURCE is the project's folder, BUILD a folder in which everything is built. The
 - A module includes and calls only the modules that target_link_libraries() names in its CMakeLists.txt.
 - A module uses no module of a higher layer. Modules do not use each other in a circle, and do not
   include each other's private headers.
+- A module of service/ uses only those that come before it in SERVICE_MODULES.
 - The files of a module in ORDERED_MODULES do not call each other in a circle.
 - A third-party library is used only by the modules that LIBRARIES names for it.
 - Only the modules in SYSTEM_MODULES use files, or the C library's calendar, which reads the host's zone.
 - Every source file is built, with asserts. No file names a path on one person's machine.
 - No file is too long.
-- The endpoints read only the report of a scan.
+- The layers web/ and service/ read only the report of a scan.
 
 Exit status: 0 if all rules hold, 1 if there are violations.
 """
@@ -35,7 +36,8 @@ RAFT_H = "coracle/raft.h"  # the only header of raft/ that other modules may inc
 VERSION_H = "coracle/version.h"  # holds only a number, so every module may include it
 PRIVATE_HEADERS = {"internal.h", "core.h"}  # shared by the files of one module, and hidden from other modules
 
-LAYERS = ["base", "data", "cluster", "web", "server", "tools"]  # from the bottom up
+LAYERS = ["base", "data", "cluster", "web", "service", "server", "tools"]  # from the bottom up
+SERVICE_MODULES = ["tables", "reads", "references", "writes", "declarations", "transfer", "endpoints"]  # likewise
 ORDERED_MODULES = {"api"}  # the files of these modules call each other in one direction only
 
 # The modules that may include a library's header.
@@ -129,6 +131,17 @@ def check_layers(source: Path, uses: Uses) -> Violations:
         for used in sorted(uses[module]):
             if LAYERS.index(folders[used].parts[0]) > LAYERS.index(folder.parts[0]):
                 yield f"src/{folder}/: must not use {folders[used]}/, which is in a higher layer"
+
+
+def check_service_order(source: Path, uses: Uses) -> Violations:
+    for module, folder in sorted(module_folders(source).items()):
+        if folder.parts[0] != "service":
+            continue
+        if module not in SERVICE_MODULES:
+            yield f"src/{folder}/: has no place in SERVICE_MODULES"
+            continue
+        for used in sorted(uses[module] & set(SERVICE_MODULES[SERVICE_MODULES.index(module):])):
+            yield f"src/{folder}/: must not use service/{used}/, which is above it"
 
 
 def check_include_lines(source: Path, uses: Uses) -> Violations:
@@ -239,7 +252,7 @@ def check_lengths(source: Path) -> Violations:
 
 
 def check_scan_reports(source: Path) -> Violations:
-    for path in sorted((source / "src/web").rglob("*.c")):
+    for path in sorted(path for layer in ("web", "service") for path in (source / "src" / layer).rglob("*.c")):
         for number, line in enumerate(path.read_text().splitlines(), 1):
             if re.search(r"\bscans?(\[\w+\])?(->|\.)(plan|stage|method|reader|search|judge|best|among|units)\b", line):
                 yield f"{path.relative_to(source)}:{number}: reads a scan's state; add it to struct scan_report"
@@ -265,6 +278,7 @@ def check(source: Path, build: Path) -> Violations:
     uses = declared_uses(source)
     graphlib.TopologicalSorter(uses).prepare()  # raises an error if the modules use each other in a circle
     yield from check_layers(source, uses)
+    yield from check_service_order(source, uses)
     yield from check_include_lines(source, uses)
     used, owners = read_symbols(source, build)
     yield from check_file_access(used)

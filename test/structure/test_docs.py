@@ -49,7 +49,7 @@ class Docs(unittest.TestCase):
         folder = tempfile.TemporaryDirectory()
         self.addCleanup(folder.cleanup)
         self.source = pathlib.Path(folder.name)
-        self.write("src/web/endpoints/routes.c", ROUTES)
+        self.write("src/service/endpoints/routes.c", ROUTES)
         self.write("src/web/api/parameters.c", PARAMETERS)
         self.write("src/web/api/problem.h", PROBLEMS)
         self.write("src/web/http/fault.h", FAULTS)
@@ -72,7 +72,7 @@ class Docs(unittest.TestCase):
 
     def expect(self, *expected):
         self.write("docs/reference/errors.md", self.page)
-        self.write("src/web/endpoints/openapi.json", json.dumps(self.document))
+        self.write("src/service/endpoints/openapi.json", json.dumps(self.document))
         self.assertEqual(sorted(docs.check(self.source)), sorted(expected))
 
     def test_what_is_documented_passes(self):

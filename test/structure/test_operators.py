@@ -61,7 +61,7 @@ class Operators(unittest.TestCase):
         self.assertEqual(words(r"'(\w+)'", part_of(path, "const takesList", ";")), having("OP_LIST"))
 
     def test_openapi(self):
-        path = "src/web/endpoints/openapi.json"
+        path = "src/service/endpoints/openapi.json"
         self.assertEqual(words(r"(\w+)`", part_of(path, "The operators are `", ".")), IN_URL)
         self.assertEqual(words(r"(\w+)`", part_of(path, "The operators are those of `where`", ".")), ALL - IN_URL)
 

@@ -16,7 +16,8 @@ import structure
 CC = os.environ.get("CC", "cc")
 FOLDERS = {
     folder.split("/")[-1]: folder
-    for folder in "base data/store cluster/raft cluster/replica web/http web/api server/node server/net tools/cmd".split()
+    for folder in """base data/store cluster/raft cluster/replica web/http web/api service/tables service/writes
+        server/node server/net tools/cmd""".split()
 }
 
 
@@ -83,6 +84,24 @@ class Structure(unittest.TestCase):
         self.write("src/data/store/store.c", '#include "coracle/raft.h"\n')
         self.write("src/server/node/node.c", '#include "coracle/raft.h"\n')
         self.expect('src/data/store/store.c:1: store/ includes "coracle/raft.h", but does not link Coracle::raft')
+
+    def test_an_upward_include_within_the_service(self):
+        self.write("src/service/writes/writer.h", '#include "tables/names.h"\n')
+        self.write("src/service/tables/names.h", "")
+        self.link(tables="", writes="tables")
+        self.expect()
+        self.write("src/service/tables/names.h", '#include "writes/writer.h"\n')
+        self.expect('src/service/tables/names.h:1: tables/ includes "writes/writer.h", but does not link Coracle::writes')
+        self.write("src/service/writes/writer.h", "")
+        self.link(tables="writes", writes="")
+        self.expect("src/service/tables/: must not use service/writes/, which is above it")
+
+    def test_the_state_of_a_scan(self):
+        self.link(writes="")
+        for folder in ("web/api", "service/writes"):
+            self.write(f"src/{folder}/page.c", "/* scan->plan */\n")
+        self.expect(*(f"src/{folder}/page.c:1: reads a scan's state; add it to struct scan_report"
+                      for folder in ("web/api", "service/writes")))
 
     def test_a_private_header(self):
         self.write("src/server/node/internal.h", "")

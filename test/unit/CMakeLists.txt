@@ -112,7 +112,7 @@ endfunction()
 
 coracle_support(unit_main FILES unit.c)
 coracle_support(api_client FILES web/api/api_client.c USES Coracle::endpoints PkgConfig::jansson)
-target_compile_definitions(api_client PUBLIC OPENAPI_FILE="${PROJECT_SOURCE_DIR}/src/web/endpoints/openapi.json")
+target_compile_definitions(api_client PUBLIC OPENAPI_FILE="${PROJECT_SOURCE_DIR}/src/service/endpoints/openapi.json")
 coracle_support(certificates FILES server/tls/certificates.c USES Coracle::tls PkgConfig::libcrypto)
 coracle_support(fake_replica FILES web/api/fake_replica.c USES Coracle::replica)
 coracle_support(offline_scene FILES tools/offline/offline_scene.c USES Coracle::auth Coracle::offline coracle_fake_files)

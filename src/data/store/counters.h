@@ -3,7 +3,7 @@
  *
  * COMMAND_RAISE_COUNTER creates a counter. From then on, each new document with a greater number raises it,
  * in the same log entry. Nothing lowers or removes it. The store gives out no numbers; the leader does
- * (endpoints/write/serial_ids.h).
+ * (writes/serial_ids.h).
  *
  * A counter is a document of COUNTERS_COLLECTION, whose body has the decimal digits. */
 #ifndef CORACLE_STORE_COUNTERS_H

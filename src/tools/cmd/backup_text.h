@@ -3,7 +3,7 @@
 #define CORACLE_CMD_BACKUP_TEXT_H
 
 #include "base/bytes.h"
-#include "endpoints/bulk/backup.h"
+#include "transfer/backup.h"
 
 enum backup_verdict {
   BACKUP_EMPTY,

@@ -1,7 +1,7 @@
 /* A route connects a method and a path to an endpoint, and declares what is checked before the endpoint runs.
  *
- * To add an endpoint, write its function and its table of query parameters in a file of endpoints/, declare
- * them in endpoints/endpoints.h, and add a row to endpoints/routes.c. Before it calls the endpoint,
+ * To add an endpoint, write its function and its table of query parameters in a module of service/, declare
+ * them in a header there, and add a row to endpoints/routes.c. Before it calls the endpoint,
  * dispatch.c:
  *
  * 1. checks the origin of a web page (source_checks.c), and finds the route (router.c);

@@ -7,7 +7,7 @@
 
 enum { SHAPE_QUERY_BYTES_MAX = 240 };
 
-/* The list that gives a request its shape (endpoints/shapes.h). */
+/* The list that gives a request its shape (reads/shapes.h). */
 struct listed_shape {
   const void *selection;                 /* identifies the list; never dereferenced */
   uint64_t examined;                     /* number of documents that this list has examined */

@@ -13,7 +13,7 @@ import { withCluster } from '../lib/cluster.js';
 
 const cluster = withCluster();
 const path = (name) => fileURLToPath(new URL(name, import.meta.url));
-const FILE = path('../../../src/web/endpoints/openapi.json');
+const FILE = path('../../../src/service/endpoints/openapi.json');
 const TOOLS = path('../generated/node_modules');
 const STRICT = '--noEmit --strict --skipLibCheck --target es2022 --module esnext --moduleResolution bundler';
 const LIMIT_MS = 300000;

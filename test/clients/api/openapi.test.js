@@ -10,7 +10,7 @@ import { withCluster } from '../lib/cluster.js';
 import { described } from '../lib/described.js';
 
 const cluster = withCluster();
-const FILE = fileURLToPath(new URL('../../../src/web/endpoints/openapi.json', import.meta.url));
+const FILE = fileURLToPath(new URL('../../../src/service/endpoints/openapi.json', import.meta.url));
 
 test('the linter finds nothing', async () => {
   const config = await createConfig({ extends: ['recommended'] });

@@ -4,7 +4,7 @@
 import { readFileSync } from 'node:fs';
 
 export function described() {
-  const file = JSON.parse(readFileSync(new URL('../../../src/web/endpoints/openapi.json', import.meta.url)));
+  const file = JSON.parse(readFileSync(new URL('../../../src/service/endpoints/openapi.json', import.meta.url)));
   for (const operations of Object.values(file.paths)) {
     operations.options = file.paths['/'].options;
     if (!operations.get) continue;

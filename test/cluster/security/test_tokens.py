@@ -25,7 +25,7 @@ from cluster import Maker
 
 TOKENS = int(os.environ.get("CORACLE_TOKENS", "50"))  # that are used at a follower as soon as they are made
 STREAMS = int(os.environ.get("CORACLE_STREAMS", "50"))  # open when their token is removed
-ROUTES = Path(__file__).parents[3] / "src/web/endpoints/routes.c"
+ROUTES = Path(__file__).parents[3] / "src/service/endpoints/routes.c"
 NDJSON, JSON = "application/x-ndjson", "application/json"
 MERGE = "application/merge-patch+json"
 OPTIONS = ["--follower-writes", "forward", "--compact-bytes", "20000"]

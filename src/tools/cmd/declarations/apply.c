@@ -2,10 +2,10 @@
 #include "cmd/declarations/declarations.h"
 #include "cmd/documents/references.h"
 #include "cmd/schema/schema.h"
-#include "endpoints/strict/paths.h"
 #include "schema/completion.h"
 #include "schema/extensions.h"
 #include "store/field_index.h"
+#include "tables/paths.h"
 #include "terminal/clock.h"
 #include "terminal/terminal.h"
 

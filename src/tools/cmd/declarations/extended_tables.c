@@ -2,7 +2,7 @@
  * indexes, the search and the references of a renamed field, so the plan compares them under their new names.
  */
 #include "cmd/declarations/declarations.h"
-#include "endpoints/migration/names.h"
+#include "tables/names.h"
 
 #include <stdio.h>
 

@@ -2,8 +2,8 @@
 
 #include "cmd/documents/output.h"
 #include "cmd/schema/schema.h"
-#include "endpoints/write/patch.h"
 #include "schema/completion.h"
+#include "tables/patch.h"
 #include "terminal/terminal.h"
 #include "json/patch.h"
 

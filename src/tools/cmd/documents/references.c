@@ -6,7 +6,7 @@
 #include "cmd/documents/index.h"
 #include "cmd/documents/output.h"
 #include "cmd/way_back.h"
-#include "endpoints/reference/declaration.h"
+#include "declarations/declaration.h"
 #include "terminal/terminal.h"
 
 #include <stdio.h>

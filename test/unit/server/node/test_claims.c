@@ -7,10 +7,10 @@
 #include <stdlib.h>
 
 #include "base/protocol.h"
-#include "endpoints/write/claims.h"
 #include "node/internal.h"
 #include "node_look.h"
 #include "unit.h"
+#include "writes/claims.h"
 
 #define JOBS "/v1/collections/c"
 #define CLAIM JOBS "?taken:exists=false&sort=rank,-id&limit=1" /* no index has this order, so it scans */

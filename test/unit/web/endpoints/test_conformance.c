@@ -1,8 +1,8 @@
 /* Goal: an endpoint that forgets to check a document cannot propose it. */
 #include "api/proposals.h"
 #include "endpoints/routes.h"
-#include "endpoints/write/conformance.h"
 #include "fake_replica.h"
+#include "tables/conformance.h"
 #include "unit.h"
 
 static void declare(struct replica *replica, const char *schema) {

@@ -1,6 +1,6 @@
 /* The gate stops the commands that a faulty endpoint could build. No request can provoke them. */
-#include "endpoints/integrity/integrity.h"
 #include "fake_replica.h"
+#include "references/integrity.h"
 #include "unit.h"
 
 static void refer_to_lists(struct replica *replica, const char *children) {

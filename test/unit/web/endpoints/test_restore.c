@@ -4,8 +4,8 @@
 #include <stdio.h>
 
 #include "api_client.h"
-#include "endpoints/bulk/backup.h"
 #include "store/unique.h"
+#include "transfer/backup.h"
 
 #define NDJSON "Content-Type: application/x-ndjson\r\n"
 #define REPLACE "/v1/collections?existing=replace&edited=true"

@@ -1,0 +1,382 @@
+#include "reads/binding.h"
+
+#include <assert.h>
+
+#include "api/reads.h"
+#include "base/array.h"
+#include "reads/expansion.h"
+#include "reads/index_advice.h"
+#include "reads/mismatches.h"
+#include "reads/related_parts.h"
+#include "reads/unfinished.h"
+#include "relation/parts.h"
+#include "schema/completion.h"
+#include "tables/conditions.h"
+#include "tables/id_operands.h"
+#include "tables/stale_names.h"
+
+/* These amounts of work are rough estimates. */
+enum {
+  PART_UNITS = 16,
+  STEP_UNITS = 8,
+  CONVERSION_UNITS = 16,
+  MESSAGE_UNITS = 8192,
+  FIRST_UNITS = 16 * 1024
+};
+
+/* A time or an id of the filter as the client wrote it. */
+struct original {
+  struct condition *condition;
+  size_t operand;
+  struct bytes text; /* owned; empty for an id, which keeps its text */
+};
+
+struct binding {
+  struct strict_schema strict; /* Its schema is released once the list is bound. */
+  uint64_t revision;           /* of the schema that the fields below are for */
+  enum { BINDING_NEW, BINDING_CHECKS, BINDING_DONE } stage;
+  ARRAY_OF(struct leaf) leaves; /* the first parts */
+  size_t at;                    /* the next part */
+  struct list_parts invalid_parts, converted;
+  bool has_cut_time;
+  ARRAY_OF(struct original) originals;
+};
+
+static void add_part(struct list_parts *parts, size_t part) {
+  assert(part < LIST_PARTS_MAX);
+  parts->bits[part / 64] |= UINT64_C(1) << part % 64;
+}
+
+/* ---- Converting times and ids ---- */
+
+/* Returns the length of the converted value, or 0 if it stays. */
+static size_t convert(const struct operand *o, char time[TIME_BYTES + 1]) {
+  const struct slice text = slice_of_bytes(&o->text);
+  return o->is_text && !time_is_stored(text) ? time_convert(text, time) : 0;
+}
+
+bool filter_has_convertible_value(const struct filter *filter) {
+  char time[TIME_BYTES + 1];
+  for (; filter != NULL; filter = filter->next) {
+    for (const struct condition *c = filter->conditions; c != NULL; c = c->next) {
+      if (filter_has_convertible_value(c->filters)) return true;
+      for (size_t i = 0; i < c->operands_n; i++) {
+        if (convert(&c->operands[i], time) > 0) return true;
+        if (!condition_is_on_id(c)) continue;
+        if (id_operand_lacks_type(c, i, JSON_NUMBER) || id_operand_lacks_type(c, i, JSON_STRING)) return true;
+      }
+    }
+  }
+  return false;
+}
+
+static void convert_times(struct binding *b, struct condition *c, const uint8_t *seed, size_t *budget) {
+  const size_t before = b->originals.n;
+  for (size_t i = 0; i < c->operands_n; i++) {
+    char time[TIME_BYTES + 1];
+    size_t n = convert(&c->operands[i], time);
+    if (n > TIME_BYTES && schema_is_table(b->strict.held.schema)) {
+      n = TIME_BYTES;
+      b->has_cut_time = true;
+    }
+    if (n > 0)
+      *ARRAY_PUSH(b->originals) =
+          (struct original){c, i, condition_replace_string(c, i, (struct slice){time, n})};
+  }
+  if (b->originals.n == before) return;
+  condition_refresh(c, seed);
+  add_part(&b->converted, b->at);
+  budget_spend(budget, c->operands_n * CONVERSION_UNITS);
+}
+
+static void convert_ids(struct binding *b, struct condition *c, const uint8_t *seed, size_t *budget) {
+  const enum json_type type = id_operands_wanted_type(b->strict.held.schema, budget);
+  const size_t before = b->originals.n;
+  if (type == JSON_NULL) return;
+  budget_spend(budget, c->operands_n * CONVERSION_UNITS);
+  for (size_t i = 0; i < c->operands_n; i++)
+    if (id_operand_lacks_type(c, i, type))
+      *ARRAY_PUSH(b->originals) = (struct original){.condition = c, .operand = i};
+  if (b->originals.n == before) return;
+  for (size_t i = before; i < b->originals.n; i++) id_operand_convert(c, b->originals.at[i].operand);
+  condition_refresh(c, seed);
+  add_part(&b->converted, b->at);
+}
+
+static void convert_leaf(struct binding *b, const struct leaf *leaf, const uint8_t *seed, size_t *budget) {
+  const struct schema *schema = b->strict.held.schema;
+  if (leaf_compares_times(schema, leaf))
+    convert_times(b, leaf->condition, seed, budget);
+  else if (leaf->scope == schema_document_type(schema) && condition_is_on_id(leaf->condition))
+    convert_ids(b, leaf->condition, seed, budget);
+}
+
+static void unbind(struct binding *b, const uint8_t *seed, size_t *budget) {
+  budget_spend(budget, (size_t)b->originals.n * CONVERSION_UNITS);
+  while (b->originals.n > 0) {
+    struct original *o = &b->originals.at[--b->originals.n];
+    if (o->text.n == 0) {
+      id_operand_restore(o->condition, o->operand);
+    } else {
+      struct bytes converted = condition_replace_string(o->condition, o->operand, slice_of_bytes(&o->text));
+      bytes_close(&converted);
+      bytes_close(&o->text);
+    }
+    /* The values of one condition lie together, so it is refreshed once, after all are restored. */
+    if (b->originals.n == 0 || o[-1].condition != o->condition) condition_refresh(o->condition, seed);
+  }
+  b->stage = BINDING_NEW;
+  b->at = 0;
+  b->leaves.n = 0;
+  b->has_cut_time = false;
+  b->invalid_parts = (struct list_parts){{0}};
+  b->converted = (struct list_parts){{0}};
+}
+
+void binding_free(struct binding *b) {
+  if (b == NULL) return;
+  for (size_t i = 0; i < b->originals.n; i++) bytes_close(&b->originals.at[i].text);
+  strict_schema_close(&b->strict);
+  free(b->originals.at);
+  free(b->leaves.at);
+  free(b);
+}
+
+/* ---- The parts ---- */
+
+static void add_leaves(struct binding *b, const struct filter *filter, const struct field_type *scope,
+                       size_t *budget) {
+  const struct path_check silent = {.schema = b->strict.held.schema};
+  for (; filter != NULL; filter = filter->next) {
+    for (struct condition *c = filter->conditions; c != NULL; c = c->next) {
+      const struct field_type *values = path_follow(&silent, scope, c->field, true);
+      budget_spend(budget, c->field.n * STEP_UNITS);
+      if (c->op != OPERATOR_OR) *ARRAY_PUSH(b->leaves) = (struct leaf){c, scope, values};
+      if (c->op == OPERATOR_ANY)
+        values = field_type_of_element(silent.schema, values, FIELD_TYPE_ANY_ELEMENT);
+      add_leaves(b, c->filters, values, budget);
+    }
+  }
+}
+
+/* Edges are compared as text. So one for times must begin like a stored time, as the clients' edges do. */
+static bool edge_fits(const struct path_check *p, struct json_path path, unsigned kinds, struct slice edge) {
+  enum { MARK_BYTES = sizeof BUCKET_DAY_MARK - 1 };
+  if ((kinds >> json_type(edge) & 1) != 0) return true;
+  if (json_type(edge) != JSON_STRING || (kinds & KIND_STRING) == 0)
+    return path_refuse(p, path, kinds, "The edge %.*s of buckets has another type. %s", (int)edge.n, edge.at,
+                       (kinds & KIND_STRING) != 0 ? "Put the edges in double quotes."
+                                                  : "Give numbers, or leave out buckets.");
+  struct slice text = {edge.at + 1, edge.n - 2};
+  char time[TIME_BYTES + 1] = TIME_EXAMPLE;
+  if (text.n > MARK_BYTES && memcmp(text.at + text.n - MARK_BYTES, BUCKET_DAY_MARK, MARK_BYTES) == 0)
+    text.n -= MARK_BYTES;
+  if (time_has_stored_form(text)) return true;
+  time_convert(text, time);
+  return path_refuse(p, path, kinds,
+                     "The edge %.*s of buckets is not converted. Write it as it is stored, such as \"%.*s\".",
+                     (int)edge.n, edge.at, (kinds & KIND_TIME) != 0 ? TIME_BYTES : DATE_BYTES, time);
+}
+
+/* Groups and totals take the elements of an array. */
+static bool column_fits(const struct path_check *p, const struct grouping *g, size_t number, size_t *budget) {
+  const struct group_column *column = &g->columns[number];
+  if (column->kind == COLUMN_COUNT) return true;
+  const struct json_path path = path_joined(&g->paths.paths[column->field.path], column->field.rest);
+  const struct field_type *values = path_follow(p, schema_document_type(p->schema), path, true);
+  const unsigned kinds =
+      values->kinds | field_type_of_element(p->schema, values, FIELD_TYPE_ANY_ELEMENT)->kinds;
+  if (kinds == 0) return false;
+  if (column_types[column->kind].accumulator == KEEPS_SUM && (kinds & KIND_NUMBER) == 0)
+    return path_refuse(p, path, values->kinds, "Give %s a field with numbers.",
+                       column_types[column->kind].name);
+  if (number != 0) return true; /* The edges of buckets apply to the first column. */
+  for (size_t i = 0; i < g->edges_n; i++) {
+    if (!edge_fits(p, path, kinds, g->edges[i])) return false;
+    budget_spend(budget, STEP_UNITS);
+  }
+  return true;
+}
+
+static bool expansion_fits(const struct path_check *p, const struct expansions *all, size_t number) {
+  const struct query_field field = all->all[number].field;
+  const struct json_path path = path_joined(&all->paths.paths[field.path], field.rest);
+  const unsigned kinds = path_follow(p, schema_document_type(p->schema), path, true)->kinds;
+  if (kinds == 0) return false; /* path_follow() has refused the path. */
+  if ((kinds & (KIND_STRING | KIND_NUMBER)) != 0) return true;
+  const char *text = PATH_TEXT(path);
+  if ((kinds & KIND_ARRAY) == 0) return path_refuse(p, path, kinds, "Give expand a field with ids.");
+  return path_refuse(p, path, kinds, "To expand its elements, write \"%s%s\".", text,
+                     text[0] == '/' ? "/*" : ".*");
+}
+
+/* Returns true if *part is among the next `n` parts, and otherwise moves behind them. */
+static bool is_among(size_t *part, size_t n) {
+  if (*part < n) return true;
+  *part -= n;
+  return false;
+}
+
+/* Checks the binding's next part, and sets *fits. Returns false behind the last part. */
+static bool check_part(const struct list_parameters *listing, const struct path_check *p, const uint8_t *seed,
+                       size_t *budget, bool *fits) {
+  const struct binding *b = listing->binding;
+  const struct query *q = &listing->selection.query;
+  const struct grouping *grouping = listing->selection.grouping;
+  const struct field_type *document = schema_document_type(p->schema);
+  size_t i = b->at;
+  if (is_among(&i, b->leaves.n))
+    *fits = related_condition_fits(p, b->leaves.at[i].condition) &&
+            leaf_fits(p, b->leaves.at, b->leaves.n, i, seed, budget);
+  else if (is_among(&i, q->keys_n))
+    *fits = path_follow(p, document, q->paths.paths[q->keys[i].path], false)->kinds != 0;
+  else if (is_among(&i, q->fields.n))
+    *fits = part_find_join(listing->part, &q->fields.paths[i]) != NULL ||
+            path_follow(p, document, q->fields.paths[i], true)->kinds != 0;
+  else if (is_among(&i, q->searched_n))
+    *fits =
+        path_follow(p, document, path_joined(&q->paths.paths[q->searched[i].path], q->searched[i].rest), true)
+            ->kinds != 0;
+  else if (grouping != NULL && is_among(&i, grouping->columns_n))
+    *fits = column_fits(p, grouping, i, budget);
+  else if (listing->expansions != NULL && is_among(&i, listing->expansions->n))
+    *fits = expansion_fits(p, listing->expansions, i);
+  else if (listing->part != NULL && is_among(&i, 1))
+    *fits = related_part_fits(p, listing->part);
+  else
+    return false;
+  return true;
+}
+
+/* ---- Binding ---- */
+
+/* `refusable` is NULL for all parts. A refusal leaves the binding at its part, so the next call repeats it.
+ */
+static enum schema_result check_parts(struct list_parameters *listing, const struct exchange *x,
+                                      struct slice collection, const struct list_parts *refusable,
+                                      size_t *budget, struct error *error) {
+  struct binding *b = listing->binding;
+  const struct schema *schema = b->strict.held.schema;
+  if (b->stage == BINDING_NEW)
+    add_leaves(b, listing->selection.query.filter, schema_document_type(schema), budget);
+  b->stage = BINDING_CHECKS;
+  for (; *budget > 0; b->at++) {
+    const bool may_refuse = refusable == NULL || (refusable->bits[b->at / 64] >> b->at % 64 & 1) != 0;
+    const struct path_check p = {schema, collection, may_refuse ? error : NULL};
+    bool fits;
+    const bool has_part = check_part(listing, &p, x->api->secret, budget, &fits);
+    if (!has_part) return SCHEMA_VALID;
+    if (!fits && may_refuse) {
+      budget_spend(budget, MESSAGE_UNITS);
+      return SCHEMA_INVALID;
+    }
+    budget_spend(budget, PART_UNITS);
+    /* An invalid part that may not be refused stays in use, so its times are converted too. */
+    if (!fits) add_part(&b->invalid_parts, b->at);
+    if (b->at < b->leaves.n) convert_leaf(b, &b->leaves.at[b->at], x->api->secret, budget);
+  }
+  return SCHEMA_MORE;
+}
+
+bool list_is_bound(const struct list_parameters *listing, const struct exchange *x, struct slice collection) {
+  const struct binding *b = listing->binding;
+  const uint64_t revision = strict_schema_revision(x, collection);
+  return b == NULL ? revision == 0 : b->revision == revision && b->stage == BINDING_DONE;
+}
+
+/* A list that was bound leniently may have a part that the caller refuses. `refusable` is NULL for all parts.
+ */
+static bool has_refusable_part(const struct binding *b, const struct list_parts *refusable) {
+  for (size_t i = 0; b != NULL && i < LIST_PARTS_MAX / 64; i++)
+    if ((b->invalid_parts.bits[i] & (refusable != NULL ? refusable->bits[i] : UINT64_MAX)) != 0) return true;
+  return false;
+}
+
+enum schema_result list_bind_parts(struct list_parameters *listing, const struct exchange *x,
+                                   struct slice collection, const struct list_parts *refusable,
+                                   size_t *budget, struct error *error) {
+  if (list_is_bound(listing, x, collection) && !has_refusable_part(listing->binding, refusable))
+    return SCHEMA_VALID;
+  if (*budget == 0) return SCHEMA_MORE;
+  if (listing->is_shared) index_advice_cancel(x->api);
+  if (listing->binding == NULL) listing->binding = memory_zalloc(sizeof *listing->binding);
+  struct binding *b = listing->binding;
+  enum schema_result result = strict_schema_load(&b->strict, x, collection, budget, error);
+  if (b->revision != b->strict.revision || b->stage == BINDING_DONE) unbind(b, x->api->secret, budget);
+  b->revision = b->strict.revision;
+  if (result == SCHEMA_VALID && b->revision != 0)
+    result = check_parts(listing, x, collection, refusable, budget, error);
+  if (result != SCHEMA_VALID) return result;
+  b->stage = BINDING_DONE;
+  strict_schema_close(&b->strict);
+  return SCHEMA_VALID;
+}
+
+enum schema_result list_bind(struct list_parameters *listing, const struct exchange *x,
+                             struct slice collection, size_t *budget, struct error *error) {
+  if (listing == NULL) return SCHEMA_VALID;
+  enum schema_result result =
+      listing->relations != NULL ? related_parts_bind(listing, x, budget, error) : SCHEMA_VALID;
+  if (result == SCHEMA_VALID) result = list_bind_parts(listing, x, collection, NULL, budget, error);
+  if (result != SCHEMA_VALID) return result;
+  mismatches_warn(listing, x, collection, budget);
+  const uint64_t since = names_index_of(x, UINT64_MAX);
+  if (!query_keeps_its_names(x, collection, &listing->selection.query, since, error)) return SCHEMA_INVALID;
+  if (listing->binding == NULL) return SCHEMA_VALID;
+  return list_check_filling(listing, x, collection, error) ? SCHEMA_VALID : SCHEMA_INVALID;
+}
+
+bool list_bind_leniently(struct list_parameters *listing, const struct exchange *x, struct slice collection,
+                         size_t *budget) {
+  struct error ignored;
+  return list_bind_parts(listing, x, collection, &(struct list_parts){{0}}, budget, &ignored) != SCHEMA_MORE;
+}
+
+struct list_parts list_invalid_parts(const struct list_parameters *listing) {
+  return listing->binding != NULL ? listing->binding->invalid_parts : (struct list_parts){{0}};
+}
+
+struct list_parts list_converted_parts(const struct list_parameters *listing) {
+  return listing->binding != NULL ? listing->binding->converted : (struct list_parts){{0}};
+}
+
+bool list_has_cut_time(const struct list_parameters *listing) {
+  return listing->binding != NULL && listing->binding->has_cut_time;
+}
+
+/* ---- A read that has no job yet ---- */
+
+struct binding_job {
+  struct job job;
+  size_t collection_bytes;
+  char collection[];
+};
+
+static enum api_action binding_job_step(struct exchange *x, struct job *job, size_t *budget) {
+  const struct binding_job *j = CONTAINER_OF(job, struct binding_job, job);
+  struct error repeated_later;
+  if (list_bind(ensure_list_parameters(x), x, (struct slice){j->collection, j->collection_bytes}, budget,
+                &repeated_later) == SCHEMA_MORE)
+    return API_WORKING;
+  job_close(x->replica, x->call);
+  return read_run_again(x);
+}
+
+static void binding_job_release(struct job *job) {
+  free(CONTAINER_OF(job, struct binding_job, job));
+}
+
+bool list_bind_request(struct exchange *x, enum api_action *action) {
+  static const struct job_type type = {.step = binding_job_step, .release = binding_job_release};
+  struct error error;
+  size_t budget = FIRST_UNITS;
+  const enum schema_result result = list_bind(ensure_list_parameters(x), x, x->collection, &budget, &error);
+  x->call->units += FIRST_UNITS - budget;
+  if (result == SCHEMA_INVALID) *action = respond_error(&x->response, &error);
+  if (result != SCHEMA_MORE) return result == SCHEMA_VALID;
+  struct binding_job *j = memory_zalloc(sizeof *j + x->collection.n);
+  j->collection_bytes = x->collection.n;
+  memcpy(j->collection, x->collection.at, x->collection.n);
+  *action = job_begin(x, &j->job, &type);
+  return false;
+}

@@ -1,0 +1,613 @@
+/* Parses the query parameters that filter, sort and page a list into a struct list_parameters. The changes
+ * endpoint takes the same filters. Parameters that start with an underscore are those of json-server 0.17,
+ * which some front-end libraries send. */
+#include "reads/list_parameters.h"
+
+#include <ctype.h>
+#include <inttypes.h>
+#include <stdlib.h>
+
+#include "api/content.h"
+#include "api/parameters.h"
+#include "base/memory.h"
+#include "reads/binding.h"
+#include "reads/expansion.h"
+#include "reads/ranked_cursor.h"
+#include "reads/related.h"
+#include "reads/related_parts.h"
+
+enum { LIMIT_DEFAULT = 100, JSON_SERVER_LIMIT_DEFAULT = 10 };
+enum { CURSOR_BYTES_USUAL = 1024 }; /* space that a link leaves for its paging parameters, if it can */
+
+static void list_parameters_release(struct attachment *attachment) {
+  struct list_parameters *listing = CONTAINER_OF(attachment, struct list_parameters, attachment);
+  if (listing->is_shared) {
+    listing->is_shared = false;
+    return;
+  }
+  related_parts_free(listing);
+  binding_free(listing->binding);
+  selection_close(&listing->selection);
+  expansions_free(listing->expansions);
+  bytes_close(&listing->link);
+  free(listing);
+}
+
+static const struct attachment_type list_parameters_type = {.release = list_parameters_release};
+
+static struct list_parameters *find_list_parameters(const struct exchange *x) {
+  struct attachment *found = attachment_find(x->call, &list_parameters_type);
+  return found != NULL ? CONTAINER_OF(found, struct list_parameters, attachment) : NULL;
+}
+
+const struct list_parameters *list_parameters_of(const struct exchange *x) {
+  return find_list_parameters(x);
+}
+
+struct list_parameters *ensure_list_parameters(struct exchange *x) {
+  struct list_parameters *listing = find_list_parameters(x);
+  if (listing == NULL) {
+    listing = memory_zalloc(sizeof *listing);
+    attachment_add(x->call, &listing->attachment, &list_parameters_type);
+  }
+  return listing;
+}
+
+uint64_t list_max_documents(const struct exchange *x) {
+  return parameter_number(x, "limit", x->media & MEDIA_EXPORTS ? UINT64_MAX : LIMIT_DEFAULT);
+}
+
+/* ---- Parsing each parameter ---- */
+
+static bool reject_parameter(const struct exchange *x, const char *message) {
+  return reject_request(x, PROBLEM_INVALID_PARAMETER, "%s", message);
+}
+
+/* Returns `is_valid`. If it is false, rejects the request with `message`. Frees `message` in either case. */
+static bool reject_unless_valid(const struct exchange *x, bool is_valid, struct bytes *message) {
+  if (!is_valid) reject_parameter(x, bytes_text(message));
+  bytes_close(message);
+  return is_valid;
+}
+
+static bool has_json_server_page(const struct exchange *x) {
+  return parameter_is_given(x, "_start") || parameter_is_given(x, "_end") || parameter_is_given(x, "_page") ||
+         parameter_is_given(x, "_limit");
+}
+
+/* In a request with json-server's paging or sorting parameters, any field name is a filter. */
+static bool is_json_server_request(const struct exchange *x) {
+  return has_json_server_page(x) || parameter_is_given(x, "_sort");
+}
+
+/* Returns true for group, sum, min, max, avg and buckets. */
+static bool is_group_parameter(struct slice name) {
+  for (size_t kind = 0; kind < COLUMN_KINDS; kind++)
+    if (kind != COLUMN_COUNT && slice_is(name, column_types[kind].name)) return true;
+  return slice_is(name, "buckets");
+}
+
+static bool asks_for_groups(const struct exchange *x) {
+  for (size_t i = 0; i < x->request->parameters_n; i++)
+    if (is_group_parameter(x->request->parameters[i].name)) return !is_json_server_request(x);
+  return false;
+}
+
+/* Validates ?limit=. Only a JSON page has a maximum, because exports and groups are streamed. */
+static bool read_limit(struct exchange *x, struct slice name, struct slice value) {
+  const bool is_export = x->media & MEDIA_EXPORTS || asks_for_groups(x);
+  uint64_t limit;
+  return (slice_to_u64(value, &limit) && limit >= 1 && (is_export || limit <= LIST_LIMIT_MAX)) ||
+         parameter_reject_value(x, name, value, is_export ? "a number from 1 on" : "a number from 1 to 1000");
+}
+
+/* Parses ?sort=, ?fields= or ?q=. Other options are only accepted here; list_parse_parameters() reads
+ * them. */
+static bool read_list_option(struct exchange *x, struct slice name, struct slice value) {
+  struct query *query = &ensure_list_parameters(x)->selection.query;
+  struct bytes message = {0};
+  if (slice_is(name, "sort") && !asks_for_groups(x))
+    return reject_unless_valid(x, query_set_order(query, value, &message), &message);
+  if (slice_is(name, "fields"))
+    return reject_unless_valid(x, query_set_fields(query, value, &message), &message);
+  if (slice_is(name, "q")) return reject_unless_valid(x, query_set_search(query, value, &message), &message);
+  return true;
+}
+
+static bool read_with(struct exchange *x, struct slice name, struct slice value) {
+  struct selection *s = &ensure_list_parameters(x)->selection;
+  for (struct slice list = value.n > 0 ? value : slice_of(""), item; query_next_item(&list, &item);) {
+    if (slice_is(item, "revision"))
+      s->with_revision = true;
+    else if (slice_is(item, "expires_in"))
+      s->with_expiry = true;
+    else if (slice_is(item, "score"))
+      s->with_score = true;
+    else
+      return parameter_reject_value(x, name, value, "revision, expires_in or score, or several with commas");
+  }
+  return true;
+}
+
+/* Turns where=price:lt=5 into the name "price:lt" and the value "5", for generated clients, which can only
+ * send fixed parameter names. A value of another form is left alone, since a field may be called "where". */
+static void parse_where_parameter(struct slice *name, struct slice *value) {
+  const char *equals = value->n > 0 ? memchr(value->at, '=', value->n) : NULL, *op = equals;
+  if (equals == NULL) return;
+  while (op > value->at && isalpha((unsigned char)op[-1])) op--;
+  if (op == value->at || op[-1] != ':') return;
+  *name = (struct slice){value->at, (size_t)(equals - value->at)};
+  *value = (struct slice){equals + 1, value->n - name->n - 1};
+}
+
+/* Reads ?explain=. No parameter table has it, because in a json-server request it filters on a field. */
+static bool read_explain(struct exchange *x, struct slice name, struct slice value) {
+  if (slice_is(value, "false")) return true;
+  if (!slice_is(value, "true")) return parameter_reject_value(x, name, value, "true or false");
+  if (x->media & MEDIA_EXPORTS)
+    return reject_parameter(
+        x, "The parameter explain is for pages, not for exports. Send Accept: application/json.");
+  ensure_list_parameters(x)->explains = true;
+  return true;
+}
+
+/* Reads ?search=. Like ?explain=, it filters on a field in a json-server request. */
+static bool read_search(struct exchange *x, struct slice fields) {
+  struct bytes message = {0};
+  if (!parameter_is_given(x, "q"))
+    return reject_parameter(x, "The parameter search names the fields that q searches, as in "
+                               "q=printer&search=subject,body. Put the words to find into q.");
+  return reject_unless_valid(
+      x, query_set_searched(&ensure_list_parameters(x)->selection.query, fields, &message), &message);
+}
+
+/* Reads ?expand=. It too filters on a field in a json-server request. */
+static bool read_expand(struct exchange *x, struct slice list) {
+  struct list_parameters *listing = ensure_list_parameters(x);
+  struct error error;
+  if (x->route->method != HTTP_GET_ || x->collection.at == NULL || x->media & MEDIA_EXPORTS ||
+      asks_for_groups(x))
+    return reject_parameter(x, "The parameter expand is only for reading pages of documents as JSON, not for "
+                               "groups, exports or changes. Leave it out.");
+  if (listing->expansions != NULL)
+    return reject_parameter(x, "The parameter expand is given twice; give it once, with commas.");
+  listing->expansions = expansions_parse(list, &error);
+  return listing->expansions != NULL || reject_request(x, error.problem, "%s", error.detail);
+}
+
+bool list_has_filter_in_body(const struct exchange *x) {
+  return x->route->method != HTTP_GET_ && slice_is(http_request_parameter(x->request, "filter"), "body");
+}
+
+static bool require_only_once(const struct exchange *x, struct slice name) {
+  size_t given = 0;
+  for (size_t i = 0; i < x->request->parameters_n; i++)
+    given += slice_equal(x->request->parameters[i].name, name);
+  return given == 1 ||
+         reject_request(x, PROBLEM_INVALID_PARAMETER, "The parameter %.*s is given twice; give it once.",
+                        (int)name.n, name.at);
+}
+
+/* Reads ?match= together with ?words=. They too filter on fields in a json-server request. */
+static bool read_match(struct exchange *x, struct slice name, struct slice text) {
+  enum { UNITS_PER_BYTE = 4 };
+  if (x->route->method != HTTP_GET_ || x->collection.at == NULL)
+    return reject_parameter(x,
+                            "The parameters match and words are only for reading a collection, since nodes "
+                            "of different builds may stem words differently. Use q or filters here.");
+  if (!require_only_once(x, name)) return false;
+  if (slice_is(name, "words"))
+    return parameter_is_given(x, "match") ||
+           reject_parameter(x, "The parameter words is for a search, as in match=red+lamp&words=any. To "
+                               "filter by a field of that name, write words:eq=VALUE.");
+
+  enum match_mode mode = MATCH_ALL;
+  if (parameter_equals(x, "words", "any"))
+    mode = MATCH_ANY;
+  else if (parameter_equals(x, "words", "typing"))
+    mode = MATCH_TYPING;
+  else if (parameter_is_given(x, "words") && !parameter_equals(x, "words", "all"))
+    return parameter_reject_value(x, slice_of("words"), parameter_text(x, "words"), "all, any or typing");
+  struct selection *s = &ensure_list_parameters(x)->selection;
+  s->query.has_match = true;
+  s->match = memory_alloc(sizeof *s->match);
+  x->call->units += UNITS_PER_BYTE * text.n;
+  return match_query_parse(s->match, text, mode) ||
+         reject_request(x, PROBLEM_INVALID_PARAMETER,
+                        "The parameter match can have at most %d words; in a script without spaces, each "
+                        "character counts as one. Search for a shorter text.",
+                        MATCH_WORDS_MAX);
+}
+
+static bool is_query(const struct exchange *x) {
+  return x->route->method == HTTP_GET_ && x->collection.at != NULL;
+}
+
+static struct relations *ensure_relations(struct exchange *x) {
+  struct list_parameters *listing = ensure_list_parameters(x);
+  if (listing->relations == NULL) {
+    listing->relations = relations_new(x->collection, &listing->selection, x->api->secret);
+    listing->part = listing->relations->parts[0];
+  }
+  return listing->relations;
+}
+
+/* Reads ?join=. It too filters on a field in a json-server request. */
+static bool read_join(struct exchange *x, struct slice name, struct slice value) {
+  struct bytes message = {0};
+  struct json_error syntax;
+  if (!is_query(x) || x->media & MEDIA_EXPORTS || asks_for_groups(x))
+    return reject_parameter(x, "The parameter join is only for reading pages of documents as JSON, not for "
+                               "groups, exports or changes. Leave it out.");
+  if (parameter_is_given(x, "expand"))
+    return reject_parameter(
+        x, "The parameters join and expand cannot be combined. Replace expand by a join with one.");
+  if (!require_only_once(x, name)) return false;
+  if (value.n > FILTER_BYTES_MAX || !json_check(value, x->api->secret, &syntax))
+    return reject_parameter(x, "The parameter join must be JSON of at most 1 MiB, as in "
+                               "join={\"owner\":{\"one\":\"users\",\"by\":\"ownerId\"}}. To filter by a "
+                               "field of that name, write join:eq=VALUE.");
+  return reject_unless_valid(x, relations_add_joins(ensure_relations(x), value, &message), &message);
+}
+
+/* Reads ?filter= or ?collation=. They too filter on fields in a json-server request. */
+static bool read_filter_option(struct exchange *x, struct slice name, struct slice value) {
+  struct query *query = &ensure_list_parameters(x)->selection.query;
+  struct bytes message = {0};
+  struct json_error syntax;
+  if (!require_only_once(x, name)) return false;
+  if (slice_is(name, "collation"))
+    return parameter_is_given(x, "sort") || asks_for_groups(x)
+               ? reject_unless_valid(x, query_set_collation(query, value, &message), &message)
+               : reject_parameter(x, "The parameter collation is for the order, as in sort=name&collation="
+                                     "caseless. To ignore case in a filter, use eqCaseless.");
+  if (list_has_filter_in_body(x)) {
+    query_require_protocol(query, PROTOCOL_JSON_FILTERS);
+    return true;
+  }
+  /* query_add_json() refuses a longer text without reading it. */
+  if (value.n <= FILTER_BYTES_MAX && !json_check(value, x->api->secret, &syntax)) {
+    struct error error;
+    body_describe_syntax_error(&syntax, &error);
+    return reject_request(
+        x, PROBLEM_INVALID_PARAMETER,
+        "The parameter filter must be JSON, as in filter={\"price\":{\"lt\":5}}. %s To filter "
+        "by a field of that name, write filter:eq=VALUE.",
+        error.detail);
+  }
+  /* Most filters need no parts. An escape may hide the name, though. */
+  const bool may_have_has =
+      memmem(value.at, value.n, "$has", strlen("$has")) != NULL || memchr(value.at, '\\', value.n) != NULL;
+  const bool is_valid = is_query(x) && may_have_has
+                            ? relations_add_filter(ensure_relations(x), value, &message)
+                            : query_add_json(query, value, &message);
+  return reject_unless_valid(x, is_valid, &message);
+}
+
+/* Accepts ?group=, ?sum= and the like, which read_grouping() parses. They too are in no parameter table. */
+static bool accept_group_parameter(struct exchange *x, struct slice name) {
+  size_t given = 0;
+  if (x->route->method != HTTP_GET_ || x->collection.at == NULL)
+    return reject_request(x, PROBLEM_INVALID_PARAMETER,
+                          "The parameter %.*s is only valid in a GET of a collection.", (int)name.n, name.at);
+  for (size_t i = 0; i < x->request->parameters_n; i++)
+    given += slice_equal(x->request->parameters[i].name, name);
+  ensure_list_parameters(x);
+  return given == 1 || reject_request(x, PROBLEM_INVALID_PARAMETER,
+                                      "The parameter %.*s is given twice; give it once, with commas.",
+                                      (int)name.n, name.at);
+}
+
+/* Returns Coracle's form of a parameter that other systems have, or NULL. */
+static const char *advice_for_foreign_parameter(struct slice name) {
+  static const struct {
+    const char *names, *advice;
+  } forms[] = {
+      {"groupBy,group_by,group-by,groups,by,distinct,facet,facets,facet_by,countBy,aggregate,apply",
+       "For a count of each value, write group=FIELD. Totals are sum=FIELD, and likewise min, max and avg."},
+      {"average,mean,minimum,maximum",
+       "Totals are written as sum=FIELD, min=FIELD, max=FIELD and avg=FIELD."},
+      {"expand,embed,include,populate,lookup,join", "To add the documents that a field refers to, write "
+                                                    "expand=FIELD:COLLECTION, such as expand=user:users."},
+      {"bucket,boundaries,histogram,bins", "For a histogram, write group=FIELD&buckets=0,10,100."},
+      {"having", "Groups cannot be filtered, but sort=-count&limit=10 returns the ten largest."},
+      {"select", "To choose fields, write fields=a,b. For counts and totals, write group=FIELD&sum=FIELD."},
+      {"or", "For alternatives, add :or to each filter, as in assignee:eq:or=u1&requester:eq:or=u1."},
+      {"searchFields,search_fields,searchIn,query_by",
+       "To search only some fields, write q=WORDS&search=FIELD,FIELD."},
+  };
+  if (name.n > 0 && (name.at[0] == '$' || name.at[0] == '_')) name = (struct slice){name.at + 1, name.n - 1};
+  const char *bracket = name.n > 0 ? memchr(name.at, '[', name.n) : NULL;
+  if (bracket != NULL) name.n = (size_t)(bracket - name.at);
+  for (size_t i = 0; i < sizeof forms / sizeof *forms; i++)
+    if (header_has_item(slice_of(forms[i].names), name)) return forms[i].advice;
+  if (is_group_parameter(name)) return forms[0].advice;
+  return bracket != NULL
+             ? "A filter is written as FIELD:OPERATOR=VALUE, such as price:lt=5, status:notIn=a,b "
+               "or comments.*.by:eq=u1."
+             : NULL;
+}
+
+/* Reads a parameter that no parameter table names. It is a filter if it has an operator, as in price:lt=5, or
+ * is "id". */
+static bool read_filter(struct exchange *x, struct slice name, struct slice value) {
+  struct bytes message = {0};
+  if (slice_is(name, "where")) parse_where_parameter(&name, &value);
+  if (name.n > 0 && memchr(name.at, ':', name.n) != NULL)
+    return reject_unless_valid(
+        x, query_add_condition(&ensure_list_parameters(x)->selection.query, name, value, &message), &message);
+  if (slice_is(name, "id") || (name.n > 0 && name.at[0] != '_' && is_json_server_request(x)))
+    return reject_unless_valid(
+        x, query_add_plain(&ensure_list_parameters(x)->selection.query, name, value, &message), &message);
+  if (slice_is(name, "explain") && x->collection.at != NULL) return read_explain(x, name, value);
+  if (slice_is(name, "search")) return read_search(x, value);
+  if (slice_is(name, "match") || slice_is(name, "words")) return read_match(x, name, value);
+  if (slice_is(name, "join")) return read_join(x, name, value);
+  if (slice_is(name, "expand")) return read_expand(x, value);
+  if (is_group_parameter(name)) return accept_group_parameter(x, name);
+  if (slice_is(name, "filter") || slice_is(name, "collation")) return read_filter_option(x, name, value);
+  /* The parameter is invalid. The rest only chooses the most helpful message. */
+  const char *advice = advice_for_foreign_parameter(name);
+  if (advice != NULL)
+    return reject_request(x, PROBLEM_INVALID_PARAMETER, "%.*s is not a parameter of this request. %s",
+                          (int)name.n, name.at, advice);
+  if (slice_is(name, "where"))
+    return reject_parameter(x, "The parameter where takes one filter, as in where=price:lt=5.");
+  if (x->collection.at == NULL)
+    return parameter_reject_unknown(x, name,
+                                    "The valid parameters are since, collection, wait_ms, fields, q, search, "
+                                    "filter, and filters such as price:lt=5.");
+  bytes_printf(&message, "To filter by a field of that name, write %.*s:eq=VALUE.", (int)name.n, name.at);
+  parameter_reject_unknown(x, name, bytes_text(&message));
+  bytes_close(&message);
+  return false;
+}
+
+const struct parameter paging_parameters[] = {
+    {"limit", .read = read_limit},
+    {"after", .kind = PARAMETER_TEXT},
+    {0},
+};
+
+#define ANY_NUMBER PARAMETER_NUMBER, 0, UINT64_MAX, .allowed = "a number from 0 on"
+
+const struct parameter order_parameters[] = {
+    {"sort", PARAMETER_LIST, .allowed = "price,name", .read = read_list_option},
+    {"offset", ANY_NUMBER, .read = read_list_option},
+    {"count", PARAMETER_BOOLEAN,
+     .allowed = "true (the default) or false. For a count of each value, write group=FIELD",
+     .read = read_list_option},
+    {"with", PARAMETER_LIST, .allowed = "revision,expires_in", .read = read_with},
+    {"_sort", PARAMETER_LIST, .allowed = "price,name", .read = read_list_option},
+    {"_order", .read = read_list_option},
+    {"_start", ANY_NUMBER, .read = read_list_option},
+    {"_end", ANY_NUMBER, .read = read_list_option},
+    {"_page", ANY_NUMBER, .read = read_list_option},
+    {"_limit", ANY_NUMBER, .read = read_list_option},
+    {0},
+};
+
+static bool read_change_limit(struct exchange *x, struct slice name, struct slice value) {
+  uint64_t limit;
+  return slice_is(value, "all") || (slice_to_u64(value, &limit) && limit >= 1) ||
+         parameter_reject_value(x, name, value, "a number from 1 on, or all");
+}
+
+/* PATCH and DELETE by filter take these instead of the parameters for paging and order. */
+const struct parameter change_parameters[] = {
+    {"limit", .read = read_change_limit},
+    {"sort", PARAMETER_LIST, .allowed = "price,name", .read = read_list_option},
+    {"with", PARAMETER_LIST, .allowed = "revision,expires_in", .read = read_with},
+    {0},
+};
+
+/* The entry "*" matches every parameter name, so a route must list this table last. */
+const struct parameter filter_parameters[] = {
+    {"fields", PARAMETER_LIST, .allowed = "price,name", .read = read_list_option},
+    {"q", .read = read_list_option},
+    {"*", .read = read_filter},
+    {0},
+};
+
+/* ---- Checking combinations of parameters ---- */
+
+/* Sets the offset and limit from _start and _end, _start and _limit, or _page and _limit. */
+static bool read_json_server_page(const struct exchange *x, struct selection *s) {
+  const bool has_page = parameter_is_given(x, "_page"), has_limit = parameter_is_given(x, "_limit"),
+             has_end = parameter_is_given(x, "_end");
+  if (parameter_is_given(x, "limit") || parameter_is_given(x, "offset") || parameter_is_given(x, "after"))
+    return reject_parameter(
+        x, "The parameters _start, _end, _page and _limit cannot be combined with limit, offset or after.");
+  if ((has_page && (has_end || parameter_is_given(x, "_start"))) || (has_limit && has_end))
+    return reject_parameter(
+        x, "Choose a page with only one pair of parameters: _start and _end, _start and _limit, or "
+           "_page and _limit.");
+  s->offset = parameter_number(x, "_start", 0);
+  if (has_page || has_limit) {
+    const uint64_t page = parameter_number(x, "_page", 1);
+    s->limit = parameter_number(x, "_limit", JSON_SERVER_LIMIT_DEFAULT);
+    if (s->limit < 1 || s->limit > LIST_LIMIT_MAX || page < 1 || page > UINT32_MAX)
+      return reject_request(x, PROBLEM_INVALID_PARAMETER,
+                            "The parameter _limit can be 1 to %d, and _page must be 1 or greater.",
+                            LIST_LIMIT_MAX);
+    /* Pages count from 1. The bounds above keep the product from overflowing. */
+    s->offset += (page - 1) * s->limit;
+  }
+  if (!has_end) return true;
+  const uint64_t end = parameter_number(x, "_end", 0);
+  if (end > s->offset) {
+    s->limit = end - s->offset;
+    if (s->limit <= LIST_LIMIT_MAX || x->media & MEDIA_EXPORTS) return true;
+  }
+  return reject_request(x, PROBLEM_INVALID_PARAMETER,
+                        "The parameter _end is %" PRIu64
+                        "; it must exceed _start by 1 to %d, and _start is %" PRIu64 ".",
+                        end, LIST_LIMIT_MAX, s->offset);
+}
+
+/* A filter such as count:gt=1 is meant as SQL's HAVING, but would look for a field of the documents. */
+static bool reject_filters_on_totals(const struct exchange *x, const struct grouping *g) {
+  struct bytes label = {0};
+  bool is_filtered = false;
+  for (size_t column = g->fields_n; column < g->columns_n && !is_filtered; column++) {
+    label.n = 0;
+    group_column_label(&g->columns[column], &label);
+    bytes_append_string(&label, ":");
+    for (size_t i = 0; i < x->request->parameters_n && !is_filtered; i++) {
+      struct slice name = x->request->parameters[i].name, value = x->request->parameters[i].value;
+      if (slice_is(name, "where")) parse_where_parameter(&name, &value);
+      is_filtered = name.n >= label.n && memcmp(name.at, label.data, label.n) == 0;
+    }
+  }
+  if (is_filtered)
+    reject_request(
+        x, PROBLEM_INVALID_PARAMETER,
+        "Filters choose documents, not groups; sort=-%.*s&limit=10 returns the ten largest groups. "
+        "To filter by a field of the documents with that name, write it as a JSON pointer, such as "
+        "/count:gt=1.",
+        (int)label.n - 1, label.data);
+  bytes_close(&label);
+  return !is_filtered;
+}
+
+static bool read_grouping(const struct exchange *x, struct selection *s) {
+  struct slice lists[COLUMN_KINDS];
+  struct bytes message = {0};
+  if (parameter_is_given(x, "fields") || parameter_is_given(x, "with") || parameter_is_given(x, "after"))
+    return reject_parameter(x,
+                            "A request with group, sum, min, max or avg returns no documents, so it cannot "
+                            "have fields, with or after. To page through groups, use limit and offset.");
+  for (size_t kind = 0; kind < COLUMN_KINDS; kind++) lists[kind] = parameter_text(x, column_types[kind].name);
+  s->limit = parameter_number(x, "limit", UINT64_MAX);
+  s->grouping = memory_zalloc(sizeof *s->grouping);
+  s->grouping->is_caseless = s->query.is_caseless;
+  const struct slice edges = parameter_text(x, "buckets");
+  const bool is_valid = grouping_read(s->grouping, lists, parameter_text(x, "sort"), &message) &&
+                        (!parameter_is_given(x, "buckets") ||
+                         grouping_read_edges(s->grouping, edges, x->api->secret, &message));
+  x->call->units += 2 * s->grouping->edges_text.n;
+  return reject_unless_valid(x, is_valid, &message) && reject_filters_on_totals(x, s->grouping);
+}
+
+static bool read_cursor(const struct exchange *x, struct list_parameters *listing) {
+  const bool is_ranked = query_is_ranked(&listing->selection.query);
+  if (is_ranked && x->media & MEDIA_EXPORTS && parameter_is_given(x, "after"))
+    return reject_parameter(x, "An export with match is in the order of the scores, so it cannot continue "
+                               "after an id. Leave out after, or use offset.");
+  if (is_ranked) return ranked_cursor_read(x, listing);
+  if (selection_set_after(&listing->selection, parameter_text(x, "after"))) return true;
+  return reject_parameter(x, "In a sorted list, the parameter after must hold a document's sort values and "
+                             "id, such as after=[12.5,\"grace\"]. Request the first page without this "
+                             "parameter, then follow the Link header.");
+}
+
+/* Saves the request's URL without its paging parameters, for the Link header. The non-empty pieces of the
+ * query string correspond to the parsed parameters, in the same order. They are copied as they were sent,
+ * except for the characters in `escaped`. */
+static void save_query_for_link(const struct http_request *request, const char *escaped, struct bytes *out) {
+  static const char *const paging[] = {"limit", "after", "offset", "_start", "_end", "_page", "_limit", "_"};
+  const char *at = request->target.at + request->path.n + 1, *end = request->target.at + request->target.n;
+  out->n = 0;
+  bytes_append_slice(out, request->path);
+  bytes_append_string(out, "?");
+  for (size_t i = 0; i < request->parameters_n;) {
+    const char *ampersand = memchr(at, '&', (size_t)(end - at));
+    const struct slice piece = {at, (size_t)((ampersand != NULL ? ampersand : end) - at)};
+    at = ampersand != NULL ? ampersand + 1 : end;
+    if (piece.n == 0) continue;
+    const struct slice name = request->parameters[i++].name;
+    size_t p = 0;
+    while (p < sizeof paging / sizeof *paging && !slice_is(name, paging[p])) p++;
+    if (p < sizeof paging / sizeof *paging) continue;
+    for (size_t c = 0; c < piece.n; c++) {
+      if (strchr(escaped, piece.at[c]) == NULL)
+        bytes_append(out, &piece.at[c], 1);
+      else
+        bytes_printf(out, "%%%02X", (unsigned)piece.at[c]);
+    }
+    bytes_append_string(out, "&");
+  }
+}
+
+/* Returns an upper bound on the memory needed to hold the parsed parameters and to evaluate the filters. */
+static size_t list_parameters_memory_bytes(const struct list_parameters *listing) {
+  enum { BYTES_PER_URL_BYTE = 32 };
+  const struct selection *s = &listing->selection;
+  size_t bytes =
+      sizeof *listing + sizeof(struct evaluator) + (listing->link.n + s->after.n) * BYTES_PER_URL_BYTE;
+  if (listing->relations != NULL) bytes += listing->relations->bytes;
+  if (s->match != NULL) bytes += sizeof *s->match;
+  return bytes + s->query.filter_bytes + (s->grouping != NULL ? grouping_memory_bytes(s->grouping) : 0);
+}
+
+static void finish_query(struct exchange *x, struct query *query) {
+  query_finish(query, x->api->secret);
+  x->call->units += query->filter_units;
+  query->filter_units = 0;
+}
+
+bool list_add_filter_of_body(struct exchange *x, struct slice filter) {
+  struct list_parameters *listing = ensure_list_parameters(x);
+  struct bytes message = {0};
+  if (!reject_unless_valid(x, query_add_json(&listing->selection.query, filter, &message), &message))
+    return false;
+  finish_query(x, &listing->selection.query);
+  listing->attachment.bytes = list_parameters_memory_bytes(listing);
+  return true;
+}
+
+bool list_parse_parameters(struct exchange *x) {
+  if (x->route->method == HTTP_GET_ && !body_is_blank(x))
+    return reject_request(x, PROBLEM_MALFORMED_REQUEST,
+                          "A GET request cannot have a body. Put filters and options into the URL, such as "
+                          "?name:eq=Ada, and leave the body out.");
+  if (list_parameters_of(x) == NULL && x->media != MEDIA_CSV)
+    return true; /* no filters to check, and not CSV */
+  struct list_parameters *listing = ensure_list_parameters(x);
+  struct selection *s = &listing->selection;
+  finish_query(x, &s->query);
+  if (listing->relations != NULL) {
+    x->call->units += listing->relations->units;
+    if (listing->relations->n == 1) related_parts_free(listing); /* a filter without $has */
+  }
+  s->offset = parameter_number(x, "offset", 0);
+  s->limit = list_max_documents(x);
+  s->is_uncounted = parameter_equals(x, "count", "false");
+
+  const struct slice sort_fields = parameter_text(x, "_sort"), directions = parameter_text(x, "_order");
+  struct bytes message = {0};
+  if (sort_fields.at != NULL && parameter_is_given(x, "sort"))
+    return reject_parameter(x, "The parameters sort and _sort cannot be combined. Use only one of them.");
+  if (sort_fields.at == NULL && directions.at != NULL)
+    return reject_parameter(x, "The parameter _order requires _sort, as in _sort=price&_order=desc.");
+  if (sort_fields.at != NULL &&
+      !reject_unless_valid(x, query_set_plain_order(&s->query, sort_fields, directions, &message), &message))
+    return false;
+  if (!reject_unless_valid(x, relations_check_paths(listing->relations, &message), &message)) return false;
+  if (x->media == MEDIA_NDJSON && s->query.keys_n > 0)
+    return reject_parameter(
+        x, "An NDJSON export cannot be sorted. Leave out sort, or request pages with Accept: "
+           "application/json.");
+
+  listing->has_json_server_page = has_json_server_page(x);
+  if (listing->has_json_server_page) {
+    if (!read_json_server_page(x, s)) return false;
+  } else if (asks_for_groups(x)) {
+    if (!read_grouping(x, s)) return false;
+  } else if (!parameter_is_given(x, "limit") && !(x->media & MEDIA_EXPORTS) &&
+             filter_ids(s->query.filter) != NULL) {
+    s->limit = LIST_LIMIT_MAX; /* a filter by ids should return all those documents in one page */
+  }
+  if (s->with_score && !s->query.has_match)
+    return reject_parameter(x, "Only a search has scores. Add match=WORDS, or leave out with=score.");
+  if (!read_cursor(x, listing)) return false;
+  /* A strict parser of the header takes none of these characters in a URL, but only > would end it. A long
+   * URL keeps the others, since their escapes could make it too long to follow. */
+  const bool has_url = x->request->target.n > 0; /* a read of POST /v1/reads has none */
+  listing->prefers_count = has_url && slice_is_caseless(preference_value(x->request, "documents"), "none");
+  if (has_url) save_query_for_link(x->request, "<>\"", &listing->link);
+  if (listing->link.n > LINK_BYTES_MAX - CURSOR_BYTES_USUAL)
+    save_query_for_link(x->request, ">", &listing->link);
+  listing->attachment.bytes = list_parameters_memory_bytes(listing);
+  return true;
+}

@@ -1,0 +1,187 @@
+#include "reads/missing_stars.h"
+
+#include "api/call.h"
+#include "filter/stars.h"
+#include "search/declaration.h"
+#include "store/field_index.h"
+#include "tables/paths.h"
+
+enum {
+  SAMPLE_DOCUMENTS_MAX = 100,
+  SAMPLED_DOCUMENT_UNITS = 128,
+  NAME_BYTES_MIN = 4,        /* shorter names all resemble each other */
+  NAME_BYTES_MAX = 40,       /* the limit of nearest_word() */
+  SAMPLE_UNITS = 256 * 1024, /* for all paths together, since this work cannot pause */
+};
+
+struct sample {
+  const struct exchange *x;
+  struct slice collection;
+  struct bytes *warning;
+  size_t budget;
+};
+
+/* Returns the steps before which a * finds a value in one of the first documents, or 0. */
+static uint64_t find_missing_stars(struct sample *s, const struct json_path *path) {
+  const struct store *store = replica_store(s->x->replica);
+  const uint64_t possible = path_possible_stars(path);
+  struct json_values values = {0};
+  struct slice after = {0};
+  uint64_t stars = 0;
+  for (size_t i = 0; i < SAMPLE_DOCUMENTS_MAX && possible != 0 && stars == 0 && s->budget > 0; i++) {
+    const struct store_record *document = store_after(store, s->collection, after);
+    if (document == NULL) break;
+    after = store_record_id(document);
+    budget_spend(&s->budget, SAMPLED_DOCUMENT_UNITS);
+    json_values_begin(&values, *path, store_record_body(document), false);
+    values.implied_stars = possible;
+    if (json_values_next(&values, &s->budget) == JSON_VALUES_NEXT) stars = json_values_used_stars(&values);
+  }
+  json_values_close(&values);
+  return stars;
+}
+
+/* Returns true if it has appended the warning. */
+static bool warn_of_path(struct sample *s, const struct json_path *path) {
+  const uint64_t stars = find_missing_stars(s, path);
+  if (stars == 0) return false;
+  bytes_append_string(s->warning, "The path ");
+  path_append_with_stars(path, 0, s->warning);
+  bytes_append_string(s->warning, " finds nothing where it leads through an array. For the elements, write ");
+  path_append_with_stars(path, stars, s->warning);
+  bytes_append_string(s->warning, ".");
+  return true;
+}
+
+/* Appends the name of a field of the object that `name` is likely a misspelling of, if there is one. */
+static void append_similar_name(struct sample *s, struct slice object, const char *name, struct bytes *out) {
+  struct slice quoted, value;
+  if (json_type(object) != JSON_OBJECT || object.n > s->budget) return;
+  budget_spend(&s->budget, object.n);
+  for (struct json_cursor fields = json_open(object);
+       s->budget > 0 && json_next_member(&fields, &quoted, &value); out->n = 0) {
+    if (quoted.n > NAME_BYTES_MAX) continue;
+    json_decode(quoted, out);
+    const char *other = bytes_text(out);
+    budget_spend(&s->budget, out->n * strlen(name));
+    if (slice_equal_caseless(slice_of(other), slice_of(name)) || nearest_word(name, &other, 1) != NULL)
+      return;
+  }
+}
+
+/* A field that the first documents lack may just be rare. So this warns only if they have a similar one. */
+static bool warn_of_spelling(struct sample *s, const struct json_path *path) {
+  const struct slice last = path->steps[path->n - 1].name;
+  if (last.n < NAME_BYTES_MIN || last.n > NAME_BYTES_MAX) return false;
+  char name[NAME_BYTES_MAX + 1] = {0};
+  memcpy(name, last.at, last.n);
+  struct json_values values = {0};
+  struct bytes similar = {0};
+  struct slice after = {0};
+  bool is_found = false;
+  for (size_t i = 0; i < SAMPLE_DOCUMENTS_MAX && !is_found && s->budget > 0; i++) {
+    const struct store_record *document = store_after(replica_store(s->x->replica), s->collection, after);
+    if (document == NULL) break;
+    after = store_record_id(document);
+    budget_spend(&s->budget, SAMPLED_DOCUMENT_UNITS);
+    json_values_begin(&values, *path, store_record_body(document), false);
+    is_found = json_values_next(&values, &s->budget) == JSON_VALUES_NEXT;
+    if (is_found || similar.n > 0 || s->budget == 0) continue;
+    /* Look for a similar name in the field's parent. A later document may still have the field itself. */
+    json_values_begin(&values, (struct json_path){path->steps, path->n - 1}, store_record_body(document),
+                      false);
+    if (json_values_next(&values, &s->budget) == JSON_VALUES_NEXT)
+      append_similar_name(s, values.value, name, &similar);
+  }
+  const bool warns = !is_found && similar.n > 0;
+  if (warns) {
+    bytes_append_string(s->warning, "The first documents lack the field ");
+    path_append_with_stars(path, 0, s->warning);
+    bytes_printf(s->warning, ". Did you mean %s instead of %s?", bytes_text(&similar), name);
+  }
+  json_values_close(&values);
+  bytes_close(&similar);
+  return warns;
+}
+
+static bool warn_of_filter(struct sample *s, const struct filter *filter, struct json_path path) {
+  const size_t before = path.n;
+  for (; filter != NULL; filter = filter->next) {
+    for (const struct condition *c = filter->conditions; c != NULL; c = c->next) {
+      path.n = before;
+      if (path.n + c->field.n >= JSON_DEPTH_MAX) continue;
+      for (size_t i = 0; i < c->field.n; i++) path.steps[path.n++] = c->field.steps[i];
+      if (c->field.n > 0 && warn_of_path(s, &path)) return true;
+      if (c->op == OPERATOR_ANY) path.steps[path.n++] = (struct json_step){slice_of("*"), SIZE_MAX};
+      if (warn_of_filter(s, c->filters, path)) return true;
+    }
+  }
+  return false;
+}
+
+static bool warn_of_field(struct sample *s, const struct json_paths *paths, struct query_field field) {
+  const struct json_path *path = &paths->paths[field.path];
+  return warn_of_path(s, &(struct json_path){path->steps, path->n + field.rest.n});
+}
+
+size_t warn_of_selection(const struct exchange *x, struct slice collection, const struct selection *selection,
+                         struct bytes *warning) {
+  const struct query *query = &selection->query;
+  const struct grouping *grouping = selection->grouping;
+  struct sample s = {x, collection, warning, SAMPLE_UNITS};
+  struct json_step steps[JSON_DEPTH_MAX];
+  bool has_warned = warn_of_filter(&s, query->filter, (struct json_path){steps, 0});
+  for (size_t i = 0; i < query->searched_n && !has_warned; i++)
+    has_warned = warn_of_field(&s, &query->paths, query->searched[i]);
+  for (size_t i = 0; grouping != NULL && i < grouping->columns_n && !has_warned; i++)
+    if (grouping->columns[i].kind != COLUMN_COUNT)
+      has_warned = warn_of_field(&s, &grouping->paths, grouping->columns[i].field);
+  return SAMPLE_UNITS - s.budget;
+}
+
+/* Returns true if it has warned of a field that a strict schema lacks. It waits for no compilation. */
+static bool warn_by_schema(const struct sample *s, declared_paths_check *fit, struct slice declared) {
+  struct strict_schema strict = {0};
+  struct error error;
+  const enum schema_result result = paths_check_declared(&strict, s->x, s->collection, fit, declared, &error);
+  strict_schema_close(&strict);
+  if (result == SCHEMA_INVALID) bytes_append_string(s->warning, error.detail);
+  return result == SCHEMA_INVALID;
+}
+
+static void warn_of_declared(struct sample *s, const struct json_path *paths, size_t n) {
+  for (size_t i = 0; i < n; i++)
+    if (warn_of_path(s, &paths[i])) return;
+  for (size_t i = 0; i < n; i++)
+    if (paths[i].n > 0 && warn_of_spelling(s, &paths[i])) return;
+}
+
+void write_warning_field(struct bytes *out, struct bytes *warning) {
+  if (warning->n > 0) field_string(out, "warning", slice_of_bytes(warning));
+  bytes_close(warning);
+}
+
+void warn_of_index(const struct exchange *x, struct slice collection, struct slice name, struct bytes *out) {
+  struct bytes warning = {0};
+  struct sample s = {x, collection, &warning, SAMPLE_UNITS};
+  struct slice fields[INDEX_FIELDS_MAX];
+  struct json_paths paths = {0};
+  for (size_t i = 0, n = index_name_fields(name, fields); i < n; i++) json_paths_add(&paths, fields[i]);
+  if (!warn_by_schema(&s, paths_fit_index, name)) warn_of_declared(&s, paths.paths, paths.n);
+  write_warning_field(out, &warning);
+  json_paths_close(&paths);
+}
+
+void warn_of_search(const struct exchange *x, struct slice collection, struct slice text, struct bytes *out) {
+  struct bytes warning = {0};
+  struct sample s = {x, collection, &warning, SAMPLE_UNITS};
+  struct search_declaration declaration;
+  struct bytes fault = {0};
+  struct json_path paths[SEARCH_FIELDS_MAX] = {{0}};
+  const size_t n = search_declaration_parse(&declaration, text, &fault) ? declaration.paths.n : 0;
+  for (size_t i = 0; i < n; i++) paths[i] = path_joined(&declaration.paths.paths[i], declaration.rests[i]);
+  if (!warn_by_schema(&s, paths_fit_search, text)) warn_of_declared(&s, paths, n);
+  write_warning_field(out, &warning);
+  search_declaration_close(&declaration);
+  bytes_close(&fault);
+}

@@ -1,0 +1,374 @@
+#include "tables/conditions.h"
+
+#include "schema/completion.h"
+
+enum {
+  OPERAND_UNITS = 4,
+  TABLE_OPERAND_UNITS = 32,
+  TWIN_UNITS = 16,
+  TWIN_DISTANCE = 2, /* within an `any`, each operator is two leaves */
+  SHOWN_BYTES = 80,
+};
+
+/* How an operator uses its values. */
+enum use {
+  USE_NONE,      /* It has none. */
+  USE_EQUAL,     /* The field must equal a scalar. */
+  USE_ORDER,     /* The value is a bound for numbers or strings. */
+  USE_CONTAINED, /* The value is a part of a string, or an element of an array. */
+  USE_TEXT,      /* The value is compared as plain text, even with a time. */
+  USE_CONTAINER, /* The field must equal an array or an object. */
+  USE_FILTER,    /* The value is a filter for the elements of an array. */
+};
+
+static enum use use_of(const struct condition *c) {
+  switch (c->op) {
+  case OPERATOR_EQ:
+    return USE_EQUAL;
+  case OPERATOR_LT:
+  case OPERATOR_LTE:
+  case OPERATOR_GT:
+  case OPERATOR_GTE:
+    return USE_ORDER;
+  case OPERATOR_CONTAINS:
+    return USE_CONTAINED;
+  case OPERATOR_PREFIX:
+  case OPERATOR_STARTS_WITH:
+  case OPERATOR_ENDS_WITH:
+  case OPERATOR_EQ_CASELESS:
+    return USE_TEXT;
+  case OPERATOR_EQ_CONTAINER:
+    return USE_CONTAINER;
+  case OPERATOR_ANY:
+    return USE_FILTER;
+  case OPERATOR_EXISTS:
+  case OPERATOR_NOT_NULL:
+  case OPERATOR_ID_TEST:
+  case OPERATOR_OR:
+    break;
+  }
+  return USE_NONE;
+}
+
+static const char *name_of(const struct condition *c) {
+  bool is_inverted;
+  return condition_operator_name(c, &is_inverted);
+}
+
+/* Returns the kinds of values with which the operator can find something. */
+static unsigned operand_kinds(const struct schema *schema, const struct leaf *leaf) {
+  const unsigned kinds = leaf->values->kinds, text = (kinds & KIND_STRING) != 0 ? KIND_TEXT : 0;
+  switch (use_of(leaf->condition)) {
+  case USE_ORDER:
+    return kinds & (KIND_NUMBER | KIND_STRING);
+  case USE_CONTAINED:
+    return text | field_type_of_element(schema, leaf->values, FIELD_TYPE_ANY_ELEMENT)->kinds;
+  case USE_TEXT:
+    return text;
+  default:
+    return kinds;
+  }
+}
+
+bool leaf_compares_times(const struct schema *schema, const struct leaf *leaf) {
+  return (operand_kinds(schema, leaf) & KIND_STRING) == KIND_TIME;
+}
+
+/* ---- Values ---- */
+
+/* A year, a month or a day sorts just before its first moment. That is what lt and gte need. */
+static bool is_period(struct slice text) {
+  return text.n <= DATE_BYTES && time_has_stored_form(text);
+}
+
+static bool text_fits(const struct condition *c, struct slice text, unsigned kinds) {
+  char converted[TIME_BYTES + 1];
+  if ((kinds & KIND_TEXT) != 0) return true;
+  if ((kinds & KIND_STRING) == 0) return false;
+  if ((c->op == OPERATOR_LT || c->op == OPERATOR_GTE) && is_period(text)) return true;
+  return (kinds & KIND_TIME) != 0 ? time_convert(text, converted) > 0 : time_is_date(text);
+}
+
+static bool operand_fits(const struct condition *c, const struct operand *o, unsigned kinds) {
+  return (o->type != JSON_STRING && (kinds >> o->type & 1) != 0) ||
+         (o->is_text && text_fits(c, slice_of_bytes(&o->text), kinds));
+}
+
+/* ---- Values that a table rules out ---- */
+
+/* Returns the field type of what the operator compares for equality, or NULL. */
+static const struct field_type *equated_type(const struct schema *schema, const struct leaf *leaf) {
+  const enum query_operator op = leaf->condition->op;
+  if (op == OPERATOR_CONTAINS) return field_type_of_element(schema, leaf->values, FIELD_TYPE_ANY_ELEMENT);
+  return op == OPERATOR_EQ || op == OPERATOR_EQ_CASELESS ? leaf->values : NULL;
+}
+
+static bool searches_times(const struct leaf *leaf) {
+  const enum use use = use_of(leaf->condition);
+  return (use == USE_TEXT || use == USE_CONTAINED) && (leaf->values->kinds & (KIND_TIME | KIND_DATE)) != 0;
+}
+
+/* A date has the form of a time's beginning. */
+static bool may_find_in_time(const struct leaf *leaf, struct slice text) {
+  const enum query_operator op = leaf->condition->op;
+  const size_t length = (leaf->values->kinds & KIND_TIME) != 0 ? TIME_BYTES : DATE_BYTES;
+  const bool must_begin = op != OPERATOR_CONTAINS && op != OPERATOR_ENDS_WITH;
+  const bool must_end = op == OPERATOR_ENDS_WITH || op == OPERATOR_EQ_CASELESS;
+  if (text.n > length) return false;
+  const size_t first = must_end ? length - text.n : 0, last = must_begin ? 0 : length - text.n;
+  for (size_t offset = first; offset <= last; offset++)
+    if (time_may_have(text, offset, op != OPERATOR_PREFIX)) return true;
+  return false;
+}
+
+static bool table_allows_text(const struct schema *schema, const struct leaf *leaf, struct slice text) {
+  const struct condition *c = leaf->condition;
+  const struct field_type *equated = equated_type(schema, leaf);
+  /* `contains` may find the text in a string, or else as an element. */
+  if (c->op == OPERATOR_CONTAINS) {
+    if ((leaf->values->kinds & KIND_TEXT) != 0) return true;
+    if (searches_times(leaf) && may_find_in_time(leaf, text)) return true;
+  } else if (searches_times(leaf) && !may_find_in_time(leaf, text)) {
+    return false;
+  }
+  if (equated == NULL) return true;
+  if (c->op == OPERATOR_EQ_CASELESS) return field_type_allows_caseless(schema, equated, text);
+  char time[TIME_BYTES + 1];
+  if ((equated->kinds & KIND_TIME) != 0 && time_convert(text, time) > 0)
+    text = (struct slice){time, TIME_BYTES};
+  return (equated->kinds & KIND_STRING) != 0 && field_type_allows(schema, equated, JSON_STRING, text);
+}
+
+/* Like operand_fits(), but with a table's rules too. Those leave filters for null alone. */
+static bool operand_is_possible(const struct schema *schema, const struct leaf *leaf, const struct operand *o,
+                                unsigned kinds) {
+  if (!schema_is_table(schema) || o->type == JSON_NULL) return operand_fits(leaf->condition, o, kinds);
+  if (o->type != JSON_STRING && (kinds >> o->type & 1) != 0) {
+    const struct field_type *equated = equated_type(schema, leaf);
+    if (equated == NULL || field_type_allows(schema, equated, o->type, o->scalar)) return true;
+  }
+  const struct slice text = slice_of_bytes(&o->text);
+  return o->is_text && text_fits(leaf->condition, text, kinds) && table_allows_text(schema, leaf, text);
+}
+
+/* ---- Finding an invalid value ---- */
+
+/* A value's *twin* is the same text with or without quotes, as "5" is for 5. Appends the twin as JSON, if
+ * there is one that fits. */
+static void append_twin(const struct schema *schema, const struct leaf *leaf, const struct operand *o,
+                        unsigned kinds, const uint8_t *seed, struct bytes *twin) {
+  const struct slice text = slice_of_bytes(&o->text);
+  struct json_error syntax;
+  if (text.n == 0 || text.n > FILTER_NUMBER_BYTES_MAX || json_trim(text).n != text.n) return;
+  struct operand other = {.text = o->text, .scalar = text, .type = JSON_STRING, .is_text = !o->is_text};
+  if (o->is_text) {
+    if (!json_check(text, seed, &syntax) || json_type(text) >= JSON_STRING) return;
+    other.type = json_type(text);
+  }
+  /* The clients' pair for null fits every text field, whatever its `enum` says. */
+  const bool is_null_pair = slice_is(text, "null") && (kinds & KIND_TEXT) != 0;
+  if (!is_null_pair && !operand_is_possible(schema, leaf, &other, kinds)) return;
+  if (other.is_text)
+    name_quote(text, twin);
+  else
+    bytes_append_slice(twin, text);
+}
+
+/* Returns the first value of leaves[at] that the field cannot have, or NULL. Such a value is tolerated if the
+ * filter also names its twin, in this leaf or a nearby one with the same field and operator. */
+static const struct operand *find_invalid_value(const struct schema *schema, const struct leaf *leaves,
+                                                size_t n, size_t at, unsigned kinds, const uint8_t *seed,
+                                                size_t *budget) {
+  const struct condition *c = leaves[at].condition;
+  const struct operand *invalid_value = NULL;
+  struct bytes twin = {0};
+  budget_spend(budget, c->operands_n * (schema_is_table(schema) ? TABLE_OPERAND_UNITS : OPERAND_UNITS));
+  for (size_t i = 0; i < c->operands_n && invalid_value == NULL; i++) {
+    if (operand_is_possible(schema, &leaves[at], &c->operands[i], kinds)) continue;
+    invalid_value = &c->operands[i];
+    twin.n = 0;
+    append_twin(schema, &leaves[at], invalid_value, kinds, seed, &twin);
+    budget_spend(budget, TWIN_UNITS + twin.n / 8);
+    for (size_t k = at - smaller_of(at, TWIN_DISTANCE); twin.n > 0 && k < n && k <= at + TWIN_DISTANCE; k++) {
+      const struct condition *other = leaves[k].condition;
+      if (other->op == c->op && leaves[k].scope == leaves[at].scope &&
+          json_path_equal(&other->field, &c->field) && condition_has_operand(other, slice_of_bytes(&twin)))
+        invalid_value = NULL;
+    }
+  }
+  bytes_close(&twin);
+  return invalid_value;
+}
+
+/* An array or object is compared as it is written, so its times need the stored form. */
+static bool container_fits(const struct path_check *p, const struct leaf *leaf, const uint8_t *seed,
+                           size_t *budget) {
+  struct schema_validator *validator = schema_validator_new(seed);
+  size_t left = SIZE_MAX; /* the value has at most FILTER_VALUE_BYTES_MAX */
+  schema_validator_begin_types(validator, p->schema, leaf->values, leaf->condition->operands[0].scalar);
+  const bool fits = schema_validator_step(validator, &left) == SCHEMA_VALID;
+  if (!fits) {
+    const struct slice detail = schema_violation(validator).detail;
+    path_refuse(p, leaf->condition->field, leaf->values->kinds, "It never equals the filter's value. %.*s",
+                (int)detail.n, detail.at);
+  }
+  budget_spend(budget, SIZE_MAX - left);
+  schema_validator_free(validator);
+  return fits;
+}
+
+/* ---- Remedies ---- */
+
+static void advise_on_time(const struct condition *c, struct slice text, unsigned kinds, struct bytes *out) {
+  const char *range_error = time_range_error(text);
+  if (range_error != NULL)
+    bytes_printf(out, "Correct the filter's value: %s.", range_error);
+  else if (is_period(text) && use_of(c) != USE_CONTAINED)
+    bytes_printf(
+        out,
+        "\"%.*s\" is a period. For values before it use lt, from its start on gte, and within it prefix.",
+        (int)text.n, text.at);
+  else if ((kinds & KIND_DATE) != 0)
+    bytes_append_string(out, "Write a date such as \"" DATE_EXAMPLE "\".");
+  else
+    bytes_append_string(out, "Write a time with Z or an offset, such as \"" TIME_EXAMPLE
+                             "\". In a URL, the + of an offset is %2B.");
+}
+
+static void advise_on_array(const struct condition *c, struct bytes *out) {
+  static const char *const instead[][2] = {{"eq", "contains"}, {"ne", "notContains"}, {"in", "containsAny"}};
+  const char *path = PATH_TEXT(c->field);
+  bytes_append_string(out, "To test its elements, ");
+  for (size_t i = 0; i < sizeof instead / sizeof *instead; i++)
+    if (strcmp(name_of(c), instead[i][0]) == 0) bytes_printf(out, "use %s, or ", instead[i][1]);
+  if (c->field.n > 0)
+    bytes_printf(out, "write \"%s%s\".", path, path[0] == '/' ? "/*" : ".*");
+  else
+    bytes_append_string(out, "write a path with * in place of any.");
+}
+
+/* Appends a remedy for the invalid value `o`. `kinds` are those that the operator could use on this field. */
+static void advise(const struct leaf *leaf, const struct operand *o, unsigned kinds, struct bytes *out) {
+  const struct condition *c = leaf->condition;
+  const struct slice text = slice_of_bytes(&o->text);
+  const bool is_contained = use_of(c) == USE_CONTAINED;
+  const unsigned scalars = kinds & (KIND_BOOLEAN | KIND_NUMBER | KIND_STRING);
+  /* Null or an array suggests that another operator was meant. Otherwise the advice names a value that would
+   * fit, or, if no scalar does, another path or operator. */
+  if (o->type == JSON_NULL && !is_contained) {
+    bytes_append_string(out, "To test for null or a missing field, use isNull.");
+  } else if (o->type == JSON_ARRAY) {
+    bytes_append_string(out, "For several values, use in or notIn.");
+  } else if ((kinds & KIND_STRING) != 0 && (kinds & KIND_TEXT) == 0) {
+    /* The only strings that fit are times or dates. */
+    advise_on_time(c, o->is_text ? text : slice_of(""), kinds, out);
+  } else if (scalars != 0) {
+    const char *quote = o->type == JSON_STRING ? "\"" : "";
+    if (scalars == KIND_BOOLEAN) {
+      bytes_append_string(out, "Write true or false");
+    } else {
+      bytes_append_string(out, "Write ");
+      kinds_append(scalars, out);
+    }
+    bytes_printf(out, " in place of %s%.*s%s.", quote, (int)smaller_of(text.n, SHOWN_BYTES), text.at, quote);
+  } else if ((leaf->values->kinds & KIND_ARRAY) != 0 && is_contained) {
+    bytes_append_string(out,
+                        "Its elements are no plain values. To test their parts, use any, or a path with *.");
+  } else if ((leaf->values->kinds & KIND_ARRAY) != 0) {
+    advise_on_array(c, out);
+  } else if ((leaf->values->kinds & KIND_OBJECT) != 0) {
+    bytes_append_string(out, "Filter by one of its fields.");
+  } else {
+    bytes_printf(out, "The operator %s does not apply to that. Use eq or in.", name_of(c));
+  }
+}
+
+/* Returns false, and appends nothing, unless a table's own rules explain the invalid value best. */
+static bool advise_on_table(const struct schema *schema, const struct leaf *leaf, const struct operand *o,
+                            unsigned kinds, struct bytes *out) {
+  const struct field_type *equated = equated_type(schema, leaf);
+  const struct slice text = slice_of_bytes(&o->text);
+  const int shown = (int)smaller_of(text.n, SHOWN_BYTES);
+  if (o->type == JSON_NULL || o->type >= JSON_ARRAY || kinds == 0) return false;
+  if (searches_times(leaf) && o->is_text) {
+    bytes_printf(
+        out,
+        "Its values are stored like \"%s\", so %s never finds \"%.*s\" in one. Write the text in that form.",
+        (leaf->values->kinds & KIND_TIME) != 0 ? TIME_EXAMPLE : DATE_EXAMPLE, name_of(leaf->condition), shown,
+        text.at);
+    return true;
+  }
+  if (equated == NULL || equated->listed_types == 0) return false;
+  const char *quote = o->type == JSON_STRING ? "\"" : "";
+  bytes_append_string(out, equated == leaf->values ? "It can only be " : "Its elements can only be ");
+  field_type_append_constants(schema, equated, out);
+  bytes_printf(out, ", and never %s%.*s%s.", quote, shown, text.at, quote);
+  const struct slice nearest = field_type_nearest_constant(schema, equated, text);
+  if (nearest.n > 0) bytes_printf(out, " Did you mean \"%.*s\"?", (int)nearest.n, nearest.at);
+  return true;
+}
+
+/* ---- Conditions ---- */
+
+/* In a map, * would be the name of one key. A negated condition would then match every document. */
+static bool stars_fit(const struct path_check *p, const struct field_type *at, struct json_path path) {
+  for (size_t i = 0; i < path.n; i++) {
+    const struct json_step *step = &path.steps[i];
+    if (i > 0 && slice_is(step->name, "*") && (at->kinds & KIND_ARRAY) == 0 &&
+        !field_type_lists_field(p->schema, at, step->name))
+      return path_refuse(p, (struct json_path){path.steps, i}, at->kinds,
+                         "Name one of its keys, since * is for arrays. If a key is really named \"*\", add "
+                         "it to the schema's properties.");
+    at = field_type_of_step(p->schema, at, step, i > 0);
+  }
+  return true;
+}
+
+static bool fits_alone(const struct path_check *p, const struct leaf *leaves, size_t n, size_t at,
+                       const uint8_t *seed, size_t *budget) {
+  const struct leaf *leaf = &leaves[at];
+  const struct condition *c = leaf->condition;
+  if (leaf->values->kinds == 0) {
+    if (c->field.n == 0) return path_refuse(p, c->field, 0, "Add the array's items to the schema.");
+    /* The path is followed again only to write the error. */
+    path_follow(p, leaf->scope, c->field, true);
+    return false;
+  }
+  if (!stars_fit(p, leaf->scope, c->field)) return false;
+  const unsigned kinds = operand_kinds(p->schema, leaf);
+  if (use_of(c) == USE_FILTER) {
+    if ((kinds & KIND_ARRAY) != 0) return true;
+    return path_refuse(p, c->field, kinds, "Leave out any, which is for arrays.");
+  }
+  if (use_of(c) == USE_CONTAINER && operand_fits(c, c->operands, kinds))
+    return container_fits(p, leaf, seed, budget);
+  const struct operand *invalid_value =
+      use_of(c) == USE_CONTAINER ? c->operands
+                                 : find_invalid_value(p->schema, leaves, n, at, kinds, seed, budget);
+  if (invalid_value == NULL) return true;
+  if (p->error == NULL) return false;
+  struct bytes advice = {0};
+  if (!advise_on_table(p->schema, leaf, invalid_value, kinds, &advice))
+    advise(leaf, invalid_value, kinds, &advice);
+  path_refuse(p, c->field, leaf->values->kinds, "%s", bytes_text(&advice));
+  bytes_close(&advice);
+  return false;
+}
+
+/* Within an `any`, {"gt":1} becomes two leaves: one for the element, and one for its field "gt". */
+static bool begins_pair(const struct leaf *leaves, size_t n, size_t at) {
+  if (at + 1 >= n || leaves[at].condition->field.n > 0 || leaves[at].scope != leaves[at + 1].scope)
+    return false;
+  const struct condition *next = leaves[at + 1].condition;
+  return next->op == OPERATOR_EQ && next->field.n == 1 &&
+         slice_is(next->field.steps[0].name, name_of(leaves[at].condition));
+}
+
+bool leaf_fits(const struct path_check *p, const struct leaf *leaves, size_t n, size_t at,
+               const uint8_t *seed, size_t *budget) {
+  const struct path_check silent = {.schema = p->schema};
+  /* A pair fits if either leaf does, and is checked at its first leaf. */
+  if (at > 0 && begins_pair(leaves, n, at - 1)) return true;
+  if (begins_pair(leaves, n, at) && fits_alone(&silent, leaves, n, at + 1, seed, budget)) return true;
+  return fits_alone(p, leaves, n, at, seed, budget);
+}

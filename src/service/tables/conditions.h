@@ -1,0 +1,30 @@
+/* Decides whether a condition of a filter fits a strict schema: its path, its operator and its values.
+ *
+ * The clients send a number or a boolean together with its text, in one list or in two conditions, and test
+ * for null with a second condition on "null". Such *twins* are one value, which must fit in one of its
+ * readings.
+ *
+ * A table also refuses a value that `enum` or `const` rule out, and a text that no time or date can have.
+ *
+ * For that, its field types list the booleans, numbers and strings that any alternative allows. Documents are
+ * checked against the same list. Arrays and objects in an `enum` are left to the rules. */
+#ifndef CORACLE_TABLES_CONDITIONS_H
+#define CORACLE_TABLES_CONDITIONS_H
+
+#include "filter/query.h"
+#include "tables/paths.h"
+
+/* A condition that is no choice. A filter's leaves are listed in the order of the request. */
+struct leaf {
+  struct condition *condition;
+  const struct field_type *scope;  /* where its path begins */
+  const struct field_type *values; /* where its path ends */
+};
+
+/* Checks leaves[at], and takes the work off the budget. `seed` is as for json_check(). */
+bool leaf_fits(const struct path_check *, const struct leaf *leaves, size_t n, size_t at, const uint8_t *seed,
+               size_t *budget);
+/* Returns true if the condition's strings are compared with times, and not searched in their text. */
+bool leaf_compares_times(const struct schema *, const struct leaf *);
+
+#endif

@@ -1,0 +1,228 @@
+/* Reads the patch in a request, applies it, and turns a failed patch into an error for the client. */
+#include "tables/patch.h"
+
+#include <stdio.h>
+
+#include "api/content.h"
+#include "tables/document.h"
+#include "tables/frozen_fields.h"
+
+/* ---- The request ---- */
+
+bool patch_check_is_merge(struct slice patch, bool is_by_filter, const char *override_hint,
+                          struct error *error) {
+  enum { INSPECTED_MAX = 8 }; /* number of fields to inspect; other kinds of patches have few */
+  static const char *const operations[] = {"\"add\"",  "\"remove\"", "\"replace\"",  "\"move\"",
+                                           "\"copy\"", "\"test\"",   "\"increment\""};
+  static const struct {
+    const char *name, *equivalent;
+  } updates[] = {
+      /* MongoDB's update operators, and their equivalents here */
+      {"\"$set\"", "the fields directly: {\"name\":\"New\"}"},
+      {"\"$unset\"", "null for the field: {\"name\":null}"},
+      {"\"$inc\"", "[{\"op\":\"increment\",\"path\":\"/count\",\"value\":1}]"},
+      {"\"$push\"", "[{\"op\":\"add\",\"path\":\"/list/-\",\"value\":\"New\"}]"},
+      {"\"$addToSet\"", "[{\"op\":\"include\",\"path\":\"/list\",\"value\":\"New\"}]"},
+      {"\"$pop\"", "[{\"op\":\"remove\",\"path\":\"/list/0\"}]"},
+      {"\"$pull\"", "[{\"op\":\"exclude\",\"path\":\"/list\",\"value\":\"Old\"}]"},
+      {"\"$rename\"", "[{\"op\":\"move\",\"from\":\"/old\",\"path\":\"/new\"}]"},
+  };
+  struct json_cursor cursor = json_open(patch);
+  struct slice name, value;
+  bool has_op = false, has_path = false;
+  for (int i = 0; i < INSPECTED_MAX && json_next_member(&cursor, &name, &value); i++) {
+    if (slice_is(name, "\"op\"")) {
+      for (size_t o = 0; o < sizeof operations / sizeof *operations; o++)
+        if (slice_is(value, operations[o])) has_op = true;
+      /* For a single document, 0.1.0 took these two as values of a field "op", and that stays so. */
+      if (is_by_filter && (slice_is(value, "\"include\"") || slice_is(value, "\"exclude\""))) has_op = true;
+    }
+    /* A JSON pointer has a slash behind its opening quote. */
+    if (slice_is(name, "\"path\"") && value.n > 1 && value.at[1] == '/') has_path = true;
+    for (size_t u = 0; u < sizeof updates / sizeof *updates; u++)
+      if (slice_is(name, updates[u].name))
+        return error_set(error, PROBLEM_INVALID_PATCH,
+                         "%s is not an operator in a merge patch, and would become a field of the document. "
+                         "Send %s. If you do mean a field of that name, %s.",
+                         updates[u].name, updates[u].equivalent, override_hint);
+  }
+  if (!has_op || !has_path) return true;
+  enum { QUOTED_BYTES_MAX = 200 };
+  const struct slice quoted = patch.n < QUOTED_BYTES_MAX ? patch : slice_of("{...}");
+  return error_set(
+      error, PROBLEM_INVALID_PATCH,
+      "A JSON patch operation must be inside an array: send [%.*s]. PowerShell drops the brackets of an "
+      "array with one element. If \"op\" and \"path\" are fields of the document, %s.",
+      (int)quoted.n, quoted.at, override_hint);
+}
+
+/* Most clients send plain application/json for either kind of patch. An array is then taken as a JSON patch,
+ * and an object as a merge patch, unless it is obviously something else. */
+bool patch_read_body(struct exchange *x, enum json_patch_kind *kind, bool *is_plain) {
+  struct error error;
+  if (!body_require_json(x)) return false;
+  const struct slice patch = json_trim(x->body);
+  *is_plain = content_type_is_one_of(x->request, "application/json");
+  const bool is_json_patch = content_type_is_one_of(x->request, "application/json-patch+json") ||
+                             (*is_plain && json_type(patch) == JSON_ARRAY);
+  *kind = is_json_patch ? JSON_PATCH : JSON_MERGE_PATCH;
+  if (!*is_plain || json_type(patch) != JSON_OBJECT ||
+      patch_check_is_merge(patch, x->id.n == 0, "send Content-Type: application/merge-patch+json", &error))
+    return true;
+  respond_error(&x->response, &error);
+  return false;
+}
+
+/* ---- Applying a patch ---- */
+
+bool patcher_is_open(const struct patcher *p) {
+  return p->api != NULL;
+}
+
+/* Counts only half of the memory, to allow for fragmentation. */
+static bool fits_in_memory(const struct measures *measures, size_t bytes, struct error *error) {
+  if (measures == NULL || measures->memory_max_bytes == 0) return true;
+  if (bytes <= measures->memory_left_bytes / 2) return true;
+  if (bytes > measures->memory_max_bytes / 2)
+    return error_set(error, PROBLEM_DOCUMENT_TOO_LARGE,
+                     "This node has too little memory for so large a patch. Send smaller patches, PUT the "
+                     "document, or give the node more memory.");
+  return error_set(error, PROBLEM_BUSY,
+                   "There is not enough memory for so large a patch now; try again, or PUT the document.");
+}
+
+/* The multipliers come from measurements. A table first reads the document with a validator. */
+static size_t working_bytes(const struct exchange *x, const struct patch_input *input) {
+  enum { DOCUMENT_TIMES = 8, TABLE_DOCUMENT_TIMES = 12, PATCH_TIMES = 32 };
+  const bool is_table = stored_schema_is_table(replica_newest_schema(x->replica, input->collection).body);
+  return (is_table ? TABLE_DOCUMENT_TIMES : DOCUMENT_TIMES) * input->document.n +
+         PATCH_TIMES * input->patch.n;
+}
+
+static void patcher_open(struct patcher *p, struct api *api, const struct patch_input *input) {
+  p->text_bytes = input->document.n + input->patch.n;
+  p->api = api;
+  p->binding =
+      (struct patch_binding){.kind = input->kind, .document = input->document, .patch = input->patch};
+}
+
+void patcher_close(struct patcher *p) {
+  if (!patcher_is_open(p)) return;
+  job_unreserve(&p->memory);
+  json_patch_free(p->patch);
+  patch_binding_close(&p->binding);
+  *p = (struct patcher){0};
+}
+
+static void explain_fault(const struct patcher *p, enum json_patch_kind kind, struct error *error) {
+  const struct json_patch_fault found = json_patch_fault(p->patch);
+  if (found.kind == JSON_PATCH_TOO_LARGE) {
+    error_set_too_large(error, p->api);
+    return;
+  }
+  enum problem problem = PROBLEM_PATCH_NOT_APPLICABLE; /* RFC 5789, 2.2: "unprocessable request" */
+  if (found.kind == JSON_PATCH_INVALID) problem = PROBLEM_INVALID_PATCH; /* RFC 5789, 2.2: malformed patch */
+  if (found.kind == JSON_PATCH_TEST_FAILED) problem = PROBLEM_PATCH_TEST_FAILED;
+  if (found.kind == JSON_PATCH_OUT_OF_RANGE) problem = PROBLEM_INCREMENT_OUT_OF_RANGE;
+  /* The client's text is truncated to these lengths, so that the rest of the message fits. */
+  enum { PATH_BYTES_MAX = 512, NUMBER_BYTES_MAX = 100 };
+  char limit[2 * NUMBER_BYTES_MAX + 100] = "";
+  if (found.limit.n > 0) {
+    const struct slice value = found.number.n > 0 ? found.number : slice_of("not set");
+    snprintf(limit, sizeof limit, " The current value is %.*s%s, and the limit is %.*s%s.",
+             (int)smaller_of(value.n, NUMBER_BYTES_MAX), value.at, value.n > NUMBER_BYTES_MAX ? "..." : "",
+             (int)smaller_of(found.limit.n, NUMBER_BYTES_MAX), found.limit.at,
+             found.limit.n > NUMBER_BYTES_MAX ? "..." : "");
+  }
+  if (found.path.n > 0 && found.path.n <= PATH_BYTES_MAX)
+    error_set(error, problem, "At %.*s: %s%s", (int)found.path.n, found.path.at, found.detail, limit);
+  else
+    error_set(error, problem, "%s%s", found.detail, limit);
+  error->has_operation = kind == JSON_PATCH;
+  error->operation = found.operation;
+  error->is_valid_elsewhere = found.is_valid_elsewhere;
+}
+
+/* Fails if the result is not an object, is too large, or has a different id. */
+static bool copy_result(const struct patcher *p, const struct patch_input *input, struct bytes *document,
+                        bool *has_inserted_id, struct error *error) {
+  struct parsed_document parsed;
+  const struct slice result = json_patch_result(p->patch);
+  if (!document_parse(result, document_find_id(result), &parsed, error))
+    return error_set(error, PROBLEM_PATCH_NOT_APPLICABLE,
+                     "The result of the patch is not a JSON object, so it cannot be stored as a document.");
+  const bool keeps_id = !parsed.has_id || slice_equal(slice_of_bytes(&parsed.id), input->id);
+  *has_inserted_id = !parsed.has_id && slice_is(input->document, "{}");
+  document->n = 0;
+  if (keeps_id) {
+    const struct slice text = document_with_id(&parsed, input->id, input->document, document);
+    if (document->n == 0) bytes_append_slice(document, text); /* `text` belongs to the patch, so copy it */
+  }
+  bytes_close(&parsed.id);
+  if (!keeps_id)
+    return error_set(error, PROBLEM_PATCH_NOT_APPLICABLE,
+                     "The patch would change the document's id; to change an id, store a new document and "
+                     "delete the old document.");
+  return document->n <= p->api->document_bytes_max || error_set_too_large(error, p->api);
+}
+
+/* A document that the patch creates is judged later, like any other new one. */
+static bool keeps_frozen_fields(const struct patcher *p, const struct exchange *x,
+                                const struct patch_input *input, struct slice result, struct error *error) {
+  return slice_is(input->document, "{}") ||
+         frozen_fields_allow_patch(x, input->collection, p->binding.held.schema, p->binding.document, result,
+                                   error);
+}
+
+enum json_patch_progress patcher_step(struct patcher *p, const struct exchange *x,
+                                      const struct patch_input *input, struct bytes *result, size_t *budget,
+                                      struct error *error) {
+  if (!patcher_is_open(p)) {
+    if (!job_reserve(x, &p->memory, working_bytes(x, input), budget)) return JSON_PATCH_MORE;
+    if (!fits_in_memory(x->view->measures, p->memory.bytes, error)) {
+      job_unreserve(&p->memory);
+      return JSON_PATCH_FAILED;
+    }
+    patcher_open(p, x->api, input);
+  }
+  assert(p->text_bytes == input->document.n + input->patch.n);
+  if (p->patch == NULL) {
+    const enum schema_result bound = patch_binding_step(&p->binding, x, input->collection, budget, error);
+    if (bound == SCHEMA_INVALID) patcher_close(p);
+    if (bound != SCHEMA_VALID) return bound == SCHEMA_MORE ? JSON_PATCH_MORE : JSON_PATCH_FAILED;
+    p->patch = patch_binding_start(&p->binding, x->api);
+    if (input->is_plain) json_patch_reject_mistakes(p->patch);
+  }
+  enum json_patch_progress progress = json_patch_step(p->patch, budget);
+  if (progress == JSON_PATCH_MORE) return progress;
+  bool has_inserted_id = false;
+  if (progress == JSON_PATCH_FAILED)
+    explain_fault(p, input->kind, error);
+  else if (!copy_result(p, input, result, &has_inserted_id, error) ||
+           !keeps_frozen_fields(p, x, input, slice_of_bytes(result), error))
+    progress = JSON_PATCH_FAILED;
+  patcher_close(p);
+  p->has_inserted_id = has_inserted_id;
+  return progress;
+}
+
+/* The clients send some merge patches as JSON patches, so this looks only for the words. */
+void patch_explain_violation(struct slice patch, struct error *error) {
+  enum { SEARCHED_BYTES_MAX = 16 * 1024 };
+  if (error->rule == NULL ||
+      (strcmp(error->rule, "required") != 0 && strcmp(error->rule, "dependentRequired") != 0))
+    return;
+  const char *slash = memrchr(error->path, '/', error->path_bytes);
+  const size_t n = smaller_of(patch.n, SEARCHED_BYTES_MAX), used = strlen(error->detail);
+  if (slash == NULL || memmem(patch.at, n, "null", strlen("null")) == NULL ||
+      memmem(patch.at, n, slash + 1, (size_t)(error->path + error->path_bytes - slash - 1)) == NULL)
+    return;
+  struct bytes advice = {0};
+  bytes_append_string(&advice, " In a merge patch, null removes this field. To store null where the schema "
+                               "allows it, use setTo(null) in JavaScript, "
+                               "set_to(None) in Python, or the JSON patch [{\"op\":\"add\",\"path\":");
+  name_quote((struct slice){error->path, error->path_bytes}, &advice);
+  bytes_append_string(&advice, ",\"value\":null}].");
+  if (used + advice.n < sizeof error->detail) memcpy(error->detail + used, bytes_text(&advice), advice.n + 1);
+  bytes_close(&advice);
+}

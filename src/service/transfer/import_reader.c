@@ -1,0 +1,215 @@
+#include "transfer/import_reader.h"
+
+#include <assert.h>
+
+#include "api/content.h"
+
+enum {
+  LINE_BYTES_PER_UNIT = 16, /* memchr() looks at them */
+  VALUE_BYTES_PER_UNIT = 4, /* ends_with() takes up to two nanoseconds for each */
+};
+
+static struct slice rest_of(const struct import_reader *r, const struct api_call *call) {
+  const struct slice body = slice_of_bytes(&call->body);
+  return r->used < body.n ? (struct slice){body.at + r->used, body.n - r->used} : (struct slice){0};
+}
+
+static void drop(struct import_reader *r, size_t n) {
+  r->used += n;
+  r->scanned = 0;
+}
+
+static enum import_found find(struct import_reader *r, enum import_found found, size_t text_bytes,
+                              size_t bytes) {
+  r->text_bytes = text_bytes;
+  r->bytes = bytes;
+  r->found = found;
+  return found;
+}
+
+static bool is_white(char c) {
+  return c == ' ' || c == '\t' || c == '\r' || c == '\n';
+}
+
+/* ---- The form ---- */
+
+/* Returns the position behind the white space at `from`, but stops at the end of the line. */
+static size_t skip_blanks(struct slice text, size_t from) {
+  size_t i = from;
+  while (i < text.n && is_white(text.at[i]) && text.at[i] != '\n') i++;
+  return i;
+}
+
+/* Decides on the form by the first line that is not blank. An array, or a brace alone, begins a value that
+ * may go over several lines. Returns PART or UTF_16, or MORE to go on: a blank line may come first, which is
+ * taken as a line, and the form stays open. */
+static enum import_found find_form(struct import_reader *r, const struct api_call *call, size_t bytes_max) {
+  const struct slice rest = rest_of(r, call), text = body_without_bom(rest);
+  const bool is_all = call->body_ended || rest.n > bytes_max;
+  /* So little may still become a byte order mark. */
+  if (!call->body_ended && (rest.n < 2 || (rest.n == 2 && memcmp(rest.at, "\xef\xbb", 2) == 0)))
+    return IMPORT_PART;
+  /* UTF-16 has its mark, or a NUL beside the first character, which is ASCII in JSON (RFC 4627, 3). */
+  if (r->number == 0 && rest.n >= 2 &&
+      (memcmp(rest.at, "\xff\xfe", 2) == 0 || memcmp(rest.at, "\xfe\xff", 2) == 0 || rest.at[0] == '\0' ||
+       rest.at[1] == '\0'))
+    return IMPORT_UTF_16;
+  size_t i = skip_blanks(text, 0);
+  if (i == text.n && !is_all) return IMPORT_PART;
+  if (i < text.n && text.at[i] == '\n') return IMPORT_MORE;
+  enum import_form form = i < text.n && text.at[i] == '[' ? IMPORT_VALUES : IMPORT_LINES;
+  if (i < text.n && text.at[i] == '{') {
+    i = skip_blanks(text, i + 1);
+    if (i == text.n && !is_all) return IMPORT_PART;
+    if (i < text.n && text.at[i] == '\n') form = IMPORT_VALUES;
+  }
+  r->form = form;
+  if (form == IMPORT_VALUES) {
+    r->number = 0;
+    drop(r, rest.n - text.n); /* the mark */
+  }
+  return IMPORT_MORE;
+}
+
+/* ---- Lines ---- */
+
+static enum import_found next_line(struct import_reader *r, const struct api_call *call, size_t bytes_max,
+                                   size_t *budget) {
+  for (;;) {
+    const struct slice rest = rest_of(r, call);
+    assert(r->scanned <= rest.n);
+    /* Earlier calls have found no line break in the first `scanned` bytes. */
+    const size_t unseen = rest.n - r->scanned;
+    const char *end = unseen > 0 ? memchr(rest.at + r->scanned, '\n', unseen) : NULL;
+    const size_t n = end != NULL ? (size_t)(end - rest.at) : rest.n, bytes = end != NULL ? n + 1 : n;
+    const bool is_whole = end != NULL || call->body_ended;
+    budget_spend(budget, (n - r->scanned) / LINE_BYTES_PER_UNIT);
+    r->scanned = n;
+    if (!r->is_skipping) {
+      const size_t text_bytes = n > 0 && rest.at[n - 1] == '\r' ? n - 1 : n;
+      if (text_bytes > bytes_max) return find(r, IMPORT_LONG, text_bytes, 0);
+      if (!is_whole) return IMPORT_PART;
+      return bytes > 0 ? find(r, IMPORT_DOCUMENT, text_bytes, bytes) : find(r, IMPORT_END, 0, 0);
+    }
+    /* This line was already reported as too long, so it is discarded as it arrives. */
+    drop(r, bytes);
+    if (!is_whole) return IMPORT_PART;
+    r->is_skipping = false;
+  }
+}
+
+/* ---- Values ---- */
+
+/* Skips white space, commas, and the brackets of arrays around the documents, up to the next value. */
+static void skip_between(struct import_reader *r, const struct api_call *call, size_t *budget) {
+  const struct slice rest = rest_of(r, call);
+  size_t i = 0;
+  for (; i < rest.n && i / VALUE_BYTES_PER_UNIT < *budget; i++) {
+    const char c = rest.at[i];
+    if (c == (r->is_in_array ? ']' : '['))
+      r->is_in_array = !r->is_in_array;
+    else if (!is_white(c) && c != ',')
+      break;
+  }
+  drop(r, i);
+  budget_spend(budget, i / VALUE_BYTES_PER_UNIT);
+  if (i == rest.n || *budget == 0) return;
+  r->is_in_value = true;
+  r->is_in_string = false;
+  r->is_escaped = false;
+  r->depth = 0;
+}
+
+/* The value ends with this byte, or before it (*is_before). A string cannot contain a line end, so an open
+ * string ends there: a mistake costs one document, and not all that follow. */
+static bool ends_with(struct import_reader *r, char c, bool *is_before) {
+  *is_before = false;
+  if (r->is_in_string) {
+    const bool was_escaped = r->is_escaped;
+    r->is_escaped = c == '\\' && !was_escaped;
+    r->is_in_string = c != '\n' && (c != '"' || was_escaped);
+    return !r->is_in_string && r->depth == 0;
+  }
+  switch (c) {
+  case '"':
+    r->is_in_string = true;
+    return false;
+  case '{':
+  case '[':
+    r->depth++;
+    return false;
+  case '}':
+  case ']':
+    if (r->depth == 0) break;
+    r->depth--;
+    return r->depth == 0;
+  default:
+    break;
+  }
+  /* A value without brackets or quotes, such as a number, ends before the next separator. */
+  *is_before = r->depth == 0 && (is_white(c) || c == ',' || (c == ']' && r->is_in_array));
+  return *is_before;
+}
+
+static enum import_found next_value(struct import_reader *r, const struct api_call *call, size_t bytes_max,
+                                    size_t *budget) {
+  while (*budget > 0) {
+    if (!r->is_in_value) skip_between(r, call, budget);
+    const struct slice rest = rest_of(r, call);
+    if (!r->is_in_value) {
+      if (rest.n > 0) continue; /* the budget is used up */
+      if (!call->body_ended) return IMPORT_PART;
+      return find(r, r->is_in_array ? IMPORT_OPEN_END : IMPORT_END, 0, 0);
+    }
+    const size_t first = r->scanned, most = *budget * VALUE_BYTES_PER_UNIT;
+    size_t i = first;
+    bool is_over = false, is_before = false;
+    for (; i < rest.n && i - first < most && !is_over; i++) is_over = ends_with(r, rest.at[i], &is_before);
+    budget_spend(budget, (i - first) / VALUE_BYTES_PER_UNIT + 1);
+    const size_t n = is_before ? i - 1 : i; /* the value's bytes so far */
+    r->scanned = n;
+    if (n == rest.n && call->body_ended) is_over = true;
+    r->is_in_value = !is_over;
+    if (r->is_skipping) {
+      drop(r, n);
+      r->is_skipping = !is_over;
+    } else if (n > bytes_max) {
+      /* A length of 0 makes import_reader_take() skip the value until it ends. */
+      return find(r, IMPORT_LONG, n, is_over ? n : 0);
+    } else if (is_over) {
+      return find(r, IMPORT_DOCUMENT, n, n);
+    }
+    if (!is_over && n == rest.n) return IMPORT_PART;
+  }
+  return IMPORT_MORE;
+}
+
+/* ---- Both ---- */
+
+enum import_found import_reader_next(struct import_reader *r, const struct api_call *call, size_t bytes_max,
+                                     size_t *budget, struct slice *text) {
+  enum import_found found = r->found;
+  if (found == IMPORT_MORE && r->form == IMPORT_BEGINS) found = find_form(r, call, bytes_max);
+  if (found == IMPORT_MORE)
+    found = r->form == IMPORT_VALUES ? next_value(r, call, bytes_max, budget)
+                                     : next_line(r, call, bytes_max, budget);
+  *text = (struct slice){rest_of(r, call).at, r->text_bytes};
+  return found;
+}
+
+void import_reader_take(struct import_reader *r) {
+  assert(r->found == IMPORT_DOCUMENT || r->found == IMPORT_LONG || r->found == IMPORT_OPEN_END);
+  r->number++;
+  if (r->found == IMPORT_OPEN_END) r->is_in_array = false;
+  if (r->found == IMPORT_LONG && r->bytes == 0)
+    r->is_skipping = true;
+  else
+    drop(r, r->bytes);
+  r->found = IMPORT_MORE;
+}
+
+void import_reader_make_room(struct import_reader *r, struct api_call *call, bool all) {
+  if (!all && r->used <= call->body.n / 2) return;
+  bytes_consume(&call->body, r->used);
+  r->used = 0;
+}

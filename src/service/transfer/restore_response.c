@@ -1,0 +1,87 @@
+/* The response to a restore, which has either stopped early or dealt with all lines. */
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "api/access.h"
+#include "transfer/restore_internal.h"
+
+static const char *const token_outcomes[] = {[TOKEN_ADDED] = "added",
+                                             [TOKEN_REPLACED] = "replaced",
+                                             [TOKEN_UNCHANGED] = "unchanged",
+                                             [TOKEN_RENEWED] = "renewed",
+                                             [TOKEN_EXPIRED] = "expired"};
+
+enum api_action restore_respond_stopped(struct exchange *x, const struct restore *r) {
+  const struct error *error = &r->error;
+  const uint64_t stored = r->created + r->replaced;
+  struct bytes body = {0};
+  char where[40] = "", what_is_stored[160] = " Nothing was stored.";
+  if (r->error_line > 0) snprintf(where, sizeof where, "Line %" PRIu64 ": ", r->error_line);
+  const char *repeat = r->replaces ? "" : "; to repeat the restore, use existing=replace";
+  const char *rights = "";
+  if (r->closed_revision != 0 && !r->is_at_tokens)
+    rights = " Clients without a token now have only the backup's rights, so you may need 'sudo coracle "
+             "restore' on a node's host.";
+  if (stored > 0)
+    snprintf(what_is_stored, sizeof what_is_stored, " %" PRIu64 " documents are stored%s.", stored, repeat);
+  else if (error->problem == PROBLEM_OUTCOME_UNKNOWN)
+    snprintf(what_is_stored, sizeof what_is_stored, " Some documents may be stored%s.", repeat);
+  else if (r->closed_revision != 0)
+    snprintf(what_is_stored, sizeof what_is_stored, " No document was stored%s.", repeat);
+  if (!x->call->body_ended) x->call->keep_alive = false;
+  x->response.keep_alive = x->call->keep_alive;
+  problem_begin_body(&body, error->problem, "%s%s%s%s", where, error->detail, what_is_stored, rights);
+  if (r->error_line > 0) field_u64(&body, "line", r->error_line);
+  if (error->has_offset) field_u64(&body, "offset", error->offset);
+  field_u64(&body, "stored", stored);
+  error_append_violation(error, &body);
+  return respond_problem_body(&x->response, error->problem, &body);
+}
+
+enum api_action restore_stop(struct exchange *x, struct restore *r, uint64_t line,
+                             const struct error *error) {
+  if (!r->is_stopped) {
+    r->error = *error;
+    r->error_line = line;
+  }
+  r->is_stopped = true;
+  return r->job.proposals_n > 0 ? API_WAITING : restore_respond_stopped(x, r);
+}
+
+enum api_action restore_respond_finished(struct exchange *x, const struct restore *r) {
+  const struct rejections *rejections = &r->rejections;
+  const uint64_t stored = r->created + r->replaced;
+  struct bytes body = {0};
+  if (rejections->n == 0) {
+    bytes_append_string(&body, "{");
+    field_u64(&body, "documents", stored);
+  } else {
+    problem_begin_body(&body, rejections->first.problem,
+                       "%" PRIu64 " documents are stored, but the cluster has rejected %" PRIu64
+                       " of the backup's lines. Line %" PRIu64 ": %s",
+                       stored, rejections->n, rejections->first_line, rejections->first.detail);
+    field_u64(&body, "line", rejections->first_line);
+    field_u64(&body, "stored", stored);
+    error_append_violation(&rejections->first, &body);
+    rejections_append_fields(rejections, &body);
+  }
+  field_u64(&body, "created", r->created);
+  field_u64(&body, "replaced", r->replaced);
+  if (r->expired > 0) field_u64(&body, "expired", r->expired);
+  restored_settings_append_fields(&r->settings, &body);
+  restored_references_append_fields(&r->references, &body);
+  if (r->tokens_n > 0) {
+    field_u64(&body, "tokens", r->tokens_n);
+    field_open_nested(&body, "token_outcomes", "{");
+    for (size_t i = 0; i < r->tokens_n; i++) {
+      if (i > 0) bytes_append_string(&body, ",");
+      json_append_string(&body, slice_of_bytes(&r->tokens[i].name));
+      bytes_printf(&body, ":\"%s\"", token_outcomes[r->tokens[i].outcome]);
+    }
+    bytes_append_string(&body, "}");
+    access_audit(x, "restores %zu tokens", r->tokens_n);
+  }
+  if (rejections->n > 0) return respond_problem_body(&x->response, rejections->first.problem, &body);
+  bytes_append_string(&body, "}");
+  return respond_json(&x->response, 200, &body);
+}

@@ -1,0 +1,168 @@
+#include "writes/bulk_delete.h"
+
+#include "api/proposals.h"
+
+/* ---- Preparing an entry ---- */
+
+static size_t matches_max(const struct bulk_delete *d) {
+  return (size_t)COMMAND_BATCH_MAX >> d->halvings;
+}
+
+bool bulk_delete_has_enough(const struct bulk_delete *d, size_t matches_n) {
+  return d->halvings > 0 && matches_n >= matches_max(d);
+}
+
+void bulk_delete_begin_entry(struct bulk_delete *d, const struct bulk_writer *w) {
+  struct integrity *k = &d->integrity;
+  const size_t n = k->is_in_parts ? 1 : smaller_of(w->ready_n, matches_max(d));
+  d->matches.n = 0;
+  for (size_t i = 0; i < n; i++) {
+    const struct write *write = &w->writes[i];
+    struct command *match = ARRAY_PUSH(d->matches);
+    *match = (struct command){.type = COMMAND_DELETE, .collection = write->collection, .id = write->id};
+    if (d->is_dry_run) continue;
+    match->condition = COMMAND_IF_REVISION;
+    match->revision = write->base->revision;
+  }
+  k->dry_run = d->is_dry_run ? &d->deleted : NULL;
+  k->wants_small_entry = n > 1 || (d->allows_parts && !d->is_dry_run && !k->is_in_parts);
+}
+
+/* Returns true if a refused entry can be tried again with fewer matches, or in parts. */
+static bool make_smaller(struct bulk_delete *d, const struct error *error) {
+  if (d->matches.n > 1) {
+    while (matches_max(d) >= d->matches.n) d->halvings++;
+    return true;
+  }
+  if (error->problem != PROBLEM_CASCADE_TOO_LARGE || d->integrity.is_in_parts ||
+      !(d->allows_parts || d->is_dry_run))
+    return false;
+  d->integrity.is_in_parts = true;
+  d->has_needed_parts = true;
+  return true;
+}
+
+static bool propose(struct integrity *k, struct exchange *x, struct error *error) {
+  const struct command entry = {
+      .type = COMMAND_TRANSACTION, .operations = k->operations, .operations_n = k->operations_n};
+  const bool is_proposed = write_is_accepted(x, error) && job_try_propose(x, x->call->job, &entry, 0, error);
+  integrity_free_operations(k);
+  return is_proposed;
+}
+
+enum integrity_verdict bulk_delete_step(struct bulk_delete *d, struct bulk_writer *w, struct exchange *x,
+                                        size_t *budget, struct error *error) {
+  struct integrity *k = &d->integrity;
+  enum integrity_verdict verdict = integrity_step(k, x, d->matches.at, d->matches.n, budget, error);
+  if (verdict == INTEGRITY_HOLDS && !d->is_dry_run && !propose(k, x, error)) verdict = INTEGRITY_GIVES_UP;
+  if (verdict == INTEGRITY_HOLDS || verdict == INTEGRITY_MORE) return verdict;
+
+  const bool is_refused = verdict == INTEGRITY_REFUSES;
+  if (is_refused &&
+      (error->problem == PROBLEM_PRECONDITION_FAILED || error->problem == PROBLEM_DOCUMENT_NOT_FOUND)) {
+    /* A match has changed, so the filter must look at it again. */
+    if (d->is_dry_run)
+      integrity_end_attempt(k, x->replica);
+    else
+      integrity_restart(k, x);
+    verdict = INTEGRITY_MORE;
+  } else if (is_refused && make_smaller(d, error)) {
+    integrity_end_attempt(k, x->replica);
+    bulk_delete_begin_entry(d, w);
+    return INTEGRITY_MORE;
+  } else if (verdict != INTEGRITY_WAITS) {
+    integrity_close(k, x->replica);
+  }
+  d->matches.n = 0;
+  latches_release(&w->latches);
+  writer_restart(w);
+  return verdict;
+}
+
+/* ---- Counting ---- */
+
+static void count_action(struct bulk_delete *d, struct slice collection, enum target_fate fate) {
+  size_t i = 0;
+  while (i < d->counts.n && (d->counts.at[i].fate != fate ||
+                             !slice_equal(slice_of_bytes(&d->counts.at[i].collection), collection)))
+    i++;
+  if (i == d->counts.n) {
+    *ARRAY_PUSH(d->counts) = (struct action_count){.fate = fate};
+    bytes_append_slice(&d->counts.at[i].collection, collection);
+  }
+  d->counts.at[i].n++;
+}
+
+/* A collection that refers to none is reached by no cascade, so its documents need not be remembered. */
+static void pretend_deletes(struct bulk_delete *d, const struct api *api) {
+  const struct integrity *k = &d->integrity;
+  for (size_t i = 0; i < k->operations_n; i++) {
+    const struct command *operation = &k->operations[i];
+    if (operation->type == COMMAND_DELETE &&
+        references_from(k->cascade.references, operation->collection).n > 0)
+      hash_table_add(&d->deleted, document_hash(api, operation->collection, operation->id),
+                     HASH_LAYOUT(struct ignored_document));
+  }
+}
+
+size_t bulk_delete_finish_entry(struct bulk_delete *d, const struct exchange *x) {
+  struct integrity *k = &d->integrity;
+  if (d->is_dry_run) pretend_deletes(d, x->api);
+  for (size_t i = 0; i < k->actions.all.n; i++) {
+    const struct target *target = &k->cascade.targets.at[k->actions.all.at[i].target];
+    count_action(d, store_record_collection(target->record), target->fate);
+  }
+  if (!k->has_writes) {
+    integrity_end_part(k);
+    return 0;
+  }
+  const bool was_small =
+      k->cascade.targets.n < COMMAND_CASCADE_MAX / 4 && k->actions.entry_bytes < LARGE_ENTRY_BYTES / 4;
+  if (was_small && d->halvings > 0) d->halvings--;
+  const size_t matches_n = d->matches.n;
+  bulk_delete_abandon_entry(d, x->replica);
+  return matches_n;
+}
+
+void bulk_delete_abandon_entry(struct bulk_delete *d, struct replica *replica) {
+  integrity_close(&d->integrity, replica);
+  d->matches.n = 0;
+}
+
+bool bulk_delete_has_counted(const struct bulk_delete *d, const struct exchange *x, struct slice collection,
+                             struct slice id) {
+  return d->deleted.n > 0 && hash_table_find(&d->deleted, document_hash(x->api, collection, id),
+                                             HASH_LAYOUT(struct ignored_document)) != NULL;
+}
+
+static void append_counts(const struct bulk_delete *d, const char *name, enum target_fate fate,
+                          struct bytes *out) {
+  bool is_open = false;
+  for (size_t i = 0; i < d->counts.n; i++) {
+    if (d->counts.at[i].fate != fate) continue;
+    if (!is_open) field_open_nested(out, name, "{");
+    is_open = true;
+    field_u64(out, bytes_text(&d->counts.at[i].collection), d->counts.at[i].n);
+  }
+  if (is_open) bytes_append_string(out, "}");
+}
+
+void bulk_delete_append_fields(const struct bulk_delete *d, struct bytes *out) {
+  append_counts(d, "cascaded", TARGET_DELETED, out);
+  append_counts(d, "nulled", TARGET_NULLED, out);
+  if (d->is_dry_run) field_bool(out, "dry_run", true);
+  if (d->is_dry_run && d->has_needed_parts) field_bool(out, "too_large", true);
+}
+
+size_t bulk_delete_memory_bytes(const struct bulk_delete *d) {
+  return integrity_memory_bytes(&d->integrity) + ARRAY_BYTES(d->matches) +
+         d->deleted.capacity * sizeof(struct ignored_document);
+}
+
+void bulk_delete_close(struct bulk_delete *d, struct replica *replica) {
+  integrity_close(&d->integrity, replica);
+  for (size_t i = 0; i < d->counts.n; i++) bytes_close(&d->counts.at[i].collection);
+  ARRAY_CLOSE(d->counts);
+  ARRAY_CLOSE(d->matches);
+  hash_table_close(&d->deleted);
+}

@@ -1,0 +1,57 @@
+/* Deletes the matches of a bulk delete together with their actions, or counts them for a dry run.
+ *
+ * Each match is atomic. Neighbouring matches share a transaction as long as they pass together. Otherwise
+ * their number is halved, so a refusal is always about the first match, and those before it are done. A dry
+ * run takes the same steps, and remembers the documents that it would have deleted. */
+#ifndef CORACLE_WRITES_BULK_DELETE_H
+#define CORACLE_WRITES_BULK_DELETE_H
+
+#include "references/integrity.h"
+#include "writes/writer.h"
+
+struct action_count {
+  struct bytes collection; /* owned */
+  enum target_fate fate;
+  uint64_t n;
+};
+
+/* The caller sets the first two fields, and zeroes the others. */
+struct bulk_delete {
+  bool allows_parts; /* atomic=false */
+  bool is_dry_run;
+
+  struct integrity integrity;
+  /* the first writes of the batch, while their entry is under way; else empty */
+  ARRAY_OF(struct command) matches;
+  unsigned halvings; /* of the number of matches that share an entry */
+  bool has_needed_parts;
+  struct hash_table deleted; /* of struct ignored_document: what the dry run has deleted */
+  ARRAY_OF(struct action_count) counts;
+};
+
+static inline bool bulk_delete_is_under_way(const struct bulk_delete *d) {
+  return d->matches.n > 0;
+}
+/* Returns true if the next entry would not take more matches than these. */
+bool bulk_delete_has_enough(const struct bulk_delete *, size_t matches_n);
+
+/* Begins an entry for the writer's first writes. */
+void bulk_delete_begin_entry(struct bulk_delete *, const struct bulk_writer *);
+/* Continues to prepare that entry. After INTEGRITY_HOLDS it is proposed, unless this is a dry run. If it is
+ * no longer under way, the writer has been restarted. */
+enum integrity_verdict bulk_delete_step(struct bulk_delete *, struct bulk_writer *, struct exchange *,
+                                        size_t *budget, struct error *);
+/* Counts the entry, which has taken effect. Returns the number of matches that it has deleted. */
+size_t bulk_delete_finish_entry(struct bulk_delete *, const struct exchange *);
+/* Forgets an entry that has not taken effect. */
+void bulk_delete_abandon_entry(struct bulk_delete *, struct replica *);
+
+/* Returns true if the dry run has deleted this document already. */
+bool bulk_delete_has_counted(const struct bulk_delete *, const struct exchange *, struct slice collection,
+                             struct slice id);
+/* Appends the fields "cascaded", "nulled", "dry_run" and "too_large", as far as they apply. */
+void bulk_delete_append_fields(const struct bulk_delete *, struct bytes *out);
+size_t bulk_delete_memory_bytes(const struct bulk_delete *);
+void bulk_delete_close(struct bulk_delete *, struct replica *);
+
+#endif

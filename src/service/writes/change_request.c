@@ -1,0 +1,133 @@
+#include "writes/change_request.h"
+
+#include <assert.h>
+
+#include "api/content.h"
+#include "api/leader.h"
+#include "api/parameters.h"
+#include "api/proposals.h"
+#include "filter/overreach.h"
+#include "filter/stars.h"
+#include "reads/list_parameters.h"
+#include "tables/patch.h"
+#include "writes/write_endpoints.h"
+
+const struct parameter bulk_delete_parameters[] = {
+    {"atomic", .kind = PARAMETER_BOOLEAN},
+    {"dry_run", .kind = PARAMETER_BOOLEAN},
+    {0},
+};
+
+static bool is_filter(struct slice name) {
+  return memchr(name.at, ':', name.n) != NULL || slice_is(name, "id") || slice_is(name, "where") ||
+         slice_is(name, "q") || slice_is(name, "filter");
+}
+
+/* Rejects parameters that a list accepts but a change would ignore. */
+static bool check_parameter(struct exchange *x, struct slice name) {
+  static const char options[] =
+      "limit,sort,collation,search,fields,with,expires_in,renew,timestamps,wait_ms,_";
+  if (x->route->method == HTTP_DELETE_ && (slice_is(name, "atomic") || slice_is(name, "dry_run")))
+    return require_leader_version(x, PROTOCOL_REFERENCES, "atomic and dry_run in a bulk delete");
+  return is_filter(name) || header_has_item(slice_of(options), name) ||
+         reject_request(x, PROBLEM_INVALID_PARAMETER,
+                        "Nothing was changed: the parameter %.*s is only for lists. To see which documents "
+                        "the filters select, send the request with GET.",
+                        (int)name.n, name.at);
+}
+
+static bool reject_overreach(struct exchange *x, const struct query *query) {
+  struct bytes message = {0};
+  const bool overreaches = query_overreaches(query, &message);
+  if (overreaches)
+    reject_request(x, PROBLEM_INVALID_PARAMETER, "Nothing was changed: %s", bytes_text(&message));
+  bytes_close(&message);
+  return !overreaches;
+}
+
+/* Rejects a change without a filter, and one whose filter selects more than can be meant. */
+static bool check_selection(struct exchange *x) {
+  const struct list_parameters *listing = list_parameters_of(x);
+  if (listing != NULL && !reject_overreach(x, &listing->selection.query)) return false;
+  return (listing != NULL && query_selects(&listing->selection.query)) ||
+         reject_request(x, PROBLEM_INVALID_PARAMETER,
+                        "Nothing was changed: the request has no filter. For one document, add its id to the "
+                        "path. For several, add ?FIELD:eq=VALUE&limit=all. The filter id:exists=true selects "
+                        "all documents.");
+}
+
+/* Reads the body of a request with filter=body, and sets *patch to its patch. Only the leader does this. */
+static bool read_filter_of_body(struct exchange *x, bool patches, struct slice *patch) {
+  struct slice filter = {0}, name, value;
+  if (!body_require_json(x)) return false;
+  const struct slice body = json_trim(x->body);
+  bool has_unknown_field = false;
+  *patch = (struct slice){0};
+  if (json_type(body) == JSON_OBJECT) {
+    struct json_cursor cursor = json_open(body);
+    while (!has_unknown_field && json_next_member(&cursor, &name, &value)) {
+      if (json_strings_equal(name, slice_of("\"filter\"")))
+        filter = value;
+      else if (patches && json_strings_equal(name, slice_of("\"patch\"")))
+        *patch = value;
+      else
+        has_unknown_field = true;
+    }
+  }
+  if (has_unknown_field || filter.at == NULL || (patches && patch->at == NULL))
+    return reject_request(x, PROBLEM_INVALID_PARAMETER,
+                          "Nothing was changed: with filter=body, the body must be {\"filter\":FILTER%s}.",
+                          patches ? ",\"patch\":PATCH" : "");
+  return list_add_filter_of_body(x, filter) && check_selection(x);
+}
+
+bool change_read_body(struct exchange *x, struct slice *patch, enum json_patch_kind *kind, bool *is_plain) {
+  static const struct json_error checked = {JSON_FINE};
+  const bool patches = x->route->method == HTTP_PATCH_;
+  struct exchange of_patch = *x;
+  if (list_has_filter_in_body(x)) {
+    if (!read_filter_of_body(x, patches, &of_patch.body)) return false;
+    of_patch.checked = &checked;
+  }
+  *patch = patches ? json_trim(of_patch.body) : (struct slice){0};
+  if (patches && !patch_read_body(&of_patch, kind, is_plain)) return false;
+  x->call->units += query_mark_missing_stars(&ensure_list_parameters(x)->selection.query, *patch);
+  return true;
+}
+
+bool change_check_match(const struct evaluator *evaluator, struct error *error) {
+  assert(evaluator->checks_ambiguities);
+  if (evaluator->ambiguity == NULL) return true;
+  struct bytes message = {0};
+  evaluator_explain_ambiguity(evaluator, &message);
+  error_set(error, PROBLEM_INVALID_PARAMETER, "The change stops before a document in which %s",
+            bytes_text(&message));
+  bytes_close(&message);
+  return false;
+}
+
+bool filtered_write_validate(struct exchange *x) {
+  for (size_t i = 0; i < x->request->parameters_n; i++)
+    if (!check_parameter(x, x->request->parameters[i].name)) return false;
+  if (!list_parse_parameters(x) || (!list_has_filter_in_body(x) && !check_selection(x))) return false;
+  if (!parameter_is_given(x, "limit"))
+    return reject_request(x, PROBLEM_INVALID_PARAMETER,
+                          "Nothing was changed: a change by filter needs a limit. Add limit=all for all "
+                          "documents that match, or a number such as limit=1.");
+  const uint64_t limit = parameter_number(x, "limit", UINT64_MAX);
+  if (limit > CHANGE_LISTED_MAX && (parameter_is_given(x, "fields") || parameter_is_given(x, "with")))
+    return reject_request(
+        x, PROBLEM_INVALID_PARAMETER,
+        "The parameters fields and with only shape the documents in the response, which has "
+        "them for a limit of up to %d. Use such a limit, or leave these parameters out.",
+        CHANGE_LISTED_MAX);
+  x->call->forwards_alone = !change_is_claim(x);
+  /* A claim may have to scan. If it does, the other claims on its collection probably do too. */
+  if (change_is_claim(x))
+    x->call->forwarding_group = api_keyed_hash(x->api, x->collection.at, x->collection.n) | 1;
+  const unsigned protocol = list_parameters_of(x)->selection.query.protocol;
+  return require_leader_version(x, PROTOCOL_FILTERED_WRITES, "changes by filter") &&
+         require_leader_version(x, protocol,
+                                "filters in JSON, isNull, eqCaseless, inCaseless and collation") &&
+         change_check_leader(x);
+}

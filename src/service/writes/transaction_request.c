@@ -1,0 +1,248 @@
+/* Parses the operations of a transaction, such as this one:
+ *
+ *     {"method": "put", "path": "items/1", "if_match": "17", "expires_in": 30, "body": {...}} */
+#include "api/access.h"
+#include "api/activity.h"
+#include "api/parameters.h"
+#include "api/preconditions.h"
+#include "base/array.h"
+#include "tables/body_path.h"
+#include "writes/transaction.h"
+#include "writes/write_endpoints.h"
+
+enum { OPERATION_UNITS = 1024 }; /* cost of parsing one operation, as bytes of JSON parsed */
+
+enum operation_field {
+  FIELD_METHOD,
+  FIELD_PATH,
+  FIELD_IF_MATCH,
+  FIELD_IF_NONE_MATCH,
+  FIELD_EXPIRES_IN,
+  FIELD_RENEW,
+  FIELD_CREATE,
+  FIELD_BODY,
+  FIELD_WRITES,
+  FIELDS_N
+};
+
+enum method { METHOD_PUT, METHOD_POST, METHOD_PATCH, METHOD_DELETE, METHOD_CHECK, METHODS_N };
+
+static const char *const method_names[METHODS_N] = {"put", "post", "patch", "delete", "check"};
+
+/* Returns METHODS_N if the value is missing or names no method. */
+static enum method method_of(struct slice value) {
+  enum { VALUE_BYTES_MAX = 2 + 6 * (sizeof "delete" - 1) }; /* longest method if all \u-escaped */
+  struct bytes text = {0};
+  size_t method = 0;
+  if (value.at == NULL || value.n > VALUE_BYTES_MAX || json_type(value) != JSON_STRING) return METHODS_N;
+  json_decode(value, &text);
+  while (method < METHODS_N && !slice_is_caseless(slice_of_bytes(&text), method_names[method])) method++;
+  bytes_close(&text);
+  return (enum method)method;
+}
+
+bool transaction_method_is_check(struct slice method) {
+  return method_of(method) == METHOD_CHECK;
+}
+
+/* A check has other fields than a write, and reads them itself. */
+static bool read_operation_fields(struct slice value, struct slice fields[FIELDS_N], enum method *method,
+                                  struct error *error) {
+  static const char *const names[FIELDS_N] = {"\"method\"",        "\"path\"",       "\"if_match\"",
+                                              "\"if_none_match\"", "\"expires_in\"", "\"renew\"",
+                                              "\"create\"",        "\"body\"",       "\"writes\""};
+  enum { NAME_BYTES_MAX = 2 + 6 * (sizeof "if_none_match" - 1) }; /* longest name if all \u-escaped */
+  struct slice name, field, unknown = {0};
+  if (json_type(value) != JSON_OBJECT)
+    return error_set(error, PROBLEM_INVALID_TRANSACTION,
+                     "Each operation of a transaction must be a JSON object.");
+  struct json_cursor cursor = json_open(value);
+  while (json_next_member(&cursor, &name, &field)) {
+    size_t i = name.n <= NAME_BYTES_MAX ? 0 : FIELDS_N;
+    while (i < FIELDS_N && !json_strings_equal(name, slice_of(names[i]))) i++;
+    if (i < FIELDS_N)
+      fields[i] = field;
+    else if (unknown.at == NULL)
+      unknown = name;
+  }
+  *method = method_of(fields[FIELD_METHOD]);
+  if (unknown.at != NULL && *method != METHOD_CHECK)
+    return error_set(error, PROBLEM_INVALID_TRANSACTION,
+                     "An operation has the unknown field %.*s; the valid fields are method, path, "
+                     "if_match, if_none_match, expires_in, renew, create, body and writes.",
+                     (int)(unknown.n < 32 ? unknown.n : 32), unknown.at);
+  return true;
+}
+
+static bool read_operation_path(struct slice value, bool has_id, struct operation *op, struct error *error) {
+  struct command *command = &op->command;
+  if (!body_path_parse(value, &op->names, &command->collection, &command->id) ||
+      (command->id.at != NULL) != has_id)
+    return error_set(
+        error, PROBLEM_INVALID_TRANSACTION, "%s",
+        has_id ? "The path of this operation must be COLLECTION/ID, escaped as in a URL, such as \"items/1\"."
+               : "The path of a post operation must be a collection name without an id, such as \"items\".");
+  return body_path_validate(command->collection, command->id, error);
+}
+
+static bool read_preconditions(const struct slice fields[FIELDS_N], struct command *command,
+                               struct error *error) {
+  static const enum operation_field names[] = {FIELD_IF_MATCH, FIELD_IF_NONE_MATCH};
+  struct bytes texts[2] = {{0}, {0}};
+  struct slice values[2] = {{0}, {0}};
+  for (size_t i = 0; i < 2; i++) {
+    const struct slice field = fields[names[i]];
+    if (field.at == NULL) continue;
+    bytes_reserve(&texts[i], 1); /* makes an empty text non-NULL, since NULL means absent */
+    if (json_type(field) == JSON_STRING) json_decode(field, &texts[i]);
+    values[i] = slice_of_bytes(&texts[i]);
+  }
+  const char *wrong = preconditions_set_from_fields(values[0], values[1], command);
+  for (size_t i = 0; i < 2; i++) bytes_close(&texts[i]);
+  return wrong == NULL || error_set(error, PROBLEM_INVALID_PRECONDITION, "%s", wrong);
+}
+
+static bool read_operation_body(struct exchange *x, struct slice value, enum method method,
+                                struct operation *op, struct error *error) {
+  if (method == METHOD_DELETE)
+    return value.at == NULL ||
+           error_set(error, PROBLEM_INVALID_TRANSACTION, "A delete operation takes no body; leave it out.");
+  if (value.at == NULL)
+    return error_set(error, PROBLEM_INVALID_TRANSACTION, "A %s operation needs a body.",
+                     method_names[method]);
+  if (method == METHOD_PATCH) {
+    op->is_patch = true;
+    op->needs_base = true;
+    op->is_plain = true;
+    op->patch = value;
+    op->kind = json_type(value) == JSON_ARRAY ? JSON_PATCH : JSON_MERGE_PATCH;
+    if (json_type(value) == JSON_ARRAY) return true;
+    if (json_type(value) == JSON_OBJECT)
+      return patch_check_is_merge(value, false, "add the field with a JSON patch", error);
+    return error_set(error, PROBLEM_INVALID_TRANSACTION,
+                     "The body of a patch must be an object (a merge patch) or an array (a JSON patch).");
+  }
+  const struct slice id = method == METHOD_POST ? (struct slice){0} : op->command.id;
+  if (!new_document_prepare(x, value, document_find_id(value), op->command.collection, id, &op->document,
+                            error))
+    return false;
+  op->command.id = op->document.id;
+  op->command.body = op->document.text;
+  op->draft.text = op->document.text;
+  if (op->document.storage.n > 0) op->draft.inserted_id = op->command.id;
+  return true;
+}
+
+static bool read_ordered_writes(const struct slice fields[FIELDS_N], enum method method, struct operation *op,
+                                struct error *error) {
+  if (method == METHOD_DELETE || fields[FIELD_BODY].at != NULL)
+    return error_set(error, PROBLEM_INVALID_TRANSACTION,
+                     "The field writes takes the place of the body of a put, post or patch operation.");
+  op->writes = fields[FIELD_WRITES];
+  op->is_patch = method == METHOD_PATCH;
+  op->needs_base = op->is_patch || !write_only_creates(&op->command);
+  return ordered_writes_check(op->writes, false, PROBLEM_INVALID_TRANSACTION, error);
+}
+
+/* Parses one write. The transaction frees the operation even if this fails. */
+static bool read_write(struct exchange *x, const struct slice fields[FIELDS_N], enum method method,
+                       struct operation *op, struct error *error) {
+  struct command *command = &op->command;
+  assert(method != METHOD_CHECK && method < METHODS_N);
+  const bool has_writes = fields[FIELD_WRITES].at != NULL;
+  if (!read_operation_path(fields[FIELD_PATH], method != METHOD_POST || has_writes, op, error)) return false;
+  if (!access_check(x, NEED_WRITE, command->collection, error)) return false;
+  activity_name_collection(x->call, command->collection);
+  command->type = method == METHOD_DELETE ? COMMAND_DELETE : COMMAND_PUT;
+  command->condition = method == METHOD_POST ? COMMAND_CREATE : COMMAND_ALWAYS;
+  if (!read_preconditions(fields, command, error)) return false;
+
+  const struct slice expires_in = fields[FIELD_EXPIRES_IN], create = fields[FIELD_CREATE];
+  if (expires_in.at != NULL && method == METHOD_DELETE)
+    return error_set(error, PROBLEM_INVALID_TRANSACTION,
+                     "A delete operation takes no expires_in. On a put, post or patch, expires_in must "
+                     "be " EXPIRES_IN_ALLOWED ".");
+  const char *wrong = parse_expiry_fields(expires_in, fields[FIELD_RENEW], &command->lasts_ms);
+  if (wrong != NULL) return error_set(error, PROBLEM_INVALID_TRANSACTION, "%s", wrong);
+  if (method == METHOD_POST && command->lasts_ms == COMMAND_LASTS_KEEP)
+    return error_set(error, PROBLEM_INVALID_TRANSACTION,
+                     "A new document has no expiry to keep. Use \"expires_in\":\"keep\" in a put operation.");
+
+  op->creates = slice_is(create, "true");
+  const bool is_boolean = slice_is(create, "true") || slice_is(create, "false");
+  if (create.at != NULL && (method != METHOD_PATCH || !is_boolean))
+    return error_set(error, PROBLEM_INVALID_TRANSACTION,
+                     "The field create must be true or false, and only a patch operation takes it.");
+  if (has_writes) return read_ordered_writes(fields, method, op, error);
+  return read_operation_body(x, fields[FIELD_BODY], method, op, error);
+}
+
+struct operation *transaction_add_write(struct transaction *t) {
+  struct operation *op = ARRAY_APPEND(t->operations, t->operations_n, t->operations_max);
+  *op = (struct operation){0};
+  return op;
+}
+
+/* Enters the last write into the hash table. Returns an earlier write to the same document, or NULL. The
+ * number of writes is limited, so the table is a part of the transaction and never grows. */
+static const struct operation *find_duplicate(const struct exchange *x, struct transaction *t) {
+  struct operation *op = &t->operations[t->operations_n - 1];
+  const struct slice collection = op->command.collection, id = op->command.id;
+  const uint64_t hash =
+      3 * api_keyed_hash(x->api, collection.at, collection.n) + api_keyed_hash(x->api, id.at, id.n);
+  op->same_bucket = t->buckets[hash % TRANSACTION_BUCKETS];
+  t->buckets[hash % TRANSACTION_BUCKETS] = (uint16_t)t->operations_n;
+  while (op->same_bucket != 0) {
+    op = &t->operations[op->same_bucket - 1];
+    if (slice_equal(op->command.id, id) && slice_equal(op->command.collection, collection)) return op;
+  }
+  return NULL;
+}
+
+static bool reject_surplus(const char *what, unsigned limit, struct error *error) {
+  return error_set(error, PROBLEM_INVALID_TRANSACTION,
+                   "A transaction can have at most %s %s; split it into several.", GROUPED(limit), what);
+}
+
+bool transaction_read_operation(struct exchange *x, struct transaction *t, struct slice value, size_t *budget,
+                                struct error *error) {
+  struct slice fields[FIELDS_N] = {{0}};
+  enum method method = METHODS_N;
+  const size_t position = t->parsed_n++;
+  if (!read_operation_fields(value, fields, &method, error)) return false;
+  if (method >= METHODS_N)
+    return error_set(error, PROBLEM_INVALID_TRANSACTION,
+                     "An operation's method must be \"put\", \"post\", \"patch\", \"delete\" or \"check\".");
+  if (method == METHOD_CHECK) {
+    if (position - t->operations_n == CHECKS_MAX) return reject_surplus("checks", CHECKS_MAX, error);
+    return checks_add(&t->checks, x, value, position, budget, error);
+  }
+  if (t->operations_n == COMMAND_TRANSACTION_MAX)
+    return reject_surplus("writes", COMMAND_TRANSACTION_MAX, error);
+
+  struct operation *op = transaction_add_write(t);
+  op->position = position;
+  budget_spend(budget, OPERATION_UNITS);
+  if (!read_write(x, fields, method, op, error)) return false;
+  if (op->needs_base || op->writes.n > 0) t->makes_attempts = true;
+  t->parsed_bytes += op->names.capacity + op->document.own_id.capacity + op->document.storage.capacity;
+  const struct operation *other = find_duplicate(x, t);
+  return other == NULL ||
+         error_set(error, PROBLEM_DUPLICATE_OPERATION,
+                   "Operation %zu (the first is 0) targets the same document as this operation; combine "
+                   "the two operations into one.",
+                   other->position);
+}
+
+bool transaction_find_operations(struct exchange *x, struct slice text, struct slice *operations) {
+  struct slice name, other;
+  if (json_type(text) == JSON_OBJECT) {
+    struct json_cursor cursor = json_open(text);
+    if (json_next_member(&cursor, &name, operations) &&
+        json_strings_equal(name, slice_of("\"operations\"")) && json_type(*operations) == JSON_ARRAY &&
+        !json_next_member(&cursor, &name, &other))
+      return true;
+  }
+  return reject_request(x, PROBLEM_INVALID_TRANSACTION,
+                        "A transaction must be {\"operations\": [...]}, without other fields.");
+}

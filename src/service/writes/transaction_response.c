@@ -1,0 +1,119 @@
+/* Writes the response to a transaction, or to a single write that has run as one. */
+#include "api/idempotency.h"
+#include "api/outcomes.h"
+#include "tables/body_path.h"
+#include "writes/transaction.h"
+
+void transaction_name_operation(const struct transaction *t, size_t operation, struct error *error) {
+  if (!t->is_transaction) return;
+  error->has_operation = true;
+  error->operation = operation;
+}
+
+enum api_action transaction_reject_operation(struct exchange *x, const struct transaction *t,
+                                             size_t operation, struct error *error) {
+  transaction_name_operation(t, operation, error);
+  return respond_error(&x->response, error);
+}
+
+enum api_action transaction_respond_failure(struct exchange *x, size_t operation, const struct error *error) {
+  const struct response *a = &x->response;
+  struct bytes body = {0}, inner = {0};
+  if (operation == REFUSAL_NO_OPERATION) return respond_error(a, error);
+  error_append_json(error, &inner);
+  if (error->current != NULL) field_etag(&inner, error->current->revision);
+  bytes_append_string(&inner, "}");
+  problem_begin_body(
+      &body, PROBLEM_TRANSACTION_FAILED,
+      "Operation %zu (the first is 0) failed, so no operation took effect. The field \"problem\" "
+      "has the reason.",
+      operation);
+  field_u64(&body, "operation", operation);
+  field_name(&body, "problem");
+  bytes_append_slice(&body, slice_of_bytes(&inner));
+  bytes_close(&inner);
+  return respond_problem_body(a, PROBLEM_TRANSACTION_FAILED, &body);
+}
+
+/* The actions of references follow the client's writes. Their failure counts for the first delete. */
+static const struct operation *failed_write(const struct transaction *t, size_t failed) {
+  if (failed < t->operations_n) return &t->operations[failed];
+  size_t i = 0;
+  while (i + 1 < t->operations_n && t->operations[i].command.type != COMMAND_DELETE) i++;
+  return &t->operations[i];
+}
+
+enum api_action transaction_respond_refused(struct exchange *x, const struct transaction *t,
+                                            const struct store_result *result) {
+  const struct operation *op = failed_write(t, result->failed);
+  const struct store_record *current = result->operations[result->failed].record;
+  enum store_outcome outcome = result->failed_outcome;
+  struct error error;
+  if (op->command.type == COMMAND_DELETE) outcome = delete_outcome_for_client(x->call, outcome, current);
+  outcome_to_error(outcome, current, &error);
+  return transaction_respond_failure(x, t->is_transaction ? op->position : REFUSAL_NO_OPERATION, &error);
+}
+
+enum api_action transaction_respond_tables(struct exchange *x, const struct transaction *t) {
+  struct bytes body = {0}, tables = {0};
+  problem_begin_body(
+      &body, PROBLEM_NEEDS_ORDERED_WRITES,
+      "Nothing has taken effect: the client has folded writes, but a table completes its documents after "
+      "each write. Send the writes of each document in order, in the field writes.");
+  for (size_t i = 0; i < t->operations_n; i++)
+    table_names_add(&tables, x, t->operations[i].command.collection);
+  table_names_end(&tables, &body);
+  return respond_problem_body(&x->response, PROBLEM_NEEDS_ORDERED_WRITES, &body);
+}
+
+static void append_operation_result(struct bytes *body, const struct command *command,
+                                    const struct store_operation *done) {
+  array_begin_object(body);
+  field_u64(body, "status", (uint64_t)outcome_http_status(done->outcome));
+  body_path_append_field(body, command->collection, command->id);
+  if (done->record != NULL) {
+    field_etag(body, done->record->revision);
+    field_name(body, "body");
+    bytes_append_slice(body, store_record_body(done->record));
+  }
+  bytes_append_string(body, "}");
+}
+
+enum api_action transaction_respond_success(struct exchange *x, const struct transaction *t,
+                                            const struct store_result *result) {
+  const struct response *a = &x->response;
+  struct bytes body = {0};
+  if (!t->is_transaction && t->operations[0].command.type == COMMAND_DELETE) return respond_empty(a, 204);
+  if (!t->is_transaction) return respond_stored_document(x, result, result->outcome == STORE_CREATED);
+  assert(result->operations_n >= t->operations_n);
+  /* The ETag is the new revision, which all written documents share. A retry with the same idempotency key
+   * gets it too, in case the client has lost this response. */
+  if (x->call->minimal) {
+    response_begin(a, 204, CACHE_NO_STORE);
+    response_write_etag(a, result->revision);
+    http_response_header(a->out, "Preference-Applied", slice_of("return=minimal"));
+    response_end_empty(a);
+    return API_RESPONDED;
+  }
+  bytes_append_string(&body, "{\"results\":[");
+  for (size_t position = 0, i = 0; position < t->parsed_n; position++) {
+    if (i == t->operations_n || t->operations[i].position != position) {
+      checks_append_result(t->checks, position - i, &body);
+      continue;
+    }
+    append_operation_result(&body, &t->operations[i].command, &result->operations[i]);
+    i++;
+  }
+  bytes_append_string(&body, "]}");
+  response_begin(a, 200, CACHE_NO_STORE);
+  response_write_etag(a, result->revision);
+  response_end_json(a, &body);
+  return API_RESPONDED;
+}
+
+bool transaction_replay_if_retry(struct exchange *x, const struct transaction *t,
+                                 struct store_result result) {
+  if (result.outcome == STORE_REFUSED && t->operations_n > 0)
+    result.failed = (uint16_t)failed_write(t, result.failed)->position;
+  return replay_response_if_retry(&x->response, x->call, &result);
+}
