@@ -55,7 +55,7 @@ def all_runs(build: Path, scale: float, seed: int) -> dict[str, list[Step]]:
     faults = "cluster/clients/clients_under_faults.py"
     strict = [sys.executable, "-B", str(HERE / "bench/strict_queries.py"), str(build / "coracle"), "--seed", str(seed)]
     comparison = [sys.executable, "-B", str(HERE / "released/compare.py"), "--build", str(build)]
-    checks = HERE / "unit/web/endpoints/test_checks.c"
+    checks = HERE / "unit/service/writes/test_checks.c"
     simulator = [str(build / "coracle-sim"), "--jobs", os.environ.get("JOBS", "2")]
     return {
         "processes": [
@@ -129,7 +129,7 @@ def all_runs(build: Path, scale: float, seed: int) -> dict[str, list[Step]]:
             Step([*comparison, "--seed", str(seed), "--scale", str(20 * scale)], {}),
             Step(["ctest", "--test-dir", str(build), "-C", "clients", "-V", "-R", "released_typescript"], {}),
         ],
-        "checks": [Step([str(build / "test/unit/unit_endpoints"), "checks"], {"CORACLE_RACES": str(races)}, (checks,))],
+        "checks": [Step([str(build / "test/unit/unit_writes"), "checks"], {"CORACLE_RACES": str(races)}, (checks,))],
         "power": [pytest("cluster/storage/test_power_cuts.py", POWER_CUTS=size("CUTS", rounds(50)))],
         "sim": [Step([*simulator, *(["--minutes", minutes] if minutes else seeds(6000))], {})],
     }

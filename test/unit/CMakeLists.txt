@@ -19,14 +19,13 @@ add_custom_target(unit_tests) # builds them all
 add_custom_target(quick_unit_tests)
 
 # These groups take about a processor second or more each, so `make test` leaves them out.
-set(medium_groups schema_field_types endpoints_checks endpoints_overlay query_advice query_random_filters
-  base_slab connections_accounts disk_disk disk_frame disk_log_crash disk_snapshot_file endpoints_model endpoints_slices
-  endpoints_schema_changes
-  json_merge_patch json_patch json_patch_units json_text net_stream node_activity node_capacity node_claims node_cluster
-  node_forward node_import node_indexes node_peers node_random node_reads node_ready node_silence node_size node_standby node_work
-  query_columns query_groups query_planner query_random_advice query_random_groups query_random_lists query_random_searches raft_random
-  replica_defragment search_giving_way store_drop store_field_index store_index_build store_keys store_partial store_record_tree
-  tls_connection)
+set(medium_groups base_slab connections_accounts disk_disk disk_frame disk_log_crash disk_snapshot_file
+  endpoints_schema_changes endpoints_slices json_merge_patch json_patch json_patch_units json_text net_stream
+  node_activity node_capacity node_claims node_cluster node_forward node_import node_indexes node_peers node_random
+  node_reads node_ready node_silence node_size node_standby node_work query_advice query_columns query_groups
+  query_planner query_random_advice query_random_filters query_random_groups query_random_lists query_random_searches
+  raft_random reads_overlay replica_defragment schema_field_types search_giving_way store_drop store_field_index
+  store_index_build store_keys store_partial store_record_tree tls_connection writes_checks writes_model)
 
 # The tests' own code compiles in half the time this way. The preset "debug" has all that a debugger needs.
 add_compile_options("$<$<CONFIG:RelWithDebInfo>:-O1;-g1>")
@@ -118,6 +117,7 @@ coracle_support(fake_replica FILES web/api/fake_replica.c USES Coracle::replica)
 coracle_support(offline_scene FILES tools/offline/offline_scene.c USES Coracle::auth Coracle::offline coracle_fake_files)
 file(GLOB files CONFIGURE_DEPENDS RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} cluster/raft/raft_*.c)
 coracle_support(raft_cluster FILES ${files} USES Coracle::raft Coracle::base)
+coracle_support(transaction_case FILES service/transaction_case.c USES api_client)
 coracle_support(world_failed FILES world_failed.c USES coracle_world)
 
 # jansson, and the simplest implementation of patches on its trees, is the judge; of the fuzz targets too.
@@ -157,10 +157,15 @@ coracle_unit(MODULE watch USES watch http LIBRARIES fake_replica)
 
 # web/
 coracle_unit(MODULE http USES http)
-coracle_unit(MODULE api USES api LIBRARIES api_client fake_replica INCLUDES web/endpoints) # the cases of patches and transactions
+coracle_unit(MODULE api USES api LIBRARIES api_client fake_replica INCLUDES service) # the cases of patches and transactions
 coracle_unit(MODULE connections USES node connections)
-coracle_unit(MODULE endpoints SUPPORT slice_requests.c transaction_case.c USES endpoints LIBRARIES api_client fake_replica)
 coracle_unit(MODULE console USES console LIBRARIES api_client fake_replica)
+
+# service/. These tests send whole requests, so each program has all routes.
+foreach(module tables reads references writes declarations transfer)
+  coracle_unit(MODULE ${module} USES ${module} LIBRARIES api_client fake_replica transaction_case)
+endforeach()
+coracle_unit(MODULE endpoints SUPPORT slice_requests.c USES endpoints LIBRARIES api_client fake_replica transaction_case)
 
 # server/. The tests of node run several whole nodes in one process; those of net run serve() with a fake node.
 coracle_unit(MODULE node SUPPORT node_impostor.c node_talk.c USES node LIBRARIES world_failed PkgConfig::jansson)

@@ -1,7 +1,7 @@
 /* Goal: joins and $has give the documented results, whatever the indexes and the size of the slices. They
  * read few documents, keep their limits, and tell a limited token nothing of other collections.
  *
- * Method: requests to the API of one node. test_checks.c of the endpoints has them in transactions. */
+ * Method: requests to the API of one node. test_checks.c of service/writes has them in transactions. */
 #include <stdio.h>
 #include <stdlib.h>
 

@@ -1,4 +1,4 @@
-/* Goal: a cursor keeps its numbers, and does not show them. test/unit/web/endpoints has its refusals. */
+/* Goal: a cursor keeps its numbers, and does not show them. test/unit/service/reads has its refusals. */
 #include "search/cursor.h"
 #include "unit.h"
 
