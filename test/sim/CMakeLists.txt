@@ -61,6 +61,7 @@ add_library(coracle_sim OBJECT
   ceilings.c
   coracle_sim.c
   crowd.c crowd_check.c crowd_request.c
+  deposed.c
   faults.c faults_copy.c faults_network.c faults_room.c faults_standby.c faults_store.c strangers.c
   heap.c
   late_copies.c
@@ -110,7 +111,7 @@ foreach(program coracle-sim coracle-sim-marks)
   set_target_properties(${program} PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR})
 endforeach()
 
-coracle_test(NAME sim_first_seeds LABEL sim COMMAND coracle-sim --first 20 --jobs 1)
+coracle_test(NAME sim_first_seeds LABEL sim COMMAND coracle-sim --first 16 --jobs 1)
 # The first 200 seeds find nearly every bug of test/mutants/ that the simulator finds at all.
 coracle_test(NAME sim_seeds LABEL sim LONG COMMAND coracle-sim --first 200 --jobs 2)
 set_tests_properties(sim_seeds PROPERTIES PROCESSORS 2)

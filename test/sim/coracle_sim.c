@@ -161,6 +161,8 @@ static void print_counts(const uint64_t counts[COUNTS_N]) {
   printf("readers of changes: %" PRIu64 " positions compared; resumed %" PRIu64 " times, %" PRIu64
          " of them behind the log; %" PRIu64 " resets\n",
          counts[COUNT_POSITIONS], counts[COUNT_RESUMED], counts[COUNT_WALKS], counts[COUNT_RESETS]);
+  printf("reads behind a successor's write: %" PRIu64 " at the old leader, %" PRIu64 " at its followers\n",
+         counts[COUNT_DEPOSED_READS], counts[COUNT_MISLED_READS]);
   printf("%" PRIu64 " documents expired; locks: %" PRIu64 " taken, %" PRIu64 " renewed, %" PRIu64
          " released, %" PRIu64 " restarts outlasted\n",
          counts[COUNT_EXPIRED], counts[COUNT_TAKEN], counts[COUNT_RENEWED], counts[COUNT_RELEASED],

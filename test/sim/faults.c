@@ -528,3 +528,9 @@ void faults_end(struct sim *s) {
   memset(s->fault_ms, 0, sizeof s->fault_ms);
   s->heal_ms = 0;
 }
+
+void faults_bring_back(struct sim *s) {
+  for (int i = 0; i < s->plan.nodes; i++)
+    if ((s->away >> i & 1) != 0) s->restart_ms[i] = world_now_ms(s->world) + 1;
+  s->away = 0;
+}

@@ -186,6 +186,7 @@ static void look(struct sim *s, struct locker *l) {
 }
 
 void locks_due(struct sim *s) {
+  if (s->lockers == NULL) return;
   for (int i = 0; i < s->plan.lockers; i++) {
     struct locker *l = &s->lockers->all[i];
     if (world_now_ms(s->world) < l->next_ms) continue;

@@ -59,12 +59,6 @@ static void take_some_away(struct sim *s) {
   }
 }
 
-static void bring_back(struct sim *s) {
-  for (int i = 0; i < s->plan.nodes; i++)
-    if ((s->away >> i & 1) != 0) s->restart_ms[i] = world_now_ms(s->world) + 1;
-  s->away = 0;
-}
-
 /* The version of every node is known, so nobody need be in contact but a majority. */
 static void ask(struct sim *s, const char *target, const char *body) {
   struct world *w = s->world;
@@ -115,7 +109,7 @@ void restarts_check(struct sim *s, void (*converge)(struct sim *)) {
   ask(s, LOCKS "/indexes/holder", NULL);
   ask(s, target, "{}");
   const uint64_t taken_us = w->now_us;
-  bring_back(s);
+  faults_bring_back(s);
   converge(s);
   uint64_t led_again_ms = 0; /* the others had no majority meanwhile, so nobody went on with the count */
   unsigned restarts = 1;

@@ -398,8 +398,9 @@ void sim_run(uint64_t seed, enum workload workload, struct sim_result *result) {
   locks_end(s);
   tokens_end(s);
   expire_all(s);
-  workload_check(s);
+  workload_check(s, s->history);
   lists_check(s);
   readers_end(s);
+  deposed_check(s, converge);
   end(s, result);
 }

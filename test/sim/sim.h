@@ -18,6 +18,7 @@
  *   locks.c      clients that take a lock in turn
  *   tokens.c     clients that change the tokens, and others that come with one or without
  *   restarts.c   a lock that is to expire in time while nodes are restarted
+ *   deposed.c    reads at a leader that is cut off, while its successor takes writes
  *   machines.c    cloned and restored machines, in place of both phases
  *   slow_reads.c  reads of every kind that wait at a node while it empties its store, in place of both phases
  *   links.c      links that stay broken for good, in place of both phases
@@ -186,6 +187,9 @@ enum count {
   COUNT_WALKS,     /* ... which was not in the log any more */
   COUNT_RESETS,
   COUNT_EXPIRED, /* documents */
+  /* Of reads that were sent after a successor had acknowledged a write. */
+  COUNT_DEPOSED_READS, /* at a node that still led the term before */
+  COUNT_MISLED_READS,  /* at a node that still followed it */
   /* Of locks. */
   COUNT_TAKEN,
   COUNT_RENEWED,
@@ -305,6 +309,7 @@ void faults_begin(struct sim *);
 void faults_due(struct sim *); /* does what is due */
 uint64_t faults_next_ms(const struct sim *);
 void faults_end(struct sim *); /* heals everything; some minority of disks may stay away */
+void faults_bring_back(struct sim *); /* starts the nodes that stayed away */
 /* faults_room.c: some of the voters cannot serve, and nothing else is wrong: writes are taken all the same.
  */
 void serve_with_the_rest(struct sim *);
@@ -324,7 +329,7 @@ uint64_t workload_next_ms(const struct sim *);
 bool workload_owes(const struct sim *);
 /* Those that wait for an answer get theirs, or give up. */
 void workload_end(struct sim *);
-void workload_check(struct sim *);
+void workload_check(struct sim *, const struct client_history *);
 
 /* readers.c */
 void readers_begin(struct sim *);
@@ -367,6 +372,9 @@ void tokens_end(struct sim *);
 
 /* restarts.c: in a cluster that has converged, which it makes it do again after each */
 void restarts_check(struct sim *, void (*converge)(struct sim *));
+
+/* deposed.c: when all other clients have ended; the cluster need not converge afterwards */
+void deposed_check(struct sim *, void (*converge)(struct sim *));
 
 /* lists.c: on each node, when nothing is written any more */
 void lists_check(struct sim *);

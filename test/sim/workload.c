@@ -197,9 +197,9 @@ void workload_end(struct sim *s) {
   }
 }
 
-void workload_check(struct sim *s) {
+void workload_check(struct sim *s, const struct client_history *history) {
   struct client_report report;
-  client_history_check(s->history, CLIENT_CONFIGURATIONS_MAX, &report);
+  client_history_check(history, CLIENT_CONFIGURATIONS_MAX, &report);
   if (report.verdict != CLIENT_LINEARIZABLE)
     world_fail(s->world, "%s:\n%s",
                report.verdict == CLIENT_VIOLATION
