@@ -9,6 +9,7 @@
 
 import { findCurrentNode } from './cluster.js';
 import { segment, stepsOfPath } from './encode.js';
+import { FieldsSince } from './fields_since.js';
 import { LONG_PAGE_MAX, changesOf, fetchPage } from './matches.js';
 import { pageRequest } from './queries.js';
 import { schemaKindsOf } from './schema_kinds.js';
@@ -31,7 +32,9 @@ export async function readWindow(db, wanted, options) {
     if (page.next === null || page.documents.length === wanted.limit) return page.documents;
     try {
       const hasNumbers = typeof page.documents[0]?.document.id === 'number';
-      return await readLongWindow(db, hasNumbers ? await withTableOrder(db, wanted, options) : wanted, options);
+      const ordered = hasNumbers ? await withTableOrder(db, wanted, options) : wanted;
+      // The page above has checked the fields. A restarted node would refuse cursors with an old revision.
+      return await readLongWindow(db, { ...ordered, fieldsSince: new FieldsSince() }, options);
     } catch (error) {
       // The last document of a page had very long sort values, and has changed.
       if (!String(error).includes('The list cannot continue')) throw error;

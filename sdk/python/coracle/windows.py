@@ -36,7 +36,8 @@ async def _read_window(db: _Cluster, query: _Query, fields_since: _FieldsSince) 
         if page["next"] is None or len(rows) == query.limit:
             return rows
         try:
-            return await _read_long_window(db, query, fields_since)
+            # The page above has checked the fields. A restarted node would refuse cursors with an old revision.
+            return await _read_long_window(db, query, _FieldsSince())
         except CoracleError as error:
             # The last document of a page had very long sort values, and has changed.
             if "The list cannot continue" not in str(error):

@@ -320,7 +320,10 @@ enum schema_result list_bind(struct list_parameters *listing, const struct excha
   if (result == SCHEMA_VALID) result = list_bind_parts(listing, x, collection, NULL, budget, error);
   if (result != SCHEMA_VALID) return result;
   mismatches_warn(listing, x, collection, budget);
-  const uint64_t since = names_index_of(x, UINT64_MAX);
+  /* A write, or a page that continues a list, would go wrong unnoticed. Other reads stand alone. */
+  const bool stands_alone = x->route->need == NEED_READ && listing->selection.after.n == 0;
+  uint64_t since = names_index_of(x, UINT64_MAX);
+  if (stands_alone) since = known_names_index(x, since);
   if (!query_keeps_its_names(x, collection, &listing->selection.query, since, error)) return SCHEMA_INVALID;
   if (listing->binding == NULL) return SCHEMA_VALID;
   return list_check_filling(listing, x, collection, error) ? SCHEMA_VALID : SCHEMA_INVALID;

@@ -12,12 +12,13 @@ struct name_check {
 };
 
 uint64_t names_index_of(const struct exchange *x, uint64_t arrival_index) {
-  uint64_t since = x->call->fields_since;
-  if (since == 0) return arrival_index;
-  /* A live list may run for months. It must not end because a restarted node cannot vouch for that time. */
+  const uint64_t since = x->call->fields_since;
+  return since == 0 ? arrival_index : smaller_of(since, arrival_index);
+}
+
+uint64_t known_names_index(const struct exchange *x, uint64_t since) {
   const uint64_t known_since = store_old_names_since(replica_store(x->replica));
-  if (x->route->responder == BY_READER && since < known_since) since = known_since;
-  return smaller_of(since, arrival_index);
+  return since > known_since ? since : known_since;
 }
 
 static const struct store *store_of(const struct name_check *c) {

@@ -170,7 +170,7 @@ def test_a_change_between_two_batches_of_an_import(node: Node, change: str) -> N
     assert change not in BREAKING or names_the_field(errors), errors
 
 
-def test_a_node_that_has_forgotten_serves_reads_but_no_writes(make_cluster: Callable[..., Cluster]) -> None:
+def test_a_node_that_has_forgotten_serves_only_whole_reads(make_cluster: Callable[..., Cluster]) -> None:
     """After a start from a snapshot, a node cannot tell what an earlier change of the schema has done."""
     node = make_cluster(1, ["--expect", "1", "--compact-bytes", "4096"]).start().wait_leader()
     create(node, "items", rows(2))
@@ -185,4 +185,7 @@ def test_a_node_that_has_forgotten_serves_reads_but_no_writes(make_cluster: Call
     wait_until("a snapshot", has_later_snapshot)
     restart(node)
     assert began.count("items", "keep:eq=true") == 1
+    feed = node.request("GET", "/v1/changes?collection=items&keep:eq=true&since=0", None, began.headers)
+    assert [change["id"] for change in feed.json()["changes"] if "document" in change] == ["d00001"]
+    assert began.send("GET", "items?keep:eq=true&after=d00000").code == "schema_replaced"
     assert began.delete("items?keep:eq=true&limit=all").code == "schema_replaced"
