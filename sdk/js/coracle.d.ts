@@ -529,8 +529,10 @@ export type KeyValue<V> = unknown extends V ? Scalar | Date
 /** The fields by which `upsert` finds a document. A nested one is named by its path. */
 export type Key<T> = string extends keyof T ? Record<string, KeyValue<unknown>>
   : { [F in keyof Stored<T>]?: KeyValue<Stored<T>[F]> } & { [P in Path<T>]?: KeyValue<unknown> };
-/** The key `K`, unless it has a field that `Valid` lacks. */
-export type OnlyKey<K, Valid> = K & Given<Record<Exclude<keyof K, keyof Valid>, never>>;
+/** The key `K`, unless it is empty, has a field that `Valid` lacks, or has a value that may be `undefined`. */
+export type OnlyKey<K, Valid> = K & Given<NotEmpty<K> & Record<Exclude<keyof K, keyof Valid>, never> & Defined<K>>;
+type NotEmpty<K> = [keyof K] extends [never] ? 'a key needs at least one field' : unknown;
+type Defined<K> = { [F in keyof K]: Exclude<K[F], undefined> };
 type Below<P, F> = P extends `${F & string}.${infer Rest}` ? Rest : never;
 /** The fields of the document `N` that the paths `P` of a key give, or complete. */
 type Keyed<N, P> = {
@@ -1051,8 +1053,8 @@ export interface Transaction {
     document: Given<Draft<T>>,
     options?: { expiresIn?: number },
   ): Promise<Stored<Read>>;
-  /** Like a collection's `upsert`, but the result is that of `insert` or `get`. Upserts run one after another, and
-   *  patching a document twice needs `combineWrites`. If one fails, the whole transaction fails. */
+  /** Like a collection's `upsert`, but the result is that of `insert` or `get`. It waits for earlier upserts and
+   *  inserts. Patching a document twice needs `combineWrites`. If it fails, the whole transaction fails. */
   upsert<D, N, const K extends ModelKey<D>>(
     to: ModelTarget<D, N>,
     key: OnlyKey<K, ModelKey<Given<D>>>,

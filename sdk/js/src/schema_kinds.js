@@ -70,7 +70,7 @@ export class SchemaKinds {
 
   /** @param {string} collection */
   hasSchema(collection) {
-    return this.#isSerial.has(collection);
+    return this.#isSerial.has(collection) || this.#kinds.has(collection);
   }
 
   /** @param {string} collection */

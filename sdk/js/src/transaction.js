@@ -152,6 +152,8 @@ export class Transaction {
   #newIds;
   /** The last upsert, which the next one waits for. @type {Promise<unknown> | undefined} */
   #upserting;
+  /** Resolves when all inserts so far have ended. @type {Promise<unknown> | undefined} */
+  #inserting;
   /** The number of writes to documents that already had one. */
   #repeats = 0;
   #calls = 0;
@@ -354,7 +356,9 @@ export class Transaction {
       this.#append('post', name, '', body, checked);
       return this.get(collection, body.id);
     };
-    return this.#snapshot.dependOn(addAndRead());
+    const work = addAndRead();
+    this.#inserting = Promise.allSettled([this.#inserting, work]);
+    return this.#snapshot.dependOn(work);
   }
 
   /** The reservations are no reads, so transactions that insert do not conflict. @param {string} name */
@@ -370,7 +374,7 @@ export class Transaction {
     return ids;
   }
 
-  /** Upserts run one after another, so that two with one key do not both find nothing.
+  /** An upsert waits for the earlier upserts and inserts, since one of them may add the document with its key.
    *  @param {unknown} collection @param {unknown} givenKey @param {{create?: unknown, update?: any}} [options] */
   upsert(collection, givenKey, options) {
     const [name, key] = [nameOf(collection), new UpsertKey(givenKey)];
@@ -381,6 +385,7 @@ export class Transaction {
     const findAndWrite = async () => {
       const stored = await this.#findByKey(name, key);
       if (!stored) {
+        if (key.hasId && typeof document.id === 'string') document.id = await this.#storedId(name, document.id);
         const created = await this.insert(collection, document);
         key.checkCreated(created);
         return created;
@@ -392,9 +397,16 @@ export class Transaction {
       const patched = wasWritten ? this.#getOverlaid(name, path, `${stored.id}`) : this.#writes.preview(step, stored);
       return reviveDocument(collection, await patched);
     };
-    const work = Promise.resolve(this.#upserting).then(findAndWrite);
+    const work = Promise.all([this.#upserting, this.#inserting]).then(findAndWrite);
     this.#upserting = work;
     return this.#snapshot.dependOn(work);
+  }
+
+  /** Like put(), an upsert takes "7" for the id 7 if the schema asks for a number.
+   *  @param {string} name @param {string} id */
+  async #storedId(name, id) {
+    await this.#snapshot.loadKinds([segment(name)]);
+    return this.#snapshot.storedId(`${segment(name)}/${segment(id)}`, { id });
   }
 
   /** A caseless index allows no other spelling beside an exact match, so only a miss needs to know the indexes.

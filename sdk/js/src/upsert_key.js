@@ -71,6 +71,10 @@ export class UpsertKey {
     return this.#fields.map(({ name }) => name);
   }
 
+  get hasId() {
+    return this.#fields.some(isIdField);
+  }
+
   /** Unlike a program's filter, this one takes no number as text.
    *  @param {string[]} [caseless] the names of the fields that ignore case @returns {Selection} */
   selection(caseless = []) {

@@ -68,6 +68,8 @@ class _SchemaKinds:
         self.serial: set[str] = set()  # The tables with serial ids.
         self.table_schemas: dict[str, object] = {}  # Those that patches have needed since the last list.
         self._needed: set[str] = set()  # The collections that transactions have asked for.
+        self._is_list_hidden = False
+        self._asked: set[str] = set()  # The collections that ask_if_table() has read since the last list.
         self._expires_at = -math.inf
         self._loads_until = -math.inf
 
@@ -95,6 +97,17 @@ class _SchemaKinds:
         self.table_schemas[collection] = schema = schema if isinstance(schema, dict) else None
         return schema
 
+    def may_be_hidden_table(self, collection: str) -> bool:
+        return self._is_list_hidden and collection not in self._asked and self.of(collection) is None
+
+    async def ask_if_table(self, db: _Cluster, collection: str) -> None:
+        """Learns it from a read, unless a proxy hides that too."""
+        read = {"path": f"{quote(collection, '')}/0", "fields": "id"}
+        reply = await _read_unless_hidden(db, collection, "POST", "/v1/reads", {"reads": [read]})
+        if isinstance(reply, dict) and reply.get("tables") == [collection]:
+            self.note_tables([collection])
+        self._asked.add(collection)
+
     def expire(self) -> None:
         """Makes the next transaction ask again."""
         self._expires_at = -math.inf
@@ -118,7 +131,7 @@ class _SchemaKinds:
             self._kinds = {each["collection"]: "table" if each.get("table") else "strict" for each in strict}
             self.with_schema = {each["collection"] for each in schemas}
             self.serial = {each["collection"] for each in schemas if each.get("serial")}
-        self.table_schemas = {}
+        self.table_schemas, self._asked, self._is_list_hidden = {}, set(), schemas is None
         if len(self._needed) < _NEEDED_NAMES_MAX:
             self._needed |= collections
         self._expires_at = time.monotonic() + _SCHEMA_LIST_SECONDS

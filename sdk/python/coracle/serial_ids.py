@@ -45,6 +45,7 @@ async def _reserve_ids(db: _Cluster, collection: str, count: int, given: Iterabl
 class _Insert:
     collection: str
     lacks_id: bool
+    ended: Any  # This event is set once the insert is among the writes, or has failed.
     has_asked: bool = False
     number: int | None = None  # It stays None if the collection has no serial ids.
 

@@ -328,7 +328,7 @@ class _Transaction:
         """Inserts that begin together share a reservation, and are numbered in the order of their calls."""
         self._snapshot.require_open()
         name, rules = _collection_name(collection), _rules_of(collection)
-        self._inserts.append(insert := _Insert(name, _lacks_id(document)))
+        self._inserts.append(insert := _Insert(name, _lacks_id(document), self._db._runtime.new_event()))
         try:
             if isinstance(self._db, _Awaiting) and any(each.lacks_id for each in self._inserts):
                 await self._db._runtime.sleep(0)  # The other tasks of a gather() add their inserts now.
@@ -342,22 +342,27 @@ class _Transaction:
                 return self.add(collection, document, expires_in=expires_in)
         finally:
             self._inserts.remove(insert)
+            insert.ended.set()
 
     @_call
     @_required
     async def upsert(
         self, collection: _Source, key: Key, *, create: _Storable | None = None, update: Patch | None = None
     ) -> Any:
-        """Like a collection's upsert(), but the result is that of insert() or get(). Upserts run one after another, and
-        patching a document twice needs combine_writes. If one fails, the whole transaction fails."""
+        """Like a collection's upsert(), but the result is that of insert() or get(). It waits for earlier upserts and
+        inserts. Patching a document twice needs combine_writes. If it fails, the whole transaction fails."""
         name, rules = _collection_name(collection), _rules_of(collection)
         upsert_key = _UpsertKey(self._db, rules, key)
         async with self._upsert_mutex:  # Otherwise two upserts with one key could both find nothing.
             new = await upsert_key.new_document(name, {} if create is None else create)
             if update is not None:
                 upsert_key.check_patch((await _prepare_patch(self._db, collection, update)).body)
+            await self._wait_for_inserts(name)
             document = await self._find_by_key(name, upsert_key)
             if document is None:
+                if upsert_key.id is not None and isinstance(new["id"], str):  # As in put(), "7" may become 7.
+                    await self._snapshot.load_kinds({name})
+                    new["id"] = await self._writes.stored_id(name, new["id"])
                 document = await self._get(name, _name(await self._add_numbered(collection, new)), {})
                 upsert_key.check_created(document)
             elif update is not None:
@@ -367,6 +372,15 @@ class _Transaction:
             result = _load(collection, document)
             self._unfinished_changes -= 1
         return result
+
+    async def _wait_for_inserts(self, name: str) -> None:
+        """An insert that still waits for its id is not among the writes, so no read would show it."""
+        runtime = self._db._runtime
+        if isinstance(self._db, _Awaiting):
+            await runtime.sleep(0)  # An insert that the program has made a task begins now.
+        for insert in self._inserts.copy():
+            if insert.collection == name:
+                await runtime.resolve(insert.ended.wait())
 
     async def _find_by_key(self, name: str, key: _UpsertKey) -> Any:
         """A caseless index allows no other spelling beside an exact match, so only a miss needs to know the indexes."""

@@ -95,6 +95,7 @@ class _UpsertKey:
         self._db, self._rules = db, rules
         self._fields = [self._field(name, value) for name, value in key.items()]
         self.names = [field.name for field in self._fields]
+        self.id = next((field.value for field in self._fields if field.steps == ("id",)), None)
         _require_stored_names(rules.model, [field.steps for field in self._fields])
 
     def _field(self, name: object, given: object) -> _KeyField:
@@ -150,9 +151,7 @@ class _UpsertKey:
         return dict(_with_missing_fields(document, _as_json(db, await self._dump(collection, instance))))
 
     async def _dump(self, collection: str, instance: object) -> Mapping[str, Any]:
-        id = next((field.value for field in self._fields if field.steps == ("id",)), None)
-        if id is None:
-            id = await _provisional_id(self._db, collection, self._rules, instance)
+        id = await _provisional_id(self._db, collection, self._rules, instance) if self.id is None else self.id
         return _returned_document(self._db, self._rules, instance, id)
 
     def _with_key(self, fields: Mapping[str, Any]) -> Document:

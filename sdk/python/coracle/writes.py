@@ -78,7 +78,7 @@ class _Writes:
         self.table_bodies: dict[int, _TableBody] = {}  # In a table, the patch at each index needs this body.
         self._steps: dict[int, _WriteStep] = {}  # The operations that have been parsed again.
         self._bases: dict[str, Document] = {}  # The stored documents that were read, by their paths.
-        self._kinds = db._schema_kinds
+        self._kinds, self._table_mutex = db._schema_kinds, db._runtime.new_mutex()
         self._combined: list[_DocumentWrites] | None = None  # combine() sets it.
         self._sent: list[list[_WriteStep]] = []  # The steps of each operation of a combined commit.
         self._last_overlays: dict[int, _Overlay] = {}  # by the numbers of their first steps
@@ -183,6 +183,9 @@ class _Writes:
         documents = _by_document(steps)
         await self._snapshot.load_kinds({own[0].collection for own in documents if depends_on_kind(own)})
         await self._read_bases(own[0] for own in documents if own[0].write["method"] == "patch")
+        for own in documents:
+            if is_for_program and depends_on_kind(own):
+                await self._find_hidden_table(own[0].collection)
         return [await entry_of(own) for own in documents]
 
     async def preview(self, step: _WriteStep, stored: Document | None = None) -> Any:
@@ -199,24 +202,38 @@ class _Writes:
             self._snapshot.folded.add(step.collection)
             body = self._db._parse(self.texts[step.number].encode())["body"]
             if method == "patch":
-                return _apply_patch(stored or {"id": await self._new_id_of(step)}, body, self._db._parse)
-            return {"id": body["id"] if "id" in body else await self._new_id_of(step), **body}
+                base = stored or {"id": await self.stored_id(step.collection, step.id)}
+                return _apply_patch(base, body, self._db._parse)
+            return {"id": body["id"] if "id" in body else await self.stored_id(step.collection, step.id), **body}
 
         method = step.write["method"]
         if method == "delete" or (method == "patch" and stored is None and not step.write.get("create")):
             return None
         await self._snapshot.load_kinds({step.collection})
+        await self._find_hidden_table(step.collection)
         await self.use_table_bodies()
         return await self._repeat_for_old_node(work)
 
-    async def _new_id_of(self, step: _WriteStep) -> object:
+    async def stored_id(self, collection: str, id: str) -> object:
         """A schema may make a number of the id in a path. A node before version 0.6.0 cannot show that."""
-        if step.collection in self._kinds.with_schema and _is_integer_id(step.id):
-            read = {"path": step.path, "overlay": [{"path": step.path, "document": {}}]}
-            reply = await _read_unless_hidden(self._db, step.collection, "POST", "/v1/reads", {"reads": [read]})
+        if (collection in self._kinds.with_schema or self._kinds.of(collection)) and _is_integer_id(id):
+            path = _document_path(collection, id)
+            read = {"path": path, "overlay": [{"path": path, "document": {}}]}
+            reply = await _read_unless_hidden(self._db, collection, "POST", "/v1/reads", {"reads": [read]})
             if isinstance(reply, dict) and "results" in reply:
                 return reply["results"][0]["document"]["id"]
-        return step.id
+        return id
+
+    async def _find_hidden_table(self, collection: str) -> None:
+        """Comes before the program gets a written document that no node has seen. A table's defaults would be missing,
+        and a with block cannot run again once the commit has told that."""
+        async def ask() -> None:
+            async with self._table_mutex:  # Inserts that begin together need only one answer.
+                if self._kinds.may_be_hidden_table(collection):
+                    await self._kinds.ask_if_table(self._db, collection)
+
+        if self._kinds.may_be_hidden_table(collection):
+            await self._snapshot.before_commit(ask)
 
     async def combine(self, must_stay_alone: Container[int]) -> None:
         """Leaves one write for each document."""

@@ -12,6 +12,7 @@ from test_late_attempts import HoldingHandler, HoldingProxy, node  # noqa: F401
 from test_ordered_writes import SPELT, STORED, TIME, counted
 from test_transactions import begin, end
 
+from coracle import Coracle
 from process import run
 
 PAGE = b"<!doctype html><title>Caf\xe9</title>"
@@ -75,6 +76,18 @@ def test_a_new_id_stays_text_if_its_type_is_hidden(connect: Any, site: Any, name
         end(client)
         assert 0 < len(site.answers) < 10, answer
         assert site.node.get(f"/v1/collections/{name}/7").json() == {"id": "7", "n": number}
+
+
+@pytest.mark.parametrize("combine_writes", [False, True])
+@pytest.mark.parametrize("answer", [(403, PAGE), (502, PAGE)])
+def test_a_with_block_inserts_into_a_table(site: Any, name: str, answer: Any, combine_writes: bool) -> None:
+    """A with block cannot run again, so the client must know the table before it returns a document."""
+    schema = json.dumps({"properties": {"n": {"default": 0}}})
+    assert site.node.request("PUT", f"/v1/collections/{name}/schema/current?table=true", schema).status == 201
+    site.answers = [answer] * 10
+    with Coracle(site.url, combine_writes=combine_writes) as db, db.transaction() as tx:
+        inserted = tx.insert(name, {})
+    assert inserted["n"] == 0 and site.node.get(f"/v1/collections/{name}").json() == [inserted]
 
 
 def test_commands_work(site: Any, tmp_path: Path) -> None:

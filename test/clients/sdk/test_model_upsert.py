@@ -1,5 +1,6 @@
 """Goal: upsert() works with dataclasses, pydantic and SQLModel as add() and patch() do, in both Python clients."""
 
+import asyncio
 import importlib.util
 import uuid
 from dataclasses import dataclass, field
@@ -12,7 +13,7 @@ from pydantic import BaseModel, Field, validator
 from test_model_faults import db, plain  # noqa: F401
 from test_python_tables import client, run  # noqa: F401
 
-from coracle import CreatedAt, Serial, increment
+from coracle import AsyncCoracle, CreatedAt, Serial, increment
 
 # flake8 takes the imported fixtures for names that the tests redefine.
 # flake8: noqa: F811
@@ -61,6 +62,22 @@ def test_pydantic_in_a_table(cluster, client, run, name, plain):
     with pytest.raises(ValueError, match="visits"):
         run(users.upsert(ADA, update={"visits": "many"}))
     assert list(plain.list()) == before
+
+
+def test_the_text_of_a_serial_id(cluster, client, run, name):
+    users = client(cluster.leader.url).collection(name, model=User)
+    run(users.schema(User, table=True))
+    assert run(users.upsert({"id": "7"}, create={**ADA, "name": "Ada"})).id == 7
+    assert run(users.upsert({"id": "8"}, create=User(**ADA, name="Ada"))).id == 8
+
+
+def test_it_finds_an_insert_whose_task_has_not_begun(cluster, name):
+    async def main():
+        async with AsyncCoracle(cluster.leader.url) as db, db.transaction() as tx:
+            inserted = asyncio.create_task(tx.insert(name, ADA))
+            assert await tx.upsert(name, ADA) == await inserted
+
+    asyncio.run(main())
 
 
 def test_a_dataclass(db, name, plain):

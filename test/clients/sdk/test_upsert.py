@@ -62,6 +62,14 @@ def test_a_key_with_the_id(connect, cluster, name):
     assert stored(cluster, name) == [{"id": "7", "team": 1, "n": 1}, {"id": 8}]
 
 
+@pytest.mark.parametrize("is_table", [False, True])
+def test_the_text_of_an_id_becomes_a_number_as_in_put(connect, cluster, name, is_table):
+    call, _ = methods_of(connect(), name)
+    call("schema", USERS if is_table else {"properties": {"id": {"type": "integer"}}}, table=is_table)
+    assert [call("upsert", {"id": "77"}, create={"n": 1}, update=COUNT)["n"] for _ in range(2)] == [1, 2]
+    assert [each["id"] for each in stored(cluster, name)] == [77]
+
+
 def test_only_a_caseless_index_within_the_key_ignores_case(connect, cluster, name):
     call, fail = methods_of(connect(), name)
     ada = call("upsert", {"team": 1, "nick": "ada", "site": "a"})
@@ -136,6 +144,18 @@ def test_in_a_transaction(connect, cluster, name, is_table):
     assert client.tx("upsert", name, ADA)["n"] == 4
     assert end(client) == DONE
     assert [(each["id"], each["n"]) for each in stored(cluster, name)] == [(results[0]["id"], 4)]
+
+
+@pytest.mark.parametrize("language", ["js", "async"])  # Threads have no order of calls.
+@pytest.mark.parametrize("is_table", [False, True])
+def test_it_finds_the_inserts_that_were_called_before_it(connect, cluster, name, is_table):
+    client, keys = connect(), [ADA, {"email": "bob@example.org"}]
+    if is_table:
+        client.collection(name, "schema", USERS, table=True)
+    results = begin(client).tx_together([[method, name, key, {}] for key in keys for method in ("insert", "upsert")])
+    assert end(client) == DONE
+    ids = [each["id"] for each in results]
+    assert ids[::2] == ids[1::2] and sorted(ids[::2]) == [each["id"] for each in stored(cluster, name)]
 
 
 @pytest.mark.parametrize("other", ["ada@example.org", "ADA@example.org"])

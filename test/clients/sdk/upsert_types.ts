@@ -64,6 +64,19 @@ await users.upsert({ visits: '7' }, { create: ada });
 await users.upsert({ tags: ['a'] }, { create: ada });
 // @ts-expect-error: nor is null
 await db.collection('any').upsert({ n: null });
+declare const maybe: string | undefined;
+// @ts-expect-error: nor is a value that may be undefined
+await users.upsert({ email: maybe }, { create: ada });
+// @ts-expect-error: in a transaction
+await tx.upsert(users, { email: maybe }, { create: ada });
+// @ts-expect-error: an empty key
+await users.upsert({}, { create: ada });
+// @ts-expect-error: in a transaction
+await tx.upsert('any', {});
+declare const chosen: Record<string, string>;
+await db.collection('any').upsert(chosen);
+await users.upsert(untyped, { create: ada });
+await users.upsert({ email: untyped }, { create: ada });
 
 // ---- With a model
 
@@ -81,6 +94,10 @@ await seats.upsert({ row: 1, at }, { create: { place } });
 await tx.upsert(seats, { row: 1, at }, { create: { place } });
 // @ts-expect-error: create lacks the floor
 await seats.upsert({ row: 1, at, 'place.hall': 'A' }, { create: { price: 5 } });
+// @ts-expect-error: a value that may be undefined
+await seats.upsert({ 'place.hall': maybe }, { create: seat });
+// @ts-expect-error: an empty key
+await tx.upsert(seats, {}, { create: seat });
 
 const notes = db.collection('notes', { model: z.looseObject({ title: z.string(), text: z.string() }) });
 await notes.upsert({ title: 'a' }, { create: { text: 'b', colour: 'red' } });
