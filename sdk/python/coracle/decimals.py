@@ -30,6 +30,7 @@ _KEYWORDS_WITH_PARTS = {
 class _PatchDecimal(NamedTuple):
     steps: tuple[str, ...]
     text: str
+    may_be_text: bool  # False if the model could not read that.
 
     def in_table(self, as_text: Container[_PatchDecimal]) -> str | Decimal:
         return self.text if self in as_text else Decimal(self.text)
@@ -60,7 +61,7 @@ async def _decimals_as_text(db: _Cluster, collection: str, decimals: Sequence[_P
             and not _SchemaSearch(schema, each.steps, each.text).is_refused()
         }
 
-    kinds = db._schema_kinds
+    kinds, decimals = db._schema_kinds, [each for each in decimals if each.may_be_text]
     if not decimals or kinds.of(collection) != "table":
         return set()
     schema = kinds.table_schemas.get(collection)

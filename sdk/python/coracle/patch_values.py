@@ -78,12 +78,18 @@ def _places_of_fields(model: Any) -> dict[object, _TypedPlace]:
     return {each.stored: _TypedPlace(model, hints[each.name], each) for each in declared if each.name in hints}
 
 
-def _map_patch(model: Any, changes: object, convert: Callable[[_TypedPlace, Any], Any]) -> Any:
-    """Returns a copy of the patch in which `convert` has replaced each value that is written as a whole."""
+_ConvertValue = Callable[[_TypedPlace, Any], Any]
+
+
+def _map_patch(model: Any, changes: object, written: _ConvertValue, compared: _ConvertValue | None = None) -> Any:
+    """Returns a copy of the patch in which `written` has replaced each value that is written as a whole, and `compared`
+    each that is only compared with a stored one."""
     def in_operation(place: _TypedPlace, operation: Mapping[str, Any]) -> Document:
-        if "value" not in operation or operation.get("op") not in ("add", "replace", "include"):
+        op = operation.get("op")
+        convert = written if op in ("add", "replace", "include") else compared if op in ("exclude", "test") else None
+        if "value" not in operation or not convert:
             return dict(operation)
-        target = place.child(_ARRAY_END) if operation["op"] == "include" else place
+        target = place.child(_ARRAY_END) if op in ("include", "exclude") else place
         return {**operation, "value": convert(target, operation["value"])}
 
     def in_merge(place: _TypedPlace, value: Any) -> Any:
@@ -91,7 +97,7 @@ def _map_patch(model: Any, changes: object, convert: Callable[[_TypedPlace, Any]
             return _Change(in_operation(place, value.operation))
         if isinstance(value, Mapping):
             return {name: in_merge(place.child(name), inner) for name, inner in value.items()}
-        return convert(place, value)
+        return written(place, value)
 
     root = _TypedPlace(model, model)
     if isinstance(changes, (list, tuple)):
@@ -107,23 +113,26 @@ def _map_patch(model: Any, changes: object, convert: Callable[[_TypedPlace, Any]
 
 def _with_stored_forms(model: Any, changes: object, decimal_form: Callable[[_PatchDecimal, Any], object]) -> Any:
     """Converts only the values that JSON or a table would refuse. `decimal_form` also gets the value as it is given."""
-    def convert(place: _TypedPlace, value: Any) -> Any:
+    def convert(place: _TypedPlace, value: Any, is_compared: bool = False) -> Any:
+        if is_compared and isinstance(value, str):  # A table that takes both forms may hold this very text.
+            return value
         if isinstance(value, (str, Decimal)) and _is_stored_decimal(place, value):
             text = str.__str__(value) if isinstance(value, str) else str(value)
-            return decimal_form(_PatchDecimal(place.steps, text), value)
+            needs_number = dataclasses.is_dataclass(model) and dataclasses.is_dataclass(place.owner)
+            return decimal_form(_PatchDecimal(place.steps, text, is_compared or not needs_number), value)
         if type(value) in _SCALARS or _is_model(type(value)):
             return value
         if isinstance(value, Mapping):
-            return {name: convert(place.child(name), inner) for name, inner in value.items()}
+            return {name: convert(place.child(name), inner, is_compared) for name, inner in value.items()}
         if isinstance(value, (list, tuple, set, frozenset)):
-            return [convert(place.child(position), inner) for position, inner in enumerate(value)]
+            return [convert(place.child(position), inner, is_compared) for position, inner in enumerate(value)]
         try:
             _stringify(value)
         except TypeError:
             return _pydantic_form(place, value)
         return value
 
-    return _map_patch(model, changes, convert)
+    return _map_patch(model, changes, convert, functools.partial(convert, is_compared=True))
 
 
 def _decimals_in(model: Any, changes: object) -> list[_PatchDecimal]:

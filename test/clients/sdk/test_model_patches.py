@@ -9,7 +9,7 @@ import pytest
 from pydantic import BaseModel, HttpUrl, ValidationError, validator
 from test_model_faults import IS_NEW, db, needs_pydantic_2, of, plain  # noqa: F401
 
-from coracle import Coracle, CoracleError, include, set_to
+from coracle import Coracle, CoracleError, exclude, include, set_to
 
 # flake8 takes the imported fixtures for names that the tests redefine.
 # flake8: noqa: F811
@@ -200,3 +200,30 @@ def test_a_dataclass(of: Any, plain: Any) -> None:
     with pytest.raises(ValueError, match="does not fit Trip"):
         of(make_dataclass("Trip", [("day", date)])).patch("a", {"day": "soon"}, create=True)
     assert plain.count() == 0
+
+
+@pytest.mark.parametrize("call", PATCHES)
+def test_a_compared_decimal_is_text_too(db: Any, of: Any, plain: Any, call: str) -> None:
+    plain.schema(TICKETS, table=True)
+    plain.put("a", {"price": "1.10", "tax": 2.5, "fares": [{"fee": "1.10"}, {"fee": "2.20"}, {"fee": "3.30"}]})
+    ticket = of(Ticket).get("a")
+    for changes in [
+        {"fares": exclude({"fee": Decimal("1.10")})},
+        [
+            {"op": "test", "path": "/price", "value": ticket.price},
+            {"op": "test", "path": "/tax", "value": ticket.tax},
+            {"op": "exclude", "path": "/fares", "value": {"fee": "2.20"}},
+        ],
+    ]:
+        PATCHES[call](db, of(Ticket), changes)
+    assert plain.get("a")["fares"] == [{"fee": "3.30"}]
+
+
+@pytest.mark.parametrize("call", PATCHES)
+@pytest.mark.parametrize("form", [str, Decimal])
+def test_a_dataclass_stores_no_text_that_it_cannot_read(db: Any, of: Any, plain: Any, call: str, form: Any) -> None:
+    plain.schema(TICKETS, table=True)
+    stored = plain.put("a", {"price": "1.00"})
+    with pytest.raises(CoracleError, match="price"):
+        PATCHES[call](db, of(make_dataclass("Priced", [("price", Decimal)])), {"price": form("2.50")})
+    assert plain.get("a") == stored
