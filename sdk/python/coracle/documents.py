@@ -30,7 +30,7 @@ from .round_trips import (
 )
 from .sqlmodels import _excluded_warnings
 from .timestamps import _fields_with_default_now
-from .unread import _require_whole
+from .unread import _give_default_id, _require_whole
 from .values import _THROUGH_JSON, _Change, _stringify
 from .warning_checks import _only_warning
 
@@ -40,6 +40,7 @@ def _document(db: _Cluster, rules: _FieldRules, document: object, id: object = N
 
     A program may use its model only to write. So an unreadable instance is stored, and no read is made just to warn."""
     model = rules.model
+    _give_default_id(document)
     _require_whole(document)
     if type(document) is not model or isinstance(document, Mapping):
         return _returned_document(db, _NO_RULES, document, id)
@@ -80,6 +81,7 @@ def _returned_document(db: _Cluster, rules: _FieldRules, document: object, id: o
 def _dump_document(
     db: _Cluster, rules: _FieldRules, document: object, id: object, checks: bool, on_read: _OnRead | None = None
 ) -> tuple[Document, list[_Misread]]:
+    _give_default_id(document)
     cls, through_json = type(document), _THROUGH_JSON[db._time_format]
     fields: object = None
     misreads: list[_Misread] = []

@@ -50,7 +50,7 @@ class _Joining:
             instance = _load_with_relationships(self.model, document, self.parts, fields)
         else:
             instance = _load_document(self.model, document)
-        return _without_unread(instance, _projection(fields, self.parts))
+        return _without_unread(instance, _projection(fields, self.parts), document)
 
 
 def _encode_join(model: Any, join: object, time_format: _TimeFormat) -> Document:

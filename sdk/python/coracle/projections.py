@@ -9,14 +9,15 @@ import dataclasses
 from collections import deque
 from typing import Any, NamedTuple
 
-from .errors import Document
+from .computed import _computed_fields
+from .errors import Document, _warn_once
 from .layouts import _Field, _layout_of
 from .loading import _has_id_alias
 from .models import _is_model, _key_text, _Path
 from .names import _listed_paths
 from .patches import _is_position
 from .sqlmodels import _is_sql_table
-from .unread import _described_fields, _is_set, _unset_fields
+from .unread import _described_fields, _is_set, _partial_instances, _unset_fields
 
 _ARRAY_CLASSES = (list, tuple, set, frozenset, deque)
 
@@ -63,29 +64,40 @@ def _projection(fields: str | None, parts: Document) -> _Projection:
     return _Projection(frozenset(_listed_paths(fields) if fields else [()]), parts, True)
 
 
-def _without_unread(value: Any, projection: _Projection) -> Any:
-    """Returns the value with unset fields in place of the defaults of the unread ones."""
+def _without_unread(value: Any, projection: _Projection, source: Any) -> Any:
+    """Returns the value with unset fields in place of the defaults of the unread ones. `source` is its JSON."""
     if projection.is_whole:
         return value
     if _is_model(type(value)):
-        return _instance_without_unread(value, projection)
+        return _instance_without_unread(value, projection, source)
     if type(value) in _ARRAY_CLASSES:
         elements = projection.elements()
-        return type(value)(_without_unread(each, elements) for each in value)
+        return type(value)(_without_unread(each, elements, at) for each, at in _with_sources(value, source))
     if isinstance(value, dict):
         value = copy.copy(value)
         for key, inner in value.items():
-            value[key] = _without_unread(inner, projection.child(_key_text(key)))
+            value[key] = _without_unread(inner, projection.child(_key_text(key)), _source_at(source, _key_text(key)))
     return value
 
 
-def _instance_without_unread(instance: Any, projection: _Projection) -> Any:
+def _source_at(source: object, name: str) -> Any:
+    return source.get(name) if isinstance(source, dict) else None
+
+
+def _with_sources(elements: Any, source: object) -> list[tuple[Any, Any]]:
+    """A validator may have added or removed elements. Their sources are unknown then."""
+    if isinstance(source, list) and len(source) == len(elements):
+        return list(zip(elements, source))
+    return [(each, None) for each in elements]
+
+
+def _instance_without_unread(instance: Any, projection: _Projection, source: object) -> Any:
     model = type(instance)
     if _is_sql_table(model):
         for name in projection.parts.keys() & model.__sqlmodel_relationships__.keys() & vars(instance).keys():
-            related = vars(instance)[name]
-            for each in related if isinstance(related, list) else [related]:
-                _without_unread(each, projection.child(name))
+            related, at = vars(instance)[name], _source_at(source, name)
+            for each, at in _with_sources(related, at) if isinstance(related, list) else [(related, at)]:
+                _without_unread(each, projection.child(name), at)
     else:
         instance = copy.copy(instance)  # It may be the default of a field, which other instances share.
         if hasattr(instance, "__dict__"):
@@ -93,30 +105,48 @@ def _instance_without_unread(instance: Any, projection: _Projection) -> Any:
 
     layout, names = _layout_of(model), _described_fields(instance)
     if getattr(model, "__pydantic_root_model__", False) or "__root__" in names:
-        inner = dict.fromkeys(names, projection)
+        inner, sources = dict.fromkeys(names, projection), dict.fromkeys(names, source)
     else:
         inner = {field.name: _of_field(instance, field, projection) for field in layout.own_fields if field.inputs}
+        sources = {field.name: _source_at(source, field.stored) for field in layout.own_fields}
     unread = [name for name in names if name in inner and not inner[name].paths]
-    if all(_is_computed(names[name]) and _is_set(instance, name) for name in unread):
-        unread = []  # No default can have gone into them.
     unread_parts = []
+    holds_partial = False
     for name in (name for name in names if name in inner and inner[name].paths and _is_set(instance, name)):
         if not inner[name].is_whole:
-            value = _without_unread(getattr(instance, name), inner[name])
+            value = _without_unread(getattr(instance, name), inner[name], sources[name])
             object.__setattr__(instance, name, value)
+            holds_partial |= not inner[name].is_document and any(_partial_instances(value))
             if _lacks_parts(value, inner[name]):
                 unread_parts.append(f'a part of "{name}"')
+    if unread and not unread_parts:  # A validator would not notice that it uses only a part of a dict.
+        computed = _computed_fields(instance, source, unread)
+        unread_parts = [f'"{name}"' for name in unread if name in computed and _prefers_stored_value(names[name])]
+        unread = [name for name in unread if name not in computed]
     if not projection.has_all_fields and any(choice.extra == "allow" for choice in layout.choices):
         unread_parts.append("its extra fields")
     if unread or unread_parts:
+        _warn_of_revalidation(model)
+    # The dump of pydantic does not call that of an inner instance, so the outer one must give its warning.
+    if unread or unread_parts or (holds_partial and not dataclasses.is_dataclass(model)):
         _unset_fields(instance, unread, unread_parts)
     return instance
 
 
-def _is_computed(field: object) -> bool:
-    """Tells whether only the __post_init__() of a dataclass can have set the field."""
-    missing = dataclasses.MISSING
-    return isinstance(field, dataclasses.Field) and not field.init and field.default is field.default_factory is missing
+def _warn_of_revalidation(model: Any) -> None:
+    """pydantic builds the new instance without any call that could refuse it."""
+    if getattr(model, "model_config", {}).get("revalidate_instances", "never") != "never":
+        message = (
+            "%s has revalidate_instances, so validating a partly read instance gives its unread fields their defaults. "
+            "Do not store the result, or read all its fields."
+        )
+        _warn_once(message, model.__name__, key=model.__name__)
+
+
+def _prefers_stored_value(field: object) -> bool:
+    """A whole read replaces what __post_init__() has put into a field with init=False. So that may be only a first
+    value, such as an empty history, which a write must not store."""
+    return isinstance(field, dataclasses.Field) and not field.init
 
 
 def _of_field(instance: Any, field: _Field, projection: _Projection) -> _Projection:

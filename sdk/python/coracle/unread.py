@@ -6,13 +6,19 @@ subclass also stays with each copy."""
 
 from __future__ import annotations
 
+import copy
 import dataclasses
 import functools
 import types
 from abc import ABCMeta
 from collections import deque
-from collections.abc import Iterable, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from typing import Any, NamedTuple, SupportsIndex
+
+from .errors import _warn_once
+
+_NO_DEFAULT = object()
+_PYDANTIC_SLOTS = ("__pydantic_fields_set__", "__pydantic_extra__", "__pydantic_private__", "__fields_set__")
 
 
 class _UnreadField(TypeError):
@@ -53,18 +59,10 @@ class _PartialInstance:
             return f"{type(self).__name__}({', '.join(f'{name}={getattr(self, name)!r}' for name in shown)})"
 
     def __eq__(self, other: object) -> bool:
-        try:
-            return super().__eq__(other)
-        except _UnreadField:
-            return type(other) is type(self) and _set_values(other) == _set_values(self)
+        return self is other or bool(_with_defaults(self) == _with_defaults(other))
 
     def __hash__(self) -> int:
-        try:
-            return super().__hash__()
-        except _UnreadField:
-            described = _described_fields(self)
-            compared = [name for name in _set_values(self) if getattr(described[name], "compare", True)]
-            return hash(tuple(getattr(self, name) for name in compared))
+        return hash(_with_defaults(self))
 
     def __reduce_ex__(self, protocol: SupportsIndex) -> tuple[Any, ...]:
         """pickle cannot find the subclass by its name."""
@@ -98,6 +96,9 @@ def _partial_class(unread: _Unread) -> type:
         namespace["__hash__"] = None
     if dataclasses.is_dataclass(model):
         namespace["__setstate__"] = _set_dataclass_state
+    else:
+        name = "model_dump" if hasattr(model, "model_dump") else "dict"
+        namespace[name] = _dump_with_warning(getattr(model, name))
     if "_sa_class_manager" in vars(model):  # SQLAlchemy does not look for it in a base.
         namespace["_sa_class_manager"] = vars(model)["_sa_class_manager"]
     metaclass: Any = type("PartialClass", (type(model),), {"mro": mro})
@@ -105,6 +106,35 @@ def _partial_class(unread: _Unread) -> type:
     plain: Any = ABCMeta if isinstance(model, ABCMeta) else type
     subclass: type = plain.__new__(metaclass, model.__name__, (model,), namespace)
     return subclass
+
+
+def _dump_with_warning(dump: Callable[..., Any]) -> Callable[..., Any]:
+    """A dump is right for a response, so it must not raise. But no write can tell it from another dict."""
+    @functools.wraps(dump)
+    def warn_and_dump(self: Any, *arguments: Any, **options: Any) -> Any:
+        if options.get("include") is None:  # Otherwise the program knows that it gets only some fields.
+            _warn_of_dump(self, bool(options.get("exclude_unset")))
+        return dump(self, *arguments, **options)
+
+    return warn_and_dump
+
+
+def _warn_of_dump(instance: object, is_for_patch: bool) -> None:
+    model = type(instance).__name__
+    for each, is_in_array in _partial_instances(instance):
+        missing = [name for name in _missing_of(each) if each is not instance or name != '"id"']
+        if missing and is_in_array:
+            message = (
+                "A dump of %s has an array whose elements were read without %s. Even a patch replaces a whole array, "
+                "so read all of it before you store it."
+            )
+            _warn_once(message, model, missing[0], key=model)
+        elif missing and not is_for_patch:
+            message = (
+                "A dump of %s lacks %s, which was not read. Storing it as a document would lose that value. "
+                "Use update(), or patch() with exclude_unset=True."
+            )
+            _warn_once(message, model, missing[0], key=model)
 
 
 def _described_fields(instance: Any) -> dict[str, Any]:
@@ -130,6 +160,50 @@ def _set_values(instance: object) -> dict[str, Any]:
     return {name: getattr(instance, name) for name in _described_fields(instance) if _is_set(instance, name)}
 
 
+def _bare_copy(instance: object, model: type, values: dict[str, Any]) -> Any:
+    """Returns an instance of the model with these fields. Neither its validators nor SQLAlchemy see it."""
+    bare: Any = object.__new__(model)
+    for name in _PYDANTIC_SLOTS:
+        if isinstance(getattr(model, name, None), types.MemberDescriptorType) and hasattr(instance, name):
+            object.__setattr__(bare, name, copy.copy(getattr(instance, name)))
+    if dataclasses.is_dataclass(model):
+        _set_dataclass_state(bare, getattr(instance, "__dict__", {}) | values)
+    else:
+        vars(bare).update(values)
+    return bare
+
+
+def _default_of(field: Any) -> Any:
+    """Takes a field of a dataclass, or of either pydantic."""
+    if field.default_factory not in (None, dataclasses.MISSING):
+        return _NO_DEFAULT if getattr(field, "default_factory_takes_validated_data", False) else field.default_factory()
+    is_required = field.is_required() if hasattr(field, "is_required") else field.default is dataclasses.MISSING
+    return _NO_DEFAULT if is_required else field.default
+
+
+def _with_defaults(value: Any) -> Any:
+    """Returns what a partly read instance is compared as. So it equals one that was built from the same fields."""
+    unread = getattr(type(value), "_coracle_unread", None)
+    if not unread:
+        return value
+    cls, described = type(value), _described_fields(value)
+    if "_coracle_defaults" not in vars(cls):  # A factory may give another value each time, but a hash must stay.
+        type.__setattr__(cls, "_coracle_defaults", {name: _default_of(described[name]) for name in unread.fields})
+    values = cls._coracle_defaults | _set_values(value)
+    return _bare_copy(value, unread.model, {name: values[name] for name in described if name in values})
+
+
+def _give_default_id(document: Any) -> None:
+    """A write cannot lose an id, which only says where the document goes. So it does not need the stored one."""
+    if hasattr(type(document), "_coracle_unread") and _missing_of(document) == ['"id"']:
+        if (id := _default_of(_described_fields(document)["id"])) is _NO_DEFAULT:
+            return
+        if dataclasses.is_dataclass(document):
+            object.__setattr__(document, "id", id)
+        else:
+            vars(document)["id"] = id
+
+
 def _unset_fields(instance: object, fields: Iterable[str], parts: Iterable[str]) -> None:
     unread = _Unread(type(instance), tuple(fields), tuple(parts))
     for name in unread.fields:
@@ -140,31 +214,45 @@ def _unset_fields(instance: object, fields: Iterable[str], parts: Iterable[str])
     object.__setattr__(instance, "__class__", _partial_class(unread))
 
 
+def _missing_of(instance: Any) -> list[str]:
+    """Describes what a partly read instance still lacks."""
+    unread = type(instance)._coracle_unread
+    return [*(f'"{name}"' for name in unread.fields if not _is_set(instance, name)), *unread.parts]
+
+
 def _require_whole(value: Any) -> None:
     """Raises if the value is or contains a partly read instance. An instance whose unread fields have all been assigned
     gets its model as its class again."""
+    instances = [each for each, _ in _partial_instances(value)]
+    for each in instances:
+        if missing := _missing_of(each):
+            raise TypeError(
+                f"This {type(each).__name__} was read without {missing[0]}, so it cannot be stored. "
+                "Nothing was written. Use patch() or update(), or read all its fields."
+            )
+    for each in instances:
+        object.__setattr__(each, "__class__", type(each)._coracle_unread.model)
+
+
+def _partial_instances(value: Any) -> Iterator[tuple[Any, bool]]:
+    """Yields each partly read instance within the value, and whether an array holds it."""
     if not _partial_class.cache_info().currsize:  # Most programs need no search.
         return
-    found, seen = [value], set()
-    for each in found:
+    found, seen = [(value, False)], set()
+    for each, is_in_array in found:
         if type(each) in (str, int, float) or id(each) in seen:
             continue
         seen.add(id(each))
-        if unread := getattr(type(each), "_coracle_unread", None):
-            if missing := [*(f'"{name}"' for name in unread.fields if not _is_set(each, name)), *unread.parts]:
-                raise TypeError(
-                    f"This {unread.model.__name__} was read without {missing[0]}, so it cannot be stored. "
-                    "Nothing was written. Use patch() or update(), or read all its fields."
-                )
-            object.__setattr__(each, "__class__", unread.model)
+        if hasattr(type(each), "_coracle_unread"):
+            yield each, is_in_array
         if isinstance(each, Mapping):
-            found += each.values()
+            found += [(inner, is_in_array) for inner in each.values()]
         elif isinstance(each, (list, tuple, set, frozenset, deque)):
-            found += each
+            found += [(inner, True) for inner in each]
         elif hasattr(type(each), "__dataclass_fields__"):
-            found += _set_values(each).values()
+            found += [(inner, is_in_array) for inner in _set_values(each).values()]
         elif hasattr(type(each), "model_validate") or hasattr(type(each), "parse_obj"):
-            found += _stored_values(each)
+            found += [(inner, is_in_array) for inner in _stored_values(each)]
 
 
 def _stored_values(instance: Any) -> list[Any]:

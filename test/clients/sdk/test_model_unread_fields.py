@@ -201,6 +201,23 @@ def test_a_computed_field_stays_unless_a_default_may_be_in_it(plain: Any) -> Non
         plain.first({}, fields="price", into=Line).total
 
 
+def test_a_first_value_is_not_stored(of: Any, plain: Any) -> None:
+    @dataclasses.dataclass
+    class Page:
+        title: str
+        history: list[str] = dataclasses.field(init=False)
+        first: dataclasses.InitVar[str] = "new"
+
+        def __post_init__(self, first: str) -> None:
+            self.history = [first]
+
+    stored = plain.put("a", {"title": "Home", "history": ["new", "renamed"]})
+    page = plain.first({}, fields="title", into=Page)
+    with pytest.raises(TypeError, match='was read without "history"'):
+        of(Page).put("a", page)
+    assert page == Page("Home") and plain.get("a") == stored
+
+
 def test_fields_have_their_stored_names(plain: Any) -> None:
     class Bill(BaseModel):
         key: Optional[str] = Field(None, alias="_id")
@@ -241,3 +258,128 @@ def test_relationships(db: Any, plain: Any, notes: Any, caplog: Any) -> None:
     note.text = "Bye"
     db.collection(notes.name, model=SqlNote).put("n", note)
     assert notes.get("n") == {"id": "n", "text": "Bye", "account_id": "bo"} and not caplog.messages
+
+
+@pytest.mark.parametrize("model", ACCOUNTS)
+def test_it_equals_an_instance_of_the_same_fields(plain: Any, notes: Any, model: type) -> None:
+    account, built = plain.first({}, fields="name", into=model), model(name="Bo")
+    assert account == built and built == account and account == plain.first({}, fields="name", into=model)
+    assert account != model(name="Al") and account != model(name="Bo", may_log_in=False) and account != "Bo"
+    if model is FrozenAccount:
+        assert account in {built}
+    with pytest.raises(TypeError, match="was not read"):
+        account.may_log_in
+
+
+@pytest.mark.parametrize("model", ACCOUNTS)
+def test_a_write_does_not_need_the_id(db: Any, of: Any, plain: Any, notes: Any, model: type) -> None:
+    def read() -> Any:
+        return plain.first({}, fields=[*CHOSEN[1:], "may_log_in"], into=model)
+
+    with pytest.raises(TypeError, match="was not read"):
+        read().id
+    of(model).put("bo", read())
+    db.transaction(lambda tx: tx.put(of(model), "bo", read()))
+    of(model).update("bo", lambda _: read())
+    assert plain.get("bo") == STORED | {"nick": "none"}
+    added = db.collection(notes.name, model=model).add(read())
+    assert added.id not in (None, "bo") and added.may_log_in is False
+
+
+def labelled_models(label_of: Any) -> list[type]:
+    """Each model sets its label in another way. `label_of` gets a function that reads a field."""
+    @dataclasses.dataclass
+    class PostInit:
+        name: str
+        may_log_in: bool = True
+        label: str = ""
+
+        def __post_init__(self) -> None:
+            self.label = label_of(lambda name: getattr(self, name))
+
+    class Labelled(BaseModel):
+        name: str
+        may_log_in: bool = True
+        label: str = Field("", **({"validate_default": True} if IS_NEW else {}))
+
+    def with_label(cls: Any, values: Any) -> Any:
+        return {**values, "label": label_of(values.get)}
+
+    def set_label(self: Any) -> Any:
+        PostInit.__post_init__(self)
+        return self
+
+    if IS_NEW:
+        validators = [
+            pydantic.model_validator(mode="before")(classmethod(with_label)),
+            pydantic.model_validator(mode="after")(set_label),
+            pydantic.field_validator("label")(lambda value, info: label_of(info.data.get)),
+        ]
+    else:
+        validators = [
+            pydantic.root_validator(pre=True, allow_reuse=True)(with_label),
+            pydantic.root_validator(allow_reuse=True)(with_label),
+            pydantic.validator("label", always=True, allow_reuse=True)(lambda cls, v, values: label_of(values.get)),
+        ]
+    return [PostInit, *(type("Labelled", (Labelled,), {"validator": each}) for each in validators)]
+
+
+def test_a_field_that_is_computed_from_read_ones_stays(plain: Any, notes: Any) -> None:
+    join = {"account": {"one": plain, "by": "account_id", "fields": "name"}}
+    for model in labelled_models(lambda field: field("name").upper()):
+        account = notes.get("n", join=join, into=holder("dataclass", account=model)).account
+        assert account.label == "BO"
+        with pytest.raises(TypeError, match="was not read"):
+            account.may_log_in
+        assert type(plain.first({}, fields="name,may_log_in", into=model)) is model
+
+
+@pytest.mark.parametrize("unread", ["may_log_in", "label"])
+def test_a_field_that_is_computed_from_a_default_is_unread(plain: Any, notes: Any, unread: str) -> None:
+    for model in labelled_models(lambda field: "yes" if field(unread) else "no"):
+        with pytest.raises(TypeError, match='"label" of this .* was not read'):
+            plain.first({}, fields="name", into=model).label
+
+
+@needs_sqlmodel
+def test_a_table_computes_a_field_too(plain: Any, notes: Any) -> None:
+    class SqlLabelled(Base, table=True):
+        name: str
+        label: str = ""
+
+        @pydantic.model_validator(mode="after")
+        def set_label(self) -> Any:
+            self.label = self.name.upper()
+            return self
+
+    assert plain.first({}, fields="name", into=SqlLabelled).label == "BO"
+
+
+def test_a_dump_warns_once_of_what_a_write_would_lose(plain: Any, caplog: Any) -> None:
+    class Item(BaseModel):
+        sku: str = ""
+        count: int = 1
+
+    class Basket(BaseModel):
+        credit: int = 0
+        items: list[Item] = []
+
+    def dump(fields: str, **options: Any) -> Any:
+        basket = plain.first({}, fields=fields, into=Basket)
+        return basket.model_dump(**options) if IS_NEW else basket.dict(**options)
+
+    stored = plain.put("a", {"credit": 50, "items": [{"sku": "oar", "count": 7}]})
+    assert dump("items", exclude_unset=True) == dump("items", include={"items"}) and not caplog.messages
+    assert dump("items") == dump("items") == {"items": stored["items"]}
+    assert dump("credit,items.*.sku", exclude_unset=True) == {"credit": 50, "items": [{"sku": "oar"}]}
+    document, array = caplog.messages
+    assert 'Basket lacks "credit"' in document and 'elements were read without "count"' in array
+
+
+@needs_pydantic_2
+def test_revalidation_warns(plain: Any, notes: Any, caplog: Any) -> None:
+    class Revalidated(Account, revalidate_instances="always"):
+        pass
+
+    assert_partial(plain.first({}, fields=CHOSEN, into=Revalidated), Revalidated)
+    assert len(caplog.messages) == 1 and "revalidate_instances" in caplog.text

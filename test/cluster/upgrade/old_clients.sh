@@ -66,14 +66,9 @@ bbb03b63*) still_right='not test_a_change_stops_and_shows_both_paths' ;;
 9ceb40b8*) still_right='not test_a_new_schema_changes_omitted_writes' ;;
 *) still_right= ;;
 esac
-# One case of 0.8.0 expects a corrected fault of its client: a field that a join had not read got the model's default.
-case $commit in
-235bd976*) still_right_for_clients='not (test_model_joins.py and test_all_reads)' ;;
-*) still_right_for_clients= ;;
-esac
 run_cases old-clients "$CORACLE_BIN" "$still_right" &
 old_clients=$!
-run_cases new-clients "$CORACLE_OLD_BIN" "$still_right_for_clients" || status=1
+run_cases new-clients "$CORACLE_OLD_BIN" || status=1
 wait "$old_clients" || status=1
 echo "The clients of $commit, with today's nodes:"
 cat "$folder/old-clients.log"
