@@ -1,5 +1,7 @@
 #include "csv/id_copy.h"
 
+#include <assert.h>
+
 #include "schema/completion.h"
 #include "schema/field_summary.h"
 
@@ -58,6 +60,7 @@ size_t id_copy_remove_if_invalid(uint8_t *document, size_t bytes, struct slice f
   struct bytes without = {0};
   if (check_new_document(validator, schema, text, budget) == SCHEMA_INVALID) {
     bytes_append_slice(&without, text);
+    assert(without.data != NULL); /* valid JSON is not empty */
     without.n = id_copy_remove(without.data, without.n, field);
     if (check_new_document(validator, schema, slice_of_bytes(&without), budget) == SCHEMA_VALID) {
       memcpy(document, without.data, without.n);
