@@ -121,15 +121,15 @@ def test_a_caught_failure_commits_nothing(db, name, plain):
 def test_sqlmodel(db, name):
     import sqlmodel
 
-    class Account(sqlmodel.SQLModel, table=True):
+    class Subscriber(sqlmodel.SQLModel, table=True):
         id: Serial = sqlmodel.Field(default=None, primary_key=True)
         email: str
         visits: int = 0
         secret: str = sqlmodel.Field(default="", exclude=True)
 
-    accounts = db.collection(name, model=Account, store_excluded=True)
-    accounts.schema(Account, table=True)
-    assert accounts.upsert(ADA, create=Account(secret="a")).id == 1
+    accounts = db.collection(name, model=Subscriber, store_excluded=True)
+    accounts.schema(Subscriber, table=True)
+    assert accounts.upsert(ADA, create=Subscriber(secret="a")).id == 1
     assert accounts.upsert({"email": "bob@example.org"}, create={"secret": "b"}).secret == "b"
     ada = accounts.upsert(ADA, update={"visits": increment()})
     assert (ada.id, ada.visits, ada.secret) == (1, 1, "a")

@@ -135,7 +135,8 @@ def test_the_batches_of_an_import_share_a_change_id(db, name):
     db.request = lambda *values, **named: preferences.append(named["headers"]["Prefer"]) or request(*values, **named)
     for count in (1001, 1):
         db[name].add_all(count * [{}])
-    assert preferences[0] == preferences[1] != preferences[2] and preferences[0].startswith("change=")
+    changes = [each.split(", ")[0] for each in preferences]
+    assert changes[0] == changes[1] != changes[2] and changes[0].startswith("change=")
 
 
 # ---- Proxies and connections

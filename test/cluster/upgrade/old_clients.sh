@@ -68,7 +68,8 @@ bbb03b63*) still_right='not test_a_change_stops_and_shows_both_paths' ;;
 esac
 run_cases old-clients "$CORACLE_BIN" "$still_right" &
 old_clients=$!
-run_cases new-clients "$CORACLE_OLD_BIN" || status=1
+# One case compares the whole header Prefer of an import's batches, and today's later batches have one more preference.
+run_cases new-clients "$CORACLE_OLD_BIN" 'not test_the_batches_of_an_import_share_a_change_id' || status=1
 wait "$old_clients" || status=1
 echo "The clients of $commit, with today's nodes:"
 cat "$folder/old-clients.log"
