@@ -117,7 +117,7 @@ bool import_find_cluster(struct import_target *target) {
   const bool is_led = client_request(target->client, "GET", bytes_text(&path), NULL);
   bytes_close(&path);
   target->is_serial = target->client->reply.has_serial_ids;
-  if (target->fields_since == 0) target->fields_since = target->client->reply.revision;
+  if (is_led && target->fields_since == 0) target->fields_since = target->client->reply.revision;
   return is_led;
 }
 

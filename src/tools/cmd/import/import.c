@@ -222,9 +222,32 @@ static bool refuse_file(const struct import *import, const char *why) {
   return false;
 }
 
+/* True for a valid collection name. "." and ".." are none, since a URL would take them for folders. */
+static bool is_collection_name(struct slice name) {
+  static const char allowed[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_.";
+  for (size_t i = 0; i < name.n; i++)
+    if (memchr(allowed, name.at[i], sizeof allowed - 1) == NULL) return false;
+  return name.n > 0 && name.n <= COLLECTION_BYTES_MAX && !slice_is(name, ".") && !slice_is(name, "..");
+}
+
+/* A pipe may take long to fill the first read, and a table may rename a field meanwhile. So this notes the
+ * revision at the pipe's first byte. Until then, the producer may still declare the schema. A failure is
+ * ignored, since find_target() asks again. */
+static void note_revision_of_pipe(struct import *import) {
+  const char *collection = import->options.collection;
+  if (import->source.is_regular || collection == NULL || !is_collection_name(slice_of(collection))) return;
+  import_wait_for_input(&import->source);
+  import->target.collection = collection;
+  if (!import_find_cluster(&import->target)) import->client.error[0] = '\0';
+}
+
 static bool open_file(struct import *import) {
   struct bytes why = {0};
-  const bool is_open = import_open(&import->source, import->options.file, &import->reading, &why);
+  bool is_open = import_open(&import->source, import->options.file, &import->reading, &why);
+  if (is_open) {
+    note_revision_of_pipe(import);
+    is_open = import_detect_form(&import->source, &why);
+  }
   if (!is_open) refuse_file(import, bytes_text(&why));
   bytes_close(&why);
   return is_open;
@@ -351,14 +374,6 @@ static bool check_first_document(struct import *import, bool *has_id) {
   import->source.keeps_begin = false;
   bytes_close(&ignored);
   return is_importable;
-}
-
-/* True for a valid collection name. "." and ".." are none, since a URL would take them for folders. */
-static bool is_collection_name(struct slice name) {
-  static const char allowed[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_.";
-  for (size_t i = 0; i < name.n; i++)
-    if (memchr(allowed, name.at[i], sizeof allowed - 1) == NULL) return false;
-  return name.n > 0 && name.n <= COLLECTION_BYTES_MAX && !slice_is(name, ".") && !slice_is(name, "..");
 }
 
 /* Takes the collection from --collection, or else from the file's name. Refuses an invalid name, and a pipe
@@ -767,6 +782,7 @@ int import_command(int argc, char **argv) {
     status = import_database(&import);
     goto done;
   }
+  import.target.client = &import.client;
   if (!open_file(&import)) goto done;
   if (import.source.is_empty && !import.options.allow_empty)
     tell_about_file(
@@ -774,7 +790,6 @@ int import_command(int argc, char **argv) {
         "warning: the file is empty, so nothing is imported. If that is expected, pass --allow-empty");
   /* The preview reads the file several times, which a named pipe does not allow. */
   import.is_interactive = import.is_interactive && import.source.is_file;
-  import.target.client = &import.client;
   import.target.existing = import.options.existing;
   memcpy(import.target.seed, import.source.seed, sizeof import.target.seed);
   if (!check_file_and_find_target(&import, &has_id)) goto done;

@@ -49,6 +49,7 @@ struct import_source {
   int fd;
   int error;       /* of the last read; 0: none */
   bool is_file;    /* it can be read again */
+  bool is_regular; /* it is no pipe or terminal, though it may be the standard input */
   bool is_spooled; /* `fd` is a temporary copy of a pipe */
   enum import_form form;
   uint8_t seed[JSON_SEED_BYTES];
@@ -80,9 +81,13 @@ struct import_document {
   struct slice object; /* the same in JSON, checked; .n is 0: it is no object */
 };
 
-/* Opens the file, and reads an array to its end: mistakes in it are found before anything is
- * stored. False: `why` has the rest of a sentence about the file. To be closed either way. */
+/* Opens the file. False: `why` has the rest of a sentence about the file. To be closed either way. */
 bool import_open(struct import_source *, const char *name, const struct import_reading *, struct bytes *why);
+/* Returns when the open file has its first byte, or has ended. It reads nothing. */
+void import_wait_for_input(const struct import_source *);
+/* Detects whether the open file is CSV, NDJSON or other JSON. It reads and checks the last to its end, so
+ * that mistakes are found before anything is stored. False: `why` is as for import_open(). */
+bool import_detect_form(struct import_source *, struct bytes *why);
 /* Checks an open CSV file with the options that source->reading has now. That must succeed before the first
  * document is read. False: `why` has the questions. */
 bool import_check_csv(struct import_source *, struct bytes *why);
@@ -219,7 +224,7 @@ struct import_target {
   bool is_serial; /* the collection is a table with serial ids */
   char cluster_id[40];
   char change_id[RETRY_KEY_BYTES]; /* it makes all batches one change for `coracle undo` */
-  uint64_t fields_since;           /* the revision before the schema was read; see FIELDS_SINCE_FORMAT */
+  uint64_t fields_since;           /* the revision when the input began; see FIELDS_SINCE_FORMAT */
   bool has_abandoned_attempt;      /* the last attempt has no response, and may still arrive */
 
   /* The batch under way. */

@@ -10,6 +10,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
+#include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/random.h>
@@ -457,14 +458,22 @@ static bool check_whole_json(struct import_source *source, struct bytes *why) {
   return false;
 }
 
-/* Opens the file, and detects whether it is CSV, NDJSON or other JSON. Only the last is checked here. Returns
- * false with the reason in `why`. */
 bool import_open(struct import_source *source, const char *name, const struct import_reading *reading,
                  struct bytes *why) {
   struct stat status;
   *source = (struct import_source){.name = name, .reading = reading, .fd = STDIN_FILENO, .line = 1};
   if (!open_input(source, &status, why)) return false;
+  source->is_regular = S_ISREG(status.st_mode);
+  return true;
+}
 
+void import_wait_for_input(const struct import_source *source) {
+  struct pollfd input = {.fd = source->fd, .events = POLLIN};
+  while (poll(&input, 1, -1) < 0 && errno == EINTR) continue;
+}
+
+bool import_detect_form(struct import_source *source, struct bytes *why) {
+  const struct import_reading *reading = source->reading;
   /* The first bytes show the format and the encoding. */
   while (source->text.n < READ_BYTES && read_more(source, &source->text)) continue;
   const char *advice = advise_on_other_format(&source->text);
@@ -485,8 +494,8 @@ bool import_open(struct import_source *source, const char *name, const struct im
   }
   if (json_trim(slice_of_bytes(&source->text)).n == 0 && source->has_ended) {
     /* An export of no documents is empty, but so is a pipe from a command that has failed. */
-    source->is_empty = reading->allows_empty ||
-                       (S_ISREG(status.st_mode) && (source->text.n == 0 || source->has_byte_order_mark));
+    source->is_empty =
+        reading->allows_empty || (source->is_regular && (source->text.n == 0 || source->has_byte_order_mark));
     source->form = IMPORT_LINES;
     return source->is_empty || refuse(why, "the file is empty. If that is expected, pass --allow-empty");
   }
