@@ -198,6 +198,14 @@ bool reply_has_error_code(const struct http_client_reply *reply, const char *cod
   return has_code;
 }
 
+bool reply_has_cause(const struct http_client_reply *reply, const char *code) {
+  json_t *problem = json_loadb((const char *)reply->body.data, reply->body.n, 0, NULL);
+  const bool has_code = strcmp(string_field(problem, "code"), code) == 0 ||
+                        strcmp(string_field(json_object_get(problem, "problem"), "code"), code) == 0;
+  json_decref(problem);
+  return has_code;
+}
+
 bool reply_is_problem_of_node(const struct http_client_reply *reply) {
   json_t *problem = json_loadb((const char *)reply->body.data, reply->body.n, 0, NULL);
   const bool is_of_node =

@@ -152,6 +152,8 @@ bool client_is_json(struct slice text);
 
 /* Tells whether the response is a problem (RFC 9457) with the given code, such as "not_found". */
 bool reply_has_error_code(const struct http_client_reply *, const char *code);
+/* Like reply_has_error_code(), but the code may also be that of a transaction's failed operation. */
+bool reply_has_cause(const struct http_client_reply *, const char *code);
 /* Tells a node's own error from a proxy's. */
 bool reply_is_problem_of_node(const struct http_client_reply *);
 /* Tells whether a failed write may have taken effect. A proxy may lose a node's response and send a 503 or a

@@ -2,9 +2,11 @@
 valid again, and says how far it has come. Other changes of the schema do not stop it.
 Method: the schema changes while the command waits for an answer, a response, its input or its reader."""
 
+import fcntl
 import json
 import signal
 import subprocess
+import termios
 from collections.abc import Callable
 from typing import Any
 
@@ -81,9 +83,26 @@ def test_a_change_between_two_transactions(node: Node, fake_node: Callable[..., 
     patch = json.dumps({"text": "x" * 5000})  # so that a transaction takes only some of the matches
     done = command(node, "patch", "items", *KEPT, patch, "--yes", status=None, CORACLE_NODE=proxy.address)
     report, patched = json.loads(done.stdout), [id for id, row in stored(node).items() if row["text"]]
-    assert done.returncode != 0 and names_the_field(done.stderr), done.stderr
+    assert done.returncode == 4 and names_the_field(done.stderr), done.stderr
     assert 0 < report["changed"] == len(patched) < 300 and report["skipped"] == 0
     assert all(int(id[1:]) % 2 == 1 for id in patched)
+
+
+@pytest.mark.parametrize("change", ["rename", "removal", "swap"])
+def test_a_delete_that_loses_its_field_ends_with_status_4(
+    node: Node, fake_node: Callable[..., FakeNode], change: str
+) -> None:
+    """Status 2 would blame the arguments, though documents have been deleted."""
+    create(node, "items", rows(2010))
+
+    def after_write(number: int) -> bool:
+        if number == 1:
+            change_schema(node, "items", change)
+        return False
+
+    proxy = Proxy(fake_node("p"), node, after_write)
+    done = command(node, "delete", "items", *KEPT, "--yes", status=4, CORACLE_NODE=proxy.address)
+    assert 0 < json.loads(done.stdout)["changed"] < 1005 and names_the_field(done.stderr), done.stderr
 
 
 @pytest.mark.parametrize("change", CHANGES)
@@ -145,7 +164,7 @@ def test_a_change_between_the_plan_of_an_undo_and_the_answer(node: Node, change:
     change_schema(node, "items", change)
     status, _ = terminal.end(b"y\n")
     if change == "swap":
-        assert status != 0 and names_the_field(terminal.text) and "0 of 2" in terminal.text, terminal.text
+        assert status == 4 and names_the_field(terminal.text) and "0 of 2" in terminal.text, terminal.text
         assert len(stored(node)) == 2
     else:
         assert status == 0 and stored(node)["d00001"]["hold" if change == "rename" else "keep"], terminal.text
@@ -168,6 +187,26 @@ def test_a_change_between_two_batches_of_an_import(node: Node, change: str) -> N
     assert json.loads(output)["created"] == Database(node).count("items") == (before if change in BREAKING else 200)
     assert importing.returncode == (1 if change in BREAKING else 0), errors
     assert change not in BREAKING or names_the_field(errors), errors
+
+
+@pytest.mark.parametrize("form", ["json", "csv"])
+@pytest.mark.parametrize("is_late", [True, False], ids=["after_the_first_line", "before_it"])
+def test_a_swap_while_an_import_first_reads_its_pipe(node: Node, is_late: bool, form: str) -> None:
+    """Until its first byte, a producer may change the schema. An empty pipe shows that the command has read."""
+    create(node, "items", [])
+    first = '{"id":"a","keep":true,"other":false}\n' if form == "json" else "id,keep,other\na,true,false\n"
+    words = [BINARY, "import", "-", "--collection", "items", "--node", node.address]
+    pipes = {"stdin": subprocess.PIPE, "stdout": subprocess.PIPE, "stderr": subprocess.PIPE, "text": True}
+    with subprocess.Popen(words, cwd=node.folder, env=clean_environment(node.folder), **pipes) as importing:
+        wait_state(importing.pid, "S")
+        if is_late:
+            importing.stdin.write(first)
+            importing.stdin.flush()
+            wait_until("an empty pipe", lambda: not any(fcntl.ioctl(importing.stdin, termios.FIONREAD, bytes(4))))
+        change_schema(node, "items", "swap")
+        _, errors = importing.communicate("" if is_late else first, timeout=DEADLINE_S)
+    assert (importing.returncode, Database(node).count("items")) == ((1, 0) if is_late else (0, 1)), errors
+    assert not is_late or names_the_field(errors), errors
 
 
 def test_a_node_that_has_forgotten_serves_reads_but_no_writes(make_cluster: Callable[..., Cluster]) -> None:

@@ -230,7 +230,12 @@ static enum outcome write_matches(struct bulk *bulk) {
   }
   progress_end(&progress);
   bulk->report = batches.report;
-  return outcome;
+  if (outcome == OUTCOME_DONE) return outcome;
+  /* A field that was valid for earlier writes has gone since, so the arguments are not at fault. */
+  const struct http_client_reply *reply = &bulk->client->reply;
+  const bool has_lost_field = reply_has_cause(reply, "schema_replaced") ||
+                              (bulk->report.changed_n > 0 && reply_has_cause(reply, "invalid_field"));
+  return has_lost_field ? OUTCOME_CONFLICT : outcome;
 }
 
 static enum outcome write_drop(struct bulk *bulk) {
@@ -391,6 +396,7 @@ enum outcome bulk_change(struct client *client, const struct document_options *o
   enum outcome outcome = count_collection(&bulk);
   selection.fields_since = client->reply.revision;
   if (outcome == OUTCOME_DONE) outcome = matches_find(client, &selection, patch, &bulk.matches);
+  if (reply_has_error_code(&client->reply, "schema_replaced")) outcome = OUTCOME_CONFLICT;
   bulk.matched_n = bulk.matches.n;
   if (outcome == OUTCOME_DONE) outcome = run_change(&bulk);
   matches_close(&bulk.matches);

@@ -497,7 +497,9 @@ static bool send_batch(struct worker *worker, const struct batch *batch, struct 
   }
   for (size_t i = 0; result == BATCH_WRITTEN && i < batch->n; i++)
     finish(writer, batch->writes[i], UNDO_WRITTEN, NULL);
-  if (result == BATCH_FAILED) stop_with_error(worker, outcome);
+  if (result == BATCH_FAILED)
+    stop_with_error(worker,
+                    reply_has_cause(&worker->client.reply, "schema_replaced") ? OUTCOME_CONFLICT : outcome);
   if (worker->is_main) progress_show(&writer->progress, writer->finished, writer->plan->writes_n);
   return result != BATCH_REJECTED;
 }
