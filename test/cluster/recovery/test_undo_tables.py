@@ -180,19 +180,46 @@ def test_defaults_that_the_table_has_lost_are_left_out(node: Node, form: int) ->
 
 
 @pytest.mark.parametrize("form", [0, 1])
-def test_without_a_schema_documents_come_back_as_they_were(node: Node, form: int) -> None:
-    """Goal: without the defaults, new names and converted times of a removed table, and without losing a field."""
-    write(node, "PUT", "/a", '{"n":1.10, "mail":"a", "fax":1, "due":"2026-03-01T12:00:00+01:00"}')
+def test_without_a_schema_documents_come_back_without_defaults(node: Node, form: int) -> None:
+    """Goal: at any depth, with all other bytes, and with a remark that names the way to get them."""
+    write(node, "PUT", "/a", '{"n":1.10, "box":{ }, "lines":[{"k":1 },{"paid":true}] }')
     before = node.get(ITEMS).body
     drop = write(node, "DELETE", "")
-    fields = {"paid": PAID, "due": TIME, "email": {"x-renamed-from": "mail"}}
-    schema = json.dumps({"properties": fields, "x-removed": ["fax"]})
-    ok(node.request("PUT", f"{ITEMS}/schema/current?table=true&extended=true", schema))
+    inner = {"type": "object", "properties": {"paid": PAID, "sent": PAID, "k": {}}}
+    declare(node, paid=PAID, box=inner, lines={"type": "array", "items": inner})
     write(node, "DELETE", "/schema/current")
 
+    def plan(*options: str) -> str:
+        return run(node.folder, *words(node, *both_forms(drop)[form], "--dry-run", *options)).stdout
+
+    assert "--keep-defaults adds them" in plan("--output", "text")
+    assert json.loads(plan("--output", "json"))["omits_defaults"]
+    assert "defaults" not in plan("--output", "text", "--keep-defaults")
     assert undo(node, *both_forms(drop)[form]) == {"restore": 1, "written": 1}
     assert node.get(ITEMS).body == before
     assert [undo(node, *arguments) for arguments in both_forms(drop)] == [{"unchanged": 1}] * 2
+
+
+@pytest.mark.parametrize("form", [0, 1])
+def test_without_a_schema_documents_get_the_names_of_their_neighbours(node: Node, form: int) -> None:
+    """Goal: swaps, removals and converted times apply. Only the deleted document lacks the default."""
+    for name in ("deleted", "patched", "untouched"):
+        write(node, "PUT", f"/{name}", '{"n":1, "a":1, "b":2, "fax":3, "due":"2026-03-01T12:00:00+01:00"}')
+    operations = [
+        {"method": "delete", "path": "items/deleted"},
+        {"method": "patch", "path": "items/patched", "body": {"n": 0}},
+    ]
+    mistake = ok(node.request("POST", "/v1/transactions", json.dumps({"operations": operations}))).revision
+    for new, old, other in [("c", "a", "b"), ("a", "b", "c"), ("b", "c", "a")]:
+        fields = {"n": {}, "paid": PAID, "due": TIME, new: {"x-renamed-from": old}, other: {}}
+        schema = json.dumps({"properties": fields, "x-removed": ["fax"]})
+        ok(node.request("PUT", f"{ITEMS}/schema/current?table=true&extended=true&existing=fill", schema))
+    write(node, "DELETE", "/schema/current")
+
+    assert undo(node, *both_forms(mistake)[form])["written"] == 2
+    documents = stored(node)
+    assert (documents["deleted"]["a"], documents["deleted"]["b"]) == (2, 1) and "paid" not in documents["deleted"]
+    assert documents["deleted"] | {"paid": False} == documents["patched"] == documents["untouched"]
 
 
 @pytest.mark.parametrize("form", [0, 1])

@@ -254,3 +254,90 @@ bool fields_merge(struct slice wanted, struct slice old, struct slice new, struc
   bytes_close(&path);
   return differs;
 }
+
+/* ---- Leaving fields out ---- */
+
+/* The fields or elements of a value, which may be missing or of another type. */
+struct known_parts {
+  struct slice whole;
+  struct json_cursor rest;
+};
+
+static struct known_parts open_known(struct slice value, enum json_type type) {
+  if (value.at == NULL || json_type(value) != type) value = slice_of(type == JSON_OBJECT ? "{}" : "[]");
+  return (struct known_parts){value, json_open(value)};
+}
+
+static struct slice next_known_element(struct known_parts *array) {
+  struct slice value;
+  return json_next_element(&array->rest, &value) ? value : (struct slice){0};
+}
+
+/* Versions mostly have their fields in the same order, so the search begins behind the last field found. */
+static struct slice find_known_field(struct known_parts *object, struct slice quoted) {
+  const struct json_cursor starts[] = {object->rest, json_open(object->whole)};
+  struct slice name, value;
+  for (size_t i = 0; i < sizeof starts / sizeof *starts; i++) {
+    for (struct json_cursor rest = starts[i]; json_next_member(&rest, &name, &value);) {
+      if (!json_strings_equal(name, quoted)) continue;
+      object->rest = rest;
+      return value;
+    }
+  }
+  return (struct slice){0};
+}
+
+/* A text that is copied with gaps. */
+struct partial_copy {
+  const char *next; /* the first byte that is neither copied nor skipped */
+  struct bytes *out;
+};
+
+static void skip_bytes(struct partial_copy *copy, const char *begin, const char *end) {
+  bytes_append(copy->out, copy->next, (size_t)(begin - copy->next));
+  copy->next = end;
+}
+
+/* Skips a field and one comma: the one before it, or if no earlier field stays, the one behind it. `rest` has
+ * the later fields. */
+static void skip_field(struct partial_copy *copy, struct slice name, struct slice value, bool is_first,
+                       struct json_cursor rest) {
+  const char *begin = name.at, *end = value.at + value.n;
+  if (!is_first) {
+    while (*begin != ',') begin--;
+  } else if (json_next_member(&rest, &name, &value)) {
+    while (end[-1] != ',') end++;
+  }
+  skip_bytes(copy, begin, end);
+}
+
+static void skip_unknown_fields(struct partial_copy *copy, struct slice whole, struct slice one,
+                                struct slice other) {
+  const enum json_type type = json_type(whole);
+  if ((type != JSON_OBJECT && type != JSON_ARRAY) || slice_equal(whole, one) || slice_equal(whole, other))
+    return;
+  struct known_parts first = open_known(one, type), second = open_known(other, type);
+  struct json_cursor rest = json_open(whole);
+  struct slice name, value;
+  if (type == JSON_ARRAY) {
+    while (json_next_element(&rest, &value))
+      skip_unknown_fields(copy, value, next_known_element(&first), next_known_element(&second));
+    return;
+  }
+  for (bool is_first = true; json_next_member(&rest, &name, &value);) {
+    const struct slice in_one = find_known_field(&first, name);
+    const struct slice in_other = find_known_field(&second, name);
+    if (in_one.at == NULL && in_other.at == NULL) {
+      skip_field(copy, name, value, is_first, rest);
+      continue;
+    }
+    is_first = false;
+    if (in_one.at != NULL) skip_unknown_fields(copy, value, in_one, in_other);
+  }
+}
+
+void fields_keep_known(struct slice document, struct slice one, struct slice other, struct bytes *out) {
+  struct partial_copy copy = {document.at, out};
+  skip_unknown_fields(&copy, json_trim(document), json_trim(one), json_trim(other));
+  bytes_append(out, copy.next, (size_t)(document.at + document.n - copy.next));
+}

@@ -34,4 +34,8 @@ void fields_compare(struct slice from, struct slice to, const struct field_visit
 bool fields_merge(struct slice wanted, struct slice old, struct slice new, struct bytes *out,
                   const struct field_visitor *conflicts);
 
+/* Appends `document` without the fields, at any depth, that neither `one` nor `other` has. A field that only
+ * `other` has stays whole. All other bytes stay. The three texts have passed json_check(). */
+void fields_keep_known(struct slice document, struct slice one, struct slice other, struct bytes *out);
+
 #endif

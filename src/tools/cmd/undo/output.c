@@ -150,6 +150,10 @@ static void append_remarks(const struct undo *undo, struct bytes *out) {
   if (replaces_timestamps(undo))
     bytes_append_string(out, "This replaces the table's \"updated\" timestamps with the current time. "
                              "--keep-timestamps keeps them.\n");
+  if (undo->plan.omits_defaults)
+    bytes_append_string(out,
+                        "This leaves out the defaults of a schema that has been removed. --keep-defaults "
+                        "adds them.\n");
   if (undo->plan.split_revision != 0)
     bytes_printf(out,
                  "This splits transactions, such as that of revision %" PRIu64
@@ -332,6 +336,7 @@ void undo_print_json(const struct undo *undo) {
   field_bool(&out, "in_parts", undo->in_parts_n > 0);
   field_bool(&out, "may_miss_writes", may_miss_writes(undo));
   field_bool(&out, "replaces_timestamps", replaces_timestamps(undo));
+  if (undo->plan.omits_defaults) field_bool(&out, "omits_defaults", true);
   bytes_append_string(&out, "}");
 
   /* Ids and reasons hold users' text, so the object is escaped for the terminal. The changes of --diff may be

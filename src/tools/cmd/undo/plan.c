@@ -58,14 +58,16 @@ bool undo_is_unchanged(const struct undo_write *write) {
          slice_equal(write->wanted.body, now.body);
 }
 
-bool undo_adapt_write(const struct undo_write *write, struct store_record *stored,
-                      const struct undo_rules *rules, struct bytes *out) {
+bool undo_adapt_write(struct undo_write *write, struct store_record *stored, const struct undo_rules *rules,
+                      struct bytes *out) {
   if (stored == NULL || write->wanted.body.at == NULL || undo_is_unchanged(write)) return false;
-  if (!rules->keep_defaults && undo_tables_revert(rules->tables, stored, write->wanted.body, write->now, out))
-    return true;
   /* The `updated` of an existing document never goes back, so only a deleted one brings its own. */
-  const bool keeps_updated = rules->keep_timestamps && write->now == NULL;
-  return undo_tables_adapt(rules->tables, stored, write->wanted.body, keeps_updated, out);
+  struct undo_adaptation adaptation = {.now = write->now,
+                                       .keeps_updated = rules->keep_timestamps && write->now == NULL,
+                                       .keeps_defaults = rules->keep_defaults};
+  const bool is_adapted = undo_tables_adapt(rules->tables, stored, write->wanted.body, &adaptation, out);
+  write->omits_defaults = is_adapted && adaptation.omits_defaults;
+  return is_adapted;
 }
 
 /* Decides what happens to one document, from the version that the undo wants and the one that exists now. */
@@ -96,6 +98,7 @@ void undo_plan_add(struct undo_plan *plan, struct undo_write write, enum undo_ac
   if (action == UNDO_KEEP_EXPIRING)
     undo_plan_note(plan, UNDO_KEPT_EXPIRING, (struct undo_note){write.name, "it has a time to live"});
   if (!undo_action_writes(action)) return;
+  if (write.omits_defaults && action != UNDO_DELETE) plan->omits_defaults = true;
   /* The wanted version of a deletion may be an expired one, which the writer must not store. */
   if (action == UNDO_DELETE) write.wanted = (struct undo_version){0};
   *ARRAY_APPEND(plan->writes, plan->writes_n, plan->writes_capacity) = write;

@@ -84,6 +84,7 @@ struct undo_write {
   uint32_t first_need;            /* as `next` in struct undo_need */
   enum undo_state state;          /* for the writer */
   bool is_rejected;               /* likewise: the document is still as it was counted */
+  bool omits_defaults;            /* `wanted` lacks a default that --keep-defaults would add */
 };
 
 /* An item in the list of the writes that references require before another. */
@@ -134,6 +135,7 @@ struct undo_plan {
   size_t grouped_n; /* the number of writes that have a group; they come first in `order` */
   struct undo_notes lists[UNDO_LISTS_N];
   uint64_t split_revision; /* a transaction of which the user's choices take back only a part, or 0 */
+  bool omits_defaults;     /* one of the writes does */
   uint64_t counts[UNDO_ACTIONS_N];
   struct undo_name examples[UNDO_ACTIONS_N][UNDO_EXAMPLES_MAX]; /* the first documents of each action */
   ARRAY_OF(struct store_record *) versions; /* references to the completed versions that only the plan has */
@@ -151,9 +153,9 @@ void undo_plan_make(struct undo_plan *, const struct past_documents *then, const
                     const struct undo_rules *, uint64_t clock_ms);
 void undo_plan_close(struct undo_plan *);
 
-/* Does undo_tables_revert() or undo_tables_adapt() if the write would store its wanted version, which comes
- * from `stored`. */
-bool undo_adapt_write(const struct undo_write *, struct store_record *stored, const struct undo_rules *,
+/* Does undo_tables_adapt() if the write would store its wanted version, which comes from `stored`. Sets
+ * write->omits_defaults. */
+bool undo_adapt_write(struct undo_write *, struct store_record *stored, const struct undo_rules *,
                       struct bytes *out);
 enum undo_action undo_choose_action(const struct undo_write *, const struct undo_rules *, uint64_t clock_ms);
 

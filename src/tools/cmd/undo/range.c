@@ -36,6 +36,7 @@ struct document {
   bool is_id_reused;    /* a client has created it again with other content */
   bool is_current_copy; /* `current` is not the record of the replay's store */
   bool is_all_in_bulk;  /* only bulk changes of the range have written it, and those take no lock */
+  bool omits_defaults;  /* as in struct undo_write */
 };
 
 /* A drop that is no part of the mistake. One of the documents that it has deleted shows whether it is
@@ -120,8 +121,9 @@ static void set_source(const struct undo_rules *rules, struct document *document
   document->source = NULL;
   if (completed == stored || !document->is_selected) return;
   struct bytes adapted = {0};
-  if (rules->keep_timestamps || undo_tables_are_removed(rules->tables, store_record_collection(stored)) ||
-      undo_tables_adapt(rules->tables, stored, store_record_body(completed), false, &adapted))
+  struct undo_adaptation adaptation = {.keeps_defaults = rules->keep_defaults};
+  if (rules->keep_timestamps ||
+      undo_tables_adapt(rules->tables, stored, store_record_body(completed), &adaptation, &adapted))
     document->source = store_record_ref(stored);
   bytes_close(&adapted);
 }
@@ -730,13 +732,14 @@ struct verdict {
 /* Makes the wanted version the one to write: without outdated defaults, and perhaps with its old time. */
 static void adapt_wanted(const struct undo_range *range, struct document *document) {
   complete_wanted(range->rules, document);
-  const struct undo_write write = {.wanted = document->wanted, .now = document->current};
+  struct undo_write write = {.wanted = document->wanted, .now = document->current};
   struct bytes adapted = {0};
   if (undo_adapt_write(&write, document->source, range->rules, &adapted)) {
     /* A new record replaces the completed one, so that the body is held only once. */
     struct store_record *record = store_record_with_body(document->source, slice_of_bytes(&adapted));
     set_wanted(document, record);
     document->wanted.expires_ms = write.wanted.expires_ms;
+    document->omits_defaults = write.omits_defaults;
     store_record_unref(record);
   }
   bytes_close(&adapted);
@@ -747,8 +750,10 @@ static void adapt_wanted(const struct undo_range *range, struct document *docume
 /* Decides what the undo would do with one document if no transaction tied it to others. */
 static struct verdict verdict_of(const struct undo_range *range, const struct document *document,
                                  uint64_t clock_ms) {
-  const struct undo_write write = {
-      .name = document->name, .wanted = document->wanted, .now = document->current};
+  const struct undo_write write = {.name = document->name,
+                                   .wanted = document->wanted,
+                                   .now = document->current,
+                                   .omits_defaults = document->omits_defaults};
   /* Documents that expire are spared because they may be locks, but a bulk change takes no lock. */
   struct undo_rules rules = *range->rules;
   rules.include_expiring |= document->is_all_in_bulk;

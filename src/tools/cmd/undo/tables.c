@@ -49,11 +49,6 @@ enum schema_kind undo_tables_kind(const struct undo_tables *tables, struct slice
   return newest != NULL ? newest->kind : SCHEMA_PLAIN;
 }
 
-bool undo_tables_are_removed(const struct undo_tables *tables, struct slice collection) {
-  const struct schema_version *newest = tables != NULL ? newest_version(tables, collection) : NULL;
-  return newest != NULL && newest->schema == NULL;
-}
-
 static void add_version(void *argument, struct slice collection, uint64_t revision, struct slice text) {
   struct undo_tables *tables = argument;
   const size_t at = position_after(tables, collection, revision);
@@ -180,14 +175,13 @@ static void apply_schema(const struct undo_tables *tables, struct schema *schema
   *text = completed.text;
 }
 
-/* Returns the body as the tables that were declared after the record would have filled it. The caller closes
+/* Returns the record's body as the tables that were declared after it would have filled it. The caller closes
  * the result. */
-static struct bytes apply_later_schemas(const struct undo_tables *tables, const struct store_record *record,
-                                        struct slice body) {
+static struct bytes apply_later_schemas(const struct undo_tables *tables, const struct store_record *record) {
   const struct slice collection = store_record_collection(record);
   const size_t end = position_after(tables, collection, UINT64_MAX);
   struct bytes text = {0};
-  bytes_append_slice(&text, body);
+  bytes_append_slice(&text, store_record_body(record));
   for (size_t i = position_after(tables, collection, record->revision); i < end; i++) {
     const struct schema_version *version = &tables->versions.at[i];
     /* A strict schema fills nothing, but today's converts the times that an undo writes. */
@@ -214,7 +208,7 @@ struct store_record *undo_tables_complete(struct undo_tables *tables, struct sto
   if (!may_change || !is_json_object(tables, body)) return store_record_ref(record);
 
   /* Fillings and timestamps are no user's changes, so two versions must not differ in them. */
-  struct bytes text = apply_later_schemas(tables, record, body);
+  struct bytes text = apply_later_schemas(tables, record);
   remove_updated_fields(tables, newest, &text);
   struct store_record *result = slice_equal(slice_of_bytes(&text), body)
                                     ? store_record_ref(record)
@@ -318,48 +312,45 @@ static void drop_rejected_defaults(const struct undo_tables *tables, const struc
   if (has_dropped) apply_schema(tables, last->schema, text);
 }
 
-/* Appends `adapted`, which is to replace the completed version of `stored`. The wanted version is mostly the
- * completed one. Otherwise it keeps the fields in which it differs. */
-static void append_adapted(struct undo_tables *tables, struct store_record *stored, struct slice adapted,
-                           struct slice wanted, struct bytes *out) {
-  struct store_record *completed = undo_tables_complete(tables, stored);
-  if (slice_equal(wanted, store_record_body(completed)))
-    bytes_append_slice(out, adapted);
-  else
-    fields_merge(adapted, store_record_body(completed), wanted, out, NULL);
-  store_record_unref(completed);
+/* `text` is the stored version with the defaults of later tables. Removes them, except those that the current
+ * version has, since a filling is never undone. Returns true if it has removed one. */
+static bool drop_unfilled_defaults(const struct undo_tables *tables, const struct store_record *stored,
+                                   const struct store_record *now, struct bytes *text) {
+  const bool exists = now != NULL && is_json_object(tables, store_record_body(now));
+  struct bytes own = apply_later_names(tables, stored), kept = {0};
+  fields_keep_known(slice_of_bytes(text), slice_of_bytes(&own),
+                    exists ? store_record_body(now) : slice_of("{}"), &kept);
+  const bool has_dropped = kept.n < text->n;
+  bytes_close(&own);
+  bytes_close(text);
+  *text = kept;
+  return has_dropped;
 }
 
 bool undo_tables_adapt(struct undo_tables *tables, struct store_record *stored, struct slice wanted,
-                       bool keeps_updated, struct bytes *out) {
+                       struct undo_adaptation *adaptation, struct bytes *out) {
   /* Only a schema that is newer than the stored version can have added or ruled out a default. */
   struct schema_version *newest =
       tables != NULL ? newest_version(tables, store_record_collection(stored)) : NULL;
-  if (newest == NULL || (!keeps_updated && newest->revision < stored->revision)) return false;
+  if (newest == NULL || (!adaptation->keeps_updated && newest->revision < stored->revision)) return false;
   if (!is_json_object(tables, store_record_body(stored)) || !is_json_object(tables, wanted)) return false;
 
   /* Make the stored version as the undo would write it. */
-  struct bytes adapted = apply_later_schemas(tables, stored, store_record_body(stored));
+  struct bytes adapted = apply_later_schemas(tables, stored);
   drop_rejected_defaults(tables, stored, &adapted);
-  if (!keeps_updated) remove_updated_fields(tables, newest, &adapted);
+  if (newest->schema == NULL && !adaptation->keeps_defaults)
+    adaptation->omits_defaults = drop_unfilled_defaults(tables, stored, adaptation->now, &adapted);
+  if (!adaptation->keeps_updated) remove_updated_fields(tables, newest, &adapted);
 
-  append_adapted(tables, stored, slice_of_bytes(&adapted), wanted, out);
+  /* The wanted version is mostly the completed one. Otherwise it keeps the fields in which it differs. */
+  struct store_record *completed = undo_tables_complete(tables, stored);
+  if (slice_equal(wanted, store_record_body(completed)))
+    bytes_append_slice(out, slice_of_bytes(&adapted));
+  else
+    fields_merge(slice_of_bytes(&adapted), store_record_body(completed), wanted, out, NULL);
+  store_record_unref(completed);
   bytes_close(&adapted);
   return !slice_equal(slice_of_bytes(out), wanted);
-}
-
-bool undo_tables_revert(struct undo_tables *tables, struct store_record *stored, struct slice wanted,
-                        const struct store_record *now, struct bytes *out) {
-  if (!undo_tables_are_removed(tables, store_record_collection(stored))) return false;
-  if (!is_json_object(tables, store_record_body(stored)) || !is_json_object(tables, wanted)) return false;
-  if (now != NULL && is_json_object(tables, store_record_body(now))) {
-    struct bytes filled = apply_later_schemas(tables, stored, store_record_body(now));
-    const bool is_filled = slice_equal(slice_of_bytes(&filled), store_record_body(now));
-    bytes_close(&filled);
-    if (is_filled) return false;
-  }
-  append_adapted(tables, stored, store_record_body(stored), wanted, out);
-  return true;
 }
 
 /* ---- Filtering ---- */

@@ -7,7 +7,7 @@
  *
  * A completed version lacks the `updated` of today's table. It may also have a default that a later schema
  * has ruled out. undo_tables_adapt() corrects both for the version that the undo writes. If the collection
- * has no schema any more, undo_tables_revert() takes the completion back. */
+ * has no schema any more, it also leaves the defaults out. */
 #ifndef CORACLE_CMD_UNDO_TABLES_H
 #define CORACLE_CMD_UNDO_TABLES_H
 
@@ -28,25 +28,24 @@ void undo_tables_add_schema(struct undo_tables *, const struct store_record *sch
  * record itself if nothing changes. Either argument may be NULL. */
 struct store_record *undo_tables_complete(struct undo_tables *, struct store_record *);
 
-/* Adapts `wanted`, which comes from the completed version of `stored`, for writing. It loses the defaults
- * that the last schema rejects, but never a value that `stored` has. With `keeps_updated`, it gets the
- * `updated` of `stored` back. Returns false if nothing changes; otherwise `out` has the result. The tables
- * may be NULL. */
-bool undo_tables_adapt(struct undo_tables *, struct store_record *stored, struct slice wanted,
-                       bool keeps_updated, struct bytes *out);
+struct undo_adaptation {
+  const struct store_record *now; /* the document's current version, or NULL */
+  bool keeps_updated;             /* the stored version's `updated` comes back */
+  bool keeps_defaults;            /* defaults are added even if the schema has been removed */
+  bool omits_defaults;            /* the result: `keeps_defaults` would have added one */
+};
 
-/* For a collection whose schema was removed, appends `wanted` without the changes that tables would have made
- * to `stored`. `now` is the document's current version, or NULL. Returns false if there is a schema, or if
- * `now` has been filled, since a filling is never undone. The tables may be NULL. */
-bool undo_tables_revert(struct undo_tables *, struct store_record *stored, struct slice wanted,
-                        const struct store_record *now, struct bytes *out);
+/* Adapts `wanted`, which comes from the completed version of `stored`, for writing. It loses the defaults
+ * that the last schema rejects. If the schema has been removed, it loses all defaults that the current
+ * version lacks. It never loses a value that `stored` has. Returns false if nothing changes; otherwise `out`
+ * has the result. The tables may be NULL. */
+bool undo_tables_adapt(struct undo_tables *, struct store_record *stored, struct slice wanted,
+                       struct undo_adaptation *, struct bytes *out);
 
 /* Returns the record's body, in which a field that was renamed since also has today's name. The body has
  * passed json_check(), and the tables may be NULL. The caller closes the result. */
 struct bytes undo_tables_add_new_names(const struct undo_tables *, const struct store_record *);
 
-/* Returns true if the collection has had a schema, and has none today. The tables may be NULL. */
-bool undo_tables_are_removed(const struct undo_tables *, struct slice collection);
 /* Returns the kind of the collection's schema today. */
 enum schema_kind undo_tables_kind(const struct undo_tables *, struct slice collection);
 /* Returns true if the collection is a table with an `updated` timestamp today. */

@@ -90,8 +90,8 @@ static const struct option OPTIONS[] = {
     },
     {
         UNDO_FLAG("keep-defaults", rules.keep_defaults),
-        .help = "Give old documents a table's defaults and new field names even if its schema has been "
-                "removed, so that the table can be declared again.",
+        .help = "Give old documents a table's defaults even if its schema has been removed, "
+                "so that the table can be declared again.",
     },
     {UNDO_FLAG("diff", diff), .help = "First show each change, and name each document that is left."},
     {UNDO_FLAG("dry-run", dry_run), .help = "Only count the documents, and write nothing."},
