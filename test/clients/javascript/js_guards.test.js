@@ -75,7 +75,8 @@ test('all batches of one addAll() have one change id', async (t) => {
   const { mock } = t.mock.method(db, 'request');
   await filled('first', 1001, db);
   await filled('second', 1, db);
-  const ids = mock.calls.map((call) => /^change=(\w+), attempt=\w+$/.exec(call.arguments[2].headers.Prefer)[1]);
+  const form = /^change=(\w+), attempt=\w+(, fields-since=\d+)?$/;
+  const ids = mock.calls.map((call) => form.exec(call.arguments[2].headers.Prefer)[1]);
   assert.deepEqual(ids.map((id) => ids.indexOf(id)), [0, 0, 2]);
 });
 
