@@ -480,7 +480,7 @@ static bool begin_reading(const struct exchange *x, struct feed *f) {
   f->tail.watcher = &f->watcher;
   f->scope = f->followed.n == 0 ? scope_of(x->call->grant) : 0;
   f->grant_revision = x->call->grant->revision;
-  f->names_index = names_index_of(x, applied);
+  f->names_index = known_names_index(x, names_index_of(x, applied));
   return f->reads = true;
 }
 

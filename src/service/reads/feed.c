@@ -108,7 +108,6 @@ bool feed_keeps_its_names(const struct exchange *x, struct slice followed, uint6
                           struct error *error) {
   const struct store *store = replica_store(x->replica);
   const struct query *query = &list_parameters_of(x)->selection.query;
-  since = known_names_index(x, since);
   if (!store_may_have_old_names_after(store, since)) return true;
   /* A table may have lost its schema since, so the collections come from the store's memory. */
   struct slice name;
@@ -116,5 +115,9 @@ bool feed_keeps_its_names(const struct exchange *x, struct slice followed, uint6
     if (is_followed(followed, name) && access_sees(x, name) &&
         !query_keeps_its_names(x, name, query, since, error))
       return false;
+  /* That memory may have a gap. */
+  for (struct strict_collections c = collections_of(followed); next_collection(&c, x);)
+    if (!store_knows_old_names_after(store, c.name, since))
+      return query_keeps_its_names(x, c.name, query, since, error);
   return true;
 }

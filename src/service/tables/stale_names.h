@@ -14,8 +14,8 @@
 /* Returns `since` for a request that has arrived at this log index. A client whose work takes several
  * requests names an earlier one, with Prefer: fields-since=REVISION. */
 uint64_t names_index_of(const struct exchange *, uint64_t arrival_index);
-/* Leaves out the time before the node's snapshot, for which it cannot vouch. This is for feeds and for the
- * reads of live lists, which may run for months, and must outlive a restart. */
+/* Leaves out the time before the node's snapshot, for which it cannot vouch. This is for the requests of
+ * feeds and live lists, which may go on for months, and must outlive a restart. */
 uint64_t known_names_index(const struct exchange *, uint64_t since);
 
 /* Checks the filter, the order, the searched fields and the selected ones. */
