@@ -6,9 +6,8 @@ set(environment CORACLE_BIN=$<TARGET_FILE:coracle> CORACLE_PYTHON=${CORACLE_PYTH
 
 # A suite is long, unless it is marked otherwise or is one of these main ones, which continuous integration runs.
 set(main_suites
-  py_sdk_cases py_sdk_values py_sdk_reads py_sdk_schemas py_sdk_transactions py_sdk_relations py_sdk_upsert
-  py_sdk_shared_inserts py_sdk_python py_sdk_models py_sdk_model_tables py_sdk_model_joins
-  answers openapi sdk tables transactions relations upsert zod docs_client docs_types console_documents console_lint)
+  py_sdk_cases py_sdk_values py_sdk_schemas py_sdk_transactions py_sdk_models py_sdk_model_tables py_sdk_model_joins
+  py_sdk_model_upsert answers openapi tables transactions relations upsert zod console_documents console_lint)
 
 # coracle_suite(NAME [MEDIUM | SOAK] [OLD release] [OBSERVED] COMMAND word...) makes the entry clients_NAME, which runs in
 # this folder.
@@ -96,7 +95,7 @@ foreach(release 5e71778 507965b fbb55ec bbb03b6 3e7bfdd 9ceb40b 235bd97)
 endforeach()
 # Only the main files of the last release's cases, since all of them take ten minutes of processor time.
 coracle_suite(old_clients_main MEDIUM OLD ${last_release}
-  COMMAND env "CORACLE_OLD_CASES=test_values.py or test_transactions.py or test_schemas.py or test_models.py"
+  COMMAND env "CORACLE_OLD_CASES=test_values.py or test_schemas.py or test_models.py"
     ${upgrade}/old_clients.sh ${commit_${last_release}})
 set_tests_properties(clients_old_clients_main PROPERTIES RESOURCE_LOCK old_clients COST 100)
 foreach(release bookworm trixie)

@@ -68,9 +68,11 @@ def steps_of(build: Path) -> list[Command | Suite]:
         newcomer(build),
         Command("pydantic", make(build, "test-pydantic"),
                 files(MODEL_TESTS, "cluster/data/test_strict_models.py", "released/compare.py")),
+        # Continuous integration runs these only as an ordinary user.
+        Suite("quick", release, ("quick",), launcher=only_installed, jobs=3 * jobs),
         Suite("long", release, ("long",), launcher=only_installed, jobs=3 * jobs),
         Suite("clients", release, ("long",), "clients", "clients", jobs=2 * jobs),
-        Suite("asan", build / "asan", ("medium",), "unit", build=make(build, "build-asan"), jobs=jobs),
+        Suite("asan", build / "asan", ("medium", "long"), "unit", build=make(build, "build-asan"), jobs=jobs),
         # ThreadSanitizer ends at once where the kernel spreads addresses wider than it knows.
         Suite("tsan", build / "tsan", ("quick", "medium", "long"), "threads", build=make(build, "build-tsan"),
               launcher=["setarch", "-R", *only_installed], jobs=3 * jobs),

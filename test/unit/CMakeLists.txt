@@ -11,7 +11,7 @@
 # WRAPPED  optional: functions that the tests have calls of go through __wrap_FUNCTION
 # INCLUDES optional: further folders with headers of tests
 #
-# `make test` builds only what it runs. So a module with medium groups has its quick ones in unit_MODULE_quick too.
+# `make test` builds only what it runs. So a module with slower groups has its quick ones in unit_MODULE_quick too.
 # Run one with `ctest --test-dir BUILD -R test_store_image` or `BUILD/test/unit/unit_store image`, all of them with
 # `ctest --test-dir BUILD -L unit`.
 
@@ -23,9 +23,12 @@ set(medium_groups base_slab connections_accounts disk_disk disk_frame disk_log_c
   endpoints_schema_changes endpoints_slices json_merge_patch json_patch json_patch_units json_text net_stream
   node_activity node_capacity node_claims node_cluster node_forward node_import node_indexes node_peers node_random
   node_reads node_ready node_silence node_size node_standby node_work query_advice query_columns query_groups
-  query_planner query_random_advice query_random_filters query_random_groups query_random_lists query_random_searches
-  raft_random reads_overlay replica_defragment schema_field_types search_giving_way store_drop store_field_index
-  store_index_build store_keys store_partial store_record_tree tls_connection writes_checks writes_model)
+  query_planner query_random_advice query_random_filters raft_random reads_overlay replica_defragment schema_field_types
+  search_giving_way store_drop store_field_index store_index_build store_keys store_partial store_record_tree
+  tls_connection writes_checks writes_model)
+
+# These take ten processor seconds or more, so only the release check runs them.
+set(long_groups query_random_groups query_random_lists query_random_searches)
 
 # The tests' own code compiles in half the time this way. The preset "debug" has all that a debugger needs.
 add_compile_options("$<$<CONFIG:RelWithDebInfo>:-O1;-g1>")
@@ -73,32 +76,34 @@ function(coracle_unit)
   list(TRANSFORM arg_USES PREPEND Coracle::)
   set(libraries ${arg_USES} ${arg_LIBRARIES} unit_main coracle_invariants)
   set(quick_sources)
-  set(medium_sources)
+  set(slower_sources)
   foreach(group ${arg_GROUPS})
-    if(${arg_MODULE}_${group} IN_LIST medium_groups)
-      list(APPEND medium_sources ${folder}/test_${group}.c)
+    if(${arg_MODULE}_${group} IN_LIST medium_groups OR ${arg_MODULE}_${group} IN_LIST long_groups)
+      list(APPEND slower_sources ${folder}/test_${group}.c)
     else()
       list(APPEND quick_sources ${folder}/test_${group}.c)
     endif()
   endforeach()
 
   set(program unit_${arg_PROGRAM})
-  if(quick_sources AND medium_sources)
+  if(quick_sources AND slower_sources)
     set(quick_program ${program}_quick)
     add_library(${program}_objects OBJECT ${quick_sources} ${arg_SUPPORT})
     target_include_directories(${program}_objects PRIVATE ${folder} ${arg_INCLUDES})
     target_link_libraries(${program}_objects PRIVATE ${libraries})
     coracle_compile(${program}_objects)
     coracle_unit_program(${quick_program} $<TARGET_OBJECTS:${program}_objects> "${libraries}")
-    coracle_unit_program(${program} "$<TARGET_OBJECTS:${program}_objects>;${medium_sources}" "${libraries}")
+    coracle_unit_program(${program} "$<TARGET_OBJECTS:${program}_objects>;${slower_sources}" "${libraries}")
   else()
     set(quick_program ${program})
-    coracle_unit_program(${program} "${quick_sources};${medium_sources};${arg_SUPPORT}" "${libraries}")
+    coracle_unit_program(${program} "${quick_sources};${slower_sources};${arg_SUPPORT}" "${libraries}")
   endif()
 
   foreach(group ${arg_GROUPS})
     set(name test_${arg_MODULE}_${group})
-    if(${folder}/test_${group}.c IN_LIST medium_sources)
+    if(${arg_MODULE}_${group} IN_LIST long_groups)
+      coracle_test(NAME ${name} LABEL unit LONG COMMAND ${program} ${group})
+    elseif(${arg_MODULE}_${group} IN_LIST medium_groups)
       coracle_test(NAME ${name} LABEL unit MEDIUM COMMAND ${program} ${group})
     else()
       coracle_test(NAME ${name} LABEL unit COMMAND ${quick_program} ${group})
