@@ -194,7 +194,8 @@ def test_secrets_stay_in_the_source(source, tmp_path):
     for name in ("packaging/containers/.env", "docs/shop.token", "packaging/proxies/db1.key"):
         (source / name).write_text("secret")
     commit_all(source)
-    folders = ("docs", "packaging/containers", "packaging/monitoring", "packaging/proxies", "src/service/endpoints/*.json")
+    folders = ("docs", "packaging/containers", "packaging/monitoring", "packaging/proxies",
+               "src/service/endpoints/*.json")
     pages = re.sub("packaging|src/service/endpoints", "docs", run("git", "-C", source, "ls-files", *folders)).split()
     (source / "docs/backup.ndjson").write_text("private")
     run(CMAKE, "-S", source, "-B", tmp_path / "build", "-DCORACLE_PROGRAM=OFF")

@@ -77,7 +77,8 @@ class Tree:
         text = self.script_text(file)
         named = [other for name in SCRIPT_NAME.findall(text) for other in self.tests_by_name[name]]
         folders = set(map(Path, FOLDER_OF_TESTS.findall(text))) if file.suffix == ".sh" else set()
-        return self.imported_by(file) + named + [other for other in self.contents if folders and other.parent in folders]
+        in_folders = [other for other in self.contents if folders and other.parent in folders]
+        return self.imported_by(file) + named + in_folders
 
     def fingerprint(self, files: Iterable[Path]) -> str:
         digest = hashlib.sha256()
@@ -102,8 +103,8 @@ class Inputs:
 
     def beyond_common(self, own_files: set[Path]) -> set[Path]:
         """Returns the files that affect this test, apart from those that affect all."""
-        reached = close_over(own_files, lambda file: [] if file in self.common - own_files else self.tree.reached_by(file))
-        reached -= self.common - own_files
+        common = self.common - own_files
+        reached = close_over(own_files, lambda file: [] if file in common else self.tree.reached_by(file)) - common
         files = reached.union(*(self.helpers.get(separate_folder_of(file), ()) for file in reached))
         reads_manual = any(MANUAL.search(self.tree.script_text(file)) for file in reached)
         return files | self.pages if reads_manual else files

@@ -58,7 +58,8 @@ def list_tests(folder: Path, configuration: str) -> list[Test]:
     command = ["ctest", "--test-dir", str(folder), "-C", configuration, "--show-only=json-v1"]
     listed = json.loads(subprocess.run(command, stdout=subprocess.PIPE, check=True).stdout)["tests"]
     return [
-        Test(test["name"], number, test.get("command", []), {each["name"]: each["value"] for each in test["properties"]})
+        Test(test["name"], number, test.get("command", []),
+             {each["name"]: each["value"] for each in test["properties"]})
         for number, test in enumerate(listed, 1)
     ]
 
@@ -166,7 +167,7 @@ class Runner:
         return has_passed, f"{len(due)} tests, and {len(names) - len(due)} passed before"
 
     def run(self, names: list[str]) -> bool:
-        """Runs the steps whose names begin with one of these, or all. Prints each step's outcome and time at the end."""
+        """Runs the steps whose names begin with one of these, or all. Ends with each step's outcome and time."""
         lines, has_failed = [], False
         try:
             for step in self.steps:

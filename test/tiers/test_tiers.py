@@ -61,7 +61,8 @@ def test_each_torture_of_the_makefile_is_in_both_later_tiers():
 def test_each_file_with_cases_is_run(tests):
     tree = Tree(ROOT)
     commands = [step for step in release_check.steps_of(BUILD.parent) if isinstance(step, Command)]
-    run = set().union(*(test.own_files(tree) for test in tests), *(map(Path, step.own_files or ()) for step in commands))
+    run = {Path(name) for step in commands for name in step.own_files or ()}
+    run = run.union(*(test.own_files(tree) for test in tests))
     with_cases = {
         file for file in tree.contents if file.parts[0] == "test"
         and (re.fullmatch(r"test_\w+\.(py|c)|\w+\.test\.js", file.name) or "\ndef test_" in tree.script_text(file))
