@@ -261,6 +261,11 @@ ALLOWED = [
         lambda each: each.old.status == each.new.status != "ok" and each.old.stored and not each.new.stored,
     ),
     Allowed(
+        "0.7.0", "A patch stored a Decimal's text that its dataclass could not read, and then raised. 0.8.0 refuses.",
+        "status|stored", DECIMAL_PATCH,
+        lambda each: each.old.status == "ValueError" and each.old.stored and not each.new.stored and is_released(each),
+    ),
+    Allowed(
         "0.7.0", "The releases contradict each other on whether the id fills a new document's required field.",
         r"stored/orders/[^/]+/document/key$", ID_FROM_FIELD,
         lambda each: each.was in (None, "-") and is_id(each, each.now) and is_new_document(each),

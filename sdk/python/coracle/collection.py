@@ -74,12 +74,16 @@ def _encode_patch(
     return _EncodedPatch(_dump_in_patch(db, model, changes, is_table))
 
 
-async def _prepare_patch(db: _Cluster, collection: object, changes: object) -> _EncodedPatch:
-    """With a model, a table needs fewer removals, no warning of them, and its own form of Decimals."""
+async def _prepare_patch(
+    db: _Cluster, collection: object, changes: object, reads_result: bool = False
+) -> _EncodedPatch:
+    """With a model, a table needs fewer removals, no warning of them, and its own form of Decimals. A call that reads
+    its result must not store a form for which it would then raise."""
     model, name = _model_of(collection), _collection_name(collection)
     decimals = _decimals_in(model, changes) if model else []
     if decimals or (model and _may_remove_fields(changes)):
         await db._schema_kinds.load(db, {name})
+    decimals = [each for each in decimals if not (reads_result and each.needs_number)]
     return _encode_patch(db, collection, changes, await _decimals_as_text(db, name, decimals))
 
 
@@ -226,7 +230,7 @@ class _Collection(_Named[T]):
         `set_to`."""
         options = _write_options(expires_in, renew, create)
         path = f"{self._path}/{_segment(id)}{_query(**options, **_timestamps_option(timestamps))}"
-        patch, conditions = await _prepare_patch(self._db, self, changes), _conditions(if_revision)
+        patch, conditions = await _prepare_patch(self._db, self, changes, reads_result=True), _conditions(if_revision)
         if patch.dotted:
             await self._check_names(id, patch)
         if aliased := _aliased_names(self, changes):
@@ -524,7 +528,7 @@ class _Collection(_Named[T]):
         or None if nothing matches."""
         query = _matches_to_change(self._db, self, filter, q, search, sort, collation, changes)
         options = _write_options(expires_in, renew) | _timestamps_option(timestamps)
-        patch = await _prepare_patch(self._db, self, changes)
+        patch = await _prepare_patch(self._db, self, changes, reads_result=True)
         await self._check_filter(query)
         body = await self._checked_body(query, patch)
         if _unfit_field(self._db, self._model, changes):

@@ -118,8 +118,10 @@ def _with_stored_forms(model: Any, changes: object, decimal_form: Callable[[_Pat
             return value
         if isinstance(value, (str, Decimal)) and _is_stored_decimal(place, value):
             text = str.__str__(value) if isinstance(value, str) else str(value)
-            needs_number = dataclasses.is_dataclass(model) and dataclasses.is_dataclass(place.owner)
-            return decimal_form(_PatchDecimal(place.steps, text, is_compared or not needs_number), value)
+            is_in_dataclass = dataclasses.is_dataclass(model) and dataclasses.is_dataclass(place.owner)
+            needs_number = is_in_dataclass and not is_compared
+            may_be_text = isinstance(value, str) or not needs_number
+            return decimal_form(_PatchDecimal(place.steps, text, needs_number, may_be_text), value)
         if type(value) in _SCALARS or _is_model(type(value)):
             return value
         if isinstance(value, Mapping):

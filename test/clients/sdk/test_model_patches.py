@@ -223,7 +223,11 @@ def test_a_compared_decimal_is_text_too(db: Any, of: Any, plain: Any, call: str)
 @pytest.mark.parametrize("form", [str, Decimal])
 def test_a_dataclass_stores_no_text_that_it_cannot_read(db: Any, of: Any, plain: Any, call: str, form: Any) -> None:
     plain.schema(TICKETS, table=True)
-    stored = plain.put("a", {"price": "1.00"})
+    stored, priced = plain.put("a", {"price": "1.00"}), of(make_dataclass("Priced", [("price", Decimal)]))
+    if form is str and call not in ("patch", "claim"):  # These calls read nothing, and 0.7.0 stored the string too.
+        PATCHES[call](db, priced, {"price": "2.50"})
+        assert plain.get("a")["price"] == "2.50"
+        return
     with pytest.raises(CoracleError, match="price"):
-        PATCHES[call](db, of(make_dataclass("Priced", [("price", Decimal)])), {"price": form("2.50")})
+        PATCHES[call](db, priced, {"price": form("2.50")})
     assert plain.get("a") == stored
