@@ -22,7 +22,7 @@ enum {
 
 #define DOCUMENT "deposed/d"
 
-/* What makes the majority elect a successor. */
+/* The reason why the majority elects a successor. */
 enum cause {
   CAUSE_SILENCE,  /* its election timeouts pass */
   CAUSE_PAUSE,    /* the same while the leader is stopped; it finds the reads when it wakes */

@@ -71,7 +71,7 @@ struct transaction {
   struct operation *operations; /* the writes; owned; has room for operations_max */
   struct checks *checks;        /* owned; NULL if there are none */
 
-  /* What earlier attempts have shown. These outlast a change of the stage. */
+  /* The results of earlier attempts. They outlast a change of the stage. */
   bool is_confirming;       /* attempts check a refusal against the stored documents, and take no latches */
   bool has_read;            /* a linearizable read has completed since the request arrived */
   unsigned attempts;        /* how often the job has had to start again */
