@@ -62,6 +62,11 @@ def all_runs(build: Path, scale: float, seed: int) -> dict[str, list[Step]]:
             pytest("cluster/storage/test_torture.py", TORTURE_ROUNDS=size("ROUNDS", scaled(300, least=8))),
             pytest("cluster/storage/test_disk_calls.py", CALLS="all"),
         ],
+        "scrub": [
+            pytest(
+                "cluster/storage/test_scrub.py", "-k", "no_damage", SCRUB_SECONDS=size("SECONDS", scaled(600, least=12))
+            ),
+        ],
         "once": [
             pytest("cluster/transactions/test_exactly_once.py", TORTURE_ROUNDS=size("KILLS", scaled(200, least=8))),
         ],

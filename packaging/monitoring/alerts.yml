@@ -76,7 +76,7 @@ groups:
       - alert: CoracleNeedsAttention
         expr: |
           coracle_findings{severity="warning",
-            code!~"copied_node|two_histories|out_of_contact|link_broken|stands_still|catching_up|standby_behind|secret_differs|backup_old|disk_(full|nearly_full|hangs)|no_space_for_snapshot"}
+            code!~"copied_node|two_histories|out_of_contact|link_broken|stands_still|catching_up|standby_behind|secret_differs|backup_old|disk_(full|nearly_full|hangs|damaged|repaired)|no_space_for_snapshot"}
         for: 15m
         labels:
           severity: warning
@@ -231,6 +231,23 @@ groups:
         annotations:
           summary: "The disk of {{ $labels.instance }} hangs"
           description: "Look at the system's log there; the disk may be about to fail."
+
+      - alert: CoracleDiskDamaged
+        expr: coracle_disk_damaged_files > 0
+        for: 5m
+        labels:
+          severity: critical
+        annotations:
+          summary: "{{ $labels.instance }} cannot repair its damaged files"
+          description: "Do not restart the node. It needs a leader, and disk space for a snapshot."
+
+      - alert: CoracleDiskRepaired
+        expr: coracle_findings{code="disk_repaired"} > 0
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.instance }} has repaired damaged files"
+          description: "Look at the system's log there, and replace the disk if this recurs."
 
       - alert: CoracleSlowFsync
         expr: |

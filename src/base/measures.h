@@ -50,6 +50,15 @@ struct history_measures {
   uint64_t segment_bytes;  /* of one file of the log */
 };
 
+/* The results of the scrub (disk/scrub.h), since the process started. */
+struct scrub_measures {
+  uint64_t passes;      /* that have read all files */
+  uint64_t read_bytes;  /* by all passes */
+  uint64_t damaged_n;   /* files that are damaged now */
+  uint64_t repaired_n;  /* damaged files that were rewritten or dropped */
+  uint64_t repaired_ms; /* monotonic: the time of the last repair */
+};
+
 struct measures {
   uint64_t now_us; /* monotonic: when the shell last looked at its clock */
 
@@ -63,6 +72,7 @@ struct measures {
   uint64_t disk_bytes, disk_free_bytes;
   uint64_t compact_bytes; /* --compact-bytes */
   struct history_measures history;
+  struct scrub_measures scrub;
 
   uint64_t certificate_until_s; /* when the certificate of the HTTP port expires, since 1970 */
   uint64_t certificate_life_s;  /* how long it is valid in all */

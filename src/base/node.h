@@ -56,6 +56,10 @@ struct disk_space {
   uint64_t closed_index;     /* of the last entry in those */
   uint64_t unwritten_bytes;  /* that the current segment can still take */
   uint64_t appended_bytes;   /* to the log by this process */
+
+  /* The node's part in repairing damaged files (node/repair.c). */
+  bool repair_needs_segment; /* the log must first continue in a new segment */
+  uint64_t repair_index; /* a new snapshot of at least this index makes them needless; 0: none is needed */
 };
 
 /* The part of a forget that the disk has left undone. The node then asks it again. */

@@ -340,6 +340,7 @@ void directory_begin_batch(struct world *w, int node, size_t n) {
     if (persist->identity) batch_add_identity(d->batch, persist->id, persist->cluster);
     batch_add(d->batch, persist->sequence, persist->raft, persist->own_image);
     if (persist->may_take_spare) batch_offer_spare(d->batch);
+    if (persist->begins_segment) batch_begin_segment(d->batch);
     if (persist->forget_revision != 0) batch_add_forget(d->batch, persist->forget_revision);
     if (raft->chunk.snapshot != NULL && raft->chunk.offset == 0) d->refused_image = 0;
   }

@@ -36,6 +36,7 @@ struct node_persist {
    * so. For any other, storage waits until there is room. */
   bool own_image;
   bool may_take_spare;                     /* that image may use the space of the spare log segment */
+  bool begins_segment;                     /* the log continues in a new segment, if there is room */
   uint64_t forget_revision;                /* all files from before this forget are to be deleted; 0: none */
   const struct coracle_raft_persist *raft; /* NULL: nothing. Its own `sequence` is of no interest here */
 };

@@ -253,6 +253,7 @@ static void put(struct storage *s, struct node_persist persist) {
     memcpy(copy->persist.cluster, s->cluster, CLUSTER_ID_BYTES);
     copy->persist.own_image = persist.own_image;
     copy->persist.may_take_spare = persist.may_take_spare;
+    copy->persist.begins_segment = persist.begins_segment;
     copy->persist.forget_revision = persist.forget_revision;
     struct node_effect *effect = outbox_push(s->outbox, NODE_PERSIST, NULL);
     effect->persist = &copy->persist;
@@ -281,6 +282,12 @@ uint64_t storage_persist_image(struct storage *s, const struct coracle_raft_pers
 uint64_t storage_persist_forget(struct storage *s, uint64_t revision) {
   const struct coracle_raft_persist nothing = {.sequence = last_core_sequence(s)};
   put(s, (struct node_persist){.raft = &nothing, .forget_revision = revision});
+  return s->sequence;
+}
+
+uint64_t storage_begin_segment(struct storage *s) {
+  const struct coracle_raft_persist nothing = {.sequence = last_core_sequence(s)};
+  put(s, (struct node_persist){.raft = &nothing, .begins_segment = true});
   return s->sequence;
 }
 

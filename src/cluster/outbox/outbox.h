@@ -134,6 +134,8 @@ void storage_persist(struct storage *, const struct coracle_raft_persist *);
 uint64_t storage_persist_image(struct storage *, const struct coracle_raft_persist *);
 /* Has the disk delete everything from before the forget of that revision. Returns the sequence for it. */
 uint64_t storage_persist_forget(struct storage *, uint64_t revision);
+/* Has the disk continue the log in a new segment. Returns the sequence for it. */
+uint64_t storage_begin_segment(struct storage *);
 
 /* Founding, adopting, yielding: a new identity begins, and is given to the disk together with the first data
  * of the new core, or alone. The new core is told nothing of the data that the one before had on its way. */

@@ -105,6 +105,7 @@ struct snapshots {
   uint64_t own_written;                      /* TO_STORE: bytes given to storage */
   bool own_shortens_log;                     /* memory was short when the image was taken */
   bool frees_disk;                           /* see replica_compact_for_disk() */
+  uint64_t repair_index;                     /* see replica_snapshot_for_repair() */
   uint64_t refused_log_bytes; /* length of the log when there was no room for an image; 0: there is room */
   uint64_t refused_ms;        /* when that was */
   uint64_t peak_bytes;        /* the largest size of the store since the start or replica_discard_log() */

@@ -96,6 +96,9 @@ bool replica_image_refused(struct replica *);
 void replica_storage_has_room(struct replica *);
 /* While this is set, a snapshot is due however short the log is, and a refused one is retried. */
 void replica_compact_for_disk(struct replica *, bool is_wanted);
+/* While this is set, storage gets a snapshot as soon as that index is applied, even if it has the same
+ * snapshot already. A refused one is retried. 0: no repair is needed. */
+void replica_snapshot_for_repair(struct replica *, uint64_t index);
 /* The length that an image of the store would have now. */
 uint64_t replica_image_bytes(const struct replica *);
 /* A forget makes the replica take a snapshot, which keeps no entry from before the forget. This returns true

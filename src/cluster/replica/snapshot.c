@@ -228,6 +228,12 @@ static bool follower_awaits_image(const struct replica *r) {
   return false;
 }
 
+/* Returns true if the core's snapshot can be made again from the store. */
+static bool store_equals_snapshot(const struct replica *r) {
+  const struct coracle_raft_snapshot *snapshot = coracle_raft_snapshot(r->raft);
+  return r->applied == snapshot->index && snapshot->configuration.members_n > 0;
+}
+
 /* An image is due when the log has grown beyond compact_bytes, and beyond the image that would take its
  * place. Taking one costs almost nothing, so what counts is how much has to be sent to a follower that comes
  * later. The log counts more where memory is short, also if it is evicted: a start reads all of it. Where a
@@ -236,14 +242,16 @@ bool snapshots_are_due(const struct replica *r) {
   enum { REFUSED_AGAIN_MS = 3000 }; /* a disk that had room for the log does not tell when it has more */
   const struct snapshots *s = &r->snapshots;
   struct coracle_raft_status status;
-  if (r->applied <= coracle_raft_snapshot(r->raft)->index || s->images_n == IMAGES_MAX) return false;
-  if (s->own != OWN_NONE || s->incoming != NULL) return false;
+  const bool repairs = s->repair_index != 0 && r->applied >= s->repair_index;
+  const bool may_have_space = s->refused_log_bytes == 0 || r->now_ms >= s->refused_ms + REFUSED_AGAIN_MS;
+  if (s->images_n == IMAGES_MAX || s->own != OWN_NONE || s->incoming != NULL) return false;
+  if (r->applied <= coracle_raft_snapshot(r->raft)->index)
+    return repairs && may_have_space && store_equals_snapshot(r);
   /* A voter without which nothing is committed may wait for an image, and the log does not grow then. So
    * another is tried whenever one asks, though there was no room for the last. */
   const bool log_must_go = r->evicted.unreadable_index > coracle_raft_snapshot(r->raft)->index ||
                            !replica_snapshot_covers_forget(r) ||
-                           replica_discarded_index(r) != s->discard_index || s->frees_disk;
-  const bool may_have_space = s->refused_log_bytes == 0 || r->now_ms >= s->refused_ms + REFUSED_AGAIN_MS;
+                           replica_discarded_index(r) != s->discard_index || s->frees_disk || repairs;
   if (!s->wanted && !(may_have_space && (log_must_go || follower_awaits_image(r)))) {
     coracle_raft_status(r->raft, 0, &status);
     if (s->refused_log_bytes > 0 && status.log_bytes <= s->refused_log_bytes + s->compact_bytes) return false;
@@ -271,7 +279,8 @@ static const struct image *add_image(struct replica *r, uint64_t index) {
 
 void snapshots_take(struct replica *r) {
   struct snapshots *s = &r->snapshots;
-  add_image(r, r->applied);
+  /* A repair may store an image again that is still at hand. Peers that are receiving it continue. */
+  if (s->images_n == 0 || s->images[s->images_n - 1].index != r->applied) add_image(r, r->applied);
   s->own = s->durable ? OWN_TO_STORE : OWN_STORED;
   s->own_snapshot.index = 0;
   s->own_written = 0;
@@ -293,8 +302,10 @@ bool replica_store_image(struct replica *r, struct coracle_raft_persist *persist
   if (s->own != OWN_TO_STORE) return false;
   const struct image *image = &s->images[s->images_n - 1];
   if (snapshot->index == 0) {
-    /* The core refuses as long as the log up to there is not durable. */
-    if (coracle_raft_describe_snapshot(r->raft, image->index, snapshot) != 0) return false;
+    if (image->index == coracle_raft_snapshot(r->raft)->index)
+      *snapshot = *coracle_raft_snapshot(r->raft);
+    else if (coracle_raft_describe_snapshot(r->raft, image->index, snapshot) != 0)
+      return false; /* the core refuses as long as the log up to there is not durable */
     snapshot->bytes = image_encoder_bytes(image->encoder);
     snapshot->tag = image_encoder_tag(image->encoder);
   }
@@ -320,10 +331,10 @@ bool replica_image_refused(struct replica *r) {
   struct coracle_raft_status status;
   /* If storage got nothing of the newest image yet, it has refused another one. */
   if (s->own != OWN_TO_STORE || s->own_written == 0) return false;
-  const bool is_retry =
-      replica_forget_lacks_space(r) || (s->refused_log_bytes > 0 && (s->is_owed || s->frees_disk));
+  const bool is_retry = replica_forget_lacks_space(r) ||
+                        (s->refused_log_bytes > 0 && (s->is_owed || s->frees_disk || s->repair_index != 0));
   coracle_raft_status(r->raft, 0, &status);
-  s->refused_log_bytes = status.log_bytes;
+  s->refused_log_bytes = status.log_bytes > 0 ? status.log_bytes : 1; /* a repair may have an empty log */
   s->refused_ms = r->now_ms;
   drop_newest(r);
   return !is_retry;
@@ -335,6 +346,10 @@ void replica_storage_has_room(struct replica *r) {
 
 void replica_compact_for_disk(struct replica *r, bool is_wanted) {
   r->snapshots.frees_disk = is_wanted;
+}
+
+void replica_snapshot_for_repair(struct replica *r, uint64_t index) {
+  r->snapshots.repair_index = index;
 }
 
 bool replica_forget_lacks_space(const struct replica *r) {
@@ -400,6 +415,7 @@ void replica_tend(struct replica *r, uint64_t now_ms, const struct coracle_raft_
     const struct image *image = &s->images[s->images_n - 1];
     s->own = OWN_NONE;
     s->refused_log_bytes = 0;
+    if (image->index == coracle_raft_snapshot(r->raft)->index) return; /* a repair has stored it again */
     event.type = CORACLE_RAFT_SNAPSHOT_TAKEN;
     event.snapshot_taken.index = image->index;
     event.snapshot_taken.bytes = image_encoder_bytes(image->encoder);

@@ -65,6 +65,7 @@ static int take_identity(struct disk *disk, const struct batch_step *step, const
   disk->refused_index = disk->removable = disk->trails = disk->snapshot = 0;
   disk->history.last = (struct history_note){0};
   disk->history.unnoted_bulk = (struct bulk_range){0};
+  scrub_forget_files(disk);
   history_load(disk);
   error = snapshot_remove_others(disk->files, 0, true, fault);
   return error == 0 ? log_clear(disk->log, fault) : error;
@@ -313,6 +314,8 @@ static int install(struct disk *disk, const struct batch_step *step, struct disk
   if (error != 0) return error;
   disk->removable = disk->snapshot = snapshot->index;
   history_add_base(disk, snapshot->index, step->keep_log);
+  struct scrub_damage *damage = repairs_find(disk, SCRUB_SNAPSHOT, snapshot->index);
+  if (damage != NULL) damage->is_rewritten = true;
   disk->trailing = step->own_image ? disk->options.trailing_bytes / disk->log->options.segment_bytes : 0;
   return 0;
 }
@@ -329,6 +332,7 @@ static int install(struct disk *disk, const struct batch_step *step, struct disk
 int acknowledged_write(struct disk *disk, struct coracle_raft_position last, struct disk_fault *fault) {
   const struct files *files = disk->files;
   struct bytes content = {0};
+  disk->scrub.acknowledged = last;
   if (last.index == 0) {
     const int error = io_remove(files, ACKNOWLEDGED_NAME, fault);
     return error == 0 ? io_sync_directory(files, "", fault) : error;
@@ -366,6 +370,7 @@ int disk_note_commit(struct disk *disk, const struct disk_commit *commit, struct
     error = io_write(disk->files, disk->commit_file, COMMIT_NAME, 0, content.data, content.n, fault);
     bytes_close(&content);
   }
+  disk->scrub.commit = error == 0 ? *commit : (struct disk_commit){0};
   return error == CORACLE_EFULL ? 0 : error;
 }
 
@@ -407,6 +412,10 @@ static int write_steps(struct disk *disk, const struct batch *batch, struct disk
       break;
     case BATCH_FORGET:
       error = forget(disk, step->forget_index, fault);
+      break;
+    case BATCH_SEGMENT:
+      error = log_begin_segment(disk->log, fault);
+      if (error == CORACLE_EFULL) error = 0;
       break;
     case BATCH_ACKNOWLEDGED:
       error = acknowledged_write(disk, step->acknowledged, fault);
@@ -463,7 +472,7 @@ struct disk_space disk_get_space(const struct disk *disk) {
   const size_t trailing = log_needless(log, disk->snapshot);
   const struct history_file *open_notes = h->notes.n > 0 ? queue_at(&h->notes, h->notes.n - 1) : NULL;
   const uint64_t history_bytes = h->bytes + h->garbage_bytes - (open_notes != NULL ? open_notes->bytes : 0);
-  return (struct disk_space){
+  struct disk_space space = {
       .is_measured = disk->removable == 0, /* until then the former snapshot is in no account */
       .is_blocked = disk->is_blocked,
       .has_spare = log->spare >= 0,
@@ -475,6 +484,8 @@ struct disk_space disk_get_space(const struct disk *disk) {
       .closed_index = log->header.last_index,
       .unwritten_bytes = disk->is_blocked || log->roll ? 0 : log->header.bytes - log->end,
       .appended_bytes = log->appended_bytes};
+  repairs_fill_space(disk, &space);
+  return space;
 }
 
 size_t disk_parts(const struct disk *disk, char names[DISK_PARTS_MAX][FILES_NAME_BYTES_MAX]) {
@@ -487,7 +498,9 @@ size_t disk_parts(const struct disk *disk, char names[DISK_PARTS_MAX][FILES_NAME
 
 int disk_load(struct disk *disk, struct coracle_raft_position first, size_t bytes_max, struct bytes *loaded,
               struct disk_fault *fault) {
-  return log_load(disk->log, first, bytes_max, loaded, fault);
+  const int error = log_load(disk->log, first, bytes_max, loaded, fault);
+  if (error != 0) disk->scrub.next_pass_ms = 1; /* the next pass is due at once */
+  return error;
 }
 
 const struct files *disk_files(const struct disk *disk) {
@@ -498,6 +511,7 @@ void disk_free(struct disk *disk) {
   if (disk == NULL) return;
   disk_close_removed(disk);
   history_close(disk);
+  scrub_close(disk);
   if (disk->commit_state == COMMIT_OPEN) disk->files->close(disk->files->context, disk->commit_file);
   snapshot_writer_free(disk->writer);
   log_free(disk->coming);

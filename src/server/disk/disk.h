@@ -80,6 +80,7 @@ struct disk_options {
   uint64_t trailing_bytes;
   uint64_t history_ms;    /* how far back the history reaches at least; 0: it is off, and is deleted */
   uint64_t history_bytes; /* its bound; 0: a tenth of the disk, up to 4 GiB */
+  uint64_t scrub_interval_ms; /* see scrub.h; 0: off */
   uint64_t start_min; /* lowest start number: the wall clock, so that a restored copy counts as newer too */
   void (*progress)(void *argument, uint64_t done_bytes,
                    uint64_t all_bytes); /* of reading the log, from 0 on; or NULL */
@@ -176,6 +177,8 @@ void bulk_range_add(struct bulk_range *, struct bulk_range other);
 void batch_add_bulk(struct batch *, struct bulk_range);
 /* Lets an image of the batch take the space of the spare segment, if it does not fit otherwise. */
 void batch_offer_spare(struct batch *);
+/* Continues the log in a new segment. The step is skipped if there is no room for one. */
+void batch_begin_segment(struct batch *);
 
 bool batch_is_empty(const struct batch *);
 uint64_t batch_sequence(const struct batch *); /* added last; 0: none */

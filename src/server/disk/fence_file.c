@@ -49,3 +49,15 @@ int fence_file_write(const struct files *files, const struct fence_record *recor
   bytes_close(&content);
   return error;
 }
+
+int fence_file_repair(const struct files *files, const struct fence_record *record, bool *is_rewritten,
+                      struct disk_fault *fault) {
+  const struct files uncached = io_uncached(files);
+  struct fence_record found = {0}; /* an empty record needs no file */
+  memcpy(found.cluster, record->cluster, CLUSTER_ID_BYTES);
+  *is_rewritten = false;
+  if (fence_file_read(&uncached, &found, fault) == 0 && memcmp(&found, record, sizeof found) == 0) return 0;
+  const int error = fence_file_write(files, record, fault);
+  *is_rewritten = error == 0;
+  return error;
+}

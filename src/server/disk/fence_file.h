@@ -10,5 +10,8 @@
 MUST_CHECK int fence_file_read(const struct files *, struct fence_record *, struct disk_fault *);
 /* Replaces the file atomically and durably. */
 MUST_CHECK int fence_file_write(const struct files *, const struct fence_record *, struct disk_fault *);
+/* Reads the file past the page cache, and writes it again unless it has that record. */
+MUST_CHECK int fence_file_repair(const struct files *, const struct fence_record *, bool *is_rewritten,
+                                 struct disk_fault *);
 
 #endif

@@ -104,6 +104,41 @@ static int64_t real_read(void *context, int file, uint64_t offset, void *data, s
   return (int64_t)have;
 }
 
+/* O_DIRECT needs aligned offsets, lengths and memory, so the bytes pass through a buffer. -EINVAL: the file
+ * system has no O_DIRECT, or needs a wider alignment. */
+static int64_t read_directly(int file, uint64_t offset, uint8_t *data, size_t n) {
+  enum { ALIGNMENT = 4096, BUFFER_BYTES = 512 * 1024 };
+  if (fcntl(file, F_SETFL, O_DIRECT) != 0) return -EINVAL;
+  uint8_t *memory = memory_alloc(smaller_of(n, BUFFER_BYTES) + 3 * ALIGNMENT);
+  uint8_t *buffer = memory + (ALIGNMENT - (uintptr_t)memory % ALIGNMENT);
+  size_t have = 0;
+  int error = 0;
+  while (have < n) {
+    const size_t skipped = (offset + have) % ALIGNMENT, wanted = smaller_of(n - have, BUFFER_BYTES);
+    const size_t aligned = (skipped + wanted + ALIGNMENT - 1) / ALIGNMENT * ALIGNMENT;
+    const ssize_t got = pread(file, buffer, aligned, (off_t)(offset + have - skipped));
+    if (got < 0 && errno == EINTR) continue;
+    if (got < 0) error = -errno;
+    if (got <= (ssize_t)skipped) break;
+    const size_t taken = smaller_of((size_t)got - skipped, wanted);
+    memcpy(data + have, buffer + skipped, taken);
+    have += taken;
+  }
+  free(memory);
+  return error != 0 ? error : (int64_t)have;
+}
+
+/* Without O_DIRECT, the kernel is asked to drop the cached pages first. */
+static int64_t real_read_uncached(void *context, int file, uint64_t offset, void *data, size_t n) {
+  const int64_t got = read_directly(file, offset, data, n);
+  if (got != -EINVAL) return got;
+  if (fcntl(file, F_SETFL, 0) != 0) return -errno;
+  const uint64_t page_bytes = (uint64_t)sysconf(_SC_PAGESIZE); /* only whole pages are dropped */
+  posix_fadvise(file, (off_t)(offset - offset % page_bytes), (off_t)(n + 2 * page_bytes),
+                POSIX_FADV_DONTNEED);
+  return real_read(context, file, offset, data, n);
+}
+
 /* A short write is no error yet: the next one tells why. */
 static int real_write(void *context, int file, uint64_t offset, const void *data, size_t n) {
   (void)context;
@@ -222,6 +257,7 @@ int files_open(const char *path, struct files *files) {
       .close = real_close,
       .size = real_size,
       .read = real_read,
+      .read_uncached = real_read_uncached,
       .write = real_write,
       .allocate = real_allocate,
       .sync = real_sync,
@@ -298,6 +334,22 @@ uint64_t io_size_of(const struct files *files, const char *name) {
   files->close(files->context, file);
   if (bytes < 0) return 0;
   return bytes > 0 ? (uint64_t)bytes : 1; /* so that an empty file differs from an unreadable one */
+}
+
+struct files io_uncached(const struct files *files) {
+  struct files uncached = *files;
+  if (files->read_uncached != NULL) uncached.read = files->read_uncached;
+  return uncached;
+}
+
+bool io_is_missing(const struct files *files, const char *name) {
+  const int file = files->open(files->context, name, FILES_READ);
+  if (file >= 0) files->close(files->context, file);
+  return file == -ENOENT;
+}
+
+bool io_was_deleted_alone(const struct files *files, const char *name) {
+  return io_is_missing(files, name) && !io_is_missing(files, "lock");
 }
 
 int io_write(const struct files *files, int file, const char *name, uint64_t offset, const void *data,

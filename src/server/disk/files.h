@@ -36,6 +36,9 @@ struct files {
   int64_t (*size)(void *context, int file);
   /* Bytes read: fewer than n only at the end of the file. Or negative. */
   int64_t (*read)(void *context, int file, uint64_t offset, void *data, size_t n);
+  /* The same from the device, past the page cache, as far as the file system allows. Only for a handle of
+   * FILES_READ on which `read` is not called. May be NULL. */
+  int64_t (*read_uncached)(void *context, int file, uint64_t offset, void *data, size_t n);
   /* All of it, or negative; then any part may have been written. -ENOSPC, -EDQUOT: there is no room. */
   int (*write)(void *context, int file, uint64_t offset, const void *data, size_t n);
   /* Makes the file at least so long; the new part reads as zeros, and writing there will find room. */

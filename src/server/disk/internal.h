@@ -8,6 +8,7 @@
  *   meta.c      the small files: identity, term and vote; commit index; acknowledged entry
  *   snapshot.c  the snapshot file
  *   history_*.c the history: keeping it; when to note the time, and the notes' files; reading all of it
+ *   scrub/      reading the files again while the node runs, and repairing them
  *   files.c     the system's calls, and operations that say what went wrong
  *   data_dir.c  the lock, and the owner of a directory
  *   secret.c    the file with the cluster's secret */
@@ -18,6 +19,7 @@
 #include "base/codec.h"
 #include "base/random.h"
 #include "disk/history.h"
+#include "disk/scrub.h"
 
 #define LOG_FOLDER "log"
 #define SNAPSHOT_FOLDER "snapshot"
@@ -53,6 +55,12 @@ MUST_CHECK int io_read(const struct files *, int file, const char *name, uint64_
 MUST_CHECK int io_read_file(const struct files *, const char *name, uint8_t *content, size_t n_max, size_t *n,
                             struct disk_fault *);
 uint64_t io_size_of(const struct files *, const char *name); /* at least 1; 0 if it cannot be opened */
+/* Returns a copy of the table whose reads pass the page cache. */
+struct files io_uncached(const struct files *);
+bool io_is_missing(const struct files *, const char *name);
+/* Returns true if the file is missing, but the lock's file is not. Only then may the file be made again: a
+ * directory that somebody is emptying must end up empty, or its node could not start as a new one. */
+bool io_was_deleted_alone(const struct files *, const char *name);
 MUST_CHECK int io_write(const struct files *, int file, const char *name, uint64_t offset, const void *data,
                         size_t n, struct disk_fault *);
 MUST_CHECK int io_sync(const struct files *, int file, const char *name, struct disk_fault *);
@@ -83,6 +91,12 @@ void hidden_copies_list(const struct files *, struct bytes *paths);
 /* memcmp() looks at many bytes at once: if each byte is as the one before it, all are as the first. */
 static inline bool is_all_zero(const uint8_t *data, size_t n) {
   return n == 0 || (data[0] == 0 && memcmp(data, data + 1, n - 1) == 0);
+}
+
+/* Removes the item at that place, and keeps the order of the others. */
+static inline void queue_remove(struct queue *q, size_t i) {
+  for (; i + 1 < q->n; i++) memcpy(queue_at(q, i), queue_at(q, i + 1), q->item_bytes);
+  queue_pop_last(q);
 }
 
 /* ---- data_dir.c ---- */
@@ -117,6 +131,10 @@ MUST_CHECK int meta_make(const struct files *, struct meta *, struct disk_fault 
  * there is no room, and the record before still counts, or this one does. Only this one may be written then,
  * with the same call again: two records of one sequence would be damage. CORACLE_EIO. */
 MUST_CHECK int meta_write(const struct files *, struct meta *, struct disk_fault *);
+/* Checks one of the files, after `newest` was written. CORACLE_EDAMAGED; errors of meta_look(). */
+MUST_CHECK int meta_check(const struct files *, const struct meta *newest, int file, struct disk_fault *);
+/* Writes one of the files again, durably. It may be repeated after any error. */
+MUST_CHECK int meta_repair(const struct files *, const struct meta *newest, int file, struct disk_fault *);
 
 /* The files `commit` and `acknowledged` each hold one position in the log, behind a stamp. */
 enum { POSITION_FILE_BYTES = STAMP_BYTES + 24 };
@@ -159,6 +177,14 @@ void segment_header_put(struct bytes *, struct segment_header *); /* sets header
 uint64_t frame_put(struct bytes *frame, const struct segment_header *, uint64_t chain, uint64_t offset,
                    const void *records, size_t n);
 uint64_t frame_bytes(size_t records_n); /* of a frame of so many bytes of records, padding included */
+
+struct frame_header {
+  uint32_t n, zero_sectors;
+  uint64_t chain, records_checksum, checksum;
+};
+/* Tells whether these bytes are a header that names this offset as its own. */
+bool frame_header_get(const uint8_t at[FRAME_HEADER_BYTES], uint64_t offset, uint64_t seed,
+                      struct frame_header *);
 
 /* Reads only the header of a segment. *good is false, with a fault, where it is damaged. Errors as
  * segment_read(). */
@@ -203,6 +229,8 @@ struct log_segment {
   uint64_t number;
   uint64_t last_index, last_term; /* of the log before it, as its header says */
   uint64_t checksum;              /* of its header: the seed of all checksums in it */
+  uint64_t chain;                 /* as in its header */
+  bool is_torn;                   /* the start has found a torn frame at its end */
 };
 
 /* Where to begin to look for an entry, and for those after it up to the next mark. */
@@ -271,6 +299,8 @@ void log_free(struct log *); /* NULL is fine; closes its files */
 MUST_CHECK int log_append(struct log *, const void *records, size_t n, struct disk_fault *);
 /* Makes the next append begin a segment, unless the newest one is empty. */
 void log_end_segment(struct log *);
+/* Begins the next segment now, even if the newest one is empty. Errors as log_append(). */
+MUST_CHECK int log_begin_segment(struct log *, struct disk_fault *);
 /* If a snapshot has replaced the whole log, this begins the next segment now instead of with the next append.
  * The segment with the replaced entries is then needless. Errors as log_append(). */
 MUST_CHECK int log_leave_replaced_segment(struct log *, struct disk_fault *);
@@ -312,6 +342,7 @@ enum batch_step_type {
   BATCH_INSTALL,      /* the image is complete: it takes its place, and a record in the log says so */
   BATCH_ACKNOWLEDGED, /* the entry that the log lacks */
   BATCH_FORGET,       /* all files from before a forget are deleted */
+  BATCH_SEGMENT,      /* the log continues in a new segment */
 };
 
 struct batch_step {
@@ -373,6 +404,7 @@ MUST_CHECK int snapshot_writer_append(struct snapshot_writer *, const void *data
 /* After the last byte: makes it durable under its name. CORACLE_EFULL (call again), CORACLE_EIO. */
 MUST_CHECK int snapshot_writer_finish(struct snapshot_writer *, struct disk_fault *);
 uint64_t snapshot_block_checksum(const void *block, size_t n, uint64_t seed, uint64_t number);
+void snapshot_reader_seek(struct snapshot_reader *, uint64_t block);
 
 /* Lists the indexes of the snapshots, ascending; *indexes freed with free(). Other names are passed over,
  * so that they end no running node. CORACLE_EIO. */
@@ -405,6 +437,7 @@ struct history_base {
 struct history_file {
   uint64_t number, bytes;
   uint64_t last_index, last_term; /* of the log before a segment; or the index of a file's last note */
+  uint64_t chain;                 /* in a segment's header */
 };
 
 struct history_keeper {
@@ -460,6 +493,8 @@ bool history_shrink(struct disk *, enum history_limit);
 bool history_take_garbage(struct history_keeper *, char name[FILES_NAME_BYTES_MAX]);
 /* Discards the bases before `index`, so that their files become garbage. */
 void history_discard_before(struct disk *, uint64_t index);
+/* Makes garbage of one damaged file, which leaves a gap. */
+void history_discard_file(struct disk *, enum history_kind, uint64_t number);
 /* Deletes, durably, all segments and snapshots that only a base before `index` needs. The node's own snapshot
  * has at least that index. CORACLE_EIO, CORACLE_EFULL: some may be left. */
 MUST_CHECK int history_forget(struct disk *, uint64_t index, struct disk_fault *);
@@ -470,12 +505,95 @@ void history_end_notes(struct disk *);
 void history_sync_notes_if_due(struct disk *, uint64_t passed_ms);
 /* Appends a file's notes to a queue of struct history_note, if it has that stamp. False: it is damaged. */
 bool notes_read(const struct files *, const char *name, const struct stamp *, struct queue *notes);
+/* Checks a file of the keeper's `notes`. CORACLE_EDAMAGED, without a fault. */
+MUST_CHECK int notes_check(const struct files *, const struct stamp *, const struct history_file *);
+/* Overwrites the damaged notes of that file with zeros, which mean a gap. False: it has no sound note, or
+ * cannot be written. */
+bool notes_repair(const struct files *, const struct stamp *, const struct history_file *);
 
 /* ---- copies.c ---- */
 
 /* Appends the folders in or beside the data directory that have segments or snapshots from before the forget
  * of that index, separated by commas. */
 void old_copies_list(const struct disk *, uint64_t forget_index, struct bytes *paths);
+
+/* ---- scrub/scrub.c, scrub/segment_check.c, scrub/repairs.c ---- */
+
+/* The files of the history come last. */
+enum scrub_kind {
+  SCRUB_META,
+  SCRUB_COMMIT,
+  SCRUB_ACKNOWLEDGED,
+  SCRUB_SPARE,
+  SCRUB_SEGMENT,
+  SCRUB_SNAPSHOT,
+  SCRUB_HISTORY_SEGMENT,
+  SCRUB_HISTORY_SNAPSHOT,
+  SCRUB_NOTES,
+};
+
+struct scrub_file {
+  enum scrub_kind kind;
+  uint64_t number; /* in its name; 0 or 1 for a meta file; for the spare, of the segment that it will be */
+};
+
+/* How far one file has been checked. All zero: not at all. */
+struct scrub_cursor {
+  uint64_t offset; /* of the next byte; in a snapshot, the number of the next block */
+  bool is_done;
+
+  /* In a segment. */
+  uint64_t bytes, seed;      /* of the file, and of its checksums */
+  uint64_t chain;            /* the header checksum of the last frame that was begun */
+  struct frame_header frame; /* the frame that `offset` is in; n == 0: between two frames */
+  uint64_t frame_offset;
+  bool is_past_frames;
+};
+
+struct scrub_damage {
+  struct scrub_file file;
+  bool is_rewritten; /* a snapshot of the same index has replaced the file */
+  bool has_failed;   /* a repair has failed, and that was logged */
+};
+
+struct scrubber {
+  uint64_t next_pass_ms;        /* monotonic; 0: there was no step yet */
+  struct queue pass;            /* of struct scrub_file: the rest of the pass under way */
+  struct scrub_cursor cursor;   /* in the first of those */
+  struct XXH3_state_s *records; /* owned: the checksum of the cursor's frame so far; NULL before a pass */
+  struct queue damage;          /* of struct scrub_damage: not repaired yet */
+  uint64_t next_repair_ms;
+  struct queue lines; /* of struct disk_fault: for the log */
+  struct scrub_measures measures;
+
+  /* The contents of two small files. Index 0: the file is not checked. */
+  struct disk_commit commit;
+  struct coracle_raft_position acknowledged;
+};
+
+void scrub_init(struct disk *);
+void scrub_close(struct disk *);
+/* The node has taken another identity, so all files that the scrub knows are leftovers. */
+void scrub_forget_files(struct disk *);
+void scrub_file_name(struct scrub_file, char name[FILES_NAME_BYTES_MAX]);
+bool scrub_has_file(const struct disk *, struct scrub_file); /* false: the node has given it up */
+/* These return NULL if the node does not have that file any more. */
+const struct log_segment *scrub_find_segment(const struct disk *, uint64_t number);
+const struct history_file *scrub_find_kept(const struct queue *files, uint64_t number);
+
+/* Checks the next part of a segment or of the spare, by the table `files`. CORACLE_EDAMAGED,
+ * CORACLE_ENOTFOUND; CORACLE_EIO, with a fault. */
+MUST_CHECK int segment_check_step(struct disk *, const struct files *, struct scrub_file,
+                                  struct disk_fault *);
+
+/* Notes and logs that the file is damaged. `problem` is a clause that names it. */
+void repairs_add(struct disk *, struct scrub_file, const char *problem);
+/* Returns NULL unless the file is known to be damaged. */
+struct scrub_damage *repairs_find(const struct disk *, enum scrub_kind, uint64_t number);
+/* Tries to repair each damaged file. */
+void repairs_step(struct disk *, uint64_t now_ms);
+/* Sets the fields that tell the node its part in the repairs. */
+void repairs_fill_space(const struct disk *, struct disk_space *);
 
 /* ---- disk.c, start.c ---- */
 
@@ -517,6 +635,7 @@ struct disk {
   int commit_file; /* OPEN: its handle */
 
   struct history_keeper history;
+  struct scrubber scrub;
 };
 
 bool disk_has_identity(const struct disk *, const struct disk_commit *); /* is that one in force? */

@@ -254,6 +254,10 @@ void batch_offer_spare(struct batch *batch) {
   batch->offers_spare = true;
 }
 
+void batch_begin_segment(struct batch *batch) {
+  push(batch, BATCH_SEGMENT);
+}
+
 /* ---- The log as a whole ---- */
 
 struct log *log_new(const struct files *files, const struct log_options *options) {
@@ -305,7 +309,11 @@ uint64_t log_last_index(const struct log *log) {
 
 void log_add_segment(struct log *log, const struct segment_header *header) {
   *ARRAY_APPEND(log->segments, log->segments_n, log->segments_capacity) =
-      (struct log_segment){header->number, header->last_index, header->last_term, header->checksum};
+      (struct log_segment){.number = header->number,
+                           .last_index = header->last_index,
+                           .last_term = header->last_term,
+                           .checksum = header->checksum,
+                           .chain = header->chain};
 }
 
 /* ---- Segments to come ---- */
@@ -341,7 +349,7 @@ bool log_give_up_spare(struct log *log) {
 
 /* Begins the next segment, with room for a frame of so many bytes. A segment gets its name when its header is
  * durable, and a frame when its name is. */
-static int begin_segment(struct log *log, uint64_t frame, struct disk_fault *fault) {
+static int begin_segment_in_spare(struct log *log, uint64_t frame, struct disk_fault *fault) {
   enum { PAGE_BYTES = 4096 };
   const struct files *files = log->files;
   const uint64_t needed = SEGMENT_FRAMES_OFFSET + frame;
@@ -387,6 +395,17 @@ static int begin_segment(struct log *log, uint64_t frame, struct disk_fault *fau
   log_add_segment(log, &header);
   log->number_next++;
   return 0;
+}
+
+/* A spare that somebody has deleted is made again. Nothing else has changed by then. */
+static int begin_segment(struct log *log, uint64_t frame, struct disk_fault *fault) {
+  char name[FILES_NAME_BYTES_MAX];
+  const int error = begin_segment_in_spare(log, frame, fault);
+  if (error != CORACLE_EIO || log->spare < 0) return error;
+  log_name(log->number_next, name);
+  if (!io_was_deleted_alone(log->files, LOG_SPARE) || !io_is_missing(log->files, name)) return error;
+  log_give_up_spare(log);
+  return begin_segment_in_spare(log, frame, fault);
 }
 
 /* ---- Appending ---- */
@@ -509,6 +528,14 @@ int log_append(struct log *log, const void *records, size_t n, struct disk_fault
 
 void log_end_segment(struct log *log) {
   if (log->end > SEGMENT_FRAMES_OFFSET) log->roll = true;
+}
+
+int log_begin_segment(struct log *log, struct disk_fault *fault) {
+  if (log->segments_n == 0) return 0;
+  int error = append_owed_record(log, fault);
+  if (error == 0) error = begin_segment(log, 0, fault);
+  log->failed = error != 0 && error != CORACLE_EFULL;
+  return error;
 }
 
 int log_leave_replaced_segment(struct log *log, struct disk_fault *fault) {

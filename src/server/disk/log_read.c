@@ -94,18 +94,12 @@ struct look {
   uint64_t offset; /* of the frame */
 };
 
-struct frame_header {
-  uint32_t n, zero_sectors;
-  uint64_t chain, records_checksum, checksum;
-};
-
 static uint64_t sector_end(uint64_t offset) {
   return (offset / SECTOR + 1) * SECTOR;
 }
 
-/* Tells whether these bytes are a header that names this offset as its own. */
-static bool header_get(const uint8_t at[FRAME_HEADER_BYTES], uint64_t offset, uint64_t seed,
-                       struct frame_header *header) {
+bool frame_header_get(const uint8_t at[FRAME_HEADER_BYTES], uint64_t offset, uint64_t seed,
+                      struct frame_header *header) {
   if (memcmp(at, frame_magic, sizeof frame_magic) != 0) return false;
   struct reader r = reader_of(at + sizeof frame_magic, FRAME_HEADER_BYTES - sizeof frame_magic);
   header->n = get_u32(&r);
@@ -120,7 +114,7 @@ static bool header_get(const uint8_t at[FRAME_HEADER_BYTES], uint64_t offset, ui
 /* Tells whether there is a header at this offset, whatever comes before it. */
 static bool is_header(const struct look *look, uint64_t offset, struct frame_header *header) {
   return look->segment_bytes - offset >= FRAME_HEADER_BYTES &&
-         header_get(look->segment + offset, offset, look->seed, header);
+         frame_header_get(look->segment + offset, offset, look->seed, header);
 }
 
 /* One past the last byte that is not zero, or `from`. */
@@ -229,7 +223,8 @@ int segment_read_frame(const struct files *files, int file, const char *name, ui
   *records = (struct slice){0};
   int error = io_read(files, file, name, offset, head, sizeof head, &got, fault);
   if (error != 0 || got < sizeof head || is_all_zero(head, sizeof head)) return error;
-  if (!header_get(head, offset, seed, &header) || header.n > FRAME_RECORDS_BYTES_MAX) return CORACLE_EDAMAGED;
+  if (!frame_header_get(head, offset, seed, &header) || header.n > FRAME_RECORDS_BYTES_MAX)
+    return CORACLE_EDAMAGED;
   frame->n = 0;
   uint8_t *data = bytes_reserve(frame, header.n);
   error = io_read(files, file, name, offset + sizeof head, data, header.n, &got, fault);
@@ -595,6 +590,7 @@ static int replay_segment(struct reading *r, size_t i) {
   const struct segment_visitor visitor = {replay_record, r, &log->frame};
   const int error = segment_read(log->files, log->name, &visitor, &r->scan, r->fault);
   if (error != 0) return error;
+  log->segments[log->segments_n - 1].is_torn = r->scan.ending == SEGMENT_TORN;
   return r->scan.ending == SEGMENT_DAMAGED ? CORACLE_EDAMAGED : 0;
 }
 

@@ -261,13 +261,14 @@ int meta_read(const struct files *files, struct meta *meta, int *damaged_n, stru
 
 /* ---- Writing the meta files ---- */
 
+static const char new_name[] = "meta-new";
+
 static void fill(const struct meta *meta, uint8_t bytes[META_FILE_BYTES]) {
   memset(bytes, 0, META_FILE_BYTES);
   for (int i = 0; i < BLOCKS_N; i++) meta_encode(meta, bytes + i * META_BLOCK_BYTES);
 }
 
 int meta_make(const struct files *files, struct meta *meta, struct disk_fault *fault) {
-  static const char new_name[] = "meta-new";
   uint8_t bytes[META_FILE_BYTES];
   meta->sequence = 1;
   fill(meta, bytes);
@@ -290,6 +291,13 @@ int meta_make(const struct files *files, struct meta *meta, struct disk_fault *f
   return 0;
 }
 
+static int install(const struct files *files, const struct meta *meta, struct disk_fault *fault) {
+  uint8_t bytes[META_FILE_BYTES];
+  fill(meta, bytes);
+  return io_install(files, new_name, meta_name(file_of(meta->sequence)),
+                    (struct slice){(const char *)bytes, sizeof bytes}, fault);
+}
+
 /* Space was taken when the file was made. A file system that copies on write (btrfs) needs more for every
  * write all the same. */
 static int write_in_place(const struct files *files, const struct meta *meta, struct disk_fault *fault) {
@@ -298,6 +306,9 @@ static int write_in_place(const struct files *files, const struct meta *meta, st
   int handle;
   fill(meta, bytes);
   int error = io_open(files, name, FILES_UPDATE, &handle, fault);
+  /* The process must not end before the scrub has noticed, since the node could not start without the file.
+   */
+  if (error == CORACLE_ENOTFOUND && io_was_deleted_alone(files, name)) return install(files, meta, fault);
   if (error != 0) return CORACLE_EIO;
   error = io_write(files, handle, name, 0, bytes, sizeof bytes, fault);
   if (error == 0) error = io_sync(files, handle, name, fault);
@@ -316,4 +327,38 @@ int meta_write(const struct files *files, struct meta *meta, struct disk_fault *
   int error = write_in_place(files, meta, fault);
   if (error == CORACLE_EFULL) meta->sequence--;
   return error;
+}
+
+/* ---- Repairing the meta files ---- */
+
+/* Returns the record that belongs in a file. Memory has only the newest. The other file keeps its own if one
+ * copy is left, so that a torn repair cannot leave two records of one sequence. Otherwise it gets the newest
+ * record with the sequence before. */
+static struct meta record_for(const struct meta_file *found, const struct meta *newest, int file) {
+  assert(newest->sequence > 1); /* every start writes a record */
+  if (file == file_of(newest->sequence)) return *newest;
+  for (int i = 0; i < BLOCKS_N; i++)
+    if (found->good[i] && can_follow(&found->records[i], newest)) return found->records[i];
+  struct meta before = *newest;
+  before.sequence--;
+  return before;
+}
+
+int meta_check(const struct files *files, const struct meta *newest, int file, struct disk_fault *fault) {
+  struct meta_file found;
+  const int error = meta_look(files, file, &found, fault);
+  if (error != 0) return error;
+  const struct meta expected = record_for(&found, newest, file);
+  for (int i = 0; i < BLOCKS_N; i++)
+    if (!found.good[i] || !is_equal(&found.records[i], &expected)) return CORACLE_EDAMAGED;
+  return found.bytes == META_FILE_BYTES ? 0 : CORACLE_EDAMAGED;
+}
+
+/* A write in place needs no free space, and a power cut cannot take a good block away. */
+int meta_repair(const struct files *files, const struct meta *newest, int file, struct disk_fault *fault) {
+  struct meta_file found;
+  if (meta_look(files, file, &found, fault) != 0) found.good[0] = found.good[1] = false;
+  const struct meta record = record_for(&found, newest, file);
+  if (found.bytes <= META_FILE_BYTES && write_in_place(files, &record, fault) == 0) return 0;
+  return install(files, &record, fault);
 }

@@ -196,6 +196,10 @@ void snapshot_reader_rewind(struct snapshot_reader *reader) {
   reader->block = 0;
 }
 
+void snapshot_reader_seek(struct snapshot_reader *reader, uint64_t block) {
+  reader->block = block;
+}
+
 /* ---- Writing ---- */
 
 int snapshot_writer_new(const struct files *files, const struct stamp *stamp,

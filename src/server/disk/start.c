@@ -272,6 +272,7 @@ int disk_read(const struct files *files, const struct disk_options *options, str
   disk->files = files;
   disk->options = *options;
   history_init(disk);
+  scrub_init(disk);
   *found = (struct disk_found){0};
   int error = read_meta(disk, found, fault);
   if (error == 0) error = read_commit(disk, found, &commit, fault);
@@ -302,6 +303,7 @@ int disk_read(const struct files *files, const struct disk_options *options, str
                                      .entries_n = found->entries_n,
                                      .commit_index = found->commit_index,
                                      .acknowledged = found->acknowledged};
+  disk->scrub.acknowledged = found->acknowledged;
   *read = disk;
   return 0;
 }

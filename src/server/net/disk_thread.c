@@ -24,6 +24,7 @@
 #include "net/internal.h"
 
 #include "base/memory.h"
+#include "disk/scrub.h"
 
 #include <errno.h>
 #include <inttypes.h>
@@ -49,7 +50,7 @@ enum {
 
 _Static_assert((int)DISK_FORGET_COMMAND == (int)COMMAND_FORGET, "the disk must recognise a forget");
 
-enum disk_work { WORK_WRITE, WORK_NOTE, WORK_LOAD, WORK_LOOK, WORK_TIDY, WORK_END };
+enum disk_work { WORK_WRITE, WORK_NOTE, WORK_LOAD, WORK_LOOK, WORK_SCRUB, WORK_TIDY, WORK_END };
 
 struct disk_thread {
   /* The loop's. */
@@ -80,6 +81,7 @@ struct disk_thread {
   uint64_t disk_bytes, disk_free_bytes;
   struct history_measures history; /* only the thread changes it */
   struct disk_space space;         /* likewise */
+  struct scrub_measures scrub;     /* likewise */
   int lock;  /* the directory's, from data_dir_open(); the caller's */
   bool gone; /* the directory is */
   struct histogram writes;
@@ -100,6 +102,7 @@ struct disk_thread {
   size_t untidied_bytes; /* written since it last tidied */
   bool tidy_due;
   uint64_t next_tidy_ns;          /* an idle thread does not begin the next step of tidying before this time */
+  uint64_t scrub_rest_end_ns;     /* the scrub takes no step before this time */
   struct disk_commit noting;      /* index 0: none is to be noted */
   uint64_t noted_ns;              /* when a commit was last noted */
   uint64_t written_ns;            /* when a batch was last written */
@@ -151,8 +154,10 @@ static void update_space(struct disk_thread *t) {
   struct disk_space space = disk_get_space(t->disk);
   space.is_measured = space.is_measured && t->disk_bytes > 0;
   const bool has_changed =
-      space.is_measured != t->space.is_measured || space.has_spare != t->space.has_spare ||
-      space.closed_bytes != t->space.closed_bytes || space.disposable_bytes != t->space.disposable_bytes;
+      space.repair_needs_segment != t->space.repair_needs_segment ||
+      space.repair_index != t->space.repair_index || space.is_measured != t->space.is_measured ||
+      space.has_spare != t->space.has_spare || space.closed_bytes != t->space.closed_bytes ||
+      space.disposable_bytes != t->space.disposable_bytes;
   if (has_changed) measure_file_system(t);
   space.volume_bytes = t->disk_bytes;
   space.free_bytes = t->disk_free_bytes;
@@ -204,16 +209,19 @@ static bool lacks_part(const struct disk_thread *t, const char *path) {
 }
 
 /* The files that are open live on when the directory is deleted, moved or unmounted, so no write fails. It
- * may be in the middle of a change, so two looks in a row decide. */
+ * may be in the middle of a change, so two looks in a row decide. If only single files are missing, the scrub
+ * replaces them. */
 static void look_at_folder(struct disk_thread *t, const char *path) {
   enum { MISSES_MIN = 2 };
   struct bytes log = {0};
   bytes_printf(&log, "%s/log", path);
-  const bool is_there = is_same_folder(path, &t->folder, &t->has_folder) &&
-                        is_same_folder(bytes_text(&log), &t->log_folder, &t->has_log_folder) &&
-                        !lacks_part(t, path);
+  const bool has_folders = is_same_folder(path, &t->folder, &t->has_folder) &&
+                           is_same_folder(bytes_text(&log), &t->log_folder, &t->has_log_folder);
   bytes_close(&log);
-  t->misses = is_there ? 0 : t->misses + 1;
+  t->misses = has_folders && !lacks_part(t, path) ? 0 : t->misses + 1;
+  if (t->misses >= MISSES_MIN && has_folders && !t->forgets && !is_missing(path, "snapshot") &&
+      disk_scrub_missing_files(t->disk))
+    t->misses = 0;
   uv_mutex_lock(&t->mutex);
   t->gone = t->forgets || t->misses >= MISSES_MIN;
   uv_mutex_unlock(&t->mutex);
@@ -364,6 +372,36 @@ static uint64_t note_due_ns(const struct disk_thread *t) {
   return smaller_of(paused_ns(t), t->noted_ns + NOTES_APART_MS * 1000000ull);
 }
 
+/* Returns the time until the scrub's next step; UINT64_MAX: it has none. */
+static uint64_t scrub_wait_ns(const struct disk_thread *t, uint64_t now_ns) {
+  const uint64_t due_ms = disk_scrub_due_ms(t->disk);
+  if (due_ms == UINT64_MAX || t->ending || t->forgets || t->gone) return UINT64_MAX;
+  const uint64_t due_ns = due_ms * 1000000;
+  return saturating_sub(due_ns > t->scrub_rest_end_ns ? due_ns : t->scrub_rest_end_ns, now_ns);
+}
+
+/* A batch that comes during a step has to wait. So the scrub rests many times as long as each step took, and
+ * takes a fixed share of the thread's time on any disk. */
+static void scrub(struct disk_thread *t) {
+  enum { REST_FACTOR = 40, REST_MS_MIN = 2, REST_MS_MAX = 1000 };
+  const uint64_t begun_ns = uv_hrtime();
+  const struct scrub_measures measures = disk_scrub_step(t->disk, begun_ns / 1000000);
+  const uint64_t now_ns = uv_hrtime();
+  t->scrub_rest_end_ns = now_ns + REST_MS_MIN * 1000000ull +
+                         smaller_of(REST_FACTOR * (now_ns - begun_ns), REST_MS_MAX * 1000000ull);
+
+  for (struct disk_fault line; disk_scrub_next_line(t->disk, &line);)
+    log_printf(&t->log, NODE_LOG_WARN, "%s", line.text);
+  const bool has_damage = measures.damaged_n > 0 || measures.repaired_n != t->scrub.repaired_n;
+  if (has_damage || t->full) t->tidy_due = true; /* a full disk is tried again only in an undisturbed rest */
+  uv_mutex_lock(&t->mutex);
+  t->scrub = measures;
+  uv_mutex_unlock(&t->mutex);
+  if (!has_damage) return;
+  update_space(t);
+  uv_async_send(&t->news);
+}
+
 /* Waits until there is something to do, and takes it from the loop. A batch comes before a commit to note,
  * and both come before tidying, unless too much was written since the last time. An ending thread does not
  * tidy. */
@@ -380,11 +418,16 @@ static enum disk_work wait_for_work(struct disk_thread *t) {
       work = WORK_LOAD;
       break;
     }
+    /* The scrub comes before a batch, or a busy node would never finish one. */
+    const uint64_t now_ns = uv_hrtime(), scrub_ns = scrub_wait_ns(t, now_ns);
+    if (scrub_ns == 0) {
+      work = WORK_SCRUB;
+      break;
+    }
     if (t->ready) {
       work = WORK_WRITE;
       break;
     }
-    const uint64_t now_ns = uv_hrtime();
     uint64_t note_ns = UINT64_MAX; /* until a commit is to be noted; UINT64_MAX: there is none */
     if (t->commit.index > 0 || t->noting.index > 0) {
       const uint64_t due_ns = note_due_ns(t);
@@ -405,7 +448,9 @@ static enum disk_work wait_for_work(struct disk_thread *t) {
       continue;
     }
     t->state = RESTS;
-    if (!t->full)
+    if (scrub_ns < (t->full ? RETRY_MS * 1000000ull : UINT64_MAX))
+      uv_cond_timedwait(&t->changed, &t->mutex, scrub_ns);
+    else if (!t->full)
       uv_cond_wait(&t->changed, &t->mutex);
     else if (uv_cond_timedwait(&t->changed, &t->mutex, RETRY_MS * 1000000ull) == UV_ETIMEDOUT)
       break;
@@ -463,6 +508,9 @@ static void run(void *argument) {
     case WORK_LOOK:
       look_at_room(t);
       break;
+    case WORK_SCRUB:
+      scrub(t);
+      break;
     case WORK_TIDY:
       /* Files are released faster than they are written, however seldom there is a pause. */
       is_tidy = true;
@@ -510,6 +558,7 @@ static void on_news(uv_async_t *async) {
                                  .disk_free_bytes = t->disk_free_bytes,
                                  .history = t->history,
                                  .space = t->space,
+                                 .scrub = t->scrub,
                                  .has_loaded = t->has_loaded,
                                  .loaded = slice_of_bytes(&loaded),
                                  .gone = t->gone,
@@ -571,6 +620,7 @@ void disk_thread_add(struct disk_thread *t, const struct node_persist *persist) 
   if (persist->identity) batch_add_identity(t->gathered, persist->id, persist->cluster);
   batch_add(t->gathered, persist->sequence, persist->raft, persist->own_image);
   if (persist->may_take_spare) batch_offer_spare(t->gathered);
+  if (persist->begins_segment) batch_begin_segment(t->gathered);
   if (persist->forget_revision != 0) batch_add_forget(t->gathered, persist->forget_revision);
   uv_mutex_unlock(&t->mutex);
   t->added = true;

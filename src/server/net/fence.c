@@ -44,3 +44,25 @@ void fence_save(struct shell *shell) {
   write_file(shell);
   on_written(shell);
 }
+
+static void check_file(void *argument) {
+  struct fence_saver *saver = &((struct shell *)argument)->fence;
+  saver->error = fence_file_repair(saver->files, &saver->record, &saver->is_rewritten, &saver->fault);
+}
+
+static void on_checked(void *argument) {
+  struct shell *shell = argument;
+  if (shell->fence.is_rewritten) {
+    shell->fence.repairs++;
+    shell->fence.repaired_ms = shell_now_ms();
+    log_printf(&shell->log, NODE_LOG_WARN,
+               "scrub: repaired the fence file, which was damaged: it was written again from memory");
+  }
+  on_written(shell);
+}
+
+void fence_scrub(struct shell *shell) {
+  struct fence_saver *saver = &shell->fence;
+  if (saver->is_saving || shell->folder_gone) return;
+  saver->is_saving = job_start(&shell->loop, check_file, on_checked, shell) == 0;
+}

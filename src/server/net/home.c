@@ -437,6 +437,7 @@ int recovery_open(struct recovery *recovery, const char *data_dir, const struct 
                                  .trailing_bytes = trailing_bytes_of(given->settings.compact_bytes),
                                  .history_ms = given->history_ms,
                                  .history_bytes = given->history_bytes,
+                                 .scrub_interval_ms = given->scrub_interval_ms,
                                  .start_min = shell_wall_ms(),
                                  .progress = on_progress,
                                  .progress_argument = recovery};

@@ -200,6 +200,7 @@ struct disk_news {
   uint64_t disk_bytes, disk_free_bytes;   /* of the file system, found by disk_thread_look(); 0: not known */
   struct history_measures history;        /* found by disk_thread_look() too */
   struct disk_space space;                /* as of the last batch, or later */
+  struct scrub_measures scrub;            /* as of its last step */
   bool has_loaded;                        /* disk_thread_load() is done; told once */
   struct slice loaded;                    /* then: for disk_loaded_entries(); valid during the call */
   bool gone;  /* the path that disk_thread_look() was given leads elsewhere now, or nowhere */
@@ -333,6 +334,8 @@ struct shell {
     bool is_saving;             /* the thread is writing it, and owns the other fields */
     int error;
     struct disk_fault fault;
+    bool is_rewritten;             /* the thread has found the file damaged, and has written it again */
+    uint64_t repairs, repaired_ms; /* the loop's: how often that was so, and when last */
   } fence;
 
   /* last_backup.c */
@@ -383,6 +386,8 @@ void certificate_free(struct shell *);
 void fence_load(struct shell *, const struct disk *);
 /* Begins to write the file if the record has changed; to be called after every turn. */
 void fence_save(struct shell *);
+/* Begins to read the file again, and to repair it. The disk's thread cannot: it does not have the record. */
+void fence_scrub(struct shell *);
 
 /* ---- last_backup.c: the file with the time of the last backup ---- */
 

@@ -22,6 +22,8 @@ struct serve_options {
   const char *history;           /* --history, as given */
   uint64_t history_ms;           /* the same as a number; 0: off */
   uint64_t history_bytes;        /* 0: chosen by the size of the disk */
+  const char *scrub_interval;    /* --scrub-interval, as given */
+  uint64_t scrub_interval_ms;    /* the same as a number; 0: off */
   const char *secret_file;       /* NULL: $XDG_CONFIG_HOME/coracle/secret, made if it is missing */
   const char *tls_cert;          /* NULL: the HTTP port speaks no TLS, unless there is a tls_authority */
   const char *tls_key;           /* NULL: the key is in tls_cert, too */

@@ -50,12 +50,25 @@ static void on_sample(uv_timer_t *timer) {
   if (!shell->exiting) disk_thread_sample(shell->disk_thread, node_fresh_ms(shell->node, shell_now_ms()));
 }
 
+/* The loop keeps two small files itself, and attends to them after each pass. The time of the last backup has
+ * no checksum, so it is simply written again. */
+static void take_scrub_news(struct shell *shell, struct scrub_measures scrub) {
+  if (scrub.passes != shell->measures.scrub.passes && !shell->exiting) {
+    fence_scrub(shell);
+    shell->saved_backup = (struct last_backup){0};
+  }
+  scrub.repaired_n += shell->fence.repairs;
+  if (shell->fence.repaired_ms > scrub.repaired_ms) scrub.repaired_ms = shell->fence.repaired_ms;
+  shell->measures.scrub = scrub;
+}
+
 static void on_disk_news(void *argument, const struct disk_news *news) {
   struct shell *shell = argument;
   shell->measures.disk_writes = *news->writes;
   if (news->history.seconds > 0 && shell->measures.history.seconds == 0 && !shell->exiting)
     uv_timer_start(&shell->sample, on_sample, HISTORY_SAMPLE_MS, HISTORY_SAMPLE_MS);
   shell->measures.history = news->history;
+  take_scrub_news(shell, news->scrub);
   shell->measures.disk_bytes = news->disk_bytes;
   shell->measures.disk_free_bytes = news->disk_free_bytes;
   if (!shell->exiting) node_set_disk_space(shell->node, &news->space);

@@ -113,6 +113,13 @@ bool disk_space_wants_snapshot(const struct node *node) {
   return snapshot_helps(node, f);
 }
 
+bool disk_space_fits_repair(const struct node *node) {
+  const struct disk_space *space = &node->disk_space;
+  struct forecast f;
+  return make_forecast(node, &f) && space->has_spare && !space->is_blocked &&
+         f.needed_bytes <= space->free_bytes + space->disposable_bytes;
+}
+
 /* ---- Space for the snapshot after a drop ---- */
 
 static uint64_t collection_image_bytes(const struct store *store, struct slice name) {

@@ -11,6 +11,7 @@
  *   capacity.c     how far unique indexes may grow, and the wait for memory
  *   disk_space.c   early snapshots on a tight disk, and the reserve of a full one
  *   integrity.c    stops a node whose data differs from the leader's, or is gone
+ *   repair.c       replaces damaged segments and snapshots from memory
  *   fencing.c      stops a cluster that a recovered one has replaced
  *   copies.c       stops a node that is a copy of a running one
  *   forks.c        notices that restored nodes have begun a second history
@@ -300,6 +301,7 @@ struct node {
   struct forks forks;
   struct capacity capacity;
   struct disk_space disk_space;
+  uint64_t repair_sequence, repair_retry_ms; /* of the last request for a new segment */
   bool disk_reports_full; /* storage.full is also true while space is kept */
   enum kept_space {
     KEPT_NOTHING,
@@ -360,6 +362,8 @@ void disk_space_set_full(struct node *, bool is_full);
 void disk_space_watch(struct node *);
 /* Whether a snapshot fits and frees space, on a disk that is full or will soon have no space for one. */
 bool disk_space_wants_snapshot(const struct node *);
+/* Whether a snapshot still fits after the log has moved to its spare segment. */
+bool disk_space_fits_repair(const struct node *);
 /* Adds the reserve and the advice to a view that has its members and refusals. */
 void disk_space_fill_view(struct node *, const struct coracle_raft_status *, struct api_view *);
 /* See struct api_room. */
@@ -490,6 +494,12 @@ void integrity_set_directory_gone(struct node *, bool is_gone);
 bool integrity_blocks_writes(const struct node *);
 void integrity_restart_if_documents_dropped(struct node *);
 void integrity_exit_if_directory_gone(struct node *);
+
+/* repair.c */
+/* Asks the disk for a new segment if a repair needs one. */
+void repair_watch(struct node *);
+/* Returns the index for replica_snapshot_for_repair(). */
+uint64_t repair_snapshot_index(const struct node *);
 
 /* copies.c */
 /* Continues the node's start, now or when no original has answered. */

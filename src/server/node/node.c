@@ -349,6 +349,7 @@ static void tick(struct node *node) {
   integrity_restart_if_documents_dropped(node);
   resources_detect_pause(node);
   disk_space_watch(node);
+  repair_watch(node);
   leaders_watch(node);
   followers_watch(node);
   voters_watch(node);
@@ -375,6 +376,7 @@ void node_step(struct node *node, const struct node_event *event) {
   struct peers_event heard;
   const bool begins = !node->in_turn;
   if (begins) replica_compact_for_disk(node->replica, disk_space_wants_snapshot(node));
+  if (begins) replica_snapshot_for_repair(node->replica, repair_snapshot_index(node));
   /* Everything that the turn before has done has left by now, so nothing waits for this. */
   if (begins && node->member) replica_begin_turn(node->replica);
   node->in_turn = true;

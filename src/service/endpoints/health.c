@@ -30,6 +30,7 @@ enum {
   BACKUP_AGE_MAX_S = 26 * 3600, /* a nightly backup with its retries, as in the alert CoracleBackupOld */
   STANDBY_LAG_MS = 60000,       /* a standby that is further behind, or silent for longer, needs attention */
   FINDING_BYTES_MAX = 2048,     /* a longer finding message is truncated */
+  REPAIR_NOTICE_MS = 2 * SECONDS_PER_DAY * 1000, /* so that a daily check cannot miss a repair */
 };
 
 /* The problems that make a voter unhealthy. `code` is what GET /v1/cluster shows in the field `why_not`. */
@@ -293,6 +294,22 @@ static void add_capacity_findings(struct finding_list *out, const struct api_vie
   }
 }
 
+static void add_scrub_findings(struct finding_list *out, const struct api_view *view) {
+  if (view->measures == NULL) return;
+  const struct scrub_measures *scrub = &view->measures->scrub;
+  if (scrub->damaged_n > 0)
+    add_finding(out, "disk_damaged", WARNING, view->name,
+                "Node %s has %" PRIu64 " damaged file%s, and may be unable to start again. Keep it running: "
+                "it repairs its files once it has a leader, and disk space for a snapshot. If this lasts, "
+                "run 'coracle backup FILE'.",
+                view->name, scrub->damaged_n, plural_suffix(scrub->damaged_n));
+  if (scrub->repaired_n > 0 && view->now_ms < scrub->repaired_ms + REPAIR_NOTICE_MS)
+    add_finding(out, "disk_repaired", WARNING, view->name,
+                "Node %s has repaired %" PRIu64 " damaged file%s, and no document was lost. Its disk may be "
+                "failing. Check its log and the system log, and replace the disk if this recurs.",
+                view->name, scrub->repaired_n, plural_suffix(scrub->repaired_n));
+}
+
 /* Adds the findings that only this node can make, because they concern its options and its counters. */
 static void add_local_findings(struct finding_list *out, const struct api_view *view,
                                const struct health_report_inputs *facts) {
@@ -314,6 +331,7 @@ static void add_local_findings(struct finding_list *out, const struct api_view *
   if (view->report.stopped_copy != NULL)
     add_finding(out, "copied_node", INFO, view->name, "%s", view->report.stopped_copy);
   add_capacity_findings(out, view, facts);
+  add_scrub_findings(out, view);
   const struct slice searched =
       facts->sees_names ? facts->search_without_memory : slice_of("a collection that its log names");
   if (facts->search_without_memory.n > 0)

@@ -345,6 +345,14 @@ static void append_document_metrics(const struct exchange *x, struct bytes *out)
   append_histogram_metric(out, "coracle_disk_wal_fsync_duration_seconds",
                           "Time to write a batch to the log and sync it (fdatasync).",
                           &measures->disk_writes);
+  append_counter(out, "coracle_scrubs_total", "Number of times that the node has read all its files again.",
+                 measures->scrub.passes);
+  append_counter(out, "coracle_scrub_read_bytes_total", "Bytes that scrubs have read.",
+                 measures->scrub.read_bytes);
+  append_gauge(out, "coracle_disk_damaged_files", "Number of damaged files that are not repaired yet.",
+               measures->scrub.damaged_n);
+  append_counter(out, "coracle_disk_repairs_total", "Number of damaged files that the node has repaired.",
+                 measures->scrub.repaired_n);
   if (measures->disk_bytes == 0) return;
   append_gauge(out, "coracle_disk_size_bytes", "Size of the file system that holds the data directory.",
                measures->disk_bytes);

@@ -53,7 +53,7 @@ static const char *validate_cors_origins(const void *field) {
 }
 
 /* Reads a duration such as "24h". Both "off" and "0" give 0. */
-static bool read_history_ms(const char *text, uint64_t *ms) {
+static bool read_duration_or_off(const char *text, uint64_t *ms) {
   *ms = 0;
   if (strcmp(text, "off") == 0 || strcmp(text, "0") == 0) return true;
   /* As seconds, a bare "24" would delete nearly all of the history. */
@@ -61,11 +61,11 @@ static bool read_history_ms(const char *text, uint64_t *ms) {
   return has_unit && duration_parse(text, ms) && *ms <= 3650 * DAY_MS;
 }
 
-#define HISTORY_VALUES "a duration with a unit, such as 90s, 30m, 24h or 7d, up to 3650d; or off"
+#define DURATION_OR_OFF "a duration with a unit, such as 90s, 30m, 24h or 7d, up to 3650d; or off"
 
-static const char *validate_history(const void *field) {
+static const char *validate_duration_or_off(const void *field) {
   uint64_t ms;
-  return read_history_ms(*(const char *const *)field, &ms) ? NULL : "is not " HISTORY_VALUES;
+  return read_duration_or_off(*(const char *const *)field, &ms) ? NULL : "is not " DURATION_OR_OFF;
 }
 
 #define FIELD(name) offsetof(struct serve_options, name)
@@ -233,8 +233,8 @@ static const struct option serve_table[] = {
         TEXT_OPTION("history", "DURATION", FIELD(history)),
         .initial = "24h",
         .max = 20,
-        .allowed = HISTORY_VALUES,
-        .refuse = validate_history,
+        .allowed = DURATION_OR_OFF,
+        .refuse = validate_duration_or_off,
         .help = "How far back 'coracle undo' can go on this node. The node keeps its old log and snapshots "
                 "for at least this long, unless they exceed --history-bytes or disk space is low. With off, "
                 "it deletes them.",
@@ -246,6 +246,16 @@ static const struct option serve_table[] = {
         .max = 1ull << 50,
         .help = "The most disk space that the history may take. Beyond it, the oldest part is deleted, but "
                 "not the moment before a drop or bulk change within --history.",
+    },
+    {
+        TEXT_OPTION("scrub-interval", "DURATION", FIELD(scrub_interval)),
+        .initial = "24h",
+        .max = 20,
+        .allowed = DURATION_OR_OFF,
+        .refuse = validate_duration_or_off,
+        .help = "How often the node reads all its files again, slowly, and repairs damaged ones from memory. "
+                "The first scrub begins at most ten minutes after the start. With off, damage shows only at "
+                "the next start, and may prevent it.",
     },
     {
         NUMBER_OPTION("max-connections", "N", FIELD(settings.connections_max)),
@@ -323,6 +333,7 @@ static const struct {
     {"data-dir", NULL, refuse_disk_option},
     {"history", NULL, refuse_disk_option},
     {"history-bytes", NULL, refuse_disk_option},
+    {"scrub-interval", NULL, refuse_disk_option},
     {"storage", "memory", refuse_disk_storage},
     {"http", "127.0.0.1:0", NULL},
     {"name", "temporary", NULL},
@@ -458,7 +469,8 @@ int serve_command(int argc, char **argv) {
   struct bytes warnings = {0};
   int status = read_options(argc, argv, &options);
   if (status != OPTIONS_GO_ON) return status;
-  read_history_ms(options.history, &options.history_ms);
+  read_duration_or_off(options.history, &options.history_ms);
+  read_duration_or_off(options.scrub_interval, &options.scrub_interval_ms);
   options.settings.peers = peers_with_standby(&options.settings);
   if (options.settings.logs_requests && options.log_level < NODE_LOG_INFO) options.log_level = NODE_LOG_INFO;
   options_find_misspelled(&command, others, &warnings);

@@ -50,6 +50,29 @@ tests:
       - {eval_time: 20m, alertname: CoracleMemoryShort}
       - {eval_time: 20m, alertname: CoracleLag}
 
+  - name: a disk is damaged, and repaired after ten minutes
+    interval: 1m
+    input_series:
+      - {series: 'coracle_disk_damaged_files{job="coracle", instance="a"}', values: '1x9 0x30'}
+      - {series: 'coracle_findings{job="coracle", instance="a", code="disk_repaired", severity="warning"}', values: '_x10 1x30'}
+    alert_rule_test:
+      - {eval_time: 2m, alertname: CoracleDiskDamaged}
+      - {eval_time: 30m, alertname: CoracleNeedsAttention}
+      - eval_time: 7m
+        alertname: CoracleDiskDamaged
+        exp_alerts:
+          - exp_labels: {job: coracle, instance: a, severity: critical}
+            exp_annotations:
+              summary: "a cannot repair its damaged files"
+              description: "Do not restart the node. It needs a leader, and disk space for a snapshot."
+      - eval_time: 12m
+        alertname: CoracleDiskRepaired
+        exp_alerts:
+          - exp_labels: {job: coracle, instance: a, code: disk_repaired, severity: warning}
+            exp_annotations:
+              summary: "a has repaired damaged files"
+              description: "Look at the system's log there, and replace the disk if this recurs."
+
   - name: two of three nodes are lost
     interval: 1m
     input_series:

@@ -88,8 +88,9 @@ def test_a_data_directory_that_goes_while_the_node_runs(make_cluster):
 
 @pytest.mark.parametrize("files", ["log/*", "meta-*", "snapshot/0*"])
 def test_files_that_go_while_the_node_runs(make_cluster, files):
-    """Goal: the node notices also when its folders stay."""
-    cluster = make_cluster(1, ["--compact-bytes", "4096"] if "snapshot" in files else []).start()
+    """Goal: the node notices also when its folders stay. With a scrub, it would replace the files."""
+    options = ["--compact-bytes", "4096"] if "snapshot" in files else []
+    cluster = make_cluster(1, ["--scrub-interval", "off", *options]).start()
     node = cluster.wait_leader()
 
     def is_there():

@@ -221,6 +221,43 @@ static void trim(struct disk *disk) {
     if (!history_shrink(disk, HISTORY_LIMITED_BY_BYTES)) break;
 }
 
+/* ---- Damaged files ---- */
+
+/* The segment after that index is lost. If it was the first one, the empty store leads nowhere any more. */
+static void drop_empty_base(struct disk *disk, uint64_t last_index) {
+  struct history_keeper *h = &disk->history;
+  if (last_index == 0 && h->bases.n > 1 && base_at(h, 0)->index == 0) drop_oldest_base(disk);
+}
+
+static void discard_snapshot(struct disk *disk, uint64_t index) {
+  struct history_keeper *h = &disk->history;
+  size_t i = 0;
+  while (base_at(h, i)->index != index) i++;
+  const struct history_base base = *base_at(h, i);
+  discard(h, HISTORY_SNAPSHOT, index, base.bytes);
+  h->bytes -= base.bytes;
+  queue_remove(&h->bases, i);
+  mark_bases(h, base.bulk); /* their undo now begins at the base before */
+  discard_unreachable(disk);
+}
+
+void history_discard_file(struct disk *disk, enum history_kind kind, uint64_t number) {
+  struct history_keeper *h = &disk->history;
+  if (kind == HISTORY_SNAPSHOT) {
+    discard_snapshot(disk, number);
+    return;
+  }
+  struct queue *files = kind == HISTORY_SEGMENT ? &h->segments : &h->notes;
+  size_t i = 0;
+  while (((const struct history_file *)queue_at(files, i))->number != number) i++;
+  const struct history_file file = *(const struct history_file *)queue_at(files, i);
+  discard(h, kind, number, file.bytes);
+  h->bytes -= file.bytes;
+  queue_remove(files, i);
+  if (kind == HISTORY_SEGMENT) drop_empty_base(disk, file.last_index);
+  if (kind == HISTORY_NOTES && number == h->notes_number) history_begin_notes(disk);
+}
+
 /* ---- Measuring ---- */
 
 /* Returns the bytes of the segments from `first` to before `end`, or UINT64_MAX if one of them is lost. */
@@ -344,7 +381,9 @@ void history_add_base(struct disk *disk, uint64_t index, bool follows_log) {
   /* The log has gone on while the snapshot was written, so the bases share the marks anew. */
   const struct bulk_range bulk = base_at(h, n - 1)->bulk;
   base_at(h, n - 1)->bulk = (struct bulk_range){0};
-  if (!is_worth_keeping(disk, index, bulk.first != 0 && bulk.first <= index)) queue_pop_last(&h->bases);
+  const bool is_damaged = repairs_find(disk, SCRUB_SNAPSHOT, base_at(h, n - 1)->index) != NULL;
+  if (is_damaged || !is_worth_keeping(disk, index, bulk.first != 0 && bulk.first <= index))
+    queue_pop_last(&h->bases);
   *(struct history_base *)queue_push(&h->bases) = (struct history_base){
       .index = index, .time_ms = h->last.index >= index ? h->last.time_ms : 0, .follows_log = follows_log};
   mark_bases(h, bulk);
@@ -391,10 +430,14 @@ bool history_keep_snapshot(struct disk *disk, uint64_t index) {
 bool history_keep_segment(struct disk *disk, const struct log_segment *segment) {
   struct history_keeper *h = &disk->history;
   if (h->bases.n < 2 || segment->number < first_segment(disk, base_at(h, 0))) return false;
+  if (repairs_find(disk, SCRUB_SEGMENT, segment->number) != NULL) {
+    drop_empty_base(disk, segment->last_index);
+    return false;
+  }
   const uint64_t bytes = move_in(disk, HISTORY_SEGMENT, segment->number);
   if (bytes == 0) return false;
   *(struct history_file *)queue_push(&h->segments) =
-      (struct history_file){segment->number, bytes, segment->last_index, segment->last_term};
+      (struct history_file){segment->number, bytes, segment->last_index, segment->last_term, segment->chain};
   h->bytes += bytes;
   trim(disk);
   return true;
@@ -419,7 +462,7 @@ static bool load_segment(struct disk *disk, const char *name, uint64_t number, u
   if (number >= own_number(disk, HISTORY_SEGMENT) || !stamp_equal(&header.stamp, &disk->meta.stamp))
     return false;
   *(struct history_file *)queue_push(&disk->history.segments) =
-      (struct history_file){number, bytes, header.last_index, header.last_term};
+      (struct history_file){number, bytes, header.last_index, header.last_term, header.chain};
   return true;
 }
 

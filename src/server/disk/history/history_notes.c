@@ -155,6 +155,11 @@ static void mark_gap(struct queue *notes) {
   if (notes->n > 0) ((struct history_note *)queue_at(notes, notes->n - 1))->has_gap = true;
 }
 
+static bool matches_checksum(const uint8_t note[NOTE_BYTES]) {
+  struct reader r = reader_of(note + NOTE_CHECKED_BYTES, NOTE_BYTES - NOTE_CHECKED_BYTES);
+  return get_u32(&r) == (uint32_t)XXH3_64bits(note, NOTE_CHECKED_BYTES);
+}
+
 bool notes_read(const struct files *files, const char *name, const struct stamp *ours, struct queue *notes) {
   struct coracle_raft_position unused;
   struct disk_fault ignored;
@@ -185,7 +190,7 @@ bool notes_read(const struct files *files, const char *name, const struct stamp 
     note.has_gap = (flags & NOTE_GAP) != 0;
     note.clock_was_set = (flags & NOTE_CLOCK_SET) != 0;
     note.follows_bulk = (flags & NOTE_BULK) != 0;
-    const bool is_good = get_u32(&r) == (uint32_t)XXH3_64bits(content + at, NOTE_CHECKED_BYTES);
+    const bool is_good = matches_checksum(content + at);
     if (is_good && (before == NULL || before->index <= note.index)) {
       *(struct history_note *)queue_push(notes) = note;
     } else {
@@ -195,4 +200,43 @@ bool notes_read(const struct files *files, const char *name, const struct stamp 
   }
   free(content);
   return is_intact;
+}
+
+/* ---- Repairing ---- */
+
+int notes_check(const struct files *files, const struct stamp *ours, const struct history_file *file) {
+  char name[FILES_NAME_BYTES_MAX];
+  struct queue notes = QUEUE_OF(struct history_note);
+  history_name(HISTORY_NOTES, file->number, name);
+  const bool is_intact = notes_read(files, name, ours, &notes) && io_size_of(files, name) >= file->bytes;
+  const bool lacks_notes = notes.n == 0 && file->bytes > POSITION_FILE_BYTES;
+  queue_close(&notes);
+  return is_intact && !lacks_notes ? 0 : CORACLE_EDAMAGED;
+}
+
+bool notes_repair(const struct files *files, const struct stamp *ours, const struct history_file *file) {
+  const size_t bytes = smaller_of(file->bytes, NOTES_FILE_BYTES_MAX);
+  char name[FILES_NAME_BYTES_MAX];
+  struct disk_fault ignored;
+  struct bytes header = {0};
+  size_t n = 0, sound_n = 0;
+  int handle;
+  history_name(HISTORY_NOTES, file->number, name);
+  if (io_open(files, name, FILES_UPDATE, &handle, &ignored) != 0) return false;
+  uint8_t *content = memory_zalloc(NOTES_FILE_BYTES_MAX);
+  int error = io_read(files, handle, name, 0, content, bytes, &n, &ignored);
+  position_put(&header, stamp_notes, ours, (struct coracle_raft_position){0});
+  memcpy(content, header.data, header.n);
+  bytes_close(&header);
+  for (size_t at = POSITION_FILE_BYTES; at + NOTE_BYTES <= bytes; at += NOTE_BYTES) {
+    if (matches_checksum(content + at))
+      sound_n++;
+    else
+      memset(content + at, 0, NOTE_BYTES);
+  }
+  if (error == 0) error = io_write(files, handle, name, 0, content, bytes, &ignored);
+  if (error == 0) error = io_sync(files, handle, name, &ignored);
+  files->close(files->context, handle);
+  free(content);
+  return error == 0 && sound_n > 0 && notes_check(files, ours, file) == 0;
 }

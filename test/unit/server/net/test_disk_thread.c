@@ -128,6 +128,28 @@ size_t disk_parts(const struct disk *disk, char names[DISK_PARTS_MAX][FILES_NAME
   return 0;
 }
 
+uint64_t disk_scrub_due_ms(const struct disk *disk) {
+  (void)disk;
+  return UINT64_MAX;
+}
+
+struct scrub_measures disk_scrub_step(struct disk *disk, uint64_t now_ms) {
+  (void)disk;
+  (void)now_ms;
+  return (struct scrub_measures){0};
+}
+
+bool disk_scrub_next_line(struct disk *disk, struct disk_fault *line) {
+  (void)disk;
+  (void)line;
+  return false;
+}
+
+bool disk_scrub_missing_files(struct disk *disk) {
+  (void)disk;
+  return false;
+}
+
 static void play(bool held, int write_error, int tidy_error) {
   uv_mutex_lock(&played.mutex);
   played.held = held;

@@ -80,6 +80,20 @@ TEST(a_history_that_has_lost_the_moment_before_a_bulk_change) {
   client_close(&c);
 }
 
+TEST(a_damaged_disk_is_reported_until_two_days_after_its_repair) {
+  struct measures measures = {.scrub = {.damaged_n = 1}};
+  struct client c;
+  client_open(&c, LEADER, API_REDIRECT);
+  c.view.report.size = 2;
+  c.view.measures = &measures;
+  assert_health(&c, FOLLOWS " | warning disk_damaged a" OPEN);
+  measures.scrub = (struct scrub_measures){.repaired_n = 1, .repaired_ms = c.view.now_ms};
+  assert_health(&c, FOLLOWS " | warning disk_repaired a" OPEN);
+  c.view.now_ms += UINT64_C(48) * 3600 * 1000;
+  assert_health(&c, FOLLOWS OPEN);
+  client_close(&c);
+}
+
 TEST(a_token_that_expires_soon) {
   struct client c;
   client_open(&c, LEADER, API_REDIRECT);

@@ -1,0 +1,60 @@
+#!/usr/bin/env python3
+"""What the scrub costs: writes a second while all nodes scrub without a break, against --scrub-interval off.
+
+    python3 -B test/bench/scrub.py BUILD/coracle [--documents 1000000] [--rounds 15] [--seconds 2] [--connections 64]
+
+Two clusters of three nodes on this machine take turns, and the other one is stopped meanwhile. Each has imported the
+documents, and wrk replaces 10,000 more. The nodes have the default election timeout. The run fails if the scrubbing
+cluster holds an election while it runs, or reports damage."""
+
+from measure import Failure, compare_rates, import_documents, parser_of, run_benchmark, write_documents
+
+import monitoring
+from history_cost import DOCUMENTS, PUT
+from load_clients import wrk
+
+
+def scrubbed_bytes(node):
+    return monitoring.parse(node.get("/metrics").body.decode())[1]["coracle_scrub_read_bytes_total", ()]
+
+
+def measure(make_cluster, options):
+    path = make_cluster.folder / "documents.ndjson"
+    write_documents(path, options.documents)
+    clusters = {}
+    for scrubs in (False, True):
+        cluster = clusters[scrubs] = make_cluster(3, ["--scrub-interval", "1s" if scrubs else "off"]).start()
+        import_documents(cluster.wait_formed()[0], path)
+        for node in cluster.nodes:
+            node.pause()
+    speeds = []
+
+    def rate(scrubs, _=None):
+        cluster = clusters[scrubs]
+        for node in cluster.nodes:
+            node.resume()
+        leader, _ = cluster.wait_formed()
+        term, read_bytes = leader.view()["term"], scrubbed_bytes(leader)
+        load = wrk(make_cluster.folder, leader.port, PUT, DOCUMENTS, options.connections, options.seconds)
+        if scrubs:
+            speeds.append((scrubbed_bytes(leader) - read_bytes) / load.seconds)
+            if any(node.view()["term"] != term or node.logged("scrub:") for node in cluster.nodes):
+                raise Failure("the scrub has caused an election, or has reported damage")
+        for node in cluster.nodes:
+            node.pause()
+        return load.rate
+
+    for scrubs in clusters:
+        rate(scrubs)  # creates the documents
+    compare_rates("Writes during a scrub", rate, options.rounds)
+    if not any(speeds):
+        raise Failure("the leader has not scrubbed")
+    print(f"The leader scrubbed {sum(speeds) / len(speeds) / 1e6:.1f} MB a second meanwhile, and no election was held")
+
+
+if __name__ == "__main__":
+    run_benchmark(
+        measure,
+        parser_of(__doc__, documents=1_000_000, rounds=15, seconds=2, connections=64).parse_args(),
+        elections=True,
+    )
