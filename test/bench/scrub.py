@@ -7,18 +7,22 @@ Two clusters of three nodes on this machine take turns, and the other one is sto
 documents, and wrk replaces 10,000 more. The nodes have the default election timeout. The run fails if the scrubbing
 cluster holds an election while it runs, or reports damage."""
 
+from argparse import Namespace
+
 from measure import Failure, compare_rates, import_documents, parser_of, run_benchmark, write_documents
 
 import monitoring
+from cluster import Maker
 from history_cost import DOCUMENTS, PUT
 from load_clients import wrk
+from node import Node
 
 
-def scrubbed_bytes(node):
+def scrubbed_bytes(node: Node) -> float:
     return monitoring.parse(node.get("/metrics").body.decode())[1]["coracle_scrub_read_bytes_total", ()]
 
 
-def measure(make_cluster, options):
+def measure(make_cluster: Maker, options: Namespace) -> None:
     path = make_cluster.folder / "documents.ndjson"
     write_documents(path, options.documents)
     clusters = {}
@@ -29,7 +33,7 @@ def measure(make_cluster, options):
             node.pause()
     speeds = []
 
-    def rate(scrubs, _=None):
+    def rate(scrubs: bool, _: int = 0) -> float:
         cluster = clusters[scrubs]
         for node in cluster.nodes:
             node.resume()

@@ -13,8 +13,8 @@
  *   a file of the history        deleted, which leaves a gap; of the notes of time, only the damaged ones
  *
  * Segments are chained, so none is ever rewritten. Every step of their repair is also a step of an ordinary
- * compaction, and is as safe against a crash. The damage is known only in memory: a crash just after the new
- * snapshot leaves the damaged file as a leftover, and the next pass finds it in the history.
+ * compaction, and is as safe against a crash. The history refuses a file that is known to be damaged. Damage
+ * that a compaction has overtaken, or that a crash has made the node forget, is found there by the next pass.
  *
  * The scrub never ends the process. A repair that fails is tried again. */
 #ifndef CORACLE_DISK_SCRUB_H

@@ -7,7 +7,7 @@ from collections.abc import Callable
 import process
 import pytest
 from client import wait_until
-from cluster import Cluster
+from cluster import Cluster, Maker
 from documents import Writer, documents, wait_same
 from old_data.make import TEN_YEARS_S, fill, use_every_feature, write_until_snapshot
 from old_nodes import COMPACT, OLD_BINARY, compare_states, of_old_nodes, restart_as
@@ -18,6 +18,7 @@ from test_old_data import check_declarations, check_keys, check_searches, undo_m
 from data.test_declarations import restore
 from members.test_standby import add_standby, wait_copied
 from recovery.test_forget import forget
+from storage.test_scrub import SCRUBS, flip, newest, take_snapshot, wait_repaired, zero
 
 
 def old_protocol() -> int:
@@ -197,3 +198,21 @@ def test_an_empty_and_a_recovered_cluster_go_back(make_cluster: Callable[..., Cl
     assert node.put("after", "{}").status == 201
     restart_as(cluster, node, OLD_BINARY)
     assert documents(node).keys() == {("items", "before"), ("items", "after")}
+
+
+def test_a_repaired_directory_goes_back(make_cluster: Maker) -> None:
+    """Goal: the old release reads a rewritten snapshot, an empty segment, and both rewritten meta files."""
+    cluster = of_old_nodes(make_cluster(1))
+    node = cluster.start().wait_leader()
+    assert node.stop() == 0
+    options, node.binary = node.options, BINARY
+    node.options = [*options, *SCRUBS]
+    take_snapshot(cluster, node.start().wait_ready())
+    expected = documents(node)
+    for pattern, harm in (("snapshot/0*", flip), ("log/0*", flip), ("meta-1", zero), ("meta-2", zero)):
+        path = newest(node, pattern)
+        harm(path)
+        wait_repaired(node, path)
+    assert node.stop() == 0
+    node.options, node.binary = options, OLD_BINARY
+    assert documents(node.start().wait_ready()) == expected

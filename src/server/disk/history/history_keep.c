@@ -384,8 +384,11 @@ void history_add_base(struct disk *disk, uint64_t index, bool follows_log) {
   const bool is_damaged = repairs_find(disk, SCRUB_SNAPSHOT, base_at(h, n - 1)->index) != NULL;
   if (is_damaged || !is_worth_keeping(disk, index, bulk.first != 0 && bulk.first <= index))
     queue_pop_last(&h->bases);
-  *(struct history_base *)queue_push(&h->bases) = (struct history_base){
-      .index = index, .time_ms = h->last.index >= index ? h->last.time_ms : 0, .follows_log = follows_log};
+  /* The damaged snapshot may have been the only way to the new one. */
+  *(struct history_base *)queue_push(&h->bases) =
+      (struct history_base){.index = index,
+                            .time_ms = h->last.index >= index ? h->last.time_ms : 0,
+                            .follows_log = follows_log && !is_damaged};
   mark_bases(h, bulk);
 }
 

@@ -286,6 +286,17 @@ TEST(a_crash_at_any_step_of_a_repair_makes_nothing_worse) {
       }
 }
 
+TEST(a_repair_is_followed_by_a_pass_over_the_files_that_it_has_retired) {
+  begin(1, false);
+  harm(SNAPSHOT, FLIP);
+  harm(NEWEST, DELETE);
+  assert_true(disk_scrub_missing_files(s.disk));
+  for (int i = 0; i < STEPS_MAX; i++) assert_int_equal(step(), 0); /* less than any interval */
+  assert_int_equal(s.measures.repaired_n, 2);
+  assert_history_is_sound();
+  end();
+}
+
 TEST(a_repair_waits_for_the_commit) {
   begin(1, false);
   assert_int_equal(append(1), 0);

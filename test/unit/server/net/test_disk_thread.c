@@ -1,6 +1,7 @@
 /* Goal: the disk thread makes everything durable in order, in as few writes as the disk is slow; it waits for
  * room on a full disk and says so; it ends in order, and a failed write ends the process. Method: the real
  * thread on a real loop, over a disk that is played here and does what the test says. */
+#include "disk/scrub.h"
 #include "net/internal.h"
 
 #include <errno.h>
