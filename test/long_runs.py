@@ -124,6 +124,9 @@ def all_runs(build: Path, scale: float, seed: int) -> dict[str, list[Step]]:
         "year": [
             pytest("clients/year/test_year.py", YEARS=size("YEARS", scaled(10)), YEAR_ROUNDS=20, YEAR_ORDERS=3000),
         ],
+        "sqlite": [
+            pytest("cluster/commands/test_import_sqlite_values.py", SQLITE_SEEDS=f"{seed}..{seed + scaled(1000) - 1}"),
+        ],
         "moments": [pytest("cluster/recovery/test_moments.py", MOMENTS=size("MOMENTS", scaled(200)))],
         "released": [
             Step([*comparison, "--seed", str(seed), "--scale", str(20 * scale)], {}),

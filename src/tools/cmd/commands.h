@@ -29,7 +29,7 @@
   X(schema, "show, propose, set or remove a collection's schema")                                            \
   X(reference, "list, declare or remove references between collections")                                     \
   X(declarations, "keep indexes, schemas, searches and references in a file")                                \
-  X(import, "import documents from a CSV, JSON or NDJSON file")                                              \
+  X(import, "import CSV, JSON, NDJSON or a SQLite database")                                                 \
   X(export, "export documents as NDJSON or CSV")                                                             \
   X(csv, "convert a CSV file to JSON documents")                                                             \
   X(drop, "delete all documents of a collection")                                                            \

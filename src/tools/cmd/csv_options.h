@@ -10,6 +10,7 @@
       TEXT_OPTION("text", "COLUMN,...", offsetof(type, csv.text)),                                           \
       .initial_help = "none",                                                                                \
       .max = 64 * 1024,                                                                                      \
+      .is_list = true,                                                                                       \
       .help = "Columns to keep as text although they contain numbers. A column with leading zeros, like "    \
               "01067, stays text anyway. #3 means the third column.",                                        \
   },                                                                                                         \
@@ -17,6 +18,7 @@
           TEXT_OPTION("numbers", "COLUMN,...", offsetof(type, csv.numbers)),                                 \
           .initial_help = "the columns that contain only numbers are read as numbers",                       \
           .max = 64 * 1024,                                                                                  \
+          .is_list = true,                                                                                   \
           .help = "Columns to read as numbers although they contain symbols, as in $9.50 or 12%, or "        \
                   "occasional words, such as n/a. The symbols and words are dropped. Ids become "            \
                   "numbers if all are integers.",                                                            \

@@ -377,6 +377,16 @@ static bool add_argument(const struct option_command *command, const char *argum
   return false;
 }
 
+/* Returns the list with one more value. Like argv, it stays for the rest of the process. */
+static const char *extend_list(size_t option_index, const char *list, const char *value) {
+  static struct bytes lists[OPTIONS_MAX];
+  struct bytes longer = {0};
+  bytes_printf(&longer, "%s,%s", list, value);
+  bytes_close(&lists[option_index]);
+  lists[option_index] = longer;
+  return bytes_text(&lists[option_index]);
+}
+
 /* Reads the option at argv[*at] and moves *at behind it and its value. */
 static bool read_option(const struct option_command *command, int argc, char **argv, int *at, bool *given,
                         void *values, struct bytes *error) {
@@ -390,7 +400,8 @@ static bool read_option(const struct option_command *command, int argc, char **a
     unknown_option(command, name, argument, error);
     return false;
   }
-  if (given[option - command->options] && option->kind != OPTION_TEXTS) {
+  const bool is_repeated = given[option - command->options];
+  if (is_repeated && option->kind != OPTION_TEXTS && !option->is_list) {
     bytes_printf(error, "--%s is given twice", option->name);
     return false;
   }
@@ -411,6 +422,9 @@ static bool read_option(const struct option_command *command, int argc, char **a
     append_allowed(error, option);
     return false;
   }
+  if (is_repeated && option->is_list && *value != '\0')
+    value = extend_list((size_t)(option - command->options),
+                        *(const char **)((char *)values + option->offset), value);
   return options_set(option, value, NULL, values, error);
 }
 
@@ -621,6 +635,7 @@ static bool has_notable_limits(const struct option *option) {
 void options_describe(const struct option *option, struct bytes *text) {
   char variable[ENVIRONMENT_BYTES_MAX];
   bytes_append_string(text, option->help);
+  if (option->is_list) bytes_append_string(text, " May be repeated.");
   const char *initial = option->initial != NULL ? option->initial : option->initial_help;
   if (initial != NULL) bytes_printf(text, " Default: %s.", initial);
   if (has_notable_limits(option)) {

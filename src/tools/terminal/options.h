@@ -42,6 +42,7 @@ struct option {
   const char *help;    /* one or two sentences */
   /* A further rule for a value that parsed: NULL when it is fine, else what is wrong: "is not ...". */
   const char *(*refuse)(const void *field);
+  bool is_list;         /* TEXT: a repeated option counts as one, with commas between its values */
   bool has_no_variable; /* the option says what one command does, so the environment must not set it */
 };
 

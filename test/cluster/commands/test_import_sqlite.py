@@ -13,13 +13,13 @@ from contextlib import closing
 from decimal import Decimal
 from pathlib import Path
 from subprocess import Popen
-from typing import Any
 
 import pytest
-from client import DEADLINE_S, Answer, wait_until
+from client import DEADLINE_S, wait_until
 from cluster import Cluster, Maker
 from node import Node
 from process import BINARY, begin, run, wait_state
+from sqlite_move import Move
 from terminal import Terminal
 
 NOON = "2026-03-01T12:00:00.000Z"
@@ -29,48 +29,6 @@ UUID = "9b1deb4d-3b7d-4bad-9bdd-2b0d7b3dcb6d"
 
 def counting(n: int) -> str:
     return f"(WITH RECURSIVE c(n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM c LIMIT {n}) SELECT n FROM c)"
-
-
-class Move:
-    """A database in a folder of its own, and the node that it moves to."""
-
-    def __init__(self, node: Node, folder: Path) -> None:
-        self.node = node
-        self.file = folder / "source" / "shop #1?.db"
-        self.file.parent.mkdir()
-
-    def sql(self, script: str) -> None:
-        with closing(sqlite3.connect(self.file)) as db:
-            db.executescript("PRAGMA synchronous = OFF;" + script)
-
-    def files(self) -> dict[str, tuple[int, int]]:
-        """It opens no file, since closing one would release the locks of this process."""
-        return {f.name: (0, 0) if f.name.endswith("-shm") else (f.stat().st_size, f.stat().st_mtime_ns)
-                for f in self.file.parent.iterdir()}
-
-    def run(self, *options: str, status: int = 0, **more: Any) -> str:
-        """Returns all output, with single spaces."""
-        before = self.files()
-        done = run(self.node.folder, "import", self.file, "--node", self.node.address, *options, status=status, **more)
-        assert self.files() == before
-        return " ".join((done.stderr + done.stdout).split())
-
-    def run_without_change(self, *options: str, status: int = 1, **more: Any) -> str:
-        paths = "/v1/schemas", "/v1/collections", "/v1/references"
-        before = [self.node.get(path).body for path in paths]
-        output = self.run(*options, status=status, **more)
-        assert [self.node.get(path).body for path in paths] == before
-        return output
-
-    def send(self, method: str, path: str, body: Any = None) -> Answer:
-        text = None if body is None else json.dumps(body)
-        return self.node.request(method, f"/v1/collections/{path}", text, {"Content-Type": "application/json"})
-
-    def rows(self, table: str) -> list[dict[str, Any]]:
-        return self.send("GET", f"{table}?limit=1000").json()
-
-    def indexes(self, table: str) -> dict[str, Any]:
-        return {i["member"]: i.get("unique") for i in self.node.get("/v1/indexes").json() if i["collection"] == table}
 
 
 @pytest.fixture(scope="module")
@@ -188,11 +146,11 @@ def test_integers_become_booleans_and_times_on_request(move: Move) -> None:
     move.sql(f"""CREATE TABLE vague (id integer PRIMARY KEY, ok integer, ends integer, n integer, unset integer);
         INSERT INTO vague VALUES (0, 0, {NOON_S}000, 1, NULL), (1, 1, NULL, 1, NULL)""")
     plan = move.run("--dry-run")
-    assert "--booleans): vague.ok " in plan and "--times): vague.ends " in plan
+    assert "booleans: --booleans=vague.ok " in plan and "them: --times=vague.ends " in plan
     for options, why in [("--times=ends", "TABLE.COLUMN"), ("--booleans=vague.ends", "does not fit"),
                          ("--times=vague.id", "holds ids"), ("--times=vague.n --booleans=vague.n", "Choose one")]:
         assert why in move.run_without_change(*options.split())
-    assert "Not converted" not in move.run("--booleans=vague.ok", "--times=vague.ends,Vague.unset")
+    assert "Please check" not in move.run("--booleans=vague.ok", "--times=vague.ends,Vague.unset")
     assert repr(move.rows("vague")[0]) == repr({"id": 0, "ok": False, "ends": NOON, "n": 1, "unset": None})
     assert move.send("POST", "vague", {"ok": True, "unset": NOON}).status == 201
 
@@ -276,7 +234,7 @@ def test_uuids_get_hyphens_on_request(move: Move) -> None:
     bare, md5 = UUID.replace("-", ""), "d41d8cd98f00b204e9800998ecf8427e"
     move.sql(f"""CREATE TABLE things (id char(32) PRIMARY KEY, up char(32) REFERENCES things, hash varchar(32));
         INSERT INTO things VALUES ('{bare}', '{bare}', '{md5}')""")
-    assert "--uuid-hyphens): things (id, up)" in move.run("--dry-run")
+    assert "without hyphens: things (id, up)" in move.run("--dry-run")
     assert "Left behind" not in move.run("--uuid-hyphens")
     assert move.rows("things") == [{"id": UUID, "up": UUID, "hash": md5}]
 

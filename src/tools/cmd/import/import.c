@@ -50,7 +50,7 @@ static bool check_options(const void *values, struct bytes *why) {
                              "--new-ids or --first-id");
     return false;
   }
-  return true;
+  return sqlite_check_timezones(options->csv.timezone, why);
 }
 
 static const struct option OPTIONS[] = {
@@ -118,9 +118,11 @@ static const struct option OPTIONS[] = {
     {
         TEXT_OPTION("timezone", "ZONE", offsetof(struct import_options, csv.timezone)),
         .initial_help = "asked for",
-        .max = CSV_TIMEZONE_BYTES_MAX,
+        .max = 64 * 1024,
+        .is_list = true,
         .help = "The zone of the file's times that have none: UTC, a name such as Europe/Berlin, or an "
-                "offset such as -05:00. It applies to the times of a table or a strict schema.",
+                "offset such as -05:00. It applies to the times of a table or a strict schema. "
+                "TABLE.COLUMN=ZONE gives one column of a SQLite database its own zone.",
     },
     {
         CHOICE_OPTION("unix", offsetof(struct import_options, csv.unix_unit)),
@@ -133,6 +135,7 @@ static const struct option OPTIONS[] = {
         TEXT_OPTION("times", "COLUMN,...", offsetof(struct import_options, csv.times)),
         .initial_help = "the times of a table or a strict schema",
         .max = 64 * 1024,
+        .is_list = true,
         .help =
             "Columns or top-level JSON fields to store as times in UTC, although no schema declares them. "
             "For a SQLite database, write TABLE.COLUMN.",
@@ -157,13 +160,16 @@ static const struct option OPTIONS[] = {
         .initial_help = "all ordinary tables",
         .max = 64 * 1024,
         .has_no_variable = true,
-        .help = "The tables to import from a SQLite database. References to other tables are left behind.",
+        .is_list = true,
+        .help = "The tables to import from a SQLite database. References to other tables are left behind. A "
+                "full-text table that is named here becomes an ordinary table.",
     },
     {
         TEXT_OPTION("booleans", "TABLE.COLUMN,...", offsetof(struct import_options, booleans)),
         .initial_help = "the columns that are declared as booleans",
         .max = 64 * 1024,
         .has_no_variable = true,
+        .is_list = true,
         .help = "Further columns of a SQLite database whose 0 and 1 mean false and true.",
     },
     {
@@ -197,8 +203,9 @@ const struct option_command IMPORT_COMMAND = {
                               "indexes and references. The command first shows its plan, with all that it "
                               "converts or leaves behind. It never writes to the database, and stops if a "
                               "collection holds other data. Beside the options for the connection and the "
-                              "output, only --tables, --booleans, --times, --timezone, --uuid-hyphens, "
-                              "--dry-run and --yes apply.",
+                              "output, only --tables, --booleans, --times, --text, --numbers, --timezone, "
+                              "--uuid-hyphens, --dry-run and --yes apply. --text=TABLE.COLUMN and "
+                              "--numbers=TABLE.COLUMN keep a column's values as they are.",
                               NULL},
     OPTION_TABLE(OPTIONS),
     .argument = "FILE",
@@ -289,6 +296,9 @@ static bool check_options_fit_form(const struct import *import) {
       import->options.dry_run)
     return refuse_file(import, "--tables, --booleans, --uuid-hyphens and --dry-run apply only to a SQLite "
                                "database, and this file is none");
+  if (import->options.csv.timezone != NULL && strchr(import->options.csv.timezone, '=') != NULL)
+    return refuse_file(import,
+                       "--timezone takes TABLE.COLUMN=ZONE only for a SQLite database. Pass one zone");
   if (import->source.is_empty) return true; /* an empty file has no format */
   if (import->source.form == IMPORT_CSV && import->options.extended_json)
     return refuse_file(import, "this file is CSV, but --extended-json applies only to JSON");
@@ -734,6 +744,7 @@ static int import_database(struct import *import) {
   struct import_options others = *given;
   others.client = (struct client_options){0};
   others.tables = others.booleans = others.csv.times = others.csv.timezone = NULL;
+  others.csv.text = others.csv.numbers = NULL;
   others.uuid_hyphens = others.dry_run = others.yes = false;
   for (size_t i = 0; i < IMPORT_COMMAND.options_n; i++) {
     struct bytes value = {0};
@@ -741,7 +752,7 @@ static int import_database(struct import *import) {
     bytes_close(&value);
     if (!is_set) continue;
     terminal_error("coracle import: %s: --%s does not apply to a SQLite database. Its options are --tables, "
-                   "--booleans, --times, --timezone, --uuid-hyphens, --dry-run and --yes",
+                   "--booleans, --times, --text, --numbers, --timezone, --uuid-hyphens, --dry-run and --yes",
                    given->file, OPTIONS[i].name);
     return 1;
   }
@@ -749,6 +760,8 @@ static int import_database(struct import *import) {
                                          .tables = given->tables,
                                          .booleans = given->booleans,
                                          .times = given->csv.times,
+                                         .text = given->csv.text,
+                                         .numbers = given->csv.numbers,
                                          .timezone = given->csv.timezone,
                                          .uuid_hyphens = given->uuid_hyphens,
                                          .dry_run = given->dry_run,

@@ -1,8 +1,10 @@
 /* Reads the declarations of tables and columns, and names their collections and fields. */
 #include "cmd/sqlite/catalog.h"
 
+#include "base/shell_word.h"
 #include "base/utf8.h"
 #include "cmd/sqlite/sql_tokens.h"
+#include "cmd/sqlite/virtual_tables.h"
 
 #include <strings.h>
 
@@ -33,11 +35,18 @@ unsigned column_affinity(const struct sql_column *column) {
   return SQL_NUMBERS;
 }
 
+bool column_is_kept(const struct sql_column *column) {
+  return column->request == REQUEST_TEXT || column->request == REQUEST_NUMBERS;
+}
+
 bool column_is_nullable(const struct sql_table *table, const struct sql_column *column) {
   const struct value_summary *seen = &column->seen;
   if (column == table->id) return false;
   if (!column->is_not_null || (seen->types & SQL_NULL)) return true;
   if (column->conversion.kind == CONVERT_JSON) return seen->has_json_null;
+  if (column->conversion.kind == CONVERT_TIME && column->conversion.unit == UNIT_JULIAN_DAYS &&
+      seen->numbers.has_zero)
+    return true;
   return seen->has_empty_text &&
          (column->conversion.kind == CONVERT_DATE || column->conversion.kind == CONVERT_TIME);
 }
@@ -68,8 +77,16 @@ static char *replace_forbidden(const char *name, bool (*fits)(struct slice chara
   return bytes_text(&out);
 }
 
+char *collection_of_table(const char *name) {
+  return replace_forbidden(name, fits_collection);
+}
+
+char *field_of_column(const char *name) {
+  return replace_forbidden(name, fits_field);
+}
+
 static void name_collection(struct catalog *catalog, struct sql_table *table) {
-  table->collection = replace_forbidden(table->name, fits_collection);
+  table->collection = collection_of_table(table->name);
   if (!collection_name_is_valid(slice_of(table->collection)))
     database_fail(
         catalog->db,
@@ -89,7 +106,7 @@ void name_fields(struct catalog *catalog, struct sql_table *table) {
     if (column == table->id)
       column->field = copy_of("id");
     else
-      column->field = replace_forbidden(strcmp(column->name, "id") == 0 ? "id_" : column->name, fits_field);
+      column->field = field_of_column(strcmp(column->name, "id") == 0 ? "id_" : column->name);
     if (column != table->id && strcmp(column->name, column->field) != 0)
       notes_add(&catalog->notes, NOTE_RENAMED, table->collection, "\"%s\" to %s", column->name,
                 column->field);
@@ -105,21 +122,38 @@ void name_fields(struct catalog *catalog, struct sql_table *table) {
 
 /* ---- One table ---- */
 
+static struct sql_table *add_table(struct catalog *catalog, const char *name) {
+  struct sql_table *table = ARRAY_PUSH(catalog->tables);
+  *table = (struct sql_table){.name = copy_of(name)};
+  name_collection(catalog, table);
+  return table;
+}
+
+static struct sql_column *add_column(const struct catalog *catalog, struct sql_table *table, const char *name,
+                                     const char *type, const char *default_sql) {
+  struct sql_column *column = ARRAY_PUSH(table->columns);
+  *column = (struct sql_column){.name = copy_of(name),
+                                .type = copy_of(type),
+                                .default_sql = copy_of(default_sql),
+                                .zone = &catalog->zones->common,
+                                .conversion.zone = &catalog->zones->common.rules};
+  return column;
+}
+
 static void read_columns(struct catalog *catalog, struct sql_table *table) {
   enum { NAME = 1, TYPE, NOT_NULL, DEFAULT, KEY_POSITION, GENERATED };
+  enum { GENERATED_VIRTUAL = 2 };
   struct database *db = catalog->db;
   for (sqlite3_stmt *row = database_query(db, "PRAGMA table_xinfo(%Q)", table->name);
        database_next(db, &row);) {
-    struct sql_column *column = ARRAY_PUSH(table->columns);
-    *column = (struct sql_column){.name = copy_of(database_text(row, NAME)),
-                                  .type = copy_of(database_text(row, TYPE)),
-                                  .default_sql = copy_of(database_text(row, DEFAULT)),
-                                  .key_position = (int)sqlite.column_int64(row, KEY_POSITION),
-                                  .is_not_null = sqlite.column_int64(row, NOT_NULL) != 0,
-                                  .conversion.zone = catalog->zone};
+    struct sql_column *column = add_column(catalog, table, database_text(row, NAME), database_text(row, TYPE),
+                                           database_text(row, DEFAULT));
+    column->key_position = (int)sqlite.column_int64(row, KEY_POSITION);
+    column->is_not_null = sqlite.column_int64(row, NOT_NULL) != 0;
     column->is_declared_boolean = column_type_has(column, "BOOL") || column_type_has(column, "tinyint(1)");
     column->is_declared_json = column_type_has(column, "JSON");
     if (column->key_position > 0) table->key_columns_n++;
+    table->has_computed_column |= sqlite.column_int64(row, GENERATED) == GENERATED_VIRTUAL;
     if (sqlite.column_int64(row, GENERATED) != 0)
       notes_add(&catalog->notes, LEFT_FORMULAS, table->collection, "%s", column->name);
   }
@@ -183,17 +217,24 @@ static void read_checks(struct catalog *catalog, struct sql_table *table, const 
   }
 }
 
+/* A column hides the rowid's name if it has the same one. Returns NULL if all are hidden. */
+static const char *find_rowid(const struct sql_table *table) {
+  static const char *const rowids[] = {"rowid", "_rowid_", "oid"};
+  for (size_t i = 0; i < sizeof rowids / sizeof *rowids; i++)
+    if (catalog_find_column(table, rowids[i]) == NULL) return rowids[i];
+  return NULL;
+}
+
 static void read_table(struct catalog *catalog, const char *name, const char *sql, bool has_rowid) {
   struct database *db = catalog->db;
-  struct sql_table *table = ARRAY_PUSH(catalog->tables);
-  *table = (struct sql_table){.name = copy_of(name)};
-  name_collection(catalog, table);
+  struct sql_table *table = add_table(catalog, name);
+  struct bytes source = {0};
+  sql_append(&source, "\"%w\"", name);
+  table->source = bytes_text(&source);
+  table->storage = has_rowid ? STORED_BY_ROWID : STORED_BY_KEY;
   read_columns(catalog, table);
   read_checks(catalog, table, sql);
-  /* A column hides the rowid's name if it has the same one. */
-  static const char *const rowids[] = {"rowid", "_rowid_", "oid"};
-  for (size_t i = 0; has_rowid && table->rowid == NULL && i < sizeof rowids / sizeof *rowids; i++)
-    if (catalog_find_column(table, rowids[i]) == NULL) table->rowid = rowids[i];
+  if (has_rowid) table->rowid = find_rowid(table);
   const char *triggers =
       "SELECT name FROM sqlite_schema WHERE type = 'trigger' AND tbl_name = %Q COLLATE NOCASE";
   size_t triggers_n = 0;
@@ -202,112 +243,114 @@ static void read_table(struct catalog *catalog, const char *name, const char *sq
     notes_add(&catalog->notes, LEFT_TRIGGERS, NULL, "%zu of %s", triggers_n, table->collection);
 }
 
+/* Makes an ordinary table of an FTS table with its own text. */
+static void read_full_text(struct catalog *catalog, const char *name, struct virtual_table *virtual) {
+  struct sql_table *table = add_table(catalog, name);
+  for (size_t i = 0; i < virtual->columns.n; i++) add_column(catalog, table, virtual->columns.at[i], "", "");
+  table->rowid = find_rowid(table);
+  table->storage = STORED_IN_SHADOW_TABLE;
+  struct bytes source = {0};
+  virtual_table_append_source(virtual, table->rowid != NULL ? table->rowid : "docid", &source);
+  table->source = bytes_text(&source);
+  notes_add(&catalog->notes, NOTE_FULL_TEXT, NULL, "%s", table->collection);
+}
+
+/* ---- Tables that stay behind ---- */
+
+struct leftovers {
+  struct bytes full_text;             /* owned; a list for --tables */
+  uint64_t omitted_n, omitted_rows_n; /* tables that --tables could have named, and their rows */
+};
+
+/* `holder` is the table that has the rows, or NULL if it is not known. Returns their number, or else 0. */
+static uint64_t count_left_rows(struct catalog *catalog, const char *name, const char *holder) {
+  const int64_t rows_n = holder != NULL ? database_try_count(catalog->db, holder) : -1;
+  if (rows_n < 0) {
+    notes_add(&catalog->notes, LEFT_ROWS, NULL, "an unknown number in %s", name);
+    return 0;
+  }
+  catalog->left_rows_n += (uint64_t)rows_n;
+  return (uint64_t)rows_n;
+}
+
+static void omit_table(struct catalog *catalog, const char *name, const char *holder,
+                       struct leftovers *left) {
+  left->omitted_n++;
+  left->omitted_rows_n += count_left_rows(catalog, name, holder);
+}
+
+static void read_virtual_table(struct catalog *catalog, const char *name, const char *sql,
+                               struct leftovers *left) {
+  struct virtual_table virtual = virtual_table_read(name, sql);
+  const char *holder = virtual.shadow.n > 0 ? bytes_text(&virtual.shadow) : NULL;
+  if (catalog->options->tables == NULL) {
+    notes_add(&catalog->notes, LEFT_VIRTUAL_TABLES, NULL, "%s", name);
+    const uint64_t rows_n = virtual.kind != VIRTUAL_INDEX ? count_left_rows(catalog, name, holder) : 0;
+    if (rows_n > 0) notes_add(&catalog->notes, LEFT_ROWS, NULL, "%s in %s", GROUPED(rows_n), name);
+    if (rows_n > 0 && virtual.kind == VIRTUAL_FULL_TEXT) append_table_choice(name, &left->full_text);
+  } else if (virtual.kind == VIRTUAL_FULL_TEXT && table_is_named(catalog, name)) {
+    read_full_text(catalog, name, &virtual);
+  } else if (virtual.kind != VIRTUAL_INDEX) {
+    omit_table(catalog, name, holder, left);
+  }
+  virtual_table_close(&virtual);
+}
+
+/* The option must name the ordinary tables too, or they would stay behind instead. */
+static void advise_full_text(struct catalog *catalog, struct bytes *full_text) {
+  struct bytes option = {0};
+  FOR_EACH_TABLE (table, catalog) append_table_choice(table->name, full_text);
+  bytes_append_string(&option, "--tables=");
+  shell_word_append(&option, slice_of_bytes(full_text));
+  doubts_add(&catalog->doubts, DOUBT_FULL_TEXT, bytes_text(&option));
+  if (catalog->tables.n == 0)
+    database_fail(catalog->db, "the database has only full-text tables. To import their text, pass %s",
+                  bytes_text(&option));
+  bytes_close(&option);
+}
+
 /* ---- All tables ---- */
 
-/* Takes the next name off an option's list, which is NULL after the last one. */
-static struct slice take_choice(const char **list) {
-  const struct slice choice = {*list, strcspn(*list, ",")};
-  *list = choice.at[choice.n] == ',' ? choice.at + choice.n + 1 : NULL;
-  return choice;
-}
-
-/* The collection's name counts too, since the plan shows it, and a table's own may have a comma. */
-static bool names_table(struct slice choice, const char *name) {
-  char *collection = replace_forbidden(name, fits_collection);
-  const bool is_named = slice_is_caseless(choice, name) || slice_is_caseless(choice, collection);
-  free(collection);
-  return is_named;
-}
-
-static bool is_chosen(struct catalog *catalog, const char *name) {
-  const char *sql =
-      "SELECT count(*) FROM sqlite_schema WHERE type = 'table' AND name = '%.*q' COLLATE NOCASE";
-  for (const char *list = catalog->options->tables; list != NULL;) {
-    const struct slice choice = take_choice(&list);
-    if (!names_table(choice, name)) continue;
-    /* If one table has the very name, the choice means no other. */
-    if (slice_is_caseless(choice, name) ||
-        database_number(catalog->db, database_query(catalog->db, sql, (int)choice.n, choice.at)) == 0)
-      return true;
-  }
-  return catalog->options->tables == NULL;
-}
-
-static void check_choices(struct catalog *catalog) {
-  for (const char *list = catalog->options->tables; list != NULL;) {
-    const struct slice choice = take_choice(&list);
-    bool is_found = false;
-    FOR_EACH_TABLE (table, catalog) is_found = is_found || names_table(choice, table->name);
-    if (!is_found)
-      database_fail(catalog->db,
-                    "it has no ordinary table \"%.*s\". --dry-run without --tables lists the tables",
-                    (int)choice.n, choice.at);
-  }
-}
-
-/* Returns the column that the plan would call TABLE.COLUMN, or NULL. */
-static struct sql_column *find_chosen_column(const struct catalog *catalog, struct slice choice) {
-  struct sql_column *found = NULL;
-  struct bytes name = {0};
-  FOR_EACH_TABLE (table, catalog) {
-    FOR_EACH_COLUMN (column, table) {
-      char *field = replace_forbidden(column->name, fits_field);
-      name.n = 0;
-      bytes_printf(&name, "%s.%s", table->collection, field);
-      free(field);
-      if (slice_is_caseless(choice, bytes_text(&name))) found = column;
-    }
-  }
-  bytes_close(&name);
-  return found;
-}
-
-static void request_conversion(struct catalog *catalog, const char *list, enum conversion_kind kind) {
-  while (list != NULL) {
-    const struct slice choice = take_choice(&list);
-    struct sql_column *column = find_chosen_column(catalog, choice);
-    if (column == NULL) {
-      database_fail(catalog->db, "the imported tables have no column \"%.*s\". Name it as TABLE.COLUMN",
-                    (int)choice.n, choice.at);
-    } else if (column->requested != CONVERT_NOTHING && column->requested != kind) {
-      database_fail(catalog->db, "both --booleans and --times name %.*s. Choose one", (int)choice.n,
-                    choice.at);
-    } else {
-      column->requested = kind;
-      column->is_declared_boolean = kind == CONVERT_BOOLEAN;
-      column->is_declared_json = false;
-    }
-  }
-}
-
-void catalog_read(struct catalog *catalog) {
+static void read_tables(struct catalog *catalog, struct leftovers *left) {
   enum { NAME, TYPE, HAS_ROWID, SQL };
   const char *sql =
       "SELECT name, list.type, NOT wr, sql FROM pragma_table_list AS list "
       "CROSS JOIN sqlite_schema AS stored USING (name) "
       "WHERE stored.type <> 'trigger' AND name NOT GLOB 'sqlite_*' ORDER BY name COLLATE NOCASE";
   struct database *db = catalog->db;
+  const bool takes_all = catalog->options->tables == NULL;
   for (sqlite3_stmt *row = database_query(db, sql); database_next(db, &row);) {
     const char *name = database_text(row, NAME), *type = database_text(row, TYPE);
     if (strcmp(name, "django_migrations") == 0) catalog->is_from_django = true;
-    if (!is_chosen(catalog, name)) continue;
-    if (strcmp(type, "table") == 0)
+    if (strcmp(name, "Z_PRIMARYKEY") == 0) catalog->is_from_core_data = true;
+    if (strcmp(type, "virtual") == 0)
+      read_virtual_table(catalog, name, database_text(row, SQL), left);
+    else if (strcmp(type, "table") == 0 && (takes_all || table_is_named(catalog, name)))
       read_table(catalog, name, database_text(row, SQL), sqlite.column_int64(row, HAS_ROWID) != 0);
-    else if (strcmp(type, "view") == 0)
-      notes_add(&catalog->notes, LEFT_VIEWS, NULL, "%s", name);
-    else
-      notes_add(&catalog->notes, strcmp(type, "shadow") == 0 ? LEFT_SHADOW_TABLES : LEFT_VIRTUAL_TABLES, NULL,
-                "%s", name);
+    else if (strcmp(type, "table") == 0)
+      omit_table(catalog, name, name, left);
+    else if (takes_all)
+      notes_add(&catalog->notes, strcmp(type, "view") == 0 ? LEFT_VIEWS : LEFT_SHADOW_TABLES, NULL, "%s",
+                name);
   }
+}
+
+void catalog_read(struct catalog *catalog) {
+  struct leftovers left = {0};
+  read_tables(catalog, &left);
+  if (left.omitted_rows_n > 0)
+    notes_add(&catalog->notes, LEFT_ROWS, NULL, "%s in %s table%s that --tables omits",
+              GROUPED(left.omitted_rows_n), GROUPED(left.omitted_n), left.omitted_n == 1 ? "" : "s");
+  if (left.full_text.n > 0) advise_full_text(catalog, &left.full_text);
+  bytes_close(&left.full_text);
   if (catalog->is_from_django)
     notes_add(&catalog->notes, LEFT_ACTIONS, NULL,
               "Django's are not in the file; set each with "
               "'coracle reference TABLE FIELD --to PARENT --on-delete cascade'");
-  check_choices(catalog);
-  request_conversion(catalog, catalog->options->booleans, CONVERT_BOOLEAN);
-  request_conversion(catalog, catalog->options->times, CONVERT_TIME);
+  apply_choices(catalog);
   if (catalog->tables.n == 0)
-    database_fail(db, "the database has no ordinary tables. If it is a copy, its -wal file may be missing");
+    database_fail(catalog->db,
+                  "the database has no ordinary tables. If it is a copy, its -wal file may be missing");
 }
 
 void catalog_clear(struct catalog *catalog) {
@@ -322,10 +365,13 @@ void catalog_clear(struct catalog *catalog) {
     }
     free(table->name);
     free(table->collection);
+    free(table->source);
     ARRAY_CLOSE(table->columns);
     hash_table_close(&table->missing);
   }
   ARRAY_CLOSE(catalog->tables);
   declarations_close(&catalog->declarations);
   notes_close(&catalog->notes);
+  doubts_close(&catalog->doubts);
+  catalog->left_rows_n = 0;
 }

@@ -7,16 +7,34 @@
 #include "cmd/declarations/declarations.h"
 #include "cmd/sqlite/conversion.h"
 #include "cmd/sqlite/database.h"
+#include "cmd/sqlite/doubts.h"
 #include "cmd/sqlite/notes.h"
 #include "cmd/sqlite/sqlite.h"
+#include "cmd/sqlite/time_numbers.h"
+#include "cmd/sqlite/zones.h"
+
+struct time_extremes {
+  int64_t earliest_ms, latest_ms;
+  char latest_stored[64]; /* as the database has it; empty if there are no times */
+};
+
+void time_extremes_add(struct time_extremes *, int64_t ms, struct slice stored);
+
+/* The plan shows these for a column of times. Numbers become times only once their unit is known. */
+struct time_evidence {
+  struct time_extremes texts;
+  struct number_range numbers;
+  bool has_zero;
+};
 
 /* A summary of a column's values. A constant default counts as one of them. */
 struct value_summary {
-  unsigned types;         /* a set of enum sql_type */
-  double least, greatest; /* of the numbers other than 0; both are 0 without any */
-  bool has_zero, has_empty_text, has_huge_integer;
-  bool has_submillis[UNIT_JULIAN_DAYS + 1]; /* in that unit, an integer has digits beyond milliseconds */
-  bool has_invalid_id;                      /* the default does not count */
+  unsigned types; /* a set of enum sql_type */
+  struct number_summary numbers;
+  struct time_evidence evidence; /* the default does not count */
+  bool has_empty_text, has_huge_integer;
+  bool has_submillis[TIME_UNITS_N]; /* in that unit, an integer has digits beyond milliseconds */
+  bool has_invalid_id;              /* the default does not count */
 
   /* One value rules a reading out, so later ones need no test. */
   bool has_non_boolean, has_non_json, has_non_time, has_non_uuid;
@@ -24,8 +42,11 @@ struct value_summary {
   bool has_json_null, has_unversioned_uuid;
   /* Of the texts that are times. */
   bool has_full_time, has_bare_date, has_time_of_day, has_time_out_of_range, lacks_zone, has_ambiguous_time,
-      has_cut_time;
+      has_cut_time, has_shifted_time;
 };
+
+/* The option that names a column. */
+enum column_request { REQUEST_NONE, REQUEST_BOOLEANS, REQUEST_TIMES, REQUEST_TEXT, REQUEST_NUMBERS };
 
 struct sql_column {
   char *name, *type, *default_sql; /* owned; as declared; may be empty */
@@ -33,10 +54,12 @@ struct sql_column {
   bool is_not_null;
   bool is_reference; /* it is a whole foreign key */
   bool is_declared_boolean, is_declared_json;
-  enum conversion_kind requested; /* by --booleans or --times */
+  enum column_request request;
+  const struct zone *zone; /* of its times that have none */
 
   enum { DEFAULT_NONE, DEFAULT_CONSTANT, DEFAULT_NOW, DEFAULT_FORMULA } default_kind;
-  sqlite3_value *default_value; /* owned; of a constant */
+  enum { DEFAULT_IN_NO_ZONE, DEFAULT_IN_UTC, DEFAULT_IN_LOCAL_TIME } default_zone; /* if it writes text */
+  sqlite3_value *default_value;                                                    /* owned; of a constant */
   struct value_summary seen;
   struct conversion conversion;
   char *field;         /* owned; its name in the documents */
@@ -45,7 +68,10 @@ struct sql_column {
 
 struct sql_table {
   char *name, *collection; /* owned */
+  char *source;            /* owned; the SQL after FROM: its quoted name, or a subquery */
+  enum { STORED_BY_ROWID, STORED_BY_KEY, STORED_IN_SHADOW_TABLE } storage;
   ARRAY_OF(struct sql_column) columns;
+  bool has_computed_column; /* SQLite computes it while reading */
   int key_columns_n;
   const char *rowid;     /* a name that selects it, or NULL */
   struct sql_column *id; /* NULL: the ids are the rowids, or else count the rows in the key's order */
@@ -61,13 +87,15 @@ struct sql_table {
 struct catalog {
   struct database *db;
   const struct sqlite_options *options;
-  const struct csv_timezone *zone;
+  const struct zones *zones;
   uint8_t seed[JSON_SEED_BYTES];
 
   ARRAY_OF(struct sql_table) tables; /* the chosen ones, by name */
   struct declarations declarations;
   struct notes notes;
-  bool is_from_django;
+  struct doubts doubts;
+  uint64_t left_rows_n; /* of the tables that stay behind, where they can be counted */
+  bool is_from_django, is_from_core_data;
 };
 
 #define FOR_EACH_TABLE(table, catalog)                                                                       \
@@ -81,16 +109,43 @@ struct catalog {
 
 void catalog_read(struct catalog *);                           /* catalog.c */
 void evaluate_defaults(struct catalog *, struct sql_table *);  /* column_defaults.c */
-void summarize_values(struct catalog *, struct sql_table *);   /* column_types.c */
+void summarize_values(struct catalog *, struct sql_table *);   /* column_values.c */
 void choose_row_ids(struct catalog *, struct sql_table *);     /* rows.c */
 void name_fields(struct catalog *, struct sql_table *);        /* catalog.c */
 void choose_conversions(struct catalog *, struct sql_table *); /* column_types.c */
 void add_table_schema(struct catalog *, struct sql_table *);   /* table_schema.c */
 /* This step needs the earlier ones of all tables. */
 void add_constraints(struct catalog *, struct sql_table *); /* constraints.c */
+/* This step needs the user's answer about the zone. */
+void doubt_zones(struct catalog *); /* column_types.c */
+
+/* Appends the plan, apart from its doubts. */
+void catalog_append_plan(const struct catalog *, struct bytes *out); /* plan_text.c */
 
 /* Frees the results of the steps. They can then run again. */
 void catalog_clear(struct catalog *);
+
+/* ---- Options that name tables and columns: choices.c ---- */
+
+/* Returns true if --tables names the table. */
+bool table_is_named(struct catalog *, const char *name);
+/* Gives the columns their requests and zones. Fails for a name that no chosen table or column has. */
+void apply_choices(struct catalog *);
+/* Returns the option's name, without the dashes. */
+const char *request_option(enum column_request);
+/* Adds a table to a list for --tables. */
+void append_table_choice(const char *name, struct bytes *list);
+/* Appends --OPTION=TABLE.COLUMN as a word for a shell, with =ZONE unless that is NULL. */
+void append_column_option(const char *option, const struct sql_table *, const struct sql_column *,
+                          const char *zone, struct bytes *out);
+/* Adds a doubt, with the option that makes this request. */
+void advise_request(struct catalog *, enum doubt_topic, const struct sql_table *, const struct sql_column *,
+                    enum column_request);
+
+/* ---- Names. The caller frees them. ---- */
+
+char *collection_of_table(const char *name);
+char *field_of_column(const char *name);
 
 /* ---- Looking up. Like SQL, these ignore the case of names. ---- */
 
@@ -101,6 +156,8 @@ bool column_type_has(const struct sql_column *, const char *word);
 /* Returns the types that SQLite converts the column's values to, if it can. That is 0 for a BLOB or no type.
  */
 unsigned column_affinity(const struct sql_column *);
+/* Returns true if --text or --numbers has switched its conversion off. */
+bool column_is_kept(const struct sql_column *);
 /* Returns true if its field allows null. */
 bool column_is_nullable(const struct sql_table *, const struct sql_column *);
 

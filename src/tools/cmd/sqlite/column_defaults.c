@@ -17,11 +17,6 @@ static const char *const CONSTANT_WORDS[] = {
 static const char *const CLOCK_WORDS[] = {"CURRENT_TIMESTAMP", "datetime", "julianday", "strftime",
                                           "unixepoch",         "\"now\"",  NULL};
 
-static bool is_one_of(struct slice token, const char *const *words) {
-  while (*words != NULL && !slice_is_caseless(token, *words)) words++;
-  return *words != NULL;
-}
-
 /* Returns the value as the column would store it, or NULL if the expression fails. That is no error of the
  * import: this host's library may lack a function. */
 static sqlite3_value *evaluate(struct database *db, const struct sql_column *column, const char *expression) {
@@ -56,7 +51,8 @@ static void append_without_subseconds(const char *sql, struct bytes *out) {
   }
 }
 
-static bool is_now(struct database *db, const struct sql_column *column) {
+/* Also finds the zone that the default suggests. */
+static bool is_now(struct database *db, struct sql_column *column) {
   enum { ROUNDING_S = 2 };
   const time_t begin = time(NULL);
   struct bytes expression = {0};
@@ -65,13 +61,15 @@ static bool is_now(struct database *db, const struct sql_column *column) {
   bytes_close(&expression);
   if (result == NULL) return false;
   const struct sql_value value = sql_value_of(result);
-  struct sql_time parsed;
-  double ms = time_unit_to_ms(time_unit_of(value.number, value.number, value.type == SQL_REAL), value.number);
+  struct sql_time parsed = {0};
+  double ms = time_unit_to_ms(time_unit_of(value.number, value.number, value.type == SQL_REAL), &value);
   if (sql_read_time(value.text, &(struct csv_timezone){0}, &parsed) && parsed.is_full) ms = (double)parsed.ms;
   sqlite.value_free(result);
 
+  const bool is_local = strcasestr(column->default_sql, "'localtime'") != NULL;
+  if (parsed.lacks_zone) column->default_zone = is_local ? DEFAULT_IN_LOCAL_TIME : DEFAULT_IN_UTC;
   struct tm local = {0};
-  if (strcasestr(column->default_sql, "'localtime'") != NULL) localtime_r(&begin, &local);
+  if (is_local) localtime_r(&begin, &local);
   const double utc_s = ms / 1000 - (double)local.tm_gmtoff;
   return utc_s >= (double)(begin - ROUNDING_S) && utc_s <= (double)(time(NULL) + ROUNDING_S);
 }
@@ -85,9 +83,9 @@ static void evaluate_default(struct database *db, struct sql_column *column) {
     if (slice_is(token, "(") || slice_is(token, ")")) continue;
     last = token;
     tokens_n++;
-    if (is_one_of(token, CLOCK_WORDS))
+    if (sql_is_one_of(token, CLOCK_WORDS))
       uses_clock = true;
-    else if (sql_is_word(token) && !is_one_of(token, CONSTANT_WORDS))
+    else if (sql_is_word(token) && !sql_is_one_of(token, CONSTANT_WORDS))
       has_other_word = true;
   }
   if (tokens_n == 0 || (tokens_n == 1 && slice_is_caseless(last, "NULL"))) return;
@@ -95,7 +93,7 @@ static void evaluate_default(struct database *db, struct sql_column *column) {
     column->is_declared_boolean = true;
 
   column->default_kind = DEFAULT_FORMULA;
-  if (slice_is(last, column->default_sql) && sql_is_word(last) && !is_one_of(last, LITERALS)) {
+  if (slice_is(last, column->default_sql) && sql_is_word(last) && !sql_is_one_of(last, LITERALS)) {
     /* A lone name is a string, as in DEFAULT "open". */
     struct bytes string = {0};
     char *text = sql_unquote(last);

@@ -1,112 +1,14 @@
 /* Chooses each column's conversion. SQLite lets a column hold any value, so its declaration only suggests a
- * conversion, and one pass over the table shows whether all values fit. */
-#include "cmd/sqlite/rows.h"
+ * conversion, and the summary of its values shows whether all of them fit. */
+#include "cmd/sqlite/catalog.h"
 
 #include <math.h>
 #include <strings.h>
 
-/* ---- The values ---- */
-
-static void see_number(struct value_summary *seen, const struct sql_value *value) {
-  seen->has_zero |= value->number == 0;
-  if (value->number == 0) return;
-  if (seen->least == 0 || value->number < seen->least) seen->least = value->number;
-  if (seen->greatest == 0 || value->number > seen->greatest) seen->greatest = value->number;
-  if (value->type != SQL_INTEGER) return;
-  seen->has_huge_integer |= fabs(value->number) > (double)COUNTER_MAX;
-  seen->has_submillis[UNIT_MICROSECONDS] |= value->integer % 1000 != 0;
-  seen->has_submillis[UNIT_NANOSECONDS] |= value->integer % 1000000 != 0;
-}
-
-/* The next three return false if the value does not fit. */
-
-static bool see_time(struct sql_column *column, const struct sql_value *value) {
-  struct value_summary *seen = &column->seen;
-  struct sql_time time;
-  if (value->type & SQL_BYTES) return false;
-  if (value->text.n == 0) return true; /* numbers are judged together, once their unit is known */
-  if (!sql_read_time(value->text, column->conversion.zone, &time)) return false;
-  seen->has_full_time |= time.is_full;
-  seen->has_bare_date |= !time.is_full;
-  seen->has_time_of_day |= !time.is_midnight;
-  seen->has_time_out_of_range |= !time_ms_is_in_range((double)time.ms);
-  seen->lacks_zone |= time.lacks_zone;
-  seen->has_ambiguous_time |= time.is_ambiguous;
-  seen->has_cut_time |= time.is_cut;
-  return true;
-}
-
-static bool see_json(const struct catalog *catalog, struct sql_column *column,
-                     const struct sql_value *value) {
-  if (value->type & SQL_NUMBERS) return column->is_declared_json;
-  if (value->type != SQL_TEXT || !json_check(value->text, catalog->seed, &(struct json_error){0}))
-    return false;
-  const struct slice json = json_trim(value->text);
-  column->seen.has_json_null |= json_type(json) == JSON_NULL;
-  if (json_type(json) < JSON_ARRAY) return column->is_declared_json;
-  struct json_skip skip = {0};
-  const char *at = json.at;
-  json_skip(&skip, &at, json.at + json.n);
-  return skip.levels_max < JSON_DEPTH_MAX; /* the document adds a level */
-}
-
-static bool see_uuid(struct value_summary *seen, const struct sql_value *value) {
-  enum { VERSION_AT = 12, VARIANT_AT = 16 }; /* RFC 9562, section 4 */
-  if (!sql_is_bare_uuid(value)) return false;
-  if (strchr("12345678", value->text.at[VERSION_AT]) == NULL ||
-      strchr("89abAB", value->text.at[VARIANT_AT]) == NULL)
-    seen->has_unversioned_uuid = true;
-  return true;
-}
-
-static void see_value(const struct catalog *catalog, struct sql_column *column,
-                      const struct sql_value *value) {
-  struct value_summary *seen = &column->seen;
-  seen->types |= value->type;
-  if (value->type == SQL_NULL) return;
-  if (value->type & SQL_NUMBERS) see_number(seen, value);
-  seen->has_empty_text |= value->type == SQL_TEXT && value->text.n == 0;
-  seen->has_non_boolean = seen->has_non_boolean || !sql_read_boolean(value, &(bool){false});
-  seen->has_non_time = seen->has_non_time || !see_time(column, value);
-  seen->has_non_json = seen->has_non_json || !see_json(catalog, column, value);
-  seen->has_non_uuid = seen->has_non_uuid || !see_uuid(seen, value);
-}
-
-static bool is_valid_id(const struct sql_value *value) {
-  enum { BLOB_BYTES_MAX = DOCUMENT_ID_BYTES_MAX / 4 * 3 }; /* before base64 */
-  if (value->type == SQL_BLOB) return value->text.n > 0 && value->text.n <= BLOB_BYTES_MAX;
-  return value->type == SQL_INTEGER || (value->type == SQL_TEXT && document_id_is_valid(value->text));
-}
-
-void summarize_values(struct catalog *catalog, struct sql_table *table) {
-  /* A field has its name and text, perhaps all in escapes, or else a number or a time. */
-  enum { ESCAPE_BYTES = 6, FIELD_BYTES_MAX = 32 };
-  uint64_t fixed_bytes = FIELD_BYTES_MAX;
-  FOR_EACH_COLUMN (column, table) {
-    fixed_bytes += FIELD_BYTES_MAX + ESCAPE_BYTES * strlen(column->name);
-    if (column->default_kind != DEFAULT_CONSTANT) continue;
-    const struct sql_value value = sql_value_of(column->default_value);
-    see_value(catalog, column, &value);
-  }
-  const struct sql_column *candidate = candidate_for_id(table);
-  for (sqlite3_stmt *row = select_rows(catalog->db, table); database_next(catalog->db, &row);
-       table->rows_n++) {
-    uint64_t bytes = fixed_bytes;
-    FOR_EACH_COLUMN (column, table) {
-      const struct sql_value value = value_in_row(row, table, column);
-      see_value(catalog, column, &value);
-      if (column == candidate && !is_valid_id(&value)) column->seen.has_invalid_id = true;
-      bytes += ESCAPE_BYTES * value.text.n;
-    }
-    table->bytes_max += bytes;
-    if (bytes > table->row_bytes_max) table->row_bytes_max = bytes;
-  }
-}
-
-/* ---- The choice ---- */
+/* ---- The rules ---- */
 
 static bool has_time_type(const struct sql_column *column) {
-  return column->requested == CONVERT_TIME || column_type_has(column, "DATETIME") ||
+  return column->request == REQUEST_TIMES || column_type_has(column, "DATETIME") ||
          column_type_has(column, "TIMESTAMP");
 }
 
@@ -133,21 +35,59 @@ static bool holds_dates(const struct sql_column *column) {
          !(seen->types & SQL_NUMBERS);
 }
 
-static bool holds_times(const struct sql_column *column) {
+static bool all_fit_times(const struct sql_column *column) {
+  const struct value_summary *seen = &column->seen;
+  const struct number_range *numbers = &seen->numbers.all;
+  return !seen->has_non_time && !seen->has_time_out_of_range &&
+         time_ms_is_in_range(time_unit_to_ms(column->conversion.unit, &numbers->least)) &&
+         time_ms_is_in_range(time_unit_to_ms(column->conversion.unit, &numbers->greatest));
+}
+
+/* Returns true if all numbers other than 0 are integers, and Unix times from `begin_ms` to before `end_ms`.
+ */
+static bool has_integers_within(const struct sql_column *column, double begin_ms, double end_ms) {
+  const struct number_summary *numbers = &column->seen.numbers;
+  const enum time_unit unit = column->conversion.unit;
+  return !numbers->has_real && unit != UNIT_JULIAN_DAYS &&
+         time_unit_to_ms(unit, &numbers->all.least) >= begin_ms &&
+         time_unit_to_ms(unit, &numbers->all.greatest) < end_ms;
+}
+
+static bool looks_like_times(const struct sql_column *column) {
   static const double plausible_min_ms = 1e11, plausible_max_ms = 1e13; /* the years 1973 and 2286 */
   const struct value_summary *seen = &column->seen;
-  const double least_ms = time_unit_to_ms(column->conversion.unit, seen->least),
-               greatest_ms = time_unit_to_ms(column->conversion.unit, seen->greatest);
-  if (seen->has_non_time || seen->has_time_out_of_range || !time_ms_is_in_range(least_ms) ||
-      !time_ms_is_in_range(greatest_ms))
-    return false;
+  if (!all_fit_times(column)) return false;
   if (has_time_type(column) || column->default_kind == DEFAULT_NOW) return true;
   if (seen->types & SQL_NUMBERS)
-    return (has_time_name(column) || has_date_type(column)) && !(seen->types & SQL_REAL) &&
-           least_ms >= plausible_min_ms && greatest_ms < plausible_max_ms;
+    return (has_time_name(column) || has_date_type(column)) &&
+           has_integers_within(column, plausible_min_ms, plausible_max_ms);
   if (seen->types & SQL_TEXT) return seen->has_full_time && (!seen->has_bare_date || has_date_type(column));
   /* A deleted_at that has no value yet gets the same type as the created_at beside it. */
   return has_time_name(column) && column_affinity(column) == SQL_INTEGER;
+}
+
+/* Returns true, and the reason, if the column's numbers would become wrong times. */
+static bool find_objection(const struct catalog *catalog, const struct sql_column *column,
+                           enum doubt_topic *reason) {
+  const struct number_summary *numbers = &column->seen.numbers;
+  const enum time_unit unit = column->conversion.unit;
+  if (!(column->seen.types & SQL_NUMBERS) || column->request == REQUEST_TIMES) return false;
+  /* Core Data's own columns begin with Z. The application may have added tables with Unix times. */
+  if (catalog->is_from_core_data && (column->name[0] == 'Z' || !numbers->is_recent[unit]))
+    *reason = DOUBT_CORE_DATA;
+  else if (number_summary_has_notation(numbers, NOTATION_TICKS))
+    *reason = DOUBT_TICKS;
+  else if (number_summary_has_notation(numbers, NOTATION_SPREADSHEET_DAYS))
+    *reason = DOUBT_SPREADSHEET_DAYS;
+  else if (number_summary_has_notation(numbers, NOTATION_DIGITS))
+    *reason = DOUBT_DIGITS;
+  else if (number_summary_has_mixed_units(numbers))
+    *reason = DOUBT_MIXED_UNITS;
+  else if (unit == UNIT_JULIAN_DAYS && numbers->has_zero)
+    *reason = DOUBT_JULIAN_ZERO;
+  else
+    return false;
+  return true;
 }
 
 /* An MD5 hash has 32 digits too, so the type or the digits for version and variant must agree. */
@@ -158,6 +98,8 @@ static bool holds_bare_uuids(const struct sql_column *column) {
           column_type_has(column, "UUID"));
 }
 
+/* ---- What the plan says ---- */
+
 static void note(struct catalog *catalog, const struct sql_table *table, const struct sql_column *column,
                  enum note_topic topic) {
   notes_add(&catalog->notes, topic, table->collection, "%s", column->field);
@@ -165,15 +107,55 @@ static void note(struct catalog *catalog, const struct sql_table *table, const s
 
 static void note_times(struct catalog *catalog, const struct sql_table *table,
                        const struct sql_column *column) {
-  static const enum note_topic units[] = {NOTE_SECONDS, NOTE_MILLISECONDS, NOTE_MICROSECONDS,
-                                          NOTE_NANOSECONDS, NOTE_JULIAN_DAYS};
   const struct value_summary *seen = &column->seen;
-  note(catalog, table, column, seen->types & SQL_NUMBERS ? units[column->conversion.unit] : NOTE_TIMES);
   if (seen->has_cut_time || seen->has_submillis[column->conversion.unit])
     note(catalog, table, column, NOTE_CUT_TIMES);
   if (seen->types & SQL_REAL) note(catalog, table, column, NOTE_ROUNDED_TIMES);
   if (seen->has_ambiguous_time) note(catalog, table, column, NOTE_AMBIGUOUS_TIMES);
   if (seen->has_empty_text) note(catalog, table, column, NOTE_EMPTY_TIMES);
+  if (column->conversion.unit == UNIT_JULIAN_DAYS && seen->numbers.has_zero)
+    note(catalog, table, column, NOTE_ZERO_TIMES);
+}
+
+/* The user has decided about a column that --times names. */
+static void doubt_times(struct catalog *catalog, const struct sql_table *table,
+                        const struct sql_column *column) {
+  const struct number_summary *numbers = &column->seen.numbers;
+  const bool is_declared =
+      has_time_type(column) || has_date_type(column) || column->default_kind == DEFAULT_NOW;
+  const bool has_only_text = (column->seen.types & (SQL_TEXT | SQL_NUMBERS)) == SQL_TEXT;
+  if (column->request == REQUEST_TIMES) return;
+  if (number_summary_has_never(numbers))
+    advise_request(catalog, DOUBT_NEVER, table, column, REQUEST_NUMBERS);
+  else if (numbers->all.least.number != 0 && !numbers->is_recent[column->conversion.unit])
+    advise_request(catalog, DOUBT_UNUSUAL_TIMES, table, column, REQUEST_NUMBERS);
+  else if (!is_declared)
+    advise_request(catalog, DOUBT_GUESSED_TIMES, table, column,
+                   has_only_text ? REQUEST_TEXT : REQUEST_NUMBERS);
+}
+
+/* The default shows the zone of the rows that have taken it. A zone for this very column overrules that. */
+static void doubt_zone(struct catalog *catalog, const struct sql_table *table,
+                       const struct sql_column *column) {
+  const struct zone *zone = column->zone;
+  if (column->conversion.kind != CONVERT_TIME || !column->seen.lacks_zone) return;
+  if (zone->name == NULL || zone->column != NULL) return;
+  struct bytes option = {0};
+  if (column->default_zone == DEFAULT_IN_UTC && column->seen.has_shifted_time) {
+    append_column_option("timezone", table, column, "UTC", &option);
+    doubts_add(&catalog->doubts, DOUBT_UTC_DEFAULT, bytes_text(&option));
+  } else if (column->default_zone == DEFAULT_IN_LOCAL_TIME && zone_is_utc(zone)) {
+    char *local = zone_suggest_local();
+    append_column_option("timezone", table, column, local, &option);
+    doubts_add(&catalog->doubts, DOUBT_LOCAL_DEFAULT, bytes_text(&option));
+    free(local);
+  }
+  bytes_close(&option);
+}
+
+void doubt_zones(struct catalog *catalog) {
+  FOR_EACH_TABLE (table, catalog)
+    FOR_EACH_COLUMN (column, table) doubt_zone(catalog, table, column);
 }
 
 static void note_unconverted(struct catalog *catalog, const struct sql_table *table,
@@ -182,7 +164,8 @@ static void note_unconverted(struct catalog *catalog, const struct sql_table *ta
   if (seen->types & SQL_BLOB) note(catalog, table, column, NOTE_BLOBS);
   if (seen->types & SQL_INVALID_TEXT) note(catalog, table, column, NOTE_INVALID_TEXTS);
   if ((seen->types & SQL_NUMBERS) && (seen->types & SQL_STRINGS)) note(catalog, table, column, NOTE_MIXED);
-  if (isinf(seen->least) || isinf(seen->greatest)) note(catalog, table, column, NOTE_INFINITIES);
+  if (isinf(seen->numbers.all.least.number) || isinf(seen->numbers.all.greatest.number))
+    note(catalog, table, column, NOTE_INFINITIES);
   if (seen->has_huge_integer) note(catalog, table, column, NOTE_HUGE_INTEGERS);
 }
 
@@ -192,21 +175,58 @@ static void suggest_conversion(struct catalog *catalog, const struct sql_table *
   static const double recent_min_ms = 1e12, recent_max_ms = 4e12; /* the years 2001 and 2096 */
   const struct value_summary *seen = &column->seen;
   if (catalog->is_from_django || (seen->types & ~(unsigned)SQL_NULL) != SQL_INTEGER) return;
-  if (!seen->has_non_boolean && seen->has_zero && seen->greatest == 1)
-    notes_add(&catalog->notes, NOTE_POSSIBLE_BOOLEANS, NULL, "%s.%s", table->collection, column->field);
-  if (time_unit_to_ms(column->conversion.unit, seen->least) >= recent_min_ms &&
-      time_unit_to_ms(column->conversion.unit, seen->greatest) < recent_max_ms)
-    notes_add(&catalog->notes, NOTE_POSSIBLE_TIMES, NULL, "%s.%s", table->collection, column->field);
+  if (!seen->has_non_boolean && seen->numbers.has_zero && seen->numbers.all.greatest.number == 1)
+    advise_request(catalog, DOUBT_POSSIBLE_BOOLEANS, table, column, REQUEST_BOOLEANS);
+  const double end_ms = number_summary_has_never(&seen->numbers) ? INFINITY : recent_max_ms;
+  if (has_integers_within(column, recent_min_ms, end_ms))
+    advise_request(catalog, DOUBT_POSSIBLE_TIMES, table, column, REQUEST_TIMES);
+}
+
+/* ---- The choice ---- */
+
+static void convert_uuids(struct catalog *catalog, const struct sql_table *table, struct sql_column *column) {
+  if (catalog->options->uuid_hyphens) {
+    column->conversion.kind = CONVERT_UUID;
+    note(catalog, table, column, NOTE_UUIDS);
+    return;
+  }
+  note(catalog, table, column, NOTE_BARE_UUIDS);
+  if (catalog->doubts.options[DOUBT_BARE_UUIDS].n == 0)
+    doubts_add(&catalog->doubts, DOUBT_BARE_UUIDS, "--uuid-hyphens");
+}
+
+/* Converts the column to times if it has some, and otherwise says why it stays as it is. */
+static void convert_times(struct catalog *catalog, const struct sql_table *table, struct sql_column *column) {
+  enum doubt_topic reason;
+  const bool has_objection = all_fit_times(column) && find_objection(catalog, column, &reason);
+  if (looks_like_times(column) && !has_objection) {
+    column->conversion.kind = CONVERT_TIME;
+    note_times(catalog, table, column);
+    doubt_times(catalog, table, column);
+    return;
+  }
+  note_unconverted(catalog, table, column);
+  if (has_objection && (looks_like_times(column) || has_date_type(column) ||
+                        (has_time_name(column) && reason == DOUBT_MIXED_UNITS))) {
+    advise_request(catalog, reason, table, column, REQUEST_TIMES);
+    return;
+  }
+  if (column->is_declared_boolean || column->is_declared_json || has_time_type(column) ||
+      has_date_type(column))
+    note(catalog, table, column, NOTE_MISFITS);
+  suggest_conversion(catalog, table, column);
 }
 
 static void choose_conversion(struct catalog *catalog, const struct sql_table *table,
                               struct sql_column *column) {
   const struct value_summary *seen = &column->seen;
   struct conversion *conversion = &column->conversion;
-  conversion->unit = time_unit_of(seen->least, seen->greatest, seen->types & SQL_REAL);
-  if (holds_bare_uuids(column)) {
-    if (catalog->options->uuid_hyphens) conversion->kind = CONVERT_UUID;
-    note(catalog, table, column, catalog->options->uuid_hyphens ? NOTE_UUIDS : NOTE_BARE_UUIDS);
+  conversion->unit = number_summary_unit(&seen->numbers);
+  if (column_is_kept(column)) {
+    note(catalog, table, column, NOTE_KEPT);
+    note_unconverted(catalog, table, column);
+  } else if (holds_bare_uuids(column)) {
+    convert_uuids(catalog, table, column);
   } else if (column == table->id || column->is_reference) {
     note_unconverted(catalog, table, column); /* both sides of a reference must keep their spelling */
   } else if (column->is_declared_boolean && !seen->has_non_boolean) {
@@ -215,27 +235,35 @@ static void choose_conversion(struct catalog *catalog, const struct sql_table *t
   } else if (holds_json(catalog, column)) {
     conversion->kind = CONVERT_JSON;
     note(catalog, table, column, NOTE_JSON);
+    if (!column->is_declared_json) advise_request(catalog, DOUBT_GUESSED_JSON, table, column, REQUEST_TEXT);
   } else if (holds_dates(column)) {
     conversion->kind = CONVERT_DATE;
     note(catalog, table, column, NOTE_DATES);
     if (seen->has_empty_text) note(catalog, table, column, NOTE_EMPTY_TIMES);
-  } else if (holds_times(column)) {
-    conversion->kind = CONVERT_TIME;
-    note_times(catalog, table, column);
   } else {
-    if (column->is_declared_boolean || column->is_declared_json || has_time_type(column) ||
-        has_date_type(column))
-      note(catalog, table, column, NOTE_MISFITS);
-    note_unconverted(catalog, table, column);
-    suggest_conversion(catalog, table, column);
+    convert_times(catalog, table, column);
   }
-  if (column->requested != CONVERT_NOTHING && column->requested != conversion->kind)
+}
+
+/* Fails if an option for this column has had no effect. */
+static void check_requests(struct catalog *catalog, const struct sql_table *table,
+                           const struct sql_column *column) {
+  const enum conversion_kind kind = column->conversion.kind;
+  if ((column->request == REQUEST_BOOLEANS && kind != CONVERT_BOOLEAN) ||
+      (column->request == REQUEST_TIMES && kind != CONVERT_TIME))
     database_fail(catalog->db, "--%s cannot convert the column \"%s\", since %s",
-                  column->requested == CONVERT_TIME ? "times" : "booleans", column->name,
+                  request_option(column->request), column->name,
                   column == table->id || column->is_reference ? "it holds ids"
                                                               : "a value or its default does not fit");
+  if (column->zone->column != NULL && kind != CONVERT_TIME && !column_is_kept(column))
+    database_fail(catalog->db,
+                  "--timezone names the column \"%s\", which does not become times. Leave its zone out",
+                  column->name);
 }
 
 void choose_conversions(struct catalog *catalog, struct sql_table *table) {
-  FOR_EACH_COLUMN (column, table) choose_conversion(catalog, table, column);
+  FOR_EACH_COLUMN (column, table) {
+    choose_conversion(catalog, table, column);
+    check_requests(catalog, table, column);
+  }
 }

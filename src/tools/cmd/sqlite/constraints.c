@@ -1,5 +1,6 @@
 /* Declares a table's indexes and references, and notes those that Coracle cannot express. A collection has
  * room for few indexes, so unique ones come first, then those of references, and then the others. */
+#include "cmd/sqlite/index_sql.h"
 #include "cmd/sqlite/rows.h"
 #include "filter/query.h"
 #include "store/field_index.h"
@@ -18,6 +19,7 @@ struct sql_index {
   struct bytes title;   /* owned; in the plan */
   const char *obstacle; /* why it is left behind, or NULL */
   bool is_unique;
+  bool needs_check; /* SQLite's index does not prove that the documents are unique */
   bool has_nocase, has_binary, has_other_collation; /* among the columns that can hold text */
 };
 
@@ -70,17 +72,32 @@ static void add_column(struct sql_index *index, struct sql_column *column, const
     index->has_other_collation = true;
 }
 
-static void read_index(struct constraints *c, const char *name, bool is_unique, bool is_partial) {
+/* Coracle's unique indexes skip nulls, and can ignore case as SQLite's lower() does. So they can stand for
+ * some with a condition or an expression. `sql` is the CREATE INDEX, or empty. */
+static void read_index(struct constraints *c, const char *name, const char *sql, bool is_unique,
+                       bool is_partial) {
+  enum { POSITION, COLUMN, COLLATION };
   struct database *db = c->catalog->db;
-  struct sql_index index = {.is_unique = is_unique, .obstacle = is_partial ? "partial" : NULL};
-  const char *sql = "SELECT cid, coll FROM pragma_index_xinfo(%Q) WHERE key ORDER BY seqno";
-  for (sqlite3_stmt *row = database_query(db, sql, name); database_next(db, &row);) {
-    const int64_t position = sqlite.column_int64(row, 0);
-    if (position >= 0 && position < c->table->columns.n)
-      add_column(&index, &c->table->columns.at[position], database_text(row, 1));
+  struct sql_index index = {.is_unique = is_unique, .needs_check = is_partial};
+  const char *keys = "SELECT seqno, cid, coll FROM pragma_index_xinfo(%Q) WHERE key ORDER BY seqno";
+  for (sqlite3_stmt *row = database_query(db, keys, name); database_next(db, &row);) {
+    const int64_t position = sqlite.column_int64(row, COLUMN);
+    if (position >= 0 && position < c->table->columns.n) {
+      add_column(&index, &c->table->columns.at[position], database_text(row, COLLATION));
+      continue;
+    }
+    struct sql_column *folded =
+        index_sql_folded_column(c->table, sql, (size_t)sqlite.column_int64(row, POSITION));
+    index.needs_check = true;
+    if (is_unique && folded != NULL)
+      add_column(&index, folded, "NOCASE");
     else
       index.obstacle = "expression";
   }
+  if (is_partial && index.obstacle == NULL &&
+      !(is_unique && index_sql_only_skips_nulls(c->table, sql, index.columns, index.n)))
+    index.obstacle = "partial";
+  for (size_t i = 0; i < index.n; i++) index.needs_check |= conversion_may_merge_values(db, index.columns[i]);
   /* The user knows an index by its name, unless SQLite has made that up. */
   if (strstr(name, "sqlite_autoindex_") != name) {
     index.title.n = 0;
@@ -115,7 +132,7 @@ static const char *carry_index(struct constraints *c, struct sql_index *index) {
 
   const bool is_caseless = index->has_nocase && !index->has_binary && !index->has_other_collation;
   if (is_caseless || !is_id) {
-    if (conversions_make_duplicates(c->catalog->db, c->table, index->columns, index->n, is_caseless))
+    if (index->needs_check && has_duplicates(c->catalog->db, c->table, index->columns, index->n, is_caseless))
       return "converted values are equal";
     if (!declare_index(c, name, is_caseless ? UNIQUE_CASELESS : UNIQUE_EXACT)) return NO_ROOM;
   }
@@ -217,10 +234,13 @@ static void carry_references(struct constraints *c) {
 
 void add_constraints(struct catalog *catalog, struct sql_table *table) {
   struct constraints c = {.catalog = catalog, .table = table, .first = catalog->declarations.items.n};
-  const char *sql =
-      "SELECT name, \"unique\", partial FROM pragma_index_list(%Q) ORDER BY origin <> 'pk', seq DESC";
+  enum { NAME, SQL, IS_UNIQUE, IS_PARTIAL };
+  const char *sql = "SELECT list.name, sql, \"unique\", partial FROM pragma_index_list(%Q) AS list "
+                    "LEFT JOIN sqlite_schema AS stored ON stored.type = 'index' AND stored.name = list.name "
+                    "ORDER BY origin <> 'pk', seq DESC";
   for (sqlite3_stmt *row = database_query(catalog->db, sql, table->name); database_next(catalog->db, &row);)
-    read_index(&c, database_text(row, 0), sqlite.column_int64(row, 1) != 0, sqlite.column_int64(row, 2) != 0);
+    read_index(&c, database_text(row, NAME), database_text(row, SQL),
+               sqlite.column_int64(row, IS_UNIQUE) != 0, sqlite.column_int64(row, IS_PARTIAL) != 0);
   /* Serial ids and references would bring their indexes anyway. Here they count towards the limits. */
   if (table->is_serial) declare_index(&c, "id", UNIQUE_NONE);
   carry_indexes(&c, true);

@@ -83,13 +83,19 @@ bool sql_read_time(struct slice text, const struct csv_timezone *zone, struct sq
                             .is_cut = date.is_cut};
   if (time->lacks_zone)
     time->is_ambiguous = !csv_timezone_find_offset(zone, day_s + date.time_ms / 1000, &date.offset_s);
+  time->is_shifted = time->lacks_zone && date.offset_s != 0;
   time->ms = (day_s - date.offset_s) * 1000 + date.time_ms;
   return true;
 }
 
+static double scale_to_ms(enum time_unit unit, double number) {
+  static const double unit_ms[] = {1e3, 1, 1e-3, 1e-6, 1e3 * DAY_S}, julian_day_of_1970 = 2440587.5;
+  return (unit == UNIT_JULIAN_DAYS ? number - julian_day_of_1970 : number) * unit_ms[unit];
+}
+
 enum time_unit time_unit_of(double least, double greatest, bool has_reals) {
-  if (has_reals && time_ms_is_in_range(time_unit_to_ms(UNIT_JULIAN_DAYS, least)) &&
-      time_ms_is_in_range(time_unit_to_ms(UNIT_JULIAN_DAYS, greatest)))
+  if (has_reals && time_ms_is_in_range(scale_to_ms(UNIT_JULIAN_DAYS, least)) &&
+      time_ms_is_in_range(scale_to_ms(UNIT_JULIAN_DAYS, greatest)))
     return UNIT_JULIAN_DAYS;
   const double magnitude = -least > greatest ? -least : greatest;
   if (magnitude < 1e11) return UNIT_SECONDS;
@@ -97,21 +103,20 @@ enum time_unit time_unit_of(double least, double greatest, bool has_reals) {
   return magnitude < 1e17 ? UNIT_MICROSECONDS : UNIT_NANOSECONDS;
 }
 
-double time_unit_to_ms(enum time_unit unit, double number) {
-  static const double unit_ms[] = {1e3, 1, 1e-3, 1e-6, 1e3 * DAY_S}, julian_day_of_1970 = 2440587.5;
-  return (unit == UNIT_JULIAN_DAYS ? number - julian_day_of_1970 : number) * unit_ms[unit];
+double time_unit_to_ms(enum time_unit unit, const struct sql_value *number) {
+  /* A double lacks the digits for the small units. */
+  if (number->type == SQL_INTEGER && unit == UNIT_MICROSECONDS)
+    return (double)calendar_divide(number->integer, 1000);
+  if (number->type == SQL_INTEGER && unit == UNIT_NANOSECONDS)
+    return (double)calendar_divide(number->integer, 1000000);
+  return scale_to_ms(unit, number->number);
 }
 
-static int64_t ms_of(const struct conversion *conversion, const struct sql_value *value) {
+int64_t conversion_to_ms(const struct conversion *conversion, const struct sql_value *value) {
   struct sql_time time;
   if (sql_read_time(value->text, conversion->zone, &time)) return time.ms;
-  /* A double lacks the digits for the small units. */
-  if (value->type == SQL_INTEGER && conversion->unit == UNIT_MICROSECONDS)
-    return calendar_divide(value->integer, 1000);
-  if (value->type == SQL_INTEGER && conversion->unit == UNIT_NANOSECONDS)
-    return calendar_divide(value->integer, 1000000);
   /* A fraction is rounded, since .123 may be stored as .12299. */
-  const double ms = time_unit_to_ms(conversion->unit, value->number);
+  const double ms = time_unit_to_ms(conversion->unit, value);
   return (int64_t)(ms < 0 ? ms - 0.5 : ms + 0.5);
 }
 
@@ -164,12 +169,18 @@ static void append_unconverted(const struct sql_value *value, struct bytes *out)
     append_base64(value->text, out);
 }
 
+/* Applications write '' or 0 for a missing time. In the other units, 0 is the beginning of 1970. */
+static bool is_missing_time(const struct conversion *conversion, const struct sql_value *value) {
+  if (conversion->kind != CONVERT_DATE && conversion->kind != CONVERT_TIME) return false;
+  if (value->type & SQL_NUMBERS) return conversion->unit == UNIT_JULIAN_DAYS && value->number == 0;
+  return value->text.n == 0;
+}
+
 void conversion_append(const struct conversion *conversion, const struct sql_value *value,
                        struct bytes *out) {
-  const bool is_temporal = conversion->kind == CONVERT_DATE || conversion->kind == CONVERT_TIME;
   const char *text = value->text.at;
   bool is_true;
-  if (value->type == SQL_NULL || (is_temporal && value->type == SQL_TEXT && value->text.n == 0)) {
+  if (value->type == SQL_NULL || is_missing_time(conversion, value)) {
     bytes_append_string(out, "null");
   } else if (conversion->kind == CONVERT_BOOLEAN && sql_read_boolean(value, &is_true)) {
     bytes_append_string(out, is_true ? "true" : "false");
@@ -180,7 +191,7 @@ void conversion_append(const struct conversion *conversion, const struct sql_val
   } else if (conversion->kind == CONVERT_DATE) {
     name_quote((struct slice){text, smaller_of(value->text.n, DATE_BYTES)}, out);
   } else if (conversion->kind == CONVERT_TIME) {
-    bytes_append_string(out, UTC_TEXT(ms_of(conversion, value), "\"YYYY-MM-DDThh:mm:ss.fffZ\""));
+    bytes_append_string(out, UTC_TEXT(conversion_to_ms(conversion, value), "\"YYYY-MM-DDThh:mm:ss.fffZ\""));
   } else if (conversion->kind == CONVERT_UUID && sql_is_bare_uuid(value)) {
     bytes_printf(out, "\"%.8s-%.4s-%.4s-%.4s-%.12s\"", text, text + 8, text + 12, text + 16, text + 20);
   } else {

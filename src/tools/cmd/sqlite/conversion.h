@@ -27,7 +27,14 @@ struct sql_value {
   struct slice text; /* also of a blob; lives as long as SQLite's value */
 };
 
-enum time_unit { UNIT_SECONDS, UNIT_MILLISECONDS, UNIT_MICROSECONDS, UNIT_NANOSECONDS, UNIT_JULIAN_DAYS };
+enum time_unit {
+  UNIT_SECONDS,
+  UNIT_MILLISECONDS,
+  UNIT_MICROSECONDS,
+  UNIT_NANOSECONDS,
+  UNIT_JULIAN_DAYS,
+  TIME_UNITS_N
+};
 
 enum conversion_kind {
   CONVERT_NOTHING,
@@ -49,6 +56,7 @@ struct sql_time {
   bool is_full;     /* the text has a time of day */
   bool is_midnight; /* as it is written */
   bool lacks_zone;
+  bool is_shifted;   /* it lacks a zone, and was not read as UTC */
   bool is_ambiguous; /* a change of the clocks has skipped or repeated it */
   bool is_cut;       /* it has digits beyond milliseconds */
 };
@@ -61,10 +69,12 @@ bool sql_is_bare_uuid(const struct sql_value *);
 
 /* Returns the unit of times that lie between these numbers. */
 enum time_unit time_unit_of(double least, double greatest, bool has_reals);
-double time_unit_to_ms(enum time_unit, double number);
+double time_unit_to_ms(enum time_unit, const struct sql_value *number);
 /* Returns true for the years 1 to 9999. */
 bool time_ms_is_in_range(double ms);
 
+/* Returns the time that a value becomes, in milliseconds since 1970. It must be in range. */
+int64_t conversion_to_ms(const struct conversion *, const struct sql_value *);
 /* Appends the value as JSON. It must fit the conversion. */
 void conversion_append(const struct conversion *, const struct sql_value *, struct bytes *out);
 

@@ -143,9 +143,32 @@ int64_t database_number(struct database *db, sqlite3_stmt *statement) {
   return number;
 }
 
+int64_t database_try_count(struct database *db, const char *table) {
+  if (db->error.n > 0) return -1;
+  const int64_t rows_n = database_number(db, database_query(db, "SELECT count(*) FROM \"%w\"", table));
+  if (db->error.n == 0 || import_is_interrupted()) return rows_n;
+  db->error.n = 0;
+  return -1;
+}
+
 const char *database_text(sqlite3_stmt *row, int column) {
   const char *text = (const char *)sqlite.column_text(row, column);
   return text != NULL ? text : "";
+}
+
+/* ---- The application's collations ---- */
+
+static int compare_bytes(void *context, int a_n, const void *a, int b_n, const void *b) {
+  struct database *db = context;
+  db->stand_in_comparisons_n++;
+  return slice_compare((struct slice){a, (size_t)a_n}, (struct slice){b, (size_t)b_n});
+}
+
+/* SQLite opens no index, and no table WITHOUT ROWID, unless it knows the key's collation. The stand-in has
+ * another order, so a query may scan such a key, but must not look text up in it. */
+static void add_stand_in(void *db, sqlite3 *connection, int encoding, const char *name) {
+  (void)encoding;
+  sqlite.create_collation(connection, name, SQLITE_UTF8, db, compare_bytes);
 }
 
 /* ---- Opening and closing ---- */
@@ -191,11 +214,14 @@ bool database_open(struct database *db, const char *path) {
   const int result = sqlite.open_v2(bytes_text(&uri), &db->connection, flags, NULL);
   bytes_close(&uri);
   if (result != SQLITE_OK) return fail_as_library(db);
+  sqlite.collation_needed(db->connection, db, add_stand_in);
 
   /* The transaction's first read fixes its moment. */
   sqlite.busy_timeout(db->connection, LOCK_WAIT_MS);
   database_number(db, database_query(db, "BEGIN"));
   database_number(db, database_query(db, "SELECT count(*) FROM sqlite_schema"));
+  db->is_utf16 =
+      database_number(db, database_query(db, "SELECT encoding <> 'UTF-8' FROM pragma_encoding")) != 0;
   /* SQLite notices missing pages, but fills an incomplete one with zeros. */
   const int64_t page_bytes = database_number(db, database_query(db, "PRAGMA page_size"));
   if (page_bytes > 0 && db->opened.st_size % page_bytes != 0) database_fail(db, DAMAGED);

@@ -19,6 +19,8 @@ struct database {
   struct bytes wal_path, shm_path; /* owned; of the write-ahead log and its index */
   bool creates_wal, creates_shm;   /* reading makes SQLite create that file */
   bool is_unlocked;                /* no lock keeps a writer from changing the file */
+  bool is_utf16;                   /* reading converts its text to UTF-8 */
+  uint64_t stand_in_comparisons_n; /* by the stand-in for the application's own collations */
   struct stat opened;              /* the file before the first query */
   struct bytes error;              /* owned; not fit for a terminal yet */
 };
@@ -39,6 +41,8 @@ void sql_append(struct bytes *sql, const char *format, ...);
 bool database_next(struct database *, sqlite3_stmt **);
 /* Returns the first value of the query, or 0 if it has none. Frees the statement. */
 int64_t database_number(struct database *, sqlite3_stmt *);
+/* Returns -1 if the table cannot be read. That is no error, since the table is not imported. */
+int64_t database_try_count(struct database *, const char *table);
 /* Returns "" for NULL. The text lives until the next row. */
 const char *database_text(sqlite3_stmt *, int column);
 

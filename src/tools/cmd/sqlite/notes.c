@@ -15,7 +15,7 @@ static const char *const TITLES[] = {
 
 /* Each heading stands before its first topic. */
 static const char *const HEADINGS[NOTE_TOPICS_N] = {[NOTE_RENAMED] = "Converted",
-                                                    [NOTE_BARE_UUIDS] = "Not converted",
+                                                    [NOTE_KEPT] = "Not converted",
                                                     [LEFT_UNIQUENESS] = "Left behind",
                                                     [NOTE_COMPLETE] = "Already in the cluster"};
 

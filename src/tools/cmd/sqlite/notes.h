@@ -12,27 +12,22 @@
 #define NOTE_TOPICS(X)                                                                                       \
   /* Converted */                                                                                            \
   X(NOTE_RENAMED, "names")                                                                                   \
+  X(NOTE_FULL_TEXT, "full-text tables to ordinary ones, without a search")                                   \
   X(NOTE_BOOLEANS, "booleans")                                                                               \
   X(NOTE_JSON, "JSON")                                                                                       \
   X(NOTE_DATES, "dates")                                                                                     \
-  X(NOTE_TIMES, "times")                                                                                     \
-  X(NOTE_SECONDS, "times from seconds")                                                                      \
-  X(NOTE_MILLISECONDS, "times from milliseconds")                                                            \
-  X(NOTE_MICROSECONDS, "times from microseconds")                                                            \
-  X(NOTE_NANOSECONDS, "times from nanoseconds")                                                              \
-  X(NOTE_JULIAN_DAYS, "times from Julian days")                                                              \
   X(NOTE_CUT_TIMES, "cut to milliseconds")                                                                   \
   X(NOTE_ROUNDED_TIMES, "rounded to milliseconds")                                                           \
   X(NOTE_AMBIGUOUS_TIMES, "times within a change of the clocks, to the earlier moment")                      \
   X(NOTE_EMPTY_TIMES, "'' to null")                                                                          \
+  X(NOTE_ZERO_TIMES, "0 to null")                                                                            \
   X(NOTE_UUIDS, "UUIDs, with hyphens")                                                                       \
   X(NOTE_BLOBS, "blobs to base64")                                                                           \
   X(NOTE_INVALID_TEXTS, "texts that are not UTF-8 to base64")                                                \
   X(NOTE_INFINITIES, "infinity to 9e999")                                                                    \
   /* Not converted */                                                                                        \
-  X(NOTE_BARE_UUIDS, "UUIDs without hyphens (Python's models need --uuid-hyphens)")                          \
-  X(NOTE_POSSIBLE_BOOLEANS, "integers that may be booleans (name them in --booleans)")                       \
-  X(NOTE_POSSIBLE_TIMES, "integers that may be times (name them in --times)")                                \
+  X(NOTE_KEPT, "as requested")                                                                               \
+  X(NOTE_BARE_UUIDS, "UUIDs without hyphens")                                                                \
   X(NOTE_UNFIT_KEYS, "keys whose values are not distinct, valid ids")                                        \
   X(NOTE_MISFITS, "some values do not fit the type")                                                         \
   X(NOTE_MIXED, "both numbers and text")                                                                     \
@@ -49,6 +44,7 @@
   X(LEFT_VIEWS, "views")                                                                                     \
   X(LEFT_VIRTUAL_TABLES, "virtual tables")                                                                   \
   X(LEFT_SHADOW_TABLES, "shadow tables")                                                                     \
+  X(LEFT_ROWS, "rows")                                                                                       \
   /* Already in the cluster */                                                                               \
   X(NOTE_COMPLETE, "all rows")                                                                               \
   X(NOTE_INCOMPLETE, "some rows (the others are added, even if they were deleted there)")
@@ -73,7 +69,7 @@ struct notes {
 __attribute__((format(printf, 4, 5))) void notes_add(struct notes *, enum note_topic, const char *collection,
                                                      const char *format, ...);
 void notes_append_text(const struct notes *, struct bytes *out);
-/* Appends a JSON array with a string for each thing that is left behind. */
+/* Appends a JSON array with a string for each thing that is left behind, other than rows. */
 void notes_append_left_behind(const struct notes *, struct bytes *out);
 void notes_close(struct notes *);
 

@@ -29,9 +29,11 @@ void row_reader_close(struct row_reader *);
 
 /* Defines the SQL functions that the comparisons use. */
 void define_comparisons(struct database *);
-/* Returns true if the conversions make values equal that a unique index on these columns has told apart. */
-bool conversions_make_duplicates(struct database *, const struct sql_table *,
-                                 struct sql_column *const *columns, size_t n, bool is_caseless);
+/* Returns true if values that SQLite tells apart could be equal in the documents. */
+bool conversion_may_merge_values(const struct database *, const struct sql_column *);
+/* Returns true if a unique index on these fields would refuse some of the documents. */
+bool has_duplicates(struct database *, const struct sql_table *, struct sql_column *const *columns, size_t n,
+                    bool is_caseless);
 /* Counts the values of the column that are no id of the parent. That table's ids must be a column. */
 uint64_t count_orphans(struct database *, const struct sql_table *, struct sql_column *,
                        const struct sql_table *parent);

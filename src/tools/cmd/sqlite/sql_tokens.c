@@ -55,6 +55,20 @@ bool sql_is_word(struct slice token) {
   return is_in_word(first) || closing_quote(first) != '\0';
 }
 
+bool sql_is_one_of(struct slice token, const char *const *words) {
+  while (*words != NULL && !slice_is_caseless(token, *words)) words++;
+  return *words != NULL;
+}
+
+bool sql_skip_item(const char **sql) {
+  for (int depth = 0;;) {
+    const struct slice token = sql_take_token(sql);
+    if (depth == 0 && slice_is(token, ",")) return true;
+    depth += slice_is(token, "(") - slice_is(token, ")");
+    if (token.n == 0 || depth < 0) return false;
+  }
+}
+
 char *sql_unquote(struct slice token) {
   struct bytes text = {0};
   const char quote = closing_quote(token.at[0]);

@@ -8,6 +8,11 @@
 struct slice sql_take_token(const char **sql);
 /* Returns true for a keyword or a name, also a quoted one, and false for literals and operators. */
 bool sql_is_word(struct slice token);
+/* Returns true if the token is in the list, in any case. The list ends with NULL. */
+bool sql_is_one_of(struct slice token, const char *const *words);
+/* Takes one item of a list in parentheses off the text, with the comma or the parenthesis that ends it.
+ * Returns true if another item follows. */
+bool sql_skip_item(const char **sql);
 /* Returns the token without any quotes. The caller frees it. */
 char *sql_unquote(struct slice token);
 

@@ -2,17 +2,15 @@
 #include "cmd/sqlite/sqlite.h"
 
 #include "base/protocol.h"
+#include "base/shell_word.h"
 #include "cmd/import/import.h"
 #include "cmd/sqlite/destination.h"
 #include "cmd/sqlite/rows.h"
-#include "disk/zone_file.h"
 #include "terminal/question.h"
 
 #include <inttypes.h>
 #include <sodium.h>
 #include <stdio.h>
-
-enum { ID_COLUMNS_MAX = 24 };
 
 struct database_import {
   const struct sqlite_options *options;
@@ -20,25 +18,18 @@ struct database_import {
   struct database db;
   struct catalog catalog;
   struct destination destination;
-  struct bytes zone_name, zone_file; /* owned; empty while no zone is chosen */
-  struct csv_timezone zone;
+  struct zones zones;
 };
 
 /* ---- Making the plan ---- */
 
-static bool open_zone(struct database_import *import) {
-  const char *name = bytes_text(&import->zone_name);
-  int offset_s;
-  if (csv_read_offset(name, &offset_s)) {
-    import->zone = (struct csv_timezone){.standard_s = offset_s, .summer_s = offset_s};
-    return true;
-  }
-  zone_file_read(name, &import->zone_file);
-  return csv_timezone_read(&import->zone, slice_of_bytes(&import->zone_file)) ||
+/* Takes the result of opening a zone. */
+static bool check_zone(struct database_import *import, const char *unknown) {
+  return unknown == NULL ||
          client_fail(
              import->client,
              "the time zone %s is unknown. Check its spelling, and that the package tzdata is installed",
-             name);
+             unknown);
 }
 
 static bool analyze(struct catalog *catalog) {
@@ -62,88 +53,77 @@ static bool analyze(struct catalog *catalog) {
 }
 
 static bool open_and_analyze(struct database_import *import) {
-  if (import->options->timezone != NULL) {
-    bytes_append_string(&import->zone_name, import->options->timezone);
-    if (!open_zone(import)) return false;
-  }
+  if (!check_zone(import, zones_open(&import->zones, import->options->timezone))) return false;
   if (!database_open(&import->db, import->options->file)) return false;
   define_comparisons(&import->db);
   return analyze(&import->catalog);
 }
 
-/* Returns the first column with times that have no zone, or NULL. */
+/* Returns the first column with times that have no zone, nor get one from an option; or NULL. */
 static const struct sql_column *find_local_times(const struct catalog *catalog, const char **collection) {
   FOR_EACH_TABLE (table, catalog) {
     *collection = table->collection;
     FOR_EACH_COLUMN (column, table)
-      if (column->conversion.kind == CONVERT_TIME && column->seen.lacks_zone) return column;
+      if (column->conversion.kind == CONVERT_TIME && column->seen.lacks_zone && column->zone->name == NULL)
+        return column;
   }
   return NULL;
+}
+
+static bool refuse_without_zone(struct client *client, const char *collection,
+                                const struct sql_column *column) {
+  if (column->default_zone != DEFAULT_IN_LOCAL_TIME)
+    return client_fail(
+        client,
+        "times such as %s.%s have no zone. Pass --timezone=UTC or a zone such as Europe/Berlin. SQLite and "
+        "most frameworks write UTC",
+        collection, column->field);
+  char *local = zone_suggest_local(), *word = shell_word_copy(local);
+  client_fail(client,
+              "times such as %s.%s have no zone, and their default writes 'localtime'. Pass the zone of the "
+              "application's host, as in --timezone=%s",
+              collection, column->field, word);
+  free(local);
+  free(word);
+  return false;
 }
 
 static bool require_zone(struct database_import *import) {
   const char *collection;
   const struct sql_column *column = find_local_times(&import->catalog, &collection);
-  if (column == NULL || import->zone_name.n > 0) return true;
+  if (column == NULL) return true;
+  struct bytes answer = {0};
   if (import->options->is_interactive) {
-    terminal_error("Times such as %s.%s have no zone. SQLite and most frameworks write UTC.", collection,
-                   column->field);
-    question_ask("Which zone are they in (UTC, Europe/Berlin, -05:00)? ", &import->zone_name);
+    terminal_error("Times such as %s.%s have no zone. %s.", collection, column->field,
+                   column->default_zone == DEFAULT_IN_LOCAL_TIME ? "Their default writes 'localtime'"
+                                                                 : "SQLite and most frameworks write UTC");
+    question_ask("Which zone are they in (UTC, Europe/Berlin, -05:00)? ", &answer);
   }
-  if (import->zone_name.n == 0)
-    return client_fail(
-        import->client,
-        "times such as %s.%s have no zone. Pass --timezone=UTC, which SQLite and most frameworks write, "
-        "or a zone such as Europe/Berlin",
-        collection, column->field);
-  if (!open_zone(import)) return false;
+  const bool has_zone = answer.n > 0
+                            ? check_zone(import, zone_open(&import->zones.common, slice_of_bytes(&answer)))
+                            : refuse_without_zone(import->client, collection, column);
+  bytes_close(&answer);
+  if (!has_zone) return false;
   /* The analysis has assumed UTC. In another zone, other times may be equal, ambiguous or out of range. */
-  if (slice_is(slice_of_bytes(&import->zone_name), "UTC")) return true;
+  if (strcmp(import->zones.common.name, "UTC") == 0) return true;
   catalog_clear(&import->catalog);
   return analyze(&import->catalog);
 }
 
 /* ---- Showing the plan ---- */
 
-static void add_overview_row(const struct catalog *catalog, const struct sql_table *table,
-                             struct table *grid) {
-  size_t counts[DECLARED_KINDS] = {0}, unique_n = 0;
-  for (size_t i = 0; i < catalog->declarations.items.n; i++) {
-    const struct declared *item = &catalog->declarations.items.at[i];
-    if (strcmp(item->collection, table->collection) != 0) continue;
-    counts[item->kind]++;
-    unique_n += item->unique != UNIQUE_NONE;
-  }
-  const char *numbering = table->rowid != NULL ? "(rowid)" : "(key order)";
-  table_cell(grid, "%s", table->collection);
-  table_cell(grid, "%s", GROUPED(table->rows_n));
-  table_text(grid, slice_of(table->id != NULL ? table->id->name : numbering), ID_COLUMNS_MAX);
-  table_cell(grid, "%s", table->is_serial ? GROUPED(table->counter + 1) : "-");
-  table_cell(grid, "%zu", counts[DECLARED_INDEX]);
-  table_cell(grid, "%zu", unique_n);
-  table_cell(grid, "%zu", counts[DECLARED_REFERENCE]);
-}
-
 static void print_plan(struct database_import *import, bool is_possible) {
-  static const char *const titles[] = {"TABLE",   "ROWS",   "ID FROM",   "NEXT ID",
-                                       "INDEXES", "UNIQUE", "REFERENCES"};
   const struct catalog *catalog = &import->catalog;
   struct bytes text = {0};
-  struct table grid = {.columns = sizeof titles / sizeof *titles, .right = "0101111"};
-  for (size_t i = 0; i < grid.columns; i++) table_cell(&grid, "%s", titles[i]);
-  FOR_EACH_TABLE (table, catalog) add_overview_row(catalog, table, &grid);
-  table_end(&grid, &text);
-  notes_append_text(&catalog->notes, &text);
+  catalog_append_plan(catalog, &text);
   bytes_append_string(&text, "\n");
   if (is_possible) {
-    if (find_local_times(catalog, &(const char *){NULL}) != NULL)
-      bytes_printf(&text, "Times without a zone are read with --timezone=%s\n",
-                   bytes_text(&import->zone_name));
     way_back_append_warning(import->destination.present.way_back,
                             declarations_protocol_version(&catalog->declarations), "import", &text);
     if (!import->options->dry_run)
       bytes_printf(&text, "Importing into the cluster at %s\n", import->client->current);
   }
+  doubts_append_text(&catalog->doubts, &text);
   if (import->options->dry_run && import->client->options->output == CLIENT_TEXT)
     client_print(&text);
   else
@@ -163,6 +143,8 @@ static void print_summary(const struct database_import *import) {
                  "{\"created\":%" PRIu64 ",\"unchanged\":%" PRIu64 ",\"tables\":%" PRIu64 ",\"left_behind\":",
                  created_n, unchanged_n, tables_n);
     notes_append_left_behind(&import->catalog.notes, &line);
+    if (import->catalog.left_rows_n > 0)
+      bytes_printf(&line, ",\"rows_left_behind\":%" PRIu64, import->catalog.left_rows_n);
     bytes_append_string(&line, is_dry_run ? ",\"dry_run\":true}\n" : "}\n");
   } else {
     bytes_printf(&line, "%s %screated, %s unchanged, in %s table%s\n", GROUPED(created_n),
@@ -187,6 +169,7 @@ static bool plan_and_confirm(struct database_import *import) {
   const struct sqlite_options *options = import->options;
   if (!open_and_analyze(import)) return false;
   const bool is_possible = require_zone(import) && destination_check(&import->destination);
+  doubt_zones(&import->catalog);
   /* A dry run shows what it knows, even without a cluster. */
   if (is_possible || (options->dry_run && database_is_ok(&import->db))) print_plan(import, is_possible);
   if (!is_possible || import_is_interrupted()) return false;
@@ -213,7 +196,7 @@ static bool run(struct database_import *import) {
 int sqlite_import(struct client *client, const struct sqlite_options *options) {
   struct database_import import = {.options = options, .client = client};
   import.catalog = (struct catalog){
-      .db = &import.db, .options = options, .zone = &import.zone, .declarations.path = options->file};
+      .db = &import.db, .options = options, .zones = &import.zones, .declarations.path = options->file};
   import.destination = (struct destination){.client = client, .catalog = &import.catalog};
   randombytes_buf(import.catalog.seed, sizeof import.catalog.seed);
   /* Even before the first write, Ctrl+C must let database_close() remove SQLite's files. */
@@ -222,7 +205,6 @@ int sqlite_import(struct client *client, const struct sqlite_options *options) {
   destination_close(&import.destination);
   catalog_clear(&import.catalog);
   database_close(&import.db);
-  bytes_close(&import.zone_name);
-  bytes_close(&import.zone_file);
+  zones_close(&import.zones);
   return is_done ? 0 : 1;
 }

@@ -9,6 +9,8 @@ static unsigned allowed_types(const struct sql_column *column) {
   const unsigned found = column->seen.types & ~(unsigned)SQL_NULL, affinity = column_affinity(column);
   /* A DECIMAL may have only whole numbers so far. */
   if (found != 0) return found & affinity ? found | affinity : found;
+  if (column->request == REQUEST_TEXT) return SQL_TEXT;
+  if (column->request == REQUEST_NUMBERS) return affinity == SQL_INTEGER ? SQL_INTEGER : SQL_NUMBERS;
   if (affinity == SQL_INTEGER || affinity == SQL_TEXT) return affinity;
   if (column_type_has(column, "BLOB")) return SQL_BLOB;
   if (column_type_has(column, "UUID") || column_type_has(column, "TIME")) return SQL_TEXT;

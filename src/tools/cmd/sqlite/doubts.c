@@ -1,0 +1,63 @@
+#include "cmd/sqlite/doubts.h"
+
+#include "terminal/terminal.h"
+
+enum { LINE_COLUMNS = 80, SENTENCE_INDENT = 2, OPTION_INDENT = 4 };
+
+static const char *const SENTENCES[] = {
+#define X(topic, text) text ":",
+    DOUBT_TOPICS(X)
+#undef X
+};
+
+void doubts_add(struct doubts *doubts, enum doubt_topic topic, const char *option) {
+  *ARRAY_PUSH(doubts->options[topic]) = memory_strndup(option, strlen(option));
+}
+
+/* *column is the width of the current line. A word is never split, so an option can be pasted. */
+static void append_word(struct slice word, int indent, size_t *column, struct bytes *out) {
+  const size_t width = terminal_width(word);
+  if (*column + 1 + width <= LINE_COLUMNS) {
+    bytes_append_string(out, " ");
+    *column += 1 + width;
+  } else {
+    bytes_printf(out, "\n%*s", indent, "");
+    *column = (size_t)indent + width;
+  }
+  bytes_append_slice(out, word);
+}
+
+static void append_sentence(const char *text, struct bytes *out) {
+  size_t column = LINE_COLUMNS;
+  while (*text != '\0') {
+    const struct slice word = {text, strcspn(text, " ")};
+    append_word(word, SENTENCE_INDENT, &column, out);
+    text += word.n + strspn(text + word.n, " ");
+  }
+}
+
+static bool ends_with_empty_line(const struct bytes *text) {
+  return text->n >= 2 && memcmp(text->data + text->n - 2, "\n\n", 2) == 0;
+}
+
+void doubts_append_text(const struct doubts *doubts, struct bytes *out) {
+  bool has_heading = false;
+  for (size_t topic = 0; topic < DOUBT_TOPICS_N; topic++) {
+    if (doubts->options[topic].n == 0) continue;
+    if (!has_heading)
+      bytes_append_string(out, ends_with_empty_line(out) ? "Please check:" : "\nPlease check:");
+    has_heading = true;
+    append_sentence(SENTENCES[topic], out);
+    size_t column = LINE_COLUMNS;
+    for (size_t i = 0; i < doubts->options[topic].n; i++)
+      append_word(slice_of(doubts->options[topic].at[i]), OPTION_INDENT, &column, out);
+  }
+  if (has_heading) bytes_append_string(out, "\n\n");
+}
+
+void doubts_close(struct doubts *doubts) {
+  for (size_t topic = 0; topic < DOUBT_TOPICS_N; topic++) {
+    for (size_t i = 0; i < doubts->options[topic].n; i++) free(doubts->options[topic].at[i]);
+    ARRAY_CLOSE(doubts->options[topic]);
+  }
+}

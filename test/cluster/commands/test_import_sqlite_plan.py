@@ -1,0 +1,287 @@
+"""Goal: the plan of a SQLite import shows what it assumes, and each option that it advises works when it is pasted.
+
+Method: each case makes its database. They share one node, so their tables have different names."""
+
+import json
+import sqlite3
+from collections.abc import Iterator
+from contextlib import closing
+from pathlib import Path
+
+import pytest
+from cluster import Maker
+from node import Node
+from process import run
+from sqlite_move import OPTION, Move, advised_options, evidence
+from terminal import Terminal
+
+NOON, NOON_S = "2026-03-01T12:00:00.000Z", 1772366400
+NEVER, NEVER_S = "9999-12-31T23:59:59.000Z", 253402300799
+EPOCH = "1970-01-01T00:00:00.000Z"
+TICKS = 638448912001234567
+DOCUMENT_BYTES_MAX = 100_000
+
+
+@pytest.fixture(scope="module")
+def node(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Node]:
+    maker = Maker(tmp_path_factory.mktemp("plans"))
+    yield maker(1, ["--expect=1", f"--max-document-bytes={DOCUMENT_BYTES_MAX}"]).start().wait_leader()
+    maker.close()
+
+
+@pytest.fixture
+def move(node: Node, tmp_path: Path) -> Move:
+    return Move(node, tmp_path)
+
+
+def doubt_about(plan: str, column: str) -> str:
+    """Returns the sentence above the option that names the column, or an empty text."""
+    before, found, _ = " ".join(plan.partition("Please check:")[2].split()).partition(f".{column} ")
+    return [part for part in OPTION.split(before) if part.strip()][-1] if found else ""
+
+
+# A column's declaration, its two values, their times unless they stay numbers, and words of the plan's doubt.
+NUMBERS = [
+    ("plain TIMESTAMP", [NOON_S, 0], [NOON, EPOCH], ""),
+    ("never TIMESTAMP", [NOON_S, NEVER_S], [NOON, NEVER], '"never"'),
+    ("never_ms TIMESTAMP", [NOON_S * 1000, NEVER_S * 1000], [NOON, NEVER], '"never"'),
+    ("never_us TIMESTAMP", [NOON_S * 10**6, NEVER_S * 10**6 + 999999], [NOON, NEVER.replace("000", "999")], '"never"'),
+    ("only_never TIMESTAMP", [0, NEVER_S], [EPOCH, NEVER], '"never"'),
+    ("year_8000 TIMESTAMP", [NOON_S, 190288396800], [NOON, "8000-01-01T00:00:00.000Z"], '"never"'),
+    ("born DATETIME", [31536000000, 252460800000], ["1971-01-01T00:00:00.000Z", "1978-01-01T00:00:00.000Z"],
+     "another date"),
+    ("noons DATETIME", [2461101, 2461101], [NOON, NOON], ""),
+    ("named_at integer", [NOON_S, NOON_S], [NOON, NOON], "not declared as times"),
+    ("expires_at integer", [NOON_S, NEVER_S], None, "look like recent times"),
+    ("mixed TIMESTAMP", [NOON_S, NOON_S * 1000], None, "mix units"),
+    ("mixed_at integer", [NOON_S * 1000, NOON_S * 10**6], None, "mix units"),
+    ("greatest TIMESTAMP", [NOON_S, 2**63 - 1], None, "mix units"),
+    ("days_and_seconds DATETIME", [2461101.25, NOON_S], None, "mix units"),
+    ("CreatedAt bigint", [TICKS, 0], None, "ticks"),
+    ("last_tick DATETIME", [TICKS, 3155378975999999999], None, "ticks"),
+    ("sheet DATETIME", [45352, 45352.5], None, "spreadsheet"),
+    ("digits DATETIME", [20240301, 99991231], None, "YYYYMMDD"),
+    ("more_digits DATETIME", [20240301120000, 0], None, "YYYYMMDD"),
+    ("day DATE", [20240301, 20240229], None, "YYYYMMDD"),
+    ("julian DATETIME NOT NULL", [2461101.25, 0], None, "Julian day"),
+    ("amount integer", [20240301, 20240302], None, ""),
+]
+
+
+def test_numbers_become_times_unless_those_would_be_wrong(move: Move) -> None:
+    rows = ", ".join(str(tuple(case[1][n] for case in NUMBERS)) for n in range(2))
+    move.sql(f"CREATE TABLE clocks ({', '.join(case[0] for case in NUMBERS)}); INSERT INTO clocks VALUES {rows}")
+    plan = move.paste("")
+    stored = move.rows("clocks")
+    for declaration, values, times, words in NUMBERS:
+        name = declaration.split()[0]
+        assert [row[name] for row in stored] == (times or values), name
+        assert words in doubt_about(plan, name) and bool(words) == bool(doubt_about(plan, name)), name
+    assert evidence(plan)["clocks.never"] == ["seconds", "2026-03-01 12:00", "9999-12-31 23:59", str(NEVER_S)]
+
+
+def test_times_forces_a_conversion(move: Move) -> None:
+    move.sql(f"""CREATE TABLE forced (julian DATETIME NOT NULL DEFAULT 0, ticks DATETIME, expires integer);
+        INSERT INTO forced VALUES (2461101.0, {TICKS}, {NOON_S}), (0, NULL, {NEVER_S})""")
+    plan = move.run("--times=forced.julian,forced.ticks", "--times=forced.expires")
+    assert "0 to null: forced (julian)" in plan and "Please check" not in plan
+    assert move.rows("forced") == [{"id": 1, "julian": NOON, "ticks": "1990-03-26T10:55:12.001Z", "expires": NOON},
+                                   {"id": 2, "julian": None, "ticks": None, "expires": NEVER}]
+
+
+def test_core_data_counts_from_2001(move: Move) -> None:
+    move.sql(f"""CREATE TABLE Z_PRIMARYKEY (Z_ENT integer PRIMARY KEY);
+        CREATE TABLE ZTRIP (ZDATE TIMESTAMP, synced TIMESTAMP); INSERT INTO ZTRIP VALUES (730987200.5, {NOON_S})""")
+    assert "Core Data" in doubt_about(move.paste("--tables=ZTRIP"), "ZDATE")
+    assert move.rows("ZTRIP") == [{"id": 1, "ZDATE": 730987200.5, "synced": NOON}]
+
+
+def test_any_conversion_can_be_switched_off(move: Move) -> None:
+    bare = "9b1deb4d3b7d4bad9bdd2b0d7b3dcb6d"
+    move.sql(f"""CREATE TABLE kept (a text, b JSON, c DATETIME DEFAULT CURRENT_TIMESTAMP, d DATE, e char(32),
+            f BOOL DEFAULT true, g TIMESTAMP, no_text DATETIME, no_number DATETIME);
+        INSERT INTO kept VALUES ('[]', '[ 1 ]', '2026-03-01 12:00:00.123456', '', '{bare}', 0, {NOON_S}, NULL, NULL)""")
+    assert "both --times and --text name kept.c" in move.run_without_change("--text=kept.c", "--times=kept.c")
+    assert 'no column "a". Name it as TABLE.COLUMN' in move.run_without_change("--numbers=a")
+    plan = move.run("--uuid-hyphens", "--text=kept.a,kept.b,kept.c", "--text=kept.d,kept.e,kept.no_text",
+                    "--numbers=kept.f,kept.g,kept.no_number")
+    assert "Converted" not in plan and "Please check" not in plan and "defaults: kept (c)" in plan
+    assert repr(move.rows("kept")) == repr([{
+        "id": 1, "a": "[]", "b": "[ 1 ]", "c": "2026-03-01 12:00:00.123456", "d": "", "e": bare, "f": 0, "g": NOON_S,
+        "no_text": None, "no_number": None}])
+    assert move.send("POST", "kept", {"a": "dark", "c": "soon", "no_text": "a", "no_number": 1.5}).json()["f"] == 1
+
+
+VISITS = """CREATE TABLE {0} (starts datetime, booked datetime DEFAULT CURRENT_TIMESTAMP,
+        paid text DEFAULT (datetime('now', 'localtime')), zoned datetime DEFAULT CURRENT_TIMESTAMP);
+    INSERT INTO {0} VALUES ('2026-03-01 07:00', '2026-03-01 12:00:00', '2026-03-01 21:00:00', '2026-03-01 12:00Z')"""
+
+
+def test_defaults_suggest_a_zone(move: Move) -> None:
+    move.sql(VISITS.format("visits"))
+    assert advised_options(move.paste("--dry-run --timezone=America/New_York")) == ["--timezone=visits.booked=UTC"]
+    plan = move.paste("--dry-run --timezone=Etc/UTC", TZ="Asia/Tokyo")
+    assert advised_options(plan) == ["--timezone=visits.paid=Asia/Tokyo"]
+    refusal = move.run_without_change("--timezone=visits.starts=UTC,visits.booked=UTC", TZ="Asia/Tokyo")
+    assert "visits.paid have no zone" in refusal and "--timezone=Asia/Tokyo" in refusal
+
+    plan = move.paste("--timezone visits.booked=UTC --timezone=-05:00 --timezone=visits.paid=Asia/Tokyo")
+    assert move.rows("visits") == [{"id": 1} | dict.fromkeys(["starts", "booked", "paid", "zoned"], NOON)]
+    assert [cells[0] for cells in evidence(plan).values()] == ["-05:00", "UTC", "Asia/Tokyo", "own offsets"]
+    assert evidence(plan)["visits.paid"][1:] == ["2026-03-01 12:00", "2026-03-01 12:00", "2026-03-01 21:00:00"]
+    assert "Please check" not in plan
+
+
+def test_the_warning_stands_next_to_the_question(move: Move) -> None:
+    move.sql(VISITS.format("asked"))
+    terminal = Terminal(move.node.folder, "import", str(move.file), "--node", move.node.address)
+    terminal.wait("Which zone")
+    status, output = terminal.end(b"Europe/Berlin\nn\n")
+    assert status == 1 and "--timezone=asked.booked=UTC Import these tables?" in " ".join(output.split())
+
+
+def test_wrong_zones_are_refused(move: Move) -> None:
+    move.sql("CREATE TABLE zoned (n integer, at datetime); INSERT INTO zoned VALUES (1, '2026-03-01 12:00')")
+    for zones, status, why in [
+        ("UTC +01:00", 2, "given twice"), ("zoned.at=", 2, "needs a zone"), ("zoned.at=Mars", 1, "Mars is unknown"),
+        ("zoned.no=UTC", 1, 'no column "zoned.no"'), ("UTC zoned.n=UTC", 1, "does not become times"),
+        ("zoned.at=UTC Zoned.at=+01:00", 1, "Choose one"),
+    ]:
+        assert why in move.run_without_change(*(f"--timezone={zone}" for zone in zones.split()), status=status)
+    move.file.write_text("id\n1\n")
+    assert "only for a SQLite database" in move.run_without_change("--collection=zoned", "--timezone=zoned.at=UTC")
+
+
+ODD_NAMES = ["a.b", "A_b", "a b", "it's", '"q"', "x=UTC", "a,c", "$HOME`id`", "-n", "", "é\\", "\x1b[2J", "end\n", "id"]
+# A declaration and two values that the plan doubts, and the first of them under the advised option.
+DOUBTED = [
+    ("text", "'[]'", "'{}'", "[]"),
+    ("integer", 0, 1, False),
+    ("integer", NOON_S, NOON_S, NOON),
+    ("DATETIME", NOON_S, NEVER_S, NOON_S),
+    ("DATETIME", 2461101.25, 0, "2026-03-01T18:00:00.000Z"),
+    ("text", "'2026-03-01 12:00Z'", "NULL", "2026-03-01 12:00Z"),
+    ("DATETIME DEFAULT CURRENT_TIMESTAMP", "'2026-03-01 12:00'", "NULL", NOON),
+]
+
+
+def test_advised_options_work_for_odd_names(move: Move) -> None:
+    def sql_name(name: str) -> str:
+        return '"' + name.replace('"', '""') + '"'
+
+    tables = ["odd.one", "odd two", "Odd_two", "odd's", "odd=4", "odd,5", '-odd "6"\n']
+    for table, (declared, first, second, _) in zip(map(sql_name, tables), DOUBTED):
+        move.sql(f"""CREATE TABLE {table} (k integer PRIMARY KEY,
+                {", ".join(f"{sql_name(name)} {declared}" for name in ODD_NAMES)});
+            INSERT INTO {table} VALUES (7{f", {first}" * len(ODD_NAMES)}), (8{f", {second}" * len(ODD_NAMES)})""")
+    move.sql("""CREATE TABLE odd_uuids (u char(32)); INSERT INTO odd_uuids VALUES (printf('%032d', 0));
+        CREATE VIRTUAL TABLE "odd $text, too" USING fts5 (body); INSERT INTO "odd $text, too" VALUES ('a')""")
+    assert OPTION.findall(move.paste("", status=1)) == ["--timezone=UTC"]
+    options = advised_options(move.paste("--timezone=Europe/Berlin --dry-run"))
+    assert len(options) == len(tables) * len(ODD_NAMES) + 2
+
+    assert "Please check" not in move.paste(" ".join(["--timezone=Europe/Berlin", *options]))
+    for collection, (*_, wanted) in zip(["odd.one", "odd_two", "Odd_two", "odd_s", "odd_4", "odd_5", "-odd__6__"], DOUBTED):
+        assert repr(list(move.rows(collection)[0].values())) == repr([7] + [wanted] * len(ODD_NAMES))
+    assert move.rows("odd__text__too") == [{"id": 1, "body": "a"}]
+    assert move.rows("odd_uuids")[0]["u"].count("-") == 4
+
+
+def test_a_column_also_has_its_name_in_sql(move: Move) -> None:
+    move.sql("""CREATE TABLE "my pairs" (k integer PRIMARY KEY, "a.b" JSON, id JSON)""")
+    assert "as requested: my_pairs (a_b, id_)" in move.run("--dry-run", "--text=My pairs.a.b,my_pairs.id_")
+
+
+def test_full_text_tables_with_their_own_text(move: Move) -> None:
+    move.sql("""CREATE TABLE links (url text); INSERT INTO links VALUES ('a');
+        CREATE VIRTUAL TABLE pages USING FTS5 (link UNINDEXED, "the body", prefix = '2,3', tokenize = 'porter');
+        INSERT INTO pages (rowid, link, "the body") VALUES (5, 1, 'a'), (9, NULL, 'b');
+        CREATE VIRTUAL TABLE mails USING fts4 (subject varchar(9, 1), tokenize porter, languageid="lid", [from]);
+        CREATE VIRTUAL TABLE plain USING fts3;
+        INSERT INTO mails VALUES ('a', 'b'); INSERT INTO plain VALUES ('c');
+        CREATE VIRTUAL TABLE finder USING fts5 (url, content=links); INSERT INTO finder (finder) VALUES ('rebuild');
+        CREATE VIRTUAL TABLE boxes USING rtree (id, a, b); INSERT INTO boxes VALUES (1, 2, 3);
+        PRAGMA writable_schema = ON;
+        UPDATE sqlite_schema SET sql = replace(sql, 'porter', 'own');
+        INSERT INTO sqlite_schema VALUES ('table', 'near', 'near', 0, 'CREATE VIRTUAL TABLE near USING own (a)')""")
+    plan = move.paste("--dry-run")
+    assert "rows: 1 in boxes, 1 in mails, an unknown number in near, 2 in pages, 1 in plain" in " ".join(plan.split())
+    assert 'no ordinary table "finder"' in move.run_without_change("--tables=finder")
+    assert "5 in 5 tables that --tables omits" in move.run("--tables=links", "--dry-run")
+
+    summary = json.loads(move.paste(" ".join([*advised_options(plan), "--output=json"])).splitlines()[-1])
+    assert (summary["created"], summary["rows_left_behind"]) == (5, 1)
+    assert move.rows("pages") == [{"id": 5, "link": 1, "the body": "a"}, {"id": 9, "link": None, "the body": "b"}]
+    assert move.rows("mails") == [{"id": 1, "subject": "a", "from": "b"}]
+    assert move.rows("plain") == [{"id": 1, "content": "c"}]
+    assert move.send("POST", "pages", {}).json()["id"] == 10
+
+
+def test_a_database_with_only_a_full_text_table(move: Move) -> None:
+    move.sql("CREATE VIRTUAL TABLE diary USING fts5 (body); INSERT INTO diary VALUES ('a')")
+    assert "1 created" in move.paste(*OPTION.findall(move.paste("", status=1)))
+
+
+def test_the_applications_own_collation(move: Move) -> None:
+    with closing(sqlite3.connect(move.file)) as db:
+        db.create_collation("backwards", lambda a, b: (a < b) - (a > b))
+        db.executescript("""CREATE TABLE decks (name text PRIMARY KEY COLLATE backwards) WITHOUT ROWID;
+            CREATE TABLE cards (deck text COLLATE backwards REFERENCES decks, n integer, face text,
+                                PRIMARY KEY (deck, n DESC)) WITHOUT ROWID;
+            CREATE INDEX in_order ON cards (deck, n);
+            CREATE TABLE sorted (a text COLLATE backwards, is_early AS (a < 'm'));
+            INSERT INTO decks VALUES ('a'), ('b'), ('c'); INSERT INTO sorted VALUES ('z');
+            INSERT INTO cards SELECT name, column1, name || column1 FROM decks, (VALUES (5), (6))""")
+    assert "generated column needs a collation" in move.run_without_change()
+    assert "decks (name: only its collation)" in move.run("--tables=decks,cards")
+    assert [row["id"] for row in move.rows("decks")] == ["a", "b", "c"]
+    assert sorted(row["face"] for row in move.rows("cards")) == ["a5", "a6", "b5", "b6", "c5", "c6"]
+    assert move.send("POST", "cards", {"deck": "z", "n": 1}).code == "reference_missing"
+
+
+# The rest of a CREATE UNIQUE INDEX, and the index that it becomes, or the reason why it stays behind.
+UNIQUE_INDEXES = [
+    ("(a) WHERE a IS NOT NULL", {"a": True}),
+    ('("a", b) WHERE ("{}"."a" IS NOT NULL AND ([B] NOTNULL))', {"a,b": True}),
+    ('(a) /* ( */ WHERE NOT ("a" IS NULL)', {"a": True}),
+    ("(lower(a))", {"a": "caseless"}),
+    ('(n, (UPPER("a")) DESC, lower(b)) WHERE b NOT NULL', {"n,a,b": "caseless"}),
+    ("(a) WHERE b IS NOT NULL", "partial"),
+    ("(a) WHERE a IS NOT NULL AND n > 0", "partial"),
+    ("(a, b) WHERE a IS NOT NULL OR b IS NOT NULL", "partial"),
+    ("(a, b) WHERE NOT (a IS NULL AND b IS NOT NULL)", "partial"),
+    ("(a) WHERE a IS NULL", "partial"),
+    ("(lower(a) || b)", "expression"),
+    ("(lower(trim(a)))", "expression"),
+]
+
+
+def test_unique_indexes_that_skip_nulls_or_ignore_case(move: Move) -> None:
+    move.sql("".join(f"CREATE TABLE u{i} (a text, b text, n integer); CREATE UNIQUE INDEX i{i} ON u{i} "
+                     f"{rest.format(f'u{i}')};" for i, (rest, _) in enumerate(UNIQUE_INDEXES)))
+    plan = move.run()
+    for i, (rest, wanted) in enumerate(UNIQUE_INDEXES):
+        is_left = isinstance(wanted, str)
+        assert move.indexes(f"u{i}") == {"id": None} | ({} if is_left else wanted), rest
+        assert f"u{i} (i{i}: {wanted})" in plan if is_left else f"i{i}:" not in plan, rest
+
+
+def test_values_that_only_sqlite_tells_apart(move: Move) -> None:
+    move.sql(f"""PRAGMA encoding = 'UTF-16le';
+        CREATE TABLE twins (id text PRIMARY KEY, n UNIQUE);
+        INSERT INTO twins VALUES (CAST(x'00d84100' AS text), {2**62}.0), (CAST(x'00d841dc' AS text), 4611686018427388000)
+        """)
+    assert "n: converted values are equal" in move.run()
+    assert len(move.rows("twins")) == 2
+
+
+def test_the_plan_and_the_node_have_the_same_limit(move: Move) -> None:
+    length = DOCUMENT_BYTES_MAX - len('{"id":1,"a":""}')
+    move.sql(f"CREATE TABLE largest AS SELECT printf('%.{length + 1}c', 'a') AS a")
+    assert "the limit is 100,000" in move.run_without_change()
+    move.sql("UPDATE largest SET a = substr(a, 2)")
+    assert "1 created" in move.run()
+
+
+def test_the_list_of_commands_names_sqlite(tmp_path: Path) -> None:
+    assert [line for line in run(tmp_path, "help", status=0).stdout.splitlines() if "import" in line and "SQLite" in line]
