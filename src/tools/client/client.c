@@ -530,8 +530,24 @@ uint64_t reply_etag_revision(const struct http_client_reply *reply) {
   return slice_to_u64((struct slice){digits, strcspn(digits, "\"")}, &revision) ? revision : 0;
 }
 
+/* jansson refuses a number beyond a double's range, such as 9e999, which a document may have. Two digits of
+ * each part of a number show its syntax just as well. */
+static void append_with_short_numbers(struct slice text, struct bytes *out) {
+  bool is_in_string = false, is_escaped = false;
+  for (size_t at = 0, digits_n = 0; at < text.n; at++) {
+    const char c = text.at[at];
+    if (c == '"' && !is_escaped) is_in_string = !is_in_string;
+    is_escaped = c == '\\' && !is_escaped;
+    digits_n = !is_in_string && c >= '0' && c <= '9' ? digits_n + 1 : 0;
+    if (digits_n <= 2) bytes_append(out, &c, 1);
+  }
+}
+
 bool client_is_json(struct slice text) {
-  json_t *parsed = json_loadb(text.at, text.n, JSON_DECODE_INT_AS_REAL | JSON_ALLOW_NUL, NULL);
+  struct bytes copy = {0};
+  append_with_short_numbers(text, &copy);
+  json_t *parsed = json_loadb(bytes_text(&copy), copy.n, JSON_DECODE_INT_AS_REAL | JSON_ALLOW_NUL, NULL);
+  bytes_close(&copy);
   const bool is_valid = parsed != NULL;
   json_decref(parsed);
   return is_valid;

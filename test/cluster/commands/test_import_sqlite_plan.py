@@ -136,8 +136,8 @@ def test_the_warning_stands_next_to_the_question(move: Move) -> None:
     move.sql(VISITS.format("asked"))
     terminal = Terminal(move.node.folder, "import", str(move.file), "--node", move.node.address)
     terminal.wait("Which zone")
-    status, output = terminal.end(b"Europe/Berlin\nn\n")
-    assert status == 1 and "--timezone=asked.booked=UTC Import these tables?" in " ".join(output.split())
+    status, _ = terminal.end(b"Europe/Berlin\nn\n")
+    assert status == 1 and "--timezone=asked.booked=UTC Import these tables?" in " ".join(terminal.text.split())
 
 
 def test_wrong_zones_are_refused(move: Move) -> None:
@@ -181,7 +181,8 @@ def test_advised_options_work_for_odd_names(move: Move) -> None:
     assert len(options) == len(tables) * len(ODD_NAMES) + 2
 
     assert "Please check" not in move.paste(" ".join(["--timezone=Europe/Berlin", *options]))
-    for collection, (*_, wanted) in zip(["odd.one", "odd_two", "Odd_two", "odd_s", "odd_4", "odd_5", "-odd__6__"], DOUBTED):
+    collections = ["odd.one", "odd_two", "Odd_two", "odd_s", "odd_4", "odd_5", "-odd__6__"]
+    for collection, (*_, wanted) in zip(collections, DOUBTED):
         assert repr(list(move.rows(collection)[0].values())) == repr([7] + [wanted] * len(ODD_NAMES))
     assert move.rows("odd__text__too") == [{"id": 1, "body": "a"}]
     assert move.rows("odd_uuids")[0]["u"].count("-") == 4
@@ -222,6 +223,14 @@ def test_a_database_with_only_a_full_text_table(move: Move) -> None:
     assert "1 created" in move.paste(*OPTION.findall(move.paste("", status=1)))
 
 
+def test_a_damaged_table_can_be_omitted(move: Move) -> None:
+    move.sql("PRAGMA page_size = 4096; CREATE TABLE whole AS SELECT 1 AS a; CREATE TABLE damaged AS SELECT 1 AS a")
+    move.file.write_bytes(move.file.read_bytes()[:-4096] + b"\xff" * 4096)
+    assert "--tables can choose the others" in move.run_without_change()
+    assert "rows: an unknown number in damaged" in move.run("--tables=whole")
+    assert move.rows("whole") == [{"id": 1, "a": 1}]
+
+
 def test_the_applications_own_collation(move: Move) -> None:
     with closing(sqlite3.connect(move.file)) as db:
         db.create_collation("backwards", lambda a, b: (a < b) - (a > b))
@@ -233,7 +242,7 @@ def test_the_applications_own_collation(move: Move) -> None:
             INSERT INTO decks VALUES ('a'), ('b'), ('c'); INSERT INTO sorted VALUES ('z');
             INSERT INTO cards SELECT name, column1, name || column1 FROM decks, (VALUES (5), (6))""")
     assert "generated column needs a collation" in move.run_without_change()
-    assert "decks (name: only its collation)" in move.run("--tables=decks,cards")
+    assert "decks (id: only its collation)" in move.run("--tables=decks,cards")
     assert [row["id"] for row in move.rows("decks")] == ["a", "b", "c"]
     assert sorted(row["face"] for row in move.rows("cards")) == ["a5", "a6", "b5", "b6", "c5", "c6"]
     assert move.send("POST", "cards", {"deck": "z", "n": 1}).code == "reference_missing"
@@ -268,11 +277,20 @@ def test_unique_indexes_that_skip_nulls_or_ignore_case(move: Move) -> None:
 
 def test_values_that_only_sqlite_tells_apart(move: Move) -> None:
     move.sql(f"""PRAGMA encoding = 'UTF-16le';
-        CREATE TABLE twins (id text PRIMARY KEY, n UNIQUE);
-        INSERT INTO twins VALUES (CAST(x'00d84100' AS text), {2**62}.0), (CAST(x'00d841dc' AS text), 4611686018427388000)
-        """)
-    assert "n: converted values are equal" in move.run()
+        CREATE TABLE twins (id text PRIMARY KEY, n UNIQUE, b UNIQUE COLLATE NOCASE);
+        INSERT INTO twins VALUES (CAST(x'00d84100' AS text), {2**62}.0, x'00ff'),
+                                 (CAST(x'00d841dc' AS text), 4611686018427388000, 'ap8=')""")
+    assert "n: converted values are equal, b: converted values are equal" in move.run()
     assert len(move.rows("twins")) == 2
+
+
+def test_json_that_fits_a_document_but_no_schema(move: Move) -> None:
+    deep = "[" * 63 + "]" * 63
+    move.sql(f"""CREATE TABLE limits (deep JSON DEFAULT '{deep}', long JSON DEFAULT '[{"9" * 1001}]',
+            large text DEFAULT '{"a" * 70_000}', far REAL DEFAULT 9e999);
+        INSERT INTO limits DEFAULT VALUES""")
+    assert "defaults: limits (deep, long, large)" in move.run()
+    assert "0 created, 1 unchanged" in move.run()
 
 
 def test_the_plan_and_the_node_have_the_same_limit(move: Move) -> None:
@@ -284,4 +302,5 @@ def test_the_plan_and_the_node_have_the_same_limit(move: Move) -> None:
 
 
 def test_the_list_of_commands_names_sqlite(tmp_path: Path) -> None:
-    assert [line for line in run(tmp_path, "help", status=0).stdout.splitlines() if "import" in line and "SQLite" in line]
+    lines = run(tmp_path, "help", status=0).stdout.splitlines()
+    assert any("import" in line and "SQLite" in line for line in lines)

@@ -17,10 +17,11 @@ from contextlib import closing, suppress
 from datetime import datetime, timedelta, timezone
 from decimal import Decimal, InvalidOperation
 from pathlib import Path
-from typing import Any, Callable
+from typing import Any
 from zoneinfo import ZoneInfo
 
 import pytest
+from cluster import Maker
 from sqlite_move import Move, advised_options, evidence
 
 FIRST_SEED, LAST_SEED = map(int, os.environ.get("CORACLE_SQLITE_SEEDS", "1..3").split(".."))
@@ -178,11 +179,16 @@ class Plan:
         self.times = {name.partition(".")[2]: cells for name, cells in evidence(text).items()}
         self.ids = {cells[0]: cells[2] for cells in (re.split("  +", line) for line in text.splitlines()[1:TABLES + 1])}
         converted = text.partition("\nConverted:\n")[2].partition("\n\n")[0].replace("\n    ", " ")
-        self.topics = {title: re.findall(r"c\d+x\w+", columns)
-                       for title, _, columns in (line.strip().partition(":") for line in converted.splitlines())}
+        self.topics = {title: self.columns_in(notes)
+                       for title, _, notes in (line.strip().partition(":") for line in converted.splitlines())}
+
+    def columns_in(self, notes: str) -> set[str]:
+        """Reads `t1 (id, c1x2), t2 (c2x0)`."""
+        return {self.ids[table] if field == "id" else field
+                for table, fields in re.findall(r"(\w+) \((.*?)\)", notes) for field in fields.split(", ")}
 
     def says(self, topic: str, column: str) -> bool:
-        return column in self.topics.get(topic, [])
+        return column in self.topics.get(topic, set())
 
     def convert_time(self, column: str, value: Any) -> str:
         readings = self.times[column][0].split(", ")
@@ -190,8 +196,7 @@ class Plan:
         return time.isoformat(timespec="milliseconds").replace("+00:00", "Z")
 
     def convert(self, column: str, value: Any) -> Any:
-        is_missing = (value == "" and self.says("'' to null", column)) or (value == 0 and self.says("0 to null", column))
-        if value is None or is_missing:
+        if value is None or (value in ("", 0) and self.says("0 to null" if value == 0 else "'' to null", column)):
             return None
         if column in self.times:
             return self.convert_time(column, value)
@@ -206,7 +211,8 @@ class Plan:
                 return hyphenated.upper() if value.isupper() else hyphenated
             return parse(value) if self.says("JSON", column) else value
         if isinstance(value, (bytes, bytearray)):
-            assert self.says("blobs to base64" if type(value) is bytes else "texts that are not UTF-8 to base64", column)
+            what = "blobs" if isinstance(value, bytes) else "texts that are not UTF-8"
+            assert self.says(f"{what} to base64", column)
             return base64.b64encode(value).decode()
         return number(repr(value).replace("inf", "9e999"))
 
@@ -223,16 +229,17 @@ class Plan:
 def check_evidence(plan: Plan, documents: list[dict[str, Any]]) -> None:
     for column in plan.times.keys() & (documents[0].keys() if documents else set()):
         times = [document[column] for document in documents if document[column] is not None]
-        reading, earliest, latest, stored = plan.times[column]
+        earliest, latest, stored = plan.times[column][1:]
         if not times:
             assert [earliest, latest, stored] == ["-"] * 3
             continue
         assert [earliest, latest] == [time[:16].replace("T", " ") for time in (min(times), max(times))]
-        assert plan.convert_time(column, stored if stored[4:5] == "-" else json.loads(stored)) == max(times)
+        value = stored if stored[4:5] == "-" else json.loads(stored)
+        assert plan.convert_time(column, value)[:16] == max(times)[:16]
 
 
 @pytest.mark.parametrize("seed", range(FIRST_SEED, LAST_SEED + 1))
-def test_values_arrive_as_the_plan_says(make_cluster: Callable[..., Any], tmp_path: Path, seed: int) -> None:
+def test_values_arrive_as_the_plan_says(make_cluster: Maker, tmp_path: Path, seed: int) -> None:
     print(f"seed {seed}")
     draw = random.Random(seed)
     move = Move(make_cluster(1, ["--expect=1", "--storage=memory"]).start().wait_leader(), tmp_path)

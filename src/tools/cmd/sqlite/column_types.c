@@ -255,7 +255,9 @@ static void check_requests(struct catalog *catalog, const struct sql_table *tabl
                   request_option(column->request), column->name,
                   column == table->id || column->is_reference ? "it holds ids"
                                                               : "a value or its default does not fit");
-  if (column->zone->column != NULL && kind != CONVERT_TIME && !column_is_kept(column))
+  /* The zone itself may have moved a time out of range. The plan then says that a value does not fit. */
+  if (column->zone->column != NULL && kind != CONVERT_TIME && !column_is_kept(column) &&
+      !column->seen.has_time_out_of_range)
     database_fail(catalog->db,
                   "--timezone names the column \"%s\", which does not become times. Leave its zone out",
                   column->name);

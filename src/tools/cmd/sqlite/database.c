@@ -8,6 +8,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
+#include <strings.h>
 #include <unistd.h>
 
 #define MAGIC "SQLite format 3"
@@ -167,8 +168,9 @@ static int compare_bytes(void *context, int a_n, const void *a, int b_n, const v
 /* SQLite opens no index, and no table WITHOUT ROWID, unless it knows the key's collation. The stand-in has
  * another order, so a query may scan such a key, but must not look text up in it. */
 static void add_stand_in(void *db, sqlite3 *connection, int encoding, const char *name) {
-  (void)encoding;
-  sqlite.create_collation(connection, name, SQLITE_UTF8, db, compare_bytes);
+  /* SQLite has these two only for UTF-8. For another encoding it asks here, before it converts the text. */
+  if (strcasecmp(name, "NOCASE") == 0 || strcasecmp(name, "RTRIM") == 0) return;
+  sqlite.create_collation(connection, name, encoding, db, compare_bytes);
 }
 
 /* ---- Opening and closing ---- */

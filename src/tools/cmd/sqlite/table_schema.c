@@ -45,6 +45,27 @@ static void append_type(const struct sql_table *table, const struct sql_column *
     bytes_append_string(out, ",\"contentEncoding\":\"base64\"");
 }
 
+/* A schema has tighter limits than a document: on its size, on the depth below a field, and on numbers. */
+static bool default_fits_schema(const struct catalog *catalog, const struct sql_column *column) {
+  const struct sql_value value = sql_value_of(column->default_value);
+  struct bytes text = {0};
+  bytes_append_string(&text, "{\"properties\":{\"a\":{\"default\":");
+  conversion_append(&column->conversion, &value, &text);
+  bytes_append_string(&text, "}}}");
+  bool fits =
+      text.n <= SCHEMA_BYTES_MAX && json_check(slice_of_bytes(&text), catalog->seed, &(struct json_error){0});
+  if (fits) {
+    struct schema *schema = schema_new(slice_of_bytes(&text));
+    enum schema_result result;
+    do result = schema_compile(schema, &(size_t){UINT32_MAX});
+    while (result == SCHEMA_MORE);
+    fits = result == SCHEMA_VALID;
+    schema_release(schema);
+  }
+  bytes_close(&text);
+  return fits;
+}
+
 /* Returns false if a table cannot have this default. */
 static bool append_default(const struct sql_column *column, size_t *timestamps_n, struct bytes *out) {
   if (column->default_kind == DEFAULT_CONSTANT) {
@@ -75,6 +96,8 @@ static void append_schema(struct catalog *catalog, const struct sql_table *table
   size_t timestamps_n = 0;
   FOR_EACH_COLUMN (column, table) {
     if (column == table->id) continue;
+    if (column->default_kind == DEFAULT_CONSTANT && !default_fits_schema(catalog, column))
+      column->default_kind = DEFAULT_FORMULA; /* it stays behind like one */
     bytes_printf(out, "%s{", bytes_text(&column->prefix));
     append_type(table, column, out);
     if (column->default_kind != DEFAULT_NONE && !append_default(column, &timestamps_n, out))
