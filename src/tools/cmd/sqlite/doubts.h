@@ -22,9 +22,8 @@
   X(DOUBT_DIGITS, STAY_NUMBERS("they look like YYYYMMDD"))                                                   \
   X(DOUBT_CORE_DATA, STAY_NUMBERS("the file is from Core Data, which counts from 2001"))                     \
   X(DOUBT_MIXED_UNITS, "These stay numbers, since they seem to mix units. To read all in the finest unit")   \
-  X(DOUBT_JULIAN_ZERO,                                                                                       \
-    "These stay numbers, since 0 is no Julian day of our era. To convert them, with null "                   \
-    "for 0")                                                                                                 \
+  X(DOUBT_JULIAN_ZERO, "These stay numbers, since they mix Julian days with 0. To make them times, "         \
+                       "with null for 0")                                                                    \
   X(DOUBT_GUESSED_JSON, "These columns have held only JSON objects and arrays, and will refuse other text. " \
                         "To keep them as text")                                                              \
   X(DOUBT_GUESSED_TIMES, "These columns are not declared as times, but look like them, and will refuse "     \
