@@ -4,7 +4,7 @@
 # NAME is read from the command line only, since some systems have an environment variable of that name.
 NAME =
 
-TORTURES = processes once serial sale bookings unique schemas strict search limits fill locks desk holders calls late replay tables references joins filling undo year sqlite moments released checks power sim
+TORTURES = processes once serial sale scrub bookings unique schemas strict search limits fill locks desk holders calls late replay tables references joins filling undo year sqlite moments released checks power sim
 PYTHON_BENCHES = abuse change contention groups history_cost index_build joins lists overload postgres previous reads references restart rolling scrub sdk search serial_ids small_host sqlite standby streams tls undo year
 BENCHES = $(sort backup busy checks compare distance export failover page schemas static strict tables turns unique validator $(PYTHON_BENCHES))
 

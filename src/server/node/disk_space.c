@@ -116,8 +116,9 @@ bool disk_space_wants_snapshot(const struct node *node) {
 bool disk_space_fits_repair(const struct node *node) {
   const struct disk_space *space = &node->disk_space;
   struct forecast f;
-  return make_forecast(node, &f) && space->has_spare && !space->is_blocked &&
-         f.needed_bytes <= space->free_bytes + space->disposable_bytes;
+  if (!space->has_spare || space->is_blocked) return false;
+  if (space->volume_bytes == 0) return true; /* some file systems do not tell their size */
+  return make_forecast(node, &f) && f.needed_bytes <= space->free_bytes + space->disposable_bytes;
 }
 
 /* ---- Space for the snapshot after a drop ---- */

@@ -133,6 +133,23 @@ def test_deleted_files_are_replaced_without_waiting_for_a_scrub(make_cluster: Ma
     assert len(restart_and_compare(cluster)) == 3
 
 
+@pytest.mark.long
+def test_the_files_of_recoveries_and_backups_are_written_again(make_cluster: Maker) -> None:
+    cluster = make_cluster(3, SCRUBS).start()
+    node, _ = cluster.wait_formed()
+    assert node.put("kept", "{}").status == 201
+    kill_together(cluster.nodes)
+    run(node.folder, "recover", node.data_dir, "--yes", status=0)
+    run(node.folder, "backup", node.folder / "backup", "--node", node.start().wait_ready().address, status=0)
+    wait_until("the backup is noted", lambda: (node.data_dir / "last-backup").stat().st_size > 0)
+    for path in (newest(node, "fence-*"), node.data_dir / "last-backup"):
+        content = path.read_bytes()
+        for harm in (flip, delete):
+            harm(path)
+            wait_until(f"{path} is as before", lambda: path.exists() and path.read_bytes() == content)
+    assert metric(node, "coracle_disk_repairs_total") == 2  # the time of the backup is not checked first
+
+
 def fill_history(cluster: Cluster, leader: Node) -> None:
     """Writes until each node has every kind of file, and is at rest."""
 
@@ -246,7 +263,7 @@ def test_a_new_follower_gets_the_snapshot_that_is_being_repaired(make_cluster: M
 @pytest.mark.long
 @pytest.mark.skipif(NO_MOUNTS is not None, reason=str(NO_MOUNTS))
 def test_a_repair_waits_for_space_and_writes_go_on(make_cluster: Maker, tmp_path: Path) -> None:
-    """Method: a tmpfs, which older kernels give no O_DIRECT, has no room for a snapshot."""
+    """Method: a small file system has no room for a snapshot."""
     mounts.enter_namespace()
     with mounts.Tmpfs(tmp_path / "disk", 64) as disk:
         cluster = make_cluster(1, SCRUBS)
@@ -269,6 +286,27 @@ def test_a_repair_waits_for_space_and_writes_go_on(make_cluster: Maker, tmp_path
         (disk.point / "ballast").unlink()
         wait_repaired(node, segment)
         assert len(restart_and_compare(cluster)) == 6
+        node.stop()
+
+
+class Ramfs(mounts.Mount):
+    def mount(self) -> None:
+        mounts.command("mount", "-t", "ramfs", "ramfs", self.point)
+
+
+@pytest.mark.long
+@pytest.mark.skipif(NO_MOUNTS is not None, reason=str(NO_MOUNTS))
+def test_a_file_system_without_direct_reads_and_without_a_size(make_cluster: Maker, tmp_path: Path) -> None:
+    mounts.enter_namespace()
+    with Ramfs(tmp_path / "disk") as disk:
+        cluster = make_cluster(1, SCRUBS)
+        node = cluster.nodes[0]
+        node.data_dir = disk.point / "data"
+        assert cluster.start().wait_leader().put("kept", "{}").status == 201
+        flip(newest(node, "log/0*"))
+        wait_scrubbed([node])
+        assert metric(node, "coracle_disk_repairs_total") == 1
+        assert len(restart_and_compare(cluster)) == 1
         node.stop()
 
 
