@@ -7,6 +7,7 @@ Two clusters of three nodes on this machine take turns, and the other one is sto
 documents, and wrk replaces 10,000 more. The nodes have the default election timeout. The run fails if the scrubbing
 cluster holds an election while it runs, or reports damage."""
 
+import statistics
 from argparse import Namespace
 
 from measure import Failure, compare_rates, import_documents, parser_of, run_benchmark, write_documents
@@ -32,6 +33,7 @@ def measure(make_cluster: Maker, options: Namespace) -> None:
         for node in cluster.nodes:
             node.pause()
     speeds = []
+    costs_us: dict[bool, list[float]] = {False: [], True: []}  # of the nodes' processor time, for each write
 
     def rate(scrubs: bool, _: int = 0) -> float:
         cluster = clusters[scrubs]
@@ -39,7 +41,9 @@ def measure(make_cluster: Maker, options: Namespace) -> None:
             node.resume()
         leader, _ = cluster.wait_formed()
         term, read_bytes = leader.view()["term"], scrubbed_bytes(leader)
+        used_s = sum(node.processor_s() for node in cluster.nodes)
         load = wrk(make_cluster.folder, leader.port, PUT, DOCUMENTS, options.connections, options.seconds)
+        costs_us[scrubs].append(1e6 * (sum(node.processor_s() for node in cluster.nodes) - used_s) / load.requests)
         if scrubs:
             speeds.append((scrubbed_bytes(leader) - read_bytes) / load.seconds)
             if any(node.view()["term"] != term or node.logged("scrub:") for node in cluster.nodes):
@@ -53,6 +57,8 @@ def measure(make_cluster: Maker, options: Namespace) -> None:
     compare_rates("Writes during a scrub", rate, options.rounds)
     if not any(speeds):
         raise Failure("the leader has not scrubbed")
+    plain_us, scrubbing_us = (statistics.median(costs_us[scrubs]) for scrubs in (False, True))
+    print(f"Processor time for a write: {scrubbing_us:.0f} µs, and {plain_us:.0f} without")
     print(f"The leader scrubbed {sum(speeds) / len(speeds) / 1e6:.1f} MB a second meanwhile, and no election was held")
 
 
