@@ -211,6 +211,64 @@ FROM result \gset
 
 ---- 3. Look at the values, and decide each column's field -------------------------------------------------------------
 
+-- `row_name` is the SQL for a condition that finds a row again, such as id = '7'.
+WITH result AS (
+  SELECT table_id, string_agg(format('%L || quote_literal(%I)', quote_ident(attname) || ' = ', attname),
+    $$ || ' AND ' || $$ ORDER BY attnum) AS row_name
+  FROM :chosen_tables t
+  LEFT JOIN pg_constraint ON (conrelid, contype) = (table_id, 'p')
+  JOIN pg_attribute ON attrelid = table_id AND (attnum = ANY (conkey) OR conkey IS NULL AND attname = 'ctid')
+  GROUP BY table_id
+)
+SELECT format(:'keep', jsonb_agg(result), 'table_id oid, row_name text') AS row_names FROM result \gset
+
+-- PostgreSQL cannot convert some values, and its error would name no table. Coracle would refuse some others. So a loop
+-- tries the doubtful values of each column first, and remembers where it is.
+SELECT format('DO %L', format($loop$
+  #variable_conflict use_column
+  DECLARE tried record; place text; converted jsonb; fault text;
+  BEGIN
+    BEGIN
+      FOR tried IN SELECT * FROM (SELECT 'the row where ' || %1$s, %2$I FROM %3$s %4$s) AS v (place, value) WHERE %5$s
+      LOOP
+        place := tried.place;
+        converted := to_jsonb(tried.value);
+        fault := CASE
+          WHEN length(convert_to(converted::text, 'UTF8')) < 128 THEN NULL
+          WHEN %6$L AND converted::text ~ '([-.0-9]{143}){7}' THEN 'a number of more than 1,000 characters'
+          WHEN converted @? 'strict $.**{63} ? (@.type() == "object" || @.type() == "array")'
+            THEN 'more than 63 levels of objects and arrays'
+          WHEN length(converted::text) > 500000 AND EXISTS (
+            SELECT FROM jsonb_path_query(converted, 'strict $.** ? (@.type() == "object")') AS object
+            WHERE (SELECT count(*) FROM jsonb_object_keys(object)) > 100000)
+            THEN 'an object of more than 100,000 fields'
+        END || ', which Coracle refuses';
+        EXIT WHEN fault IS NOT NULL;
+      END LOOP;
+    EXCEPTION WHEN data_exception OR program_limit_exceeded OR feature_not_supported THEN
+      GET STACKED DIAGNOSTICS fault = PG_EXCEPTION_DETAIL;
+      fault := CASE
+        WHEN fault ~ '\\u0000' THEN '\u0000'
+        WHEN fault ~* 'surrogate' THEN 'half of a character such as an emoji (a lone surrogate)'
+        ELSE format('a value (%%s)', SQLERRM)
+      END || ', which PostgreSQL cannot convert';
+    END;
+    IF fault IS NOT NULL THEN
+      RAISE USING MESSAGE = regexp_replace(
+        format('%%s has %%s, in %%s. Correct it, or choose with -v tables.', %7$L, fault, place), %8$L, '?', 'g');
+    END IF;
+  END$loop$,
+  row_name, attname, source, $$UNION ALL SELECT 'its default', $$ || constant, doubt, typname = 'numeric',
+  label || '.' || attname, CASE WHEN is_utf8 THEN '[[:cntrl:]]' ELSE '[^ -~]' END))
+FROM :columns c JOIN :chosen_tables t USING (table_id) JOIN :row_names r USING (table_id),
+  LATERAL (SELECT current_setting('server_encoding') = 'UTF8') AS e (is_utf8),
+  LATERAL (SELECT CASE
+    WHEN typname = 'jsonb' AND is_utf8 OR typname = 'numeric' THEN 'length(value::text) >= 128'
+    WHEN kind = 'json' THEN 'true'
+    WHEN kind IN ('other', 'bpchar') AND NOT is_utf8 THEN $$value::text ~ '[^\x01-\x7f]'$$
+  END) AS d (doubt)
+WHERE doubt IS NOT NULL ORDER BY label, attnum \gexec
+
 -- A column has a finding if its search gives a row. A constant default counts as one of the column's values.
 WITH searches AS (
   SELECT table_id, attnum, string_agg(format('(SELECT %L FROM %s LIMIT 1)', finding, search), ', ') AS searches
@@ -227,7 +285,8 @@ WITH searches AS (
         elements || $$ WHERE value::timestamptz < '0001-01-01 00:00Z' OR value::timestamptz >= '10000-01-01 00:00Z'$$),
       ('microseconds', kind = 'time', elements || $$ WHERE value <> date_trunc('milliseconds', value)$$),
       ('no zone', kind = 'time' AND typname = 'timestamp', elements || ' WHERE isfinite(value)'),
-      ('nul', typname = 'json', elements || $$ WHERE strpos(replace(value::text, '\\', ''), '\u0000') > 0$$),
+      -- PostgreSQL does not always enforce the NOT NULL of a domain.
+      ('null', not_null AND domains <> '{}', format('%s WHERE num_nulls(%I) > 0', source, attname)),
       ('nested', is_array, "values" || ' WHERE array_ndims(value) > 1'),
       ('bad ids', is_key, ids || $$ GROUP BY id HAVING count(*) > 1 OR id IS NULL
         OR id ~ '^\.{0,2}$|[\x01-\x1f\x7f]' OR length(convert_to(id, 'UTF8')) > 512$$),
@@ -266,10 +325,6 @@ WITH problems (message) AS (
     string_agg(attname, ' and ' ORDER BY attnum), label, field)
   FROM :fields f GROUP BY label, field HAVING count(*) > 1
   UNION ALL
-  SELECT format('%s.%s has \u0000, which PostgreSQL cannot convert. Remove it, or choose with -v tables.',
-    label, attname)
-  FROM :fields f WHERE 'nul' = ANY (findings)
-  UNION ALL
   SELECT format('Some times have no zone, as in %s. Name it with -v timezone=UTC or -v timezone=Europe/Berlin.',
     min(label || '.' || attname))
   FROM :fields f WHERE 'no zone' = ANY (findings) AND :'timezone' = '' HAVING count(*) > 0
@@ -296,8 +351,11 @@ WITH lists AS (
     ) AS is_serial,
     format('(SELECT row_to_json(r.*)::text FROM (SELECT %s FROM %s) r) AS d (document)', concat_ws(', ',
       CASE WHEN id.field IS NULL THEN format('row_number() OVER (ORDER BY %s) AS id', row_order) END,
-      all_fields), t.source) AS documents
+      all_fields), t.source) AS documents,
+    format($$(SELECT %s FROM %s ORDER BY (SELECT length(convert_to(row_to_json(r.*)::text, 'UTF8')) FROM (SELECT %s) r)
+      DESC LIMIT 1)$$, row_name, t.source, all_fields) AS largest_row
   FROM :chosen_tables t
+  JOIN :row_names r USING (table_id)
   LEFT JOIN lists USING (table_id)
   LEFT JOIN (SELECT * FROM :fields f WHERE field = 'id') AS id USING (table_id)
   LEFT JOIN (SELECT * FROM :answers AS (table_id oid, counter numeric) WHERE counter >= 0 AND counter < 2 ^ 53 - 1) c
@@ -305,7 +363,7 @@ WITH lists AS (
   CROSS JOIN coalesce(primary_key, 'tableoid, ctid') AS row_order
 )
 SELECT format(:'keep', jsonb_agg(result), 'table_id oid, label text, collection text, has_new_ids bool, is_serial bool,
-  counter bigint, documents text') AS collections
+  counter bigint, documents text, largest_row text') AS collections
 FROM result \gset
 
 
@@ -441,7 +499,51 @@ SELECT $$(
 )$$ AS "references" \gset
 
 
----- 7. Count the documents, and check the limits ----------------------------------------------------------------------
+---- 7. Plan the schemas, count the documents, and check the limits ----------------------------------------------------
+
+WITH scalars AS (
+  -- The schema of a value, or of an array's element.
+  SELECT f.*, allows_null, jsonb_strip_nulls(jsonb_build_object(
+    'type', CASE cardinality(types) WHEN 1 THEN to_jsonb(types[1]) ELSE to_jsonb(types) END,
+    'format', CASE WHEN 'special' <> ALL (findings) THEN json_format END,
+    'maxLength', max_length,
+    'enum', CASE WHEN 'null' = ANY (types) THEN choices || 'null' ELSE choices END)) AS scalar
+  FROM :fields f, LATERAL (SELECT NOT not_null OR 'null' = ANY (findings)) AS n (allows_null), array_remove(ARRAY[
+    json_type,
+    CASE WHEN 'special' = ANY (findings) AND json_type <> 'string' THEN 'string' END,
+    CASE WHEN is_array OR allows_null THEN 'null' END], NULL) AS types
+), properties (table_id, attnum, field, schema) AS (
+  SELECT table_id, attnum, field,
+    CASE
+      WHEN is_array THEN jsonb_build_object(
+        'type', CASE WHEN NOT allows_null THEN '"array"' ELSE '["array", "null"]' END::jsonb,
+        'items', CASE WHEN kind = 'json' OR 'nested' = ANY (findings) THEN '{}' ELSE scalar END)
+      WHEN kind <> 'json' THEN scalar
+      WHEN NOT allows_null THEN '{}'
+      ELSE '{"default": null}'
+    END || CASE
+      WHEN is_timestamp THEN '{"x-timestamp": "default"}'
+      WHEN default_json IS NOT NULL THEN jsonb_build_object('default', default_json::jsonb)
+      ELSE '{}'
+    END
+  FROM scalars WHERE field <> 'id'
+  UNION ALL
+  SELECT c.table_id, coalesce(attnum, 0), 'id', CASE
+    WHEN is_serial THEN '{"type": "integer", "x-serial": true}'
+    WHEN json_type = 'string' THEN '{"type": "string"}'
+    ELSE '{"type": "integer"}' END::jsonb
+  FROM :collections c LEFT JOIN scalars s ON (s.table_id, field) = (c.table_id, 'id')
+), result AS (
+  SELECT label, collection,
+    CASE WHEN is_serial THEN '"serial"' WHEN bool_or(schema ? 'x-timestamp') THEN 'true' END AS extended,
+    -- A required field that allows null gets it by default, as in SQL.
+    json_build_object('type', 'object',
+      'properties', json_object_agg(field, schema ORDER BY attnum),
+      'required', array_remove(array_agg(field ORDER BY attnum), 'id'))::text AS schema
+  FROM properties JOIN :collections c USING (table_id) GROUP BY label, collection, is_serial
+)
+SELECT format(:'keep', jsonb_agg(result), 'label text, collection text, extended text, schema text') AS schemas
+FROM result \gset
 
 SELECT string_agg(format($$(SELECT ROW(%L::text, count(*), max(length(convert_to(document, 'UTF8')))) FROM %s)$$,
   label, documents), ', ') AS questions
@@ -450,10 +552,18 @@ FROM :collections c \gset
 SELECT format(:'keep', jsonb_agg(result), 'label text, largest int') AS sizes, sum(documents) AS document_count
 FROM :answers AS result (label text, documents bigint, largest int) \gset
 
+SELECT concat(string_agg(format('ROW(%L::text, %s)', label, largest_row), ', ')) AS questions
+FROM :sizes s JOIN :collections c USING (label) WHERE largest > :'max_document_bytes' \gset
+
 WITH problems (message) AS (
-  SELECT format('A row of %s has %s bytes as JSON, but a document may have %s. Raise the nodes'' --max-document-bytes '
-    'and -v max_document_bytes, up to 4000000, or choose with -v tables.', label, largest, :'max_document_bytes')
-  FROM :sizes s WHERE largest > :'max_document_bytes'
+  SELECT format('A row of %s has %s bytes as JSON, but a document may have %s. It is the row where %s. Raise the '
+    'nodes'' --max-document-bytes and -v max_document_bytes, up to 4000000, or choose with -v tables.',
+    label, largest, :'max_document_bytes', row_name)
+  FROM :sizes s JOIN :answers AS (label text, row_name text) USING (label)
+  UNION ALL
+  SELECT format('The schema of %s would have %s bytes, but may have 65536. Shorten its enums or defaults, or choose '
+    'with -v tables.', label, bytes)
+  FROM :schemas s, length(convert_to(schema, 'UTF8')) AS bytes WHERE bytes > 65536
   UNION ALL
   SELECT format('There would be %s %s, but a cluster can have 1024. Choose with -v schema or -v tables.', n, things)
   FROM (
@@ -536,7 +646,15 @@ WITH lost_indexes AS (
     ('special' = ANY (findings) AND json_format IS NULL, 'has NaN or infinity as text'),
     ('special' = ANY (findings) AND json_format IS NOT NULL,
       'is text, since it has infinity or years outside 1 to 9999'),
-    ('nested' = ANY (findings), 'keeps arrays of several dimensions unconverted')
+    ('nested' = ANY (findings), 'keeps arrays of several dimensions unconverted'),
+    (not_null AND 'null' = ANY (findings), 'allows null, since it has some'),
+    (choices IS NOT NULL, 'is compared and sorted as text, not in the order of its enum'),
+    (typname = 'interval', 'becomes text such as P1DT2H, which is not compared or sorted by its duration'),
+    (typname = 'citext', 'is compared and sorted with case, unless you use eqCaseless and collation=caseless'),
+    -- The text of these other types has the order and the equality of their values.
+    (kind = 'other' AND choices IS NULL AND typname NOT IN
+      ('interval', 'citext', 'text', 'varchar', 'name', 'char', 'uuid', 'time', 'xml', 'macaddr', 'bit', 'varbit'),
+      'is compared and sorted as text, not as ' || typname)
   ) AS n (applies, note) WHERE applies GROUP BY label, attname
 ), sections AS (
   SELECT place, heading || string_agg(E'\n  ' || line, '' ORDER BY line) AS section
@@ -568,46 +686,9 @@ COPY (
 ) :as_lines;
 
 COPY (
-  WITH scalars AS (
-    -- The schema of a value, or of an array's element.
-    SELECT f.*, jsonb_strip_nulls(jsonb_build_object(
-      'type', CASE cardinality(types) WHEN 1 THEN to_jsonb(types[1]) ELSE to_jsonb(types) END,
-      'format', CASE WHEN 'special' <> ALL (findings) THEN json_format END,
-      'maxLength', max_length,
-      'enum', CASE WHEN 'null' = ANY (types) THEN choices || 'null' ELSE choices END)) AS scalar
-    FROM :fields f, array_remove(ARRAY[
-      json_type,
-      CASE WHEN 'special' = ANY (findings) AND json_type <> 'string' THEN 'string' END,
-      CASE WHEN is_array OR NOT not_null THEN 'null' END], NULL) AS types
-  ), properties (table_id, attnum, field, schema) AS (
-    SELECT table_id, attnum, field,
-      CASE
-        WHEN is_array THEN jsonb_build_object(
-          'type', CASE WHEN not_null THEN '"array"' ELSE '["array", "null"]' END::jsonb,
-          'items', CASE WHEN kind = 'json' OR 'nested' = ANY (findings) THEN '{}' ELSE scalar END)
-        WHEN kind <> 'json' THEN scalar
-        WHEN not_null THEN '{}'
-        ELSE '{"default": null}'
-      END || CASE
-        WHEN is_timestamp THEN '{"x-timestamp": "default"}'
-        WHEN default_json IS NOT NULL THEN jsonb_build_object('default', default_json::jsonb)
-        ELSE '{}'
-      END
-    FROM scalars WHERE field <> 'id'
-    UNION ALL
-    SELECT c.table_id, coalesce(attnum, 0), 'id', CASE
-      WHEN is_serial THEN '{"type": "integer", "x-serial": true}'
-      WHEN json_type = 'string' THEN '{"type": "string"}'
-      ELSE '{"type": "integer"}' END::jsonb
-    FROM :collections c LEFT JOIN scalars s ON (s.table_id, field) = (c.table_id, 'id')
-  )
   SELECT json_strip_nulls(json_build_object('collection', collection, 'strict', true, 'table', true,
-    'extended', CASE WHEN is_serial THEN '"serial"' WHEN bool_or(schema ? 'x-timestamp') THEN 'true' END::json,
-    -- A required field that allows null gets it by default, as in SQL.
-    'schema', json_build_object('type', 'object',
-      'properties', json_object_agg(field, schema ORDER BY attnum),
-      'required', array_remove(array_agg(field ORDER BY attnum), 'id'))::text))
-  FROM properties JOIN :collections c USING (table_id) GROUP BY collection, is_serial ORDER BY collection
+    'extended', extended::json, 'schema', schema))
+  FROM :schemas s ORDER BY collection
 ) :as_lines;
 
 COPY (

@@ -4,6 +4,7 @@ Method: a real PostgreSQL, which `make setup-all` installs, and a real node. The
 read, and whose settings differ from the usual ones."""
 
 import contextlib
+import copy
 import json
 import os
 import subprocess
@@ -180,6 +181,8 @@ def test_values(database: Database, target: Target) -> None:
     assert "-v timezone=UTC" in database.refusal()
     report = target.move("timezone=Europe/Berlin")
     assert "Left behind" not in report and "full_of: c10 is cut to milliseconds" in report
+    assert "c28 is compared and sorted as text, not in the order of its enum" in report
+    assert "c18 becomes text such as P1DT2H, which is not compared or sorted by its duration" in report
 
     row = {"id": 1} | {f"c{n}": value for n, (_, _, value) in enumerate(VALUES)}
     assert list(target.get("full_of/1").items()) == list(row.items())
@@ -332,6 +335,9 @@ Left behind:
   wide: the index wide_a_idx: the collection has 16 other indexes
 Converted:
   t: at is cut to milliseconds
+  t: span is compared and sorted as text, not as int4range
+  t: word is compared and sorted with case, unless you use eqCaseless and collation=caseless
+  words: id is compared and sorted with case, unless you use eqCaseless and collation=caseless
 Tables: 3. Rows: 3.
 """
     assert target.get("t?fields=double") == [{"double": 2}] * 2
@@ -351,13 +357,70 @@ def test_refusals(database: Database, target: Target) -> None:
     assert 'no ordinary table "typo"' in database.refusal("tables=audit.log,typo")
     assert "share the field x_y" in database.refusal("tables=a_b")
     assert r"a b.json has \u0000" in database.refusal("tables=a b")
-    assert "A row of huge has 1200020 bytes" in database.refusal("tables=huge")
+    errors = database.refusal("tables=huge")
+    assert "A row of huge has 1200020 bytes" in errors and "the row where ctid = '(0,1)'" in errors
 
     target.move("schema=audit", "max_document_bytes=8")
     other = target.post("other")
     assert "already has documents" in target.restore(target.backup, status=1)
     target.restore(target.backup, "--existing=replace")
     assert (target.get("log"), target.get("other")) == ([{"id": 1}], [other])
+
+
+def nested(levels: int) -> str:
+    return f"'{'[' * levels}{']' * levels}'"
+
+
+def wide(fields: int) -> str:
+    name = "chr(40 + n % 47) || chr(40 + n / 47 % 47) || chr(40 + n / 47 / 47)"  # short, so that the row fits
+    return f"(SELECT jsonb_object_agg({name}, 0) FROM generate_series(1, {fields}) n)"
+
+
+# A column's type, a value that just moves, one that cannot, and the reason.
+LIMITS = [
+    ("json", r"""'"\ud83d\ude00"'""", r"""'{"text": "Fine \ud83d"}'""", "half of a character"),
+    ("json[]", r"""ARRAY['"\\u0000"'::json]""", r"""ARRAY['"\u0000"'::json]""", r"\u0000"),
+    ("holder", "ROW('1')", r"""ROW('"\ude00"')""", "half of a character"),
+    ("json", "'1e2000'", "'1e999999'", "a value (value overflows numeric format)"),
+    ("jsonb", nested(63), nested(64), "more than 63 levels"),
+    ("jsonb", wide(100_000), wide(100_001), "an object of more than 100,000 fields"),
+    ("numeric", "1e999", "-1e999", "a number of more than 1,000 characters"),
+    ("numeric[]", "'{1e999,1}'", "'{1e1000}'", "a number of more than 1,000 characters"),
+]
+
+
+@pytest.mark.parametrize(("kind", "good", "bad", "reason"), LIMITS, ids=range(len(LIMITS)))
+def test_unmovable_values(database: Database, target: Target, kind: str, good: str, bad: str, reason: str) -> None:
+    """Goal: the script names the row by a condition that finds it, and the restore takes all that the script passes."""
+    database.sql(f"""CREATE TYPE holder AS (j json);
+        CREATE TABLE t ("it's" text, place int, tried {kind}, PRIMARY KEY ("it's", place));
+        INSERT INTO t VALUES ('a''b', 1, {good}), ('a''b', 2, {bad})""")
+    errors = database.refusal()
+    assert f"t.tried has {reason}" in errors
+    database.sql("DELETE FROM t WHERE " + errors.partition("the row where ")[2].partition(". Correct it")[0])
+    target.move()
+    assert target.get("t?fields=place") == [{"place": 1}]
+
+
+def test_declarations_that_the_restore_would_refuse(database: Database, target: Target) -> None:
+    labels = ", ".join(f"'{n:060}'" for n in range(1100))
+    database.sql(rf"""CREATE TYPE many AS ENUM ({labels}); CREATE TABLE large (a many);
+        CREATE TABLE broken (j json DEFAULT '"\ud83d"');
+        CREATE DOMAIN needed AS int NOT NULL; CREATE TABLE gaps (n needed);
+        INSERT INTO gaps VALUES ((SELECT n FROM gaps))""")
+    assert "The schema of large would have" in database.refusal("tables=large")
+    assert "in its default" in database.refusal("tables=broken")
+    assert "gaps: n allows null" in target.move("tables=gaps")
+    assert target.get("gaps") == [{"id": 1, "n": None}]
+
+
+def test_text_that_is_not_utf_8(server: Database) -> None:
+    server.sql("CREATE DATABASE old ENCODING SQL_ASCII TEMPLATE template0")
+    old = copy.copy(server)
+    old.environment = server.environment | {"PGDATABASE": "old"}
+    old.sql(r"CREATE TABLE t (name text PRIMARY KEY); GRANT SELECT ON t TO reader; INSERT INTO t VALUES (E'Zo\xeb')")
+    errors = old.refusal()
+    assert "t.name has a value (invalid byte sequence" in errors and "where name = 'Zo?'" in errors
 
 
 @pytest.mark.parametrize("change", ["UPDATE t SET id = 2", "TRUNCATE t"])
