@@ -39,6 +39,7 @@
 #include "store/search.h"
 #include "store/store.h"
 #include "store/unique.h"
+#include "store/unique_digest.h"
 #include "store/view.h"
 #include "json/paths.h"
 
@@ -301,9 +302,6 @@ enum {
   UNIQUE_INDEX_BYTES_MAX = 2 + COLLECTION_BYTES_MAX + MEMBER_BYTES_MAX + 12 + DOCUMENT_ID_BYTES_MAX,
 };
 
-struct digest {
-  uint64_t low, high;
-};
 struct unique_values {
   struct digest all[UNIQUE_VALUES_MAX]; /* in the order of the document; some may be equal */
   size_t n;
@@ -314,9 +312,6 @@ bool unique_values_find(struct unique_values *, const struct declaration *, enum
 /* Counts the same values, repeated ones too, without their digests. Returns 0 for too many. */
 size_t unique_values_count(const struct declaration *, const uint8_t key[STORE_HASH_KEY_BYTES],
                            struct slice document);
-/* Returns the digest of a document that has one of these JSON values in each of the index's fields. */
-struct digest unique_values_digest(const struct slice values[], size_t n, enum uniqueness,
-                                   const uint8_t key[STORE_HASH_KEY_BYTES]);
 
 struct unique_indexes {
   struct unique_index *all; /* owned; in the order of their collections, and then of their declarations */
