@@ -212,6 +212,20 @@ for (const [format, text] of [
   });
 }
 
+test('a merge into a serial table warns if the rows would miss their documents', { timeout: LIMIT_MS }, async (t) => {
+  const body = { properties: { id: { type: 'integer', 'x-serial': true }, no: { type: 'integer' } } };
+  await ask(cluster.leader, 'PUT', '/v1/collections/articles/schema/current?table=true', { body });
+  const page = await open(t, `${cluster.leader.url}/#/c/articles`);
+  const dialog = page.getByRole('dialog');
+  await pick(page, 'Import');
+  await choose(page, 'articles.ndjson', '{"no":2}\n');
+  await dialog.getByRole('cell', { name: 'new' }).waitFor();
+  await dialog.getByLabel('If an id exists already').selectOption('merge');
+  await dialog.getByText('all are added, and none is merged').waitFor();
+  await dialog.getByLabel('Field to use as id').selectOption('no');
+  await dialog.getByText('The values of no are taken for serial ids').waitFor();
+});
+
 test('a mistyped date costs only its row, and its question is offered', { timeout: LIMIT_MS }, async (t) => {
   const body = { properties: { due: { type: 'string', format: 'date' } } };
   await ask(cluster.leader, 'PUT', '/v1/collections/dues/schema/current?strict=true', { body });

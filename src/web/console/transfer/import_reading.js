@@ -40,13 +40,16 @@ async function sourceOf(file, collection, { columns }) {
 /** A node takes "Boss Id" for the declared field boss_id. @param {string} name */
 const lettersOf = (name) => name.toLowerCase().replace(/[-_ ]/g, '');
 
+/** @param {string} name @param {Declarations} declared */
+const isFieldOfSerialTable = (name, { isSerial, columns }) =>
+  isSerial && columns.some((column) => lettersOf(column.name) === lettersOf(name) && column.name !== 'id');
+
 /** The member that tells the documents apart: by its name, and since no two have the same. @param {string[]} names
  * @param {Row[]} rows @param {Declarations} declared @returns {string} '' if there is none */
-function proposeId(names, rows, { isSerial, columns, references }) {
+function proposeId(names, rows, declared) {
   const isId = (/** @type {string} */ name) => {
-    if (references.some(({ field }) => labelOf(field) === name)) return false;
-    if (isSerial && columns.some((column) => lettersOf(column.name) === lettersOf(name) && column.name !== 'id'))
-      return false;
+    if (declared.references.some(({ field }) => labelOf(field) === name)) return false;
+    if (isFieldOfSerialTable(name, declared)) return false;
     const values = rows.map(({ members }) => members.get(name)?.source ?? '');
     return values.every((value) => ID_VALUE.test(value)) && new Set(values).size === values.length;
   };
@@ -119,7 +122,7 @@ export class Reading {
   setMerging(isMerging) {
     if (isMerging === this.isMerging) return;
     this.isMerging = isMerging;
-    if (this.source instanceof CsvFile) this.look({});
+    if (this.source instanceof CsvFile || this.declared.isSerial) this.look({});
   }
 
   /** Reads the file with what was chosen now. @param {ReadingOptions} chosen */
@@ -207,6 +210,7 @@ export class Reading {
     const before = this.options.numbers ? `${this.options.numbers},` : '';
     this.renew(
       choose('Field to use as id', ids, this.options.id, (id = '') => this.look({ id })),
+      this.idWarning(),
       make('div', { class: 'scroll', role: 'region', tabindex: 0, 'aria-label': 'The first documents' }, table),
       ...this.partsOf(optional),
       optional.length > 0 &&
@@ -219,6 +223,17 @@ export class Reading {
       ),
       this.ways(),
     );
+  }
+
+  /** Warns if the chosen id lets rows miss their documents in a serial table. */
+  idWarning() {
+    const { id } = this.options;
+    const advice = 'To find documents by a unique field, use “coracle import --by”.';
+    const warn = (/** @type {string} */ text) => make('p', { role: 'alert' }, `${text} ${advice}`);
+    if (id && isFieldOfSerialTable(id, this.declared))
+      return warn(`The values of ${id} are taken for serial ids, so a row may change another row’s document.`);
+    const findsNothing = !id && this.isMerging && this.declared.isSerial;
+    return findsNothing && warn('The rows have no ids, so all are added, and none is merged.');
   }
 
   /** The parameters with which a node fits JSON to a strict schema. The dry run has done that for CSV.
