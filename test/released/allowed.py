@@ -279,6 +279,20 @@ ALLOWED = [
         "routes", ID_FROM_FIELD + ".*merge", new_route(QUERY + "( with fields)?"),
     ),
     Allowed(
+        "0.6.0 0.7.0 0.8.0", "An import without ids asks for unique indexes to propose, but works without an answer.",
+        "routes", "^coracle import .*(merge|replace)", new_route("GET /v1/indexes"),
+    ),
+    Allowed(
+        "0.8.0", "An import advised leaving out a column that may be the rows' key. It now offers it as the id first.",
+        r"returned/body/(\d+/)?optional_questions/\d+/choices", IMPORT,
+        lambda each: "these are the ids" in json.dumps(each.new.returned),
+    ),
+    Allowed(
+        "0.8.0", "An import warns if its rows may miss their documents in a serial table.",
+        r"returned/body/\d+/(summary/warnings|table/columns/\d+/note)", IMPORT,
+        lambda each: "coracle import --by" in json.dumps(each.now),
+    ),
+    Allowed(
         "0.8.0", "An import refused a row since the id did not fit its own field. That field now stays as in 0.7.0.",
         "status|returned|stored", ID_FROM_FIELD, concerns_refused_rows,
     ),

@@ -54,6 +54,7 @@ void csv_inspect_for_advice(struct csv *csv, size_t i) {
   const struct csv_example example = {csv->row.line, cell->text, i};
   if (column->first.line == 0) column->first = example;
   csv_inspect_uuid(column, cell->text);
+  if (column->field.kinds == 0) csv_inspect_for_key(csv, column, cell->text);
   const unsigned word = bit_of_null_word(cell->text);
   if (word == 0) return;
   if (!refuses_word(csv, column, cell)) {
@@ -94,20 +95,26 @@ static void ask_about_null_word(struct csv *csv, size_t i) {
     csv_offer(question, "missing", CSV_ADDS, word, "treat such cells as empty, except in columns of text");
 }
 
+static bool can_end_renaming(struct slice field) {
+  return memchr(field.at, ',', field.n) == NULL && memchr(field.at, '=', field.n) == NULL;
+}
+
 void csv_ask_about_unknown_column(struct csv *csv, size_t i, size_t *budget) {
   enum { NEAREST_FIELD_UNITS = 32 * 1024 };
   const struct schema *schema = csv->options.schema;
   const struct csv_column *column = &csv->columns.all[i];
   struct csv_question *question = csv_ask_about(csv, i, column->first);
   bytes_append_string(&question->sentence, ", for which the schema has no field");
+  const char *loss = csv_offer_as_id(csv, question, i) ? "; the rows then get other ids" : "";
   csv_append_column_name(
-      csv, i, &csv_offer(question, "skip", CSV_ADDS, (struct slice){0}, "leave this column out")->value);
+      csv, i,
+      &csv_offer(question, "skip", CSV_ADDS, (struct slice){0}, "leave this column out%s", loss)->value);
 
   struct slice field = {0};
   if (schema_has_field_types(schema))
     field = field_type_nearest_field(schema, schema_document_type(schema), slice_of_bytes(&column->name));
   budget_spend(budget, NEAREST_FIELD_UNITS);
-  if (field.n == 0 || csv_find_field(&csv->columns, field) != NULL) {
+  if (field.n == 0 || !can_end_renaming(field) || csv_find_field(&csv->columns, field) != NULL) {
     csv_offer(question, "rename", CSV_ASKS, slice_of("COLUMN=FIELD,..."),
               "store columns in other fields, written as COLUMN=FIELD");
     return;
@@ -158,7 +165,9 @@ void csv_advise(struct csv *csv, size_t *budget) {
 /* ---- Warnings ---- */
 
 void csv_append_warning(const struct csv *csv, const struct csv_column *column, struct bytes *out) {
-  if (column->doubtful_thousands.n > 0) {
+  if (column->is_serial_field) {
+    csv_append_serial_id_warning(&csv->options, out);
+  } else if (column->doubtful_thousands.n > 0) {
     const char *other = csv->options.decimal == CSV_DECIMAL_COMMA ? "point" : "comma";
     bytes_printf(out,
                  "%s is read as thousands, though the file's other numbers have a decimal %s; if this one "
@@ -192,5 +201,6 @@ void csv_append_warnings(const struct csv *csv, struct bytes *out) {
     if (warning.n > 0)
       bytes_printf(out, "%s: %s\n", csv_show(slice_of_bytes(&column->name)).text, bytes_text(&warning));
   }
+  csv_append_merge_warning(csv, out);
   bytes_close(&warning);
 }

@@ -8,9 +8,10 @@
 #include "json/text.h"
 
 enum {
-  EXCEL_ROWS = 16, /* Excel saves rows in blocks of this size */
-  WORDS_MAX = 4,   /* distinct words per column that are offered for the option `missing` */
-  LISTED_MAX = 12, /* columns that one question lists by name */
+  EXCEL_ROWS = 16,        /* Excel saves rows in blocks of this size */
+  WORDS_MAX = 4,          /* distinct words per column that are offered for the option `missing` */
+  LISTED_MAX = 12,        /* columns that one question lists by name */
+  NAMED_BYTES_MAX = 1024, /* of a JSON field that an answer names */
 };
 
 /* Statistics about the cells of one column so far. The arrays of three are indexed by enum csv_decimal. */
@@ -311,12 +312,12 @@ static bool can_be_listed(const struct csv *csv, struct slice text) {
 
 void csv_append_column_name(const struct csv *csv, size_t i, struct bytes *out) {
   const struct slice name = slice_of_bytes(&csv->columns.all[i].name);
-  if (name.n > 0 && can_be_listed(csv, name))
-    bytes_append_slice(out, name);
-  else if (csv->check->is_json)
-    bytes_append_string(out, "COLUMN");
-  else
+  if (!csv->check->is_json && (name.n == 0 || !can_be_listed(csv, name)))
     bytes_printf(out, "#%zu", i + 1);
+  else if (name.n > 0 && name.n <= NAMED_BYTES_MAX && memchr(name.at, '\0', name.n) == NULL)
+    bytes_append_slice(out, name);
+  else
+    bytes_append_string(out, "COLUMN"); /* no option can name this field of a JSON file */
 }
 
 struct csv_question *csv_ask_about(struct csv *csv, size_t i, struct csv_example example) {

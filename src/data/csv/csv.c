@@ -10,6 +10,7 @@
 #include "csv/dates.h"
 #include "csv/id_copy.h"
 #include "csv/internal.h"
+#include "csv/sql_dump.h"
 
 enum {
   ROWS_TRIED = 1000, /* rows sampled to detect the separator and the title */
@@ -339,6 +340,12 @@ static void find_layout(struct csv *csv, size_t *budget) {
                                     .is_limited = options->is_request,
                                     .line = 1};
   budget_spend(budget, (size_t)SEPARATORS_N * BYTE_UNITS * smaller_of(csv->text.n, BYTES_TRIED));
+  /* The user may insist on CSV, by naming its header. */
+  if (options->header == 0 && sql_dump_recognise(csv->text) != SQL_DUMP_NONE) {
+    csv_ask(csv, 0, "this is a dump of SQL statements, not CSV. 'coracle import FILE' says how to load it");
+    csv->check->stage = CSV_DONE;
+    return;
+  }
   const bool has_hint = skip_separator_line(csv);
   bool is_found = true;
   if (!has_hint && options->separator == CSV_SEPARATOR_AUTO) is_found = find_separator(csv);
@@ -545,7 +552,8 @@ size_t csv_bytes(const struct csv *csv) {
   size_t n = csv->decoded.capacity + csv->zone_file.capacity + csv->cell.capacity +
              csv->row.capacity * sizeof *csv->row.cells;
   for (size_t i = 0; i < csv->columns.n; i++)
-    n += COLUMN_BYTES + csv->columns.all[i].name.capacity + csv->columns.all[i].member.capacity;
+    n += COLUMN_BYTES + csv->columns.all[i].name.capacity + csv->columns.all[i].member.capacity +
+         csv->columns.all[i].integers.capacity * sizeof(uint64_t);
   if (csv->check != NULL && csv->check->fallback != NULL) n += csv_bytes(csv->check->fallback);
   return n;
 }
@@ -557,6 +565,7 @@ void csv_close(struct csv *csv) {
   for (size_t i = 0; i < csv->columns.n; i++) {
     bytes_close(&csv->columns.all[i].name);
     bytes_close(&csv->columns.all[i].member);
+    hash_table_close(&csv->columns.all[i].integers);
   }
   if (csv->check != NULL && csv->check->has_converter) iconv_close(csv->check->converter);
   if (csv->check != NULL) free(csv->check->stats);

@@ -21,6 +21,7 @@
 #define CORACLE_CSV_CSV_H
 
 #include "base/bytes.h"
+#include "base/hash_table.h"
 #include "csv/timezone.h"
 #include "schema/field_summary.h"
 #include "json/text.h"
@@ -203,6 +204,11 @@ struct csv_column {
   struct csv_example refused_word; /* the first such word that its field refuses */
   bool is_word_quoted;
 
+  /* id_advice.c */
+  struct hash_table integers; /* owned; the cells so far, if the schema has no field for the column */
+  bool is_no_key;             /* such a column has a cell twice, or one that is no integer */
+  bool is_serial_field;       /* it has the ids, although a serial table has a field of its name */
+
   bool has_unusual_uuids;
   bool has_json_as_text; /* a string of a JSON file looks like JSON, but its field allows text too */
   bool has_unread_times; /* the option `times` lists the column, but a value stays as it is */
@@ -300,6 +306,15 @@ void csv_append_note(const struct csv *, const struct csv_column *, struct bytes
 /* Appends a line for each column whose values may not be stored as the user expects. The notes say that too.
  */
 void csv_append_warnings(const struct csv *, struct bytes *out);
+/* Returns the column that an option refers to, by its name, its field, or its position as in #3; or NULL. */
+struct csv_column *csv_find_column(const struct csv_columns *, struct slice name);
+/* Returns the column that becomes this field, or NULL. */
+struct csv_column *csv_find_field(const struct csv_columns *, struct slice field);
+/* Appends the column's name for an option, or its number, as in #3, if the name is hard to type. */
+void csv_append_column_name(const struct csv *, size_t column, struct bytes *out);
+/* True if the table has serial ids, and a column of this name would fill another field than the id. Its
+ * values are then unlikely to be the ids. The schema may be NULL. */
+bool csv_is_field_of_serial_table(const struct schema *, struct slice name);
 /* Returns the number of times in the file that lose digits beyond their milliseconds. */
 uint64_t csv_times_cut(const struct csv *);
 /* Returns "comma", "semicolon", "tab" or "bar"; "other" if the file has named another with sep=. */

@@ -8,6 +8,8 @@
  *     columns.c           decides the types of the columns
  *     tab_quotes.c        tells whether the quotes in a file with tabs are text
  *     advice.c            names the options that would save refused rows, and warns of doubtful values
+ *     id_advice.c         advises on the column that has the ids
+ *     sql_dump.c          recognises a file of SQL statements
  *     json_rows.c         converts the documents of a JSON file by the same rules
  *     declared_columns.c  checks the columns whose type the schema gives
  *     fallback.c          reads the file without the schema, if only the schema raises questions
@@ -151,8 +153,6 @@ void csv_match_name(struct csv *, struct csv_column *, size_t *budget);
 bool csv_mark_columns(struct csv *);
 /* Returns the column of that name, or NULL. */
 struct csv_column *csv_find_name(const struct csv_columns *, struct slice name);
-/* Returns the column that becomes this field, or NULL. */
-struct csv_column *csv_find_field(const struct csv_columns *, struct slice field);
 void csv_set_field(struct csv_column *, struct slice field);
 /* Splits an item of the option `rename`. Returns false after a question if it is malformed. */
 bool csv_split_renaming(struct csv *, struct slice item, struct slice *column, struct slice *field);
@@ -178,6 +178,17 @@ void csv_ask_about_unix_time(struct csv *, size_t i);
 /* Appends a sentence in lower case if the column's values may not be stored as the user expects. */
 void csv_append_warning(const struct csv *, const struct csv_column *, struct bytes *out);
 
+/* ---- id_advice.c ---- */
+
+/* Notes a cell of a column for which the schema has no field. */
+void csv_inspect_for_key(const struct csv *, struct csv_column *, struct slice text);
+/* Offers such a column as the id, and returns true, if it may be the key of a file without ids. */
+bool csv_offer_as_id(const struct csv *, struct csv_question *, size_t i);
+/* Appends the sentence for a column with `is_serial_field`. */
+void csv_append_serial_id_warning(const struct csv_options *, struct bytes *out);
+/* Appends a line if a merge over HTTP can find no document of a serial table. */
+void csv_append_merge_warning(const struct csv *, struct bytes *out);
+
 /* ---- columns.c ---- */
 
 /* Reads the column names from csv->row. Returns false after a question that prevents reading the rows. */
@@ -195,8 +206,6 @@ bool csv_is_null(const struct csv *, const struct csv_cell *);
 const char *csv_null_word(const struct csv *, const struct csv_cell *);
 /* Starts a question about column i that shows the example cell. */
 struct csv_question *csv_ask_about(struct csv *, size_t i, struct csv_example);
-/* Appends the column's name for an option, or its number, as in #3, if the name is hard to type. */
-void csv_append_column_name(const struct csv *, size_t column, struct bytes *out);
 
 /* ---- declared_columns.c ---- */
 

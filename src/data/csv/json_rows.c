@@ -21,8 +21,10 @@ bool json_rows_open(struct json_rows *rows, const struct csv_options *options) {
   csv->check->is_json = true;
   csv_check_date_options(csv);
   struct slice item, column, field;
-  for (const char *list = options->rename; csv_next_item(&list, &item);)
-    csv_split_renaming(csv, item, &column, &field);
+  for (const char *list = options->rename; csv_next_item(&list, &item);) {
+    const bool is_part_of_name = list != NULL && memchr(item.at, '=', item.n) == NULL;
+    if (!is_part_of_name) csv_split_renaming(csv, item, &column, &field);
+  }
   return csv->questions_n == 0;
 }
 
@@ -33,19 +35,29 @@ void json_rows_close(struct json_rows *rows) {
 
 /* ---- Columns ---- */
 
-/* Returns the column that an item of the option names. */
-static struct slice column_of_item(const char *option, struct slice item) {
-  if (strcmp(option, "rename") == 0) item.n = (size_t)((const char *)memrchr(item.at, '=', item.n) - item.at);
-  return item;
+/* The fields of JSON have no positions, so a list must spell out a name with commas. This takes the next item
+ * off the list, and gives it as many commas as it needs to name that column. Returns false, and takes
+ * nothing, if the item names another column. */
+static bool take_item_of(const char *option, const char **list, struct slice name, struct slice *item) {
+  if (strncmp(*list, name.at, name.n) != 0 || strnlen(*list, name.n) < name.n) return false;
+  const char *after = *list + name.n;
+  struct slice rest;
+  csv_next_item(&after, &rest);
+  const bool is_renaming = rest.n > 0 && memrchr(rest.at, '=', rest.n) == rest.at;
+  if (strcmp(option, "rename") == 0 ? !is_renaming : rest.n > 0) return false;
+  *item = (struct slice){*list, name.n + rest.n};
+  *list = after;
+  return true;
 }
 
 /* Returns the option's item for that column. Its `at` is NULL if there is none. */
 static struct slice find_item(const struct csv *csv, const char *option, struct slice name, size_t *budget) {
   enum { ITEM_UNITS = 8 };
   struct slice item;
-  for (const char *list = csv_list_option(&csv->options, option); csv_next_item(&list, &item);) {
+  for (const char *list = csv_list_option(&csv->options, option); list != NULL;) {
+    if (take_item_of(option, &list, name, &item)) return item;
+    csv_next_item(&list, &item);
     budget_spend(budget, ITEM_UNITS + item.n);
-    if (slice_equal(column_of_item(option, item), name)) return item;
   }
   return (struct slice){0};
 }
@@ -70,6 +82,8 @@ static void describe_column(struct csv *csv, struct csv_column *column, size_t *
     column->is_matched = !slice_equal(field, name);
   }
   csv_set_field(column, field);
+  if (column->is_id || slice_is(field, "id"))
+    column->is_serial_field = csv_is_field_of_serial_table(options->schema, column->is_id ? field : name);
   if (options->schema != NULL && !column->is_id) csv_declare_column(csv, column, budget);
 }
 
@@ -194,6 +208,17 @@ void json_rows_begin(struct json_rows *rows, struct slice object, uint64_t line)
   rows->line = line;
 }
 
+/* A stream cannot show that the values differ, so one integer is enough. The id may follow it. */
+static bool may_be_key(const struct json_rows *rows, struct slice value, size_t *budget) {
+  enum { SEARCHED_BYTES_MAX = 16 * 1024 };
+  if (!csv_is_integer(value) || rows->uncopied.n > SEARCHED_BYTES_MAX) return false;
+  budget_spend(budget, rows->uncopied.n);
+  struct slice name;
+  for (struct json_cursor later = rows->fields; json_next_member(&later, &name, &value);)
+    if (slice_is(name, "\"id\"")) return false;
+  return true;
+}
+
 static void convert_field(struct json_rows *rows, struct slice name, struct slice value, size_t *budget) {
   struct csv *csv = &rows->csv;
   struct bytes *out = &rows->document;
@@ -207,6 +232,7 @@ static void convert_field(struct json_rows *rows, struct slice name, struct slic
   const bool is_unknown = csv->options.schema != NULL && column->field.kinds == 0 && !column->is_id;
   if (is_unknown && column->first.line == 0 && csv->questions_n < CSV_QUESTIONS_MAX) {
     column->first = (struct csv_example){.line = rows->line, .text = value};
+    column->is_no_key = !may_be_key(rows, value, budget);
     csv_ask_about_unknown_column(csv, index_of(rows, column), budget);
   }
   /* The comma goes if all earlier fields were skipped. */
@@ -232,12 +258,25 @@ bool json_rows_step(struct json_rows *rows, size_t *budget) {
   return !has_field;
 }
 
+/* Takes the list's next item, and returns true, if it names a column. */
+static bool take_used_item(const struct csv *csv, const char *option, const char **list) {
+  struct slice item;
+  for (size_t i = 0; i < csv->columns.n; i++) {
+    struct csv_column *column = &csv->columns.all[i];
+    if (take_item_of(option, list, (struct slice){bytes_text(&column->name), column->name.n}, &item))
+      return true;
+  }
+  return false;
+}
+
 /* A stream has no header in which a mistyped name could be noticed before. */
 static void warn_of_unused_item(const struct csv *csv, const char *option, struct bytes *out) {
-  struct slice item;
-  for (const char *list = csv_list_option(&csv->options, option); csv_next_item(&list, &item);) {
-    const struct slice name = column_of_item(option, item);
-    if (csv_find_name(&csv->columns, name) != NULL) continue;
+  for (const char *list = csv_list_option(&csv->options, option); list != NULL;) {
+    struct slice name;
+    if (take_used_item(csv, option, &list)) continue;
+    csv_next_item(&list, &name);
+    const char *sign = strcmp(option, "rename") == 0 ? memrchr(name.at, '=', name.n) : NULL;
+    if (sign != NULL) name.n = (size_t)(sign - name.at);
     const struct csv_column *renamed = csv_find_field(&csv->columns, name);
     if (strcmp(option, "times") == 0 && renamed != NULL && renamed->has_times) continue;
     bytes_printf(out, "%s%s names %s, but no document has that field\n", csv_dashes(csv), option,

@@ -29,8 +29,7 @@ void csv_set_field(struct csv_column *column, struct slice field) {
   name_quote(field, &column->member);
 }
 
-/* Returns the column that an option refers to, by its name, its field, or its position as in #3; or NULL. */
-static struct csv_column *find_column(const struct csv_columns *columns, struct slice name) {
+struct csv_column *csv_find_column(const struct csv_columns *columns, struct slice name) {
   struct csv_column *column = csv_find_name(columns, name);
   uint64_t n;
   if (column != NULL) return column;
@@ -76,7 +75,7 @@ static void mark_listed(struct csv *csv, const char *option, void (*mark)(struct
   struct slice name;
   struct csv_column *whole = list == NULL ? NULL : csv_find_name(&csv->columns, slice_of(list));
   while (csv_next_item(&list, &name)) {
-    struct csv_column *column = whole != NULL ? whole : find_column(&csv->columns, name);
+    struct csv_column *column = whole != NULL ? whole : csv_find_column(&csv->columns, name);
     if (column == NULL) {
       refuse_name(csv, option, name);
       return;
@@ -119,7 +118,7 @@ static bool choose_id_column(struct csv *csv) {
   struct csv_columns *columns = &csv->columns;
   const char *option = csv->options.id;
   struct csv_column *named_id = csv_find_field(columns, slice_of("id"));
-  struct csv_column *id = option == NULL ? named_id : find_column(columns, slice_of(option));
+  struct csv_column *id = option == NULL ? named_id : csv_find_column(columns, slice_of(option));
   const bool has_none = option != NULL && *option == '\0';
   if (id == NULL && option != NULL && !has_none) refuse_name(csv, "id", slice_of(option));
   if (id != NULL && id->is_skipped) {
@@ -143,6 +142,8 @@ static bool choose_id_column(struct csv *csv) {
     json_decode(slice_of_bytes(&id->member), &csv->cell);
     columns->kept_id_kinds =
         id_copy_find_field(csv->options.schema, slice_of_bytes(&csv->cell), &columns->kept_id);
+    const struct slice name = slice_of_bytes(id == named_id ? &id->name : &csv->cell);
+    id->is_serial_field = csv_is_field_of_serial_table(csv->options.schema, name);
   }
   id->is_id = true;
   csv_set_field(id, slice_of("id"));
@@ -172,7 +173,7 @@ static void rename_columns(struct csv *csv) {
   struct slice item, name, field;
   for (const char *list = csv->options.rename; csv_next_item(&list, &item);) {
     if (!csv_split_renaming(csv, item, &name, &field)) return;
-    struct csv_column *column = find_column(columns, name);
+    struct csv_column *column = csv_find_column(columns, name);
     if (column == NULL) {
       refuse_name(csv, "rename", name);
       return;

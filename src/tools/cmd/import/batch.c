@@ -17,6 +17,7 @@ enum {
   BATCH_BYTES = 4 << 20,
   PATIENCE_MS = 20000, /* while no document gets on */
   PAUSE_MS = 200,
+  CONFLICTS_MAX = 3,        /* after which an item with a key is refused at its next one */
   ELECTION_MS = 1500,       /* that a leader may be missing for at the beginning */
   LOOK_UP_BYTES_MAX = 4500, /* of the ids in a request; its first line may have 8 KiB */
 };
@@ -71,14 +72,14 @@ static size_t count_waiting(const struct import_batch *batch) {
   return n;
 }
 
-static void set_outcome(struct import_target *target, struct import_item *item, enum import_outcome outcome) {
+void import_set_outcome(struct import_target *target, struct import_item *item, enum import_outcome outcome) {
   item->outcome = outcome;
   progress_show(&target->progress, ++target->done, target->total);
 }
 
-static void refuse(struct import_target *target, struct import_item *item, struct slice why) {
+void import_refuse_item(struct import_target *target, struct import_item *item, struct slice why) {
   item->why = import_batch_keep(target->batch, why);
-  set_outcome(target, item, IMPORT_REFUSED);
+  import_set_outcome(target, item, IMPORT_REFUSED);
 }
 
 /* ---- The cluster ---- */
@@ -173,16 +174,17 @@ static bool needs_comparison(const struct import_target *target, const struct im
 static void take_comparison(struct import_target *target, struct import_item *item, bool is_equal) {
   if (is_equal && item->may_be_stored) {
     /* An earlier attempt may have stored it, and its answer was lost. */
-    set_outcome(target, item, item->differs_from_stored ? IMPORT_REPLACED : IMPORT_CREATED);
+    import_set_outcome(target, item, item->differs_from_stored ? IMPORT_REPLACED : IMPORT_CREATED);
   } else if (is_equal) {
-    set_outcome(target, item, IMPORT_UNCHANGED);
+    import_set_outcome(target, item, IMPORT_UNCHANGED);
   } else if (target->existing == IMPORT_REPLACE) {
     /* The item keeps waiting, and is sent next. */
     item->differs_from_stored = true;
   } else {
-    refuse(target, item,
-           slice_of("a different document with this id already exists. Pass --existing=replace or "
-                    "--existing=merge to change the existing document"));
+    import_refuse_item(
+        target, item,
+        slice_of("a different document with this id already exists. Pass --existing=replace or "
+                 "--existing=merge to change the existing document"));
   }
 }
 
@@ -273,15 +275,23 @@ static ssize_t read_body(void *context, void *to, size_t n) {
   return (ssize_t)taken;
 }
 
-/* Handles the node's error for one document. The item is refused, or keeps waiting for a comparison or a
- * retry. */
-static void take_failure(struct import_target *target, struct import_item *item, uint64_t status,
+void import_take_failure(struct import_target *target, struct import_item *item, uint64_t status,
                          struct slice result) {
   struct slice equal;
   struct bytes code = {0}, detail = {0};
   read_text(result, "code", &code);
   read_text(result, "detail", &detail);
-  if (slice_is(slice_of_bytes(&code), "document_exists")) {
+  const bool has_taken_id = slice_is(slice_of_bytes(&code), "document_exists");
+  const bool is_conflict = has_taken_id || slice_is(slice_of_bytes(&code), "not_unique");
+  if (target->key != NULL && is_conflict && item->conflicts_n < CONFLICTS_MAX) {
+    /* The other document may have the item's key too, which the next look-up shows. */
+    item->conflicts_n++;
+    target->has_lost_race = true;
+  } else if (target->key != NULL && has_taken_id) {
+    import_refuse_item(
+        target, item,
+        slice_of("a document with another key has this id. To ignore the file's ids, pass --skip=id"));
+  } else if (has_taken_id) {
     /* That is no error if both documents are equal. If the schema has completed the line, the node has
      * compared them. Otherwise the item is marked, and the stored document is fetched later. */
     if (json_member(result, "equal", &equal))
@@ -300,7 +310,7 @@ static void take_failure(struct import_target *target, struct import_item *item,
     const struct slice reference = field_of(result, "reference");
     item->lacks_parent = slice_is(slice_of_bytes(&code), "reference_missing") &&
                          slice_equal(field_of(reference, "to"), field_of(reference, "collection"));
-    refuse(target, item, slice_of_bytes(&detail));
+    import_refuse_item(target, item, slice_of_bytes(&detail));
   }
   bytes_close(&code);
   bytes_close(&detail);
@@ -319,9 +329,9 @@ static void take_result(struct import_target *target, struct slice result) {
   if (item->outcome != IMPORT_WAITS) return;
   item->is_answered = status != 504; /* after a 504, the document may or may not be stored */
   if (status < 300)
-    set_outcome(target, item, status == 201 ? IMPORT_CREATED : IMPORT_REPLACED);
+    import_set_outcome(target, item, status == 201 ? IMPORT_CREATED : IMPORT_REPLACED);
   else
-    take_failure(target, item, status, result);
+    import_take_failure(target, item, status, result);
 }
 
 static bool take_results(void *context, struct slice piece) {
@@ -329,10 +339,14 @@ static bool take_results(void *context, struct slice piece) {
   return true;
 }
 
-/* Posts the waiting items as one NDJSON import. The stream applies each line's result as it arrives. Returns
- * false if the request as a whole fails. */
-static bool send_documents(struct import_target *target) {
-  enum { STEP_TIMEOUT_MS = 30000 }; /* a node may wait for the next leader before it answers */
+void import_append_preferences(struct import_target *target, const char *others, struct bytes *out) {
+  /* All batches share one change id, so that one undo takes the whole import back. */
+  if (target->change_id[0] == '\0') retry_make_key(target->change_id);
+  bytes_printf(out, "Prefer: %schange=%s, " FIELDS_SINCE_FORMAT "\r\n", others, target->change_id,
+               target->fields_since);
+}
+
+bool import_send_documents(struct import_target *target) {
   static const char *const words[] = {
       [IMPORT_FAIL] = "fail", [IMPORT_REPLACE] = "replace", [IMPORT_MERGE] = "merge"};
   const struct http_client_stream stream = {.context = target,
@@ -341,7 +355,7 @@ static bool send_documents(struct import_target *target) {
                                             .read = read_body,
                                             .write = take_results};
   struct import_batch *batch = target->batch;
-  struct bytes path = {0};
+  struct bytes path = {0}, headers = {0};
   target->sent_n = target->body.n = 0;
   for (size_t i = 0; i < batch->n; i++) {
     struct import_item *item = &batch->items[i];
@@ -354,16 +368,14 @@ static bool send_documents(struct import_target *target) {
   }
   /* Only a later attempt ends an abandoned one, so it is sent even if all documents were found stored. */
   if (target->sent_n == 0 && !target->has_abandoned_attempt) return true;
-  bytes_printf(&path, "/v1/collections/%s?existing=%s", target->collection, words[target->existing]);
-  /* All batches share one change id, so that one undo takes the whole import back. */
-  if (target->change_id[0] == '\0') retry_make_key(target->change_id);
-  static const char format[] = "Prefer: change=%s, " FIELDS_SINCE_FORMAT "\r\n";
-  char prefer[sizeof format + RETRY_KEY_BYTES + U64_DIGITS_MAX];
-  snprintf(prefer, sizeof prefer, format, target->change_id, target->fields_since);
+  /* With a key, only new documents are sent here. */
+  bytes_printf(&path, "/v1/collections/%s?existing=%s", target->collection,
+               words[target->key != NULL ? IMPORT_FAIL : target->existing]);
+  import_append_preferences(target, "", &headers);
   const struct http_client_call call = {.method = "POST",
                                         .url = bytes_text(&path),
-                                        .headers = prefer,
-                                        .timeout_ms = STEP_TIMEOUT_MS,
+                                        .headers = bytes_text(&headers),
+                                        .timeout_ms = IMPORT_STEP_TIMEOUT_MS,
                                         .stream = &stream};
   const bool is_answered = client_send(target->client, call);
   target->has_abandoned_attempt = !is_answered;
@@ -373,16 +385,18 @@ static bool send_documents(struct import_target *target) {
     item->may_be_stored = item->may_be_stored || !item->is_answered;
   }
   bytes_close(&path);
+  bytes_close(&headers);
   return is_answered;
 }
 
 /* Makes one attempt for the items that wait. Returns false if a request has failed. */
 static bool try_batch(struct import_target *target) {
+  if (target->key != NULL) return import_try_by_key(target);
   /* A replacement compares first, so that equal documents are not written again. */
-  if (target->existing == IMPORT_REPLACE) return compare_with_stored(target) && send_documents(target);
+  if (target->existing == IMPORT_REPLACE) return compare_with_stored(target) && import_send_documents(target);
   /* A creation compares afterwards, and only where an id exists, to tell "unchanged" from "refused". */
-  if (target->existing == IMPORT_FAIL) return send_documents(target) && compare_with_stored(target);
-  return send_documents(target);
+  if (target->existing == IMPORT_FAIL) return import_send_documents(target) && compare_with_stored(target);
+  return import_send_documents(target);
 }
 
 /* Tries one node after the other, and returns true once each item is stored, unchanged or refused. */
@@ -401,7 +415,8 @@ bool import_store(struct import_target *target, struct import_batch *batch) {
                             !reply_has_error_code(&client->reply, "stale_attempt");
     /* The time limit counts from the last attempt that gave any item its outcome. */
     if (target->done > done_before) last_progress_ms = clock_now_ms();
-    if (is_refused || import_is_interrupted() || clock_now_ms() > last_progress_ms + PATIENCE_MS)
+    if (is_refused || target->cannot_continue || import_is_interrupted() ||
+        clock_now_ms() > last_progress_ms + PATIENCE_MS)
       return false;
 
     progress_end(&target->progress);
@@ -414,5 +429,6 @@ bool import_store(struct import_target *target, struct import_batch *batch) {
 void import_target_close(struct import_target *target) {
   bytes_close(&target->body);
   bytes_close(&target->line);
+  bytes_close(&target->operations);
   free(target->sent);
 }

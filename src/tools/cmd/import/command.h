@@ -1,4 +1,4 @@
-/* The options and the state of one run of `coracle import`, which import.c and report.c share. */
+/* The options and the state of one run of `coracle import`, which the files that steer it share. */
 #ifndef CORACLE_CMD_IMPORT_COMMAND_H
 #define CORACLE_CMD_IMPORT_COMMAND_H
 
@@ -13,6 +13,7 @@ struct import_options {
   const char *collection;
   enum import_existing existing;
   struct csv_options csv; /* its id is that of all files */
+  const char *by;
   const char *documents, *keys;
   bool allow_empty;
   bool extended_json;
@@ -35,6 +36,8 @@ struct import {
   struct import_source source;
   struct import_backslashes backslashes;
   struct import_ids ids;
+  struct import_key key;
+  struct bytes field_names; /* owned; see import_list_field_names(); only for a file without ids */
   struct import_target target;
   struct schema *schema; /* owned; the collection's; may be NULL */
   struct import_batch batch;
@@ -52,6 +55,22 @@ struct import {
   struct bytes reasons;               /* owned; the first lines that were not taken */
 };
 
+/* ---- key_choice.c ---- */
+
+/* Finds the key of --by, and gives it to the target. False: `why` has the reason, or else client->error. */
+bool import_choose_key(struct import *, struct bytes *why);
+/* Tells the user which --by would find the documents. At a terminal, the user may set that option so. */
+void import_propose_key(struct import *);
+
+/* ---- dump_advice.c ---- */
+
+/* Returns true, and appends the commands that load it, if the open file is a dump of SQL statements. */
+bool import_advise_on_sql_dump(const struct import *, struct bytes *out);
+
+/* ---- report.c ---- */
+
+/* Appends the options by which another command reaches the same cluster, each behind a space. */
+void import_append_connection(const struct import_options *, struct bytes *out);
 /* If documents were refused: completes their file, and prints the first reasons and how to import them after
  * a correction. */
 void import_report_refused(struct import *);
@@ -61,5 +80,12 @@ void import_print_resume_command(const struct import *);
 void import_print_summary(const struct import *);
 /* Warns of values that may not be stored as the user expects. */
 void import_print_warnings(const struct import *);
+void import_warn_of_extended_json(const struct import *);
+void import_warn_of_doubled_backslashes(const struct import *);
+/* --documents may name an object such as {"key": {...}}. Appends a warning if a key would be stored nowhere,
+ * because its document already has another value in the field for the key. */
+void import_warn_of_lost_keys(struct import_source *, struct bytes *out);
+/* Appends a line on what becomes of existing documents, unless they stay. */
+void import_describe_matching(const struct import *, struct bytes *out);
 
 #endif

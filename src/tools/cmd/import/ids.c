@@ -133,6 +133,12 @@ void import_count_ids(struct import_ids *ids, struct import_source *source) {
   import_rewind(source);
 }
 
+/* In valid JSON, a line break can only be white space. */
+static void remove_line_breaks(struct bytes *json, size_t begin) {
+  for (size_t i = begin; i < json->n; i++)
+    if (json->data[i] == '\n' || json->data[i] == '\r') json->data[i] = ' ';
+}
+
 /* Appends the object as one line, with the field "id". That replaces `old_field`, which is a name and its
  * value within the object. If `old_field` is empty, the id becomes the first field. */
 static void append_with_id(struct slice object, struct slice old_field, struct slice id_json,
@@ -146,9 +152,21 @@ static void append_with_id(struct slice object, struct slice old_field, struct s
   /* An added field needs a comma, unless only the closing brace follows. */
   if (old_field.n == 0 && json_trim(after).n > 1) bytes_append_string(out, ",");
   bytes_append_slice(out, after);
-  /* In valid JSON, a line break can only be white space. */
-  for (size_t i = begin; i < out->n; i++)
-    if (out->data[i] == '\n' || out->data[i] == '\r') out->data[i] = ' ';
+  remove_line_breaks(out, begin);
+}
+
+/* Appends the object as one line, without the field of that quoted name, and without the comma for it. */
+static void append_without(struct slice object, struct slice field, struct bytes *out) {
+  const size_t begin = out->n;
+  struct slice name, value;
+  bytes_append_string(out, "{");
+  for (struct json_cursor fields = json_open(object); json_next_member(&fields, &name, &value);) {
+    if (json_strings_equal(name, field)) continue;
+    if (out->n > begin + strlen("{")) bytes_append_string(out, ",");
+    bytes_append(out, name.at, (size_t)(value.at + value.n - name.at));
+  }
+  bytes_append_string(out, "}");
+  remove_line_breaks(out, begin);
 }
 
 /* Finds or generates the document's id, and appends it to `id`. Appends the document, with that id as its
@@ -161,9 +179,14 @@ bool import_identify(struct import_ids *ids, const struct import_document *docum
   /* `member` is the quoted name of the field with the ids. A null there counts as no id. */
   const bool has_member = import_member(object, member, &name, &value);
   const bool has_id = has_member && json_type(value) != JSON_NULL;
+  if (!has_id && ids->are_optional) {
+    append_without(object, member, text);
+    return true;
+  }
   if (!has_id && !ids->generates_ids) {
-    bytes_append_string(why, "the document has no id. Pass --id to name the column or field with the ids, or "
-                             "--new-ids to generate ids");
+    /* Only a merge may repeat ids, and it refuses --new-ids. */
+    bytes_printf(why, "the document has no id. Pass --id to name the column or field with the ids, or %s",
+                 ids->may_repeat ? "--by to find documents by a unique field" : "--new-ids to generate ids");
     return false;
   }
   if (!has_id && ids->are_serial) {
@@ -190,8 +213,9 @@ bool import_identify(struct import_ids *ids, const struct import_document *docum
     return false;
   }
   const struct slice decoded = {(const char *)id->data + id_at, id->n - id_at};
-  /* An id may occur only once in the file, except in a merge. Generated ids cannot repeat. */
-  const uint64_t earlier_line = has_id ? remember_id(ids, decoded, document->line) : 0;
+  /* An id may occur only once in the file, except in a merge. Generated ids cannot repeat. With a key, the
+   * node finds a repeated id. */
+  const uint64_t earlier_line = has_id && !ids->are_optional ? remember_id(ids, decoded, document->line) : 0;
   if (earlier_line > 0) {
     bytes_append_string(why, "the id ");
     terminal_show(decoded, 40, why);

@@ -16,10 +16,7 @@
 #include <sys/random.h>
 #include <unistd.h>
 
-enum {
-  KEY_COLUMNS_MAX = 40,
-  PROGRESS_AFTER_MS = 300,
-};
+enum { PROGRESS_AFTER_MS = 300 };
 
 /* ---- Options ---- */
 
@@ -43,6 +40,15 @@ static bool check_options(const void *values, struct bytes *why) {
   /* Only an object that --documents names has keys. They become the ids without --keys. */
   if (options->keys != NULL && (options->documents == NULL || strcmp(options->keys, "id") == 0)) {
     bytes_append_string(why, "--keys needs --documents, and a field other than id");
+    return false;
+  }
+  if (options->by != NULL && options->existing == IMPORT_FAIL) {
+    bytes_append_string(why, "--by needs --existing=merge or --existing=replace");
+    return false;
+  }
+  if (options->by != NULL && (options->new_ids || options->first_id != NULL)) {
+    bytes_append_string(why,
+                        "with --by, new documents get their ids anyway. Leave out --new-ids and --first-id");
     return false;
   }
   if (options->existing == IMPORT_MERGE && (options->new_ids || options->first_id != NULL)) {
@@ -73,8 +79,17 @@ static const struct option OPTIONS[] = {
         TEXT_OPTION("id", "COLUMN", offsetof(struct import_options, csv.id)),
         .initial_help = "the column or field named id",
         .max = 1024,
-        .help = "The column or JSON field that holds the document ids, such as an article number. With "
+        .help = "The column or JSON field that holds the document ids. With "
                 "stable ids, importing the file again creates no duplicates.",
+    },
+    {
+        TEXT_OPTION("by", "COLUMN,...", offsetof(struct import_options, by)),
+        .initial_help = "documents are found by their ids",
+        .max = 4096,
+        .has_no_variable = true,
+        .help =
+            "With --existing=merge or replace: find each document by these columns or JSON fields, such as "
+            "an e-mail address. They need a unique index. Rows that find no document are added.",
     },
     {
         FLAG_OPTION("new-ids", offsetof(struct import_options, new_ids)),
@@ -175,7 +190,9 @@ static const struct option OPTIONS[] = {
     {
         FLAG_OPTION("dry-run", offsetof(struct import_options, dry_run)),
         .has_no_variable = true,
-        .help = "Show and check the plan for a SQLite database, and change nothing.",
+        .help =
+            "Show and check the plan for a SQLite database, and change nothing. With --by, count the rows "
+            "that would change or add a document, without checking them against the schema.",
     },
     {
         FLAG_OPTION("yes", offsetof(struct import_options, yes)),
@@ -246,7 +263,7 @@ static bool open_file(struct import *import) {
   bool is_open = import_open(&import->source, import->options.file, &import->reading, &why);
   if (is_open) {
     note_revision_of_pipe(import);
-    is_open = import_detect_form(&import->source, &why);
+    is_open = import_detect_form(&import->source, &why) && !import_advise_on_sql_dump(import, &why);
   }
   if (!is_open) refuse_file(import, bytes_text(&why));
   bytes_close(&why);
@@ -286,9 +303,9 @@ static bool has_csv_options(const struct csv_options *csv) {
 /* Refuses options for the other file format, since they would silently do nothing. */
 static bool check_options_fit_form(const struct import *import) {
   if (import->options.tables != NULL || import->options.booleans != NULL || import->options.uuid_hyphens ||
-      import->options.dry_run)
+      (import->options.dry_run && import->options.by == NULL))
     return refuse_file(import, "--tables, --booleans, --uuid-hyphens and --dry-run apply only to a SQLite "
-                               "database, and this file is none");
+                               "database, and this file is none. --dry-run also works with --by");
   if (import->source.is_empty) return true; /* an empty file has no format */
   if (import->source.form == IMPORT_CSV && import->options.extended_json)
     return refuse_file(import, "this file is CSV, but --extended-json applies only to JSON");
@@ -321,6 +338,7 @@ static bool check_nested_documents(struct import *import, struct slice first) {
   const bool is_in_array = source->elements.rest.at != NULL;
   if (source->form == IMPORT_CSV || options->documents != NULL || is_in_array) return true;
   if (has_field(first, options->csv.id != NULL ? options->csv.id : "id")) return true;
+  if (options->by != NULL && has_field(first, options->by)) return true;
 
   /* The object must contain documents, and be the file's only one. */
   struct import_document second;
@@ -370,6 +388,8 @@ static bool check_first_document(struct import *import, bool *has_id) {
       is_importable = check_nested_documents(import, first.object);
   }
   import_rewind(&import->source);
+  import->field_names.n = 0;
+  if (!*has_id) import_list_field_names(&import->source, &import->field_names);
   /* A pipe has kept its first lines in memory only for this rewind. */
   import->source.keeps_begin = false;
   bytes_close(&ignored);
@@ -433,6 +453,30 @@ static bool count_serial_ids(struct import *import) {
   return import->source.error == 0 || refuse_file(import, strerror(import->source.error));
 }
 
+/* Finds the key of --by. The node makes the ids that the file lacks. */
+static bool choose_key(struct import *import) {
+  struct bytes why = {0};
+  const bool is_chosen = import_choose_key(import, &why);
+  if (why.n > 0)
+    refuse_file(import, bytes_text(&why));
+  else if (!is_chosen)
+    client_print_error(&import->client);
+  bytes_close(&why);
+  import->client.error[0] = '\0';
+  import->ids.are_optional = true;
+  import->ids.are_serial = import->target.is_serial;
+  import->target.is_dry_run = import->options.dry_run;
+  return is_chosen;
+}
+
+/* `id` is the column or field that has the ids, or NULL for the usual one. */
+static void open_ids(struct import *import, const char *id) {
+  /* The CSV reader has already renamed the chosen column to "id". */
+  import_ids_open(&import->ids, import->source.form == IMPORT_CSV ? NULL : id, import->options.first_id);
+  if (id != NULL && import->source.form != IMPORT_CSV)
+    id_copy_find_field(import->schema, slice_of(id), &import->ids.kept);
+}
+
 /* Decides which field has the ids, or that ids are generated, and opens import->ids. `has_id`: the file has a
  * field "id". Returns false if the user gives no answer, or the chosen column leaves a question open. */
 static bool choose_ids(struct import *import, bool has_id) {
@@ -445,11 +489,17 @@ static bool choose_ids(struct import *import, bool has_id) {
                                    ? "the table has serial ids, so --first-id must be a number"
                                    : "--first-id is a number, but the collection has no serial ids. Pass "
                                      "the 26-character id that the earlier import printed");
+  const bool lacks_ids = !import->source.is_empty && id == NULL && !has_id && !generates_ids;
+  if (lacks_ids && options->existing != IMPORT_FAIL && options->by == NULL) import_propose_key(import);
+  if (options->by != NULL) {
+    open_ids(import, id);
+    return choose_key(import);
+  }
   if (is_serial && options->existing != IMPORT_MERGE) generates_ids = true;
   /* The user is asked only if neither the file nor an option decides. The answer NULL means generated ids. */
-  if (import->is_interactive && !import->source.is_empty && id == NULL && !has_id && !generates_ids) {
+  if (import->is_interactive && lacks_ids && !generates_ids) {
     bool is_answered;
-    import->id = import_ask_id(&import->source, &is_answered);
+    import->id = import_ask_id(&import->source, slice_of_bytes(&import->field_names), &is_answered);
     if (!is_answered) return false;
     import->reading.csv.id = id = import->id;
     generates_ids = id == NULL;
@@ -457,10 +507,7 @@ static bool choose_ids(struct import *import, bool has_id) {
     if (id != NULL && !(import->source.form == IMPORT_CSV ? check_csv(import) : convert_json(import)))
       return false;
   }
-  /* The CSV reader has already renamed the chosen column to "id". */
-  import_ids_open(&import->ids, import->source.form == IMPORT_CSV ? NULL : id, options->first_id);
-  if (id != NULL && import->source.form != IMPORT_CSV)
-    id_copy_find_field(import->schema, slice_of(id), &import->ids.kept);
+  open_ids(import, id);
   import->ids.generates_ids = generates_ids;
   /* Several lines may be merged into one document. */
   import->ids.may_repeat = options->existing == IMPORT_MERGE;
@@ -491,46 +538,6 @@ static bool next_document(struct import *import, struct import_document *documen
   return true;
 }
 
-static void warn_of_extended_json(const struct import *import) {
-  struct bytes text = {0};
-  if (import->wrappers == 0) return;
-  import_describe_wrappers(import->wrappers, &text);
-  fwrite(text.data, 1, text.n, stderr);
-  bytes_close(&text);
-}
-
-static void warn_of_doubled_backslashes(const struct import *import) {
-  if (import->backslashes.doubled_line == 0) return;
-  fprintf(stderr,
-          "coracle import: warning: the file seems to be escaped twice, first in line %" PRIu64
-          ". A line break is then stored as the text \\n, and a document with a quote is refused. %s. "
-          "To correct stored documents, import the new file with the same ids and --existing=replace\n",
-          import->backslashes.doubled_line, IMPORT_COPY_ADVICE);
-}
-
-/* --documents may name an object such as {"key": {...}}. Appends a warning if a key would be stored nowhere,
- * because its document already has another value in the field for the key. */
-static void warn_of_lost_keys(struct import_source *source, struct bytes *out) {
-  struct import_document document;
-  struct bytes ignored = {0};
-  if (source->reading->documents == NULL) return;
-  source->lost_key.n = 0; /* the user may have chosen other ids since */
-  /* Reading sets lost_key. The search ends at the first such key, or at an array, which has no keys. */
-  while (source->lost_key.n == 0 && import_next(source, &document, &ignored) && source->has_keys)
-    ignored.n = 0;
-  import_rewind(source);
-  bytes_close(&ignored);
-  if (source->lost_key.n == 0) return;
-  bytes_append_string(out, "warning: keys such as ");
-  terminal_show(source->lost_key, KEY_COLUMNS_MAX, out);
-  if (source->reading->keys != NULL)
-    bytes_printf(out, " are not stored in %s, which has other values", source->reading->keys);
-  else
-    bytes_append_string(out, " are not stored, since their documents have other ids");
-  bytes_append_string(out, ". To keep them, name a new field, as in --keys=_key. If the documents are stored "
-                           "already, add --existing=replace\n");
-}
-
 /* Returns the quoted field that gets a copy of the id, or an empty text. */
 static struct slice id_copy_field(const struct import *import) {
   const bool is_csv = import->source.form == IMPORT_CSV;
@@ -554,12 +561,10 @@ static bool announce_and_confirm(struct import *import) {
     bytes_printf(&text, "%s documents", GROUPED(import->target.total));
   }
   if (text.n > 0) bytes_append_string(&text, "\n");
-  warn_of_lost_keys(source, &text);
+  import_warn_of_lost_keys(source, &text);
   bytes_printf(&text, "Importing into the collection %s at %s\n", import->target.collection,
                import->client.current);
-  if (import->options.existing != IMPORT_FAIL)
-    bytes_printf(&text, "Existing documents with the same ids will be %s\n",
-                 import->options.existing == IMPORT_MERGE ? "changed" : "replaced");
+  import_describe_matching(import, &text);
   if (import->options.existing == IMPORT_MERGE && id_copy_field(import).n > 0) {
     bytes_append_string(&text, "Only new documents also get their id in the field ");
     terminal_show(id_copy_field(import), SIZE_MAX, &text);
@@ -573,9 +578,11 @@ static bool announce_and_confirm(struct import *import) {
   bytes_close(&text);
   if (!import->is_interactive) return true;
   import_preview(source);
-  warn_of_extended_json(import);
-  warn_of_doubled_backslashes(import);
-  if (question_confirm("Store them?", QUESTION_DEFAULT_YES)) return true;
+  import_warn_of_extended_json(import);
+  import_warn_of_doubled_backslashes(import);
+  /* For CSV, the description of the columns has had these. */
+  if (source->form != IMPORT_CSV) import_print_warnings(import);
+  if (import->options.dry_run || question_confirm("Store them?", QUESTION_DEFAULT_YES)) return true;
   fputs("coracle import: nothing was stored\n", stderr);
   return false;
 }
@@ -608,7 +615,11 @@ static void read_batch(struct import *import) {
     const bool is_object = document.object.n > 0;
     item->line = document.line;
     item->lacks_usable_id = is_object && !import_identify(&import->ids, &document, &id, &json, &why);
-    /* Only objects with an id are sent. Others stay in the batch, to be reported in the file's order. */
+    if (is_object && !item->lacks_usable_id && import->target.key != NULL)
+      item->lacks_usable_id =
+          !import_key_take(&import->key, slice_of_bytes(&json), item->line, &item->key, &why);
+    /* Only objects with an id or key are sent. Others stay in the batch, to be reported in the file's order.
+     */
     if (!is_object || item->lacks_usable_id) {
       item->outcome = IMPORT_REFUSED;
       import->target.done++;
@@ -638,8 +649,11 @@ static void record_outcomes(struct import *import, const struct import_batch *ba
     }
     import->outcomes[item->outcome]++;
     if (item->outcome != IMPORT_REFUSED) continue;
-    import_refuse(&import->refused, &import->source, import->target.collection, item->line,
-                  import_slice(batch, item->source), import_slice(batch, item->why));
+    if (import->options.dry_run)
+      import->refused.n++; /* without a file */
+    else
+      import_refuse(&import->refused, &import->source, import->target.collection, item->line,
+                    import_slice(batch, item->source), import_slice(batch, item->why));
     /* The first few reasons are also kept for the final message. */
     if (import->refused.n > IMPORT_REASONS_SHOWN) continue;
     bytes_printf(&import->reasons, "  line %" PRIu64 ": ", item->line);
@@ -697,7 +711,7 @@ static int store_file(struct import *import) {
     read_batch(import);
     if (import->batch.n == 0 || import_is_interrupted()) break;
     if (is_first && !check_first_batch(import)) {
-      if (!import->is_interactive) warn_of_doubled_backslashes(import);
+      if (!import->is_interactive) import_warn_of_doubled_backslashes(import);
       return 1;
     }
     is_stored = merged_ids_remove_copies(&import->merged_ids, &import->target, &import->batch,
@@ -715,14 +729,15 @@ static int store_file(struct import *import) {
   if (import->source.error != 0) refuse_file(import, strerror(import->source.error));
   /* At a terminal, these warnings came before the confirmation. */
   if (!import->is_interactive) {
-    warn_of_extended_json(import);
-    warn_of_doubled_backslashes(import);
+    import_warn_of_extended_json(import);
+    import_warn_of_doubled_backslashes(import);
   }
-  if (is_whole) import_print_warnings(import);
+  if (is_whole && (!import->is_interactive || import->source.form == IMPORT_CSV))
+    import_print_warnings(import);
   /* An unfinished import reports no refusals, since resuming it will refuse those documents again. */
   if (is_whole) import_report_refused(import);
   import_print_summary(import);
-  if (!is_whole) import_print_resume_command(import);
+  if (!is_whole && !import->options.dry_run) import_print_resume_command(import);
   const bool is_written = client_flush_stdout(&import->client);
   if (!is_written) client_print_error(&import->client);
   return is_written && is_whole && import->refused.n == 0 ? 0 : 1;
@@ -799,6 +814,8 @@ done:
   import_close(&import.source);
   schema_release(import.schema);
   import_ids_close(&import.ids);
+  import_key_close(&import.key);
+  bytes_close(&import.field_names);
   import_batch_close(&import.batch);
   ARRAY_CLOSE(import.merged_ids.items);
   import_postponed_close(&import.postponed);

@@ -3,25 +3,28 @@
  *     source.c     reads the documents of a CSV, JSON or NDJSON file
  *     extended_json.c  unwraps the values of a file from MongoDB
  *     copy_text.c  recognises JSON whose backslashes a database has doubled
+ *     dump_advice.c  says how to load a dump of SQL statements
  *     ids.c        finds or makes their ids
  *     merged_ids.c  keeps a merge from copying ids into stored documents
  *     numbers.c    reserves the ids for a serial table
  *     target_schema.c  fetches the collection's schema, by which the file is read
  *     batch.c      stores them, a batch at a time, also when a node dies meanwhile
+ *     key.h        the files that find documents by the key of --by, in place of their ids
  *     postponed.c  repeats the documents that refer to later ones
  *     refused.c    writes the documents that were not taken to a file
  *     questions.c  shows the documents at a terminal, and asks what the file leaves open
  *     report.c     prints the result
  *     import.c     the command
  *
- * The command checks each document itself, and sends only objects with an id. So a document whose answer was
- * lost can be sent again: the id shows whether it is there. */
+ * The command checks each document itself, and sends only objects with an id or a key. So a document whose
+ * answer was lost can be sent again: the id or key shows whether it is there. */
 #ifndef CORACLE_CMD_IMPORT_IMPORT_H
 #define CORACLE_CMD_IMPORT_IMPORT_H
 
 #include "base/hash_table.h"
 #include "base/ulid.h"
 #include "client/retry.h"
+#include "cmd/import/key.h"
 #include "csv/json_rows.h"
 #include "json/text.h"
 
@@ -140,6 +143,7 @@ struct import_ids {
   struct ulids ulids;  /* each new id is the one before plus one, so a repeated import finds them */
   char next[ULID_CHARACTERS + 1]; /* the id that is made next */
   bool may_repeat;                /* several documents of the file may have the same id */
+  bool are_optional;              /* documents are found by a key, and the node makes the missing ids */
 
   bool are_serial;         /* the collection is a serial table, so new ids are reserved numbers */
   uint64_t next_number;    /* 0 until they are reserved */
@@ -167,6 +171,8 @@ bool import_field_is_unique(struct import_source *, struct slice quoted);
 
 /* ---- Storing: batch.c ---- */
 
+enum { IMPORT_STEP_TIMEOUT_MS = 30000 }; /* a node may wait for the next leader before it answers */
+
 enum import_existing { IMPORT_FAIL, IMPORT_REPLACE, IMPORT_MERGE };
 
 enum import_outcome {
@@ -186,12 +192,17 @@ struct import_item {
   uint64_t line;                            /* of the file */
   struct import_span source, id, text, why; /* as in the file; decoded; as it is sent; why it was refused */
   enum import_outcome outcome;
-  bool lacks_usable_id;     /* its id is missing, invalid, or used earlier in the file */
+  bool lacks_usable_id;     /* its id or key is missing, invalid, or used earlier in the file */
   bool lacks_parent;        /* it was refused, since it refers to a missing document of its own collection */
   bool is_answered;         /* the last request with it has told what became of it */
   bool may_be_stored;       /* an earlier request with it has not */
-  bool exists;              /* FAIL: a document with its id is there */
+  bool exists;              /* FAIL: a document with its id is there; or one with its key */
   bool differs_from_stored; /* REPLACE: likewise, and it was another one */
+
+  /* Only with a key. */
+  struct digest key;
+  struct import_span operation; /* of target->operations, if it `exists` */
+  unsigned conflicts_n;         /* times that another document had its id, or one of its unique values */
 };
 
 /* All zero: empty. */
@@ -234,6 +245,12 @@ struct import_target {
   struct bytes body;                   /* owned */
   size_t body_at;                      /* bytes of it that have left */
   struct bytes line;                   /* owned; the line of the answer that is coming */
+
+  struct import_key *key;  /* not owned; NULL: documents are found by their ids */
+  bool is_dry_run;         /* documents are only looked up */
+  bool has_lost_race;      /* another writer has come between a row's look-up and its write */
+  bool cannot_continue;    /* the last failure would come again at any node */
+  struct bytes operations; /* owned; for the rows that have found their documents */
 };
 
 /* Looks for the cluster and its leader. False: client->error has the reason. */
@@ -246,11 +263,28 @@ bool import_store(struct import_target *, struct import_batch *);
 bool import_request(struct import_target *, struct http_client_call);
 void import_target_close(struct import_target *);
 
+/* For upsert.c. */
+void import_set_outcome(struct import_target *, struct import_item *, enum import_outcome);
+void import_refuse_item(struct import_target *, struct import_item *, struct slice why);
+/* Handles the node's problem for one document. The item is refused, or keeps waiting for a comparison or a
+ * retry. */
+void import_take_failure(struct import_target *, struct import_item *, uint64_t status, struct slice problem);
+/* Appends the header Prefer of a write. `others` is empty, or ends with a comma and a space. */
+void import_append_preferences(struct import_target *, const char *others, struct bytes *out);
+/* Posts the waiting items that do not exist as one NDJSON import, and applies each line's result as it
+ * arrives. Returns false if the request as a whole fails. */
+bool import_send_documents(struct import_target *);
+
 /* From now on Ctrl+C ends the import behind the batch that is under way, and a second one at once. */
 void import_catch_signals(void);
 bool import_is_interrupted(void);
 /* Ends the process by the signal that has ended the import, if any, so that a shell's loop ends, too. */
 void import_end_by_signal(void);
+
+/* ---- Storing by a key: upsert.c ---- */
+
+/* Makes one attempt for the items of target->batch that wait. Returns false if a request has failed. */
+bool import_try_by_key(struct import_target *);
 
 /* ---- Serial ids: numbers.c ---- */
 
@@ -307,9 +341,13 @@ void import_refused_close(struct import_refused *, bool keeps);
 
 /* Shows all questions about a CSV file, and takes the answers. False: the user has given none. */
 bool import_ask_reading(const struct csv *, struct import_reading *);
+/* Appends the names of the file's fields, each as a JSON string followed by a NUL. Leaves the file rewound.
+ */
+void import_list_field_names(struct import_source *, struct bytes *names);
+bool import_is_listed(struct slice names, struct slice field);
 /* Asks for the member that has the ids. Returns its name, which is the caller's to free; NULL: new ids are to
  * be made. *is_answered is false at the end of the input. */
-char *import_ask_id(struct import_source *, bool *is_answered);
+char *import_ask_id(struct import_source *, struct slice names, bool *is_answered);
 /* Shows the first documents as a grid. */
 void import_preview(struct import_source *);
 

@@ -1,6 +1,7 @@
 #include "cmd/import/import.h"
 
 #include "base/memory.h"
+#include "base/shell_word.h"
 #include "terminal/question.h"
 
 #include <stdio.h>
@@ -48,7 +49,9 @@ static bool ask_question(const struct csv_question *question, struct import_read
     const bool is_flag = csv_answer_is_flag(answer);
     bytes_printf(&text, "\n%3zu  --%s%s", i + 1, answer->option, is_flag ? " " : "=");
     size_t width = strlen(answer->option);
-    if (!is_flag) width += terminal_show(slice_of_bytes(&answer->value), CELL_COLUMNS_MAX, &text);
+    typed.n = 0;
+    if (!is_flag) shell_word_append(&typed, slice_of_bytes(&answer->value));
+    width += terminal_show(slice_of_bytes(&typed), SIZE_MAX, &text);
     bytes_printf(&text, "%*s", width < ANSWER_COLUMNS ? (int)(ANSWER_COLUMNS - width) : 2, "");
     bytes_append_slice(&text, slice_of_bytes(&answer->effect));
   }
@@ -90,8 +93,7 @@ bool import_ask_reading(const struct csv *csv, struct import_reading *reading) {
 
 /* ---- The ids ---- */
 
-/* Appends the names of the fields, each as a JSON string followed by a NUL. Leaves the file rewound. */
-static void list_field_names(struct import_source *source, struct bytes *names) {
+void import_list_field_names(struct import_source *source, struct bytes *names) {
   const struct csv_columns *columns = &source->csv.columns;
   struct import_document document;
   struct bytes why = {0};
@@ -115,6 +117,16 @@ static void list_field_names(struct import_source *source, struct bytes *names) 
   bytes_close(&why);
 }
 
+bool import_is_listed(struct slice names, struct slice field) {
+  struct bytes quoted = {0};
+  name_quote(field, &quoted);
+  size_t at = 0;
+  while (at < names.n && !json_strings_equal(slice_of(names.at + at), slice_of_bytes(&quoted)))
+    at += strlen(names.at + at) + 1;
+  bytes_close(&quoted);
+  return at < names.n;
+}
+
 /* Returns the first of the quoted names that equals `wanted` in any letter case, or NULL. The result is
  * decoded, and the caller frees it. */
 static char *find_field_name(struct slice names, struct slice wanted) {
@@ -128,22 +140,22 @@ static char *find_field_name(struct slice names, struct slice wanted) {
   return NULL;
 }
 
-/* Appends the decoded name of the first field that could serve as the id. Returns false if there is none. */
+/* Sets `out` to the name of the first field that could serve as the id. Returns false if there is none. */
 static bool suggest_id_field(struct import_source *source, struct slice names, struct bytes *out) {
   for (size_t at = 0; at < names.n; at += strlen(names.at + at) + 1) {
-    if (!import_field_is_unique(source, slice_of(names.at + at))) continue;
+    out->n = 0;
     json_decode(slice_of(names.at + at), out);
-    return true;
+    if (csv_is_field_of_serial_table(source->reading->csv.schema, slice_of_bytes(out))) continue;
+    if (import_field_is_unique(source, slice_of(names.at + at))) return true;
   }
   return false;
 }
 
 /* Asks which field has the ids. Returns its name, which the caller frees, or NULL for generated ids. At the
  * end of the input, *is_answered is false. */
-char *import_ask_id(struct import_source *source, bool *is_answered) {
-  struct bytes names = {0}, question = {0}, answer = {0}, suggestion = {0};
-  list_field_names(source, &names);
-  const bool has_suggestion = suggest_id_field(source, slice_of_bytes(&names), &suggestion);
+char *import_ask_id(struct import_source *source, struct slice names, bool *is_answered) {
+  struct bytes question = {0}, answer = {0}, suggestion = {0};
+  const bool has_suggestion = suggest_id_field(source, names, &suggestion);
   bytes_append_string(&question, source->form == IMPORT_CSV ? "No column is called \"id\"."
                                                             : "The documents have no \"id\".");
   bytes_append_string(&question, " With stable ids, importing again creates no duplicates.\n"
@@ -160,10 +172,9 @@ char *import_ask_id(struct import_source *source, bool *is_answered) {
       if (has_suggestion) chosen = memory_strndup(bytes_text(&suggestion), suggestion.n);
       break;
     }
-    chosen = find_field_name(slice_of_bytes(&names), slice_of_bytes(&answer));
+    chosen = find_field_name(names, slice_of_bytes(&answer));
     if (chosen == NULL) fputs("There is no column or field with this name.\n", stderr);
   }
-  bytes_close(&names);
   bytes_close(&question);
   bytes_close(&answer);
   bytes_close(&suggestion);

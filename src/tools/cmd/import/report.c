@@ -1,4 +1,5 @@
-/* Prints the result of an import, and the commands that resume it or import its refused documents. */
+/* Prints the warnings and the result of an import, and the commands that resume it or import its refused
+ * documents. */
 #include "cmd/import/command.h"
 
 #include "base/shell_word.h"
@@ -6,6 +7,8 @@
 #include <ctype.h>
 #include <inttypes.h>
 #include <stdio.h>
+
+enum { KEY_COLUMNS_MAX = 40 };
 
 bool import_option_is_set(const struct import_options *options, const struct option *option,
                           struct bytes *value) {
@@ -32,10 +35,8 @@ bool import_option_is_set(const struct import_options *options, const struct opt
   return is_set;
 }
 
-/* Appends a command line for a shell, with each option that differs from its default. */
-static void append_command(const struct import_options *options, struct bytes *out) {
-  bytes_append_string(out, "  coracle import ");
-  shell_word_append(out, slice_of(options->file));
+/* Appends each option that differs from its default, for a shell. */
+static void append_options(const struct import_options *options, struct bytes *out) {
   for (size_t i = 0; i < IMPORT_COMMAND.options_n; i++) {
     const struct option *option = &IMPORT_COMMAND.options[i];
     struct bytes value = {0};
@@ -44,7 +45,19 @@ static void append_command(const struct import_options *options, struct bytes *o
     if (is_set && value.n > 0) shell_word_append(out, slice_of_bytes(&value));
     bytes_close(&value);
   }
+}
+
+static void append_command(const struct import_options *options, struct bytes *out) {
+  bytes_append_string(out, "  coracle import ");
+  shell_word_append(out, slice_of(options->file));
+  append_options(options, out);
   bytes_append_string(out, "\n");
+}
+
+void import_append_connection(const struct import_options *options, struct bytes *out) {
+  struct import_options connection = {.client = options->client};
+  connection.client.output = CLIENT_TEXT;
+  append_options(&connection, out);
 }
 
 /* Adds the column to a comma-separated list, which ends with a NUL unless it is empty. `place` counts from 1.
@@ -73,6 +86,13 @@ static void append_renaming(const struct csv_columns *columns, const struct csv_
   bytes_append(list, "", 1);
 }
 
+static bool is_key_column(const struct import *import, const struct csv_column *column) {
+  const struct json_paths *paths = &import->key.paths;
+  for (size_t i = 0; i < paths->n; i++)
+    if (csv_find_field(&import->source.csv.columns, paths->paths[i].steps[0].name) == column) return true;
+  return false;
+}
+
 /* Appends the command that imports the file of refused documents. Its few rows prove less than the whole file
  * did, so options must state what was detected there. */
 static void append_command_for_refused(const struct import *import, struct bytes *out) {
@@ -86,7 +106,7 @@ static void append_command_for_refused(const struct import *import, struct bytes
    */
   options.first_id = options.documents = options.keys = NULL;
   const struct csv_options *reading = &import->reading.csv;
-  struct bytes numbers = {0}, id = {0}, skip = {0}, renamings = {0}, times = {0};
+  struct bytes numbers = {0}, id = {0}, skip = {0}, renamings = {0}, times = {0}, by = {0};
   /* The options for the meaning of cells stay. Those for the layout go, since that file is UTF-8, has
    * complete rows, and uses ordinary quotes. */
   options.csv = (struct csv_options){.missing = reading->missing,
@@ -112,10 +132,12 @@ static void append_command_for_refused(const struct import *import, struct bytes
     if (column->has_numbers || (column->is_id && column->kind == CSV_NUMBERS))
       append_column(column, place, &numbers);
     if (column->stays_text || column->could_be_values) append_column(column, place, &text);
+    if (is_key_column(import, column)) append_column(column, place, &by);
     if (column->is_skipped) append_column(column, place, &skip);
     if (column->has_times) append_column(column, place, &times);
     if (column->is_renamed) append_renaming(columns, column, place, &renamings);
   }
+  if (by.n > 0) options.by = (const char *)by.data;
   options.csv.id = (const char *)id.data;
   options.csv.numbers = (const char *)numbers.data;
   options.csv.text = (const char *)text.data;
@@ -131,6 +153,7 @@ static void append_command_for_refused(const struct import *import, struct bytes
   bytes_close(&skip);
   bytes_close(&renamings);
   bytes_close(&times);
+  bytes_close(&by);
 }
 
 /* The file of refused documents has its reasons in a first column, which moves all the others. */
@@ -164,7 +187,7 @@ void import_report_refused(struct import *import) {
       bytes_append_string(&text, "For the file of refused documents, add 1 to each number after #.\n");
   }
   /* An incomplete file is removed at the end. The user must then repeat the whole import. */
-  import->keeps_refused = import_refused_finish(refused);
+  import->keeps_refused = !import->options.dry_run && import_refused_finish(refused);
   if (import->keeps_refused) {
     bytes_append_string(&text, "The refused documents are in ");
     terminal_show(slice_of(refused->documents.name), SIZE_MAX, &text);
@@ -174,7 +197,7 @@ void import_report_refused(struct import *import) {
     }
     bytes_append_string(&text, ". Correct the documents in that file, and import it with:\n");
     append_command_for_refused(import, &text);
-  } else {
+  } else if (!import->options.dry_run) {
     terminal_show(slice_of(refused->documents.name), SIZE_MAX, &text);
     bytes_printf(&text,
                  " cannot be written: %s. Free some disk space, or copy the input file to another directory, "
@@ -221,6 +244,8 @@ void import_print_summary(const struct import *import) {
     bytes_printf(&line, ",\"times_cut\":%" PRIu64, times_cut);
   else if (times_cut > 0)
     bytes_printf(&line, "; %s time%s cut to milliseconds", GROUPED(times_cut), times_cut == 1 ? "" : "s");
+  if (import->options.dry_run)
+    bytes_append_string(&line, is_json ? ",\"dry_run\":true" : "; a dry run, so nothing was stored");
   bytes_append_string(&line, is_json ? "}\n" : "\n");
   client_print(&line);
   bytes_close(&line);
@@ -233,4 +258,55 @@ void import_print_warnings(const struct import *import) {
   for (const char *line = bytes_text(&lines); *line != '\0'; line = strchr(line, '\n') + 1)
     fprintf(stderr, "coracle import: warning: %.*s\n", (int)strcspn(line, "\n"), line);
   bytes_close(&lines);
+}
+
+void import_warn_of_extended_json(const struct import *import) {
+  struct bytes text = {0};
+  if (import->wrappers == 0) return;
+  import_describe_wrappers(import->wrappers, &text);
+  fwrite(text.data, 1, text.n, stderr);
+  bytes_close(&text);
+}
+
+void import_warn_of_doubled_backslashes(const struct import *import) {
+  if (import->backslashes.doubled_line == 0) return;
+  fprintf(stderr,
+          "coracle import: warning: the file seems to be escaped twice, first in line %" PRIu64
+          ". A line break is then stored as the text \\n, and a document with a quote is refused. %s. "
+          "To correct stored documents, import the new file with the same ids and --existing=replace\n",
+          import->backslashes.doubled_line, IMPORT_COPY_ADVICE);
+}
+
+void import_warn_of_lost_keys(struct import_source *source, struct bytes *out) {
+  struct import_document document;
+  struct bytes ignored = {0};
+  if (source->reading->documents == NULL) return;
+  source->lost_key.n = 0; /* the user may have chosen other ids since */
+  /* Reading sets lost_key. The search ends at the first such key, or at an array, which has no keys. */
+  while (source->lost_key.n == 0 && import_next(source, &document, &ignored) && source->has_keys)
+    ignored.n = 0;
+  import_rewind(source);
+  bytes_close(&ignored);
+  if (source->lost_key.n == 0) return;
+  bytes_append_string(out, "warning: keys such as ");
+  terminal_show(source->lost_key, KEY_COLUMNS_MAX, out);
+  if (source->reading->keys != NULL)
+    bytes_printf(out, " are not stored in %s, which has other values", source->reading->keys);
+  else
+    bytes_append_string(out, " are not stored, since their documents have other ids");
+  bytes_append_string(out, ". To keep them, name a new field, as in --keys=_key. If the documents are stored "
+                           "already, add --existing=replace\n");
+}
+
+void import_describe_matching(const struct import *import, struct bytes *out) {
+  const char *verb = import->options.existing == IMPORT_MERGE ? "changed" : "replaced";
+  if (import->options.existing == IMPORT_FAIL) return;
+  if (import->target.key == NULL) {
+    bytes_printf(out, "Existing documents with the same ids will be %s\n", verb);
+    return;
+  }
+  bytes_append_string(out, "Existing documents with the same ");
+  terminal_show(slice_of_bytes(&import->key.index), SIZE_MAX, out);
+  bytes_printf(out, "%s will be %s, and the other rows added\n",
+               import->key.uniqueness == UNIQUE_CASELESS ? ", in any letter case," : "", verb);
 }

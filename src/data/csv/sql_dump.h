@@ -1,0 +1,14 @@
+/* Recognises a dump of SQL statements. Such a file passes for CSV with semicolons, and each statement would
+ * become a document. */
+#ifndef CORACLE_CSV_SQL_DUMP_H
+#define CORACLE_CSV_SQL_DUMP_H
+
+#include "base/bytes.h"
+
+enum sql_dump { SQL_DUMP_NONE, SQL_DUMP_SQLITE, SQL_DUMP_POSTGRESQL, SQL_DUMP_MYSQL };
+
+/* Looks only at the first 32 KiB, which may have any bytes. A dump without signs of another database counts
+ * as SQLite's. */
+enum sql_dump sql_dump_recognise(struct slice file);
+
+#endif

@@ -1,0 +1,275 @@
+/* Finds the unique index that --by names. Where a file without ids is to change documents, it proposes one.
+ */
+#include "cmd/import/command.h"
+
+#include "base/shell_word.h"
+#include "cmd/documents/index.h"
+#include "terminal/question.h"
+
+#include <ctype.h>
+#include <stdio.h>
+
+enum { NAMED_MAX = INDEX_FIELDS_MAX + 1 }; /* one more than any index has */
+
+static const struct http_client_call LIST_INDEXES = {
+    .method = "GET", .url = "/v1/indexes", .timeout_ms = RETRY_ATTEMPT_MS};
+
+/* Calls `fits` with each of the collection's unique indexes in import->key, and leaves the first that fits
+ * there. The last response lists them. `others` gets the option --by for each that does not fit. */
+static void find_index(struct import *import, bool (*fits)(struct import *), struct bytes *others) {
+  struct bytes collection = {0};
+  struct slice index;
+  const struct slice list = response_of(&import->client, JSON_ARRAY);
+  struct json_cursor rest = json_open(json_type(list) == JSON_ARRAY ? list : slice_of("[]"));
+  while (json_next_element(&rest, &index)) {
+    if (!slice_is(text_of(index, "collection", &collection), import->target.collection)) continue;
+    if (import_key_open(&import->key, index, import->schema, import->source.seed)) {
+      if (fits(import)) break;
+      bytes_append_string(others, "\n  --by=");
+      shell_word_append(others, slice_of_bytes(&import->key.index));
+    }
+    import_key_close(&import->key);
+  }
+  bytes_close(&collection);
+}
+
+static bool can_be_indexed(struct slice field) {
+  for (size_t i = 0; i < field.n; i++)
+    if (field.at[i] == ',' || iscntrl((uint8_t)field.at[i])) return false;
+  return field.n > 0 && field.n < MEMBER_BYTES_MAX && !slice_is(field, "*");
+}
+
+/* Appends a top-level field as an index names it. A JSON pointer keeps an odd name from being a path. */
+static void append_indexed_field(struct slice field, struct bytes *out) {
+  bool is_plain = true;
+  for (size_t i = 0; i < field.n; i++)
+    if (!isalnum((uint8_t)field.at[i]) && field.at[i] != '_' && (uint8_t)field.at[i] < 0x80) is_plain = false;
+  if (is_plain)
+    bytes_append_slice(out, field);
+  else
+    pointer_append_token(out, field);
+}
+
+static void append_index_command(const struct import *import, struct slice index, struct bytes *out) {
+  bytes_append_string(out, "\n  coracle index add --unique");
+  import_append_connection(&import->options, out);
+  if (*import->target.collection == '-') bytes_append_string(out, " --");
+  shell_argument_append(out, slice_of(import->target.collection));
+  shell_argument_append(out, index);
+}
+
+/* ---- The index of --by ---- */
+
+/* Appends the top-level field that the column of this name fills. Returns false if a CSV file has none. */
+static bool append_field_of(const struct import *import, struct slice name, struct bytes *out) {
+  if (import->source.form != IMPORT_CSV) {
+    if (import->schema != NULL) name = schema_match_field(import->schema, name, &(size_t){SIZE_MAX});
+    bytes_append_slice(out, name);
+    return true;
+  }
+  const struct csv_column *column = csv_find_column(&import->source.csv.columns, name);
+  if (column == NULL || column->member.n == 0) return false;
+  json_decode(slice_of_bytes(&column->member), out);
+  return true;
+}
+
+/* Splits --by at its commas, unless it is the name of one column. Returns the number of names. */
+static size_t split_option(const struct import *import, struct slice names[NAMED_MAX]) {
+  const char *list = import->options.by;
+  const bool is_one_name = csv_find_column(&import->source.csv.columns, slice_of(list)) != NULL;
+  for (size_t n = 0;;) {
+    const size_t length = is_one_name ? strlen(list) : strcspn(list, ",");
+    names[n++] = (struct slice){list, length};
+    if (list[length] == '\0' || n == NAMED_MAX) return n;
+    list += length + 1;
+  }
+}
+
+/* True if a name of --by means field i of the key: as a column, or as the index spells that field. */
+static bool names_field(const struct import *import, struct slice name, size_t i) {
+  const struct json_path *path = &import->key.paths.paths[i];
+  struct bytes field = {0};
+  const bool is_column = append_field_of(import, name, &field);
+  const bool is_named = is_column && path->n == 1 && slice_equal(slice_of_bytes(&field), path->steps[0].name);
+  bytes_close(&field);
+  if (is_named || (is_column && import->source.form == IMPORT_CSV)) return is_named;
+  return slice_equal(name, slice_of_bytes(&import->key.fields[i].name));
+}
+
+static bool is_named_by_option(struct import *import) {
+  struct slice names[NAMED_MAX];
+  const size_t n = split_option(import, names);
+  if (n != import->key.paths.n) return false;
+  for (size_t i = 0; i < n; i++) {
+    size_t j = 0;
+    while (j < n && !names_field(import, names[j], i)) j++;
+    if (j == n) return false;
+  }
+  return true;
+}
+
+static void explain_missing_index(const struct import *import, struct slice others, struct bytes *why) {
+  struct slice names[NAMED_MAX];
+  struct bytes index = {0}, field = {0};
+  const size_t n = split_option(import, names);
+  size_t i = 0;
+  for (; i < n; i++, field.n = 0) {
+    if (!append_field_of(import, names[i], &field) || !can_be_indexed(slice_of_bytes(&field))) break;
+    if (i > 0) bytes_append_string(&index, ",");
+    /* In JSON, a name may be a path already. */
+    if (import->source.form == IMPORT_CSV ||
+        (*bytes_text(&field) != '/' && memchr(field.data, '.', field.n) == NULL))
+      append_indexed_field(slice_of_bytes(&field), &index);
+    else
+      bytes_append_slice(&index, slice_of_bytes(&field));
+  }
+  if (i < n) {
+    bytes_append_string(why, "--by names “");
+    terminal_show(names[i], SIZE_MAX, why);
+    bytes_append_string(
+        why, field.n > 0
+                 ? "”, but no index can have a field of that name. Store the column under a plainer one"
+                 : "”, but the file has no such column to import");
+  } else if (n > INDEX_FIELDS_MAX) {
+    bytes_printf(why, "--by needs a unique index, which can have at most %d fields", INDEX_FIELDS_MAX);
+  } else if (slice_is(slice_of_bytes(&index), "id")) {
+    bytes_append_string(why, "--by names the ids, by which documents are found anyway. Leave it out");
+  } else {
+    bytes_printf(why, "--by needs a unique index of %s on exactly these fields. Add it with:",
+                 import->target.collection);
+    append_index_command(import, slice_of_bytes(&index), why);
+  }
+  if (others.n > 0)
+    bytes_printf(why, "\nThe collection's unique indexes allow:%.*s", (int)others.n, others.at);
+  bytes_close(&index);
+  bytes_close(&field);
+}
+
+/* Sets *is_stored if a document has a string in that field of the key, or else if one has a number. */
+static bool has_stored_type(struct import *import, size_t i, bool wants_string, bool *is_stored) {
+  struct bytes body = {0};
+  bytes_printf(&body, "{\"reads\":[{\"path\":\"%s\",\"limit\":0,\"filter\":{%s:{\"gte\":%s}}}]}",
+               import->target.collection, bytes_text(&import->key.fields[i].quoted),
+               wants_string ? "\"\"" : "-1e300");
+  const struct http_client_call call = {
+      .method = "POST", .url = "/v1/reads", .json = bytes_text(&body), .timeout_ms = IMPORT_STEP_TIMEOUT_MS};
+  const bool is_answered = import_request(&import->target, call);
+  bytes_close(&body);
+  const struct slice results = field_of(response_of(&import->client, JSON_OBJECT), "results");
+  struct json_cursor rest = json_open(json_type(results) == JSON_ARRAY ? results : slice_of("[]"));
+  struct slice result;
+  *is_stored = is_answered && json_next_element(&rest, &result) && number_of(result, "count") > 0;
+  return is_answered || import->client.reply.status == 400; /* a strict schema refuses the other type */
+}
+
+/* Without a schema, a column's type is a guess. The number 7 does not find "7", so a wrong guess would add
+ * every row anew. Returns false, with the reason in `why`, if the stored keys contradict the guess. */
+static bool check_key_column(struct import *import, size_t i, struct bytes *why) {
+  const struct csv *csv = &import->source.csv;
+  const struct json_path *path = &import->key.paths.paths[i];
+  const struct csv_column *column = path->n == 1 ? csv_find_field(&csv->columns, path->steps[0].name) : NULL;
+  if (column == NULL) {
+    bytes_append_string(why, "no column fills the field ");
+    terminal_show(slice_of_bytes(&import->key.fields[i].quoted), SIZE_MAX, why);
+    bytes_append_string(why, ", which --by names. If a column has another name for it, add --rename");
+    return false;
+  }
+  const bool is_numeric = column->kind == CSV_NUMBERS;
+  if (column->is_declared || column->stays_text || column->has_numbers || csv->options.exported) return true;
+  if (!is_numeric && !column->could_be_values) return true;
+  bool has_other_type;
+  if (!has_stored_type(import, i, is_numeric, &has_other_type)) return false;
+  if (!has_other_type) return true;
+
+  struct bytes name = {0}, word = {0};
+  csv_append_column_name(csv, (size_t)(column - csv->columns.all), &name);
+  shell_word_append(&word, slice_of_bytes(&name));
+  bytes_append_string(why, "the column “");
+  terminal_show(slice_of_bytes(&column->name), SIZE_MAX, why);
+  bytes_printf(
+      why,
+      "” is read as %s, but stored documents have %s there, and 7 does not match \"7\". Pass one of:\n"
+      "  --text=%s  the keys are text\n  --numbers=%s  the keys are numbers",
+      is_numeric ? "numbers" : "text", is_numeric ? "text" : "numbers", bytes_text(&word), bytes_text(&word));
+  bytes_close(&name);
+  bytes_close(&word);
+  return false;
+}
+
+bool import_choose_key(struct import *import, struct bytes *why) {
+  /* The user may have accepted a proposed key. */
+  if (import->key.paths.n == 0) {
+    struct bytes others = {0};
+    if (!import_request(&import->target, LIST_INDEXES)) return false;
+    find_index(import, is_named_by_option, &others);
+    if (import->key.paths.n == 0) explain_missing_index(import, slice_of_bytes(&others), why);
+    bytes_close(&others);
+  }
+  bool is_chosen = import->key.paths.n > 0;
+  for (size_t i = 0; is_chosen && import->source.form == IMPORT_CSV && i < import->key.paths.n; i++)
+    is_chosen = check_key_column(import, i, why);
+  if (is_chosen) import->target.key = &import->key;
+  return is_chosen;
+}
+
+/* ---- A proposal ---- */
+
+static bool is_in_file(struct import *import) {
+  for (size_t i = 0; i < import->key.paths.n; i++) {
+    const struct slice top = import->key.paths.paths[i].steps[0].name;
+    if (!import_is_listed(slice_of_bytes(&import->field_names), top)) return false;
+  }
+  return true;
+}
+
+/* Names the first field of a serial table whose values in the file all differ. */
+static void advise_index(struct import *import) {
+  struct bytes field = {0}, index = {0}, text = {0};
+  const struct slice names = slice_of_bytes(&import->field_names);
+  for (size_t at = 0; at < names.n && index.n == 0; at += strlen(names.at + at) + 1, field.n = 0) {
+    json_decode(slice_of(names.at + at), &field);
+    if (can_be_indexed(slice_of_bytes(&field)) &&
+        csv_is_field_of_serial_table(import->schema, slice_of_bytes(&field)) &&
+        import_field_is_unique(&import->source, slice_of(names.at + at)))
+      append_indexed_field(slice_of_bytes(&field), &index);
+  }
+  if (index.n > 0) {
+    bytes_append_string(
+        &text, "The file has no ids. To find the documents by a field, pass an option such as --by=");
+    shell_word_append(&text, slice_of_bytes(&index));
+    bytes_append_string(&text, " after you have made the field unique:");
+    append_index_command(import, slice_of_bytes(&index), &text);
+    fprintf(stderr, "%s\n", bytes_text(&text));
+  }
+  bytes_close(&field);
+  bytes_close(&index);
+  bytes_close(&text);
+}
+
+void import_propose_key(struct import *import) {
+  struct bytes ignored = {0}, option = {0}, question = {0};
+  /* This is only advice, so the import does not depend on the request. But a proxy may have redirected it. */
+  if (client_send(&import->client, LIST_INDEXES))
+    find_index(import, is_in_file, &ignored);
+  else
+    import_find_cluster(&import->target);
+  import->client.error[0] = '\0';
+  if (import->key.paths.n > 0) {
+    shell_word_append(&option, slice_of_bytes(&import->key.index));
+    bytes_printf(&question, "The file has no ids. Find each document by its unique key, as with --by=%s?",
+                 bytes_text(&option));
+    const bool asks = import->is_interactive && import->target.is_serial;
+    if (asks && question_confirm(bytes_text(&question), QUESTION_DEFAULT_YES))
+      import->options.by = bytes_text(&import->key.index);
+    else
+      import_key_close(&import->key);
+    if (!asks)
+      fprintf(stderr, "The file has no ids. To find each document by its unique key, pass --by=%s\n",
+              bytes_text(&option));
+  } else if (import->target.is_serial && (import->source.is_file || import->source.form != IMPORT_LINES)) {
+    advise_index(import);
+  }
+  bytes_close(&ignored);
+  bytes_close(&option);
+  bytes_close(&question);
+}

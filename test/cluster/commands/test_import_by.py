@@ -1,0 +1,232 @@
+"""`coracle import --by` finds documents by a unique key, also while other writers change them and leaders die.
+
+Method: real nodes. A relay lets another writer act just before a chosen request, or loses its response."""
+
+import contextlib
+import json
+import re
+import socket
+import threading
+from collections.abc import Callable, Iterator
+from pathlib import Path
+from typing import Any
+
+import process
+import pytest
+from client import DEADLINE_S, wait_until
+from cluster import Maker
+from commands.test_bulk_commands import paste_undo
+from commands.test_import_into_tables import INTEGER, MOMENT, SERIAL, TEXT, TIME, Table, as_json, server
+
+__all__ = ["server"]
+CHANGE, ADD = b"POST /v1/transactions", b"?existing=fail"
+
+
+class Keyed(Table):
+    def index(self, fields: str, unique: str = "true") -> "Keyed":
+        assert self.node.request("PUT", f"{self.path}/indexes/{fields}?unique={unique}").status == 201
+        return self
+
+    def send(self, method: str, path: str = "", **document: Any) -> None:
+        answer = self.node.request(method, self.path + path, json.dumps(document) if document else None)
+        assert answer.status // 100 == 2, answer
+
+    def upsert(self, text: str, by: str, *words: str, existing: str = "merge", **settings: Any) -> Any:
+        (self.folder / "rows").write_text(text)
+        address = settings.pop("address", self.node.address)
+        return process.run(self.folder, "import", "rows", f"--collection={self.name}", f"--by={by}",
+                           f"--node={address}", f"--existing={existing}", *words, cwd=self.folder, **settings)
+
+    def rows(self, *fields: str) -> list[tuple[Any, ...]]:
+        lines = self.node.request("GET", self.path, headers={"Accept": "application/x-ndjson"}).body.splitlines()
+        return [tuple(map(json.loads(line).get, fields)) for line in lines]
+
+
+@pytest.fixture
+def table(server: Any, tmp_path: Path) -> Keyed:
+    return Keyed(server, tmp_path)
+
+
+def products(table: Keyed) -> Keyed:
+    table.declare("no", id=SERIAL, no=INTEGER, price=INTEGER, unit=TEXT | {"default": "piece"})
+    table.index("no").send("POST", no=2, price=10, unit="pair")
+    table.send("POST", no=1, price=20)
+    return table
+
+
+@contextlib.contextmanager
+def relay(node: Any, marker: bytes, action: Callable[[], None], loses: bool = False) -> Iterator[str]:
+    """Yields an address that leads to the node. The action runs before the first request with the marker, or if it
+    `loses` the response, instead of that."""
+    pending = [action]
+
+    def copy(source: socket.socket, target: socket.socket, held: list[Callable[[], None]], is_request: bool) -> None:
+        with contextlib.suppress(OSError):
+            while data := source.recv(65536):
+                if is_request and marker in data and pending:
+                    held.append(pending.pop())
+                    if not loses:
+                        held.pop()()
+                elif not is_request and held and data.startswith(b"HTTP/1.1 2"):
+                    held.pop()()
+                    break
+                target.sendall(data)
+        with contextlib.suppress(OSError):
+            target.shutdown(socket.SHUT_RDWR)
+        source.close()
+
+    def accept() -> None:
+        with contextlib.suppress(OSError):
+            while True:
+                ends = listener.accept()[0], socket.create_connection(("127.0.0.1", node.port))
+                held: list[Callable[[], None]] = []
+                for arguments in ((*ends, held, True), (*ends[::-1], held, False)):
+                    threading.Thread(target=copy, args=arguments, daemon=True).start()
+
+    with socket.create_server(("127.0.0.1", 0)) as listener:
+        threading.Thread(target=accept, daemon=True).start()
+        yield f"127.0.0.1:{listener.getsockname()[1]}"
+        listener.shutdown(socket.SHUT_RDWR)
+    assert not pending
+
+
+@pytest.mark.parametrize("text", ["No;price\n2;11\n3;31\n", '{"No":2.0,"price":11}\n{"No":3,"price":31}\n'])
+def test_merge_and_replace(table: Keyed, text: str) -> None:
+    before = products(table).documents()
+    assert table.upsert(text, "No", "--dry-run", status=0).stdout.startswith("1 created, 1 merged")
+    assert table.documents() == before
+    assert table.upsert(text, "No", status=0).stdout == "1 created, 1 merged, 0 unchanged, 0 refused\n"
+    assert table.rows("id", "no", "price", "unit") == [(1, 2, 11, "pair"), (2, 1, 20, "piece"), (3, 3, 31, "piece")]
+    table.upsert(text, "no", existing="replace", status=0)
+    assert table.rows("id", "no", "price", "unit") == [(1, 2, 11, "piece"), (2, 1, 20, "piece"), (3, 3, 31, "piece")]
+
+
+def test_keys_match_as_in_the_index(table: Keyed) -> None:
+    table.index("key", "caseless")
+    for number, key in enumerate(["Ada", "É", 7, "8", True]):
+        table.send("POST", id=number, key=key)
+    text = as_json([{"id": None, "key": key, "v": 1} for key in ("ADA", "é", 7.0, "7", 8, True)])
+    assert table.upsert(text, "key", status=0).stdout.startswith("3 created, 3 merged")
+    assert table.rows("key", "v") == [
+        ("Ada", 1), ("é", 1), ("7", 1), (8, 1), ("É", None), (7, 1), ("8", None), (True, 1)]
+    for outcome in ("0 created, 1 replaced", "0 created, 0 replaced, 1 unchanged"):
+        assert table.upsert('{"key":"ADA"}\n', "key", existing="replace", status=0).stdout.startswith(outcome)
+    assert table.documents()[0] == {"id": 0, "key": "ADA"}
+
+
+def test_a_key_of_several_fields_with_a_time(table: Keyed) -> None:
+    table.declare(id=SERIAL, room=TEXT, at=TIME, v=INTEGER, place={"properties": {"city": TEXT}})
+    table.index("room,at", "caseless").index("place.city").send("POST", room="Blue", at=MOMENT, place={"city": "Rome"})
+    table.upsert("at,room,v\n1.3.2026 12:00,blue,1\n1.3.2026 12:00,red,2\n", "at,room", "--timezone=+01:00", status=0)
+    assert table.rows("room", "at", "v") == [("Blue", MOMENT, 1), ("red", MOMENT, 2)]
+    table.upsert(as_json([{"room": "RED", "at": "2026-03-01T13:00:00.0001+02:00", "v": 3}]), "room,at", status=0)
+    table.upsert(as_json([{"place": {"city": "Rome"}, "v": 4}]), "place.city", status=0)
+    assert table.values() == [4, 3]
+
+
+def test_refused_rows(table: Keyed) -> None:
+    """Goal: a bad row costs only itself, and is named by its line."""
+    rows = [{"no": 2, "price": 11}, {"no": 2.0}, {"no": None}, {"no": ""}, {"no": [1]}, {"no": "x"},
+            {"no": 1, "price": "y"}, {"no": 5, "price": "y"}, {"no": 6, "id": 1}, {"no": 7, "price": 70}]
+    done = products(table).upsert(as_json(rows), "no", status=1)
+    reasons = ["is already used in line 1", "is empty", "is empty", "an array", "is a number", "must be a number",
+               "must be a number", "another key has this id"]
+    for line, reason in enumerate(reasons, 2):
+        assert re.search(f"line {line}: .*{reason}", done.stderr), done.stderr
+    assert table.rows("no", "price") == [(2, 11), (1, 20), (7, 70)]
+
+    text = "id,no,price\n9,2,12\n,,13\n2,1,21\n"
+    assert "line 3: the key" in table.upsert(text, "#2", "--dry-run", status=1).stderr
+    assert not (table.folder / "rows.refused.csv").exists()
+    done = table.upsert(text, "#2", status=1)
+    assert "line 2: the document with this key has the id 1" in done.stderr and " --by=no" in done.stderr
+    assert table.rows("no", "price") == [(2, 11), (1, 21), (7, 70)]
+
+
+def test_mistakes_change_nothing(table: Keyed) -> None:
+    table.index("code").send("POST", code="7")
+    assert "needs --existing=merge" in table.upsert("code\n7\n", "code", existing="fail", status=2).stderr
+    assert "no such column" in table.upsert("code\n7\n", "cod", status=1).stderr
+    assert "needs a unique index" in table.upsert("code,v\n7,1\n", "code,v", status=1).stderr
+    assert "--text=code" in table.upsert("code,v\n7,1\n", "code", status=1).stderr
+    assert table.values() == [None]
+    table.upsert("code,v\n7,1\n", "code", "--text=code", status=0)
+    assert table.values() == [1]
+
+
+def test_references(table: Keyed) -> None:
+    table.declare(id=SERIAL, name=TEXT, boss=INTEGER)
+    table.index("name").send("POST", name="ann")
+    table.run("reference", table.name, "boss", "--to", table.name, status=0)
+    done = table.upsert("id,name,boss\n,ann,5\n5,bo,1\n,cy,99\n", "name", status=1)
+    assert "line 4: " in done.stderr and table.rows("name", "boss") == [("ann", 5), ("bo", 1)]
+
+
+def test_large_documents_and_small_requests(make_cluster: Maker, tmp_path: Path) -> None:
+    """Goal: requests shrink to the node's limit, and a look-up follows its pages."""
+    table = Keyed(make_cluster(1, ["--max-document-bytes", "60000"]).start().wait_leader(), tmp_path).index("no")
+    for outcome, letter in (("60 created", "a"), ("0 created, 60 replaced", "b")):
+        text = as_json([{"no": number, "v": letter * 50_000} for number in range(60)])
+        assert table.upsert(text, "no", existing="replace", status=0).stdout.startswith(outcome)
+
+
+def test_a_limited_token_and_the_undo(table: Keyed) -> None:
+    before = products(table).documents()
+    secret = ("--secret-file", table.node.folder.parent / "secret")
+    token = table.run("token", "add", "prices", "--may=write", "--collections", table.name, *secret).stdout.strip()
+    table.upsert("no,price\n2,11\n3,31\n", "no", CORACLE_TOKEN=token, status=0)
+    changes = process.run(table.folder, "history", table.name, "--data-dir", table.node.data_dir, "--output=text")
+    paste_undo(table.node, changes.stdout + changes.stderr, CORACLE_NODE=table.node.address)
+    assert table.documents() == before
+
+
+@pytest.mark.parametrize("existing", ["merge", "replace"])
+@pytest.mark.parametrize(("marker", "write", "wanted"), [
+    (CHANGE, lambda table: table.send("PATCH", "/1", no=9), [(1, 9, 10), (2, 1, 21), (3, 2, 11), (4, 3, 31)]),
+    (CHANGE, lambda table: table.send("DELETE", "/1"), [(2, 1, 21), (3, 2, 11), (4, 3, 31)]),
+    (ADD, lambda table: table.send("POST", no=3, price=0), [(1, 2, 11), (2, 1, 21), (3, 3, 31)]),
+])
+def test_another_writer(table: Keyed, existing: str, marker: bytes, write: Any, wanted: list[Any]) -> None:
+    """Goal: a row reaches the document that has its key at the moment of the write."""
+    with relay(products(table).node, marker, lambda: write(table)) as address:
+        table.upsert("no,price\n2,11\n1,21\n3,31\n", "no", existing=existing, address=address, status=0)
+    assert sorted(table.rows("no", "price")) == sorted(row[1:] for row in wanted)
+    assert [row for row in table.rows("id", "no") if row[0] < 3] == [row[:2] for row in wanted if row[0] < 3]
+
+
+@pytest.mark.parametrize("marker", [CHANGE, ADD])
+def test_a_lost_response(table: Keyed, marker: bytes) -> None:
+    with relay(products(table).node, marker, lambda: None, loses=True) as address:
+        done = table.upsert("no,price\n2,11\n3,31\n", "no", address=address, status=0)
+    assert done.stdout.startswith("1 created, 1 merged") and table.rows("no", "price") == [(2, 11), (1, 20), (3, 31)]
+
+
+@pytest.mark.long
+def test_the_index_is_removed_meanwhile(table: Keyed) -> None:
+    text = as_json([{"no": number} for number in range(10_001)])
+    with relay(products(table).node, ADD, lambda: table.send("DELETE", "/indexes/no")) as address:
+        assert "was removed or changed" in table.upsert(text, "no", address=address, status=1).stderr
+
+
+@pytest.mark.elections
+@pytest.mark.long
+def test_no_row_is_doubled(make_cluster: Maker, tmp_path: Path) -> None:
+    """Method: two imports write different fields of the same keys, half of which exist, and the leader is killed."""
+    count = 40_000
+    leader, followers = make_cluster(3).start().wait_formed()
+    table = Keyed(leader, tmp_path)
+    table.declare(id=SERIAL, email=TEXT, a=INTEGER, b=INTEGER)
+    table.index("email", "caseless").upsert("email\n" + "".join(f"u{n}@x\n" for n in range(0, count, 2)), "email")
+    commands = []
+    for field, user in (("a", "u"), ("b", "U")):
+        (tmp_path / field).write_text(f"email,{field}\n" + "".join(f"{user}{n}@x,{n}\n" for n in range(count)))
+        commands.append(process.begin(tmp_path, "import", field, "--collection", table.name, "--existing=merge",
+                                      "--by=email", "--node", followers[0].address))
+    wait_until("rows are added", lambda: int(leader.get(table.path).header("x-total-count")) > count // 2)
+    leader.kill()
+    outputs = [command.communicate(timeout=DEADLINE_S) for command in commands]
+    assert [command.returncode for command in commands] == [0, 0], outputs
+    assert any("Trying again" in errors for _, errors in outputs)
+    table.node = followers[0]
+    stored = sorted((a, b, email.lower()) for a, b, email in table.rows("a", "b", "email"))
+    assert stored == [(n, n, f"u{n}@x") for n in range(count)]
