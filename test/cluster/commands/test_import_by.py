@@ -4,6 +4,7 @@ Method: real nodes. A relay lets another writer act just before a chosen request
 
 import contextlib
 import json
+import os
 import re
 import socket
 import threading
@@ -217,13 +218,17 @@ def test_no_row_is_doubled(make_cluster: Maker, tmp_path: Path) -> None:
     table = Keyed(leader, tmp_path)
     table.declare(id=SERIAL, email=TEXT, a=INTEGER, b=INTEGER)
     table.index("email", "caseless").upsert("email\n" + "".join(f"u{n}@x\n" for n in range(0, count, 2)), "email")
-    commands = []
-    for field, user in (("a", "u"), ("b", "U")):
-        (tmp_path / field).write_text(f"email,{field}\n" + "".join(f"{user}{n}@x,{n}\n" for n in range(count)))
-        commands.append(process.begin(tmp_path, "import", field, "--collection", table.name, "--existing=merge",
-                                      "--by=email", "--node", followers[0].address))
-    wait_until("rows are added", lambda: int(leader.get(table.path).header("x-total-count")) > count // 2)
-    leader.kill()
+    (tmp_path / "a").write_text("email,a\n" + "".join(f"u{n}@x,{n}\n" for n in range(count)))
+    os.mkfifo(tmp_path / "b")  # so that this import cannot end before the leader dies
+    options = ["--collection", table.name, "--existing=merge", "--by=email", "--node", followers[0].address]
+    commands = [process.begin(tmp_path, "import", file, *options) for file in "ab"]
+    rows = [{"email": f"U{n}@x", "b": n} for n in range(count)]
+    with (tmp_path / "b").open("w") as pipe:
+        pipe.write(as_json(rows[:count // 2]))
+        pipe.flush()
+        wait_until("rows are written", lambda: table.documents("b:gte=0&limit=1"))
+        leader.kill()
+        pipe.write(as_json(rows[count // 2:]))
     outputs = [command.communicate(timeout=DEADLINE_S) for command in commands]
     assert [command.returncode for command in commands] == [0, 0], outputs
     assert any("Trying again" in errors for _, errors in outputs)
