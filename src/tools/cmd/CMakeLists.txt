@@ -5,6 +5,6 @@ target_link_libraries(coracle_cmd PUBLIC Coracle::base Coracle::terminal Coracle
     Coracle::json Coracle::net Coracle::raft Coracle::schema Coracle::search Coracle::store Coracle::tables Coracle::tls
     Coracle::transfer PkgConfig::jansson PkgConfig::libsodium)
 
-# SQLite's headers alone: `coracle import` loads the library when it is given a database.
+# SQLite's headers alone: `coracle import` and `coracle export` load the library when they need it.
 target_include_directories(coracle_cmd SYSTEM PRIVATE ${sqlite3_INCLUDE_DIRS})
 target_link_libraries(coracle_cmd PRIVATE ${CMAKE_DL_LIBS})

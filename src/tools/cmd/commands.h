@@ -30,7 +30,7 @@
   X(reference, "list, declare or remove references between collections")                                     \
   X(declarations, "keep indexes, schemas, searches and references in a file")                                \
   X(import, "import documents from a CSV, JSON or NDJSON file")                                              \
-  X(export, "export documents as NDJSON or CSV")                                                             \
+  X(export, "export to NDJSON, CSV, SQLite or PostgreSQL")                                                   \
   X(csv, "convert a CSV file to JSON documents")                                                             \
   X(drop, "delete all documents of a collection")                                                            \
   GROUP("The cluster")                                                                                       \

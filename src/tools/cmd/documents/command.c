@@ -80,7 +80,7 @@ int run_command(struct option_command command, int argc, char **argv,
   }
   if (!client_flush_stdout(&client)) outcome = OUTCOME_FAILED;
   if (outcome != OUTCOME_DONE) client_print_error(&client);
-  if (outcome == OUTCOME_MISSING && !hint_about_collection(&client, &options))
+  if (outcome == OUTCOME_MISSING && options.backup == NULL && !hint_about_collection(&client, &options))
     hint_about_id(&client, &options);
   client_close(&client);
   return (int)outcome;

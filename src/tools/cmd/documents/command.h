@@ -8,7 +8,7 @@
 
 enum { PARAMETER_BYTES_MAX = 4000, PAGE_DOCUMENTS = 1000 };
 
-enum export_format { FORMAT_AUTO, FORMAT_NDJSON, FORMAT_CSV };
+enum export_format { FORMAT_AUTO, FORMAT_NDJSON, FORMAT_CSV, FORMAT_SQLITE, FORMAT_POSTGRESQL };
 enum match_words { WORDS_ALL, WORDS_ANY, WORDS_TYPING };
 enum atomicity { ATOMIC_TRUE, ATOMIC_FALSE };
 
@@ -22,6 +22,7 @@ struct document_options {
   bool if_missing, with_revision, with_score, explain, create, unique, caseless, caseless_order, words,
       ranked, overwrite, allow_empty, allow_extra, prune, keep_existing, keep_timestamps, fill, dry_run, yes;
   enum export_format format;
+  const char *tables, *backup; /* of an export to SQL */
   enum match_words match_words;
   const char *sort, *collation, *fields, *expand, *join, *search, *match, *language;
   const char *group, *buckets, *sum, *min, *max, *avg, *since, *file;

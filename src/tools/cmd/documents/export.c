@@ -1,4 +1,5 @@
 /* `coracle export` streams a collection, as of one moment, to a file or to standard output.
+ * The formats of SQL databases take many collections, and are in cmd/export/.
  *
  * Another node would continue at a later moment, so an export that breaks off starts again. Standard output
  * cannot be taken back. It then ends with a line that is neither JSON nor CSV, since a pipeline hides the
@@ -6,8 +7,11 @@
 #include "cmd/commands.h"
 #include "cmd/documents/command.h"
 #include "cmd/documents/hints.h"
+#include "cmd/export/sql_export.h"
 #include "cmd/whole_file.h"
 #include "disk/files.h"
+#include "filter/query.h"
+#include "store/command.h"
 #include "terminal/clock.h"
 #include "terminal/terminal.h"
 
@@ -131,8 +135,37 @@ static bool has_ending(const char *name, const char *ending) {
   return dot != NULL && slice_is_caseless(slice_of(dot), ending);
 }
 
+static bool names_sqlite(const char *file) {
+  return has_ending(file, ".db") || has_ending(file, ".sqlite") || has_ending(file, ".sqlite3");
+}
+
+/* Scripts rely on NDJSON for one collection, whatever the file's name, so only its absence chooses SQLite. */
+static enum export_format format_of(const struct document_options *options) {
+  if (options->format != FORMAT_AUTO) return options->format;
+  if (options->arguments.n == 0 && names_sqlite(options->file)) return FORMAT_SQLITE;
+  return has_ending(options->file, ".csv") ? FORMAT_CSV : FORMAT_NDJSON;
+}
+
 static bool wants_csv(const struct document_options *options) {
-  return options->format == FORMAT_AUTO ? has_ending(options->file, ".csv") : options->format == FORMAT_CSV;
+  return format_of(options) == FORMAT_CSV;
+}
+
+static bool wants_sql(const struct document_options *options) {
+  return format_of(options) == FORMAT_SQLITE || format_of(options) == FORMAT_POSTGRESQL;
+}
+
+static bool has_file(const struct document_options *options) {
+  return options->file != NULL && strcmp(options->file, "-") != 0;
+}
+
+static void warn_of_misleading_name(const struct document_options *options) {
+  const char *advice = NULL;
+  if (names_sqlite(options->file)) advice = "For a database, add --format sqlite";
+  if (has_ending(options->file, ".sql")) advice = "For a script, add --format postgresql";
+  if (has_ending(options->file, ".parquet")) advice = "There is no such format";
+  if (options->format == FORMAT_AUTO && advice != NULL)
+    terminal_error("coracle export: %s gets NDJSON, despite its name. %s; --format ndjson ends this warning",
+                   options->file, advice);
 }
 
 /* To a node, a misspelt collection is an empty one. Its export must not replace a file that has documents. */
@@ -190,14 +223,16 @@ static enum outcome export_to_stdout(struct client *client, const struct documen
 }
 
 static enum outcome export_documents(struct client *client, const struct document_options *options) {
-  const bool has_file = options->file != NULL && strcmp(options->file, "-") != 0;
+  if (wants_sql(options))
+    return sql_export(client, options, format_of(options), has_file(options) ? options->file : NULL);
+  warn_of_misleading_name(options);
   struct bytes path = {0};
   bytes_printf(&path, "/v1/collections/%s", options->arguments.at[0]);
   if (options->limit != 0) bytes_printf(&path, "?limit=%" PRIu64, options->limit);
   add_parameter(&path, slice_of("sort"), options->sort);
   add_selection(&path, options);
   enum outcome outcome;
-  if (has_file)
+  if (has_file(options))
     outcome = export_to_file(client, options, bytes_text(&path));
   else
     outcome = export_to_stdout(client, options, bytes_text(&path));
@@ -205,9 +240,43 @@ static enum outcome export_documents(struct client *client, const struct documen
   return outcome;
 }
 
+static bool check_tables(const char *tables, struct bytes *why) {
+  bool is_valid = true;
+  for (struct slice list = slice_of(tables), name; is_valid && query_next_item(&list, &name);)
+    is_valid = collection_name_is_valid(name);
+  return is_valid || reject_argument(tables, "is not a list of collections, such as orders,customers", why);
+}
+
+static bool check_sql_export(const struct document_options *options, struct bytes *why) {
+  const bool selects = filter_at(options, 0) != NULL || options->search != NULL || options->match != NULL ||
+                       options->match_words != WORDS_ALL || options->fields != NULL ||
+                       options->sort != NULL || options->limit != 0;
+  if (selects) {
+    bytes_append_string(why, "an export to SQL takes whole collections, without filters, --fields, --sort or "
+                             "--limit. To choose several collections, write --tables orders,customers");
+    return false;
+  }
+  if (options->arguments.n > 0 && options->tables != NULL)
+    return reject_argument(options->arguments.at[0], "belongs into the list of --tables", why);
+  if (format_of(options) == FORMAT_SQLITE && !has_file(options))
+    return reject_argument("--format sqlite", "needs a file, as in --file shop.db", why);
+  if (options->arguments.n > 0) return check_tables(options->arguments.at[0], why);
+  return options->tables == NULL || check_tables(options->tables, why);
+}
+
 static bool check_export(const void *values, struct bytes *why) {
   static const char *const other_formats[] = {".json", ".tsv", ".tab", ".xls", ".xlsx", ".gz", ".zip"};
   const struct document_options *options = values;
+  if (options->overwrite && options->file == NULL) return reject_argument("--overwrite", "needs --file", why);
+  if (wants_sql(options)) return check_sql_export(options, why);
+  if (options->backup != NULL || options->tables != NULL)
+    return reject_argument(options->backup != NULL ? "--from" : "--tables",
+                           "needs --format sqlite or --format postgresql", why);
+  if (options->arguments.n == 0)
+    return reject_argument("COLLECTION",
+                           "is missing; 'coracle list' shows the collections. To export all of them, add "
+                           "--format sqlite or --format postgresql",
+                           why);
   for (size_t i = 1; i < options->arguments.n; i++)
     if (strpbrk(options->arguments.at[i], "={") == NULL)
       return reject_argument(options->arguments.at[i],
@@ -219,7 +288,6 @@ static bool check_export(const void *values, struct bytes *why) {
           why);
   if (options->sort != NULL && !wants_csv(options))
     return reject_argument("--sort", "works only for CSV; for sorted JSON, use 'coracle list'", why);
-  if (options->overwrite && options->file == NULL) return reject_argument("--overwrite", "needs --file", why);
   return check_selection(values, why);
 }
 
@@ -234,15 +302,32 @@ int export_command(int argc, char **argv) {
       SWITCH_OPTION("overwrite", overwrite, "Replace FILE if it exists, once the new export is complete."),
       SWITCH_OPTION("allow-empty", allow_empty,
                     "With --overwrite: replace FILE even if the collection has no documents. Without this, "
-                    "FILE stays, since the name may be misspelt."),
+                    "FILE stays, since the name may be misspelt. For SQLite and PostgreSQL, it also gives an "
+                    "unknown collection an empty table."),
       {
           CHOICE_OPTION("format", FIELD(format)),
-          .choices = "auto|ndjson|csv",
+          .choices = "auto|ndjson|csv|sqlite|postgresql",
           .initial = "auto",
           .has_no_variable = true,
           .help =
-              "NDJSON is an exact copy, with one document on each line, and CSV is for spreadsheets. auto "
-              "means CSV if the name of FILE ends with .csv, and otherwise NDJSON.",
+              "NDJSON is an exact copy, with one document on each line, and CSV is for spreadsheets. sqlite "
+              "writes a database, and postgresql a script for psql. auto means CSV if the name of FILE ends "
+              "with .csv, SQLite if it ends with .db or .sqlite and you name no COLLECTION, and otherwise "
+              "NDJSON.",
+      },
+      {
+          TEXT_OPTION("tables", "COLLECTION,...", FIELD(tables)),
+          .initial_help = "all collections",
+          .max = PARAMETER_BYTES_MAX,
+          .has_no_variable = true,
+          .help = "For SQLite and PostgreSQL: export only these collections.",
+      },
+      {
+          PATH_OPTION("from", "BACKUP", FIELD(backup)),
+          .initial_help = "the cluster",
+          .has_no_variable = true,
+          .help = "For SQLite and PostgreSQL: read this file of 'coracle backup', or standard input for -. "
+                  "No cluster is needed.",
       },
       FILTER_OPTIONS,
       MATCH_OPTIONS,
@@ -257,12 +342,13 @@ int export_command(int argc, char **argv) {
       .name = "export",
       .summary =
           "Exports the documents that match all filters, as they were at one moment. Filters are as for "
-          "'coracle list'. 'coracle import' reads the result, a CSV file with --exported. For all "
-          "collections, with their indexes, schemas and times to live, use 'coracle "
-          "backup'." EXIT_STATUSES_WITH(
-              "3 if a collection without documents would empty FILE and --allow-empty is missing, "),
+          "'coracle list'. 'coracle import' reads the result, a CSV file with --exported. For SQLite and "
+          "PostgreSQL, it exports all collections as tables, with their indexes and references, and lists "
+          "what "
+          "stays behind. For a copy that Coracle can restore, use 'coracle backup'." EXIT_STATUSES_WITH(
+              "3 if --allow-empty is missing for a collection without documents, "),
       OPTION_TABLE(table),
-      .argument = "COLLECTION [FILTER]...",
+      .argument = "[COLLECTION] [FILTER]...",
       .arguments_max = OPTION_ARGUMENTS_MAX,
       .check = check_export,
   };

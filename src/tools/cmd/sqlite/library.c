@@ -30,7 +30,7 @@ static bool find(void *handle, const char *name, void *function) {
 const char *sqlite_load(void) {
   void *handle = dlopen("libsqlite3.so.0", RTLD_NOW | RTLD_LOCAL);
   if (handle == NULL)
-    return "reading a SQLite database needs libsqlite3.so.0, which cannot be loaded. Install Debian's "
+    return "a SQLite database needs libsqlite3.so.0, which cannot be loaded. Install Debian's "
            "package libsqlite3-0";
   bool has_all = true;
 #define X(name) has_all &= find(handle, "sqlite3_" #name, &sqlite.name);
