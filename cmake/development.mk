@@ -5,7 +5,7 @@
 NAME =
 
 TORTURES = processes once serial sale bookings unique schemas strict search limits fill locks desk holders calls late replay tables references joins filling undo year moments released checks power sim
-PYTHON_BENCHES = abuse change contention groups history_cost index_build joins lists overload postgres previous reads references restart rolling sdk search serial_ids small_host sqlite standby streams tls undo year
+PYTHON_BENCHES = abuse change contention export groups history_cost index_build joins lists overload postgres previous reads references restart rolling sdk search serial_ids small_host sqlite standby streams tls undo year
 BENCHES = $(sort backup busy checks compare distance export failover page schemas static strict tables turns unique validator $(PYTHON_BENCHES))
 
 # `-C all` adds the long tests.

@@ -16,6 +16,7 @@ import signal
 import hosts
 import pytest
 from cluster import Maker
+from exports import export, postgres_environment  # noqa: F401
 from fake_node import FakeNode
 from process import BINARY
 

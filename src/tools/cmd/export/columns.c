@@ -90,16 +90,17 @@ static void add_column(struct export_table *table, struct export_field *field) {
 
 static void note_type(struct export_plan *plan, const struct export_table *table,
                       const struct export_field *column) {
-  const unsigned kinds = column->values.kinds;
+  unsigned kinds = column->values.kinds;
+  if (kinds & ~declared_kinds(column)) kinds |= declared_kinds(column);
   const bool has_several_kinds = kinds != KIND_BOOLEAN && (kinds & (kinds - 1)) != 0;
   const char *change = NULL;
   if (column->type == COLUMN_UNPARSED_JSON)
     change = "is json, since jsonb and numeric cannot hold U+0000 or so large a number";
   else if (column->type == COLUMN_JSON && has_several_kinds)
-    change = "is JSON, since its values have several types";
+    change = "is JSON, since it has several types";
   else if (column->type == COLUMN_DECIMAL && plan->target == TARGET_SQLITE)
     change = "has no type, and holds as text the numbers that SQLite would round";
-  else if (column->type == COLUMN_TEXT && has_several_kinds)
+  else if (column->type == COLUMN_TEXT && column->values.kinds == (KIND_NUMBER | KIND_TEXT))
     change = "is text, since it has both strings and integers";
   else if (column->type == COLUMN_TEXT && column->values.has_other_string && column != table->id)
     change = "is text, since some of its values lack the declared format";

@@ -1,0 +1,156 @@
+"""Goal: an export to SQL that cannot finish says why, leaves no file, and harms none."""
+
+import os
+import signal
+import stat
+from http.server import BaseHTTPRequestHandler, HTTPServer
+from pathlib import Path
+from subprocess import CompletedProcess
+from typing import Any
+
+import mounts
+import pytest
+from background import Background
+from client import LOOPBACK, wait_until
+from cluster import Cluster
+from exports import Sqlite
+from process import begin, free_port, run
+from related import Database, command
+from terminal import Terminal
+
+FORMATS = ["sqlite", "postgresql"]
+
+
+def backup_with(documents_n: int, text: str = "x", version: int = 1) -> str:
+    lines = "".join(f'{{"collection":"boats","document":{{"id":"b{n}","name":"{text}"}}}}\n' for n in range(documents_n))
+    return f'{{"coracle_backup":{version},"documents":{documents_n}}}\n{lines}{{"end":true,"documents":{documents_n}}}\n'
+
+
+def fail(folder: Path, *options: object, status: int = 1, **more: Any) -> str:
+    """Runs an export in the folder, which it must leave as it is. Returns the error."""
+    before = {file: file.read_bytes() for file in folder.iterdir()}
+    done = run(folder, "export", *options, status=status, cwd=folder, **more)
+    assert {file: file.read_bytes() for file in folder.iterdir()} == before and not done.stdout
+    return done.stderr
+
+
+def from_input(folder: Path, backup: str, *options: object) -> CompletedProcess[str]:
+    return run(folder, "export", "--from", "-", *options, input=backup, cwd=folder, status=0)
+
+
+@pytest.mark.parametrize("format_", FORMATS)
+def test_a_bad_backup(tmp_path: Path, format_: str) -> None:
+    good = backup_with(3)
+    released = (Path(__file__).parents[1] / "upgrade/old_data/relations.backup").read_text("utf-8")
+    for backup, error in [
+        (good[:good.index('{"end"')], "is truncated"), (good[:100], "is truncated"), ("", "is empty"),
+        (released.replace('"revision":200', '"revision":201'), "was changed or damaged"),
+        (good + good, "more text after"), ('{"id":"a"}\n', "does not begin with a backup's header"),
+        (backup_with(3, version=99), "newer format 99"), (backup_with(3, '"'), "line 2 of the backup"),
+        (good.replace('"id":"b1"', '"id":[]'), "line 3 of the backup from standard input has a document without"),
+    ]:
+        assert error in fail(tmp_path, "--format", format_, "--file", "out", "--from", "-", input=backup)
+    assert "is truncated" in fail(tmp_path, "--format=postgresql", "--from", "-", input=good[:100])
+    assert "cannot be opened" in fail(tmp_path, "--format", format_, "--file", "out", "--from", "missing")
+
+
+def test_text_that_postgresql_cannot_hold(tmp_path: Path) -> None:
+    error = fail(tmp_path, "--format=postgresql", "--from", "-", input=backup_with(2, r"a\u0000"))
+    assert 'U+0000, which the document "b0" of boats has in its field "name"' in error
+    assert r"a\\u0000" in from_input(tmp_path, backup_with(1, r"a\\u0000"), "--format=postgresql").stdout
+
+
+def test_an_existing_file(tmp_path: Path) -> None:
+    (tmp_path / "backup").write_text(backup_with(2))
+    file, options = tmp_path / "file:shop?.db", ["--from", "backup", "--file", "file:shop?.db"]
+    file.write_text("old")
+    assert "already exists; choose another name, or pass --overwrite" in fail(tmp_path, *options)
+    options.append("--overwrite")
+    assert "no collection baots" in fail(tmp_path, *options, "--tables=baots", status=3)
+    assert "no documents" in fail(tmp_path, *options[2:], "--from", "-", input=backup_with(0), status=3)
+    assert "the backup itself" in fail(tmp_path, "--format=sqlite", "--from=backup", "--file=./backup", "--overwrite")
+    Path(f"{file}-wal").write_text("old")
+    assert "would damage the new database" in fail(tmp_path, *options)
+    Path(f"{file}-wal").unlink()
+
+    run(tmp_path, "export", *options, "--tables=boats,new", "--allow-empty", cwd=tmp_path, status=0)
+    assert Sqlite(file, {}).sql("SELECT count(*), (SELECT count(*) FROM new) FROM boats") == [(2, 0)]
+    assert stat.S_IMODE(file.stat().st_mode) == 0o600 and len(list(tmp_path.iterdir())) == 2
+    from_input(tmp_path, backup_with(0), "--file=empty.sqlite")
+    assert (tmp_path / "empty.sqlite").read_bytes().startswith(b"SQLite format 3")
+
+
+def test_wrong_options(tmp_path: Path) -> None:
+    for options, error in [
+        ("", "COLLECTION is missing"), ("--file shop.sql", "--format postgresql"), ("--format sqlite", "needs a file"),
+        ("boats --from b --file a.db", "needs --format"), ("boats n:eq=1 --format postgresql", "whole collections"),
+        ("--file a.db --limit 1", "whole collections"), ("--file a.db --tables a,", "not a list of collections"),
+        ("boats --format postgresql --tables a", "list of --tables"), ("~tokens --format postgresql", "not a list"),
+    ]:
+        assert error in fail(tmp_path, *options.split(), status=2)
+
+
+def test_one_collection_stays_ndjson(shared_trio: Cluster, tmp_path: Path) -> None:
+    node = shared_trio.wait_leader()
+    Database(node).put("boats/1", {})
+    for name in ("boats.db", "boats.sqlite", "boats.sql", "boats.parquet"):
+        assert "--format" in command(node, "export", "boats", "--file", tmp_path / name).stderr
+        assert (tmp_path / name).read_text() == '{"id":"1"}\n'
+    assert command(node, "export", "boats", "--file", tmp_path / "quiet.db", "--format=ndjson").stderr == ""
+
+
+@pytest.mark.parametrize("format_", FORMATS)
+def test_a_full_disk(tmp_path: Path, format_: str) -> None:
+    if reason := mounts.why_not():
+        pytest.skip(reason)
+    with mounts.Tmpfs(tmp_path / "disk", 1) as disk:
+        options = "--format", format_, "--file", "out", "--from", "-"
+        assert "temporary copy of the documents in .: No space left" in fail(
+            disk.point, *options, input=backup_with(1500, "x" * 1000))
+        error = fail(disk.point, *options, input=backup_with(700, "x" * 1000))
+        assert ("disk is full. Free some space" if format_ == "sqlite" else "script: No space left") in error
+
+
+def test_a_lost_node(shared_trio: Cluster, tmp_path: Path) -> None:
+    """Goal: the export starts again at the next node, and keeps nothing of the first attempt."""
+    node, attempts = shared_trio.wait_leader(), []
+    Database(node).put("boats/1", {})
+
+    class DyingNode(BaseHTTPRequestHandler):
+        def do_GET(self) -> None:
+            attempts.append(self.path)
+            half = backup_with(9, "lost")[:300].encode()
+            self.wfile.write(b"HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n%x\r\n%s\r\n" % (len(half), half))
+
+    with HTTPServer((LOOPBACK, free_port()), DyingNode) as server:
+        server.timeout = 0.01
+        lost = f"{LOOPBACK}:{server.server_port}"
+        with Background([server.handle_request]):
+            error = fail(tmp_path, "--file=a.db", "--node", lost, status=5)
+            assert "nothing was saved" in error and lost in error and attempts == ["/v1/collections"] * 4
+            run(tmp_path, "export", "--file", tmp_path / "a.db", "--node", f"{lost},{node.address}", status=0)
+    assert len(attempts) == 5 and Sqlite(tmp_path / "a.db", {}).sql("SELECT * FROM boats") == [("1",)]
+    assert "nothing was saved" in fail(tmp_path, "--file=b.db", "--node", lost, "--timeout=1s", status=5)
+
+
+def test_an_interrupt(tmp_path: Path) -> None:
+    folder = tmp_path / "out"
+    folder.mkdir()
+    os.mkfifo(tmp_path / "pipe")
+    with begin(folder, "export", "--file=a.db", "--from", tmp_path / "pipe") as export:
+        with open(tmp_path / "pipe", "w") as pipe:
+            print(backup_with(3)[:100], file=pipe, flush=True)
+            wait_until("the temporary file", lambda: list(folder.iterdir()))
+            export.send_signal(signal.SIGTERM)
+            assert export.wait() == -signal.SIGTERM
+    assert list(folder.iterdir()) == []
+
+
+def test_a_terminal(tmp_path: Path) -> None:
+    """Goal: it shows a progress bar, the report, and no control character of a name or value."""
+    (tmp_path / "backup").write_text(backup_with(2, r"\u001b]0;\u009b\u202e").replace("name", r"\u0000\u001b]0;"))
+    terminal = Terminal(tmp_path, "export", "--format=postgresql", "--from", str(tmp_path / "backup"))
+    terminal.wait("the cluster's tokens")
+    assert terminal.end(b"")[0] == 0
+    assert "100 %  2 of 2 documents" in terminal.text and "Exported 2 documents in 1 table" in terminal.text
+    assert not any(text in terminal.text for text in ("\x1b]", "\x9b", "\u202e"))
