@@ -573,6 +573,7 @@ COPY (
     SELECT f.*, jsonb_strip_nulls(jsonb_build_object(
       'type', CASE cardinality(types) WHEN 1 THEN to_jsonb(types[1]) ELSE to_jsonb(types) END,
       'format', CASE WHEN 'special' <> ALL (findings) THEN json_format END,
+      'contentEncoding', CASE WHEN kind = 'bytea' THEN 'base64' END,
       'maxLength', max_length,
       'enum', CASE WHEN 'null' = ANY (types) THEN choices || 'null' ELSE choices END)) AS scalar
     FROM :fields f, array_remove(ARRAY[

@@ -20,6 +20,7 @@ from process import run
 
 Document = dict[str, Any]
 TARGETS = ["sqlite", pytest.param("postgresql", marks=pytest.mark.long)]
+CHANGES_OF_IDS = "is text, since it has both", "has text, like the ids", "has integers, like the ids"
 NUMBERS = itertools.count()  # of files and schemas
 
 
@@ -117,7 +118,7 @@ def check_row(row: Document, document: Document, notes: list[str]) -> None:
             continue
         if name not in row:
             renamed.append(value)
-        elif any(re.match(re.escape(name) + " (is text, since it has both|has .*, like the ids)", n) for n in notes):
+        elif any(note.startswith(f"{name} {change}") for note in notes for change in CHANGES_OF_IDS):
             assert id_of(row.pop(name)) == id_of(value)
         else:
             assert is_same(row[name], value), (name, row[name], value)

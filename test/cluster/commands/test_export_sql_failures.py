@@ -5,7 +5,7 @@ import signal
 import stat
 from http.server import BaseHTTPRequestHandler, HTTPServer
 from pathlib import Path
-from subprocess import CompletedProcess
+from subprocess import DEVNULL, CompletedProcess
 from typing import Any
 
 import mounts
@@ -14,7 +14,7 @@ from background import Background
 from client import LOOPBACK, wait_until
 from cluster import Cluster
 from exports import Sqlite
-from process import begin, free_port, run
+from process import begin, free_port, is_sanitized, run
 from related import Database, command
 from terminal import Terminal
 
@@ -109,6 +109,26 @@ def test_a_full_disk(tmp_path: Path, format_: str) -> None:
             disk.point, *options, input=backup_with(1500, "x" * 1000))
         error = fail(disk.point, *options, input=backup_with(700, "x" * 1000))
         assert ("disk is full. Free some space" if format_ == "sqlite" else "script: No space left") in error
+
+
+def test_a_limit_on_the_size_of_files(tmp_path: Path) -> None:
+    error = fail(tmp_path, "--file=a.db", "--from", "-", input=backup_with(1), wrapper=["prlimit", "--fsize=5000"])
+    assert "SQLite cannot write the file: " in error
+
+
+@pytest.mark.long
+def test_more_keys_than_memory_takes(tmp_path: Path) -> None:
+    """Goal: a table that needs several passes has each orphan and duplicate found, in bounded memory."""
+    rows_n = 1_600_000
+    with open(tmp_path / "backup", "w") as backup:
+        print('{"coracle_backup":10}\n{"collection":"t","unique":true,"index":"n"}', file=backup)
+        print('{"collection":"t","references":{"n":{"to":"t","on_delete":"refuse"}}}', file=backup)
+        for n in range(rows_n):
+            print(f'{{"collection":"t","document":{{"id":{n},"n":{max(n + 99, 100)}}}}}', file=backup)
+        print(f'{{"end":true,"documents":{rows_n}}}', file=backup)
+    done = run(tmp_path, "export", "--format=postgresql", "--from", tmp_path / "backup", stdout=DEVNULL, status=0,
+               wrapper=[] if is_sanitized() else ["prlimit", f"--data={100 << 20}"], timeout=None, TMPDIR=str(tmp_path))
+    assert "99 orphans" in done.stderr and "the rows have duplicates" in done.stderr
 
 
 def test_a_lost_node(shared_trio: Cluster, tmp_path: Path) -> None:

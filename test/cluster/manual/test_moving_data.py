@@ -213,23 +213,27 @@ def test_postgresql(user, psql):
     assert user.get("orders/2")["total"] == "NaN"
     assert set(user.get("orders/1").values()) == {1, None}
 
-    psql("""CREATE TABLE expected AS TABLE orders; TRUNCATE orders;
-            UPDATE expected SET created = date_trunc('milliseconds', created), details = nullif(details, 'null'),
-              raw = raw::jsonb""")
-    user.send("DELETE", "orders/schema/current")
-    assert user.send("PATCH", "orders/1", {"note": None, "no_column": 1}).status == 200
+    # The types that Coracle lacks come back as JSON: numeric with NaN, and arrays.
     user.follow("Export to PostgreSQL")
-    psql(shown("UPDATE orders SET photo = decode(encode(photo, 'escape'), 'base64')"))
-    assert psql("SELECT t::text FROM orders t ORDER BY id") == psql("SELECT t::text FROM expected t ORDER BY id")
+    same = "SELECT id, note, ratio::text::numeric, paid, day, photo, raw::jsonb, {} FROM orders ORDER BY id"
+    expected = psql(same.format("to_jsonb(total), to_jsonb(tags), date_trunc('milliseconds', created), "
+                                "nullif(details, 'null')"))
+    user.environment["PGDATABASE"] = "copy"
+    assert psql(same.format("total, tags, created, details")) == expected
 
-    # The export's temporary table must not hide the user's, and a time without a zone must not move.
-    psql("CREATE TABLE lines (id int, created timestamp)")
-    user.store("lines", {"id": 1, "created": TIME})
-    user.follow("Export to PostgreSQL", "orders", "lines")
-    assert psql("TABLE lines") == "1|2026-03-01 23:30:00.123\n"
 
-    user.store("orders", {"id": 3, "note": "\0"})
-    assert "\\u0000" in user.follow("Export to PostgreSQL", succeeds=False)
+@pytest.mark.long
+def test_postgresql_keeps_instants_and_keys(user, psql):
+    """Goal: a time without a zone comes back as the same instant, and a former column `id` with its own numbers."""
+    psql("""CREATE TABLE orders (shop int, id int, due timestamp, PRIMARY KEY (shop, id));
+            INSERT INTO orders VALUES (1, 1, '2026-07-01 15:00'), (2, 1, '2026-07-02 09:00')""")
+    before = psql("SELECT * FROM orders ORDER BY shop")
+    script = shlex.quote(str(ROOT / "packaging/from-postgres.sql"))
+    user.follow("Import from PostgreSQL", "/usr/share/coracle/from-postgres.sql -v timezone=UTC",
+                f"{script} -v timezone=America/New_York")
+    user.follow("Export to PostgreSQL")
+    user.environment["PGDATABASE"] = "copy"
+    assert psql("SELECT shop, id_, due AT TIME ZONE 'America/New_York' FROM orders ORDER BY shop") == before
 
 
 @pytest.mark.long
@@ -241,8 +245,7 @@ def test_sqlite(user):
         with contextlib.closing(sqlite3.connect(user.folder / file)) as database, database:
             return database.execute(statement, values).fetchall()
 
-    for file in ("shop.db", "copy.db"):
-        sql(file, "CREATE TABLE orders (id INTEGER PRIMARY KEY, note TEXT, total REAL, details JSON, created, photo)")
+    sql("shop.db", "CREATE TABLE orders (id INTEGER PRIMARY KEY, note TEXT, total REAL, details JSON, created, photo)")
     nested = json.dumps(NESTED, separators=(",", ":"))
     rows = [(1, None, None, None, None, None), (2, "", 1e300, '"text"', None, b""),
             (LARGE, TEXT, 19.99, nested, "2026-03-02 01:30:00.123+02:00", b"\0\xff")]
@@ -252,13 +255,9 @@ def test_sqlite(user):
     assert user.get(f"orders/{LARGE}") == {
         "id": LARGE, "note": TEXT, "total": Decimal("19.99"), "details": NESTED, "created": TIME, "photo": "AP8="}
 
-    user.follow("Export to SQLite")
-    assert sql("copy.db", "SELECT * FROM orders") == [rows[0], (*rows[1][:5], ""), (*rows[2][:4], TIME, "AP8=")]
-    if tuple(map(int, user.run("sqlite3", "-version").split(".")[:2])) >= (3, 41):
-        sql("copy.db", "DELETE FROM orders")
-        blob = shown("iif(doc->>'photo' NOT NULL, base64(doc->>'photo'), NULL)")
-        user.follow("Export to SQLite", "doc->>'photo'", blob)
-        assert sql("copy.db", "SELECT photo FROM orders") == [(row[5],) for row in rows]
+    user.store("orders", {"id": LARGE + 1, "total": 0.01, "created": TIME})
+    assert user.follow("Export to SQLite").endswith("\n|1.0e+300\n2026-03-01|20.0\n")
+    assert sql("report.db", "SELECT * FROM orders")[:3] == [*rows[:2], (*rows[2][:4], TIME, rows[2][5])]
 
 
 @pytest.fixture

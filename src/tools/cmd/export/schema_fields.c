@@ -4,7 +4,9 @@
 #include "cmd/export/export_plan.h"
 #include "schema/completion.h"
 
-enum { SUBSCHEMAS_MAX = 100000 }; /* that one walk visits; references can multiply them */
+/* References can multiply the subschemas of a walk. It follows a chain for the document, and one for a field.
+ */
+enum { SUBSCHEMAS_MAX = 100000, DEPTH_MAX = 2 * SCHEMA_CHAIN_MAX };
 
 /* clang-format off */
 static const char *const RULES[] = {
@@ -21,7 +23,7 @@ struct schema_walk {
   struct export_plan *plan;
   struct export_table *table;
   struct slice root;
-  size_t visited_n;
+  size_t visited_n, depth;
   struct bytes ruled; /* the names of the fields with other rules, each after ", " */
 };
 
@@ -87,12 +89,13 @@ static void visit_properties(struct schema_walk *walk, struct slice properties) 
 }
 
 /* Visits a subschema of a field, or of the document if the field is NULL. Returns true if it has a rule that
- * stays behind. The recursion ends, since a valid schema has no chain beyond SCHEMA_CHAIN_MAX. */
+ * stays behind. */
 static bool visit(struct schema_walk *walk, struct export_field *field, struct slice subschema) {
   static const char *const combinations[] = {"allOf", "anyOf", "oneOf"};
   struct slice value, branch;
   if (subschema.at == NULL || json_type(subschema) != JSON_OBJECT) return false;
-  if (walk->visited_n++ >= SUBSCHEMAS_MAX) return true;
+  if (walk->visited_n++ >= SUBSCHEMAS_MAX || walk->depth == DEPTH_MAX) return true;
+  walk->depth++;
   bool has_rule = has_any_keyword(subschema, RULES);
   if (field != NULL) {
     has_rule |= has_any_keyword(subschema, OBJECT_RULES);
@@ -109,6 +112,7 @@ static bool visit(struct schema_walk *walk, struct export_field *field, struct s
     for (struct json_cursor branches = json_open(value); json_next_element(&branches, &branch);)
       has_rule |= visit(walk, field, branch);
   }
+  walk->depth--;
   return has_rule;
 }
 

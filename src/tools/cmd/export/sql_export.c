@@ -234,6 +234,7 @@ enum outcome sql_export(struct client *client, const struct document_options *op
                           whole_file_open(client, &file, e.file, options->overwrite)))
     return OUTCOME_FAILED;
 
+  signal(SIGXFSZ, SIG_IGN); /* a limit on the size of files must not leave the temporary one behind */
   e.folder = choose_folder(e.file);
   open_plan(&e);
   enum outcome outcome = make_plan(&e);

@@ -17,10 +17,12 @@ struct sqlite_writer {
 };
 
 static bool fail(const struct sqlite_writer *writer) {
-  const bool is_full = (sqlite.extended_errcode(writer->connection) & UINT8_MAX) == SQLITE_FULL;
-  return client_fail(
-      writer->plan->client, "SQLite cannot write the file: %s%s", sqlite.errmsg(writer->connection),
-      is_full ? ". Free some space on its disk, and in TMPDIR or /var/tmp, where indexes are sorted" : "");
+  const int code = sqlite.extended_errcode(writer->connection) & UINT8_MAX;
+  const int error = code == SQLITE_IOERR ? sqlite.system_errno(writer->connection) : 0;
+  const char *advice = ". Free some space on its disk, and in TMPDIR or /var/tmp, where indexes are sorted";
+  return client_fail(writer->plan->client, "SQLite cannot write the file: %s%s",
+                     error != 0 ? strerror(error) : sqlite.errmsg(writer->connection),
+                     code == SQLITE_FULL ? advice : "");
 }
 
 /* Runs the statements in writer->sql, and empties it. */
