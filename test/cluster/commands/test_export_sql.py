@@ -123,7 +123,8 @@ def test_numbers(export: Export, backup: Callable[..., Path]) -> None:
         *rows("numbers", *(dict(zip(columns, row)) for row in values)),
         *rows("nested", {"a": [Decimal("1e131072")], "b": {"c": "\0"}, "mixed": Decimal("1.10")}, {"mixed": "1.10"})))
     if isinstance(db, Sqlite):
-        assert [*db.types("numbers").values(), db.types("whole")["n"]] == ["INTEGER"] * 2 + ["REAL", "", "", "", "INTEGER"]
+        assert list(db.types("numbers").values()) == ["INTEGER", "INTEGER", "REAL", "", "", ""]
+        assert db.types("whole")["n"] == "INTEGER"
         assert db.sql("SELECT typeof(long) FROM numbers") == [("text",)] * len(longer) + [("integer",), ("real",)]
     else:
         assert list(db.types("numbers").values()) == ["bigint", "bigint", "numeric", "numeric", "json", "numeric"]
@@ -185,8 +186,8 @@ def test_an_unfinished_table(export: Export, backup: Callable[..., Path]) -> Non
 
 
 def test_names_and_values_stay_text(export: Export, backup: Callable[..., Path], tmp_path: Path) -> None:
-    texts = ["a\n\\! touch ran\n", "\\.", "\n\\.\n", ":USER :'USER' :\"USER\"", "`touch ran`", "\\N", "a\r\tb\x1b\u202e",
-             '"); DROP TABLE t; --', "'); DROP TABLE t; --", "\\", "$$ /* %s ?", "船🚣"]
+    texts = ["a\n\\! touch ran\n", "\\.", "\n\\.\n", ":USER :'USER' :\"USER\"", "`touch ran`", "\\N",
+             "a\r\tb\x1b\u202e", '"); DROP TABLE t; --', "'); DROP TABLE t; --", "\\", "$$ /* %s ?", "船🚣"]
     fields = {text: {"type": "string", "default": text} for text in texts}
     indexes = [{"collection": "t", "unique": "caseless", "index": "/" + text.replace("/", "~1")} for text in texts[-5:]]
     db = export_and_compare(export, backup(

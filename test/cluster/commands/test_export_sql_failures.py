@@ -21,9 +21,9 @@ from terminal import Terminal
 FORMATS = ["sqlite", "postgresql"]
 
 
-def backup_with(documents_n: int, text: str = "x", version: int = 1) -> str:
-    lines = "".join(f'{{"collection":"boats","document":{{"id":"b{n}","name":"{text}"}}}}\n' for n in range(documents_n))
-    return f'{{"coracle_backup":{version},"documents":{documents_n}}}\n{lines}{{"end":true,"documents":{documents_n}}}\n'
+def backup_with(count: int, text: str = "x", version: int = 1) -> str:
+    lines = "".join(f'{{"collection":"boats","document":{{"id":"b{n}","name":"{text}"}}}}\n' for n in range(count))
+    return f'{{"coracle_backup":{version},"documents":{count}}}\n{lines}{{"end":true,"documents":{count}}}\n'
 
 
 def fail(folder: Path, *options: object, status: int = 1, **more: Any) -> str:

@@ -23,7 +23,8 @@ SEEDS = range(FIRST_SEED, FIRST_SEED + int(os.environ.get("CORACLE_EXPORTS", "10
 PLAIN_NAMES = ["name", "order", "select", "Größe", "a b", "it's", 'say "x"', "back\\slash", ":var", "rowid", "n1", "n2"]
 ODD_NAMES = ["Name", "NAME", "ID", "", "_", "xmin", "a.b", "a\nb", "\0", "other_fields", "é" * 40, "é" * 41, "\\."]
 COLLECTIONS = ["t", "T", "t_2", "t_pkey", "user", "a.b", "a-b", "sqlite_stat1", "pg_type", "x" * 64, "x" * 65]
-PIECES = ["", "a", "A", "é", "É", "🚣", " ", "\n", "\r", "\t", "\\", "\\.", "\\N", "'", '"', ":x", "\x1b", "1.10", "null"]
+PIECES = ["", "a", "A", "é", "É", "🚣", " ", "\n", "\r", "\t", "\\", "\\.", "\\N", "'", '"', ":x", "\x1b", "1.10",
+          "null"]
 
 
 class Values:
@@ -85,7 +86,7 @@ def fill_collection(node: Node, dice: random.Random, name: str, ids: list[Any], 
     lines = []
     for id_ in ids:
         fields = {field: getattr(values, kind)() for field, kind in kinds.items() if dice.random() < shares[field]}
-        candidates = [other for other in parent_ids if not is_table or type(other) is type(parent_ids[0])]
+        candidates = [other for other in parent_ids if not is_table or isinstance(other, type(parent_ids[0]))]
         members = [*fields.items(), ("id", id_), ("parent", dice.choice([*candidates, None]))]
         lines.append(dump(dict(dice.sample(members, len(members)))) + "\n")
     answer = node.request("POST", f"/v1/collections/{name}", "".join(lines).encode(),
