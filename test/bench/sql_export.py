@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """The time and memory of `coracle export --format sqlite`, against a backup and its import by the program sqlite3.
 
-    python3 -B test/bench/export.py BUILD/coracle [--rows 1000000] [--rounds 3]
+    python3 -B test/bench/sql_export.py BUILD/coracle [--rows 1000000] [--rounds 3]
 
 The rows are a serial table with a reference and its index. sqlite3 reads the backup's lines into a temporary table, and
 takes them apart with its JSON operators. It fills the same tables as the export, and writes no journal either."""
